@@ -38,7 +38,7 @@ impl Clients {
     }
 
     /// Returns a value that was never written before.
-    pub fn fresh(&mut self) -> Value {
+    pub fn fresh_value(&mut self) -> Value {
         self.next_value += 1;
         Value(self.next_value)
     }
@@ -53,9 +53,9 @@ impl Clients {
         leader: Option<usize>,
         rng: &mut ChaCha8Rng,
     ) -> (usize, Key, Action) {
-        self.give_up(client);
+        self.abandon(client);
         let key = Key(rng.random_range(0..self.keys));
-        let value = self.fresh();
+        let value = self.fresh_value();
         let this = &mut self.clients[client];
         // Most writes go to the leader, reads to any member.
         let action = match rng.random_range(0..10) {
@@ -84,7 +84,7 @@ impl Clients {
 
     /// Makes a client wait for a request that was sent elsewhere.
     pub fn expect(&mut self, client: usize, request: u64, now: Duration, key: Key, action: Action) {
-        self.give_up(client);
+        self.abandon(client);
         let outcome = Outcome::Unknown;
         let operation = Operation { client, key, action, invoked: now, returned: Duration::MAX, outcome };
         self.clients[client].open = Some((request, operation));
@@ -98,7 +98,7 @@ impl Clients {
     }
 
     /// Handles a reply. `outcome` is `None` if the operation certainly never happened. Returns the client.
-    pub fn answer(&mut self, request: u64, now: Duration, outcome: Option<Outcome>) -> Option<usize> {
+    pub fn handle_reply(&mut self, request: u64, now: Duration, outcome: Option<Outcome>) -> Option<usize> {
         let client = self.waiting.remove(&request)?;
         let (_, mut operation) = self.clients[client].open.take()?;
         let Some(outcome) = outcome else { return Some(client) };
@@ -118,7 +118,7 @@ impl Clients {
     }
 
     /// Abandons a client's request. The operation may still have happened.
-    pub fn give_up(&mut self, client: usize) {
+    pub fn abandon(&mut self, client: usize) {
         if let Some((request, operation)) = self.clients[client].open.take() {
             self.waiting.remove(&request);
             self.history.push(operation);
@@ -126,8 +126,8 @@ impl Clients {
     }
 
     /// Abandons the requests of all clients.
-    pub fn give_up_all(&mut self) {
-        (0..self.clients.len()).for_each(|client| self.give_up(client));
+    pub fn abandon_all(&mut self) {
+        (0..self.clients.len()).for_each(|client| self.abandon(client));
     }
 
     #[must_use]

@@ -6,7 +6,7 @@
 
 mod administrator;
 mod manager;
-mod metadata_server;
+mod mds;
 mod osd;
 
 use std::fmt;
@@ -22,12 +22,12 @@ use mon_types::osd::OsdId;
 use mon_types::release::Release;
 use rand_chacha::ChaCha8Rng;
 
-use crate::invariant::Finding;
+use crate::invariant::CheckResult;
 use crate::invariant::daemon_maps::DaemonMaps;
 
 const OSDS: i32 = 5;
 const MANAGERS: u8 = 2;
-const METADATA_SERVERS: u8 = 4;
+const MDS_COUNT: u8 = 4;
 
 /// A daemon's identity, independent of the process that currently runs it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -47,10 +47,10 @@ pub(crate) trait Program: fmt::Debug {
     fn tick(&mut self, turn: &mut Turn<'_>);
 
     /// Handles a message from the monitor, which must agree with the committed state.
-    fn hear(&mut self, turn: &mut Turn<'_>, envelope: Envelope) -> Finding;
+    fn handle_message(&mut self, turn: &mut Turn<'_>, envelope: Envelope) -> CheckResult;
 
     /// Returns what the daemon is still waiting for after all faults have ended.
-    fn lacks(&self, me: &ClientInfo, maps: &DaemonMaps) -> Option<String>;
+    fn waiting_for(&self, me: &ClientInfo, maps: &DaemonMaps) -> Option<String>;
 }
 
 /// The inputs and outputs of one step of a program.
@@ -61,20 +61,20 @@ pub(crate) struct Turn<'a> {
     pub(crate) maps: &'a DaemonMaps,
     pub(crate) rng: &'a mut ChaCha8Rng,
     /// Whether faults have ended; daemons then cause none either.
-    pub(crate) calm: bool,
-    pub(crate) said: Vec<Envelope>,
+    pub(crate) faults_ended: bool,
+    pub(crate) outbox: Vec<Envelope>,
     /// Set by a process that exits in order to be restarted.
     pub(crate) exits: bool,
 }
 
 impl Turn<'_> {
-    fn say(&mut self, message: impl Into<Message>) {
-        self.said.push(message.into().with_tid(0));
+    fn send(&mut self, message: impl Into<Message>) {
+        self.outbox.push(message.into().with_tid(0));
     }
 
     fn subscribe(&mut self, topic: &str, from: u32) {
         let item = SubscribeItem { start: Version(from.into()), flags: 0 };
-        self.say(MMonSubscribe { what: [(topic.to_owned(), item)].into(), hostname: String::new() });
+        self.send(MMonSubscribe { what: [(topic.to_owned(), item)].into(), hostname: String::new() });
     }
 }
 
@@ -83,7 +83,7 @@ impl Daemon {
         std::iter::once(Self::Administrator)
             .chain((0..OSDS).map(OsdId).map(Self::Osd))
             .chain((0..MANAGERS).map(Self::Manager))
-            .chain((0..METADATA_SERVERS).map(Self::MetadataServer))
+            .chain((0..MDS_COUNT).map(Self::MetadataServer))
     }
 
     /// Whether the daemon's process may be killed. A late boot message of an earlier process can mark an OSD down
@@ -110,7 +110,7 @@ impl Daemon {
                 (EntityType::Mgr, format!("x{id}"), "allow profile mgr", Box::<manager::Manager>::default())
             }
             Self::MetadataServer(id) => {
-                let program = Box::new(metadata_server::MetadataServer::new());
+                let program = Box::new(mds::MetadataServer::new());
                 (EntityType::Mds, format!("m{id}"), "allow profile mds", program)
             }
         };
@@ -136,6 +136,6 @@ impl Daemon {
 const GLOBAL_IDS: u64 = 1 << 40;
 
 /// Returns the UUID of an OSD's disk.
-fn disk_of(osd: OsdId) -> Fsid {
+fn osd_uuid(osd: OsdId) -> Fsid {
     Fsid(uuid::Uuid::from_u128(1 + u128::from(osd.0.unsigned_abs())))
 }

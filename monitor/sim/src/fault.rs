@@ -131,7 +131,7 @@ impl Class {
 
 /// The fault classes of a run, and their frequency.
 #[derive(Debug, Clone)]
-pub struct Menu {
+pub struct FaultMix {
     /// Selected kinds with their weights.
     pub weights: BTreeMap<Class, u32>,
     /// Mean time between faults.
@@ -156,7 +156,7 @@ pub struct Fault {
     pub rng: ChaCha8Rng,
 }
 
-impl Menu {
+impl FaultMix {
     /// Returns a mix without faults.
     #[must_use]
     pub fn none() -> Self {

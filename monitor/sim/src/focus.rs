@@ -7,8 +7,8 @@ use mon_types::monmap::ElectionStrategy;
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 
-use crate::fault::{Class, Menu};
-use crate::plan::{Plan, Weather};
+use crate::fault::{Class, FaultMix};
+use crate::plan::{Plan, Latencies};
 
 /// See the module documentation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -77,7 +77,7 @@ impl Focus {
 
     /// Returns the probability that a user disconnects at its turn. It resends open requests in its next session.
     #[must_use]
-    pub fn haste(self) -> f64 {
+    pub fn disconnect_probability(self) -> f64 {
         match self {
             Self::Retries | Self::Syncs | Self::Ids | Self::DelayedDuplicates => 0.2,
             Self::None
@@ -94,7 +94,7 @@ impl Focus {
 
     /// Returns the probability that a new session needs a new global ID.
     #[must_use]
-    pub fn newcomers(self) -> f64 {
+    pub fn new_id_probability(self) -> f64 {
         match self {
             Self::Ids => 0.9,
             Self::None
@@ -139,10 +139,10 @@ impl Focus {
     }
 
     /// Adapts a plan to the focus.
-    pub(crate) fn shape(self, plan: &mut Plan, rng: &mut ChaCha8Rng) {
+    pub(crate) fn apply_to(self, plan: &mut Plan, rng: &mut ChaCha8Rng) {
         let mut add_faults = |weights: &[(Class, u32)], gap_ms: u64| {
-            plan.menu.weights.extend(weights.iter().copied());
-            plan.menu.gap = Duration::from_millis(gap_ms);
+            plan.fault_mix.weights.extend(weights.iter().copied());
+            plan.fault_mix.gap = Duration::from_millis(gap_ms);
         };
         match self {
             Self::None => {}
@@ -152,25 +152,25 @@ impl Focus {
                 plan.spares = 3;
             }
             Self::Retries => {
-                plan.menu.gap = plan.menu.gap.max(Duration::from_millis(300));
+                plan.fault_mix.gap = plan.fault_mix.gap.max(Duration::from_millis(300));
                 plan.users = 8;
             }
             Self::Swaps => {
-                plan.menu.gap = plan.menu.gap.max(Duration::from_millis(1_000));
-                plan.weather.sync = (5_000, 40_000);
+                plan.fault_mix.gap = plan.fault_mix.gap.max(Duration::from_millis(1_000));
+                plan.latencies.sync = (5_000, 40_000);
                 plan.config.services.value_operations_max = 64;
                 // With more users, the history of one register could not be checked.
                 plan.users = 6;
                 plan.clients = plan.clients.min(2);
                 plan.keys = 1;
-                plan.rest = Duration::from_millis(20);
+                plan.think_time_max = Duration::from_millis(20);
             }
             Self::Leases => {
                 // A paused leader is replaced after 15 s. A peon is paused until its leader has timed it out and
                 // its lease has expired.
                 let (class, longest) =
                     if rng.random() { (Class::PauseLeader, 26) } else { (Class::Pause, 90) };
-                plan.menu = Menu {
+                plan.fault_mix = FaultMix {
                     weights: [(class, 1), (Class::WallJump, 3)].into(),
                     gap: Duration::from_secs(4),
                     length_min: Duration::from_secs(14),
@@ -187,42 +187,42 @@ impl Focus {
                 add_faults(&[(Class::SyncForce, 30), (Class::Kill, 10), (Class::DiskLost, 5)], 300);
                 plan.voters = plan.voters.max(3);
                 plan.config.sync_payload_keys_max = rng.random_range(1..4);
-                plan.weather.delay = (1_000, 30_000);
+                plan.latencies.delay = (1_000, 30_000);
                 plan.users = 8;
             }
             Self::Refusals => {
-                perform(Class::Refusal, plan);
+                use_scripted_fault(Class::Refusal, plan);
                 plan.strategy = ElectionStrategy::Classic;
                 plan.voters = if rng.random() { 5 } else { 7 };
             }
             Self::Successions => {
-                perform(Class::Succession, plan);
+                use_scripted_fault(Class::Succession, plan);
                 plan.voters = if rng.random() { 3 } else { 5 };
             }
             Self::SyncCuts => {
-                perform(Class::SyncCut, plan);
-                plan.menu.gap = Duration::from_secs(1);
+                use_scripted_fault(Class::SyncCut, plan);
+                plan.fault_mix.gap = Duration::from_secs(1);
                 // One or two keys per message, so that values are committed while keys are copied.
                 plan.config.sync_payload_keys_max = rng.random_range(1..3);
-                plan.weather.delay = (1_000, 10_000);
+                plan.latencies.delay = (1_000, 10_000);
                 plan.voters = if rng.random() { 3 } else { 5 };
                 plan.users = plan.users.min(1) * 8;
             }
             Self::LeaseCuts => {
-                perform(Class::LeaseCut, plan);
-                plan.menu.gap = Duration::from_secs(20);
+                use_scripted_fault(Class::LeaseCut, plan);
+                plan.fault_mix.gap = Duration::from_secs(20);
                 plan.config.ceph_mon_rule = true;
                 plan.drift_ppm = 0;
                 plan.voters = 5;
                 plan.keys = 1;
             }
             Self::MutedLeaders => {
-                perform(Class::MutedLeader, plan);
-                plan.menu.gap = Duration::from_secs(2);
+                use_scripted_fault(Class::MutedLeader, plan);
+                plan.fault_mix.gap = Duration::from_secs(2);
                 plan.voters = if rng.random() { 3 } else { 5 };
             }
             Self::DelayedDuplicates => {
-                plan.menu = Menu {
+                plan.fault_mix = FaultMix {
                     weights: [(Class::Pause, 1)].into(),
                     gap: Duration::from_millis(500),
                     length_min: Duration::from_millis(50),
@@ -231,27 +231,27 @@ impl Focus {
                 plan.users = 8;
                 plan.clients = plan.clients.min(2);
                 plan.keys = 1;
-                plan.rest = Duration::from_millis(50);
+                plan.think_time_max = Duration::from_millis(50);
             }
             Self::Ids => {
                 add_faults(&[(Class::PowerCut, 20), (Class::Blackout, 10)], 300);
                 plan.config.services.global_id_block = rng.random_range(2..12);
                 plan.users = 8;
-                plan.rest = Duration::from_millis(20);
+                plan.think_time_max = Duration::from_millis(20);
             }
         }
     }
 }
 
 /// Changes a plan to repeat one scripted fault, with no other faults.
-fn perform(class: Class, plan: &mut Plan) {
-    plan.menu = Menu {
+fn use_scripted_fault(class: Class, plan: &mut Plan) {
+    plan.fault_mix = FaultMix {
         weights: [(class, 1)].into(),
         gap: Duration::from_secs(5),
         length_min: Duration::ZERO,
         length_max: Duration::from_secs(1),
     };
     plan.config.ceph_mon_rule = false;
-    plan.weather = Weather::FAIR;
+    plan.latencies = Latencies::FAST;
     plan.spares = 0;
 }

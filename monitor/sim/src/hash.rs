@@ -5,24 +5,24 @@ use std::collections::HashMap;
 use std::hash::{BuildHasherDefault, Hash, Hasher};
 
 /// A map whose keys are a few integers.
-pub(crate) type Map<K, V> = HashMap<K, V, BuildHasherDefault<Numbers>>;
+pub(crate) type Map<K, V> = HashMap<K, V, BuildHasherDefault<FastHasher>>;
 
 /// A hasher that does one 128-bit multiply and fold per integer.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Numbers(u128);
+pub(crate) struct FastHasher(u128);
 
 const SEED: u128 = 0x2D35_8DCC_AA6C_78A5_8BB8_4B93_962E_ACC9;
 /// Odd, so that each step is invertible: two sequences that differ in one integer never collide before the final
 /// fold.
 const FACTOR: u128 = 0xDA94_2042_E4DD_58B5_9E37_79B9_7F4A_7C15;
 
-impl Default for Numbers {
+impl Default for FastHasher {
     fn default() -> Self {
         Self(SEED)
     }
 }
 
-impl Numbers {
+impl FastHasher {
     fn add(&mut self, number: u64) {
         let mixed = (self.0 ^ u128::from(number)).wrapping_mul(FACTOR);
         self.0 = mixed ^ (mixed >> 67);
@@ -36,7 +36,7 @@ impl Numbers {
     }
 }
 
-impl Hasher for Numbers {
+impl Hasher for FastHasher {
     fn finish(&self) -> u64 {
         (self.0 >> 64) as u64 ^ self.0 as u64
     }
@@ -71,7 +71,7 @@ mod tests {
     use super::*;
 
     /// Returns the number of duplicates among the hashes.
-    fn same(mut hashes: Vec<u64>) -> usize {
+    fn count_duplicates(mut hashes: Vec<u64>) -> usize {
         hashes.sort_unstable();
         hashes.windows(2).filter(|two| two[0] == two[1]).count()
     }
@@ -85,13 +85,13 @@ mod tests {
                 .map(|number| {
                     let mut state = [0_u32; 20];
                     places.iter().enumerate().for_each(|(at, place)| state[*place] = number >> (5 * at) & 31);
-                    Numbers::of(&state)
+                    FastHasher::of(&state)
                 })
                 .collect();
-            let low = same(hashes.iter().map(|hash| hash & 0xFFFF_FFFF).collect());
-            let high = same(hashes.iter().map(|hash| hash >> 32).collect());
+            let low = count_duplicates(hashes.iter().map(|hash| hash & 0xFFFF_FFFF).collect());
+            let high = count_duplicates(hashes.iter().map(|hash| hash >> 32).collect());
             assert!((80..=180).contains(&low) && (80..=180).contains(&high), "{places:?}: {low} {high}");
-            assert_eq!(same(hashes), 0, "{places:?}");
+            assert_eq!(count_duplicates(hashes), 0, "{places:?}");
         }
     }
 }

@@ -120,7 +120,7 @@ impl Subject<'_> {
 }
 
 /// Result of a check. The error describes the violation.
-pub type Finding = Result<(), String>;
+pub type CheckResult = Result<(), String>;
 
 /// An invariant. Each method is a hook for one kind of event, and may check the invariant then.
 pub trait Invariant: fmt::Debug {
@@ -128,63 +128,63 @@ pub trait Invariant: fmt::Debug {
     fn name(&self) -> &'static str;
 
     /// Called when a process has started.
-    fn started(&mut self, _at: &Subject<'_>) -> Finding {
+    fn started(&mut self, _at: &Subject<'_>) -> CheckResult {
         Ok(())
     }
 
     /// Called when a write has reached the store. `before` is the disk's previous state.
-    fn wrote(&mut self, _at: &Subject<'_>, _before: &Disk) -> Finding {
+    fn wrote(&mut self, _at: &Subject<'_>, _before: &Disk) -> CheckResult {
         Ok(())
     }
 
     /// Called when a process sends a message to a peer.
-    fn sent(&mut self, _at: &Subject<'_>, _message: &Envelope) -> Finding {
+    fn sent(&mut self, _at: &Subject<'_>, _message: &Envelope) -> CheckResult {
         Ok(())
     }
 
     /// Called when a process sends a reply to a client.
-    fn replied(&mut self, _at: &Subject<'_>, _message: &Envelope) -> Finding {
+    fn replied(&mut self, _at: &Subject<'_>, _message: &Envelope) -> CheckResult {
         Ok(())
     }
 
     /// Called when a value is committed. `committed` contains all earlier values.
-    fn chosen(&mut self, _committed: &CommittedLog, _chosen: &CommittedValue) -> Finding {
+    fn chosen(&mut self, _committed: &CommittedLog, _chosen: &CommittedValue) -> CheckResult {
         Ok(())
     }
 
     /// Like `sent`, with the receiver.
-    fn sent_to(&mut self, _at: &Subject<'_>, _to: usize, _message: &Envelope) -> Finding {
+    fn sent_to(&mut self, _at: &Subject<'_>, _to: usize, _message: &Envelope) -> CheckResult {
         Ok(())
     }
 
     /// Called when a process notifies its own watchers of changed keys.
-    fn told_watchers(
+    fn notified_watchers(
         &mut self,
         _at: &Subject<'_>,
         _committed: &CommittedLog,
         _changes: &[KvChange],
-    ) -> Finding {
+    ) -> CheckResult {
         Ok(())
     }
 
     /// Called when a daemon sends a message, which may arrive at any later time.
-    fn daemon_said(&mut self, _daemon: &ClientInfo, _message: &Message) {}
+    fn daemon_sent(&mut self, _daemon: &ClientInfo, _message: &Message) {}
 
     /// Called when a request reaches a process.
-    fn asked(&mut self, _at: &Subject<'_>, _id: u64, _request: &Request) {}
+    fn requested(&mut self, _at: &Subject<'_>, _id: u64, _request: &Request) {}
 
     /// Called when a process replies to a request. `code` is 0 for success.
-    fn answered(&mut self, _at: &Subject<'_>, _id: u64, _code: i32) -> Finding {
+    fn answered(&mut self, _at: &Subject<'_>, _id: u64, _code: i32) -> CheckResult {
         Ok(())
     }
 
     /// Called after a process has handled an event.
-    fn after_event(&mut self, _at: &Subject<'_>) -> Finding {
+    fn after_event(&mut self, _at: &Subject<'_>) -> CheckResult {
         Ok(())
     }
 
     /// Called when a removed monitor exits before its linger timeout.
-    fn left_early(&mut self, _at: &Subject<'_>) -> Finding {
+    fn left_early(&mut self, _at: &Subject<'_>) -> CheckResult {
         Ok(())
     }
 
@@ -192,7 +192,7 @@ pub trait Invariant: fmt::Debug {
     fn replaced(&mut self, _node: usize) {}
 
     /// Called when a process has exited. `before` is the disk's state until then.
-    fn ended(&mut self, _at: &Subject<'_>, _before: &Disk) -> Finding {
+    fn exited(&mut self, _at: &Subject<'_>, _before: &Disk) -> CheckResult {
         Ok(())
     }
 }
@@ -268,7 +268,7 @@ impl Invariants {
         &mut self,
         nodes: &[Node<P>],
         node: usize,
-        mut look: impl FnMut(&mut dyn Invariant, &Subject<'_>) -> Finding,
+        mut look: impl FnMut(&mut dyn Invariant, &Subject<'_>) -> CheckResult,
     ) -> Result<(), Violation> {
         let consensus = nodes[node].core().map(Process::consensus);
         let services = nodes[node].core().and_then(Process::services);
@@ -334,8 +334,8 @@ impl Invariants {
     }
 
     /// Records a message sent by a daemon.
-    pub fn daemon_said(&mut self, daemon: &ClientInfo, message: &Message) {
-        self.list.iter_mut().for_each(|invariant| invariant.daemon_said(daemon, message));
+    pub fn daemon_sent(&mut self, daemon: &ClientInfo, message: &Message) {
+        self.list.iter_mut().for_each(|invariant| invariant.daemon_sent(daemon, message));
     }
 
     /// Runs the checks for a reply to a client.
@@ -362,20 +362,20 @@ impl Invariants {
     }
 
     /// Runs the checks for changed keys that a process reports to its watchers.
-    pub fn told_watchers<P: Process>(
+    pub fn notified_watchers<P: Process>(
         &mut self,
         nodes: &[Node<P>],
         node: usize,
         changes: &[KvChange],
     ) -> Result<(), Violation> {
         let committed = std::mem::take(&mut self.committed);
-        let found = self.each(nodes, node, |invariant, at| invariant.told_watchers(at, &committed, changes));
+        let found = self.each(nodes, node, |invariant, at| invariant.notified_watchers(at, &committed, changes));
         self.committed = committed;
         found
     }
 
     /// Records a request that has reached a process.
-    pub fn asked<P: Process>(
+    pub fn requested<P: Process>(
         &mut self,
         nodes: &[Node<P>],
         node: usize,
@@ -383,7 +383,7 @@ impl Invariants {
         request: &Request,
     ) -> Result<(), Violation> {
         self.each(nodes, node, |invariant, at| {
-            invariant.asked(at, id, request);
+            invariant.requested(at, id, request);
             Ok(())
         })
     }
@@ -410,7 +410,7 @@ impl Invariants {
     }
 
     /// Runs the checks for a process that has exited, possibly by a power loss.
-    pub fn ended<P: Process>(
+    pub fn exited<P: Process>(
         &mut self,
         nodes: &[Node<P>],
         node: usize,
@@ -420,6 +420,6 @@ impl Invariants {
         if power_cut {
             self.disks.reload(node, &nodes[node].store);
         }
-        self.each(nodes, node, |invariant, at| invariant.ended(at, &before))
+        self.each(nodes, node, |invariant, at| invariant.exited(at, &before))
     }
 }

@@ -4,7 +4,7 @@
 //! chosen by the seed. The [`invariant`]s are checked after every event, and the clients' [`history`] at the end.
 //! docs/internals/testing.md explains how to read a failed run and how to extend the simulator.
 
-mod agenda;
+mod event_queue;
 pub mod clients;
 mod daemons;
 pub mod fault;
@@ -23,7 +23,7 @@ pub mod register;
 pub mod run;
 pub mod trace;
 pub mod users;
-pub mod whole;
+pub mod whole_monitor;
 pub mod wire;
 pub mod world;
 

@@ -11,7 +11,7 @@ use clap::{Parser, Subcommand};
 use mon_core::bug::Bug;
 use mon_sim::fault::Class;
 use mon_sim::mode::Mode;
-use mon_sim::run::{Report, keep_panics};
+use mon_sim::run::{Report, capture_panics};
 
 /// Runs constantly allocate and free small values. mimalloc makes them about 8% faster.
 #[global_allocator]
@@ -72,7 +72,7 @@ impl Arguments {
 fn main() -> ExitCode {
     let arguments = Arguments::parse();
     // Violations that are panics are part of the report.
-    keep_panics();
+    capture_panics();
     #[cfg(feature = "planted-bugs")]
     if !plant_named(&arguments) {
         return ExitCode::FAILURE;
@@ -139,12 +139,12 @@ fn replay(arguments: &Arguments, seed: u64) -> ExitCode {
     }
     println!(
         "{} voters, {} spares, {:?}, {:?}, {:?}",
-        plan.voters, plan.spares, plan.strategy, plan.weather, plan.menu
+        plan.voters, plan.spares, plan.strategy, plan.latencies, plan.fault_mix
     );
-    tell(&report, mode)
+    print_report(&report, mode)
 }
 
-fn tell(report: &Report, mode: Mode) -> ExitCode {
+fn print_report(report: &Report, mode: Mode) -> ExitCode {
     match &report.violation {
         None => {
             println!(
@@ -163,8 +163,8 @@ fn tell(report: &Report, mode: Mode) -> ExitCode {
         }
         Some(violation) => {
             println!("seed {} after {} events: {violation}", report.seed, report.events);
-            println!("commit: {}", std::env::var(COMMIT).as_deref().unwrap_or("unknown"));
-            let mode = mode.word();
+            println!("commit: {}", std::env::var(COMMIT_VARIABLE).as_deref().unwrap_or("unknown"));
+            let mode = mode.name();
             let (seed, events) = (report.seed, report.events_planned);
             println!("replay: cargo xtask sim --mode {mode} --seed {seed} --events {events} --minimize");
             ExitCode::FAILURE
@@ -174,7 +174,7 @@ fn tell(report: &Report, mode: Mode) -> ExitCode {
 
 /// The variable in which `cargo xtask sim` passes the Git commit. It is not compiled in, so that builds are
 /// reproducible.
-const COMMIT: &str = "MON_SIM_COMMIT";
+const COMMIT_VARIABLE: &str = "MON_SIM_COMMIT";
 
 /// One run in this many may leave a history that the checker cannot decide. The other invariants are still checked
 /// for it.
@@ -188,7 +188,7 @@ fn undecided(registers: usize) -> String {
 
 /// Results of many runs.
 #[derive(Default)]
-struct Sum {
+struct Totals {
     runs: u64,
     events: u64,
     operations: usize,
@@ -201,26 +201,26 @@ struct Sum {
 }
 
 /// Interval between progress reports.
-const PROGRESS: Duration = Duration::from_secs(10);
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(10);
 
 /// Reports progress periodically on standard error, because a run of the gate takes minutes.
 struct Progress {
     begun: Instant,
-    told: Instant,
+    last_report: Instant,
     seeds: u64,
 }
 
 impl Progress {
     fn new(seeds: u64) -> Self {
         let now = Instant::now();
-        Self { begun: now, told: now, seeds }
+        Self { begun: now, last_report: now, seeds }
     }
 
-    fn tell(&mut self, sum: &Sum) {
-        if self.told.elapsed() < PROGRESS {
+    fn report(&mut self, sum: &Totals) {
+        if self.last_report.elapsed() < PROGRESS_INTERVAL {
             return;
         }
-        self.told = Instant::now();
+        self.last_report = Instant::now();
         let took = self.begun.elapsed().as_secs_f64();
         let (runs, seeds, failed) = (sum.runs, self.seeds, sum.failed.len());
         let speed = sum.events as f64 / took;
@@ -241,9 +241,9 @@ fn run_many(
     seeds: std::ops::Range<u64>,
     failures: usize,
     bug: Option<Planted>,
-) -> Sum {
+) -> Totals {
     let next = AtomicU64::new(seeds.start);
-    let sum = Mutex::new((Sum::default(), Progress::new(seeds.end - seeds.start)));
+    let sum = Mutex::new((Totals::default(), Progress::new(seeds.end - seeds.start)));
     let jobs = arguments.jobs.unwrap_or_else(|| std::thread::available_parallelism().map_or(1, usize::from));
     std::thread::scope(|scope| {
         for _ in 0..jobs {
@@ -258,7 +258,7 @@ fn run_many(
                         return;
                     }
                     let plan = mode.plan(seed, arguments.events);
-                    let menu: Vec<Class> = plan.menu.weights.keys().copied().collect();
+                    let menu: Vec<Class> = plan.fault_mix.weights.keys().copied().collect();
                     #[cfg_attr(not(feature = "planted-bugs"), allow(unused_mut))]
                     let mut report = mode.run(plan.clone(), false);
                     #[cfg(feature = "planted-bugs")]
@@ -294,7 +294,7 @@ fn run_many(
                         }
                     }
                     if bug.is_none() {
-                        progress.tell(sum);
+                        progress.report(sum);
                     }
                 }
             });
@@ -326,7 +326,7 @@ fn swarm(arguments: &Arguments) -> ExitCode {
         }
     }
     for report in &sum.failed {
-        tell(report, arguments.mode());
+        print_report(report, arguments.mode());
     }
     if !sum.failed.is_empty() {
         return ExitCode::FAILURE;
@@ -372,7 +372,7 @@ fn bugs(arguments: &Arguments) -> ExitCode {
         let found = sum.failed.first().and_then(|report| report.violation.as_ref());
         missed += u32::from(found.is_none());
         let by = found.map_or("NOT FOUND", |violation| violation.invariant);
-        println!("{name:<28} {:<9} {:>6} {took:>8.1}  {by}", mode.word(), sum.runs);
+        println!("{name:<28} {:<9} {:>6} {took:>8.1}  {by}", mode.name(), sum.runs);
     }
     if missed > 0 { ExitCode::FAILURE } else { ExitCode::SUCCESS }
 }

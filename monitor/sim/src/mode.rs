@@ -25,7 +25,7 @@ impl Mode {
 
     /// Returns the mode's name on the command line.
     #[must_use]
-    pub fn word(self) -> &'static str {
+    pub fn name(self) -> &'static str {
         match self {
             Self::Consensus => "consensus",
             Self::Monitor => "monitor",
@@ -78,7 +78,7 @@ impl std::str::FromStr for Mode {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        let known = Self::ALL.into_iter().find(|mode| mode.word() == text);
+        let known = Self::ALL.into_iter().find(|mode| mode.name() == text);
         known.ok_or_else(|| format!("invalid mode '{text}': use consensus, monitor, wire or daemons"))
     }
 }

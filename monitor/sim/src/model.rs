@@ -43,18 +43,18 @@
 //! Not covered: client reads and replies, full syncs of learners, ceph-mon members, random election backoffs (they
 //! come from a fixed seed), and anything that needs a larger budget.
 
-mod book;
+mod ledger;
 mod catalogue;
 mod facts;
 mod member;
 mod queues;
 mod reduction;
-mod said;
+mod messages;
 mod scenario;
 mod search;
 mod state;
 
 pub use reduction::Reduction;
 pub use scenario::{Scenario, Start};
-pub use search::{Found, Search, Verdict};
+pub use search::{SearchResult, Search, Verdict};
 pub use state::{Budget, Step};

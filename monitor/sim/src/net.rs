@@ -21,7 +21,7 @@ pub struct Net {
     /// Pairs that are establishing a session.
     pub connecting: BTreeSet<Link>,
     /// Session generation of each link. Messages of an earlier generation never arrive.
-    number: BTreeMap<Link, u64>,
+    generation: BTreeMap<Link, u64>,
     /// When the last message on each link arrives, as messages do not overtake each other.
     pub arrival: BTreeMap<Link, Duration>,
     /// Messages that wait for a cut link or for a session, in order.
@@ -43,7 +43,7 @@ impl Net {
     }
 
     /// Undoes one cut of a link. Returns whether the link is now open.
-    pub fn mend(&mut self, link: Link) -> bool {
+    pub fn restore(&mut self, link: Link) -> bool {
         match self.cut.get_mut(&link) {
             Some(count) if *count > 1 => {
                 *count -= 1;
@@ -58,7 +58,7 @@ impl Net {
     }
 
     /// Undoes all cuts; returns the links that pass again.
-    pub fn mend_all(&mut self) -> Vec<Link> {
+    pub fn restore_all(&mut self) -> Vec<Link> {
         self.clogged.clear();
         std::mem::take(&mut self.cut).into_keys().collect()
     }
@@ -71,7 +71,7 @@ impl Net {
 
     /// Whether messages pass in both directions, which a new session requires.
     #[must_use]
-    pub fn is_whole(&self, a: usize, b: usize) -> bool {
+    pub fn passes_both_ways(&self, a: usize, b: usize) -> bool {
         self.passes((a, b)) && self.passes((b, a))
     }
 
@@ -83,8 +83,8 @@ impl Net {
 
     /// Returns the session generation of a link.
     #[must_use]
-    pub fn number(&self, link: Link) -> u64 {
-        self.number.get(&link).copied().unwrap_or(0)
+    pub fn generation(&self, link: Link) -> u64 {
+        self.generation.get(&link).copied().unwrap_or(0)
     }
 
     /// Opens a new session. Messages in flight in the old one are lost.
@@ -104,7 +104,7 @@ impl Net {
 
     /// Drops the messages in flight on a link.
     pub fn sever(&mut self, link: Link) {
-        *self.number.entry(link).or_default() += 1;
+        *self.generation.entry(link).or_default() += 1;
         self.held.remove(&link);
         self.stuck.remove(&link);
         // The dropped messages must not delay later ones.

@@ -31,7 +31,7 @@ pub struct Node<P> {
     /// The process, or `None` while it is down.
     pub process: Option<Running<P>>,
     /// Incarnation counter, incremented at every start and exit, to recognize events for an earlier process.
-    pub life: u64,
+    pub incarnation: u64,
     /// Whether the process is paused. Events wait meanwhile.
     pub paused: bool,
     /// Whether it follows as a learner while it is not in the map.
@@ -39,7 +39,7 @@ pub struct Node<P> {
     /// Whether it got `quorum exit`.
     pub exited: bool,
     /// When the administrator's last command arrives. The next one is sent after its reply.
-    pub orders_until: Duration,
+    pub commands_until: Duration,
     /// Gone for good: its disk is lost, or the member was removed.
     pub gone: bool,
     /// Until when the disk is slow.
@@ -103,7 +103,7 @@ impl Clock {
 
     fn mono(self, time: Duration) -> Duration {
         let ns = time.as_nanos() as u64;
-        let drift = share(ns, self.drift_ppm.unsigned_abs(), 1_000_000) as i64 * self.drift_ppm.signum();
+        let drift = mul_div(ns, self.drift_ppm.unsigned_abs(), 1_000_000) as i64 * self.drift_ppm.signum();
         Duration::from_nanos(self.offset_ns + ns.saturating_add_signed(drift))
     }
 
@@ -111,7 +111,7 @@ impl Clock {
     #[must_use]
     pub fn when(self, mono: Duration) -> Duration {
         let ns = (mono.as_nanos() as u64).saturating_sub(self.offset_ns);
-        let world = share(ns, 1_000_000, (1_000_000 + self.drift_ppm) as u64);
+        let world = mul_div(ns, 1_000_000, (1_000_000 + self.drift_ppm) as u64);
         let mut at = Duration::from_nanos(world);
         while self.mono(at) < mono {
             at += Duration::from_nanos(1);
@@ -121,7 +121,7 @@ impl Clock {
 }
 
 /// `ns * part / whole`, rounded down, in 64 bits, as clocks are read at every event.
-fn share(ns: u64, part: u64, whole: u64) -> u64 {
+fn mul_div(ns: u64, part: u64, whole: u64) -> u64 {
     ns / whole * part + ns % whole * part / whole
 }
 
@@ -134,11 +134,11 @@ impl<P> Node<P> {
             store: MemoryStore::new(),
             clock,
             process: None,
-            life: 0,
+            incarnation: 0,
             paused: false,
             learner: false,
             exited: false,
-            orders_until: Duration::ZERO,
+            commands_until: Duration::ZERO,
             gone: false,
             slow_until: Duration::ZERO,
             full: false,

@@ -9,7 +9,7 @@ use mon_types::monmap::ElectionStrategy;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
-use crate::fault::{Class, Menu};
+use crate::fault::{Class, FaultMix};
 use crate::focus::Focus;
 pub use mon_wire::auth::Mode as Frames;
 
@@ -18,7 +18,7 @@ pub type Micros = (u64, u64);
 
 /// Delays of network and disks.
 #[derive(Debug, Clone, Copy)]
-pub struct Weather {
+pub struct Latencies {
     /// One-way delay between machines.
     pub delay: Micros,
     /// A synced write.
@@ -27,9 +27,9 @@ pub struct Weather {
     pub write: Micros,
 }
 
-impl Weather {
+impl Latencies {
     /// A good local network and good disks.
-    pub const FAIR: Self = Self { delay: (50, 500), sync: (100, 1000), write: (5, 50) };
+    pub const FAST: Self = Self { delay: (50, 500), sync: (100, 1000), write: (5, 50) };
 }
 
 /// A run as planned.
@@ -43,7 +43,7 @@ pub struct Plan {
     /// The monitors' configuration.
     pub config: Config,
     pub strategy: ElectionStrategy,
-    pub weather: Weather,
+    pub latencies: Latencies,
     /// The msgr2 frame mode between monitors; `None` if sessions and frames are not simulated.
     pub frames: Option<Frames>,
     /// Whether messages are encoded and decoded in transit.
@@ -59,8 +59,8 @@ pub struct Plan {
     pub daemons: bool,
     pub focus: Focus,
     /// Longest pause of a client between two operations.
-    pub rest: Duration,
-    pub menu: Menu,
+    pub think_time_max: Duration,
+    pub fault_mix: FaultMix,
     /// Number of events in the first phase.
     pub events: u64,
     /// Sequence numbers of faults that are skipped, to minimize a failing run.
@@ -81,9 +81,9 @@ impl Plan {
             let least = rng.random_range(0..30_000);
             (least, least + rng.random_range(1_000..100_000))
         } else {
-            Weather::FAIR.delay
+            Latencies::FAST.delay
         };
-        let sync = if slow_disk { (500, rng.random_range(5_000..200_000)) } else { Weather::FAIR.sync };
+        let sync = if slow_disk { (500, rng.random_range(5_000..200_000)) } else { Latencies::FAST.sync };
         let strategies =
             [ElectionStrategy::Classic, ElectionStrategy::Disallow, ElectionStrategy::Connectivity];
         let mut config = config(&mut rng);
@@ -91,7 +91,7 @@ impl Plan {
             // A run has a fixed number of events, and most should not be heartbeats.
             config.heartbeat_interval = Duration::from_millis(250);
         }
-        let mut menu = Menu::choose(&mut rng);
+        let mut menu = FaultMix::choose(&mut rng);
         let mut drift_ppm = if rng.random_bool(0.5) { 0 } else { rng.random_range(1..1_000) };
         config.ceph_mon_rule = rng.random_bool(0.12);
         if config.ceph_mon_rule {
@@ -105,7 +105,7 @@ impl Plan {
             spares: rng.random_range(0..3),
             config,
             strategy: strategies[rng.random_range(0..3)],
-            weather: Weather { delay, sync, write: Weather::FAIR.write },
+            latencies: Latencies { delay, sync, write: Latencies::FAST.write },
             frames: None,
             as_bytes: rng.random_bool(0.15),
             drift_ppm,
@@ -114,8 +114,8 @@ impl Plan {
             users: 0,
             daemons: false,
             focus: Focus::None,
-            rest: Duration::from_millis(rng.random_range(10..400)),
-            menu,
+            think_time_max: Duration::from_millis(rng.random_range(10..400)),
+            fault_mix: menu,
             events,
             skipped: BTreeSet::new(),
             faults_max: u64::MAX,
@@ -140,12 +140,12 @@ impl Plan {
         // Few users produce few results. Not drawn from the generator, so that seeds keep their plans.
         services.results_packed_min = 1 + (self.seed % 3) as usize;
         if rng.random_bool(0.3) {
-            self.menu.weights.insert(Class::FullDisk, rng.random_range(1..10));
+            self.fault_mix.weights.insert(Class::FullDisk, rng.random_range(1..10));
         }
         // Use the rules for a quorum with a ceph-mon: leases, and every member must accept.
         self.config.ceph_mon_rule = rng.random_bool(0.2);
         self.focus = Focus::choose(&mut rng);
-        self.focus.shape(&mut self, &mut rng);
+        self.focus.apply_to(&mut self, &mut rng);
         self
     }
 }
@@ -154,7 +154,7 @@ impl Plan {
     /// Whether a machine's monitor emulates ceph-mon. In half of the runs with the ceph-mon rule only one in three
     /// does, and the others use the majority rule whenever their quorum excludes it.
     #[must_use]
-    pub fn plays_stock(&self, node: usize) -> bool {
+    pub fn emulates_ceph_mon(&self, node: usize) -> bool {
         let (mixed, which) = (self.seed % 2 == 1, self.seed / 2 % 3);
         self.config.ceph_mon_rule && (!mixed || node as u64 % 3 == which)
     }
@@ -164,9 +164,9 @@ impl Plan {
     pub fn with_daemons(mut self) -> Self {
         let mut rng = ChaCha8Rng::seed_from_u64(self.seed ^ 0x6461_656d_6f6e);
         (self.daemons, self.users, self.clients) = (true, 1, 1);
-        self.rest = Duration::from_secs(2);
+        self.think_time_max = Duration::from_secs(2);
         self.voters = self.voters.min(5);
-        self.menu.gap = self.menu.gap.max(Duration::from_millis(rng.random_range(500..5_000)));
+        self.fault_mix.gap = self.fault_mix.gap.max(Duration::from_millis(rng.random_range(500..5_000)));
         // In a quorum with a ceph-mon, a command may be applied twice.
         self.config.ceph_mon_rule = false;
         // Maps are large: a sync by a few bytes at a time would take the whole run.
@@ -195,7 +195,7 @@ impl Plan {
     pub fn without_services(mut self) -> Self {
         let mut rng = ChaCha8Rng::seed_from_u64(self.seed ^ 0x0066_6f63_7573);
         self.focus = Focus::choose_for_consensus(&mut rng);
-        self.focus.shape(&mut self, &mut rng);
+        self.focus.apply_to(&mut self, &mut rng);
         self
     }
 
@@ -206,7 +206,7 @@ impl Plan {
         let mut plan = if rng.random_bool(0.25) { self.with_users() } else { self };
         plan.frames = Some(if rng.random_bool(0.5) { Frames::Crc } else { Frames::Secure });
         // More broken connections, as this mode is about them.
-        plan.menu.weights.extend([(Class::Reset, 10), (Class::FalseDown, 5)]);
+        plan.fault_mix.weights.extend([(Class::Reset, 10), (Class::FalseDown, 5)]);
         plan
     }
 }

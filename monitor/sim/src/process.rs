@@ -59,7 +59,7 @@ pub trait Process: Sized {
     fn handle(&mut self, now: Now, store: &dyn KvRead, event: Event);
 
     /// Handles a request. The reply is an [`Effect::AdminReply`].
-    fn ask(&mut self, now: Now, store: &dyn KvRead, id: RequestId, request: Request);
+    fn handle_request(&mut self, now: Now, store: &dyn KvRead, id: RequestId, request: Request);
 
     /// Returns the outcome that a reply implies, or `None` if the operation certainly never happens.
     fn outcome(action: Action, reply: &CommandReply) -> Option<Outcome>;

@@ -27,7 +27,7 @@ const PREFIX: &str = "kv";
 const LEARNER: &str = "learner/";
 
 /// `CommandReply::code` of a request that was certainly not applied.
-const REFUSED: i32 = -11;
+const REJECTED: i32 = -11;
 
 /// `CommandReply::code` of a request that was in flight when the quorum was lost.
 const UNCERTAIN: i32 = -110;
@@ -99,7 +99,7 @@ impl Process for Registers {
         });
     }
 
-    fn ask(&mut self, now: Now, store: &dyn KvRead, id: RequestId, request: Request) {
+    fn handle_request(&mut self, now: Now, store: &dyn KvRead, id: RequestId, request: Request) {
         self.with_cx(now, store, |this, cx| {
             let in_quorum = this.consensus.view().is_some();
             let leads = this.consensus.view().is_some_and(|view| view.is_leader);
@@ -118,7 +118,7 @@ impl Process for Registers {
                     this.consensus.execute(cx, order)?;
                     reply(cx, id, CommandReply::default());
                 }
-                Request::Client(..) | Request::Members(_) | Request::Command(_) => refuse(cx, id),
+                Request::Client(..) | Request::Members(_) | Request::Command(_) => reject(cx, id),
             }
             this.settle(cx)
         });
@@ -173,7 +173,7 @@ impl Registers {
             let outcomes = self.consensus.take_outcomes();
             let mut busy = !outcomes.is_empty();
             for outcome in outcomes {
-                self.agreed(cx, outcome)?;
+                self.handle_outcome(cx, outcome)?;
             }
             if self.consensus.can_propose()
                 && (!self.waiting.is_empty() || self.consensus.last_committed() == Version(0))
@@ -189,7 +189,7 @@ impl Registers {
         }
     }
 
-    fn agreed(&mut self, cx: &mut Cx<'_>, outcome: Agreed) -> Result<(), Halt> {
+    fn handle_outcome(&mut self, cx: &mut Cx<'_>, outcome: Agreed) -> Result<(), Halt> {
         match outcome {
             Agreed::QuorumFormed(_) | Agreed::QuorumLost => {
                 // Writes in flight may be chosen later or never. Waiting writes were not applied.
@@ -198,10 +198,10 @@ impl Registers {
                     reply(cx, id, CommandReply { code: UNCERTAIN, ..CommandReply::default() });
                 }
                 for (id, _) in self.waiting.drain(..) {
-                    refuse(cx, id);
+                    reject(cx, id);
                 }
                 for (id, _) in std::mem::take(&mut self.reads).into_values().flatten() {
-                    refuse(cx, id);
+                    reject(cx, id);
                 }
             }
             Agreed::QuorumChanged(_) | Agreed::ElectionCalled | Agreed::Scrubbed(_) => {}
@@ -364,7 +364,7 @@ fn reply(cx: &mut Cx<'_>, request: RequestId, reply: CommandReply) {
     cx.out.push(Effect::AdminReply { request, reply });
 }
 
-fn refuse(cx: &mut Cx<'_>, request: RequestId) {
+fn reject(cx: &mut Cx<'_>, request: RequestId) {
     cx.out.log(Level::Debug, "rejected a request: no quorum, or not its leader");
-    reply(cx, request, CommandReply { code: REFUSED, ..CommandReply::default() });
+    reply(cx, request, CommandReply { code: REJECTED, ..CommandReply::default() });
 }

@@ -9,7 +9,7 @@ use crate::fault::Class;
 use crate::invariant::Violation;
 use crate::plan::Plan;
 use crate::process::Process;
-use crate::whole::register;
+use crate::whole_monitor::register;
 use crate::world::World;
 
 /// Result of a run.
@@ -39,7 +39,7 @@ pub struct Report {
 pub fn run<P: Process>(plan: Plan, readable: bool) -> Report {
     let (seed, events_planned) = (plan.seed, plan.events);
     let mut world: World<P> = World::new(plan, readable);
-    let undecided = catch_unwind(AssertUnwindSafe(|| live(&mut world))).unwrap_or_else(|_| {
+    let undecided = catch_unwind(AssertUnwindSafe(|| run_world(&mut world))).unwrap_or_else(|_| {
         world.violate("panic", PANIC.take());
         0
     });
@@ -59,19 +59,19 @@ pub fn run<P: Process>(plan: Plan, readable: bool) -> Report {
 }
 
 /// Runs the world to the end and checks its history. Returns the number of registers that could not be decided.
-fn live<P: Process>(world: &mut World<P>) -> usize {
-    while world.events < world.plan.events && world.violation.is_none() && world.now < LONGEST {
+fn run_world<P: Process>(world: &mut World<P>) -> usize {
+    while world.events < world.plan.events && world.violation.is_none() && world.now < SIMULATED_TIME_MAX {
         if !world.step() {
             break;
         }
     }
     if world.violation.is_none() {
-        world.settle_down();
+        world.heal_and_check();
     }
     if world.violation.is_some() {
         return 0;
     }
-    world.clients.give_up_all();
+    world.clients.abandon_all();
     let committed = world.invariants.committed();
     match world.clients.history.check(|key| committed.twice.contains(&register(key))) {
         Ok(undecided) => undecided.len(),
@@ -88,9 +88,9 @@ thread_local! {
 }
 
 /// Captures panics for the report, with their location, instead of printing them.
-pub fn keep_panics() {
+pub fn capture_panics() {
     std::panic::set_hook(Box::new(|info| PANIC.set(info.to_string())));
 }
 
 /// Maximum simulated duration of a run's fault phase.
-const LONGEST: Duration = Duration::from_secs(3600);
+const SIMULATED_TIME_MAX: Duration = Duration::from_secs(3600);

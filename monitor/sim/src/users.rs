@@ -35,7 +35,7 @@ pub struct Users {
     next_session: u64,
     next_tid: u64,
     /// The highest epoch of the monmap that a user has seen.
-    pub map_told: u64,
+    pub map_epoch_seen: u64,
     /// A lower bound on the config key version of the newest acknowledged write.
     pub kv_acknowledged: u64,
     /// The keys of entities, as users have seen them.
@@ -47,7 +47,7 @@ pub struct Users {
     /// Number of replies checked.
     pub answered: u64,
     /// Whether monitors recognize a resent request by its tid. False in a quorum with a ceph-mon.
-    pub known_again: bool,
+    pub detects_duplicates: bool,
 }
 
 #[derive(Debug)]
@@ -59,9 +59,9 @@ pub struct User {
     /// The current session.
     pub link: Option<Link>,
     /// Open requests by tid.
-    pub open: BTreeMap<u64, Asked>,
+    pub open: BTreeMap<u64, OpenRequest>,
     /// Requests to send again in the next session.
-    pub again: VecDeque<Asked>,
+    pub to_resend: VecDeque<OpenRequest>,
     /// Subscriptions.
     pub streams: BTreeMap<String, Stream>,
     /// The last values of registers that it has seen, with their revisions.
@@ -80,17 +80,17 @@ pub struct Link {
     pub session: SessionId,
     pub node: usize,
     /// The incarnation of the monitor's process.
-    pub life: u64,
+    pub incarnation: u64,
     pub since: Duration,
     /// When the last message from the user arrives.
-    pub arrival_there: Duration,
+    pub arrival_at_monitor: Duration,
     /// When the last message for the user arrives.
-    pub arrival_here: Duration,
+    pub arrival_at_client: Duration,
 }
 
 /// A request.
 #[derive(Debug, Clone)]
-pub struct Asked {
+pub struct OpenRequest {
     pub tid: u64,
     pub op: UserOp,
     /// The message.
@@ -103,7 +103,7 @@ pub struct Asked {
     /// The version of the key/value service when it was first sent.
     pub kv_version: u64,
     /// The highest epoch of the monmap that any user had seen by then.
-    pub map_told: u64,
+    pub map_epoch_seen: u64,
 }
 
 impl Users {
@@ -123,7 +123,7 @@ impl Users {
                 global_id: None,
                 link: None,
                 open: BTreeMap::new(),
-                again: VecDeque::new(),
+                to_resend: VecDeque::new(),
                 streams: BTreeMap::new(),
                 seen: BTreeMap::new(),
                 logged: 0,
@@ -145,33 +145,33 @@ impl Users {
         let session = SessionId(self.next_session);
         self.by_session.insert(session, user);
         self.list[user].link =
-            Some(Link { session, node, life, since: now, arrival_there: now, arrival_here: now });
+            Some(Link { session, node, incarnation: life, since: now, arrival_at_monitor: now, arrival_at_client: now });
         session
     }
 
     /// Disconnects a user. Requests that may be resent are kept. The others are returned, and their outcome stays
     /// unknown.
-    pub fn close(&mut self, user: usize) -> Vec<Asked> {
+    pub fn close(&mut self, user: usize) -> Vec<OpenRequest> {
         let this = &mut self.list[user];
         if let Some(link) = this.link.take() {
             self.by_session.remove(&link.session);
         }
         let may_ask_again =
-            |asked: &Asked| this.profile.permits(&asked.op) && asked.op.repeats() != Repeats::Never;
+            |asked: &OpenRequest| this.profile.permits(&asked.op) && asked.op.repeats() != Repeats::Never;
         let open = std::mem::take(&mut this.open).into_values();
         let (again, lost): (Vec<_>, Vec<_>) = open.partition(may_ask_again);
-        this.again.extend(again);
-        let forgotten = if self.known_again { Vec::new() } else { self.lose_track(user) };
+        this.to_resend.extend(again);
+        let forgotten = if self.detects_duplicates { Vec::new() } else { self.drop_unsafe_retries(user) };
         forgotten.into_iter().chain(lost).collect()
     }
 
     /// Records that monitors will not recognize a user's resent requests. Returns those that are then unsafe to
     /// resend, whose outcome stays unknown.
-    pub fn lose_track(&mut self, user: usize) -> Vec<Asked> {
-        let again = &mut self.list[user].again;
-        let safe = |asked: &Asked| asked.op.repeats() == Repeats::Always;
+    pub fn drop_unsafe_retries(&mut self, user: usize) -> Vec<OpenRequest> {
+        let again = &mut self.list[user].to_resend;
+        let safe = |asked: &OpenRequest| asked.op.repeats() == Repeats::Always;
         let (kept, lost): (Vec<_>, Vec<_>) = std::mem::take(again).into_iter().partition(safe);
-        again.extend(kept.into_iter().map(|asked| Asked { is_duplicated: true, ..asked }));
+        again.extend(kept.into_iter().map(|asked| OpenRequest { is_duplicated: true, ..asked }));
         lost
     }
 

@@ -81,9 +81,9 @@ pub struct Peer {
 
 /// What a process has received from another.
 #[derive(Debug, Default)]
-struct Heard {
+struct Received {
     last: u64,
-    stands: bool,
+    in_session: bool,
 }
 
 /// See the module documentation.
@@ -97,8 +97,8 @@ pub struct Wire {
     pub lines: BTreeMap<u64, Line>,
     next: u64,
     global_seqs: BTreeMap<usize, GlobalSeq>,
-    said: BTreeMap<Link, u64>,
-    heard: BTreeMap<Link, Heard>,
+    sent: BTreeMap<Link, u64>,
+    received: BTreeMap<Link, Received>,
 }
 
 impl Wire {
@@ -111,13 +111,13 @@ impl Wire {
             lines: BTreeMap::new(),
             next: 0,
             global_seqs: BTreeMap::new(),
-            said: BTreeMap::new(),
-            heard: BTreeMap::new(),
+            sent: BTreeMap::new(),
+            received: BTreeMap::new(),
         }
     }
 
     /// Returns a new ID for a connection attempt.
-    pub fn number(&mut self) -> u64 {
+    pub fn next_id(&mut self) -> u64 {
         self.next += 1;
         self.next
     }
@@ -182,7 +182,7 @@ impl Wire {
 
     /// Appends the link's next sequence number to a message.
     pub fn stamp(&mut self, link: Link, mut raw: RawMessage) -> RawMessage {
-        let number = self.said.entry(link).or_default();
+        let number = self.sent.entry(link).or_default();
         *number += 1;
         let mut data = BytesMut::from(&raw.data[..]);
         data.extend_from_slice(&number.to_le_bytes());
@@ -192,7 +192,7 @@ impl Wire {
 
     /// Records that a session has connected. `resumed` means that it continues an earlier one.
     pub fn opened(&mut self, link: Link, resumed: bool) {
-        self.heard.entry(link).or_default().stands &= resumed;
+        self.received.entry(link).or_default().in_session &= resumed;
     }
 
     /// Removes and checks the sequence number of a message received over `link`.
@@ -203,12 +203,12 @@ impl Wire {
         let split = raw.data.len().checked_sub(8).ok_or("a message lost its end")?;
         let number = raw.data.split_off(split);
         let number = u64::from_le_bytes(number[..].try_into().map_err(|_| "a message lost its end")?);
-        let heard = self.heard.entry(link).or_default();
+        let heard = self.received.entry(link).or_default();
         let last = std::mem::replace(&mut heard.last, number);
         if number <= last {
             return Err(format!("message {number} comes after {last}"));
         }
-        if std::mem::replace(&mut heard.stands, true) && number != last + 1 {
+        if std::mem::replace(&mut heard.in_session, true) && number != last + 1 {
             return Err(format!("message {number} comes after {last} in one session"));
         }
         Ok(raw)
@@ -217,7 +217,7 @@ impl Wire {
     /// Drops the sessions of a process that has exited.
     pub fn forget(&mut self, node: usize) {
         self.peers.retain(|(whose, _), _| *whose != node);
-        self.heard.retain(|(_, whose), _| *whose != node);
+        self.received.retain(|(_, whose), _| *whose != node);
         self.global_seqs.remove(&node);
     }
 }

@@ -4,7 +4,7 @@
 //! violation ends the run.
 
 mod ambush;
-mod asking;
+mod requests;
 mod command_checks;
 mod daemons;
 mod disk;
@@ -14,7 +14,7 @@ mod failover;
 mod faults;
 mod lease_cut;
 mod muted_leader;
-mod newcomer;
+mod learner_checks;
 mod refusal;
 mod scripted;
 mod sessions;
@@ -39,7 +39,7 @@ use mon_types::monmap::{MonInfo, MonMap};
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
-use crate::agenda::Agenda;
+use crate::event_queue::EventQueue;
 use crate::clients::Clients;
 use crate::fault::Class;
 use crate::invariant::{Invariants, Violation};
@@ -77,9 +77,9 @@ pub struct World<P> {
     /// Sessions and frames, in wire mode.
     wire: Option<Wire>,
     rng: ChaCha8Rng,
-    agenda: Agenda<SimEvent>,
+    event_queue: EventQueue<SimEvent>,
     next_request: u64,
-    calm: bool,
+    faults_ended: bool,
     /// The command check that is waiting for its reply.
     command_checks: command_checks::CommandCheck,
     /// When a change of the monmap was last requested.
@@ -118,9 +118,9 @@ impl<P: Process> World<P> {
             net: Net::default(),
             wire: plan.frames.map(Wire::new),
             rng,
-            agenda: Agenda::default(),
+            event_queue: EventQueue::default(),
             next_request: 0,
-            calm: false,
+            faults_ended: false,
             command_checks: command_checks::CommandCheck::default(),
             changed_at: Duration::ZERO,
             second: 0,
@@ -132,10 +132,10 @@ impl<P: Process> World<P> {
         }
         for client in 0..world.plan.clients {
             let at = world.now + Duration::from_millis(500);
-            world.plan_for(at, SimEvent::Client { client, after: 0 });
+            world.schedule(at, SimEvent::Client { client, after: 0 });
         }
         if world.plan.users > 0 {
-            world.invite_users();
+            world.create_users();
         }
         if world.plan.daemons {
             world.install_daemons();
@@ -156,17 +156,17 @@ impl<P: Process> World<P> {
     }
 
     /// Sends a request to a process.
-    pub fn ask(&mut self, node: usize, request: Request) -> u64 {
+    pub fn send_request(&mut self, node: usize, request: Request) -> u64 {
         self.next_request += 1;
         let id = self.next_request;
-        let mut at = self.now + self.micros(self.plan.weather.delay);
+        let mut at = self.now + self.random_duration(self.plan.latencies.delay);
         let machine = &mut self.nodes[node];
         if matches!(request, Request::Consensus(_)) {
-            at = at.max(machine.orders_until);
-            machine.orders_until = at;
+            at = at.max(machine.commands_until);
+            machine.commands_until = at;
         }
-        let life = machine.life;
-        self.plan_for(at, SimEvent::Asked { node, life, id, request: Box::new(request) });
+        let life = machine.incarnation;
+        self.schedule(at, SimEvent::Request { node, incarnation: life, id, request: Box::new(request) });
         id
     }
 
@@ -175,13 +175,13 @@ impl<P: Process> World<P> {
         let seed: [u8; 32] = self.rng.random();
         let mut config = self.plan.config.clone();
         config.learner = self.nodes[node].learner;
-        config.ceph_mon_rule = self.plan.plays_stock(node);
+        config.ceph_mon_rule = self.plan.emulates_ceph_mon(node);
         let machine = &mut self.nodes[node];
         if machine.process.is_some() || machine.gone {
             return;
         }
         self.trace.line(self.now, || format!("{} starts", name(node)));
-        machine.life += 1;
+        machine.incarnation += 1;
         machine.paused = false;
         match P::boot(machine.identity.clone(), config, seed, &machine.store) {
             Ok(core) => machine.process = Some(Running::new(core)),
@@ -205,7 +205,7 @@ impl<P: Process> World<P> {
 
     fn wake(&mut self, node: usize, life: u64) {
         let machine = &mut self.nodes[node];
-        let Some(process) = machine.process.as_mut().filter(|_| machine.life == life) else { return };
+        let Some(process) = machine.process.as_mut().filter(|_| machine.incarnation == life) else { return };
         process.wake = None;
         if machine.paused {
             return;
@@ -214,11 +214,11 @@ impl<P: Process> World<P> {
         if process.core.next_deadline().is_some_and(|due| due <= mono) {
             self.feed(node, Event::Deadline);
         } else {
-            self.plan_wake(node);
+            self.schedule_wake(node);
         }
     }
 
-    fn plan_wake(&mut self, node: usize) {
+    fn schedule_wake(&mut self, node: usize) {
         let machine = &mut self.nodes[node];
         let Some(process) = &mut machine.process else { return };
         let Some(due) = process.core.next_deadline() else { return };
@@ -226,8 +226,8 @@ impl<P: Process> World<P> {
         let at = machine.clock.when(due).max(self.now + Duration::from_micros(1));
         if process.wake.is_none_or(|planned| at < planned) {
             process.wake = Some(at);
-            let life = machine.life;
-            self.plan_for(at, SimEvent::Wake { node, life });
+            let life = machine.incarnation;
+            self.schedule(at, SimEvent::Wake { node, incarnation: life });
         }
     }
 
@@ -239,7 +239,7 @@ impl<P: Process> World<P> {
             process.inbox.push_back(event);
             return;
         }
-        self.note(node, &event);
+        self.trace_event(node, &event);
         self.turn(node, |driver| driver.feed(event));
     }
 
@@ -263,11 +263,11 @@ impl<P: Process> World<P> {
                 self.violate("halt", format!("{} halted: {halt}", name(node)));
             }
         }
-        self.end(node, false);
+        self.stop_process(node, false);
     }
 
     /// Detects message storms by counting events per simulated second.
-    fn note_storm(&mut self) {
+    fn detect_storm(&mut self) {
         let second = self.now.as_secs();
         if self.second != second {
             (self.second, self.in_second) = (second, 0);
@@ -278,7 +278,7 @@ impl<P: Process> World<P> {
         }
     }
 
-    fn note(&mut self, node: usize, event: &Event) {
+    fn trace_event(&mut self, node: usize, event: &Event) {
         self.trace.mix(self.now.as_nanos() as u64);
         self.trace.mix(node as u64);
         let word = match event {
@@ -307,12 +307,12 @@ impl<P: Process> World<P> {
         self.check(|_, _| Err(Violation { invariant, what }));
     }
 
-    fn micros(&mut self, (low, high): Micros) -> Duration {
+    fn random_duration(&mut self, (low, high): Micros) -> Duration {
         Duration::from_micros(self.rng.random_range(low..=high.max(low)))
     }
 
-    fn plan_for(&mut self, at: Duration, event: SimEvent) {
-        self.agenda.add(at, event);
+    fn schedule(&mut self, at: Duration, event: SimEvent) {
+        self.event_queue.add(at, event);
     }
 }
 
@@ -343,11 +343,11 @@ mod tests {
         let mut world = World::<Registers>::new(Plan::from_seed(434, 10), false);
         let given: Vec<u64> = (0..20)
             .flat_map(|_| [ConsensusCommand::QuorumExit, ConsensusCommand::QuorumEnter])
-            .map(|order| world.ask(0, Request::Consensus(order)))
+            .map(|order| world.send_request(0, Request::Consensus(order)))
             .collect();
-        let arriving: Vec<u64> = std::iter::from_fn(|| world.agenda.take_next())
+        let arriving: Vec<u64> = std::iter::from_fn(|| world.event_queue.take_next())
             .filter_map(|(_, event)| match event {
-                SimEvent::Asked { id, .. } => Some(id),
+                SimEvent::Request { id, .. } => Some(id),
                 _ => None,
             })
             .collect();

@@ -13,7 +13,7 @@ use stateright::semantics::{ConsistencyTester, LinearizabilityTester, Sequential
 struct Register(Option<Value>);
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
-enum Told {
+enum Returned {
     Written,
     Differed,
     Held(Option<Value>),
@@ -22,26 +22,26 @@ enum Told {
 impl SequentialSpec for Register {
     /// The action, and whether a failed swap omits the value that it found.
     type Op = (Action, bool);
-    type Ret = Told;
+    type Ret = Returned;
 
-    fn invoke(&mut self, (action, quiet): &(Action, bool)) -> Told {
+    fn invoke(&mut self, (action, quiet): &(Action, bool)) -> Returned {
         match *action {
-            Action::Read => Told::Held(self.0),
+            Action::Read => Returned::Held(self.0),
             Action::Write(value) => {
                 self.0 = Some(value);
-                Told::Written
+                Returned::Written
             }
             Action::Remove => {
                 self.0 = None;
-                Told::Written
+                Returned::Written
             }
-            Action::Swap(expected, _) if *quiet && self.0 != expected => Told::Differed,
+            Action::Swap(expected, _) if *quiet && self.0 != expected => Returned::Differed,
             Action::Swap(expected, value) => {
                 let held = self.0;
                 if held == expected {
                     self.0 = Some(value);
                 }
-                Told::Held(held)
+                Returned::Held(held)
             }
         }
     }
@@ -95,7 +95,7 @@ fn draw(rng: &mut ChaCha8Rng) -> Vec<Operation> {
     history
 }
 
-fn other_says(history: &[Operation]) -> bool {
+fn reference_verdict(history: &[Operation]) -> bool {
     let mut moments: Vec<(Duration, bool, &Operation)> = Vec::new();
     for operation in history {
         moments.push((operation.invoked, false, operation));
@@ -112,9 +112,9 @@ fn other_says(history: &[Operation]) -> bool {
             continue;
         }
         let returned = match operation.outcome {
-            Outcome::Written => Told::Written,
-            Outcome::Differed => Told::Differed,
-            Outcome::Held(held) => Told::Held(held),
+            Outcome::Written => Returned::Written,
+            Outcome::Differed => Returned::Differed,
+            Outcome::Held(held) => Returned::Held(held),
             Outcome::Unknown => unreachable!("unknown outcomes have no return"),
         };
         tester.on_return(operation.client, returned).unwrap();
@@ -128,7 +128,7 @@ fn two_checkers_agree() {
     let mut good = 0;
     for round in 0..20_000 {
         let history = draw(&mut rng);
-        let theirs = other_says(&history);
+        let theirs = reference_verdict(&history);
         let ours = check_key(&history);
         assert_ne!(ours, Ok(Verdict::Undecided), "round {round}: so few operations are always decided");
         assert_eq!(ours.is_ok(), theirs, "round {round}: {history:#?}");

@@ -1,8 +1,8 @@
 //! Explores the model's smallest scenarios completely. The larger ones are run by `cargo xtask model` and the gate.
 
-use mon_sim::model::{Budget, Found, Reduction, Scenario, Search, Start, Verdict};
+use mon_sim::model::{Budget, SearchResult, Reduction, Scenario, Search, Start, Verdict};
 
-fn search(start: Start, budget: Budget, reduction: Reduction) -> Found {
+fn search(start: Start, budget: Budget, reduction: Reduction) -> SearchResult {
     Search { states_max: 100_000, reduction }.run(&Scenario { name: "test", start, budget })
 }
 
@@ -31,6 +31,6 @@ fn a_reduced_search_is_complete_with_fewer_states() {
         assert_eq!(reduced.verdict, Verdict::Complete, "{reduced:?}");
         assert!(reduced.states < all.states, "{reduced:?} {all:?}");
         // The reduction skips no event of any member, only interleavings between members.
-        assert_eq!((reduced.members, reduced.asked), (all.members, all.asked));
+        assert_eq!((reduced.members, reduced.core_runs), (all.members, all.core_runs));
     }
 }

@@ -69,7 +69,7 @@ fn explore(search: Search, scenario: &Scenario, bug: Option<Bug>) -> bool {
     let seconds = start.elapsed().as_secs_f64();
     let mut text = format!(
         "{:<14} {:>10} states, {:>11} steps, depth {:>4}, {:>6} members asked {:>7} times, {seconds:>6.1} s: ",
-        scenario.name, found.states, found.steps, found.depth, found.members, found.asked,
+        scenario.name, found.states, found.steps, found.depth, found.members, found.core_runs,
     );
     text += &match &found.verdict {
         Verdict::Complete => "all states explored, no violation".to_owned(),

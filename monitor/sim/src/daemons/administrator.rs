@@ -11,8 +11,8 @@ use mon_types::message::{Envelope, MMonCommand, Message};
 use rand::RngExt;
 use serde_json::{Value, json};
 
-use super::{OSDS, Program, Turn, disk_of};
-use crate::invariant::Finding;
+use super::{OSDS, Program, Turn, osd_uuid};
+use crate::invariant::CheckResult;
 use crate::invariant::daemon_maps::DaemonMaps;
 use crate::node::fsid;
 
@@ -35,7 +35,7 @@ impl Program for Administrator {
             let cmd = vec![command.to_string()];
             let command =
                 MMonCommand { paxos: Default::default(), fsid: fsid(), cmd, input: Default::default() };
-            turn.said.push(Message::from(command).with_tid(*tid));
+            turn.outbox.push(Message::from(command).with_tid(*tid));
         }
     }
 
@@ -45,7 +45,7 @@ impl Program for Administrator {
         }
         let commands = match self.setup.front() {
             Some(step) => step.clone(),
-            None if turn.calm => repairs(turn.maps),
+            None if turn.faults_ended => repairs(turn.maps),
             None => self.change(turn),
         };
         for command in commands {
@@ -55,7 +55,7 @@ impl Program for Administrator {
         self.connected(turn);
     }
 
-    fn hear(&mut self, turn: &mut Turn<'_>, envelope: Envelope) -> Finding {
+    fn handle_message(&mut self, turn: &mut Turn<'_>, envelope: Envelope) -> CheckResult {
         let Message::MonCommandAck(ack) = envelope.message else {
             return Err(format!("{} was not requested", envelope.message.name()));
         };
@@ -69,7 +69,7 @@ impl Program for Administrator {
         Ok(())
     }
 
-    fn lacks(&self, _: &ClientInfo, maps: &DaemonMaps) -> Option<String> {
+    fn waiting_for(&self, _: &ClientInfo, maps: &DaemonMaps) -> Option<String> {
         if let Some(command) = self.open.values().chain(self.setup.iter().flatten()).next() {
             return Some(format!("has no answer to {command}"));
         }
@@ -88,7 +88,7 @@ impl Program for Administrator {
 
 impl Administrator {
     pub(super) fn new() -> Self {
-        let new = |id| json!({"prefix": "osd new", "uuid": disk_of(OsdId(id)).to_string(), "id": id});
+        let new = |id| json!({"prefix": "osd new", "uuid": osd_uuid(OsdId(id)).to_string(), "id": id});
         let place = |id| {
             let place = [format!("host=h{id}"), "root=default".into()];
             json!({"prefix": "osd crush create-or-move", "id": id, "weight": 1.0, "args": place})

@@ -6,7 +6,7 @@ use mon_types::message::{Envelope, MMgrBeacon, Message};
 use mon_types::mgrmap::MgrMap;
 
 use super::{Program, Turn};
-use crate::invariant::Finding;
+use crate::invariant::CheckResult;
 use crate::invariant::daemon_maps::DaemonMaps;
 use crate::node::fsid;
 
@@ -23,7 +23,7 @@ impl Program for Manager {
     }
 
     fn tick(&mut self, turn: &mut Turn<'_>) {
-        turn.say(MMgrBeacon {
+        turn.send(MMgrBeacon {
             fsid: fsid(),
             gid: turn.me.global_id.0,
             name: turn.me.entity.id.clone(),
@@ -34,7 +34,7 @@ impl Program for Manager {
         });
     }
 
-    fn hear(&mut self, turn: &mut Turn<'_>, envelope: Envelope) -> Finding {
+    fn handle_message(&mut self, turn: &mut Turn<'_>, envelope: Envelope) -> CheckResult {
         let Message::MgrMap(message) = envelope.message else {
             return Err(format!("{} was not requested", envelope.message.name()));
         };
@@ -53,7 +53,7 @@ impl Program for Manager {
         Ok(())
     }
 
-    fn lacks(&self, me: &ClientInfo, maps: &DaemonMaps) -> Option<String> {
+    fn waiting_for(&self, me: &ClientInfo, maps: &DaemonMaps) -> Option<String> {
         let Some(map) = maps.mgr.as_ref().filter(|map| map.available) else {
             return Some("sees no manager that is available".into());
         };

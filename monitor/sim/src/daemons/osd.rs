@@ -13,8 +13,8 @@ use mon_types::message::{
 };
 use rand::RngExt;
 
-use super::{Daemon, OSDS, Program, Turn, disk_of};
-use crate::invariant::Finding;
+use super::{Daemon, OSDS, Program, Turn, osd_uuid};
+use crate::invariant::CheckResult;
 use crate::invariant::daemon_maps::DaemonMaps;
 use crate::node::fsid;
 
@@ -34,7 +34,7 @@ impl Program for Osd {
         turn.subscribe("osdmap", self.epoch.next().0);
         turn.subscribe("osd_pg_creates", 0);
         for pg in &self.created {
-            turn.say(MOSDPGCreated { paxos: self.paxos(), pg: *pg });
+            turn.send(MOSDPGCreated { paxos: self.paxos(), pg: *pg });
         }
     }
 
@@ -48,26 +48,26 @@ impl Program for Osd {
             }
             return;
         }
-        if turn.calm {
+        if turn.faults_ended {
             return;
         }
         match turn.rng.random_range(0..100) {
             0..12 => self.report(turn, map),
-            12..24 => self.late_report.take().into_iter().for_each(|report| turn.say(report)),
-            24..28 => turn.say(MOSDAlive { paxos: self.paxos(), want: self.epoch }),
-            28..40 => turn.say(MOSDBeacon { paxos: self.paxos(), ..MOSDBeacon::default() }),
+            12..24 => self.late_report.take().into_iter().for_each(|report| turn.send(report)),
+            24..28 => turn.send(MOSDAlive { paxos: self.paxos(), want: self.epoch }),
+            28..40 => turn.send(MOSDBeacon { paxos: self.paxos(), ..MOSDBeacon::default() }),
             40 if Daemon::Osd(self.id).may_die() => self.stop(turn),
             _ => {}
         }
     }
 
-    fn hear(&mut self, turn: &mut Turn<'_>, envelope: Envelope) -> Finding {
+    fn handle_message(&mut self, turn: &mut Turn<'_>, envelope: Envelope) -> CheckResult {
         match envelope.message {
-            Message::OsdMap(message) => self.take_maps(turn.maps, &message),
+            Message::OsdMap(message) => self.handle_maps(turn.maps, &message),
             Message::OsdPgCreate2(order) => {
                 for pg in order.pgs.keys().map(|shard| shard.pg) {
                     if self.created.insert(pg) {
-                        turn.say(MOSDPGCreated { paxos: self.paxos(), pg });
+                        turn.send(MOSDPGCreated { paxos: self.paxos(), pg });
                     }
                 }
                 Ok(())
@@ -76,7 +76,7 @@ impl Program for Osd {
         }
     }
 
-    fn lacks(&self, me: &ClientInfo, maps: &DaemonMaps) -> Option<String> {
+    fn waiting_for(&self, me: &ClientInfo, maps: &DaemonMaps) -> Option<String> {
         match maps.osdmap() {
             Some(map) if map.epoch != self.epoch => {
                 Some(format!("has map {}, not {}", self.epoch, map.epoch))
@@ -104,17 +104,17 @@ impl Osd {
         let superblock = Superblock {
             cluster: fsid(),
             whoami: self.id,
-            osd: disk_of(self.id),
+            osd: osd_uuid(self.id),
             current_epoch: self.epoch,
             newest_map: self.epoch,
             ..Superblock::default()
         };
         let (cluster, osd_features) = (turn.me.addrs.clone(), turn.me.features);
-        turn.say(MOSDBoot { paxos: self.paxos(), superblock, cluster, osd_features, ..MOSDBoot::default() });
+        turn.send(MOSDBoot { paxos: self.paxos(), superblock, cluster, osd_features, ..MOSDBoot::default() });
     }
 
     fn stop(&self, turn: &mut Turn<'_>) {
-        turn.say(MOSDMarkMeDown {
+        turn.send(MOSDMarkMeDown {
             paxos: self.paxos(),
             fsid: fsid(),
             target: self.id,
@@ -148,13 +148,13 @@ impl Osd {
         };
         match turn.rng.random_bool(0.3) {
             true => self.late_report = Some(report),
-            false => turn.say(report),
+            false => turn.send(report),
         }
     }
 
     /// Handles OSD maps. They may arrive twice, and ahead of the subscription. The subscription itself must leave
     /// no gap, which `waiting_for` checks.
-    fn take_maps(&mut self, maps: &DaemonMaps, message: &MOSDMap) -> Finding {
+    fn handle_maps(&mut self, maps: &DaemonMaps, message: &MOSDMap) -> CheckResult {
         for (epoch, bytes) in &message.incremental_maps {
             let epoch = MapEpoch(*epoch);
             if maps.osd.get(&epoch).is_none_or(|stored| stored.incremental != bytes) {

@@ -12,7 +12,7 @@ use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
 use super::{Action, Operation, Outcome, Value};
-use crate::hash::Numbers;
+use crate::hash::FastHasher;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Contradiction {
@@ -92,7 +92,7 @@ struct Choice {
     /// The register's value before the preceding operation, if that had an unknown outcome.
     without: Option<Option<Value>>,
     /// Whether no alternative to this choice needs to be tried.
-    is_free: bool,
+    is_forced: bool,
 }
 
 struct Search<'a> {
@@ -135,7 +135,7 @@ impl<'a> Search<'a> {
     }
 
     fn run(mut self, most: usize) -> Result<Verdict, Contradiction> {
-        let mut tried: HashSet<_, BuildHasherDefault<Numbers>> = HashSet::default();
+        let mut tried: HashSet<_, BuildHasherDefault<FastHasher>> = HashSet::default();
         let mut taken = Taken::none_of(self.operations.len());
         let mut order: Vec<Choice> = Vec::new();
         let mut held: Option<Value> = None;
@@ -164,7 +164,7 @@ impl<'a> Search<'a> {
                 if let Some(next) = next
                     && tried.insert((taken.sum, next, then_without))
                 {
-                    order.push(Choice { call: at, held, unknowns, without, is_free: is_look(operation) });
+                    order.push(Choice { call: at, held, unknowns, without, is_forced: is_read_only(operation) });
                     held = next;
                     unknowns = false;
                     without = then_without;
@@ -195,7 +195,7 @@ impl<'a> Search<'a> {
                 taken.flip(self.entries[choice.call].operation);
                 self.put_back(choice.call);
                 at = self.entries[choice.call].next;
-                if !choice.is_free {
+                if !choice.is_forced {
                     break;
                 }
             }
@@ -263,7 +263,7 @@ fn step(held: Option<Value>, operation: &Operation) -> Option<Option<Value>> {
 
 /// Whether an operation changed nothing. If its result fits, it can be taken at once: any order that explains the
 /// rest stays valid when it is moved there.
-fn is_look(operation: &Operation) -> bool {
+fn is_read_only(operation: &Operation) -> bool {
     match (operation.action, operation.outcome) {
         (_, Outcome::Differed) | (Action::Read, Outcome::Held(_)) => true,
         (Action::Swap(expected, _), Outcome::Held(returned)) => expected != returned,
@@ -275,7 +275,7 @@ fn is_look(operation: &Operation) -> bool {
 fn depends(other: Option<Value>, held: Option<Value>, operation: &Operation) -> bool {
     match step(other, operation) {
         None => true,
-        Some(next) => !is_look(operation) && Some(next) != step(held, operation),
+        Some(next) => !is_read_only(operation) && Some(next) != step(held, operation),
     }
 }
 

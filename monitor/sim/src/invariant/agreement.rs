@@ -6,7 +6,7 @@ use mon_types::id::Version;
 use mon_types::kv::KvRead;
 
 use super::disks::hash;
-use super::{Disk, Finding, Invariant, Subject};
+use super::{Disk, CheckResult, Invariant, Subject};
 
 /// See the module documentation.
 #[derive(Debug, Default)]
@@ -19,7 +19,7 @@ impl Invariant for Agreement {
         "agreement"
     }
 
-    fn wrote(&mut self, at: &Subject<'_>, before: &Disk) -> Finding {
+    fn wrote(&mut self, at: &Subject<'_>, before: &Disk) -> CheckResult {
         let now = at.disk().seen;
         if now.in_sync || now.last == before.seen.last && !before.seen.in_sync {
             return Ok(());

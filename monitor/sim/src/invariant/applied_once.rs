@@ -10,10 +10,10 @@ use std::collections::BTreeMap;
 use mon_types::log::LogEntryKey;
 
 use super::committed_log::{CommittedLog, CommittedValue};
-use super::{Finding, Invariant};
+use super::{CheckResult, Invariant};
 
 /// The log service detects duplicates only among its newest entries, of which it keeps at least this many.
-const LOG_MEMORY: u64 = 50;
+const LOG_DEDUP_ENTRIES: u64 = 50;
 
 /// See the module documentation.
 #[derive(Debug, Default)]
@@ -28,7 +28,7 @@ impl Invariant for AppliedOnce {
         "applied once"
     }
 
-    fn chosen(&mut self, committed: &CommittedLog, chosen: &CommittedValue) -> Finding {
+    fn chosen(&mut self, committed: &CommittedLog, chosen: &CommittedValue) -> CheckResult {
         for id in &chosen.operations {
             if committed.operations.contains(id) {
                 return Err(format!("operation {id} is done again in value {}", chosen.version));
@@ -49,7 +49,7 @@ impl Invariant for AppliedOnce {
                 continue;
             }
             let before = self.logged.insert((entry.message.clone(), entry.key()), self.entries);
-            if before.is_some_and(|before| self.entries - before < LOG_MEMORY) {
+            if before.is_some_and(|before| self.entries - before < LOG_DEDUP_ENTRIES) {
                 return Err(format!("log entry '{}' is there twice", entry.message));
             }
         }
@@ -68,7 +68,7 @@ impl Invariant for Twice {
         "applied once"
     }
 
-    fn chosen(&mut self, _committed: &CommittedLog, chosen: &CommittedValue) -> Finding {
+    fn chosen(&mut self, _committed: &CommittedLog, chosen: &CommittedValue) -> CheckResult {
         for (version, delta) in &chosen.kv {
             for (key, value) in delta.iter().filter_map(|(key, value)| Some((key, value.as_ref()?))) {
                 if let Some(before) = self.set.insert((key.clone(), value.to_vec()), *version) {

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use mon_types::id::{Pn, Version};
 
-use super::{Disk, Finding, Invariant, Subject};
+use super::{Disk, CheckResult, Invariant, Subject};
 
 /// See the module documentation.
 #[derive(Debug, Default)]
@@ -18,7 +18,7 @@ impl Invariant for Ballots {
         "ballots"
     }
 
-    fn wrote(&mut self, at: &Subject<'_>, before: &Disk) -> Finding {
+    fn wrote(&mut self, at: &Subject<'_>, before: &Disk) -> CheckResult {
         let (version, pn, value) = at.disk().seen.pending;
         // A missing value was trimmed or deleted by a sync.
         if (version, pn, value) == before.seen.pending || version.0 == 0 || value == 0 {

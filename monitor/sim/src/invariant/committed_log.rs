@@ -150,7 +150,7 @@ impl CommittedValue {
         let mut chosen = Self { version, ..Self::default() };
         for op in value.ops() {
             match op {
-                Op::Put { prefix, key, value } => chosen.take(prefix, key, value)?,
+                Op::Put { prefix, key, value } => chosen.read_put(prefix, key, value)?,
                 Op::Erase { prefix, key } if prefix == "mon_config_key" => {
                     chosen.touched.insert(key.to_string());
                 }
@@ -160,7 +160,7 @@ impl CommittedValue {
         Ok(chosen)
     }
 
-    fn take(&mut self, prefix: &str, key: &str, value: &Bytes) -> Result<(), String> {
+    fn read_put(&mut self, prefix: &str, key: &str, value: &Bytes) -> Result<(), String> {
         let bad = |error: mon_types::encode::DecodeError| format!("{prefix}/{key} does not decode: {error}");
         let number = key.parse::<u64>();
         match (prefix, &number) {
@@ -189,7 +189,7 @@ impl CommittedValue {
                     }
                 }
             }
-            _ => self.daemon_maps.take(prefix, key, value).map_err(bad)?,
+            _ => self.daemon_maps.read_put(prefix, key, value).map_err(bad)?,
         }
         if key == "last_committed"
             && let Some(service) = SERVICES.into_iter().find(|service| *service == prefix)

@@ -42,7 +42,7 @@ impl DaemonMaps {
     }
 
     /// Reads a key that a value writes, if it holds one of these maps.
-    pub(super) fn take(&mut self, prefix: &str, key: &str, value: &Bytes) -> Result<(), DecodeError> {
+    pub(super) fn read_put(&mut self, prefix: &str, key: &str, value: &Bytes) -> Result<(), DecodeError> {
         let full = key.strip_prefix("full_");
         let Ok(epoch) = full.unwrap_or(key).parse().map(MapEpoch) else { return Ok(()) };
         match (prefix, full) {

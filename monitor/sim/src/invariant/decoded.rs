@@ -9,7 +9,7 @@ use mon_types::encode::Decode;
 use mon_types::kv::KvRead;
 
 use super::committed_log::SERVICES;
-use super::{Disk, Finding, Invariant, Subject};
+use super::{Disk, CheckResult, Invariant, Subject};
 use crate::register::stored_map;
 
 /// See the module documentation.
@@ -24,7 +24,7 @@ impl Invariant for Decoded {
         "decoded"
     }
 
-    fn wrote(&mut self, at: &Subject<'_>, before: &Disk) -> Finding {
+    fn wrote(&mut self, at: &Subject<'_>, before: &Disk) -> CheckResult {
         let now = at.disk().seen;
         if at.services.is_some() && !now.in_sync && now.last != before.seen.last {
             self.moved.push(at.node);
@@ -32,7 +32,7 @@ impl Invariant for Decoded {
         Ok(())
     }
 
-    fn after_event(&mut self, at: &Subject<'_>) -> Finding {
+    fn after_event(&mut self, at: &Subject<'_>) -> CheckResult {
         if !self.moved.contains(&at.node) {
             return Ok(());
         }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use mon_store::KvStore;
 use mon_types::id::Version;
 
-use super::{Disk, Finding, Invariant, Subject};
+use super::{Disk, CheckResult, Invariant, Subject};
 
 /// Replicated prefixes that are small enough to compare after each commit.
 const PREFIXES: [&str; 11] = [
@@ -39,7 +39,7 @@ impl Invariant for Digests {
         self.seen.remove(&node);
     }
 
-    fn wrote(&mut self, at: &Subject<'_>, before: &Disk) -> Finding {
+    fn wrote(&mut self, at: &Subject<'_>, before: &Disk) -> CheckResult {
         let now = at.disk().seen;
         if now.in_sync || now.last.0 == 0 || now.last == before.seen.last && !before.seen.in_sync {
             return Ok(());

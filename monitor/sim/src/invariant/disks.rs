@@ -68,7 +68,7 @@ impl Disks {
 
     pub(super) fn wrote(&mut self, node: usize, store: &MemoryStore, transaction: &Transaction, sync: bool) {
         let disk = self.slot(node);
-        disk.seen.read_again(store, transaction);
+        disk.seen.update_after_write(store, transaction);
         if sync {
             disk.durable = disk.seen;
         }
@@ -104,7 +104,7 @@ impl Facts {
     }
 
     /// Updates the state after a write.
-    fn read_again(&mut self, store: &MemoryStore, transaction: &Transaction) {
+    fn update_after_write(&mut self, store: &MemoryStore, transaction: &Transaction) {
         let (mut pending, mut map, mut sync) = (false, false, false);
         for op in transaction.ops() {
             let (prefix, key) = match op {
@@ -242,7 +242,7 @@ mod tests {
         writes.push(wipe);
         for write in writes {
             store.apply(std::slice::from_ref(&write), true).unwrap();
-            facts.read_again(&store, &write);
+            facts.update_after_write(&store, &write);
             assert_eq!(facts, Facts::read(&store), "after {write:?}");
         }
     }

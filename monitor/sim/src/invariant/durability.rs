@@ -3,7 +3,7 @@
 
 use mon_types::message::{Envelope, MMonPaxos, Message, PaxosOp, SyncOp};
 
-use super::{Facts, Finding, Invariant, Subject};
+use super::{Facts, CheckResult, Invariant, Subject};
 
 /// See the module documentation.
 #[derive(Debug, Default)]
@@ -14,7 +14,7 @@ impl Invariant for Durability {
         "durability"
     }
 
-    fn sent(&mut self, at: &Subject<'_>, message: &Envelope) -> Finding {
+    fn sent(&mut self, at: &Subject<'_>, message: &Envelope) -> CheckResult {
         let durable = at.disk().durable;
         match &message.message {
             Message::Paxos(m) => paxos(&durable, m),
@@ -33,7 +33,7 @@ impl Invariant for Durability {
     }
 }
 
-fn paxos(durable: &Facts, m: &MMonPaxos) -> Finding {
+fn paxos(durable: &Facts, m: &MMonPaxos) -> CheckResult {
     let version = m.last_committed.next();
     let promised = durable.accepted_pn >= m.pn;
     match m.op {

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use mon_types::id::Epoch;
 use mon_types::message::{ElectionOp, Envelope, Message};
 
-use super::{Finding, Invariant, Subject};
+use super::{CheckResult, Invariant, Subject};
 
 /// See the module documentation.
 #[derive(Debug, Default)]
@@ -19,12 +19,12 @@ impl Invariant for Exits {
         "exits"
     }
 
-    fn started(&mut self, at: &Subject<'_>) -> Finding {
+    fn started(&mut self, at: &Subject<'_>) -> CheckResult {
         self.left.remove(&at.node);
         Ok(())
     }
 
-    fn after_event(&mut self, at: &Subject<'_>) -> Finding {
+    fn after_event(&mut self, at: &Subject<'_>) -> CheckResult {
         match at.consensus.filter(|consensus| consensus.has_exited()) {
             Some(consensus) => _ = self.left.entry(at.node).or_insert_with(|| consensus.epoch()),
             None => _ = self.left.remove(&at.node),
@@ -32,7 +32,7 @@ impl Invariant for Exits {
         Ok(())
     }
 
-    fn sent(&mut self, at: &Subject<'_>, message: &Envelope) -> Finding {
+    fn sent(&mut self, at: &Subject<'_>, message: &Envelope) -> CheckResult {
         let (Some(left), Message::Election(m)) = (self.left.get(&at.node), &message.message) else {
             return Ok(());
         };

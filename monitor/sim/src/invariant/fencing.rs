@@ -10,7 +10,7 @@ use mon_types::id::MapEpoch;
 use mon_types::message::Message;
 
 use super::committed_log::{CommittedLog, CommittedValue};
-use super::{Finding, Invariant};
+use super::{CheckResult, Invariant};
 
 /// See the module documentation.
 #[derive(Debug, Default)]
@@ -23,7 +23,7 @@ impl Invariant for Fencing {
         "fencing"
     }
 
-    fn daemon_said(&mut self, _: &ClientInfo, message: &Message) {
+    fn daemon_sent(&mut self, _: &ClientInfo, message: &Message) {
         if let Message::MdsBeacon(beacon) = message
             && beacon.state == MdsState::STOPPED
         {
@@ -31,7 +31,7 @@ impl Invariant for Fencing {
         }
     }
 
-    fn chosen(&mut self, committed: &CommittedLog, chosen: &CommittedValue) -> Finding {
+    fn chosen(&mut self, committed: &CommittedLog, chosen: &CommittedValue) -> CheckResult {
         let (before, after) = (&committed.daemon_maps, &chosen.daemon_maps);
         let is_blocked = |addrs: &AddrVec, epoch: u32| {
             let stored = [after, before].into_iter().find_map(|maps| maps.osd.get(&MapEpoch(epoch)));

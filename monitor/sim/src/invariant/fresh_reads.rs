@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use mon_types::id::Version;
 
-use super::{Finding, Invariant, Subject};
+use super::{CheckResult, Invariant, Subject};
 use crate::history::Action;
 use crate::process::Request;
 
@@ -13,7 +13,7 @@ use crate::process::Request;
 #[derive(Debug, Default)]
 pub struct FreshReads {
     /// The newest version that a client knows of.
-    told: Version,
+    acked: Version,
     /// Open operations, with the version that clients knew when they arrived.
     open: BTreeMap<u64, (Action, Version)>,
 }
@@ -23,16 +23,16 @@ impl Invariant for FreshReads {
         "fresh reads"
     }
 
-    fn asked(&mut self, _at: &Subject<'_>, id: u64, request: &Request) {
+    fn requested(&mut self, _at: &Subject<'_>, id: u64, request: &Request) {
         match request {
             Request::Client(_, action) => {
-                self.open.insert(id, (*action, self.told));
+                self.open.insert(id, (*action, self.acked));
             }
             Request::Members(_) | Request::Consensus(_) | Request::Command(_) => {}
         }
     }
 
-    fn answered(&mut self, at: &Subject<'_>, id: u64, code: i32) -> Finding {
+    fn answered(&mut self, at: &Subject<'_>, id: u64, code: i32) -> CheckResult {
         let Some((action, told)) = self.open.remove(&id) else { return Ok(()) };
         let (shown, known) = (at.disk().seen.last, at.consensus.map(|consensus| consensus.last_committed()));
         match action {
@@ -46,7 +46,7 @@ impl Invariant for FreshReads {
                 Err(format!("acknowledges {known:?}, and shows {shown}"))
             }
             Action::Read | Action::Write(_) | Action::Remove | Action::Swap(..) => {
-                self.told = self.told.max(shown);
+                self.acked = self.acked.max(shown);
                 Ok(())
             }
         }

@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 use mon_core::consensus::Role;
 use mon_types::id::{Epoch, MapEpoch};
 
-use super::{Disk, Finding, Invariant, Subject};
+use super::{Disk, CheckResult, Invariant, Subject};
 use crate::node::name;
 
 /// See the module documentation.
@@ -35,12 +35,12 @@ impl Invariant for Leaders {
         "leaders"
     }
 
-    fn ended(&mut self, at: &Subject<'_>, _before: &Disk) -> Finding {
+    fn exited(&mut self, at: &Subject<'_>, _before: &Disk) -> CheckResult {
         self.now.remove(&at.node);
         Ok(())
     }
 
-    fn after_event(&mut self, at: &Subject<'_>) -> Finding {
+    fn after_event(&mut self, at: &Subject<'_>) -> CheckResult {
         self.now.remove(&at.node);
         let Some(consensus) = at.consensus else { return Ok(()) };
         let role = consensus.role();
@@ -74,7 +74,7 @@ impl Invariant for Leaders {
 }
 
 impl Leaders {
-    fn leads(&mut self, node: usize, term: Term) -> Finding {
+    fn leads(&mut self, node: usize, term: Term) -> CheckResult {
         let Term { epoch, map, .. } = term;
         let first = *self.first.entry((epoch, map)).or_insert(node);
         if first != node {

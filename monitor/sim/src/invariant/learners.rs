@@ -2,7 +2,7 @@
 
 use mon_types::message::{ElectionOp, Envelope, Message, PaxosOp};
 
-use super::{Finding, Invariant, Subject};
+use super::{CheckResult, Invariant, Subject};
 
 /// See the module documentation.
 #[derive(Debug, Default)]
@@ -13,7 +13,7 @@ impl Invariant for Learners {
         "learners"
     }
 
-    fn sent(&mut self, at: &Subject<'_>, message: &Envelope) -> Finding {
+    fn sent(&mut self, at: &Subject<'_>, message: &Envelope) -> CheckResult {
         let Some(consensus) = at.consensus.filter(|consensus| consensus.rank().is_none()) else {
             return Ok(());
         };

@@ -9,7 +9,7 @@ use mon_types::message::{Envelope, Message, ProbeOp};
 use mon_types::monmap::MonMap;
 
 use super::disks::hash;
-use super::{Disk, Finding, Invariant, Subject};
+use super::{Disk, CheckResult, Invariant, Subject};
 use crate::node::index_of;
 
 /// See the module documentation.
@@ -21,7 +21,7 @@ impl Invariant for Leavers {
         "leavers"
     }
 
-    fn sent(&mut self, at: &Subject<'_>, message: &Envelope) -> Finding {
+    fn sent(&mut self, at: &Subject<'_>, message: &Envelope) -> CheckResult {
         let Message::Probe(m) = &message.message else { return Ok(()) };
         let Disk { seen, durable } = at.disk();
         // A monmap from a peer, or from an unfinished sync, is passed on before it is written. It does not count
@@ -38,7 +38,7 @@ impl Invariant for Leavers {
         }
     }
 
-    fn left_early(&mut self, at: &Subject<'_>) -> Finding {
+    fn left_early(&mut self, at: &Subject<'_>) -> CheckResult {
         let Some(map) = at.consensus.map(|consensus| consensus.monmap()) else { return Ok(()) };
         let last = at.disk().seen.last;
         // A memory store cannot fail.

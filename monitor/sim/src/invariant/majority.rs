@@ -10,7 +10,7 @@ use mon_types::message::{Envelope, Message, PaxosOp};
 use mon_types::monmap::MonMap;
 
 use super::disks::hash;
-use super::{Disk, Disks, Finding, Invariant, Subject};
+use super::{Disk, Disks, CheckResult, Invariant, Subject};
 use crate::node::index_of;
 
 /// See the module documentation.
@@ -22,7 +22,7 @@ pub struct Majority {
     /// Values that were seen early.
     waiting: BTreeMap<Version, bytes::Bytes>,
     /// Proposed values, to resolve commits that carry no value.
-    offered: BTreeMap<(Version, Pn), bytes::Bytes>,
+    proposed: BTreeMap<(Version, Pn), bytes::Bytes>,
 }
 
 impl Invariant for Majority {
@@ -30,7 +30,7 @@ impl Invariant for Majority {
         "majority"
     }
 
-    fn started(&mut self, at: &Subject<'_>) -> Finding {
+    fn started(&mut self, at: &Subject<'_>) -> CheckResult {
         if self.members.is_empty()
             && let Some(consensus) = at.consensus
         {
@@ -39,18 +39,18 @@ impl Invariant for Majority {
         Ok(())
     }
 
-    fn sent(&mut self, at: &Subject<'_>, message: &Envelope) -> Finding {
+    fn sent(&mut self, at: &Subject<'_>, message: &Envelope) -> CheckResult {
         let Message::Paxos(m) = &message.message else { return Ok(()) };
         if m.op == PaxosOp::Begin {
-            self.offered.retain(|(version, _), _| *version > self.newest);
-            self.offered.extend(m.values.iter().map(|(version, value)| ((*version, m.pn), value.clone())));
+            self.proposed.retain(|(version, _), _| *version > self.newest);
+            self.proposed.extend(m.values.iter().map(|(version, value)| ((*version, m.pn), value.clone())));
         }
         if m.op != PaxosOp::Commit {
             return Ok(());
         }
         let mut values = m.values.clone();
         if values.is_empty() && m.last_committed > self.newest {
-            let offered = self.offered.get(&(m.last_committed, m.pn));
+            let offered = self.proposed.get(&(m.last_committed, m.pn));
             let offered = offered
                 .ok_or_else(|| format!("commits {}, and offered none under {}", m.last_committed, m.pn))?;
             values.insert(m.last_committed, offered.clone());
@@ -65,10 +65,10 @@ impl Invariant for Majority {
                 self.waiting.insert(*version, value.clone());
             }
         }
-        self.look(at.disks)
+        self.check_waiting(at.disks)
     }
 
-    fn wrote(&mut self, at: &Subject<'_>, _before: &Disk) -> Finding {
+    fn wrote(&mut self, at: &Subject<'_>, _before: &Disk) -> CheckResult {
         let now = at.disk().seen;
         if now.in_sync || now.last <= self.newest {
             return Ok(());
@@ -78,14 +78,14 @@ impl Invariant for Majority {
                 self.waiting.insert(Version(version), value);
             }
         }
-        self.look(at.disks)
+        self.check_waiting(at.disks)
     }
 }
 
 impl Majority {
     /// Checks that a majority has accepted a value under the leader's proposal number or a later one, when the
     /// leader announces it as chosen. An accept under an earlier number does not count.
-    fn accepted_under(&self, at: &Subject<'_>, version: Version, pn: Pn, value: u64) -> Finding {
+    fn accepted_under(&self, at: &Subject<'_>, version: Version, pn: Pn, value: u64) -> CheckResult {
         let accepted = |name: &&String| {
             let facts = at.disks.of(index_of(name)).durable;
             facts.last >= version || facts.holds(version, value) && (facts.pending.1 >= pn || facts.in_sync)
@@ -99,13 +99,13 @@ impl Majority {
         }
     }
 
-    fn look(&mut self, disks: &Disks) -> Finding {
+    fn check_waiting(&mut self, disks: &Disks) -> CheckResult {
         while let Some(value) = self.waiting.remove(&self.newest.next()) {
             let version = self.newest.next();
             let known = hash(&value);
             let has = |name: &&String| disks.of(index_of(name)).durable.holds(version, known);
             let holders: BTreeSet<&String> = self.members.iter().filter(has).collect();
-            let map = map_in(&value);
+            let map = find_monmap(&value);
             // With two members, phase 1 includes both. So the remaining one may commit the removal of the other.
             let survives = self.members.len() == 2
                 && map.as_ref().is_some_and(|map| {
@@ -138,7 +138,7 @@ impl Majority {
 }
 
 /// Returns the monmap in a value, if any.
-pub(crate) fn map_in(value: &[u8]) -> Option<MonMap> {
+pub(crate) fn find_monmap(value: &[u8]) -> Option<MonMap> {
     let changes = Transaction::from_bytes(value).ok()?;
     changes.ops().iter().rev().find_map(|op| match op {
         Op::Put { prefix, key, value } if prefix == "monmap" && key.parse::<u64>().is_ok() => {

@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 
 use super::committed_log::{CommittedLog, CommittedValue};
-use super::{Finding, Invariant};
+use super::{CheckResult, Invariant};
 
 /// See the module documentation.
 #[derive(Debug, Default)]
@@ -17,7 +17,7 @@ impl Invariant for MapChanges {
         "map changes"
     }
 
-    fn chosen(&mut self, committed: &CommittedLog, chosen: &CommittedValue) -> Finding {
+    fn chosen(&mut self, committed: &CommittedLog, chosen: &CommittedValue) -> CheckResult {
         let epoch = committed.map_epoch();
         for id in &chosen.operations {
             let expected = id.rsplit_once("-e").and_then(|(_, epoch)| epoch.parse::<u64>().ok());

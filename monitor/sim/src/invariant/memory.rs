@@ -2,7 +2,7 @@
 
 use mon_core::consensus::Role;
 
-use super::{Finding, Invariant, Subject};
+use super::{CheckResult, Invariant, Subject};
 
 /// See the module documentation.
 #[derive(Debug, Default)]
@@ -13,7 +13,7 @@ impl Invariant for Memory {
         "memory"
     }
 
-    fn after_event(&mut self, at: &Subject<'_>) -> Finding {
+    fn after_event(&mut self, at: &Subject<'_>) -> CheckResult {
         let Some(consensus) = at.consensus else { return Ok(()) };
         let (disk, last) = (at.disk().seen, consensus.last_committed());
         let counts = match consensus.role() {

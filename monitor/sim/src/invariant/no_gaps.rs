@@ -3,7 +3,7 @@
 
 use mon_types::kv::KvRead;
 
-use super::{Disk, Finding, Invariant, Subject};
+use super::{Disk, CheckResult, Invariant, Subject};
 
 /// See the module documentation.
 #[derive(Debug, Default)]
@@ -17,16 +17,16 @@ impl Invariant for NoGaps {
         "no gaps"
     }
 
-    fn started(&mut self, at: &Subject<'_>) -> Finding {
+    fn started(&mut self, at: &Subject<'_>) -> CheckResult {
         let now = at.disk().seen;
-        if now.in_sync { Ok(()) } else { whole(at, now.first.0.max(1), now.last.0) }
+        if now.in_sync { Ok(()) } else { check_range(at, now.first.0.max(1), now.last.0) }
     }
 
     fn replaced(&mut self, node: usize) {
         self.floors.remove(&node);
     }
 
-    fn wrote(&mut self, at: &Subject<'_>, before: &Disk) -> Finding {
+    fn wrote(&mut self, at: &Subject<'_>, before: &Disk) -> CheckResult {
         let (now, old) = (at.disk().seen, before.seen);
         if now.in_sync {
             if !old.in_sync {
@@ -40,7 +40,7 @@ impl Invariant for NoGaps {
             if now.last.0 < floor {
                 return Err(format!("a sync ends at {}, before what was there: {floor}", now.last));
             }
-            return whole(at, now.first.0.max(1), now.last.0);
+            return check_range(at, now.first.0.max(1), now.last.0);
         }
         if now.last < old.last || now.first < old.first {
             return Err(format!("{}..{} became {}..{}", old.first, old.last, now.first, now.last));
@@ -48,14 +48,14 @@ impl Invariant for NoGaps {
         if now.first > now.last {
             return Err(format!("the first version {} is after the last {}", now.first, now.last));
         }
-        whole(at, now.first.0.max(old.last.0 + 1), now.last.0)?;
+        check_range(at, now.first.0.max(old.last.0 + 1), now.last.0)?;
         // Trimming removes whole versions, the oldest first.
-        if now.first > old.first { whole(at, now.first.0, now.first.0) } else { Ok(()) }
+        if now.first > old.first { check_range(at, now.first.0, now.first.0) } else { Ok(()) }
     }
 }
 
 /// Checks that every version in `from..=to` has a value.
-fn whole(at: &Subject<'_>, from: u64, to: u64) -> Finding {
+fn check_range(at: &Subject<'_>, from: u64, to: u64) -> CheckResult {
     for version in from..=to {
         if !at.store.read("paxos", &version.to_string()).is_ok_and(|value| value.is_some()) {
             return Err(format!("committed version {version} of {from}..{to} is missing"));

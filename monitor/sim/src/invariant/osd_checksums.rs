@@ -8,7 +8,7 @@ use mon_types::encode::Decode;
 use mon_types::id::MapEpoch;
 
 use super::committed_log::{CommittedLog, CommittedValue};
-use super::{Finding, Invariant, Subject};
+use super::{CheckResult, Invariant, Subject};
 
 /// See the module documentation.
 #[derive(Debug, Default)]
@@ -23,7 +23,7 @@ impl Invariant for OsdChecksums {
         "osdmap checksums"
     }
 
-    fn chosen(&mut self, committed: &CommittedLog, chosen: &CommittedValue) -> Finding {
+    fn chosen(&mut self, committed: &CommittedLog, chosen: &CommittedValue) -> CheckResult {
         for (epoch, stored) in &chosen.daemon_maps.osd {
             let step = Incremental::from_bytes(&stored.incremental).map_err(|error| error.to_string())?;
             let before = committed.daemon_maps.osdmap().cloned().unwrap_or_default();
@@ -36,12 +36,12 @@ impl Invariant for OsdChecksums {
         Ok(())
     }
 
-    fn started(&mut self, at: &Subject<'_>) -> Finding {
+    fn started(&mut self, at: &Subject<'_>) -> CheckResult {
         self.compared.remove(&at.node);
         Ok(())
     }
 
-    fn after_event(&mut self, at: &Subject<'_>) -> Finding {
+    fn after_event(&mut self, at: &Subject<'_>) -> CheckResult {
         let Some(map) = at.services.map(|services| services.osdmap()) else { return Ok(()) };
         let is_new = map.epoch > MapEpoch(0) && self.compared.insert(at.node, map.epoch) != Some(map.epoch);
         match is_new && checksum(map) != self.committed.get(&map.epoch).copied() {

@@ -13,17 +13,17 @@ use mon_types::message::Message;
 use mon_types::message::osd::FailureFlags;
 
 use super::committed_log::{CommittedLog, CommittedValue};
-use super::{Finding, Invariant};
+use super::{CheckResult, Invariant};
 
 /// See the module documentation.
 #[derive(Debug, Default)]
 pub struct OsdDowns {
-    said: BTreeMap<OsdId, Said>,
+    reports: BTreeMap<OsdId, OsdReports>,
 }
 
 /// The messages about one OSD that monitors were sent.
 #[derive(Debug, Default)]
-struct Said {
+struct OsdReports {
     booted_at: BTreeSet<AddrVec>,
     stopped_at: BTreeSet<AddrVec>,
     /// The newest map epoch in which a peer reported a refused connection.
@@ -32,7 +32,7 @@ struct Said {
     missed: BTreeMap<String, MapEpoch>,
 }
 
-impl Said {
+impl OsdReports {
     fn is_cause(&self, osd: &Osd) -> bool {
         self.stopped_at.contains(&osd.addrs.client)
             || self.booted_at.len() > 1
@@ -46,16 +46,16 @@ impl Invariant for OsdDowns {
         "osds down"
     }
 
-    fn daemon_said(&mut self, daemon: &ClientInfo, message: &Message) {
+    fn daemon_sent(&mut self, daemon: &ClientInfo, message: &Message) {
         match message {
             Message::OsdBoot(boot) => {
-                self.said.entry(boot.superblock.whoami).or_default().booted_at.insert(daemon.addrs.clone());
+                self.reports.entry(boot.superblock.whoami).or_default().booted_at.insert(daemon.addrs.clone());
             }
             Message::OsdMarkMeDown(stop) => {
-                self.said.entry(stop.target).or_default().stopped_at.insert(stop.target_addrs.clone());
+                self.reports.entry(stop.target).or_default().stopped_at.insert(stop.target_addrs.clone());
             }
             Message::OsdFailure(report) if report.flags.contains(FailureFlags::FAILED) => {
-                let said = self.said.entry(report.target).or_default();
+                let said = self.reports.entry(report.target).or_default();
                 let newest = match report.flags.contains(FailureFlags::IMMEDIATE) {
                     true => &mut said.refused,
                     false => said.missed.entry(daemon.entity.id.clone()).or_default(),
@@ -66,12 +66,12 @@ impl Invariant for OsdDowns {
         }
     }
 
-    fn chosen(&mut self, committed: &CommittedLog, chosen: &CommittedValue) -> Finding {
+    fn chosen(&mut self, committed: &CommittedLog, chosen: &CommittedValue) -> CheckResult {
         let Some((before, after)) = committed.daemon_maps.osdmap().zip(chosen.daemon_maps.osdmap()) else {
             return Ok(());
         };
         for (id, osd) in before.existing().filter(|(id, osd)| osd.is_up() && !after.is_up(*id)) {
-            let said = self.said.entry(id).or_default();
+            let said = self.reports.entry(id).or_default();
             if !said.is_cause(osd) {
                 let (since, epoch) = (osd.info.up_from, after.epoch);
                 return Err(format!(

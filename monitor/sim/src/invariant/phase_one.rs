@@ -8,15 +8,15 @@ use mon_types::id::{Epoch, Pn, Version};
 use mon_types::message::{Envelope, Message, PaxosOp};
 
 use super::disks::hash;
-use super::{Finding, Invariant, Subject};
+use super::{CheckResult, Invariant, Subject};
 use crate::node::index_of;
 
 /// See the module documentation.
 #[derive(Debug, Default)]
 pub struct PhaseOne {
-    offered: BTreeMap<(Version, Pn), u64>,
+    proposed: BTreeMap<(Version, Pn), u64>,
     beats: BTreeMap<(Epoch, u64), Pn>,
-    asked: BTreeSet<(Epoch, Pn)>,
+    collects: BTreeSet<(Epoch, Pn)>,
     /// The term in which each machine promised a number.
     promised: BTreeMap<(usize, Pn), Epoch>,
 }
@@ -26,7 +26,7 @@ impl Invariant for PhaseOne {
         "phase one"
     }
 
-    fn sent(&mut self, at: &Subject<'_>, message: &Envelope) -> Finding {
+    fn sent(&mut self, at: &Subject<'_>, message: &Envelope) -> CheckResult {
         let Some(consensus) = at.consensus else { return Ok(()) };
         match &message.message {
             Message::Paxos(m) if m.op == PaxosOp::Begin => {
@@ -38,16 +38,16 @@ impl Invariant for PhaseOne {
                     return Err(format!("offers {version} under {}, to which {count} have promised", m.pn));
                 }
                 let value = hash(value);
-                match *self.offered.entry((*version, m.pn)).or_insert(value) == value {
+                match *self.proposed.entry((*version, m.pn)).or_insert(value) == value {
                     true => Ok(()),
                     false => Err(format!("offers a second value for {version} under {}", m.pn)),
                 }
             }
             Message::Paxos(m) if m.op == PaxosOp::Collect => {
-                self.asked.insert((m.epoch, m.pn));
+                self.collects.insert((m.epoch, m.pn));
                 Ok(())
             }
-            Message::Paxos(m) if m.op == PaxosOp::Last && self.asked.contains(&(m.epoch, m.pn)) => {
+            Message::Paxos(m) if m.op == PaxosOp::Last && self.collects.contains(&(m.epoch, m.pn)) => {
                 match *self.promised.entry((at.node, m.pn)).or_insert(m.epoch) {
                     first if first == m.epoch => Ok(()),
                     first => Err(format!("promises {} in epoch {first}, and again in {}", m.pn, m.epoch)),

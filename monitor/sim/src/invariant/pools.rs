@@ -9,7 +9,7 @@ use mon_osdmap::{PgId, PoolId};
 use mon_types::message::Message;
 
 use super::committed_log::{CommittedLog, CommittedValue};
-use super::{Finding, Invariant};
+use super::{CheckResult, Invariant};
 
 /// See the module documentation.
 #[derive(Debug, Default)]
@@ -24,13 +24,13 @@ impl Invariant for Pools {
         "pools"
     }
 
-    fn daemon_said(&mut self, _: &ClientInfo, message: &Message) {
+    fn daemon_sent(&mut self, _: &ClientInfo, message: &Message) {
         if let Message::OsdPgCreated(created) = message {
             self.created.insert(created.pg);
         }
     }
 
-    fn chosen(&mut self, _: &CommittedLog, chosen: &CommittedValue) -> Finding {
+    fn chosen(&mut self, _: &CommittedLog, chosen: &CommittedValue) -> CheckResult {
         let Some(map) = chosen.daemon_maps.osdmap() else { return Ok(()) };
         for (id, pool) in map.pools.iter() {
             let name = map.pool_name_or_empty(*id);

@@ -1,7 +1,7 @@
 //! Promises and election epochs on a disk never decrease: neither by a write, nor by a power loss below what was
 //! fsynced.
 
-use super::{Disk, Facts, Finding, Invariant, Subject};
+use super::{Disk, Facts, CheckResult, Invariant, Subject};
 
 /// See the module documentation.
 #[derive(Debug, Default)]
@@ -12,9 +12,9 @@ impl Invariant for Promises {
         "promises"
     }
 
-    fn wrote(&mut self, at: &Subject<'_>, before: &Disk) -> Finding {
+    fn wrote(&mut self, at: &Subject<'_>, before: &Disk) -> CheckResult {
         let (old, new) = (&before.seen, &at.disk().seen);
-        rises(old, new)?;
+        check_monotonic(old, new)?;
         // A sync restores a value that was accepted before later promises.
         let (version, pn, _) = new.pending;
         if (version, pn) != (old.pending.0, old.pending.1)
@@ -28,12 +28,12 @@ impl Invariant for Promises {
         Ok(())
     }
 
-    fn ended(&mut self, at: &Subject<'_>, before: &Disk) -> Finding {
-        rises(&before.durable, &at.disk().seen)
+    fn exited(&mut self, at: &Subject<'_>, before: &Disk) -> CheckResult {
+        check_monotonic(&before.durable, &at.disk().seen)
     }
 }
 
-fn rises(old: &Facts, new: &Facts) -> Finding {
+fn check_monotonic(old: &Facts, new: &Facts) -> CheckResult {
     let numbers = [
         ("accepted_pn", old.accepted_pn.0, new.accepted_pn.0),
         ("last_pn", old.last_pn.0, new.last_pn.0),

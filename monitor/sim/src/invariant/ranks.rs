@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use mon_types::fsmap::MdsMap;
 
 use super::committed_log::{CommittedLog, CommittedValue};
-use super::{Finding, Invariant};
+use super::{CheckResult, Invariant};
 
 /// See the module documentation.
 #[derive(Debug, Default)]
@@ -17,7 +17,7 @@ impl Invariant for Ranks {
         "ranks"
     }
 
-    fn chosen(&mut self, _: &CommittedLog, chosen: &CommittedValue) -> Finding {
+    fn chosen(&mut self, _: &CommittedLog, chosen: &CommittedValue) -> CheckResult {
         let Some(map) = chosen.daemon_maps.fsmap() else { return Ok(()) };
         let mut names = BTreeSet::new();
         if let Some(twice) = map.daemons().find(|info| !names.insert(&info.name)) {
@@ -29,7 +29,7 @@ impl Invariant for Ranks {
     }
 }
 
-fn check(fs: &MdsMap) -> Finding {
+fn check(fs: &MdsMap) -> CheckResult {
     let holders = fs.daemons.values().filter(|info| info.state.holds_rank());
     let held: BTreeSet<_> = holders.map(|info| (&info.rank, &info.gid)).collect();
     if !held.iter().copied().eq(&fs.up) {

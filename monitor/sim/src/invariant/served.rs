@@ -2,7 +2,7 @@
 
 use mon_types::message::{Envelope, MMonCommandAck, MRoute, Message, RawMessage};
 
-use super::{Finding, Invariant, Subject};
+use super::{CheckResult, Invariant, Subject};
 
 /// See the module documentation.
 #[derive(Debug, Default)]
@@ -27,7 +27,7 @@ impl Invariant for Served {
         "served"
     }
 
-    fn sent_to(&mut self, _at: &Subject<'_>, to: usize, message: &Envelope) -> Finding {
+    fn sent_to(&mut self, _at: &Subject<'_>, to: usize, message: &Envelope) -> CheckResult {
         match &message.message {
             Message::Route(MRoute { message: Some(answer), .. }) => {
                 self.routed.push((to, answer.raw.clone()))
@@ -41,7 +41,7 @@ impl Invariant for Served {
         Ok(())
     }
 
-    fn replied(&mut self, at: &Subject<'_>, message: &Envelope) -> Finding {
+    fn replied(&mut self, at: &Subject<'_>, message: &Envelope) -> CheckResult {
         let what = match &message.message {
             Message::MonCommandAck(ack) if ack.code == 0 => "the result of a command",
             Message::KvData(_) => "config keys",

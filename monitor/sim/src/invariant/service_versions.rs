@@ -2,7 +2,7 @@
 //! entirely in one value or in none.
 
 use super::committed_log::{CommittedLog, CommittedValue, SERVICES};
-use super::{Finding, Invariant};
+use super::{CheckResult, Invariant};
 
 /// See the module documentation.
 #[derive(Debug, Default)]
@@ -13,7 +13,7 @@ impl Invariant for ServiceVersions {
         "service versions"
     }
 
-    fn chosen(&mut self, committed: &CommittedLog, chosen: &CommittedValue) -> Finding {
+    fn chosen(&mut self, committed: &CommittedLog, chosen: &CommittedValue) -> CheckResult {
         let value = chosen.version;
         for service in SERVICES {
             let before = committed.services.get(service).copied().unwrap_or(0);

@@ -10,26 +10,26 @@ use mon_types::id::Version;
 use mon_types::kv::KvRead;
 use mon_types::message::{ElectionOp, Envelope, Message, PaxosOp, SyncOp};
 
-use super::{Disk, Facts, Finding, Invariant, Subject};
+use super::{Disk, Facts, CheckResult, Invariant, Subject};
 use crate::node::name;
 
 /// See the module documentation.
 #[derive(Debug)]
 pub struct Syncs {
     /// Machines whose process found `force_sync` at its start. If it is set later, it applies to the next start.
-    bound: BTreeSet<usize>,
+    forced: BTreeSet<usize>,
     /// How many values a member may lack without a sync.
     drift: u64,
     /// The highest first version on any disk, and the newest version in any probe message.
     first: Version,
-    told: Version,
+    newest_probed: Version,
 }
 
 impl Syncs {
     /// Creates the invariant. `drift` is `paxos_max_join_drift`.
     #[must_use]
     pub fn new(drift: u64) -> Self {
-        Self { bound: BTreeSet::new(), drift, first: Version(0), told: Version(0) }
+        Self { forced: BTreeSet::new(), drift, first: Version(0), newest_probed: Version(0) }
     }
 }
 
@@ -38,23 +38,23 @@ impl Invariant for Syncs {
         "syncs"
     }
 
-    fn started(&mut self, at: &Subject<'_>) -> Finding {
+    fn started(&mut self, at: &Subject<'_>) -> CheckResult {
         if at.disk().seen.forced {
-            self.bound.insert(at.node);
+            self.forced.insert(at.node);
         } else {
-            self.bound.remove(&at.node);
+            self.forced.remove(&at.node);
         }
         Ok(())
     }
 
     fn replaced(&mut self, node: usize) {
-        self.bound.remove(&node);
+        self.forced.remove(&node);
     }
 
-    fn wrote(&mut self, at: &Subject<'_>, before: &Disk) -> Finding {
+    fn wrote(&mut self, at: &Subject<'_>, before: &Disk) -> CheckResult {
         let (before, now) = (before.seen, at.disk().seen);
         if !now.forced {
-            self.bound.remove(&at.node);
+            self.forced.remove(&at.node);
         }
         self.first = self.first.max(now.first);
         match (before.in_sync, now.in_sync) {
@@ -63,14 +63,14 @@ impl Invariant for Syncs {
                 before.last
             )),
             (false, true) => keeps_accepted(&before, &now),
-            (true, false) => brings_back(at, &before, &now),
+            (true, false) => restores_accepted(at, &before, &now),
             (false, false) | (true, true) => Ok(()),
         }
     }
 
-    fn sent(&mut self, at: &Subject<'_>, message: &Envelope) -> Finding {
+    fn sent(&mut self, at: &Subject<'_>, message: &Envelope) -> CheckResult {
         self.is_needed(at, message)?;
-        if !self.is_worthless(at) {
+        if !self.is_unusable(at) {
             return Ok(());
         }
         let takes_part = match &message.message {
@@ -87,10 +87,10 @@ impl Invariant for Syncs {
         }
     }
 
-    fn after_event(&mut self, at: &Subject<'_>) -> Finding {
+    fn after_event(&mut self, at: &Subject<'_>) -> CheckResult {
         let role = at.consensus.map(|consensus| consensus.role());
         match role {
-            Some(role @ (Role::Leader | Role::Peon | Role::Learner)) if self.is_worthless(at) => {
+            Some(role @ (Role::Leader | Role::Peon | Role::Learner)) if self.is_unusable(at) => {
                 Err(format!("is {} with a half synced store", role.as_str()))
             }
             Some(_) | None => Ok(()),
@@ -106,7 +106,7 @@ fn is_leaving(at: &Subject<'_>) -> bool {
 }
 
 /// Checks that the start of a sync preserves the accepted value, on which others may rely.
-fn keeps_accepted(before: &Facts, now: &Facts) -> Finding {
+fn keeps_accepted(before: &Facts, now: &Facts) -> CheckResult {
     let (accepted, _, value) = before.pending;
     let (_, kept, kept_value) = now.kept;
     match accepted == before.last.next() && value != 0 && (kept, kept_value) != (accepted, value) {
@@ -116,7 +116,7 @@ fn keeps_accepted(before: &Facts, now: &Facts) -> Finding {
 }
 
 /// Checks that the end of a sync restores the preserved uncommitted value, and adds no other.
-fn brings_back(at: &Subject<'_>, before: &Facts, now: &Facts) -> Finding {
+fn restores_accepted(at: &Subject<'_>, before: &Facts, now: &Facts) -> CheckResult {
     let next = now.last.next();
     let value = at.store.read("paxos", &next.to_string()).ok().flatten();
     let kept = before.kept.1 == next && now.pending.0 == next && before.kept.2 == now.pending.2;
@@ -131,9 +131,9 @@ fn brings_back(at: &Subject<'_>, before: &Facts, now: &Facts) -> Finding {
 
 impl Syncs {
     /// Checks that a requested sync of recent values is needed.
-    fn is_needed(&mut self, at: &Subject<'_>, message: &Envelope) -> Finding {
+    fn is_needed(&mut self, at: &Subject<'_>, message: &Envelope) -> CheckResult {
         match &message.message {
-            Message::Probe(m) => self.told = self.told.max(m.paxos_last_version),
+            Message::Probe(m) => self.newest_probed = self.newest_probed.max(m.paxos_last_version),
             // A monitor that is not syncing sends this to compare a peer's newest values with its own.
             Message::Sync(m) if m.op == SyncOp::CookieRecent => {
                 let copies = |consensus: &Consensus| {
@@ -142,10 +142,10 @@ impl Syncs {
                 // The request understates the version so that common values are compared first. Use the disk's
                 // version.
                 let last = at.disk().seen.last;
-                if at.consensus.is_some_and(copies) && last.0 + self.drift >= self.told.0 {
+                if at.consensus.is_some_and(copies) && last.0 + self.drift >= self.newest_probed.0 {
                     return Err(format!(
                         "copies values though it has {last} of {}, and may lack {}",
-                        self.told, self.drift
+                        self.newest_probed, self.drift
                     ));
                 }
             }
@@ -154,9 +154,9 @@ impl Syncs {
         Ok(())
     }
 
-    fn is_worthless(&self, at: &Subject<'_>) -> bool {
+    fn is_unusable(&self, at: &Subject<'_>) -> bool {
         // The only member of a monmap has no peer to sync from, and continues.
         let alone = at.consensus.is_some_and(|consensus| consensus.monmap().size() == 1);
-        at.disk().seen.in_sync || self.bound.contains(&at.node) && !alone
+        at.disk().seen.in_sync || self.forced.contains(&at.node) && !alone
     }
 }

@@ -3,7 +3,7 @@
 
 use mon_core::config::Config;
 
-use super::{Disk, Finding, Invariant, Subject};
+use super::{Disk, CheckResult, Invariant, Subject};
 
 /// See the module documentation.
 #[derive(Debug)]
@@ -27,7 +27,7 @@ impl Invariant for Trims {
         "trims"
     }
 
-    fn wrote(&mut self, at: &Subject<'_>, before: &Disk) -> Finding {
+    fn wrote(&mut self, at: &Subject<'_>, before: &Disk) -> CheckResult {
         let (before, now) = (before.seen, at.disk().seen);
         if !now.in_sync && now.last.0 - now.first.0.min(now.last.0) > self.kept_max {
             return Err(format!("keeps {} to {}; {} are enough", now.first, now.last, self.kept_max));

@@ -8,11 +8,11 @@ use mon_types::id::Epoch;
 use mon_types::message::{ElectionOp, Envelope, MMonElection, Message};
 use mon_types::monmap::MonMap;
 
-use super::{Finding, Invariant, Subject};
+use super::{CheckResult, Invariant, Subject};
 use crate::node::{index_of, name};
 
 /// The metadata key that identifies the sender as moncluster.
-const OURS: &str = "moncluster";
+const PEER_INFO_KEY: &str = "moncluster";
 
 /// See the module documentation.
 #[derive(Debug, Default)]
@@ -30,9 +30,9 @@ impl Invariant for Votes {
         self.given.retain(|(_, voter), _| *voter != node);
     }
 
-    fn sent_to(&mut self, at: &Subject<'_>, to: usize, message: &Envelope) -> Finding {
+    fn sent_to(&mut self, at: &Subject<'_>, to: usize, message: &Envelope) -> CheckResult {
         let Message::Election(m) = &message.message else { return Ok(()) };
-        if !m.metadata.contains_key(OURS) {
+        if !m.metadata.contains_key(PEER_INFO_KEY) {
             // ceph-mon may ack a better candidate after a worse one.
             return Ok(());
         }
@@ -53,7 +53,7 @@ impl Invariant for Votes {
 }
 
 impl Votes {
-    fn victory(&self, at: &Subject<'_>, m: &MMonElection) -> Finding {
+    fn victory(&self, at: &Subject<'_>, m: &MMonElection) -> CheckResult {
         // The ranks refer to the monmap in the message. The winner may have a newer one by the time the epoch is on
         // disk and the message is sent.
         let Ok(map) = MonMap::from_bytes(&m.monmap) else {

@@ -6,13 +6,13 @@ use std::collections::BTreeMap;
 use mon_core::effect::KvChange;
 
 use super::committed_log::{CommittedLog, Delta};
-use super::{Finding, Invariant, Subject};
+use super::{CheckResult, Invariant, Subject};
 
 /// See the module documentation.
 #[derive(Debug, Default)]
 pub struct Watchers {
     /// The newest version that each process has reported.
-    told: BTreeMap<usize, u64>,
+    reported: BTreeMap<usize, u64>,
 }
 
 impl Invariant for Watchers {
@@ -20,18 +20,18 @@ impl Invariant for Watchers {
         "watchers"
     }
 
-    fn started(&mut self, at: &Subject<'_>) -> Finding {
-        self.told.remove(&at.node);
+    fn started(&mut self, at: &Subject<'_>) -> CheckResult {
+        self.reported.remove(&at.node);
         Ok(())
     }
 
-    fn told_watchers(&mut self, at: &Subject<'_>, committed: &CommittedLog, changes: &[KvChange]) -> Finding {
+    fn notified_watchers(&mut self, at: &Subject<'_>, committed: &CommittedLog, changes: &[KvChange]) -> CheckResult {
         let mut versions: BTreeMap<u64, Delta> = BTreeMap::new();
         for change in changes {
             versions.entry(change.version.0).or_default().insert(change.key.clone(), change.value.clone());
         }
         for (version, delta) in versions {
-            let before = self.told.insert(at.node, version);
+            let before = self.reported.insert(at.node, version);
             if before.is_some_and(|before| before >= version) {
                 return Err(format!("notifies its watchers of version {version} of the keys again"));
             }

@@ -9,13 +9,13 @@ use std::time::Duration;
 use mon_core::event::{Event, RequestId};
 use mon_types::message::Envelope;
 
-use super::book::{Book, Values};
+use super::ledger::{Ledger, Values};
 use super::facts::{self, Disk, Facts};
-use super::member::{Done, Member};
+use super::member::{StepEffects, Member};
 use super::queues::Queues;
-use super::said;
+use super::messages;
 use super::state::MEMBERS_MAX;
-use crate::hash::{Map, Numbers};
+use crate::hash::{Map, FastHasher};
 use crate::history::{Action, Key, Value};
 use crate::node::{addrs, index_of_addrs};
 use crate::process::{Change, Request};
@@ -52,7 +52,7 @@ pub(super) struct Outcome {
     pub(super) sends: Box<[(u8, Id)]>,
     pub(super) votes: Box<[(u32, usize)]>,
     /// Whether the ledger must be updated.
-    pub(super) is_news: bool,
+    pub(super) updates_ledger: bool,
     pub(super) broken: Option<Box<str>>,
 }
 
@@ -67,13 +67,13 @@ pub(super) struct Catalogue {
     items: Vec<(Item, Option<u32>)>,
     item_ids: HashMap<u128, Id>,
     queues: Queues,
-    books: Vec<Book>,
-    book_ids: HashMap<u128, Id>,
+    ledgers: Vec<Ledger>,
+    ledger_ids: HashMap<u128, Id>,
     outcomes: Vec<Outcome>,
     outcome_ids: Map<(Id, ModelEvent), Id>,
     /// The ledger that follows each ledger and outcome, and the ledgers and disks already checked together.
-    next_books: Map<(Id, Id), Id>,
-    sound: HashSet<(Id, [Id; MEMBERS_MAX]), BuildHasherDefault<Numbers>>,
+    next_ledgers: Map<(Id, Id), Id>,
+    sound: HashSet<(Id, [Id; MEMBERS_MAX]), BuildHasherDefault<FastHasher>>,
     values: Values,
     pub(super) changes: Vec<Change>,
 }
@@ -87,11 +87,11 @@ impl Catalogue {
             items: Vec::new(),
             item_ids: HashMap::new(),
             queues: Queues::new(),
-            books: Vec::new(),
-            book_ids: HashMap::new(),
+            ledgers: Vec::new(),
+            ledger_ids: HashMap::new(),
             outcomes: Vec::new(),
             outcome_ids: Map::default(),
-            next_books: Map::default(),
+            next_ledgers: Map::default(),
             sound: HashSet::default(),
             values: Values::new(),
             changes: Vec::new(),
@@ -103,7 +103,7 @@ impl Catalogue {
     }
 
     /// An empty link.
-    pub(super) const NOTHING: Id = Queues::NOTHING;
+    pub(super) const EMPTY_LINK: Id = Queues::EMPTY;
     pub(super) const DOWN: Id = 0;
     pub(super) const UP: Id = 1;
 
@@ -111,7 +111,7 @@ impl Catalogue {
     pub(super) fn forget_outcomes(&mut self) {
         self.outcomes.clear();
         self.outcome_ids.clear();
-        self.next_books.clear();
+        self.next_ledgers.clear();
     }
 
     /// Returns the number of distinct member states and outcomes.
@@ -142,14 +142,14 @@ impl Catalogue {
         id
     }
 
-    pub(super) fn book(&mut self, book: Book) -> Id {
+    pub(super) fn intern_ledger(&mut self, book: Ledger) -> Id {
         let hash = hash_of(&book);
-        if let Some(id) = self.book_ids.get(&hash) {
+        if let Some(id) = self.ledger_ids.get(&hash) {
             return *id;
         }
-        let id = self.books.len() as Id;
-        self.books.push(book);
-        self.book_ids.insert(hash, id);
+        let id = self.ledgers.len() as Id;
+        self.ledgers.push(book);
+        self.ledger_ids.insert(hash, id);
         id
     }
 
@@ -160,7 +160,7 @@ impl Catalogue {
         }
         let id = self.items.len() as Id;
         let term = match &item {
-            Item::Message(message) => said::term(message),
+            Item::Message(message) => messages::term(message),
             Item::Down | Item::Up => None,
         };
         self.items.push((item, term));
@@ -184,7 +184,7 @@ impl Catalogue {
         if let Some(id) = self.outcome_ids.get(&(member, event)) {
             return *id;
         }
-        let outcome = self.find_out(member, event);
+        let outcome = self.compute_outcome(member, event);
         let id = self.outcomes.len() as Id;
         self.outcomes.push(outcome);
         self.outcome_ids.insert((member, event), id);
@@ -195,14 +195,14 @@ impl Catalogue {
         &self.outcomes[id as usize]
     }
 
-    fn find_out(&mut self, id: Id, event: ModelEvent) -> Outcome {
+    fn compute_outcome(&mut self, id: Id, event: ModelEvent) -> Outcome {
         let mut member = self.member_of(id).clone();
-        let done = self.happen(&mut member, event);
+        let done = self.apply_event(&mut member, event);
         let mut votes = Vec::new();
         let mut sends = Vec::new();
         for (to, message) in done.sends {
             let Some(to) = index_of_addrs(&to) else { continue };
-            votes.extend(said::vote(&message).map(|epoch| (epoch, to)));
+            votes.extend(messages::vote(&message).map(|epoch| (epoch, to)));
             sends.push((to as u8, self.item(Item::Message(message))));
         }
         let next = self.member(member);
@@ -217,12 +217,12 @@ impl Catalogue {
             member: next,
             sends: sends.into(),
             votes: votes.into(),
-            is_news,
+            updates_ledger: is_news,
             broken: broken.map(String::into_boxed_str),
         }
     }
 
-    fn happen(&self, member: &mut Member, event: ModelEvent) -> Done {
+    fn apply_event(&self, member: &mut Member, event: ModelEvent) -> StepEffects {
         match event {
             ModelEvent::Arrival(from, item) => {
                 let peer = addrs(usize::from(from));
@@ -240,33 +240,33 @@ impl Catalogue {
             ModelEvent::Propose(number) => {
                 let number = u64::from(number);
                 let write = Request::Client(Key(0), Action::Write(Value(number)));
-                member.ask(RequestId(number), write)
+                member.request(RequestId(number), write)
             }
             ModelEvent::Change(number, which) => {
                 let change = self.changes[usize::from(which)].clone();
-                member.ask(RequestId(number.into()), Request::Members(change))
+                member.request(RequestId(number.into()), Request::Members(change))
             }
         }
     }
 
     /// Returns the ledger updated with a step's outcome.
-    pub(super) fn write_on(&mut self, book: Id, index: usize, outcome: Id) -> Result<Id, String> {
-        if let Some(next) = self.next_books.get(&(book, outcome)) {
+    pub(super) fn update_ledger(&mut self, book: Id, index: usize, outcome: Id) -> Result<Id, String> {
+        if let Some(next) = self.next_ledgers.get(&(book, outcome)) {
             return Ok(*next);
         }
-        let mut next = self.books[book as usize].clone();
+        let mut next = self.ledgers[book as usize].clone();
         let Outcome { member, votes, .. } = &self.outcomes[outcome as usize];
-        next.note(index, &self.members[*member as usize].1, votes, &self.values)?;
-        let next = self.book(next);
-        self.next_books.insert((book, outcome), next);
+        next.record(index, &self.members[*member as usize].1, votes, &self.values)?;
+        let next = self.intern_ledger(next);
+        self.next_ledgers.insert((book, outcome), next);
         Ok(next)
     }
 
     /// Checks that every committed value is on enough disks.
-    pub(super) fn look_at_disks(&mut self, book: Id, members: [Id; MEMBERS_MAX]) -> Result<(), String> {
+    pub(super) fn check_durability(&mut self, book: Id, members: [Id; MEMBERS_MAX]) -> Result<(), String> {
         let disks = members.map(|member| self.members[member as usize].2);
         if !self.sound.contains(&(book, disks)) {
-            self.books[book as usize].look_at_disks(|index| &self.facts(members[index]).durable)?;
+            self.ledgers[book as usize].check_durability(|index| &self.facts(members[index]).durable)?;
             self.sound.insert((book, disks));
         }
         Ok(())

@@ -31,7 +31,7 @@ pub(super) struct Facts {
     /// Whether writes are pending.
     pub(super) writes: bool,
     /// Whether a message that belongs to no term is waiting for a pending write.
-    pub(super) has_news: bool,
+    pub(super) holds_termless_message: bool,
     /// Whether the member leads and may propose.
     pub(super) proposes: bool,
     /// If the member leads: the epoch and the quorum size.

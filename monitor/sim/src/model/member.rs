@@ -19,7 +19,7 @@ use mon_types::monmap::MonMap;
 use mon_types::time::UTime;
 
 use super::facts::{Disk, Facts};
-use super::said;
+use super::messages;
 use crate::node::{Clock, Node};
 use crate::process::{Process, Request};
 use crate::register::Registers;
@@ -41,7 +41,7 @@ pub(super) struct Member {
 
 /// The effects of a step on other members.
 #[derive(Debug, Default)]
-pub(super) struct Done {
+pub(super) struct StepEffects {
     /// Messages sent, in order.
     pub(super) sends: Vec<(AddrVec, Box<Envelope>)>,
     /// The violation, if any.
@@ -66,7 +66,7 @@ impl Member {
     }
 
     /// Starts the process from the disk's contents.
-    pub(super) fn boot(&mut self) -> Done {
+    pub(super) fn boot(&mut self) -> StepEffects {
         let identity = Node::<Registers>::new(self.index, Clock::default()).identity;
         let seed = [self.index as u8; 32];
         match Registers::boot(identity, self.config.clone(), seed, &self.store) {
@@ -79,41 +79,41 @@ impl Member {
     }
 
     /// Simulates a power loss, which drops writes that were not fsynced.
-    pub(super) fn cut(&mut self) -> Done {
+    pub(super) fn cut(&mut self) -> StepEffects {
         self.process = None;
         self.durability = DurabilityQueue::default();
         self.persisted = WriteId(0);
         self.writes.clear();
         self.store.crash();
-        Done::default()
+        StepEffects::default()
     }
 
-    pub(super) fn handle(&mut self, event: Event) -> Done {
-        let mut turn = Turn { member: self, done: Done::default() };
+    pub(super) fn handle(&mut self, event: Event) -> StepEffects {
+        let mut turn = Turn { member: self, done: StepEffects::default() };
         turn.feed(event);
         turn.done
     }
 
-    pub(super) fn ask(&mut self, id: RequestId, request: Request) -> Done {
+    pub(super) fn request(&mut self, id: RequestId, request: Request) -> StepEffects {
         let now = self.now();
-        let Some(process) = &mut self.process else { return Done::default() };
-        process.ask(now, &self.store, id, request);
+        let Some(process) = &mut self.process else { return StepEffects::default() };
+        process.handle_request(now, &self.store, id, request);
         let effects = process.effects();
-        let mut turn = Turn { member: self, done: Done::default() };
+        let mut turn = Turn { member: self, done: StepEffects::default() };
         turn.dispatch(effects);
         turn.done
     }
 
     /// Completes the oldest pending write.
-    pub(super) fn write(&mut self) -> Done {
-        let Some((id, transaction, sync)) = self.writes.pop_front() else { return Done::default() };
+    pub(super) fn write(&mut self) -> StepEffects {
+        let Some((id, transaction, sync)) = self.writes.pop_front() else { return StepEffects::default() };
         let _applied = self.store.apply(&[transaction], sync);
         self.persisted = id;
         self.handle(Event::Persisted(id))
     }
 
     /// Advances the clock to the next timer and fires it.
-    pub(super) fn wake(&mut self) -> Done {
+    pub(super) fn wake(&mut self) -> StepEffects {
         if let Some(due) = self.process.as_ref().and_then(Process::next_deadline) {
             self.clock = self.clock.max(due);
         }
@@ -121,9 +121,9 @@ impl Member {
     }
 
     /// Advances the clock to `until` without firing timers.
-    pub(super) fn pass(&mut self, until: Duration) -> Done {
+    pub(super) fn pass(&mut self, until: Duration) -> StepEffects {
         self.clock = self.clock.max(until);
-        Done::default()
+        StepEffects::default()
     }
 
     /// Whether a timer is due.
@@ -146,10 +146,10 @@ impl Member {
     pub(super) fn facts(&self) -> Facts {
         let mut facts = Facts::read(self.index, self.consensus(), &self.store);
         facts.writes = !self.writes.is_empty();
-        facts.has_news = self
+        facts.holds_termless_message = self
             .durability
             .waiting()
-            .any(|effect| matches!(effect, Effect::Send { message, .. } if said::term(message).is_none()));
+            .any(|effect| matches!(effect, Effect::Send { message, .. } if messages::term(message).is_none()));
         facts
     }
 
@@ -180,10 +180,10 @@ impl Member {
         Now { mono: self.clock, wall: UTime { sec: 1_790_000_000, nsec: 0 } }
     }
 
-    fn take(&self, effect: Effect, done: &mut Done) {
+    fn record_send(&self, effect: Effect, done: &mut StepEffects) {
         let Effect::Send { to, message, .. } = effect else { return };
-        if said::speaks_of_disk(&message)
-            && let Some(why) = said::unfounded(&Disk::after_cut(&self.store), self.promising(), &message)
+        if messages::implies_durable_state(&message)
+            && let Some(why) = messages::durability_violation(&Disk::after_cut(&self.store), self.pending_promise(), &message)
         {
             done.broken.get_or_insert_with(|| format!("member {} {why}", self.index));
         }
@@ -191,7 +191,7 @@ impl Member {
     }
 
     /// Returns the highest proposal number in a pending promise write.
-    fn promising(&self) -> u64 {
+    fn pending_promise(&self) -> u64 {
         let ops = self.writes.iter().flat_map(|(_, transaction, _)| transaction.ops());
         let numbers = ops.filter_map(|op| match op {
             Op::Put { prefix, key, value } if prefix == "paxos" && key == "accepted_pn" => {
@@ -202,17 +202,17 @@ impl Member {
         numbers.max().unwrap_or(0)
     }
 
-    fn stopped(&mut self, halt: &Halt) -> Done {
+    fn stopped(&mut self, halt: &Halt) -> StepEffects {
         self.process = None;
         self.writes.clear();
         let fine = matches!(halt, Halt::Terminated | Halt::Removed);
-        Done { broken: (!fine).then(|| format!("member {} stopped: {halt}", self.index)), ..Done::default() }
+        StepEffects { broken: (!fine).then(|| format!("member {} stopped: {halt}", self.index)), ..StepEffects::default() }
     }
 }
 
 struct Turn<'a> {
     member: &'a mut Member,
-    done: Done,
+    done: StepEffects,
 }
 
 impl Driver for Turn<'_> {
@@ -236,7 +236,7 @@ impl Driver for Turn<'_> {
                 let stopped = self.member.stopped(&halt);
                 self.done.broken = self.done.broken.take().or(stopped.broken);
             }
-            effect => self.member.take(effect, &mut self.done),
+            effect => self.member.record_send(effect, &mut self.done),
         }
     }
 }

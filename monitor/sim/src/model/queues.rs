@@ -23,7 +23,7 @@ struct Queue {
 
 impl Queues {
     /// The empty queue.
-    pub(super) const NOTHING: Id = 0;
+    pub(super) const EMPTY: Id = 0;
 
     pub(super) fn new() -> Self {
         Self { all: vec![Queue::default()], longer: Map::default() }
@@ -35,7 +35,7 @@ impl Queues {
             return *longer;
         }
         let next = match queue {
-            Self::NOTHING => Queue { first: item, rest: Self::NOTHING, term },
+            Self::EMPTY => Queue { first: item, rest: Self::EMPTY, term },
             _ => {
                 let Queue { first, rest, term: latest } = self.all[queue as usize];
                 Queue { first, rest: self.with(rest, item, term), term: latest.max(term) }
@@ -64,7 +64,7 @@ mod tests {
     use super::*;
 
     fn queue(queues: &mut Queues, items: &[Id]) -> Id {
-        items.iter().fold(Queues::NOTHING, |queue, item| queues.with(queue, *item, *item))
+        items.iter().fold(Queues::EMPTY, |queue, item| queues.with(queue, *item, *item))
     }
 
     #[test]
@@ -77,6 +77,6 @@ mod tests {
         assert_eq!(queues.latest_term(long), 7);
         assert_eq!(queues.latest_term(rest), 5);
         let emptied = (0..3).fold(rest, |queue, _| queues.split(queue).1);
-        assert_eq!(emptied, Queues::NOTHING);
+        assert_eq!(emptied, Queues::EMPTY);
     }
 }

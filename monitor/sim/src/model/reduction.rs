@@ -27,7 +27,7 @@ impl State {
     /// Returns all successor states.
     pub(super) fn all_next(&self, catalogue: &mut Catalogue) -> Result<Vec<Next>, Broken> {
         let steps = self.steps(catalogue);
-        let leader = self.calm_under(catalogue);
+        let leader = self.calm_leader(catalogue);
         self.next_by(catalogue, leader, steps)
     }
 
@@ -37,14 +37,14 @@ impl State {
         if cuts > 0 || deaths > 0 || resets > 0 || timers > 0 {
             return Ok(None);
         }
-        let leader = self.calm_under(catalogue);
+        let leader = self.calm_leader(catalogue);
         for index in self.indices() {
             let steps: Vec<Step> = self.steps_of(catalogue, index).collect();
             if steps.is_empty() || !self.is_closed(catalogue, leader, index, &steps) {
                 continue;
             }
             let next = self.next_by(catalogue, leader, steps)?;
-            if !next.iter().any(|(_, next)| self.is_seen(catalogue, next, index)) {
+            if !next.iter().any(|(_, next)| self.is_visible(catalogue, next, index)) {
                 return Ok(Some(next));
             }
         }
@@ -60,7 +60,7 @@ impl State {
         let mut all = Vec::with_capacity(steps.len());
         for step in steps {
             let next = self.after(catalogue, step).map_err(|why| Broken { step, why })?;
-            if leader.is_some() && leader != next.calm_under(catalogue) {
+            if leader.is_some() && leader != next.calm_leader(catalogue) {
                 let why =
                     "the quorum changed in a calm state: see monitor/sim/src/model.rs, \"calm\"";
                 return Err(Broken { step, why: why.into() });
@@ -83,7 +83,7 @@ impl State {
         let mut at = 0;
         while let Some(from) = awake.get(at).copied() {
             at += 1;
-            if speaks_to(from, index) && !self.has_mail(from, index) {
+            if speaks_to(from, index) && !self.has_message(from, index) {
                 return false;
             }
             let woken = others().filter(|to| catalogue.facts(self.member(*to)).runs && speaks_to(from, *to));
@@ -95,7 +95,7 @@ impl State {
 
     /// Returns the leader if the state is calm: all members are in one quorum, and nothing in flight could disturb
     /// it. Then peons send only to the leader.
-    fn calm_under(&self, catalogue: &Catalogue) -> Option<u8> {
+    fn calm_leader(&self, catalogue: &Catalogue) -> Option<u8> {
         let Budget { writes: _, changes, cuts, deaths, resets, timers } = self.budget;
         if changes + cuts + deaths + resets + timers > 0 || !catalogue.changes.is_empty() {
             return None;
@@ -103,13 +103,13 @@ impl State {
         let mut quorums = self.indices().map(|index| catalogue.facts(self.member(index))).filter(|m| m.runs);
         let (epoch, leader) = quorums.next()?.quorum?;
         let is_calm = quorums.all(|member| member.quorum == Some((epoch, leader)))
-            && self.indices().all(|index| !catalogue.facts(self.member(index)).has_news)
+            && self.indices().all(|index| !catalogue.facts(self.member(index)).holds_termless_message)
             && self.links().iter().all(|link| catalogue.queues().latest_term(*link) <= epoch);
         is_calm.then_some(leader as u8)
     }
 
     /// Whether a step is visible: it could hide a violation, so the state before it must be checked too.
-    fn is_seen(&self, catalogue: &Catalogue, next: &Self, index: u8) -> bool {
+    fn is_visible(&self, catalogue: &Catalogue, next: &Self, index: u8) -> bool {
         let (before, after) = (catalogue.facts(self.member(index)), catalogue.facts(next.member(index)));
         before.durable.values != after.durable.values
             || before.durable.first != after.durable.first

@@ -7,7 +7,7 @@ use mon_core::consensus::{Consensus, Role};
 use mon_types::id::MapEpoch;
 use mon_types::monmap::{MonInfo, MonMap};
 
-use super::book::Book;
+use super::ledger::Ledger;
 use super::catalogue::{Catalogue, ModelEvent};
 use super::member::Member;
 use super::state::{Budget, State, Step};
@@ -95,25 +95,25 @@ impl Scenario {
         let members: Vec<_> = (0..count)
             .map(|index| catalogue.member(Member::new(index, &map, config(index >= voters))))
             .collect();
-        let book = catalogue.book(Book::new(0..voters));
-        let mut path = Path { catalogue, state: State::new(&members, book), voters: voters as u8 };
+        let book = catalogue.intern_ledger(Ledger::new(0..voters));
+        let mut path = Setup { catalogue, state: State::new(&members, book), voters: voters as u8 };
         let at_first = match self.start {
             Start::Pair | Start::Join => 2,
             Start::Fresh | Start::Quorum | Start::Learner | Start::Couple => count as u8,
         };
         (0..at_first).for_each(|index| path.boot(index));
-        path.state.forget_mail();
+        path.state.clear_links();
         for one in 0..at_first {
-            (one + 1..at_first).for_each(|other| path.state.meet(path.catalogue, one, other));
+            (one + 1..at_first).for_each(|other| path.state.connect(path.catalogue, one, other));
         }
         match self.start {
             Start::Fresh | Start::Pair => {}
-            Start::Quorum | Start::Learner | Start::Couple => path.come_to_rest(),
+            Start::Quorum | Start::Learner | Start::Couple => path.settle(),
             Start::Join => {
-                path.come_to_rest();
+                path.settle();
                 path.boot(2);
-                path.state.forget_mail();
-                (0..2).for_each(|other| path.state.meet(path.catalogue, 2, other));
+                path.state.clear_links();
+                (0..2).for_each(|other| path.state.connect(path.catalogue, 2, other));
             }
         }
         if self.start.has_learner() {
@@ -122,7 +122,7 @@ impl Scenario {
             path.state.budget.changes = 1;
             let leader = path.leader();
             path.step(Step::Change(leader));
-            path.come_to_rest();
+            path.settle();
             path.catalogue.changes =
                 vec![Change::Replace(name(voters - 1), learner), Change::Remove(name(voters - 2))];
             path.catalogue.changes.truncate(self.budget.changes.into());
@@ -157,22 +157,22 @@ fn config(learner: bool) -> Config {
 }
 
 /// Drives the members to a scenario's initial state.
-struct Path<'a> {
+struct Setup<'a> {
     catalogue: &'a mut Catalogue,
     state: State,
     voters: u8,
 }
 
-impl Path<'_> {
-    fn happen(&mut self, index: u8, event: ModelEvent) {
-        let happened = self.state.happen(self.catalogue, index, event);
+impl Setup<'_> {
+    fn apply_event(&mut self, index: u8, event: ModelEvent) {
+        let happened = self.state.apply_event(self.catalogue, index, event);
         happened.unwrap_or_else(|why| panic!("broken before the start: {why}"));
     }
 
     /// Starts a member and fires its immediately due timers, which are not worth exploring.
     fn boot(&mut self, index: u8) {
-        self.happen(index, ModelEvent::Boot);
-        self.happen(index, ModelEvent::Timer);
+        self.apply_event(index, ModelEvent::Boot);
+        self.apply_event(index, ModelEvent::Timer);
     }
 
     fn step(&mut self, step: Step) {
@@ -182,22 +182,22 @@ impl Path<'_> {
 
     /// Reaches a stable quorum in the most benign order, with messages and writes completing at once. Then time
     /// advances equally for all members, so that no backoff delays the next election.
-    fn come_to_rest(&mut self) {
+    fn settle(&mut self) {
         for _ in 0..100 {
-            self.calm();
-            if self.is_at_rest() {
+            self.drain();
+            if self.is_settled() {
                 break;
             }
             self.pass(Duration::from_millis(250));
         }
         for _ in 0..40 {
             self.pass(Duration::from_millis(250));
-            self.calm();
+            self.drain();
         }
-        assert!(self.is_at_rest(), "the members do not settle");
+        assert!(self.is_settled(), "the members do not settle");
     }
 
-    fn calm(&mut self) {
+    fn drain(&mut self) {
         let calm = |step: &&Step| matches!(step, Step::Arrive(..) | Step::Write(_));
         while let Some(step) = self.state.steps(self.catalogue).iter().find(calm) {
             self.step(*step);
@@ -209,12 +209,12 @@ impl Path<'_> {
         let clock = |index| self.catalogue.member_of(self.state.member(index)).clock();
         let until = self.state.indices().map(clock).max().unwrap_or_default() + time;
         for index in self.state.indices() {
-            self.happen(index, ModelEvent::Pass(until.as_millis() as u32));
+            self.apply_event(index, ModelEvent::Pass(until.as_millis() as u32));
         }
         for index in self.state.indices() {
             if self.catalogue.member_of(self.state.member(index)).is_due() {
-                self.happen(index, ModelEvent::Timer);
-                self.calm();
+                self.apply_event(index, ModelEvent::Timer);
+                self.drain();
             }
         }
     }
@@ -224,7 +224,7 @@ impl Path<'_> {
     }
 
     /// Whether all running voters are in one quorum that has committed a value.
-    fn is_at_rest(&self) -> bool {
+    fn is_settled(&self) -> bool {
         let running: Vec<&Consensus> = (0..self.voters).filter_map(|index| self.consensus(index)).collect();
         let leads = |consensus: &&Consensus| {
             consensus.can_propose()

@@ -19,7 +19,7 @@ pub struct Search {
 
 /// The result of a search.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Found {
+pub struct SearchResult {
     /// Number of distinct states.
     pub states: usize,
     /// Number of steps taken.
@@ -29,7 +29,7 @@ pub struct Found {
     /// Number of distinct member states.
     pub members: usize,
     /// Number of events that the core was run for.
-    pub asked: usize,
+    pub core_runs: usize,
     /// The verdict.
     pub verdict: Verdict,
 }
@@ -65,7 +65,7 @@ struct Open {
 impl Search {
     /// Explores a scenario depth first, so that only one path is in memory.
     #[must_use]
-    pub fn run(self, scenario: &Scenario) -> Found {
+    pub fn run(self, scenario: &Scenario) -> SearchResult {
         let mut catalogue = Catalogue::new();
         let start = scenario.begin(&mut catalogue);
         self.run_in(&mut catalogue, start)
@@ -73,7 +73,7 @@ impl Search {
 
     /// Like [`Self::run`], but calls `prepare` between building the initial state and the search.
     #[must_use]
-    pub fn run_with(self, scenario: &Scenario, prepare: impl FnOnce()) -> Found {
+    pub fn run_with(self, scenario: &Scenario, prepare: impl FnOnce()) -> SearchResult {
         let mut catalogue = Catalogue::new();
         let start = scenario.begin(&mut catalogue);
         prepare();
@@ -82,20 +82,20 @@ impl Search {
 
     /// A depth-first search stays in one corner of a space larger than the limit. So short scouts run first, each
     /// in its own order.
-    fn run_in(self, catalogue: &mut Catalogue, start: State) -> Found {
+    fn run_in(self, catalogue: &mut Catalogue, start: State) -> SearchResult {
         let scout = Self { states_max: self.states_max / SCOUT_SHARE, ..self };
         for order in 1..=SCOUTS {
-            let found = scout.go(catalogue, start, order);
+            let found = scout.search_from(catalogue, start, order);
             if found.verdict != Verdict::Bounded {
                 return found;
             }
         }
-        self.go(catalogue, start, 0)
+        self.search_from(catalogue, start, 0)
     }
 
-    fn go(self, catalogue: &mut Catalogue, start: State, order: u64) -> Found {
+    fn search_from(self, catalogue: &mut Catalogue, start: State, order: u64) -> SearchResult {
         let mut found =
-            Found { states: 1, steps: 0, depth: 0, members: 0, asked: 0, verdict: Verdict::Complete };
+            SearchResult { states: 1, steps: 0, depth: 0, members: 0, core_runs: 0, verdict: Verdict::Complete };
         let mut seen: Seen = HashSet::default();
         let mut way: Vec<Step> = Vec::new();
         let mut open: Vec<Open> = Vec::new();
@@ -137,7 +137,7 @@ impl Search {
             found.depth = found.depth.max(way.len());
             next = Some((state, fingerprint));
         }
-        (found.members, found.asked) = catalogue.sizes();
+        (found.members, found.core_runs) = catalogue.sizes();
         found
     }
 
@@ -168,13 +168,13 @@ impl Search {
     }
 }
 
-type Seen = HashSet<u64, BuildHasherDefault<AsItIs>>;
+type Seen = HashSet<u64, BuildHasherDefault<IdentityHasher>>;
 
 /// An identity hasher, because fingerprints are already evenly distributed.
 #[derive(Default)]
-struct AsItIs(u64);
+struct IdentityHasher(u64);
 
-impl Hasher for AsItIs {
+impl Hasher for IdentityHasher {
     fn finish(&self) -> u64 {
         self.0
     }

@@ -3,7 +3,7 @@
 use std::fmt;
 
 use super::catalogue::{Catalogue, Id, ModelEvent};
-use crate::hash::Numbers;
+use crate::hash::FastHasher;
 use crate::node::name;
 
 /// Maximum number of members.
@@ -53,7 +53,7 @@ pub(super) struct State {
     members: [Id; MEMBERS_MAX],
     /// The queue in flight on each link.
     links: [Id; MEMBERS_MAX * MEMBERS_MAX],
-    book: Id,
+    ledger: Id,
     pub(super) budget: Budget,
     requests: u8,
     count: u8,
@@ -65,8 +65,8 @@ impl State {
         all[..members.len()].copy_from_slice(members);
         Self {
             members: all,
-            links: [Catalogue::NOTHING; MEMBERS_MAX * MEMBERS_MAX],
-            book,
+            links: [Catalogue::EMPTY_LINK; MEMBERS_MAX * MEMBERS_MAX],
+            ledger: book,
             budget: Budget::default(),
             requests: 0,
             count: members.len() as u8,
@@ -81,8 +81,8 @@ impl State {
         self.members[usize::from(index)]
     }
 
-    pub(super) fn has_mail(&self, from: u8, to: u8) -> bool {
-        self.links[link(from, to)] != Catalogue::NOTHING
+    pub(super) fn has_message(&self, from: u8, to: u8) -> bool {
+        self.links[link(from, to)] != Catalogue::EMPTY_LINK
     }
 
     /// Returns the queue in flight on each link.
@@ -92,7 +92,7 @@ impl State {
 
     /// Returns a 64-bit hash of the state.
     pub(super) fn fingerprint(&self) -> u64 {
-        Numbers::of(self)
+        FastHasher::of(self)
     }
 
     /// Returns all possible steps.
@@ -104,7 +104,7 @@ impl State {
     pub(super) fn steps_of(&self, catalogue: &Catalogue, index: u8) -> impl Iterator<Item = Step> {
         let runs = move |index: u8| catalogue.facts(self.member(index)).runs;
         let (facts, budget) = (catalogue.facts(self.member(index)), &self.budget);
-        let mail = self.indices().filter(move |from| self.has_mail(*from, index));
+        let mail = self.indices().filter(move |from| self.has_message(*from, index));
         let others = self.indices().filter(move |other| *other > index && budget.resets > 0 && runs(*other));
         let local_steps = [
             (facts.writes, Step::Write(index)),
@@ -126,29 +126,29 @@ impl State {
         match step {
             Step::Arrive(from, to) => {
                 let item = next.pop(catalogue, from, to);
-                next.happen(catalogue, to, ModelEvent::Arrival(from, item))?;
+                next.apply_event(catalogue, to, ModelEvent::Arrival(from, item))?;
             }
-            Step::Write(index) => next.happen(catalogue, index, ModelEvent::Write)?,
+            Step::Write(index) => next.apply_event(catalogue, index, ModelEvent::Write)?,
             Step::Timer(index) => {
                 next.budget.timers -= 1;
-                next.happen(catalogue, index, ModelEvent::Timer)?;
+                next.apply_event(catalogue, index, ModelEvent::Timer)?;
             }
             Step::Cut(index) => {
                 next.budget.cuts -= 1;
-                let others = next.living_others(catalogue, index);
+                let others = next.running_others(catalogue, index);
                 others.iter().for_each(|other| next.clear(index, *other));
-                next.happen(catalogue, index, ModelEvent::Cut)?;
+                next.apply_event(catalogue, index, ModelEvent::Cut)?;
                 for other in others {
-                    next.meet(catalogue, index, other);
+                    next.connect(catalogue, index, other);
                 }
-                next.happen(catalogue, index, ModelEvent::Boot)?;
+                next.apply_event(catalogue, index, ModelEvent::Boot)?;
             }
             Step::Die(index) => {
                 next.budget.deaths -= 1;
-                for other in next.living_others(catalogue, index) {
+                for other in next.running_others(catalogue, index) {
                     next.clear(index, other);
                 }
-                next.happen(catalogue, index, ModelEvent::Cut)?;
+                next.apply_event(catalogue, index, ModelEvent::Cut)?;
             }
             Step::Reset(one, other) => {
                 next.budget.resets -= 1;
@@ -161,35 +161,35 @@ impl State {
             Step::Propose(index) => {
                 next.budget.writes -= 1;
                 next.requests += 1;
-                next.happen(catalogue, index, ModelEvent::Propose(next.requests))?;
+                next.apply_event(catalogue, index, ModelEvent::Propose(next.requests))?;
             }
             Step::Change(index) => {
                 let which = catalogue.changes.len() as u8 - next.budget.changes;
                 next.budget.changes -= 1;
                 next.requests += 1;
-                next.happen(catalogue, index, ModelEvent::Change(next.requests, which))?;
+                next.apply_event(catalogue, index, ModelEvent::Change(next.requests, which))?;
             }
         }
         Ok(next)
     }
 
     /// Drops all messages in flight, as if sent before their receivers listened.
-    pub(super) fn forget_mail(&mut self) {
-        self.links = [Catalogue::NOTHING; MEMBERS_MAX * MEMBERS_MAX];
+    pub(super) fn clear_links(&mut self) {
+        self.links = [Catalogue::EMPTY_LINK; MEMBERS_MAX * MEMBERS_MAX];
     }
 
     /// Connects two running members.
-    pub(super) fn meet(&mut self, catalogue: &mut Catalogue, one: u8, other: u8) {
+    pub(super) fn connect(&mut self, catalogue: &mut Catalogue, one: u8, other: u8) {
         self.push(catalogue, one, other, Catalogue::UP);
         self.push(catalogue, other, one, Catalogue::UP);
     }
 
-    fn living_others(&self, catalogue: &Catalogue, index: u8) -> Vec<u8> {
+    fn running_others(&self, catalogue: &Catalogue, index: u8) -> Vec<u8> {
         let lives = |other: &u8| *other != index && catalogue.facts(self.member(*other)).runs;
         self.indices().filter(lives).collect()
     }
 
-    pub(super) fn happen(
+    pub(super) fn apply_event(
         &mut self,
         catalogue: &mut Catalogue,
         index: u8,
@@ -201,7 +201,7 @@ impl State {
         if let Some(why) = &outcome.broken {
             return Err(why.to_string());
         }
-        let (after, is_news, sends) = (outcome.member, outcome.is_news, outcome.sends.len());
+        let (after, is_news, sends) = (outcome.member, outcome.updates_ledger, outcome.sends.len());
         self.members[usize::from(index)] = after;
         for at in 0..sends {
             let (to, item) = catalogue.outcome_of(id).sends[at];
@@ -210,12 +210,12 @@ impl State {
             }
         }
         if is_news {
-            self.book = catalogue.write_on(self.book, usize::from(index), id)?;
-            catalogue.look_at_disks(self.book, self.members)?;
+            self.ledger = catalogue.update_ledger(self.ledger, usize::from(index), id)?;
+            catalogue.check_durability(self.ledger, self.members)?;
         }
         if catalogue.facts(before).runs && !catalogue.facts(after).runs {
             // Its sessions close. Messages already sent still arrive.
-            for other in self.living_others(catalogue, index) {
+            for other in self.running_others(catalogue, index) {
                 self.clear(other, index);
                 self.push(catalogue, index, other, Catalogue::DOWN);
             }
@@ -236,7 +236,7 @@ impl State {
     }
 
     fn clear(&mut self, from: u8, to: u8) {
-        self.links[link(from, to)] = Catalogue::NOTHING;
+        self.links[link(from, to)] = Catalogue::EMPTY_LINK;
     }
 }
 

@@ -3,10 +3,10 @@
 use mon_types::message::{MMonCommandAck, MMonGetVersionReply, Message};
 
 use super::user_op::UserOp;
-use super::{Asked, Users};
+use super::{OpenRequest, Users};
 use crate::history::{Action, Outcome};
 use crate::invariant::committed_log::CommittedLog;
-use crate::whole::{held, register, text};
+use crate::whole_monitor::{parse_stat, register, text};
 
 /// `EACCES`
 const DENIED: i32 = -13;
@@ -16,11 +16,11 @@ const ABSENT: i32 = -2;
 const DIFFERS: i32 = -125;
 
 /// The outcome for the history, or `None` if the request was not about a register.
-pub type Meaning = Option<Outcome>;
+pub type HistoryOutcome = Option<Outcome>;
 
 impl Users {
     /// Checks a command's reply when a process sends it: whatever it acknowledges must be committed.
-    pub fn judge_leaving(
+    pub fn check_sent_ack(
         &self,
         user: usize,
         tid: u64,
@@ -33,7 +33,7 @@ impl Users {
         if ack.code != 0 {
             return Ok(());
         }
-        let id = self.list[user].global_id.filter(|_| self.known_again);
+        let id = self.list[user].global_id.filter(|_| self.detects_duplicates);
         let mark = id.map(|id| format!("{}/{:x}/{tid:x}", self.list[user].entity(), id.0));
         // This includes a removal that found no key, because a late duplicate of it might find one.
         if *action == Action::Remove && mark.as_ref().is_some_and(|mark| !committed.done.contains_key(mark)) {
@@ -55,19 +55,19 @@ impl Users {
         let Action::Swap(..) = action else { return Ok(()) };
         let revision = swapped_at(&ack.output).ok_or("a swap is acknowledged without its revision")?;
         let held = committed.kv.get(&revision).and_then(|delta| delta.get(&name)?.as_ref());
-        match held {
-            Some(held) if held == text(*value).as_bytes() => Ok(()),
+        match parse_stat {
+            Some(held) if parse_stat == text(*value).as_bytes() => Ok(()),
             _ => Err(format!("{name} is said to hold {} at revision {revision}: {held:?}", text(*value))),
         }
     }
 
     /// Handles a command's reply.
-    pub fn take_ack(
+    pub fn handle_ack(
         &mut self,
         user: usize,
         tid: u64,
         ack: &MMonCommandAck,
-    ) -> Result<(Asked, Meaning), String> {
+    ) -> Result<(OpenRequest, HistoryOutcome), String> {
         let this = &mut self.list[user];
         let Some(asked) = this.open.remove(&tid) else {
             return Err(format!("unexpected reply to tid {tid}: {:?}", ack.cmd));
@@ -94,7 +94,7 @@ impl Users {
         let meaning = match &asked.op {
             UserOp::Kv { key, action, .. } => match (action, ack.code) {
                 (Action::Read, 0) => {
-                    let Some((value, revision)) = held(&ack.output) else {
+                    let Some((value, revision)) = parse_stat(&ack.output) else {
                         return Err(format!("a register holds {:?}", ack.output));
                     };
                     this.seen.insert(*key, (value, revision));
@@ -141,7 +141,7 @@ impl Users {
     }
 
     /// Handles the reply to a request for the newest monmap epoch.
-    pub fn take_version(
+    pub fn handle_version(
         &mut self,
         user: usize,
         reply: &MMonGetVersionReply,
@@ -149,25 +149,25 @@ impl Users {
     ) -> Result<(), String> {
         let this = &mut self.list[user];
         let asks =
-            |asked: &Asked| matches!(&asked.message, Message::MonGetVersion(m) if m.handle == reply.handle);
+            |asked: &OpenRequest| matches!(&asked.message, Message::MonGetVersion(m) if m.handle == reply.handle);
         let Some(tid) = this.open.iter().find(|(_, asked)| asks(asked)).map(|(tid, _)| *tid) else {
             return Err(format!("unexpected version reply with handle {}", reply.handle));
         };
         let Some(asked) = this.open.remove(&tid) else { return Ok(()) };
         self.answered += 1;
         let version = reply.version.0;
-        if version < asked.map_told || version > committed.map_epoch() {
-            let (told, last) = (asked.map_told, committed.map_epoch());
+        if version < asked.map_epoch_seen || version > committed.map_epoch() {
+            let (told, last) = (asked.map_epoch_seen, committed.map_epoch());
             return Err(format!(
                 "the monmap is at {version}, when {told} was known before and {last} is the last"
             ));
         }
-        self.map_told = self.map_told.max(version);
+        self.map_epoch_seen = self.map_epoch_seen.max(version);
         Ok(())
     }
 
     /// Handles the acknowledgement of log entries.
-    pub fn take_log_ack(&mut self, user: usize, tid: u64, committed: &CommittedLog) -> Result<(), String> {
+    pub fn handle_log_ack(&mut self, user: usize, tid: u64, committed: &CommittedLog) -> Result<(), String> {
         let this = &mut self.list[user];
         let Some(asked) = this.open.remove(&tid) else {
             return Err(format!("unexpected log ack with tid {tid}"));

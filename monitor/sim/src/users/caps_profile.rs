@@ -62,7 +62,7 @@ impl CapsProfile {
     }
 
     #[must_use]
-    pub fn may_follow(self, name: &str) -> bool {
+    pub fn may_subscribe(self, name: &str) -> bool {
         match self {
             Self::Admin => true,
             Self::Keeper | Self::OneKey => name == "monmap" || name.starts_with("kv:"),

@@ -31,7 +31,7 @@ pub struct Stream {
 
 impl Stream {
     /// Handles changes of config keys.
-    pub fn take_kv(
+    pub fn handle_kv(
         &mut self,
         told: &MKVData,
         profile: CapsProfile,
@@ -79,7 +79,7 @@ impl Stream {
     }
 
     /// Handles a monmap.
-    pub fn take_map(&mut self, told: &MMonMap, committed: &CommittedLog) -> Result<u64, String> {
+    pub fn handle_monmap(&mut self, told: &MMonMap, committed: &CommittedLog) -> Result<u64, String> {
         let map = MonMap::from_bytes(&told.monmap).map_err(|error| error.to_string())?;
         let epoch = u64::from(map.epoch.0);
         if epoch < self.next {
@@ -93,7 +93,7 @@ impl Stream {
     }
 
     /// Handles log entries.
-    pub fn take_log(&mut self, told: &MLog, committed: &CommittedLog) -> Result<(), String> {
+    pub fn handle_log(&mut self, told: &MLog, committed: &CommittedLog) -> Result<(), String> {
         let version = told.paxos.version.0;
         if version < self.next || told.entries.is_empty() {
             return Err(format!("log version {version} after it has everything before {}", self.next));
@@ -115,7 +115,7 @@ impl Stream {
 
     /// Whether a committed update has not been received yet.
     #[must_use]
-    pub fn lacks(&self, name: &str, profile: CapsProfile, committed: &CommittedLog) -> bool {
+    pub fn is_behind(&self, name: &str, profile: CapsProfile, committed: &CommittedLog) -> bool {
         if self.over {
             return false;
         }

@@ -12,7 +12,7 @@ use serde_json::{Value as Json, json};
 use super::User;
 use crate::history::{Action, Key, Value};
 use crate::node::fsid;
-use crate::whole::{kv_command, register};
+use crate::whole_monitor::{kv_command, register};
 
 /// An operation.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -44,7 +44,7 @@ pub enum Repeats {
     /// Always, because the operation is idempotent.
     Always,
     /// Only with the same tid, by which monitors recognize it.
-    UnderItsNumber,
+    WithSameTid,
     /// Never, because it would be applied twice.
     Never,
 }
@@ -63,7 +63,7 @@ impl UserOp {
             | Self::Key { .. }
             | Self::MapVersion => Repeats::Always,
             Self::Kv { action: Action::Write(_) | Action::Remove | Action::Swap(..), .. } => {
-                Repeats::UnderItsNumber
+                Repeats::WithSameTid
             }
             Self::StepDown => Repeats::Never,
         }

@@ -7,10 +7,10 @@ use mon_core::event::{ClientInfo, Event, SessionId};
 use mon_types::id::GlobalId;
 use rand::RngExt;
 
-use super::users::Word;
+use super::users::Delivery;
 use super::{SimEvent, World};
 use crate::daemons::{Daemon, Program, Turn};
-use crate::invariant::Finding;
+use crate::invariant::CheckResult;
 use crate::process::Process;
 use crate::users::Link;
 
@@ -51,17 +51,17 @@ impl<P: Process> World<P> {
     pub(super) fn install_daemons(&mut self) {
         for (host, daemon) in Daemon::all().enumerate() {
             self.daemons.hosts.push(Host { daemon, process: None, link: None });
-            let at = self.now + self.micros((0, 1_000_000));
-            self.plan_for(at, SimEvent::Daemon { host });
+            let at = self.now + self.random_duration((0, 1_000_000));
+            self.schedule(at, SimEvent::Daemon { host });
         }
     }
 
     /// Runs a daemon's once-a-second tick, unless it dies or is disconnected for a while.
     pub(super) fn daemon_turn(&mut self, host: usize) {
-        let fate = if self.calm { None } else { Some(self.rng.random_range(0..100)) };
+        let fate = if self.faults_ended { None } else { Some(self.rng.random_range(0..100)) };
         let pause = match fate {
             Some(0) if self.daemons.hosts[host].daemon.may_die() => {
-                self.end_daemon(host);
+                self.stop_daemon(host);
                 (0, 15_000_000)
             }
             // It returns with its old state, and may have been replaced by then.
@@ -82,15 +82,15 @@ impl<P: Process> World<P> {
                 (500_000, 1_000_000)
             }
         };
-        let at = self.now + self.micros(pause);
-        self.plan_for(at, SimEvent::Daemon { host });
+        let at = self.now + self.random_duration(pause);
+        self.schedule(at, SimEvent::Daemon { host });
     }
 
     /// Starts the process and opens a session, where either is missing.
     fn connect_daemon(&mut self, host: usize) {
         if let Some(link) = &self.daemons.hosts[host].link {
             let machine = &self.nodes[link.node];
-            if machine.life == link.life && machine.process.is_some() && self.is_member(link.node) {
+            if machine.incarnation == link.incarnation && machine.process.is_some() && self.is_member(link.node) {
                 return;
             }
             self.disconnect_daemon(host);
@@ -108,8 +108,8 @@ impl<P: Process> World<P> {
             this.daemon.start(*processes_started)
         });
         *sessions_opened += 1;
-        let (session, life, now) = (SessionId(SESSIONS + *sessions_opened), self.nodes[node].life, self.now);
-        this.link = Some(Link { session, node, life, since: now, arrival_there: now, arrival_here: now });
+        let (session, life, now) = (SessionId(SESSIONS + *sessions_opened), self.nodes[node].incarnation, self.now);
+        this.link = Some(Link { session, node, incarnation: life, since: now, arrival_at_monitor: now, arrival_at_client: now });
         let client = me.clone();
         self.send_as_daemon(host, |session| Event::ClientOpened { session, client: client.into() });
         self.run_daemon(host, |program, turn| {
@@ -128,8 +128,8 @@ impl<P: Process> World<P> {
     /// Kills a daemon permanently. Returns whether it was running.
     pub(super) fn kill_daemon(&mut self, gid: GlobalId) -> bool {
         let Some(host) = self.daemons.host_of(gid) else { return false };
-        self.end_daemon(host);
-        self.agenda.retain(|event| !matches!(event, SimEvent::Daemon { host: other } if *other == host));
+        self.stop_daemon(host);
+        self.event_queue.retain(|event| !matches!(event, SimEvent::Daemon { host: other } if *other == host));
         true
     }
 
@@ -138,7 +138,7 @@ impl<P: Process> World<P> {
         self.daemons.hosts[host].link = None;
     }
 
-    fn end_daemon(&mut self, host: usize) {
+    fn stop_daemon(&mut self, host: usize) {
         self.disconnect_daemon(host);
         if let Some((me, _)) = self.daemons.hosts[host].process.take() {
             self.trace.line(self.now, || format!("{} at {} exits", me.entity, me.addrs));
@@ -146,71 +146,71 @@ impl<P: Process> World<P> {
     }
 
     /// Runs one step of a daemon that has a session.
-    fn run_daemon(&mut self, host: usize, step: impl FnOnce(&mut dyn Program, &mut Turn<'_>) -> Finding) {
+    fn run_daemon(&mut self, host: usize, step: impl FnOnce(&mut dyn Program, &mut Turn<'_>) -> CheckResult) {
         let Host { process: Some((me, program)), link: Some(_), .. } = &mut self.daemons.hosts[host] else {
             return;
         };
         let maps = &self.invariants.committed().daemon_maps;
-        let mut turn = Turn { me, maps, rng: &mut self.rng, calm: self.calm, said: Vec::new(), exits: false };
+        let mut turn = Turn { me, maps, rng: &mut self.rng, faults_ended: self.faults_ended, outbox: Vec::new(), exits: false };
         if let Err(what) = step(program.as_mut(), &mut turn) {
             let what = format!("{}: {what}", me.entity);
             return self.violate("daemons", what);
         }
-        let Turn { said, exits, .. } = turn;
-        said.iter().for_each(|envelope| self.invariants.daemon_said(me, &envelope.message));
+        let Turn { outbox: said, exits, .. } = turn;
+        said.iter().for_each(|envelope| self.invariants.daemon_sent(me, &envelope.message));
         for envelope in said {
             self.send_as_daemon(host, |session| Event::ClientMessage { session, message: envelope.into() });
         }
         if exits {
-            self.end_daemon(host);
+            self.stop_daemon(host);
         }
     }
 
     fn send_as_daemon(&mut self, host: usize, event: impl FnOnce(SessionId) -> Event) {
-        let delay = self.micros(self.plan.weather.delay);
+        let delay = self.random_duration(self.plan.latencies.delay);
         let Some(link) = &mut self.daemons.hosts[host].link else { return };
-        link.arrival_there = link.arrival_there.max(self.now + delay);
-        let (node, life, at, event) = (link.node, link.life, link.arrival_there, event(link.session).into());
-        self.plan_for(at, SimEvent::Session { node, life, event });
+        link.arrival_at_monitor = link.arrival_at_monitor.max(self.now + delay);
+        let (node, life, at, event) = (link.node, link.incarnation, link.arrival_at_monitor, event(link.session).into());
+        self.schedule(at, SimEvent::Session { node, incarnation: life, event });
     }
 
     /// Sends a monitor's message to the daemon that owns the session, if any.
-    pub(super) fn tell_daemon(&mut self, session: SessionId, word: Word) {
+    pub(super) fn send_to_daemon(&mut self, session: SessionId, word: Delivery) {
         let Some(host) = self.daemons.owner(session) else { return };
-        let delay = self.micros(self.plan.weather.delay);
+        let delay = self.random_duration(self.plan.latencies.delay);
         let Some(link) = &mut self.daemons.hosts[host].link else { return };
-        link.arrival_here = link.arrival_here.max(self.now + delay);
-        let at = link.arrival_here;
-        self.plan_for(at, SimEvent::ToDaemon { session, word: Box::new(word) });
+        link.arrival_at_client = link.arrival_at_client.max(self.now + delay);
+        let at = link.arrival_at_client;
+        self.schedule(at, SimEvent::ToDaemon { session, delivery: Box::new(word) });
     }
 
-    pub(super) fn reaches_daemon(&mut self, session: SessionId, word: Word) {
+    pub(super) fn deliver_to_daemon(&mut self, session: SessionId, word: Delivery) {
         let Some(host) = self.daemons.owner(session) else { return };
         match word {
-            Word::Message(envelope) => {
+            Delivery::Message(envelope) => {
                 let daemon = self.daemons.hosts[host].daemon;
                 self.trace.line(self.now, || format!("{daemon:?} <- {}", envelope.message.name()));
-                self.run_daemon(host, |program, turn| program.hear(turn, *envelope));
+                self.run_daemon(host, |program, turn| program.handle_message(turn, *envelope));
             }
-            Word::Closed => self.daemons.hosts[host].link = None,
+            Delivery::Closed => self.daemons.hosts[host].link = None,
             // Daemons already have a global ID.
-            Word::GlobalId(_) => {}
+            Delivery::GlobalId(_) => {}
         }
     }
 
     /// Checks that without faults all OSDs come up, all PGs are created, and a manager and all ranks become active.
     pub(super) fn wait_for_daemons(&mut self) {
-        const PATIENCE: Duration = Duration::from_secs(90);
+        const RECOVERY_TIMEOUT: Duration = Duration::from_secs(90);
         let lack = |world: &Self| {
             world.daemons.hosts.iter().find_map(|host| {
                 let Some((me, program)) = &host.process else {
                     return Some(format!("{:?} does not run", host.daemon));
                 };
-                let lack = program.lacks(me, &world.invariants.committed().daemon_maps)?;
+                let lack = program.waiting_for(me, &world.invariants.committed().daemon_maps)?;
                 Some(format!("{} {lack}", me.entity))
             })
         };
-        if let Some(lack) = self.wait_for(PATIENCE, lack) {
+        if let Some(lack) = self.wait_for(RECOVERY_TIMEOUT, lack) {
             self.violate("liveness: daemons", lack);
         }
     }

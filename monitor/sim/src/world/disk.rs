@@ -16,8 +16,8 @@ use crate::register::stored_map;
 
 impl<P: Process> World<P> {
     pub(super) fn write(&mut self, node: usize, id: WriteId, transaction: Transaction, sync: bool) {
-        let weather = self.plan.weather;
-        let mut took = self.micros(if sync { weather.sync } else { weather.write });
+        let weather = self.plan.latencies;
+        let mut took = self.random_duration(if sync { weather.sync } else { weather.write });
         if self.now < self.nodes[node].slow_until {
             took *= 50;
         }
@@ -25,25 +25,25 @@ impl<P: Process> World<P> {
         let Some(process) = &mut machine.process else { return };
         let at = process.writes.back().map_or(self.now, |last| last.at.max(self.now)) + took;
         process.writes.push_back(Write { at, id, transaction, sync });
-        let life = machine.life;
-        self.plan_for(at, SimEvent::Disk { node, life });
+        let life = machine.incarnation;
+        self.schedule(at, SimEvent::Disk { node, incarnation: life });
     }
 
     /// Reschedules a disk's pending writes at normal speed, once it is no longer slow.
-    pub(super) fn hurry_disk(&mut self, node: usize) {
-        let (sync, write) = (self.plan.weather.sync, self.plan.weather.write);
+    pub(super) fn speed_up_disk(&mut self, node: usize) {
+        let (sync, write) = (self.plan.latencies.sync, self.plan.latencies.write);
         let Some(process) = &self.nodes[node].process else { return };
         let mut at = self.now;
         let synced: Vec<bool> = process.writes.iter().map(|write| write.sync).collect();
         for (index, synced) in synced.into_iter().enumerate() {
-            at += self.micros(if synced { sync } else { write });
+            at += self.random_duration(if synced { sync } else { write });
             let machine = &mut self.nodes[node];
-            let life = machine.life;
+            let life = machine.incarnation;
             if let Some(write) = machine.process.as_mut().and_then(|process| process.writes.get_mut(index)) {
                 write.at = write.at.min(at);
                 at = write.at;
             }
-            self.plan_for(at, SimEvent::Disk { node, life });
+            self.schedule(at, SimEvent::Disk { node, incarnation: life });
         }
     }
 
@@ -51,7 +51,7 @@ impl<P: Process> World<P> {
     pub(super) fn disk_done(&mut self, node: usize, life: u64) {
         loop {
             let machine = &mut self.nodes[node];
-            if machine.life != life || machine.paused {
+            if machine.incarnation != life || machine.paused {
                 return;
             }
             let now = self.now;
@@ -61,7 +61,7 @@ impl<P: Process> World<P> {
                 // It is unknown what reached the disk, so the process must exit at once.
                 self.trace.line(self.now, || format!("{} cannot write", name(node)));
                 process.writes.push_front(write);
-                self.end(node, false);
+                self.stop_process(node, false);
                 return;
             }
             self.apply(node, &write);
@@ -72,13 +72,13 @@ impl<P: Process> World<P> {
     /// Makes a disk nearly full. Returns whether a live process was notified.
     pub(super) fn fill_disk(&mut self, node: usize, until: Duration) -> bool {
         self.nodes[node].full = true;
-        self.plan_for(until, SimEvent::Repair(Repair::MakeRoom(node)));
+        self.schedule(until, SimEvent::Repair(Repair::MakeRoom(node)));
         let live = self.nodes[node].is_live();
         self.measure_disk(node);
         live
     }
 
-    pub(super) fn make_room(&mut self, node: usize) {
+    pub(super) fn free_disk(&mut self, node: usize) {
         if std::mem::take(&mut self.nodes[node].full) {
             self.measure_disk(node);
         }
@@ -109,9 +109,9 @@ impl<P: Process> World<P> {
 
     /// Kills a process. A few of its pending writes may still reach the disk; without power, only the first few
     /// unsynced ones remain.
-    pub(super) fn end(&mut self, node: usize, power_cut: bool) {
+    pub(super) fn stop_process(&mut self, node: usize, power_cut: bool) {
         let machine = &mut self.nodes[node];
-        machine.life += 1;
+        machine.incarnation += 1;
         machine.paused = false;
         let Some(mut process) = machine.process.take() else { return };
         let through = self.rng.random_range(0..=process.writes.len());
@@ -122,7 +122,7 @@ impl<P: Process> World<P> {
             let kept = self.rng.random_range(0..=self.nodes[node].store.unsynced_batches());
             self.nodes[node].store.crash_keeping(kept);
         }
-        self.check(|invariants, nodes| invariants.ended(nodes, node, power_cut));
+        self.check(|invariants, nodes| invariants.exited(nodes, node, power_cut));
         self.process_gone(node, power_cut);
     }
 }

@@ -15,11 +15,11 @@ use mon_types::monmap::ElectionStrategy;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
-use super::faults::both;
+use super::faults::both_directions;
 use super::{SimEvent, World};
 use crate::history::Action;
 use crate::node::name;
-use crate::plan::Weather;
+use crate::plan::Latencies;
 use crate::process::{Process, Request};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -89,7 +89,7 @@ impl Drill {
 }
 
 /// The maximum election backoff.
-const PAUSE: Duration = Duration::from_secs(8);
+const ELECTION_BACKOFF_MAX: Duration = Duration::from_secs(8);
 const SHORT: Duration = Duration::from_secs(1);
 
 /// Time limits.
@@ -113,7 +113,7 @@ struct Bounds {
     together: Duration,
 }
 
-const OURS: Bounds = Bounds {
+const MONCLUSTER_BOUNDS: Bounds = Bounds {
     rest: Duration::from_secs(3),
     write: Duration::from_millis(100),
     successor: Duration::from_millis(700),
@@ -128,7 +128,7 @@ const OURS: Bounds = Bounds {
 
 /// Time limits with a ceph-mon: leases last 5 s and are renewed every 3 s, peers time out after 10 s, and a new
 /// leader may then have to wait for the leases of the missing members.
-const STOCK: Bounds = Bounds {
+const CEPH_MON_BOUNDS: Bounds = Bounds {
     rest: Duration::from_secs(14),
     write: Duration::from_millis(100),
     successor: Duration::from_secs(16),
@@ -142,7 +142,7 @@ const STOCK: Bounds = Bounds {
 
 /// A quorum that includes all members.
 #[derive(Debug, Clone, PartialEq, Eq)]
-struct Standing {
+struct FullQuorum {
     leader: usize,
     epoch: Epoch,
     peons: Vec<usize>,
@@ -152,33 +152,33 @@ impl<P: Process> World<P> {
     /// Runs the drill phase.
     pub(super) fn drill(&mut self) {
         let ceph_mon_rule = self.plan.config.ceph_mon_rule;
-        let mut bounds = if ceph_mon_rule { STOCK } else { OURS };
+        let mut bounds = if ceph_mon_rule { CEPH_MON_BOUNDS } else { MONCLUSTER_BOUNDS };
         if self.plan.strategy == ElectionStrategy::Connectivity {
             // After a start, views must agree first, and a member that missed the first election waits for the leader's
             // next one.
-            bounds.together += PAUSE;
+            bounds.together += ELECTION_BACKOFF_MAX;
         }
         // All faults have ended, and no member must be replaced any more.
-        self.agenda.retain(|event| !matches!(event, SimEvent::Repair(_)));
-        let _late = self.wait_for(bounds.together, Self::joins);
-        self.pass(Duration::from_secs(2));
-        let Some(mut before) = self.standing() else { return };
-        self.pass(bounds.rest);
-        if let Some(grown) = self.standing().filter(|now| now.peons.len() > before.peons.len()) {
+        self.event_queue.retain(|event| !matches!(event, SimEvent::Repair(_)));
+        let _late = self.wait_for(bounds.together, Self::pending_join);
+        self.run_for(Duration::from_secs(2));
+        let Some(mut before) = self.stable_quorum() else { return };
+        self.run_for(bounds.rest);
+        if let Some(grown) = self.stable_quorum().filter(|now| now.peons.len() > before.peons.len()) {
             // Members that were being added have joined by now.
             before = grown;
-            self.pass(bounds.rest);
+            self.run_for(bounds.rest);
         }
-        if self.standing().as_ref() != Some(&before) {
-            return self.fails("rest", format!("{before:?} became {:?}", self.standing()));
+        if self.stable_quorum().as_ref() != Some(&before) {
+            return self.fail_drill("rest", format!("{before:?} became {:?}", self.stable_quorum()));
         }
         self.write_in_time("rest", bounds.write);
-        if let Some(lack) = self.wait_for(bounds.write, Self::lacks_equality) {
-            return self.fails("rest", format!("after a write {lack}"));
+        if let Some(lack) = self.wait_for(bounds.write, Self::lagging_member) {
+            return self.fail_drill("rest", format!("after a write {lack}"));
         }
         self.check_commands();
-        if self.standing().as_ref() != Some(&before) {
-            return self.fails("commands", format!("{before:?} became {:?}", self.standing()));
+        if self.stable_quorum().as_ref() != Some(&before) {
+            return self.fail_drill("commands", format!("{before:?} became {:?}", self.stable_quorum()));
         }
         let mut rng = ChaCha8Rng::seed_from_u64(self.plan.seed ^ 0x0064_7269_6c6c);
         if self.violation.is_some() || rng.random() {
@@ -191,7 +191,7 @@ impl<P: Process> World<P> {
         let drill = drills[rng.random_range(0..drills.len())];
         let peon = before.peons.get(rng.random_range(0..members)).or_else(|| before.peons.first()).copied();
         if drill.elects() {
-            self.pass(PAUSE.saturating_sub(bounds.rest));
+            self.run_for(ELECTION_BACKOFF_MAX.saturating_sub(bounds.rest));
         }
         self.trace.line(self.now, || format!("DRILL {drill:?}"));
         self.run_drill(drill, &before, peon.unwrap_or(before.leader), bounds);
@@ -199,13 +199,13 @@ impl<P: Process> World<P> {
             return;
         }
         let together = self.wait_for(bounds.together, Self::lacks_quorum);
-        if let Some(lack) = together.or_else(|| self.wait_for(bounds.together, Self::lacks_equality)) {
-            self.fails(drill, lack);
+        if let Some(lack) = together.or_else(|| self.wait_for(bounds.together, Self::lagging_member)) {
+            self.fail_drill(drill, lack);
         }
     }
 
-    fn run_drill(&mut self, drill: Drill, standing: &Standing, peon: usize, bounds: Bounds) {
-        let Standing { leader, epoch, .. } = *standing;
+    fn run_drill(&mut self, drill: Drill, standing: &FullQuorum, peon: usize, bounds: Bounds) {
+        let FullQuorum { leader, epoch, .. } = *standing;
         let begun = self.now;
         let end = begun + bounds.away;
         let count = self.nodes.len();
@@ -213,63 +213,63 @@ impl<P: Process> World<P> {
         match drill {
             Drill::LeaderStops => {
                 self.pause(leader, end);
-                self.must_succeed(drill, leader, bounds.silence, bounds);
+                self.expect_new_leader(drill, leader, bounds.silence, bounds);
             }
             Drill::LeaderCut => {
-                self.cut(others(leader).flat_map(|other| both(leader, other)).collect(), end);
-                self.must_succeed(drill, leader, bounds.silence, bounds);
+                self.cut(others(leader).flat_map(|other| both_directions(leader, other)).collect(), end);
+                self.expect_new_leader(drill, leader, bounds.silence, bounds);
                 let leads = |world: &Self| {
                     world.role_of(leader).filter(|role| *role == Role::Leader).map(|_| String::new())
                 };
                 let left = (begun + bounds.peon_silent + SHORT).saturating_sub(self.now);
                 if self.wait_for(left, leads).is_some() {
-                    return self.fails(drill, format!("{} still leads without a majority", name(leader)));
+                    return self.fail_drill(drill, format!("{} still leads without a majority", name(leader)));
                 }
             }
             Drill::LeaderDies => {
-                self.strike_down(leader, false, end);
-                self.must_succeed(drill, leader, bounds.successor, bounds);
+                self.kill_until(leader, false, end);
+                self.expect_new_leader(drill, leader, bounds.successor, bounds);
             }
             Drill::PeonCut => {
-                self.cut(others(peon).flat_map(|other| both(peon, other)).collect(), end);
-                self.must_go_on(drill, standing, peon, bounds.peon_silent, bounds);
+                self.cut(others(peon).flat_map(|other| both_directions(peon, other)).collect(), end);
+                self.expect_leader_continues(drill, standing, peon, bounds.peon_silent, bounds);
             }
             Drill::PeonDies => {
-                self.strike_down(peon, false, end);
-                self.must_go_on(drill, standing, peon, bounds.peon_gone, bounds);
+                self.kill_until(peon, false, end);
+                self.expect_leader_continues(drill, standing, peon, bounds.peon_gone, bounds);
             }
             Drill::LinkCut => {
-                self.cut(both(leader, peon), end);
-                self.must_go_on(drill, standing, peon, bounds.peon_silent, bounds);
+                self.cut(both_directions(leader, peon), end);
+                self.expect_leader_continues(drill, standing, peon, bounds.peon_silent, bounds);
             }
             Drill::StepDown => {
-                self.ask(leader, Request::Consensus(ConsensusCommand::StepDown));
-                self.must_succeed(drill, leader, bounds.handover, bounds);
+                self.send_request(leader, Request::Consensus(ConsensusCommand::StepDown));
+                self.expect_new_leader(drill, leader, bounds.handover, bounds);
             }
             Drill::Exit => {
-                self.ask(peon, Request::Consensus(ConsensusCommand::QuorumExit));
-                self.must_go_on(drill, standing, peon, bounds.peon_silent, bounds);
-                self.ask(peon, Request::Consensus(ConsensusCommand::QuorumEnter));
+                self.send_request(peon, Request::Consensus(ConsensusCommand::QuorumExit));
+                self.expect_leader_continues(drill, standing, peon, bounds.peon_silent, bounds);
+                self.send_request(peon, Request::Consensus(ConsensusCommand::QuorumEnter));
             }
             Drill::SlowDisks => {
                 self.rejoin_in(
                     drill,
-                    Weather { sync: (2_000_000, 2_000_000), ..Weather::FAIR },
+                    Latencies { sync: (2_000_000, 2_000_000), ..Latencies::FAST },
                     standing,
                     peon,
                 );
             }
             Drill::DistantSites => {
-                self.rejoin_in(drill, Weather { delay: (50_000, 50_000), ..Weather::FAIR }, standing, peon);
+                self.rejoin_in(drill, Latencies { delay: (50_000, 50_000), ..Latencies::FAST }, standing, peon);
             }
             Drill::Blackout => {
-                let obeys = (0..count).any(|node| self.is_to_sync(node));
+                let obeys = (0..count).any(|node| self.has_forced_sync(node));
                 for node in 0..count {
-                    self.strike_down(node, true, begun + Duration::from_millis(500));
+                    self.kill_until(node, true, begun + Duration::from_millis(500));
                 }
-                self.pass(Duration::from_secs(1));
+                self.run_for(Duration::from_secs(1));
                 if let Some(lack) = self.wait_for(bounds.together, Self::lacks_quorum) {
-                    return self.fails(drill, lack);
+                    return self.fail_drill(drill, lack);
                 }
                 self.write_in_time(drill, bounds.write);
                 if !obeys {
@@ -279,54 +279,54 @@ impl<P: Process> World<P> {
         }
         if self.violation.is_none() && end > self.now && drill != Drill::Blackout && drill != Drill::StepDown
         {
-            self.pass(end - self.now);
+            self.run_for(end - self.now);
         }
     }
 
     /// Restarts a peon under high latency. The quorum must admit it within two elections, and then stay stable.
     ///
     /// Slow disks can cost a third: peons call their own election while the leader's proposal waits for its sync.
-    fn rejoin_in(&mut self, drill: Drill, weather: Weather, standing: &Standing, peon: usize) {
+    fn rejoin_in(&mut self, drill: Drill, weather: Latencies, standing: &FullQuorum, peon: usize) {
         const LIMIT: Duration = Duration::from_secs(60);
-        if self.is_to_sync(peon) {
+        if self.has_forced_sync(peon) {
             return;
         }
-        self.plan.weather = weather;
-        self.strike_down(peon, false, self.now + SHORT);
-        self.pass(SHORT * 2);
+        self.plan.latencies = weather;
+        self.kill_until(peon, false, self.now + SHORT);
+        self.run_for(SHORT * 2);
         if let Some(lack) = self.wait_for(LIMIT, Self::lacks_quorum) {
-            return self.fails(drill, lack);
+            return self.fail_drill(drill, lack);
         }
-        let formed = self.standing();
-        self.pass(PAUSE);
-        self.plan.weather = Weather::FAIR;
-        let _in_flight = self.wait_for(PAUSE, Self::lacks_quorum);
+        let formed = self.stable_quorum();
+        self.run_for(ELECTION_BACKOFF_MAX);
+        self.plan.latencies = Latencies::FAST;
+        let _in_flight = self.wait_for(ELECTION_BACKOFF_MAX, Self::lacks_quorum);
         // With connection scores, rounds between competing candidates have no bound yet.
         let elections = if drill == Drill::SlowDisks { 3 } else { 2 };
         let is_quick = self.plan.strategy == ElectionStrategy::Connectivity
             || formed.as_ref().is_some_and(|formed| formed.epoch.0 <= standing.epoch.0 + 2 * elections);
-        if !is_quick || self.standing() != formed {
-            self.fails(drill, format!("{standing:?} became {formed:?}, then {:?}", self.standing()));
+        if !is_quick || self.stable_quorum() != formed {
+            self.fail_drill(drill, format!("{standing:?} became {formed:?}, then {:?}", self.stable_quorum()));
         }
     }
 
     /// Checks that another member leads in time and accepts a write.
-    fn must_succeed(&mut self, drill: Drill, old: usize, within: Duration, bounds: Bounds) {
+    fn expect_new_leader(&mut self, drill: Drill, old: usize, within: Duration, bounds: Bounds) {
         let lack = |world: &Self| match world.leader() {
             Some(leader) if leader != old && world.can_propose(leader) => None,
             Some(_) | None => Some(format!("no leader has replaced {}", name(old))),
         };
         if let Some(lack) = self.wait_for(within, lack) {
-            return self.fails(drill, format!("{lack} after {within:?}"));
+            return self.fail_drill(drill, format!("{lack} after {within:?}"));
         }
         self.write_in_time(drill, bounds.write);
     }
 
     /// Checks that the leader continues without a peon in the same epoch, and accepts writes throughout.
-    fn must_go_on(
+    fn expect_leader_continues(
         &mut self,
         drill: Drill,
-        standing: &Standing,
+        standing: &FullQuorum,
         peon: usize,
         within: Duration,
         bounds: Bounds,
@@ -338,24 +338,24 @@ impl<P: Process> World<P> {
         // With a ceph-mon the others hold an election, and wait for the leases of the missing members.
         let counts = |world: &Self| match world.leader() {
             Some(leader) if !world.can_propose(leader) => Some(format!("{} waits", name(leader))),
-            _ => world.counts_in(peon).then(|| format!("{} is still in the quorum", name(peon))),
+            _ => world.is_in_quorum(peon).then(|| format!("{} is still in the quorum", name(peon))),
         };
         if let Some(lack) = self.wait_for(within, counts) {
-            return self.fails(drill, format!("{lack} after {within:?}"));
+            return self.fail_drill(drill, format!("{lack} after {within:?}"));
         }
         if !ceph_mon_rule {
             // As long as the others would wait.
-            self.pass(SHORT);
+            self.run_for(SHORT);
         }
         self.write_in_time(drill, bounds.write);
         let epoch = self.epoch_of(standing.leader);
         if !ceph_mon_rule && epoch != Some(standing.epoch) {
-            self.fails(drill, format!("epoch {} became {epoch:?} for one peon", standing.epoch));
+            self.fail_drill(drill, format!("epoch {} became {epoch:?} for one peon", standing.epoch));
         }
     }
 
     /// Whether a forced sync is pending, which makes the next start take longer.
-    fn is_to_sync(&self, node: usize) -> bool {
+    fn has_forced_sync(&self, node: usize) -> bool {
         // A memory store cannot fail.
         self.nodes[node].store.read("mon_sync", "force_sync").is_ok_and(|mark| mark.is_some())
     }
@@ -376,11 +376,11 @@ impl<P: Process> World<P> {
         let leads = consensus.rank().and_then(|rank| map.name_of(rank));
         if leads != best.map(String::as_str) {
             let what = format!("{leads:?} leads, not {best:?}");
-            return self.fails(drill, what);
+            return self.fail_drill(drill, what);
         }
         if consensus.epoch() > Epoch(before.0 + 40) {
             let what = format!("epoch {before} became {}", consensus.epoch());
-            self.fails(drill, what);
+            self.fail_drill(drill, what);
         }
     }
 
@@ -388,16 +388,16 @@ impl<P: Process> World<P> {
         if self.violation.is_some() {
             return;
         }
-        let (begun, fresh) = (self.now, self.clients.fresh());
+        let (begun, fresh) = (self.now, self.clients.fresh_value());
         let done = self.write_and_wait(Action::Write(fresh), within * 20);
         let took = self.now.saturating_sub(begun);
         if !done || took > within {
-            self.fails(drill, format!("a write takes {took:?}"));
+            self.fail_drill(drill, format!("a write takes {took:?}"));
         }
     }
 
     /// Describes a member that is still being added, which takes an election.
-    fn joins(&self) -> Option<String> {
+    fn pending_join(&self) -> Option<String> {
         let map = self.leader().and_then(|leader| self.nodes[leader].core())?.consensus().monmap();
         let comes = |node: &usize| {
             let machine = &self.nodes[*node];
@@ -406,7 +406,7 @@ impl<P: Process> World<P> {
         (0..self.nodes.len()).find(comes).map(|node| format!("{} is not in the map yet", name(node)))
     }
 
-    fn standing(&self) -> Option<Standing> {
+    fn stable_quorum(&self) -> Option<FullQuorum> {
         if self.lacks_quorum().is_some() {
             return None;
         }
@@ -418,10 +418,10 @@ impl<P: Process> World<P> {
         let all_live = voters.iter().all(|node| self.nodes[*node].is_live());
         let whole = consensus.view().is_some_and(|view| view.members.len() == map.size());
         let peons = voters.into_iter().filter(|node| *node != leader).collect();
-        (all_live && whole).then_some(Standing { leader, epoch: consensus.epoch(), peons })
+        (all_live && whole).then_some(FullQuorum { leader, epoch: consensus.epoch(), peons })
     }
 
-    fn counts_in(&self, node: usize) -> bool {
+    fn is_in_quorum(&self, node: usize) -> bool {
         let Some(consensus) = self.leader().and_then(|leader| self.nodes[leader].core()).map(P::consensus)
         else {
             return true;
@@ -442,11 +442,11 @@ impl<P: Process> World<P> {
         self.nodes[node].core().map(|core| core.consensus().epoch())
     }
 
-    pub(super) fn pass(&mut self, time: Duration) {
+    pub(super) fn run_for(&mut self, time: Duration) {
         let _nothing_lacks = self.wait_for(time, |_| Some(String::new()));
     }
 
-    fn fails(&mut self, drill: impl std::fmt::Debug, what: String) {
+    fn fail_drill(&mut self, drill: impl std::fmt::Debug, what: String) {
         self.violate("drill", format!("{drill:?}: {what}"));
     }
 }

@@ -16,13 +16,13 @@ const JOB_MICROS: Micros = (10, 200_000);
 pub(super) struct NodeDriver<'a, P> {
     world: &'a mut World<P>,
     node: usize,
-    life: u64,
+    incarnation: u64,
 }
 
 impl<P: Process> Driver for NodeDriver<'_, P> {
     fn durability(&mut self) -> Option<&mut DurabilityQueue> {
         let machine = &mut self.world.nodes[self.node];
-        Some(&mut machine.process.as_mut().filter(|_| machine.life == self.life)?.durability)
+        Some(&mut machine.process.as_mut().filter(|_| machine.incarnation == self.incarnation)?.durability)
     }
 
     fn handle(&mut self, event: Event) -> Vec<Effect> {
@@ -33,7 +33,7 @@ impl<P: Process> Driver for NodeDriver<'_, P> {
     }
 
     fn execute_effect(&mut self, effect: Effect) {
-        self.world.carry_out(self.node, effect);
+        self.world.apply_effect(self.node, effect);
     }
 }
 
@@ -41,20 +41,20 @@ impl<P: Process> World<P> {
     /// Lets a process act, and checks the invariants afterwards.
     pub(super) fn turn(&mut self, node: usize, act: impl FnOnce(&mut NodeDriver<'_, P>)) {
         self.events += 1;
-        self.note_storm();
-        let life = self.nodes[node].life;
-        act(&mut NodeDriver { world: self, node, life });
+        self.detect_storm();
+        let life = self.nodes[node].incarnation;
+        act(&mut NodeDriver { world: self, node, incarnation: life });
         self.check(|invariants, nodes| invariants.after_event(nodes, node));
-        self.plan_wake(node);
+        self.schedule_wake(node);
     }
 
-    fn carry_out(&mut self, node: usize, effect: Effect) {
+    fn apply_effect(&mut self, node: usize, effect: Effect) {
         match effect {
             Effect::Persist { id, transaction, sync } => self.write(node, id, transaction, sync),
             Effect::Compute(job) => {
-                let (life, event) = (self.nodes[node].life, Box::new(Event::Computed(job.run())));
-                let at = self.now + self.micros(JOB_MICROS);
-                self.plan_for(at, SimEvent::Session { node, life, event });
+                let (life, event) = (self.nodes[node].incarnation, Box::new(Event::Computed(job.run())));
+                let at = self.now + self.random_duration(JOB_MICROS);
+                self.schedule(at, SimEvent::Session { node, incarnation: life, event });
             }
             Effect::Send { to, message, .. } => {
                 // Messages from a process to itself are dropped, as in the daemon.
@@ -82,8 +82,8 @@ impl<P: Process> World<P> {
             }
             Effect::AdminReply { request, reply } => {
                 self.check(|invariants, nodes| invariants.answered(nodes, node, request.0, reply.code));
-                let at = self.now + self.micros(self.plan.weather.delay);
-                self.plan_for(at, SimEvent::Answered { id: request.0, reply: Box::new(reply) });
+                let at = self.now + self.random_duration(self.plan.latencies.delay);
+                self.schedule(at, SimEvent::Reply { id: request.0, reply: Box::new(reply) });
             }
             Effect::ProbeDaemon(probe) => self.probe_daemon(node, probe),
             Effect::Halt(halt) => self.halted(node, halt),
@@ -96,7 +96,7 @@ impl<P: Process> World<P> {
             }
             Effect::KvChanged(versions) => {
                 let changes: Vec<_> = versions.iter().flat_map(|version| version.changes("")).collect();
-                self.check(|invariants, nodes| invariants.told_watchers(nodes, node, &changes));
+                self.check(|invariants, nodes| invariants.notified_watchers(nodes, node, &changes));
             }
             Effect::Reply { .. } | Effect::CloseSession { .. } | Effect::GlobalId { .. } => {
                 self.reply(node, effect);

@@ -49,9 +49,9 @@ impl<P: Process> World<P> {
             (Some(false), Firewall::CutRejects(from)) if from == node && has_peers => ProbeResult::Gone,
             (Some(_), Firewall::None | Firewall::CutDrops | Firewall::CutRejects(_)) => ProbeResult::Alive,
         };
-        let at = self.now + self.micros(self.plan.weather.delay) * 2;
-        let (life, event) = (self.nodes[node].life, Box::new(Event::DaemonProbed { probe, result }));
-        self.plan_for(at, SimEvent::Session { node, life, event });
+        let at = self.now + self.random_duration(self.plan.latencies.delay) * 2;
+        let (life, event) = (self.nodes[node].incarnation, Box::new(Event::DaemonProbed { probe, result }));
+        self.schedule(at, SimEvent::Session { node, incarnation: life, event });
     }
 
     /// Checks a monitor's log line for a false failover. The maps do not show whether a daemon was removed because
@@ -66,24 +66,24 @@ impl<P: Process> World<P> {
     /// Checks that in a healthy cluster reconnects, an election and a monitor restart replace no daemon, and that a
     /// kill does.
     pub(super) fn drill_failover(&mut self) {
-        self.agenda.retain(|event| !matches!(event, SimEvent::Repair(_)));
-        self.pass(RECONNECT * 2);
+        self.event_queue.retain(|event| !matches!(event, SimEvent::Repair(_)));
+        self.run_for(RECONNECT * 2);
         self.wait_for_daemons();
         let Some(leader) = self.leader().filter(|_| self.violation.is_none()) else { return };
         let before = self.serving();
         match self.plan.seed % 3 {
             0 => before.iter().for_each(|gid| self.move_daemon(*gid)),
-            1 => drop(self.ask(leader, Request::Consensus(ConsensusCommand::StepDown))),
-            _ => _ = self.strike_down(leader, false, self.now + Duration::from_millis(200)),
+            1 => drop(self.send_request(leader, Request::Consensus(ConsensusCommand::StepDown))),
+            _ => _ = self.kill_until(leader, false, self.now + Duration::from_millis(200)),
         }
-        self.pass(RECONNECT * 2);
+        self.run_for(RECONNECT * 2);
         if self.serving() != before {
             return self.violate("false failover", format!("{before:?} became {:?}", self.serving()));
         }
         if self.wait_for(RECONNECT * 10, Self::lacks_quorum).is_some() {
             return;
         }
-        self.pass(RECONNECT * 2);
+        self.run_for(RECONNECT * 2);
         let maps = &self.invariants.committed().daemon_maps;
         let manager = maps.mgr.as_ref().filter(|map| !map.standbys.is_empty()).map(|map| map.active_gid);
         let has_standby = maps.fsmap().is_some_and(|map| !map.standbys.is_empty());

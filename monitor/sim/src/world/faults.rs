@@ -51,14 +51,14 @@ impl<P: Process> World<P> {
     /// Schedules the next fault.
     pub(super) fn draw_fault(&mut self, number: u64) {
         if number < self.plan.faults_max
-            && let Some(fault) = self.plan.menu.draw(self.plan.seed, number)
+            && let Some(fault) = self.plan.fault_mix.draw(self.plan.seed, number)
         {
-            self.plan_for(self.now + fault.gap, SimEvent::Fault(Box::new(fault)));
+            self.schedule(self.now + fault.gap, SimEvent::Fault(Box::new(fault)));
         }
     }
 
-    pub(super) fn inflict(&mut self, fault: Fault) {
-        if self.calm {
+    pub(super) fn handle_fault(&mut self, fault: Fault) {
+        if self.faults_ended {
             return;
         }
         self.draw_fault(fault.number + 1);
@@ -67,7 +67,7 @@ impl<P: Process> World<P> {
             return;
         }
         let (class, number, length) = (fault.class, fault.number, fault.length);
-        if self.strike(fault) {
+        if self.inject(fault) {
             *self.faults.entry(class).or_default() += 1;
             self.trace.mix(number);
             self.trace.line(self.now, || format!("FAULT {number} {class:?} for {length:?}"));
@@ -75,7 +75,7 @@ impl<P: Process> World<P> {
     }
 
     /// Injects a fault. Returns whether it had an effect.
-    fn strike(&mut self, fault: Fault) -> bool {
+    fn inject(&mut self, fault: Fault) -> bool {
         let Fault { class, length, mut rng, .. } = fault;
         let count = self.nodes.len();
         let node = rng.random_range(0..count);
@@ -83,12 +83,12 @@ impl<P: Process> World<P> {
         let leader = self.leader();
         let end = self.now + length;
         match class {
-            Class::Kill => self.strike_down(node, false, end),
-            Class::KillLeader => leader.is_some_and(|leader| self.strike_down(leader, rng.random(), end)),
+            Class::Kill => self.kill_until(node, false, end),
+            Class::KillLeader => leader.is_some_and(|leader| self.kill_until(leader, rng.random(), end)),
             Class::Ambush => {
                 let until = self.now + Duration::from_secs(2);
                 let ambush = Ambush { until, end: until.max(end) };
-                self.plan_for(self.now, SimEvent::Repair(Repair::Ambush(ambush)));
+                self.schedule(self.now, SimEvent::Repair(Repair::Ambush(ambush)));
                 leader.is_some()
             }
             Class::Refusal => self.begin_refusal(),
@@ -98,7 +98,7 @@ impl<P: Process> World<P> {
             Class::MutedLeader => self.mute_leader(other),
             Class::FullDisk => self.fill_disk(node, end),
             Class::PowerCut => {
-                let struck = self.strike_down(node, true, end);
+                let struck = self.kill_until(node, true, end);
                 if struck && bug::is_on(Bug::WipedRejoins) {
                     self.wipe_in_place(node);
                 }
@@ -108,7 +108,7 @@ impl<P: Process> World<P> {
                 let mut any = false;
                 for node in 0..count {
                     any |=
-                        self.strike_down(node, true, end + Duration::from_millis(rng.random_range(0..500)));
+                        self.kill_until(node, true, end + Duration::from_millis(rng.random_range(0..500)));
                 }
                 any
             }
@@ -121,9 +121,9 @@ impl<P: Process> World<P> {
             }
             Class::PauseLeader => leader.is_some_and(|leader| self.pause(leader, end)),
             Class::CutOneWay => node != other && self.cut(vec![(node, other)], end),
-            Class::CutLink => node != other && self.cut(both(node, other), end),
+            Class::CutLink => node != other && self.cut(both_directions(node, other), end),
             Class::Isolate => {
-                let links = (0..count).filter(|other| *other != node).flat_map(|other| both(node, other));
+                let links = (0..count).filter(|other| *other != node).flat_map(|other| both_directions(node, other));
                 self.cut(links.collect(), end)
             }
             Class::Partition => {
@@ -135,21 +135,21 @@ impl<P: Process> World<P> {
             Class::Clog => {
                 let extra = Duration::from_millis(rng.random_range(50..2_000));
                 self.net.clogged.insert((node, other), extra);
-                self.plan_for(end, SimEvent::Repair(Repair::Unclog((node, other))));
+                self.schedule(end, SimEvent::Repair(Repair::Unclog((node, other))));
                 node != other
             }
             Class::Reset => {
-                let up = node != other && self.session_stands(node, other);
+                let up = node != other && self.has_session(node, other);
                 self.reset_session(node, other);
                 up
             }
             Class::FalseDown => {
-                let up = node != other && self.session_stands(node, other) && self.net.is_whole(node, other);
+                let up = node != other && self.has_session(node, other) && self.net.passes_both_ways(node, other);
                 if up && self.wire.is_some() {
                     self.wire_break(node, other);
                 } else if up {
                     self.drop_session(node, other);
-                    self.tell_down(node, other);
+                    self.notify_down(node, other);
                 }
                 up
             }
@@ -160,7 +160,7 @@ impl<P: Process> World<P> {
             Class::WriteError => {
                 let runs = self.nodes[node].process.is_some();
                 self.nodes[node].write_fails = runs;
-                self.plan_for(end, SimEvent::Repair(Repair::Start(node)));
+                self.schedule(end, SimEvent::Repair(Repair::Start(node)));
                 runs
             }
             Class::DiskLost => self.lose_machine(node),
@@ -175,16 +175,16 @@ impl<P: Process> World<P> {
                 let any = self.change_membership(node);
                 (0..more).fold(any, |any, _| self.change_membership(rng.random_range(0..count)) | any)
             }
-            Class::Replace => self.replace_somebody(node),
+            Class::Replace => self.replace_member(node),
             Class::Learner => self.change_learner(node),
             Class::StepDown => leader.is_some_and(|leader| {
-                self.ask(leader, Request::Consensus(ConsensusCommand::StepDown));
+                self.send_request(leader, Request::Consensus(ConsensusCommand::StepDown));
                 true
             }),
             Class::Terminate => {
                 let live = self.nodes[node].is_live();
                 self.feed(node, Event::Terminate);
-                self.plan_for(
+                self.schedule(
                     end.max(self.now + Duration::from_secs(2)),
                     SimEvent::Repair(Repair::Start(node)),
                 );
@@ -192,8 +192,8 @@ impl<P: Process> World<P> {
             }
             Class::QuorumExit => {
                 self.nodes[node].exited = true;
-                self.ask(node, Request::Consensus(ConsensusCommand::QuorumExit));
-                self.plan_for(end, SimEvent::Repair(Repair::Enter(node)));
+                self.send_request(node, Request::Consensus(ConsensusCommand::QuorumExit));
+                self.schedule(end, SimEvent::Repair(Repair::Enter(node)));
                 self.nodes[node].is_live()
             }
             Class::SyncForce => {
@@ -202,9 +202,9 @@ impl<P: Process> World<P> {
                 let chosen = (0..count).filter(|n| everybody || *n == node || rng.random_bool(0.2));
                 let chosen: Vec<usize> = chosen.filter(|n| self.nodes[*n].is_live()).collect();
                 for node in &chosen {
-                    self.ask(*node, Request::Consensus(ConsensusCommand::SyncForce));
+                    self.send_request(*node, Request::Consensus(ConsensusCommand::SyncForce));
                     let at = self.now + Duration::from_millis(rng.random_range(1..500));
-                    self.plan_for(at, SimEvent::Repair(Repair::Restart(*node)));
+                    self.schedule(at, SimEvent::Repair(Repair::Restart(*node)));
                 }
                 !chosen.is_empty()
             }
@@ -213,15 +213,15 @@ impl<P: Process> World<P> {
 
     /// Kills a process, with a power loss if `power`, until `until`. This leaves values that only some members have
     /// accepted, which later leaders must handle.
-    pub(super) fn strike_down(&mut self, node: usize, power: bool, until: Duration) -> bool {
+    pub(super) fn kill_until(&mut self, node: usize, power: bool, until: Duration) -> bool {
         if self.nodes[node].process.is_none() {
             return false;
         }
         self.trace.line(self.now, || {
             format!("{} is killed{}", name(node), if power { " by a power loss" } else { "" })
         });
-        self.end(node, power);
-        self.plan_for(until, SimEvent::Repair(Repair::Start(node)));
+        self.stop_process(node, power);
+        self.schedule(until, SimEvent::Repair(Repair::Start(node)));
         true
     }
 
@@ -231,7 +231,7 @@ impl<P: Process> World<P> {
         }
         self.trace.line(self.now, || format!("{} is stopped", name(node)));
         self.nodes[node].paused = true;
-        self.plan_for(until, SimEvent::Repair(Repair::Resume(node)));
+        self.schedule(until, SimEvent::Repair(Repair::Resume(node)));
         true
     }
 
@@ -239,7 +239,7 @@ impl<P: Process> World<P> {
         self.trace.line(self.now, || format!("cut {links:?}"));
         links.iter().for_each(|link| self.net.cut(*link));
         let any = !links.is_empty();
-        self.plan_for(until, SimEvent::Repair(Repair::Mend(links)));
+        self.schedule(until, SimEvent::Repair(Repair::Mend(links)));
         any
     }
 
@@ -247,31 +247,31 @@ impl<P: Process> World<P> {
         match repair {
             Repair::Start(node) => self.start_if_wanted(node),
             // All monitors were started by now, and must not be disturbed.
-            Repair::Restart(_) if self.calm => {}
+            Repair::Restart(_) if self.faults_ended => {}
             Repair::Restart(node) => {
-                self.end(node, false);
+                self.stop_process(node, false);
                 self.start_if_wanted(node);
             }
             Repair::Resume(node) => self.resume(node),
             Repair::Mend(links) => {
                 for (from, to) in links {
-                    if self.net.mend((from, to)) {
-                        self.mended(from, to);
+                    if self.net.restore((from, to)) {
+                        self.link_restored(from, to);
                     }
                 }
             }
             Repair::Unclog(link) => {
                 self.net.clogged.remove(&link);
             }
-            Repair::Ambush(ambush) if !self.calm => self.ambush(ambush),
+            Repair::Ambush(ambush) if !self.faults_ended => self.ambush(ambush),
             Repair::Ambush(_) => {}
             Repair::Refusal(refusal) => self.refusal(refusal),
             Repair::Succession(succession) => self.succession(succession),
             Repair::SyncCut(cut) => self.sync_cut(cut),
             Repair::Enter(node) => {
-                self.ask(node, Request::Consensus(ConsensusCommand::QuorumEnter));
+                self.send_request(node, Request::Consensus(ConsensusCommand::QuorumEnter));
             }
-            Repair::MakeRoom(node) => self.make_room(node),
+            Repair::MakeRoom(node) => self.free_disk(node),
             Repair::Replace { old, new, tries } => self.try_replace(old, new, tries),
         }
     }
@@ -283,7 +283,7 @@ impl<P: Process> World<P> {
     }
 
     /// Handles a restored link. Its session either survives or is replaced.
-    fn mended(&mut self, from: usize, to: usize) {
+    fn link_restored(&mut self, from: usize, to: usize) {
         if self.rng.random_bool(0.3) {
             self.reset_session(from, to);
         }
@@ -296,7 +296,7 @@ impl<P: Process> World<P> {
         }
         self.trace.line(self.now, || format!("{} resumes", name(node)));
         self.nodes[node].paused = false;
-        let life = self.nodes[node].life;
+        let life = self.nodes[node].incarnation;
         // A process that continues sees its timer and its sockets in any order.
         if self.rng.random_bool(0.5) {
             self.wake(node, life);
@@ -305,20 +305,20 @@ impl<P: Process> World<P> {
             self.nodes[node].process.as_mut().map(|p| std::mem::take(&mut p.inbox)).unwrap_or_default();
         if self.plan.focus == Focus::Leases && self.rng.random() {
             // It may also read from clients before it reads from the monitors that would correct its state.
-            let (clients, monitors): (Vec<Event>, Vec<Event>) = inbox.into_iter().partition(is_of_client);
+            let (clients, monitors): (Vec<Event>, Vec<Event>) = inbox.into_iter().partition(is_client_event);
             inbox = clients.into_iter().chain(monitors).collect();
         }
         for event in inbox {
-            if self.nodes[node].life == life {
+            if self.nodes[node].incarnation == life {
                 self.feed(node, event);
             }
         }
-        if self.nodes[node].life == life {
+        if self.nodes[node].incarnation == life {
             self.wire_resume(node);
         }
         self.disk_done(node, life);
-        if self.nodes[node].life == life {
-            self.plan_wake(node);
+        if self.nodes[node].incarnation == life {
+            self.schedule_wake(node);
         }
     }
 
@@ -334,7 +334,7 @@ impl<P: Process> World<P> {
             return false;
         }
         let map = map.clone();
-        self.end(node, true);
+        self.stop_process(node, true);
         self.nodes[node].gone = true;
         let new = self.nodes.len();
         if new >= 20 {
@@ -342,7 +342,7 @@ impl<P: Process> World<P> {
         }
         let machine = new_node(new, &self.plan, &map, &mut self.rng);
         self.nodes.push(machine);
-        self.plan_for(
+        self.schedule(
             self.now + Duration::from_secs(1),
             SimEvent::Repair(Repair::Replace { old: node, new, tries: 0 }),
         );
@@ -362,9 +362,9 @@ impl<P: Process> World<P> {
     }
 
     fn replace_later(&mut self, old: usize, new: usize, tries: u32) {
-        if tries < 60 && !self.calm {
+        if tries < 60 && !self.faults_ended {
             let repair = Repair::Replace { old, new, tries: tries + 1 };
-            self.plan_for(self.now + Duration::from_secs(2), SimEvent::Repair(repair));
+            self.schedule(self.now + Duration::from_secs(2), SimEvent::Repair(repair));
         }
     }
 
@@ -385,7 +385,7 @@ impl<P: Process> World<P> {
         true
     }
 
-    fn replace_somebody(&mut self, node: usize) -> bool {
+    fn replace_member(&mut self, node: usize) -> bool {
         let Some((leader, true)) = self.place_in_map(node) else { return false };
         if self.has_lost_member(leader) {
             return false;
@@ -433,7 +433,7 @@ impl<P: Process> World<P> {
             return false;
         };
         self.trace.line(self.now, || format!("{} is wiped", name(node)));
-        self.end(node, true);
+        self.stop_process(node, true);
         let fresh: Node<P> = new_node(node, &self.plan, &map, &mut self.rng);
         let machine = &mut self.nodes[node];
         machine.store = fresh.store;
@@ -465,7 +465,7 @@ impl<P: Process> World<P> {
 
     fn change(&mut self, leader: usize, change: Change) {
         self.changed_at = self.now;
-        self.ask(leader, Request::Members(change));
+        self.send_request(leader, Request::Members(change));
     }
 
     /// Returns the leader, and whether its monmap contains this machine.
@@ -480,7 +480,7 @@ impl<P: Process> World<P> {
     }
 }
 
-fn is_of_client(event: &Event) -> bool {
+fn is_client_event(event: &Event) -> bool {
     matches!(
         event,
         Event::ClientOpened { .. }
@@ -492,6 +492,6 @@ fn is_of_client(event: &Event) -> bool {
     )
 }
 
-pub(super) fn both(a: usize, b: usize) -> Vec<Link> {
+pub(super) fn both_directions(a: usize, b: usize) -> Vec<Link> {
     vec![(a, b), (b, a)]
 }

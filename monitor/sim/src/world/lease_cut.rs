@@ -30,6 +30,6 @@ impl<P: Process> World<P> {
         let others = (0..self.nodes.len()).filter(|other| *other != peon);
         let links = others.flat_map(|other| [(peon, other), (other, peon)]).collect();
         self.cut(links, self.now + CUT);
-        self.strike_down(leader, false, self.now + CUT)
+        self.kill_until(leader, false, self.now + CUT)
     }
 }

@@ -14,14 +14,14 @@ impl<P: Process> World<P> {
     /// Begins the fault, with a write through a random peon. Returns false if that is impossible now.
     pub(super) fn mute_leader(&mut self, lot: usize) -> bool {
         let Some(leader) = self.leader() else { return false };
-        let mut peons = self.whole_quorum(leader);
+        let mut peons = self.full_moncluster_quorum(leader);
         peons.retain(|member| *member != leader && self.nodes[*member].is_live());
         if peons.len() < 2 || self.paxos_state(leader) != "active" {
             return false;
         }
         let others = (0..self.nodes.len()).filter(|other| *other != leader);
         self.cut(others.map(|other| (leader, other)).collect(), self.now + AWAY);
-        self.write_unheard(peons[lot % peons.len()]);
+        self.write_without_reply(peons[lot % peons.len()]);
         true
     }
 }

@@ -44,7 +44,7 @@ enum Stage {
 }
 
 /// Time limit of the whole fault.
-const PATIENCE: Duration = Duration::from_secs(4);
+const FAULT_TIMEOUT: Duration = Duration::from_secs(4);
 /// Delay of the refusal and of late messages.
 const REFUSAL: Duration = Duration::from_millis(30);
 const TOO_LATE: Duration = Duration::from_millis(90);
@@ -54,23 +54,23 @@ impl<P: Process> World<P> {
     /// Begins the fault. Returns false if that is impossible now.
     pub(super) fn begin_refusal(&mut self) -> bool {
         let Some(old) = self.leader() else { return false };
-        let members = self.whole_quorum(old);
+        let members = self.full_moncluster_quorum(old);
         let &[lowest, brief, stubborn, _, _, ..] = &members[..] else { return false };
         if lowest != old {
             return false;
         }
-        let until = self.now + PATIENCE;
-        self.strike_down(old, false, until);
-        self.look_again(Refusal { until, old, brief, stubborn, stage: Stage::Vacant });
+        let until = self.now + FAULT_TIMEOUT;
+        self.kill_until(old, false, until);
+        self.poll_refusal(Refusal { until, old, brief, stubborn, stage: Stage::Vacant });
         true
     }
 
-    fn look_again(&mut self, refusal: Refusal) {
-        self.plan_for(self.now + POLL_INTERVAL, SimEvent::Repair(Repair::Refusal(refusal)));
+    fn poll_refusal(&mut self, refusal: Refusal) {
+        self.schedule(self.now + POLL_INTERVAL, SimEvent::Repair(Repair::Refusal(refusal)));
     }
 
     pub(super) fn refusal(&mut self, mut refusal: Refusal) {
-        if self.calm || self.now > refusal.until {
+        if self.faults_ended || self.now > refusal.until {
             return self.end_refusal(&refusal);
         }
         match self.next_stage(&refusal) {
@@ -78,7 +78,7 @@ impl<P: Process> World<P> {
             None if self.is_hopeless(&refusal) => return self.end_refusal(&refusal),
             None => {}
         }
-        self.look_again(refusal);
+        self.poll_refusal(refusal);
     }
 
     /// Continues with the next stage when the condition of this one is met.
@@ -96,7 +96,7 @@ impl<P: Process> World<P> {
                 if self.promised(stubborn) == self.promised(brief)
                     && self.promised(brief) > self.promised(old) =>
             {
-                self.strike_down(brief, false, until);
+                self.kill_until(brief, false, until);
                 Some(Stage::Again)
             }
             Stage::Again if self.leads(old) => {
@@ -104,7 +104,7 @@ impl<P: Process> World<P> {
                 (self.paxos_state(old) == "active").then(|| Stage::Collected { pn: self.promised(old) })
             }
             Stage::Collected { pn } => {
-                self.write_unheard(old);
+                self.write_without_reply(old);
                 // Delay enough of the others that the rest is not a majority.
                 let size = self.nodes[old].core()?.consensus().monmap().size();
                 for slow in rest.into_iter().skip(size / 2 + 1 - 2) {

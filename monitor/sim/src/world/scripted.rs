@@ -16,7 +16,7 @@ pub(super) const POLL_INTERVAL: Duration = Duration::from_micros(60);
 impl<P: Process> World<P> {
     /// Returns the machines of all members by rank, if this leader has all of them in a moncluster-only quorum.
     /// Otherwise returns an empty list.
-    pub(super) fn whole_quorum(&self, leader: usize) -> Vec<usize> {
+    pub(super) fn full_moncluster_quorum(&self, leader: usize) -> Vec<usize> {
         let view = self.nodes[leader].core().and_then(|core| core.consensus().view());
         if view.is_some_and(|view| view.all_moncluster) { self.full_quorum(leader) } else { Vec::new() }
     }
@@ -33,10 +33,10 @@ impl<P: Process> World<P> {
     }
 
     /// Requests a write whose outcome remains unknown.
-    pub(super) fn write_unheard(&mut self, node: usize) {
-        let action = Action::Write(self.clients.fresh());
+    pub(super) fn write_without_reply(&mut self, node: usize) {
+        let action = Action::Write(self.clients.fresh_value());
         self.trace.line(self.now, || format!("{} is sent a write", name(node)));
-        self.ask(node, Request::Client(Key(0), action));
+        self.send_request(node, Request::Client(Key(0), action));
         self.clients.history.push(Operation {
             client: usize::MAX,
             key: Key(0),

@@ -12,13 +12,13 @@ use crate::node::name;
 use crate::process::Process;
 
 /// Retry interval of a refused connection.
-const RETRY: Duration = Duration::from_millis(200);
+const RETRY_INTERVAL: Duration = Duration::from_millis(200);
 
 /// How long it takes until a connection is refused.
 const DIAL: Duration = Duration::from_micros(300);
 
 /// How long a connection survives without progress.
-const GIVES_UP: Duration = Duration::from_secs(15);
+const STALL_TIMEOUT: Duration = Duration::from_secs(15);
 
 impl<P: Process> World<P> {
     pub(super) fn send(&mut self, from: usize, to: usize, message: Box<Envelope>) {
@@ -48,18 +48,18 @@ impl<P: Process> World<P> {
         if !self.net.passes(link) || self.net.held.contains_key(&link) {
             return self.hold(link, message);
         }
-        let mut delay = self.micros(self.plan.weather.delay);
+        let mut delay = self.random_duration(self.plan.latencies.delay);
         delay += self.net.clogged.get(&link).copied().unwrap_or_default();
         let last = self.net.arrival.entry(link).or_default();
         let at = (self.now + delay).max(*last);
         *last = at;
-        let number = self.net.number(link);
-        self.plan_for(at, SimEvent::Arrives { from, to, number, message });
+        let number = self.net.generation(link);
+        self.schedule(at, SimEvent::Arrives { from, to, number, message });
     }
 
     pub(super) fn arrives(&mut self, from: usize, to: usize, number: u64, message: Box<Envelope>) {
         let link = (from, to);
-        if self.net.number(link) != number {
+        if self.net.generation(link) != number {
             return;
         }
         if !self.net.passes(link) {
@@ -75,10 +75,10 @@ impl<P: Process> World<P> {
         let (from, to) = link;
         self.net.held.entry(link).or_default().push_back(message);
         let since = *self.net.stuck.entry(link).or_insert(self.now);
-        if self.now > since + GIVES_UP {
+        if self.now > since + STALL_TIMEOUT {
             self.net.close(from, to);
-            self.tell_down(from, to);
-            self.tell_down(to, from);
+            self.notify_down(from, to);
+            self.notify_down(to, from);
         }
     }
 
@@ -106,7 +106,7 @@ impl<P: Process> World<P> {
     }
 
     /// Whether two processes have a working session.
-    pub(super) fn session_stands(&self, a: usize, b: usize) -> bool {
+    pub(super) fn has_session(&self, a: usize, b: usize) -> bool {
         self.wire.as_ref().map_or_else(|| self.net.is_up(a, b), |wire| wire.is_up(a, b))
     }
 
@@ -116,8 +116,8 @@ impl<P: Process> World<P> {
         if self.wire.is_some() || self.net.is_up(from, to) || !self.net.connecting.insert(pair(from, to)) {
             return;
         }
-        let at = self.now + self.micros(self.plan.weather.delay) * 3;
-        self.plan_for(at, SimEvent::Connect { from, to });
+        let at = self.now + self.random_duration(self.plan.latencies.delay) * 3;
+        self.schedule(at, SimEvent::Connect { from, to });
     }
 
     pub(super) fn connect(&mut self, from: usize, to: usize) {
@@ -125,7 +125,7 @@ impl<P: Process> World<P> {
             return;
         }
         let alive = |node: usize| self.nodes[node].process.is_some();
-        if !self.net.is_whole(from, to) || !alive(from) && !alive(to) {
+        if !self.net.passes_both_ways(from, to) || !alive(from) && !alive(to) {
             return; // It is retried when the link is restored or a process starts.
         }
         if alive(from) && alive(to) {
@@ -133,10 +133,10 @@ impl<P: Process> World<P> {
             return;
         }
         let (one, dead) = if alive(from) { (from, to) } else { (to, from) };
-        self.tell_down(one, dead);
+        self.notify_down(one, dead);
         if self.net.held.contains_key(&(one, dead)) {
             self.net.connecting.insert(pair(from, to));
-            self.plan_for(self.now + RETRY, SimEvent::Connect { from: one, to: dead });
+            self.schedule(self.now + RETRY_INTERVAL, SimEvent::Connect { from: one, to: dead });
         }
     }
 
@@ -171,7 +171,7 @@ impl<P: Process> World<P> {
             self.net.connecting.insert(pair(node, peer));
         }
         if was_up && self.net.passes((node, peer)) {
-            self.tell_down(peer, node);
+            self.notify_down(peer, node);
         }
     }
 
@@ -188,25 +188,25 @@ impl<P: Process> World<P> {
     }
 
     /// Notifies a process that a peer is unreachable or has exited.
-    pub(super) fn tell_down(&mut self, node: usize, peer: usize) {
-        let refused = self.nodes[peer].process.is_none() && self.net.is_whole(node, peer);
-        self.tell_end(node, peer, &[refused]);
+    pub(super) fn notify_down(&mut self, node: usize, peer: usize) {
+        let refused = self.nodes[peer].process.is_none() && self.net.passes_both_ways(node, peer);
+        self.notify_closed(node, peer, &[refused]);
     }
 
     /// Notifies a process of a closed connection. A second entry in `refused` is the result of a reconnect attempt.
-    fn tell_end(&mut self, node: usize, peer: usize, refused: &[bool]) {
-        let life = self.nodes[node].life;
-        let mut at = self.now + self.micros(self.plan.weather.delay);
+    fn notify_closed(&mut self, node: usize, peer: usize, refused: &[bool]) {
+        let life = self.nodes[node].incarnation;
+        let mut at = self.now + self.random_duration(self.plan.latencies.delay);
         for refused in refused {
             let event = Event::PeerDown { peer: self.nodes[peer].identity.addrs.clone(), refused: *refused };
-            self.plan_for(at, SimEvent::Session { node, life, event: Box::new(event) });
+            self.schedule(at, SimEvent::Session { node, incarnation: life, event: Box::new(event) });
             at += DIAL;
         }
     }
 
     /// Closes the connections of a process that has exited. Messages already sent still arrive.
     pub(super) fn process_gone(&mut self, node: usize, power_cut: bool) {
-        self.users_lose(node);
+        self.close_user_sessions(node);
         if self.wire.is_some() {
             return self.wire_gone(node, power_cut);
         }
@@ -217,12 +217,12 @@ impl<P: Process> World<P> {
             if self.rng.random_bool(0.5) {
                 self.net.sever((node, other));
             }
-            let number = self.net.number((node, other));
+            let number = self.net.generation((node, other));
             self.net.close(node, other);
             if self.net.passes((node, other)) {
                 // A machine without power does not refuse connections.
-                let refused = self.net.is_whole(other, node) && !power_cut;
-                self.tell_end(other, node, if refused { &[false, true] } else { &[false] });
+                let refused = self.net.passes_both_ways(other, node) && !power_cut;
+                self.notify_closed(other, node, if refused { &[false, true] } else { &[false] });
             }
             // What is on the wire arrives before the end of the stream.
             self.keep_arriving(node, other, number);
@@ -230,8 +230,8 @@ impl<P: Process> World<P> {
     }
 
     fn keep_arriving(&mut self, from: usize, to: usize, number: u64) {
-        let current = self.net.number((from, to));
-        for event in self.agenda.all_mut() {
+        let current = self.net.generation((from, to));
+        for event in self.event_queue.all_mut() {
             if let SimEvent::Arrives { from: f, to: t, number: n, .. } = event
                 && (*f, *t, *n) == (from, to, number)
             {

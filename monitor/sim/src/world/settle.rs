@@ -9,46 +9,46 @@ use mon_types::monmap::ElectionStrategy;
 use super::World;
 use crate::history::{Action, Key, Outcome};
 use crate::node::{Node, name};
-use crate::plan::Weather;
+use crate::plan::Latencies;
 use crate::process::{Process, Request};
 use crate::register::stored_map;
 
 /// Time limit for recovery, in simulated time.
-const PATIENCE: Duration = Duration::from_secs(30);
+const RECOVERY_TIMEOUT: Duration = Duration::from_secs(30);
 
 impl<P: Process> World<P> {
     /// Ends all faults. Then all members must form a quorum, accept writes, and have equal stores.
-    pub fn settle_down(&mut self) {
-        self.calm = true;
-        self.plan.weather = Weather::FAIR;
+    pub fn heal_and_check(&mut self) {
+        self.faults_ended = true;
+        self.plan.latencies = Latencies::FAST;
         self.end_all_faults();
         let what_lacks = |world: &Self| world.lacks_quorum();
         // With a ceph-mon, elections take longer, and a new leader waits until leases have expired.
-        let timeout = if self.plan.config.ceph_mon_rule { PATIENCE * 4 } else { PATIENCE };
+        let timeout = if self.plan.config.ceph_mon_rule { RECOVERY_TIMEOUT * 4 } else { RECOVERY_TIMEOUT };
         if let Some(lack) = self.wait_for(timeout, what_lacks) {
             // ceph-mon compares connection scores exactly, so each monitor may be best in some view.
             let by_scores = self.plan.strategy == ElectionStrategy::Connectivity;
-            if self.is_beyond_help() || self.plan.config.ceph_mon_rule && by_scores {
+            if self.is_unrecoverable() || self.plan.config.ceph_mon_rule && by_scores {
                 return;
             }
             return self.violate("liveness: quorum", lack);
         }
-        self.clients.give_up_all();
+        self.clients.abandon_all();
         for n in 0..10 {
-            let fresh = self.clients.fresh();
+            let fresh = self.clients.fresh_value();
             if !self.write_and_wait(Action::Write(fresh), timeout) {
                 return self.violate("liveness: writes", format!("fresh write {n} was not acknowledged"));
             }
         }
-        let unequal = |world: &Self| world.lacks_equality();
-        if let Some(lack) = self.wait_for(PATIENCE, unequal) {
+        let unequal = |world: &Self| world.lagging_member();
+        if let Some(lack) = self.wait_for(RECOVERY_TIMEOUT, unequal) {
             return self.violate("liveness: catching up", lack);
         }
         self.read_everything();
-        if let Some(lack) = self.wait_for(PATIENCE, Self::users_lack) {
+        if let Some(lack) = self.wait_for(RECOVERY_TIMEOUT, Self::users_waiting_for) {
             return self.violate("liveness: users", lack);
         }
-        if let Some(what) = self.trespass() {
+        if let Some(what) = self.unauthorized_write() {
             self.violate("caps", what);
         }
         // Drills need a cluster in which nothing else happens.
@@ -56,14 +56,14 @@ impl<P: Process> World<P> {
     }
 
     fn end_all_faults(&mut self) {
-        for (from, to) in self.net.mend_all() {
+        for (from, to) in self.net.restore_all() {
             self.release(from, to);
         }
         for node in 0..self.nodes.len() {
             self.nodes[node].slow_until = Duration::ZERO;
             self.nodes[node].write_fails = false;
-            self.hurry_disk(node);
-            self.make_room(node);
+            self.speed_up_disk(node);
+            self.free_disk(node);
             if self.plan.config.ceph_mon_rule {
                 // ceph-mon leases expire by the wall clock, so a peon whose clock is ahead never serves reads.
                 self.nodes[node].clock.wall_ms = 0;
@@ -71,11 +71,11 @@ impl<P: Process> World<P> {
             if self.nodes[node].paused {
                 self.resume(node);
             }
-            if self.nodes[node].process.is_none() && self.nodes[node].life > 0 {
+            if self.nodes[node].process.is_none() && self.nodes[node].incarnation > 0 {
                 self.start(node);
             }
             if std::mem::take(&mut self.nodes[node].exited) && self.nodes[node].process.is_some() {
-                self.ask(node, Request::Consensus(ConsensusCommand::QuorumEnter));
+                self.send_request(node, Request::Consensus(ConsensusCommand::QuorumEnter));
             }
         }
     }
@@ -92,7 +92,7 @@ impl<P: Process> World<P> {
             if self.violation.is_some() {
                 return None;
             }
-            if self.agenda.next_at().is_none_or(|at| at > end) {
+            if self.event_queue.next_at().is_none_or(|at| at > end) {
                 self.now = self.now.max(end);
                 return Some(missing);
             }
@@ -102,7 +102,7 @@ impl<P: Process> World<P> {
 
     /// Whether too few members of the newest monmap exist, because the administrator added a machine that had
     /// exited permanently while it was being removed.
-    fn is_beyond_help(&self) -> bool {
+    fn is_unrecoverable(&self) -> bool {
         let maps = self.nodes.iter().filter_map(|node| stored_map(&node.store).ok().flatten());
         let Some(map) = maps.max_by_key(|map| map.epoch) else { return false };
         // A monitor that exited although its own monmap still contains it is not excused.
@@ -151,12 +151,12 @@ impl<P: Process> World<P> {
         let runs = |other: &usize| {
             *other != node
                 && self.nodes[*other].is_live()
-                && (self.wire.is_some() || self.session_stands(node, *other))
+                && (self.wire.is_some() || self.has_session(node, *other))
         };
         (0..self.nodes.len()).filter(runs).any(|other| map.rank_of(&name(other)).is_some())
     }
 
-    pub(super) fn lacks_equality(&self) -> Option<String> {
+    pub(super) fn lagging_member(&self) -> Option<String> {
         let leader = self.leader()?;
         let last = self.nodes[leader].core()?.consensus().last_committed();
         let map = self.nodes[leader].core()?.consensus().monmap();
@@ -180,7 +180,7 @@ impl<P: Process> World<P> {
                 self.wait_for(Duration::from_millis(10), |_| Some(String::new()));
                 continue;
             };
-            let id = self.ask(leader, Request::Client(Key(0), action));
+            let id = self.send_request(leader, Request::Client(Key(0), action));
             self.clients.expect(0, id, self.now, Key(0), action);
             let open = |world: &Self| world.clients.open(id).map(|_| String::new());
             let answered = self.wait_for(Duration::from_secs(3), open).is_none();
@@ -194,7 +194,7 @@ impl<P: Process> World<P> {
                 return true;
             }
             // Rejected or lost. Advance the time even if no event is pending.
-            self.clients.give_up_all();
+            self.clients.abandon_all();
             self.now += Duration::from_millis(10);
         }
         self.violation.is_some()
@@ -212,15 +212,15 @@ impl<P: Process> World<P> {
                 continue;
             }
             for key in 0..self.plan.keys {
-                let id = self.ask(node, Request::Client(Key(key), Action::Read));
+                let id = self.send_request(node, Request::Client(Key(key), Action::Read));
                 self.clients.expect(0, id, self.now, Key(key), Action::Read);
                 // A monitor that only now learns of its removal exits without replying.
-                let life = self.nodes[node].life;
+                let life = self.nodes[node].incarnation;
                 let open = |world: &Self| {
-                    let runs = world.nodes[node].life == life && world.nodes[node].process.is_some();
+                    let runs = world.nodes[node].incarnation == life && world.nodes[node].process.is_some();
                     world.clients.open(id).filter(|_| runs).map(|_| String::new())
                 };
-                if self.wait_for(PATIENCE, open).is_some() {
+                if self.wait_for(RECOVERY_TIMEOUT, open).is_some() {
                     return self.violate("liveness: reads", format!("{} does not answer a read", name(node)));
                 }
             }

@@ -39,7 +39,7 @@ enum Stage {
 }
 
 /// Time limit of the whole fault.
-const PATIENCE: Duration = Duration::from_secs(6);
+const FAULT_TIMEOUT: Duration = Duration::from_secs(6);
 /// Number of ranks that die first, and for how long.
 const DEPOSED: usize = 2;
 const AWAY: Duration = Duration::from_millis(500);
@@ -48,50 +48,50 @@ impl<P: Process> World<P> {
     /// Begins the fault. Returns false if that is impossible now.
     pub(super) fn begin_succession(&mut self, with_prelude: bool) -> bool {
         let Some(first) = self.leader() else { return false };
-        let members = self.whole_quorum(first);
+        let members = self.full_moncluster_quorum(first);
         if members.len() < 3 || self.paxos_state(first) != "active" {
             return false;
         }
-        let until = self.now + PATIENCE;
+        let until = self.now + FAULT_TIMEOUT;
         let stage = if with_prelude && members.len() > 2 * DEPOSED {
             for node in &members[..DEPOSED] {
-                self.strike_down(*node, false, self.now + AWAY);
+                self.kill_until(*node, false, self.now + AWAY);
             }
             Stage::Prelude
         } else {
-            self.offer_unheard(first, &members);
+            self.write_to_muted_leader(first, &members);
             Stage::Offered
         };
-        self.succeed(Succession { until, members, first, stage });
+        self.poll_succession(Succession { until, members, first, stage });
         true
     }
 
-    fn offer_unheard(&mut self, first: usize, members: &[usize]) {
-        self.muffle(first, members);
-        self.write_unheard(first);
+    fn write_to_muted_leader(&mut self, first: usize, members: &[usize]) {
+        self.delay_messages(first, members);
+        self.write_without_reply(first);
     }
 
-    fn succeed(&mut self, succession: Succession) {
-        self.plan_for(self.now + POLL_INTERVAL, SimEvent::Repair(Repair::Succession(succession)));
+    fn poll_succession(&mut self, succession: Succession) {
+        self.schedule(self.now + POLL_INTERVAL, SimEvent::Repair(Repair::Succession(succession)));
     }
 
     pub(super) fn succession(&mut self, mut succession: Succession) {
         let Succession { until, first, .. } = succession;
-        if self.calm || self.now > until {
+        if self.faults_ended || self.now > until {
             return self.end_succession(&succession);
         }
         match succession.stage {
             Stage::Prelude => {
                 let leader = self.leader().filter(|leader| self.paxos_state(*leader) == "active");
-                if let Some(leader) = leader.filter(|leader| !self.whole_quorum(*leader).is_empty()) {
-                    self.offer_unheard(leader, &succession.members);
+                if let Some(leader) = leader.filter(|leader| !self.full_moncluster_quorum(*leader).is_empty()) {
+                    self.write_to_muted_leader(leader, &succession.members);
                     (succession.first, succession.stage) = (leader, Stage::Offered);
                 }
             }
             Stage::Offered if !self.leads(first) => return self.end_succession(&succession),
             Stage::Offered => {
-                let Some(version) = self.undecided(first) else { return self.succeed(succession) };
-                self.strike_down(first, false, until);
+                let Some(version) = self.undecided(first) else { return self.poll_succession(succession) };
+                self.kill_until(first, false, until);
                 succession.stage = Stage::Vacant { version };
             }
             Stage::Vacant { version } => {
@@ -100,7 +100,7 @@ impl<P: Process> World<P> {
                     if self.committed(second) >= version {
                         return self.end_succession(&succession);
                     }
-                    self.write_unheard(second);
+                    self.write_without_reply(second);
                     succession.stage = Stage::Second { second, version };
                 }
             }
@@ -108,11 +108,11 @@ impl<P: Process> World<P> {
                 // Members that have accepted receive nothing more.
                 for other in succession.members.clone() {
                     if other != second && self.undecided(other) == Some(version) {
-                        self.muffle(second, &[other]);
+                        self.delay_messages(second, &[other]);
                     }
                 }
                 if self.committed(second) >= version {
-                    self.strike_down(second, false, until);
+                    self.kill_until(second, false, until);
                     self.end_succession(&succession);
                     return self.start(first);
                 }
@@ -121,14 +121,14 @@ impl<P: Process> World<P> {
                 }
             }
         }
-        self.succeed(succession);
+        self.poll_succession(succession);
     }
 
     /// Delays a member's messages to `listeners` until after it has died.
-    fn muffle(&mut self, speaker: usize, listeners: &[usize]) {
+    fn delay_messages(&mut self, speaker: usize, listeners: &[usize]) {
         for listener in listeners {
             if *listener != speaker {
-                self.net.clogged.insert((speaker, *listener), PATIENCE * 2);
+                self.net.clogged.insert((speaker, *listener), FAULT_TIMEOUT * 2);
             }
         }
     }

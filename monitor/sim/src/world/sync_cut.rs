@@ -17,15 +17,15 @@ pub(super) struct SyncCut {
     until: Duration,
     node: usize,
     /// How long the copy may run before the kill.
-    mercy: Duration,
+    kill_after: Duration,
     /// When the copy was first seen.
     seen: Option<Duration>,
 }
 
 /// Interval between checks for the copy.
-const GLANCE: Duration = Duration::from_millis(2);
+const SYNC_POLL_INTERVAL: Duration = Duration::from_millis(2);
 /// Time limit of the whole fault.
-const PATIENCE: Duration = Duration::from_secs(8);
+const FAULT_TIMEOUT: Duration = Duration::from_secs(8);
 /// How long the killed peon is down.
 const AWAY: Duration = Duration::from_millis(200);
 
@@ -33,29 +33,29 @@ impl<P: Process> World<P> {
     /// Begins the fault. Returns false if that is impossible now.
     pub(super) fn begin_sync_cut(&mut self, node: usize, mercy: Duration) -> bool {
         let Some(leader) = self.leader() else { return false };
-        if node == leader || !self.whole_quorum(leader).contains(&node) || !self.nodes[node].is_live() {
+        if node == leader || !self.full_moncluster_quorum(leader).contains(&node) || !self.nodes[node].is_live() {
             return false;
         }
-        self.ask(node, Request::Consensus(ConsensusCommand::SyncForce));
-        self.plan_for(self.now + AWAY, SimEvent::Repair(Repair::Restart(node)));
-        self.wait_for_copy(SyncCut { until: self.now + PATIENCE, node, mercy, seen: None });
+        self.send_request(node, Request::Consensus(ConsensusCommand::SyncForce));
+        self.schedule(self.now + AWAY, SimEvent::Repair(Repair::Restart(node)));
+        self.wait_for_copy(SyncCut { until: self.now + FAULT_TIMEOUT, node, kill_after: mercy, seen: None });
         true
     }
 
     fn wait_for_copy(&mut self, cut: SyncCut) {
-        self.plan_for(self.now + GLANCE, SimEvent::Repair(Repair::SyncCut(cut)));
+        self.schedule(self.now + SYNC_POLL_INTERVAL, SimEvent::Repair(Repair::SyncCut(cut)));
     }
 
     pub(super) fn sync_cut(&mut self, mut cut: SyncCut) {
-        if self.calm || self.now > cut.until {
+        if self.faults_ended || self.now > cut.until {
             return;
         }
         // A memory store cannot fail.
         let copies = self.nodes[cut.node].store.read("mon_sync", "in_sync").is_ok_and(|mark| mark.is_some());
         if copies {
             let seen = *cut.seen.get_or_insert(self.now);
-            if self.now >= seen + cut.mercy {
-                self.strike_down(cut.node, false, self.now + AWAY);
+            if self.now >= seen + cut.kill_after {
+                self.kill_until(cut.node, false, self.now + AWAY);
                 return;
             }
         } else if cut.seen.is_some() {

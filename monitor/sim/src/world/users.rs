@@ -16,7 +16,7 @@ use crate::node::name;
 use crate::process::Process;
 use crate::users::stream::Stream;
 use crate::users::user_op::{UserOp, choose};
-use crate::users::{Asked, Users};
+use crate::users::{OpenRequest, Users};
 
 /// First request ID for global ID requests, above those of the simulator.
 const GLOBAL_IDS: u64 = 1 << 40;
@@ -25,26 +25,26 @@ const IN_HISTORY: usize = 1000;
 /// Limit of a user's open requests.
 const OPEN_MAX: usize = 4;
 /// How long a user waits before it tries another monitor, at most. Without a quorum, monitors close sessions after 5 s.
-const PATIENCE: Duration = Duration::from_secs(12);
+const SESSION_TIMEOUT: Duration = Duration::from_secs(12);
 /// The topic that users repeatedly subscribe to one time.
 const ONCE: &str = "kv:r/2";
 /// Time limit for replies in a cluster without faults.
-const CALM_PATIENCE: Duration = Duration::from_secs(25);
+const HEALTHY_REPLY_TIMEOUT: Duration = Duration::from_secs(25);
 
 /// A message to a user or a daemon.
 #[derive(Debug)]
-pub(super) enum Word {
+pub(super) enum Delivery {
     Message(Box<Envelope>),
     GlobalId(Option<GlobalId>),
     Closed,
 }
 
 impl<P: Process> World<P> {
-    pub(super) fn invite_users(&mut self) {
+    pub(super) fn create_users(&mut self) {
         self.users = Users::new(self.plan.users, &mut self.rng);
-        self.users.known_again = !self.plan.config.ceph_mon_rule;
+        self.users.detects_duplicates = !self.plan.config.ceph_mon_rule;
         for user in 0..self.plan.users {
-            let after = self.micros((0, 2_000_000));
+            let after = self.random_duration((0, 2_000_000));
             self.next_turn(user, after);
         }
     }
@@ -53,7 +53,7 @@ impl<P: Process> World<P> {
         let this = &mut self.users.list[user];
         this.turn += 1;
         let turn = this.turn;
-        self.plan_for(self.now + after, SimEvent::User { user, turn });
+        self.schedule(self.now + after, SimEvent::User { user, turn });
     }
 
     /// Runs a user's next operation.
@@ -61,8 +61,8 @@ impl<P: Process> World<P> {
         if self.users.list[user].turn != turn {
             return;
         }
-        let rest = self.plan.rest.as_micros() as u64;
-        let pause = self.micros((1_000, rest.max(2_000)));
+        let rest = self.plan.think_time_max.as_micros() as u64;
+        let pause = self.random_duration((1_000, rest.max(2_000)));
         let this = &self.users.list[user];
         let Some(link) = this.link.clone() else {
             self.log_in(user);
@@ -71,26 +71,26 @@ impl<P: Process> World<P> {
         if this.global_id.is_none() {
             // The user waits for its handshake, but not for long.
             match self.now > link.since + Duration::from_secs(6) {
-                true => self.hang_up(user),
+                true => self.disconnect_user(user),
                 false => return self.next_turn(user, Duration::from_millis(500)),
             }
             return self.next_turn(user, pause);
         }
         let waited = this.open.values().map(|asked| asked.sent).min();
-        if self.calm {
-            if waited.is_some_and(|since| self.now > since + CALM_PATIENCE) {
+        if self.faults_ended {
+            if waited.is_some_and(|since| self.now > since + HEALTHY_REPLY_TIMEOUT) {
                 let asked = format!("{:?}", this.open.values().next().map(|asked| &asked.op));
                 return self.violate("liveness: answers", format!("user {user} has no answer to {asked}"));
             }
             return self.next_turn(user, Duration::from_millis(500));
         }
-        let hasty = self.rng.random_bool(self.plan.focus.haste());
-        if hasty || waited.is_some_and(|since| self.now > since + PATIENCE) {
-            self.hang_up(user);
+        let hasty = self.rng.random_bool(self.plan.focus.disconnect_probability());
+        if hasty || waited.is_some_and(|since| self.now > since + SESSION_TIMEOUT) {
+            self.disconnect_user(user);
         } else if self.users.list[user].open.len() < OPEN_MAX {
             match self.rng.random_range(0..12) {
                 0 => self.subscribe_some(user),
-                _ => self.ask_something(user),
+                _ => self.send_random_request(user),
             }
         }
         self.next_turn(user, pause);
@@ -105,55 +105,55 @@ impl<P: Process> World<P> {
     fn log_in(&mut self, user: usize) {
         let node = self.rng.random_range(0..self.nodes.len());
         // In the last phase they use the monmap, as real clients do; before that they try any machine.
-        if self.nodes[node].process.is_none() || self.calm && !self.is_member(node) {
+        if self.nodes[node].process.is_none() || self.faults_ended && !self.is_member(node) {
             return;
         }
-        let (life, now) = (self.nodes[node].life, self.now);
+        let (life, now) = (self.nodes[node].incarnation, self.now);
         let session = self.users.open(user, node, life, now);
-        if self.rng.random_bool(self.plan.focus.newcomers()) {
+        if self.rng.random_bool(self.plan.focus.new_id_probability()) {
             self.users.list[user].global_id = None;
-            for asked in self.users.lose_track(user) {
-                self.remember(user, &asked, Outcome::Unknown);
+            for asked in self.users.drop_unsafe_retries(user) {
+                self.record_operation(user, &asked, Outcome::Unknown);
             }
         }
         match self.users.list[user].global_id {
-            Some(_) => self.enter(user),
+            Some(_) => self.open_user_session(user),
             None => {
                 let request = RequestId(GLOBAL_IDS + session.0);
-                self.say(user, Event::GlobalIdRequested { request });
+                self.send_as_user(user, Event::GlobalIdRequested { request });
             }
         }
     }
 
     /// Completes the handshake: resends open requests and resumes subscriptions.
-    fn enter(&mut self, user: usize) {
+    fn open_user_session(&mut self, user: usize) {
         let this = &self.users.list[user];
         let Some(session) = this.link.as_ref().map(|link| link.session) else { return };
         let client = this.info();
-        self.say(user, Event::ClientOpened { session, client: client.into() });
+        self.send_as_user(user, Event::ClientOpened { session, client: client.into() });
         if !self.users.list[user].streams.is_empty() {
             self.subscribe(user, None);
         }
-        while let Some(asked) = self.users.list[user].again.pop_front() {
-            self.send_question(user, asked);
+        while let Some(asked) = self.users.list[user].to_resend.pop_front() {
+            self.send_user_request(user, asked);
         }
     }
 
     /// Disconnects a user without waiting for open requests.
-    pub(super) fn hang_up(&mut self, user: usize) {
+    pub(super) fn disconnect_user(&mut self, user: usize) {
         if let Some(session) = self.users.list[user].link.as_ref().map(|link| link.session) {
-            self.say(user, Event::ClientClosed { session });
+            self.send_as_user(user, Event::ClientClosed { session });
         }
         self.unlink(user);
     }
 
     fn unlink(&mut self, user: usize) {
         for asked in self.users.close(user) {
-            self.remember(user, &asked, Outcome::Unknown);
+            self.record_operation(user, &asked, Outcome::Unknown);
         }
     }
 
-    fn remember(&mut self, user: usize, asked: &Asked, outcome: Outcome) {
+    fn record_operation(&mut self, user: usize, asked: &OpenRequest, outcome: Outcome) {
         let Some((key, action)) = asked.op.on_register() else { return };
         if !self.users.list[user].profile.permits(&asked.op) {
             return;
@@ -168,8 +168,8 @@ impl<P: Process> World<P> {
         self.clients.history.push(Operation { client, key, action, invoked, returned, outcome });
     }
 
-    fn ask_something(&mut self, user: usize) {
-        let value = self.clients.fresh();
+    fn send_random_request(&mut self, user: usize) {
+        let value = self.clients.fresh_value();
         let epoch = self.invariants.committed().map_epoch();
         let (keys, ticket) = (self.plan.keys, self.rng.random_range(self.plan.focus.ops()));
         let this = &mut self.users.list[user];
@@ -180,7 +180,7 @@ impl<P: Process> World<P> {
         {
             self.users.forbidden.insert(*value);
         }
-        let asked = Asked {
+        let asked = OpenRequest {
             tid: self.users.tid(),
             op,
             message,
@@ -188,12 +188,12 @@ impl<P: Process> World<P> {
             sent: self.now,
             is_duplicated: false,
             kv_version: self.invariants.committed().kv_last(),
-            map_told: self.users.map_told,
+            map_epoch_seen: self.users.map_epoch_seen,
         };
-        self.send_question(user, asked);
+        self.send_user_request(user, asked);
     }
 
-    fn send_question(&mut self, user: usize, mut asked: Asked) {
+    fn send_user_request(&mut self, user: usize, mut asked: OpenRequest) {
         let this = &mut self.users.list[user];
         let Some(session) = this.link.as_ref().map(|link| link.session) else { return };
         asked.sent = self.now;
@@ -202,7 +202,7 @@ impl<P: Process> World<P> {
         if !matches!(asked.op, UserOp::Log | UserOp::MapVersion) || this.profile.permits(&asked.op) {
             this.open.insert(asked.tid, asked);
         }
-        self.say(user, Event::from_client(session, message, Release::Tentacle));
+        self.send_as_user(user, Event::from_client(session, message, Release::Tentacle));
     }
 
     fn subscribe_some(&mut self, user: usize) {
@@ -230,15 +230,15 @@ impl<P: Process> World<P> {
         let streams = streams.filter(|(name, _)| only.is_none_or(|only| only == *name));
         let what = streams.map(|(name, stream)| (name.clone(), item(stream))).collect();
         let message = MMonSubscribe { what, hostname: String::new() };
-        self.say(user, Event::ClientMessage { session, message: message.into() });
+        self.send_as_user(user, Event::ClientMessage { session, message: message.into() });
     }
 
-    fn say(&mut self, user: usize, event: Event) {
-        let delay = self.micros(self.plan.weather.delay);
+    fn send_as_user(&mut self, user: usize, event: Event) {
+        let delay = self.random_duration(self.plan.latencies.delay);
         let Some(link) = &mut self.users.list[user].link else { return };
-        link.arrival_there = link.arrival_there.max(self.now + delay);
-        let (node, life, at) = (link.node, link.life, link.arrival_there);
-        self.plan_for(at, SimEvent::Session { node, life, event: Box::new(event) });
+        link.arrival_at_monitor = link.arrival_at_monitor.max(self.now + delay);
+        let (node, life, at) = (link.node, link.incarnation, link.arrival_at_monitor);
+        self.schedule(at, SimEvent::Session { node, incarnation: life, event: Box::new(event) });
     }
 
     /// Delivers a message of a process to a session.
@@ -246,63 +246,63 @@ impl<P: Process> World<P> {
         let (session, word) = match effect {
             Effect::Reply { session, message, .. } => {
                 self.check(|invariants, nodes| invariants.replied(nodes, node, &message));
-                (session, Word::Message(message))
+                (session, Delivery::Message(message))
             }
-            Effect::CloseSession { session } => (session, Word::Closed),
+            Effect::CloseSession { session } => (session, Delivery::Closed),
             Effect::GlobalId { request, id } => {
-                (SessionId(request.0.saturating_sub(GLOBAL_IDS)), Word::GlobalId(id))
+                (SessionId(request.0.saturating_sub(GLOBAL_IDS)), Delivery::GlobalId(id))
             }
             _ => return,
         };
-        let Some(user) = self.users.owner(session) else { return self.tell_daemon(session, word) };
-        if let Word::Message(envelope) = &word
+        let Some(user) = self.users.owner(session) else { return self.send_to_daemon(session, word) };
+        if let Delivery::Message(envelope) = &word
             && let Message::MonCommandAck(ack) = &envelope.message
-            && let Err(what) = self.users.judge_leaving(user, envelope.tid, ack, self.invariants.committed())
+            && let Err(what) = self.users.check_sent_ack(user, envelope.tid, ack, self.invariants.committed())
         {
             self.violate("acknowledged", format!("{}: {what}", name(node)));
         }
-        self.tell_user(user, session, word);
+        self.send_to_user(user, session, word);
     }
 
-    fn tell_user(&mut self, user: usize, session: SessionId, word: Word) {
-        let delay = self.micros(self.plan.weather.delay);
+    fn send_to_user(&mut self, user: usize, session: SessionId, word: Delivery) {
+        let delay = self.random_duration(self.plan.latencies.delay);
         let Some(link) = &mut self.users.list[user].link else { return };
-        link.arrival_here = link.arrival_here.max(self.now + delay);
-        let at = link.arrival_here;
-        self.plan_for(at, SimEvent::ToUser { user, session, word: Box::new(word) });
+        link.arrival_at_client = link.arrival_at_client.max(self.now + delay);
+        let at = link.arrival_at_client;
+        self.schedule(at, SimEvent::ToUser { user, session, delivery: Box::new(word) });
     }
 
     /// Closes the user sessions of a process that has exited.
-    pub(super) fn users_lose(&mut self, node: usize) {
+    pub(super) fn close_user_sessions(&mut self, node: usize) {
         for user in 0..self.users.list.len() {
             let link = self.users.list[user].link.as_ref().filter(|link| link.node == node);
             if let Some(session) = link.map(|link| link.session) {
-                self.tell_user(user, session, Word::Closed);
+                self.send_to_user(user, session, Delivery::Closed);
             }
         }
     }
 
-    pub(super) fn reaches_user(&mut self, user: usize, session: SessionId, word: Word) {
+    pub(super) fn deliver_to_user(&mut self, user: usize, session: SessionId, word: Delivery) {
         if self.users.owner(session) != Some(user) {
             return;
         }
         match word {
-            Word::Closed => self.unlink(user),
-            Word::GlobalId(None) => self.hang_up(user),
-            Word::GlobalId(Some(id)) => {
+            Delivery::Closed => self.unlink(user),
+            Delivery::GlobalId(None) => self.disconnect_user(user),
+            Delivery::GlobalId(Some(id)) => {
                 if !self.users.global_ids.insert(id) {
                     return self.violate("global ids", format!("{id:?} is handed out twice"));
                 }
                 self.users.list[user].global_id = Some(id);
-                self.enter(user);
+                self.open_user_session(user);
             }
-            Word::Message(envelope) => {
+            Delivery::Message(envelope) => {
                 self.trace.mix(envelope.tid);
                 self.trace.line(self.now, || {
                     let text: String = format!("{envelope:?}").chars().take(300).collect();
                     format!("user {user} <- {text}")
                 });
-                if let Err((property, what)) = self.take_word(user, *envelope) {
+                if let Err((property, what)) = self.handle_user_message(user, *envelope) {
                     let (profile, property) = (self.users.list[user].profile, property);
                     self.violate(property, format!("user {user}, {profile:?}: {what}"));
                 }
@@ -310,33 +310,33 @@ impl<P: Process> World<P> {
         }
     }
 
-    fn take_word(&mut self, user: usize, envelope: Envelope) -> Result<(), (&'static str, String)> {
+    fn handle_user_message(&mut self, user: usize, envelope: Envelope) -> Result<(), (&'static str, String)> {
         let Envelope { tid, message } = envelope;
         match message {
             Message::MonCommandAck(ack) => {
                 let (asked, meaning) =
-                    self.users.take_ack(user, tid, &ack).map_err(|what| ("answers", what))?;
+                    self.users.handle_ack(user, tid, &ack).map_err(|what| ("answers", what))?;
                 if let Some(outcome) = meaning {
-                    self.remember(user, &asked, outcome);
+                    self.record_operation(user, &asked, outcome);
                 }
                 Ok(())
             }
             Message::MonGetVersionReply(reply) => {
                 let committed = self.invariants.committed();
-                self.users.take_version(user, &reply, committed).map_err(|what| ("versions", what))
+                self.users.handle_version(user, &reply, committed).map_err(|what| ("versions", what))
             }
             Message::LogAck(_) => {
                 let committed = self.invariants.committed();
-                self.users.take_log_ack(user, tid, committed).map_err(|what| ("answers", what))
+                self.users.handle_log_ack(user, tid, committed).map_err(|what| ("answers", what))
             }
             Message::KvData(_) | Message::MonMap(_) | Message::Log(_) => {
-                self.take_stream(user, &message).map_err(|what| ("streams", what))
+                self.handle_subscription_update(user, &message).map_err(|what| ("streams", what))
             }
             other => Err(("answers", format!("{} was not requested", other.name()))),
         }
     }
 
-    fn take_stream(&mut self, user: usize, message: &Message) -> Result<(), String> {
+    fn handle_subscription_update(&mut self, user: usize, message: &Message) -> Result<(), String> {
         let committed = self.invariants.committed();
         let this = &mut self.users.list[user];
         let profile = this.profile;
@@ -345,7 +345,7 @@ impl<P: Process> World<P> {
             Message::MonMap(_) => "monmap".into(),
             _ => "log-info".into(),
         };
-        let Some(stream) = this.streams.get_mut(&name).filter(|_| profile.may_follow(&name)) else {
+        let Some(stream) = this.streams.get_mut(&name).filter(|_| profile.may_subscribe(&name)) else {
             return Err(format!("{name} was not subscribed to, or is not permitted"));
         };
         if stream.over {
@@ -353,11 +353,11 @@ impl<P: Process> World<P> {
         }
         stream.over = stream.once;
         match message {
-            Message::KvData(update) => stream.take_kv(update, profile, committed),
-            Message::Log(update) => stream.take_log(update, committed),
+            Message::KvData(update) => stream.handle_kv(update, profile, committed),
+            Message::Log(update) => stream.handle_log(update, committed),
             Message::MonMap(update) => {
-                let epoch = stream.take_map(update, committed)?;
-                self.users.map_told = self.users.map_told.max(epoch);
+                let epoch = stream.handle_monmap(update, committed)?;
+                self.users.map_epoch_seen = self.users.map_epoch_seen.max(epoch);
                 Ok(())
             }
             _ => Ok(()),
@@ -365,7 +365,7 @@ impl<P: Process> World<P> {
     }
 
     /// Returns what a user is still waiting for in a cluster without faults.
-    pub(super) fn users_lack(&self) -> Option<String> {
+    pub(super) fn users_waiting_for(&self) -> Option<String> {
         let committed = self.invariants.committed();
         for user in &self.users.list {
             let number = user.number;
@@ -376,7 +376,7 @@ impl<P: Process> World<P> {
                 return Some(format!("user {number} has no answer to {:?}", asked.op));
             }
             let lacks = |(name, stream): &(&String, &Stream)| {
-                user.profile.may_follow(name) && stream.lacks(name, user.profile, committed)
+                user.profile.may_subscribe(name) && stream.is_behind(name, user.profile, committed)
             };
             if let Some((name, stream)) = user.streams.iter().find(lacks) {
                 return Some(format!("user {number} has {name} before {} only", stream.next));
@@ -386,7 +386,7 @@ impl<P: Process> World<P> {
     }
 
     /// Returns a description of any value that was written without the caps for it.
-    pub(super) fn trespass(&self) -> Option<String> {
+    pub(super) fn unauthorized_write(&self) -> Option<String> {
         let values = self.invariants.committed().kv.values().flatten();
         values.into_iter().find_map(|(key, value)| {
             let number: u64 = std::str::from_utf8(value.as_ref()?).ok()?.parse().ok()?;

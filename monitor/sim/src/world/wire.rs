@@ -40,7 +40,7 @@ impl<P: Process> World<P> {
             // A lossless session must not have gaps, so start a new one.
             let kept = peer.kept;
             self.wire_drop(from, to);
-            self.tell_down(from, to);
+            self.notify_down(from, to);
             if kept {
                 self.wire_keep(from, to);
             }
@@ -102,11 +102,11 @@ impl<P: Process> World<P> {
             }
             break;
         }
-        self.plan_timer(node, peer);
+        self.schedule_wire_timer(node, peer);
     }
 
-    fn plan_timer(&mut self, node: usize, peer: usize) {
-        let (clock, life) = (self.nodes[node].clock, self.nodes[node].life);
+    fn schedule_wire_timer(&mut self, node: usize, peer: usize) {
+        let (clock, life) = (self.nodes[node].clock, self.nodes[node].incarnation);
         let Some(this) = self.wire.as_mut().and_then(|wire| wire.peers.get_mut(&(node, peer))) else {
             return;
         };
@@ -114,12 +114,12 @@ impl<P: Process> World<P> {
         let at = clock.when(due).max(self.now + Duration::from_micros(1));
         if this.timer.is_none_or(|planned| at < planned) {
             this.timer = Some(at);
-            self.plan_for(at, SimEvent::WireTimer { node, peer, life });
+            self.schedule(at, SimEvent::WireTimer { node, peer, incarnation: life });
         }
     }
 
     pub(super) fn wire_timer(&mut self, node: usize, peer: usize, life: u64) {
-        if self.nodes[node].life != life {
+        if self.nodes[node].incarnation != life {
             return;
         }
         let (now, live) = (self.mono(node), self.nodes[node].is_live());
@@ -161,30 +161,30 @@ impl<P: Process> World<P> {
                 Event::PeerDown { peer: addrs(peer), refused: false }
             }
         };
-        let life = self.nodes[node].life;
-        self.plan_for(self.now, SimEvent::Session { node, life, event: Box::new(event) });
+        let life = self.nodes[node].incarnation;
+        self.schedule(self.now, SimEvent::Session { node, incarnation: life, event: Box::new(event) });
     }
 
     fn dial(&mut self, from: usize, to: usize) {
-        let (at, life) = (self.now + self.micros(self.plan.weather.delay) * 3, self.nodes[from].life);
+        let (at, life) = (self.now + self.random_duration(self.plan.latencies.delay) * 3, self.nodes[from].incarnation);
         let Some(wire) = &mut self.wire else { return };
-        let attempt = wire.number();
+        let attempt = wire.next_id();
         if let Some(peer) = wire.peers.get_mut(&(from, to)) {
             peer.call = Some(attempt);
         }
-        self.plan_for(at, SimEvent::WireCall { from, to, life, attempt });
+        self.schedule(at, SimEvent::WireCall { from, to, incarnation: life, attempt });
     }
 
     /// Completes a connection attempt, successfully or not.
     pub(super) fn wire_call(&mut self, from: usize, to: usize, life: u64, attempt: u64) {
-        if self.nodes[from].life != life {
+        if self.nodes[from].incarnation != life {
             return;
         }
         if self.nodes[from].paused {
             let later = self.now + Duration::from_millis(20);
-            return self.plan_for(later, SimEvent::WireCall { from, to, life, attempt });
+            return self.schedule(later, SimEvent::WireCall { from, to, incarnation: life, attempt });
         }
-        let called = self.nodes[to].process.is_some() && self.net.is_whole(from, to);
+        let called = self.nodes[to].process.is_some() && self.net.passes_both_ways(from, to);
         let now = [self.mono(from), self.mono(to)];
         let Some(wire) = &mut self.wire else { return };
         let Some(peer) = wire.peers.get_mut(&(from, to)).filter(|peer| peer.call == Some(attempt)) else {
@@ -192,7 +192,7 @@ impl<P: Process> World<P> {
         };
         if called {
             wire.connect(attempt, from, to, now, self.now);
-            self.plan_for(self.now + HANDSHAKE_MAX, SimEvent::WireStall { line: attempt });
+            self.schedule(self.now + HANDSHAKE_MAX, SimEvent::WireStall { line: attempt });
             self.drive(attempt, from);
             self.drive(attempt, to);
         } else {
@@ -207,7 +207,7 @@ impl<P: Process> World<P> {
         let Some(peer) = wire.peers.get_mut(&(from, to)) else { return };
         peer.failures += 1;
         peer.session.handle_dial_failed(now);
-        self.tell_down(from, to);
+        self.notify_down(from, to);
         let Some(wire) = &mut self.wire else { return };
         if wire.peers.get(&(from, to)).is_some_and(|p| !p.kept && p.failures >= STRANGER_FAILURES_MAX) {
             wire.peers.remove(&(from, to));
@@ -250,12 +250,12 @@ impl<P: Process> World<P> {
             return;
         }
         line.flow[end].push_back(chunk);
-        self.plan_arrival(number, end);
+        self.schedule_arrival(number, end);
     }
 
     /// Schedules the arrival of the next chunk at one end, unless a cut link holds it.
-    fn plan_arrival(&mut self, number: u64, end: usize) {
-        let delay = self.micros(self.plan.weather.delay);
+    fn schedule_arrival(&mut self, number: u64, end: usize) {
+        let delay = self.random_duration(self.plan.latencies.delay);
         let Some(line) = self.wire.as_mut().and_then(|wire| wire.lines.get_mut(&number)) else { return };
         let link = (line.nodes[1 - end], line.nodes[end]);
         if !self.net.passes(link) {
@@ -265,7 +265,7 @@ impl<P: Process> World<P> {
         let extra = self.net.clogged.get(&link).copied().unwrap_or_default();
         line.arrival[end] = line.arrival[end].max(self.now + delay + extra);
         let at = line.arrival[end];
-        self.plan_for(at, SimEvent::WireArrival { line: number, end });
+        self.schedule(at, SimEvent::WireArrival { line: number, end });
     }
 
     pub(super) fn wire_arrival(&mut self, number: u64, end: usize) {
@@ -366,7 +366,7 @@ impl<P: Process> World<P> {
                 Step::Authenticated if caller => return self.attach_call(number, node, peer, *connection),
                 Step::Authenticated => {}
                 Step::Failed => return self.handshake_failed(number, node),
-                Step::Ident(frame) => match self.judge(number, node, *connection, &frame) {
+                Step::Ident(frame) => match self.accept_incoming(number, node, *connection, &frame) {
                     Some(back) => connection = back,
                     None => return,
                 },
@@ -398,7 +398,7 @@ impl<P: Process> World<P> {
 
     /// Offers an incoming connection to the session that it identifies. Returns the connection if the caller must
     /// identify again.
-    fn judge(
+    fn accept_incoming(
         &mut self,
         number: u64,
         node: usize,

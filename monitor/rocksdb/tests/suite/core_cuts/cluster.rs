@@ -272,7 +272,7 @@ impl Cluster {
     fn send_request(&mut self, node: usize, id: RequestId, request: Request) {
         let now = self.now();
         let Some(process) = &mut self.machines[node].process else { return };
-        Process::ask(&mut process.core, now, &process.store, id, request);
+        Process::handle_request(&mut process.core, now, &process.store, id, request);
         let effects = Process::effects(&mut process.core);
         NodeDriver { cluster: self, node }.dispatch(effects);
     }

@@ -31,7 +31,7 @@ impl<P: Process> World<P> {
             };
             let end = usize::from(line.nodes[0] == from);
             for _ in 0..std::mem::take(&mut line.held[end]) {
-                self.plan_arrival(number, end);
+                self.schedule_arrival(number, end);
             }
         }
     }
@@ -73,7 +73,7 @@ impl<P: Process> World<P> {
                 waiting.extend((0..arrived).map(|_| (*number, end)));
             }
         }
-        let life = self.nodes[node].life;
+        let life = self.nodes[node].incarnation;
         let timers_first = self.rng.random();
         if timers_first {
             peers.iter().for_each(|peer| self.wire_timer(node, *peer, life));

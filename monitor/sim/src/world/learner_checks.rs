@@ -12,13 +12,13 @@ use crate::process::Process;
 /// How many machines have an address.
 const MACHINES_MAX: usize = 20;
 /// Time limit for the learner's store sync.
-const PATIENCE: Duration = Duration::from_secs(20);
+const SYNC_TIMEOUT: Duration = Duration::from_secs(20);
 /// More versions than a learner may lack to be promoted.
-const LACKS: u32 = 12;
+const LAG_VERSIONS: u32 = 12;
 
 impl<P: Process> World<P> {
     /// Checks that a lagging learner cannot replace a voter, and that no learner can replace the only voter.
-    pub(super) fn check_newcomer(&mut self) {
+    pub(super) fn check_new_learner(&mut self) {
         let Some(leader) = self.leader() else { return };
         let Some(map) = self.nodes[leader].core().map(|core| core.consensus().monmap().clone()) else {
             return;
@@ -32,25 +32,25 @@ impl<P: Process> World<P> {
         machine.learner = true;
         self.nodes.push(machine);
         let add = json!({"prefix": "mon learner add", "name": name(new), "addr": addrs(new).to_string()});
-        self.question(leader, add, &Expect::Do);
+        self.check_command(leader, add, &Expect::Success);
         self.start(new);
         let lacks = |world: &Self| (!world.follows(leader, new)).then(String::new);
-        if self.wait_for(PATIENCE, lacks).is_some() {
-            return self.violate("commands", format!("{} does not follow after {PATIENCE:?}", name(new)));
+        if self.wait_for(SYNC_TIMEOUT, lacks).is_some() {
+            return self.violate("commands", format!("{} does not follow after {SYNC_TIMEOUT:?}", name(new)));
         }
         let replace = json!({"prefix": "mon replace", "voter": map.ranks[0], "learner": name(new)});
         if map.size() == 1 {
-            self.question(leader, replace, &Expect::Refuse(EINVAL));
+            self.check_command(leader, replace, &Expect::Error(EINVAL));
         } else {
-            self.pause(new, self.now + PATIENCE);
-            for number in 0..LACKS {
+            self.pause(new, self.now + SYNC_TIMEOUT);
+            for number in 0..LAG_VERSIONS {
                 let set = json!({"prefix": "config-key set", "key": "exam/late", "val": number.to_string()});
-                self.question(leader, set, &Expect::Do);
+                self.check_command(leader, set, &Expect::Success);
             }
-            self.question(leader, replace, &Expect::Refuse(EBUSY));
+            self.check_command(leader, replace, &Expect::Error(EBUSY));
         }
-        self.question(leader, json!({"prefix": "mon learner rm", "name": name(new)}), &Expect::Do);
-        self.end(new, false);
+        self.check_command(leader, json!({"prefix": "mon learner rm", "name": name(new)}), &Expect::Success);
+        self.stop_process(new, false);
         self.nodes[new].gone = true;
     }
 

@@ -5,12 +5,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::facts::{Disk, Facts};
-use crate::invariant::majority::map_in;
+use crate::invariant::majority::find_monmap;
 use crate::node::{index_of, name};
 
 /// See the module documentation.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
-pub(super) struct Book {
+pub(super) struct Ledger {
     leaders: BTreeMap<u32, usize>,
     votes: BTreeMap<(usize, u32), usize>,
     chosen: BTreeMap<u64, Choice>,
@@ -32,13 +32,13 @@ struct Choice {
 /// The bytes of each value, by hash.
 pub(super) type Values = BTreeMap<u64, bytes::Bytes>;
 
-impl Book {
+impl Ledger {
     pub(super) fn new(voters: impl Iterator<Item = usize>) -> Self {
         Self { voters: Arc::new(voters.collect()), ..Self::default() }
     }
 
     /// Records a member's state and votes after a step, and checks them against the history.
-    pub(super) fn note(
+    pub(super) fn record(
         &mut self,
         index: usize,
         facts: &Facts,
@@ -70,7 +70,7 @@ impl Book {
     }
 
     fn choose(&mut self, version: u64, value: u64, values: &Values) {
-        let map = values.get(&value).and_then(|value| map_in(value));
+        let map = values.get(&value).and_then(|value| find_monmap(value));
         let after: Option<Voters> =
             map.map(|map| Arc::new(map.ranks.iter().map(|name| index_of(name)).collect()));
         let voters = self.voters.clone();
@@ -80,7 +80,7 @@ impl Book {
 
     /// Checks that every version is durable on a majority of its voters. A monmap change must also be durable on
     /// enough new members that no new majority can miss it.
-    pub(super) fn look_at_disks<'a>(&self, disk: impl Fn(usize) -> &'a Disk) -> Result<(), String> {
+    pub(super) fn check_durability<'a>(&self, disk: impl Fn(usize) -> &'a Disk) -> Result<(), String> {
         for (version, Choice { value, voters, after }) in &self.chosen {
             let holds = |index: &&usize| disk(**index).holds(*version, *value);
             let (count, of) = (voters.iter().filter(holds).count(), voters.len());

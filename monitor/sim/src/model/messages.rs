@@ -6,13 +6,13 @@ use mon_types::message::{ElectionOp, Envelope, MMonPaxos, Message, PaxosOp};
 use super::facts::Disk;
 
 /// Whether a message implies durable state on its sender.
-pub(super) fn speaks_of_disk(message: &Envelope) -> bool {
+pub(super) fn implies_durable_state(message: &Envelope) -> bool {
     matches!(message.message, Message::Paxos(_) | Message::Election(_) | Message::Heartbeat(_))
 }
 
 /// Returns a violation if a message claims more than `durable` holds. `promising` is the number of a pending
 /// promise.
-pub(super) fn unfounded(durable: &Disk, promising: u64, message: &Envelope) -> Option<String> {
+pub(super) fn durability_violation(durable: &Disk, promising: u64, message: &Envelope) -> Option<String> {
     match &message.message {
         Message::Paxos(m) => paxos(durable, promising, m),
         Message::Election(m) => (u64::from(m.epoch.0) > durable.epoch)

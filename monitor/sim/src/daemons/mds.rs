@@ -10,7 +10,7 @@ use mon_types::release::Release;
 use rand::RngExt;
 
 use super::{Program, Turn};
-use crate::invariant::Finding;
+use crate::invariant::CheckResult;
 use crate::invariant::daemon_maps::DaemonMaps;
 use crate::node::fsid;
 
@@ -37,7 +37,7 @@ impl Program for MetadataServer {
         self.seq += 1;
         let mut compat = FsMap::first(Release::Tentacle, Default::default()).default_compat;
         compat.incompat.insert(INLINE_DATA.0, INLINE_DATA.1);
-        turn.say(MMDSBeacon {
+        turn.send(MMDSBeacon {
             paxos: PaxosServiceMessage::at(Version(self.epoch.0.into())),
             fsid: fsid(),
             gid: Gid(turn.me.global_id.0),
@@ -52,7 +52,7 @@ impl Program for MetadataServer {
         });
     }
 
-    fn hear(&mut self, turn: &mut Turn<'_>, envelope: Envelope) -> Finding {
+    fn handle_message(&mut self, turn: &mut Turn<'_>, envelope: Envelope) -> CheckResult {
         let map = match envelope.message {
             Message::MdsMap(message) => MdsMap::from_bytes(&message.encoded).map_err(|error| error.to_string())?,
             Message::MdsBeacon(_) => return Ok(()),
@@ -81,7 +81,7 @@ impl Program for MetadataServer {
         Ok(())
     }
 
-    fn lacks(&self, me: &ClientInfo, maps: &DaemonMaps) -> Option<String> {
+    fn waiting_for(&self, me: &ClientInfo, maps: &DaemonMaps) -> Option<String> {
         let rests = [MdsState::ACTIVE, MdsState::STANDBY, MdsState::STANDBY_REPLAY].contains(&self.state);
         match maps.fsmap().and_then(|map| map.daemon(Gid(me.global_id.0))) {
             Some(info) if rests && info.state == self.state && !info.is_laggy() => None,
@@ -98,7 +98,7 @@ impl MetadataServer {
 
     /// Returns the state to request once the work of the current state is done.
     fn next_state(&self, turn: &mut Turn<'_>) -> MdsState {
-        let is_unlucky = !turn.calm && self.state != MdsState::BOOT && turn.rng.random_bool(0.01);
+        let is_unlucky = !turn.faults_ended && self.state != MdsState::BOOT && turn.rng.random_bool(0.01);
         match self.state {
             state if is_unlucky && state.holds_rank() && turn.rng.random() => MdsState::DAMAGED,
             _ if is_unlucky => MdsState::DNE,

@@ -37,7 +37,7 @@ impl Process for Monitor {
         self.handle(now, store, event);
     }
 
-    fn ask(&mut self, now: Now, store: &dyn KvRead, id: RequestId, request: Request) {
+    fn handle_request(&mut self, now: Now, store: &dyn KvRead, id: RequestId, request: Request) {
         for command in commands(&request) {
             self.handle(now, store, Event::Admin { request: id, command });
         }
@@ -45,7 +45,7 @@ impl Process for Monitor {
 
     fn outcome(action: Action, reply: &CommandReply) -> Option<Outcome> {
         match (action, reply.code) {
-            (Action::Read, 0) => held(&reply.output).map(|(held, _)| Outcome::Held(held)),
+            (Action::Read, 0) => parse_stat(&reply.output).map(|(held, _)| Outcome::Held(parse_stat)),
             // A failed read does not affect the history.
             (Action::Read, _) => None,
             (Action::Write(_) | Action::Remove, 0) => Some(Outcome::Written),
@@ -150,7 +150,7 @@ pub fn text(value: Value) -> String {
 
 /// Parses `config-key stat`: the value and its revision.
 #[must_use]
-pub fn held(output: &[u8]) -> Option<(Option<Value>, u64)> {
+pub fn parse_stat(output: &[u8]) -> Option<(Option<Value>, u64)> {
     let stat: Json = serde_json::from_slice(output).ok()?;
     let value = match stat["exists"].as_bool()? {
         true => Some(Value(stat["text"].as_str()?.parse().ok()?)),
