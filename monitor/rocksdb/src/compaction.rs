@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
-use mon_store::Compacted;
+use mon_store::CompactionCallback;
 use mon_types::kv::StoreError;
 use rocksdb::CompactOptions;
 
@@ -19,7 +19,7 @@ const QUEUED_HINTS_MAX: usize = 64;
 const HINT_INTERVAL: Duration = Duration::from_secs(60);
 
 /// Callbacks that wait for a full compaction.
-type Waiters = Arc<Mutex<Vec<Compacted>>>;
+type Waiters = Arc<Mutex<Vec<CompactionCallback>>>;
 
 pub(crate) struct Compactor {
     /// `None` while the compactor is being dropped.
@@ -62,7 +62,7 @@ impl Compactor {
     }
 
     /// Compacts the whole store. Concurrent callers share one compaction.
-    pub(crate) fn compact_all(&self, done: Compacted) {
+    pub(crate) fn compact_all(&self, done: CompactionCallback) {
         self.waiters.lock().unwrap_or_else(PoisonError::into_inner).push(done);
         // Wakes the thread. If its queue is full, it will see the waiter when it takes the queued hints.
         self.hint((Vec::new(), Vec::new()));

@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use bytes::Bytes;
-use mon_store::{Compacted, KvStore, Page};
+use mon_store::{CompactionCallback, KvStore, Page};
 use mon_types::kv::{KvRead, Op, StoreError, Transaction};
 use rocksdb::DB;
 
@@ -116,7 +116,7 @@ impl KvStore for RocksStore {
         hints.into_iter().for_each(|range| self.compactor.hint(range));
     }
 
-    fn compact(&self, done: Compacted) {
+    fn compact(&self, done: CompactionCallback) {
         self.compactor.compact_all(done);
     }
 

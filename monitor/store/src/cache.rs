@@ -4,7 +4,7 @@
 use bytes::Bytes;
 use mon_types::kv::Key;
 
-use crate::overlay::{ANY_KEY, Layer, detached, hash, outcome};
+use crate::overlay::{ANY_KEY, Layer, detached, hash, value_after};
 
 /// A direct-mapped cache: each key maps to one slot, which it shares with other keys. A slot stores the hash of its
 /// key.
@@ -32,7 +32,7 @@ impl Cache {
         (entry.key == key && entry.prefix == prefix).then_some(entry.value.as_ref())
     }
 
-    pub(crate) fn keep(&mut self, prefix: &str, key: &str, value: Option<&Bytes>) {
+    pub(crate) fn insert(&mut self, prefix: &str, key: &str, value: Option<&Bytes>) {
         if is_small(key, value) {
             let entry = Entry { prefix: prefix.into(), key: key.into(), value: value.cloned() };
             let hash = hash(prefix, key);
@@ -48,7 +48,7 @@ impl Cache {
             let slots = self.0[if *hash == ANY_KEY { 0..SLOTS } else { slot..slot + 1 }].iter_mut();
             for (_, entry) in slots.filter(|(of_entry, _)| [*of_entry, ANY_KEY].contains(hash)) {
                 entry.take_if(|entry| {
-                    let Some(value) = outcome(op, &entry.prefix, &entry.key) else { return false };
+                    let Some(value) = value_after(op, &entry.prefix, &entry.key) else { return false };
                     let stays = is_small(&entry.key, value);
                     entry.value = value.filter(|_| stays).map(detached);
                     !stays

@@ -11,10 +11,10 @@ pub type Page = Vec<(String, Bytes)>;
 
 /// Changes on top of a store.
 #[derive(Debug, Default)]
-pub struct Changes(BTreeMap<Key, OfPrefix>);
+pub struct Changes(BTreeMap<Key, PrefixChanges>);
 
 #[derive(Debug, Default)]
-struct OfPrefix {
+struct PrefixChanges {
     /// Erased ranges from start to end, disjoint and not adjacent. They apply to the underlying store, not to
     /// `keys`.
     erased: BTreeMap<Key, Key>,
@@ -25,14 +25,14 @@ impl Changes {
     /// Adds a change after all earlier ones.
     pub fn apply(&mut self, op: Op) {
         match op {
-            Op::Put { prefix, key, value } => drop(self.of(prefix).keys.insert(key, Some(value))),
-            Op::Erase { prefix, key } => drop(self.of(prefix).keys.insert(key, None)),
-            Op::EraseRange { prefix, start, end } if start < end => self.of(prefix).erase(start, end),
+            Op::Put { prefix, key, value } => drop(self.prefix_mut(prefix).keys.insert(key, Some(value))),
+            Op::Erase { prefix, key } => drop(self.prefix_mut(prefix).keys.insert(key, None)),
+            Op::EraseRange { prefix, start, end } if start < end => self.prefix_mut(prefix).erase(start, end),
             Op::EraseRange { .. } | Op::Compact { .. } => {}
         }
     }
 
-    fn of(&mut self, prefix: Key) -> &mut OfPrefix {
+    fn prefix_mut(&mut self, prefix: Key) -> &mut PrefixChanges {
         self.0.entry(prefix).or_default()
     }
 
@@ -75,7 +75,7 @@ impl Changes {
     }
 }
 
-impl OfPrefix {
+impl PrefixChanges {
     fn find(&self, key: &str) -> Option<Option<&Bytes>> {
         self.keys.get(key).map(Option::as_ref).or_else(|| self.end_of_range(key).map(|_| None))
     }

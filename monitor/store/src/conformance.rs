@@ -16,9 +16,9 @@ pub fn conformance<S: KvStore>(mut create: impl FnMut() -> S) {
     ranges_are_half_open(&create());
     scans_are_ordered_and_bounded(&create());
     counters(&create());
-    batches_are_one(&create());
+    batches_apply_together(&create());
     binary_values_and_empty_ones(&create());
-    hints_change_nothing(&create());
+    compaction_hints_change_nothing(&create());
     digests(&create(), &create());
 }
 
@@ -132,7 +132,7 @@ fn counters(store: &impl KvStore) {
     assert!(matches!(damaged, Err(StoreError::Damaged { .. })), "{damaged:?}");
 }
 
-fn batches_are_one(store: &impl KvStore) {
+fn batches_apply_together(store: &impl KvStore) {
     let batch: Vec<Transaction> = (0..3)
         .map(|i| {
             let mut transaction = Transaction::new();
@@ -162,7 +162,7 @@ fn binary_values_and_empty_ones(store: &impl KvStore) {
     expect_keys(store, "p", "", 10, &["", "binary", "empty", "with\0nul"]);
 }
 
-fn hints_change_nothing(store: &impl KvStore) {
+fn compaction_hints_change_nothing(store: &impl KvStore) {
     use mon_types::kv::Op::Compact;
     apply(store, |t| {
         t.put("p", "a", "1");

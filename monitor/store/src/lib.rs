@@ -19,6 +19,6 @@ pub mod conformance;
 pub use changes::{Changes, Page};
 pub use disk::{DiskLevel, DiskLimits, DiskSpace};
 pub use memory::MemoryStore;
-pub use store::{Compacted, Digest, KvStore};
+pub use store::{CompactionCallback, Digest, KvStore};
 pub use view::View;
 pub use writer::{Round, WriteFailed, Writer};

@@ -199,7 +199,7 @@ impl KvStore for MemoryStore {
         Ok(())
     }
 
-    fn compact(&self, done: crate::Compacted) {
+    fn compact(&self, done: crate::CompactionCallback) {
         done(Ok(()));
     }
 

@@ -39,7 +39,7 @@ pub(crate) fn detached(value: &Bytes) -> Bytes {
 }
 
 /// Returns the key's value after `op`, or `None` if `op` does not affect the key.
-pub(crate) fn outcome<'a>(op: &'a Op, prefix: &str, key: &str) -> Option<Option<&'a Bytes>> {
+pub(crate) fn value_after<'a>(op: &'a Op, prefix: &str, key: &str) -> Option<Option<&'a Bytes>> {
     match op {
         Op::Put { prefix: p, key: k, value } => (k == key && p == prefix).then_some(Some(value)),
         Op::Erase { prefix: p, key: k } => (k == key && p == prefix).then_some(None),
@@ -67,7 +67,7 @@ impl Overlay {
         self.0.iter().rev().find_map(|layer| {
             let ops = layer.hashes.iter().zip(layer.write.ops()).rev();
             ops.filter(|(hash, _)| [wanted, ANY_KEY].contains(hash))
-                .find_map(|(_, op)| outcome(op, prefix, key))
+                .find_map(|(_, op)| value_after(op, prefix, key))
         })
     }
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use mon_types::kv::{KvRead, StoreError, Transaction};
 
 /// A callback that receives the result of a compaction.
-pub type Compacted = Box<dyn FnOnce(Result<(), StoreError>) + Send>;
+pub type CompactionCallback = Box<dyn FnOnce(Result<(), StoreError>) + Send>;
 
 /// A writable store. It is shared: one thread writes while others read.
 ///
@@ -38,7 +38,7 @@ pub trait KvStore: KvRead + Send + Sync {
 
     /// Compacts everything in the background, without blocking writes. `done` is called on completion, or when the
     /// store is closed first.
-    fn compact(&self, done: Compacted);
+    fn compact(&self, done: CompactionCallback);
 
     /// Copies the whole content next to the store, and returns the path of the copy. The caller must have no writes
     /// in progress that the copy needs.

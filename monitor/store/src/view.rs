@@ -48,7 +48,7 @@ impl<S: KvStore> View<S> {
     }
 
     /// Registers a write that was queued for the store. IDs must increase.
-    pub fn note_write(&mut self, id: u64, write: Arc<Transaction>, sync: bool) {
+    pub fn register_write(&mut self, id: u64, write: Arc<Transaction>, sync: bool) {
         self.hidden.push_back((Layer::new(id, write), sync));
     }
 
@@ -105,7 +105,7 @@ impl<S: KvRead> KvRead for View<S> {
             Some(value) => value.map(detached),
             None => self.store.read(prefix, key)?,
         };
-        cache.keep(prefix, key, value.as_ref());
+        cache.insert(prefix, key, value.as_ref());
         Ok(value)
     }
 
@@ -138,7 +138,7 @@ mod tests {
                     let (write, sync) = (any_write(&mut rng), rng.random_ratio(1, 5));
                     store.apply(std::slice::from_ref(&write), true).unwrap();
                     queued.push(write.clone());
-                    view.note_write(history.len() as u64, write.into(), sync);
+                    view.register_write(history.len() as u64, write.into(), sync);
                     history.push((store.clone(), sync));
                 }
                 3 => {

@@ -40,7 +40,7 @@ pub struct Round {
     /// Whether this batch and all earlier ones are on disk.
     pub synced: bool,
     /// The latency of the write, including its fsync.
-    pub took: Duration,
+    pub duration: Duration,
 }
 
 /// The store could not be written; see the module documentation for why that is final.
@@ -120,7 +120,7 @@ fn next_write(waiting: &Receiver<Pending>) -> Option<Pending> {
 fn run(store: &dyn KvStore, waiting: &Receiver<Pending>, mut report: impl FnMut(Result<Round, WriteFailed>)) {
     while let Some(first) = next_write(waiting) {
         let mut batch = Vec::new();
-        let mut round = Round { last: first.id, writes: 0, bytes: 0, synced: false, took: Duration::ZERO };
+        let mut round = Round { last: first.id, writes: 0, bytes: 0, synced: false, duration: Duration::ZERO };
         let first_id = first.id;
         let mut next = Some(first);
         while let Some(Pending { id, transaction, sync }) = next {
@@ -133,7 +133,7 @@ fn run(store: &dyn KvStore, waiting: &Receiver<Pending>, mut report: impl FnMut(
         }
         let start = Instant::now();
         let applied = store.record(batch, round.synced);
-        round.took = start.elapsed();
+        round.duration = start.elapsed();
         match applied {
             Ok(()) => report(Ok(round)),
             Err(cause) => {
@@ -189,7 +189,7 @@ mod tests {
             self.go.lock().unwrap().recv().unwrap();
             self.inner.apply(batch, sync)
         }
-        fn compact(&self, done: crate::Compacted) {
+        fn compact(&self, done: crate::CompactionCallback) {
             self.inner.compact(done);
         }
         fn size_bytes(&self) -> u64 {

@@ -8,7 +8,7 @@ use std::time::Duration;
 use mon_core::effect::WriteId;
 use mon_core::event::Event;
 use mon_rocksdb::RocksStore;
-use mon_store::{Compacted, KvStore, Round, View, WriteFailed, Writer};
+use mon_store::{CompactionCallback, KvStore, Round, View, WriteFailed, Writer};
 use mon_types::kv::{KvRead, StoreError, Transaction};
 use tokio::time::Instant;
 use tracing::error;
@@ -41,7 +41,7 @@ impl Storage {
             Ok(round) => {
                 let _stopping = sender.send(round.last);
                 if round.synced {
-                    metrics.observe_fsync(round.took);
+                    metrics.observe_fsync(round.duration);
                 }
                 // This only fails if the engine has stopped, and then nothing waits for the event.
                 let _ended = events.internal(Event::Persisted(WriteId(round.last)));
@@ -73,7 +73,7 @@ impl Storage {
             // The timer stays set if a synced write comes first, because resetting it for each write costs more.
             self.wake_at.get_or_insert_with(|| Instant::now() + LINGER);
         }
-        self.view.note_write(id.0, transaction, sync);
+        self.view.register_write(id.0, transaction, sync);
     }
 
     /// Returns when [`Storage::wake_writer`] is due.
@@ -113,7 +113,7 @@ impl Storage {
         self.store.keep_copy()
     }
 
-    pub fn compact(&self, done: Compacted) {
+    pub fn compact(&self, done: CompactionCallback) {
         self.store.compact(done);
     }
 }
