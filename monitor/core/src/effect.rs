@@ -129,7 +129,7 @@ pub struct KvVersion {
 impl KvVersion {
     /// Returns the changes of keys that begin with `prefix`.
     pub fn changes(&self, prefix: &str) -> impl Iterator<Item = KvChange> {
-        self.delta.under(prefix).map(|(key, value)| KvChange {
+        self.delta.iter_prefix(prefix).map(|(key, value)| KvChange {
             version: self.version,
             key: key.into(),
             value: value.map(Bytes::copy_from_slice),

@@ -260,7 +260,7 @@ impl Encode for AddrVec {
 
 impl AddrVec {
     /// Validates and skips what [`AddrVec::decode`] would decode.
-    pub(crate) fn pass_over(input: &mut Reader<'_>) -> Result<(), DecodeError> {
+    pub(crate) fn skip_encoded(input: &mut Reader<'_>) -> Result<(), DecodeError> {
         if input.clone().array()? != [2] {
             return Self::decode(input).map(drop);
         }

@@ -54,12 +54,12 @@ impl EntityAuth {
     #[must_use]
     pub fn new(key: CryptoKey, release: Release) -> Self {
         let mut auth = Self { key, ..Self::default() };
-        auth.shape_for(release);
+        auth.convert_to_release(release);
         auth
     }
 
     /// Converts to the encoding of `release`. A pending key is dropped if the release does not support one.
-    pub fn shape_for(&mut self, release: Release) {
+    pub fn convert_to_release(&mut self, release: Release) {
         match release {
             Release::Pacific => self.pending_key = None,
             Release::Quincy | Release::Reef | Release::Squid | Release::Tentacle => {
@@ -173,7 +173,7 @@ mod tests {
         let key = CryptoKey::aes(UTime::default(), [1; 16]);
         let mut auth = EntityAuth::new(key, Release::Pacific);
         assert_eq!(auth.to_bytes()[0], 2);
-        auth.shape_for(Release::Reef);
+        auth.convert_to_release(Release::Reef);
         assert_eq!((auth.to_bytes()[0], auth.pending()), (3, None));
     }
 

@@ -31,7 +31,7 @@ mod syntax;
 pub use arguments::arguments;
 pub use mds::MdsGrant;
 pub use osd::{OsdGrant, PoolTag};
-pub use syntax::{CapError, Import, check, judge_import};
+pub use syntax::{CapError, ImportCheck, check, check_import};
 
 /// A monitor capability: its text and the parsed grants.
 ///

@@ -108,22 +108,22 @@ impl Decode for CommandTable {
 
 impl Encode for ManagerCommands {
     fn encode(&self, out: &mut Vec<u8>) {
-        self.0.iter().map(Alone).collect::<Vec<_>>().encode(out);
+        self.0.iter().map(Standalone).collect::<Vec<_>>().encode(out);
     }
 }
 
 impl Decode for ManagerCommands {
     fn decode(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        let alone: Vec<Alone<CommandDesc>> = Decode::decode(input)?;
-        Ok(Self(alone.into_iter().map(|Alone(command)| command).collect()))
+        let alone: Vec<Standalone<CommandDesc>> = Decode::decode(input)?;
+        Ok(Self(alone.into_iter().map(|Standalone(command)| command).collect()))
     }
     const SIZE_MIN: usize = 4;
 }
 
 /// The encoding of a command outside the table, which includes its flags.
-struct Alone<T>(T);
+struct Standalone<T>(T);
 
-impl Encode for Alone<&CommandDesc> {
+impl Encode for Standalone<&CommandDesc> {
     fn encode(&self, out: &mut Vec<u8>) {
         let CommandDesc { signature, help, module, permissions, availability, flags } = self.0;
         envelope(out, 1, 1, |out| {
@@ -133,7 +133,7 @@ impl Encode for Alone<&CommandDesc> {
     }
 }
 
-impl Decode for Alone<CommandDesc> {
+impl Decode for Standalone<CommandDesc> {
     fn decode(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
         input.envelope("MonCommand", 1, |_, input| {
             Ok(Self(CommandDesc {

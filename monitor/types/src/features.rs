@@ -95,7 +95,7 @@ impl Features {
     /// Reef's bit.
     #[must_use]
     pub fn release_shown(self, by: Release) -> ReleaseNumber {
-        let known = SHOWN.iter().take_while(|(release, _)| match by {
+        let known = RELEASE_FEATURES.iter().take_while(|(release, _)| match by {
             Release::Pacific | Release::Quincy => release.0 <= 12,
             Release::Reef => release.0 <= 18,
             Release::Squid | Release::Tentacle => true,
@@ -129,7 +129,7 @@ impl Features {
 }
 
 /// The client features that each release introduced, mostly CRUSH tunables and formats (`ceph_release_features`).
-const SHOWN: [(ReleaseNumber, Features); 9] = [
+const RELEASE_FEATURES: [(ReleaseNumber, Features); 9] = [
     (ReleaseNumber(1), Features(1 << 18)),
     (ReleaseNumber(4), Features(1 << 25 | 1 << 30)),
     (ReleaseNumber(6), Features(1 << 35 | 1 << 41)),

@@ -9,7 +9,7 @@
 
 mod daemon;
 mod feature_bits;
-mod first;
+mod initial;
 mod flags;
 mod health;
 mod mdsmap;
@@ -20,14 +20,14 @@ use std::collections::BTreeMap;
 
 pub use self::daemon::{Gid, MdsInfo, MdsRank, MdsState};
 pub use self::feature_bits::FeatureBits;
-pub use self::first::INLINE_DATA;
+pub use self::initial::INLINE_DATA;
 pub use self::flags::FsFlags;
 pub use self::health::{MdsHealth, MdsMetric, MdsMetricKind};
 pub use self::mdsmap::MdsMap;
 pub use self::mirror::{MirrorInfo, MirrorPeer, RemoteFs};
 pub use self::user::FsMapUser;
 
-use self::daemon::Form;
+use self::daemon::Encoding;
 use crate::compat_set::CompatSet;
 use crate::encode::{Decode, DecodeError, Encode, Reader, envelope};
 use crate::features::Features;
@@ -118,7 +118,7 @@ impl FsMap {
 
     /// Returns the file system with this name.
     #[must_use]
-    pub fn named(&self, name: &str) -> Option<(FsId, &Filesystem)> {
+    pub fn find_by_name(&self, name: &str) -> Option<(FsId, &Filesystem)> {
         self.filesystems.iter().find(|(_, fs)| fs.mds_map.fs_name == name).map(|(id, fs)| (*id, fs))
     }
 
@@ -126,11 +126,11 @@ impl FsMap {
     #[must_use]
     pub fn to_bytes_for(&self, reader: Features) -> bytes::Bytes {
         let mut out = Vec::new();
-        self.write(&mut out, Form::of(reader));
+        self.write(&mut out, Encoding::for_reader(reader));
         out.into()
     }
 
-    fn write(&self, out: &mut Vec<u8>, form: Form) {
+    fn write(&self, out: &mut Vec<u8>, form: Encoding) {
         let known = if self.btime.is_some() { VERSION } else { VERSION - 1 };
         envelope(out, self.tail.version(known), 6, |out| {
             self.epoch.encode(out);
@@ -147,7 +147,7 @@ impl FsMap {
                 });
             }
             self.roles.encode(out);
-            daemon::write_all(&self.standbys, out, form);
+            daemon::encode_daemons(&self.standbys, out, form);
             self.standby_epochs.encode(out);
             self.ever_enabled_multiple.encode(out);
             if let Some(btime) = self.btime {
@@ -162,7 +162,7 @@ const VERSION: u8 = 8;
 
 impl Encode for FsMap {
     fn encode(&self, out: &mut Vec<u8>) {
-        self.write(out, Form::Whole);
+        self.write(out, Encoding::Full);
     }
 }
 

@@ -37,10 +37,10 @@ pub struct KeyServerData {
 
 impl KeyServerData {
     /// Converts all entities to the encoding of `release`.
-    pub fn shape_for(&mut self, release: Release) {
+    pub fn convert_to_release(&mut self, release: Release) {
         let shaped = self.secrets.iter().map(|(name, auth)| {
             let mut auth = auth.clone();
-            auth.shape_for(release);
+            auth.convert_to_release(release);
             (name.clone(), auth)
         });
         self.secrets = shaped.collect();

@@ -65,7 +65,7 @@ pub enum BadLine {
 impl Keyring {
     /// Creates a keyring with one entity.
     #[must_use]
-    pub fn of(name: EntityName, auth: EntityAuth) -> Self {
+    pub fn single(name: EntityName, auth: EntityAuth) -> Self {
         Self { entities: BTreeMap::from([(name, auth)]) }
     }
 
@@ -188,16 +188,16 @@ mod tests {
     use proptest::prelude::*;
 
     /// As ceph-authtool 16.2.15 writes it.
-    const STOCK: &str = "[client.x]\n\tkey = AQDvbANrTreaMBAAKmzhlJwjHKNa8vag55SmeA==\n\
+    const CEPH_KEYRING: &str = "[client.x]\n\tkey = AQDvbANrTreaMBAAKmzhlJwjHKNa8vag55SmeA==\n\
         \tcaps mon = \"allow command \\\"a b\\\" with x=y\"\n\tcaps osd = \"allow *\"\n";
 
     #[test]
     fn ceph_keyring_round_trips() {
-        let keyring: Keyring = STOCK.parse().unwrap();
+        let keyring: Keyring = CEPH_KEYRING.parse().unwrap();
         let auth = &keyring.entities[&"client.x".parse().unwrap()];
         assert_eq!(auth.caps_for(EntityType::Mon).as_deref(), Some("allow command \"a b\" with x=y"));
         assert_eq!(auth.key.created().sec, 0x6b03_6cef);
-        assert_eq!(keyring.to_text().as_str(), STOCK);
+        assert_eq!(keyring.to_text().as_str(), CEPH_KEYRING);
         assert!(!keyring.has_aes256k());
     }
 

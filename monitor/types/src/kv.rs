@@ -78,7 +78,7 @@ impl Transaction {
     ///
     /// # Errors
     /// Fails if `bytes` is not a valid transaction.
-    pub fn within(bytes: &Bytes) -> Result<Self, DecodeError> {
+    pub fn from_shared_bytes(bytes: &Bytes) -> Result<Self, DecodeError> {
         let mut input = Reader::new(bytes);
         let transaction = Self::read(&mut input, |value| bytes.slice_ref(value))?;
         input.end().map(|()| transaction)

@@ -27,7 +27,7 @@ impl StoredKvDelta {
     pub fn new(bytes: Bytes) -> Result<Self, DecodeError> {
         let mut input = Reader::new(&bytes);
         for _ in 0..u32::decode(&mut input)? {
-            let (key, _) = change(&mut input)?;
+            let (key, _) = decode_change(&mut input)?;
             if !key.is_ascii() {
                 std::str::from_utf8(key).map_err(|_| DecodeError::NotUtf8)?;
             }
@@ -37,13 +37,13 @@ impl StoredKvDelta {
 
     /// Returns the changed keys with their new values.
     pub fn iter(&self) -> impl Iterator<Item = (&str, Option<&[u8]>)> {
-        self.under("")
+        self.iter_prefix("")
     }
 
     /// Returns the changes whose key starts with `prefix`.
-    pub fn under(&self, prefix: &str) -> impl Iterator<Item = (&str, Option<&[u8]>)> {
+    pub fn iter_prefix(&self, prefix: &str) -> impl Iterator<Item = (&str, Option<&[u8]>)> {
         let mut input = Reader::new(&self.0[size_of::<u32>()..]);
-        let changes = std::iter::from_fn(move || change(&mut input).ok());
+        let changes = std::iter::from_fn(move || decode_change(&mut input).ok());
         changes
             .filter(move |(key, _)| key.starts_with(prefix.as_bytes()))
             .filter_map(|(key, value)| Some((std::str::from_utf8(key).ok()?, value)))
@@ -61,7 +61,7 @@ impl From<&KvDelta> for StoredKvDelta {
     }
 }
 
-fn change<'a>(input: &mut Reader<'a>) -> Result<(&'a [u8], Option<&'a [u8]>), DecodeError> {
+fn decode_change<'a>(input: &mut Reader<'a>) -> Result<(&'a [u8], Option<&'a [u8]>), DecodeError> {
     Ok((input.slice()?, bool::decode(input)?.then(|| input.slice()).transpose()?))
 }
 
@@ -77,7 +77,7 @@ mod tests {
         let bytes = delta.to_bytes();
         let stored = StoredKvDelta::new(bytes.clone()).unwrap();
         assert!(stored.iter().eq([("a", Some(&b"1"[..])), ("b", None), ("c", Some(&b""[..]))]));
-        assert!(stored.under("b").eq([("b", None)]));
+        assert!(stored.iter_prefix("b").eq([("b", None)]));
         let with_key = |key: &[u8]| StoredKvDelta::new((1u32, (key, false)).to_bytes());
         assert!(with_key("ä".as_bytes()).unwrap().iter().eq([("ä", None)]));
         assert_eq!(with_key(&[0xff]), Err(DecodeError::NotUtf8));

@@ -25,11 +25,11 @@ use crate::time::UTime;
 
 mod ciphers;
 mod legacy;
-mod place;
+mod addr_validation;
 mod strategy;
 
 pub use ciphers::{Cipher, CipherPolicy};
-pub use place::Unreachable;
+pub use addr_validation::Unreachable;
 pub use strategy::ElectionStrategy;
 
 /// The map of monitors.
@@ -186,7 +186,7 @@ impl MonMap {
         if self.mons.contains_key(&info.name) {
             return Err(AddError::NameTaken(info.name));
         }
-        info.addrs = self.place(&info.name, &info.addrs)?;
+        info.addrs = self.validate_addrs(&info.name, &info.addrs)?;
         self.ranks.push(info.name.clone());
         self.mons.insert(info.name.clone(), info);
         Ok(Rank(self.ranks.len() as u32 - 1))

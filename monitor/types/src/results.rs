@@ -30,9 +30,9 @@ pub fn pack<'a>(results: impl Iterator<Item = CommandResult<'a>>) -> Bytes {
     let (mut out, mut before) = (Vec::with_capacity(24 * results.size_hint().0), CommandResult::default());
     for result in results {
         put_text(&mut out, result.sender, before.sender);
-        put_number(&mut out, result.tid);
+        put_varint(&mut out, result.tid);
         result.checksum.encode(&mut out);
-        put_number(&mut out, result.code.wrapping_neg().cast_unsigned().into());
+        put_varint(&mut out, result.code.wrapping_neg().cast_unsigned().into());
         put_text(&mut out, result.message, before.message);
         put_text(&mut out, result.output, before.output);
         before = result;
@@ -49,8 +49,8 @@ pub fn unpack(bytes: &[u8], mut visit: impl FnMut(CommandResult<'_>)) -> Result<
     let [mut sender, mut message, mut output] = [const { Vec::new() }; 3];
     while input.remaining() > 0 {
         take_text(input, &mut sender)?;
-        let (tid, checksum) = (take_number(input)?, u32::decode(input)?);
-        let code = take_number::<u32>(input)?.cast_signed().wrapping_neg();
+        let (tid, checksum) = (take_varint(input)?, u32::decode(input)?);
+        let code = take_varint::<u32>(input)?.cast_signed().wrapping_neg();
         take_text(input, &mut message)?;
         take_text(input, &mut output)?;
         visit(CommandResult { sender: &sender, tid, checksum, code, message: &message, output: &output });
@@ -60,13 +60,13 @@ pub fn unpack(bytes: &[u8], mut visit: impl FnMut(CommandResult<'_>)) -> Result<
 
 fn put_text(out: &mut Vec<u8>, text: &[u8], before: &[u8]) {
     let shared = text.iter().zip(before).take_while(|(a, b)| a == b).count();
-    put_number(out, shared as u64);
-    put_number(out, (text.len() - shared) as u64);
+    put_varint(out, shared as u64);
+    put_varint(out, (text.len() - shared) as u64);
     out.extend_from_slice(&text[shared..]);
 }
 
 fn take_text(input: &mut Reader<'_>, text: &mut Vec<u8>) -> Result<(), DecodeError> {
-    let (shared, other): (usize, usize) = (take_number(input)?, take_number(input)?);
+    let (shared, other): (usize, usize) = (take_varint(input)?, take_varint(input)?);
     if shared > text.len() {
         return Err(DecodeError::Invalid { what: "shared bytes of a result", value: shared as u64 });
     }
@@ -75,7 +75,7 @@ fn take_text(input: &mut Reader<'_>, text: &mut Vec<u8>) -> Result<(), DecodeErr
     Ok(())
 }
 
-fn put_number(out: &mut Vec<u8>, mut number: u64) {
+fn put_varint(out: &mut Vec<u8>, mut number: u64) {
     while number >= 0x80 {
         out.push(number as u8 | 0x80);
         number >>= 7;
@@ -83,7 +83,7 @@ fn put_number(out: &mut Vec<u8>, mut number: u64) {
     out.push(number as u8);
 }
 
-fn take_number<T: TryFrom<u64>>(input: &mut Reader<'_>) -> Result<T, DecodeError> {
+fn take_varint<T: TryFrom<u64>>(input: &mut Reader<'_>) -> Result<T, DecodeError> {
     let invalid = |value| DecodeError::Invalid { what: "number in a result", value };
     let mut number = 0;
     for shift in (0..u64::BITS).step_by(7) {

@@ -42,7 +42,7 @@ fn initial_map_matches_ceph_mon() {
         let bytes = stored(name);
         assert!(FsMap::from_bytes(&bytes).unwrap().is_empty());
         let stamp = UTime::from_bytes(bytes.last_chunk::<8>().unwrap()).unwrap();
-        assert_eq!(FsMap::first(release, stamp).to_bytes(), bytes);
+        assert_eq!(FsMap::initial(release, stamp).to_bytes(), bytes);
     }
 }
 
@@ -55,7 +55,7 @@ fn daemons_are_found_by_role() {
     assert_eq!(follower.state.name(), "up:standby-replay");
     assert_eq!(map.daemon(follower.gid), Some(follower));
     assert!(fs.is_degraded());
-    assert_eq!(map.named("cephfs").map(|(id, _)| id), Some(FsId(1)));
+    assert_eq!(map.find_by_name("cephfs").map(|(id, _)| id), Some(FsId(1)));
 }
 
 /// Compares with what ceph-mon sends to peers that do not support address vectors.

@@ -67,35 +67,35 @@ fn stored(release: Release) -> Vec<(String, Bytes)> {
 
 /// Checks a value's round trip, then truncations and bit flips. Returns `false` for a key that this test does not
 /// cover.
-fn check(what: &str, prefix: &str, key: &str, bytes: &[u8]) -> bool {
+fn check_value(what: &str, prefix: &str, key: &str, bytes: &[u8]) -> bool {
     match (prefix, key) {
         (_, "first_committed" | "last_committed" | "full_latest") => return false,
         ("mkfs" | "monmap", "monmap" | "v9_3mons" | "v10_3mons" | "latest") => {
-            identity::<MonMap>(what, bytes)
+            assert_round_trip::<MonMap>(what, bytes)
         }
-        ("monmap", number) if is_number(number) => identity::<MonMap>(what, bytes),
-        ("mon", "commands") => identity::<CommandTable>(what, bytes),
-        ("auth", number) if is_number(number) => identity::<AuthIncremental>(what, bytes),
-        ("auth", full) if full.starts_with("full_") => identity::<AuthFull>(what, bytes),
-        ("logm", number) if is_number(number) => identity::<LogIncremental>(what, bytes),
-        ("logm", full) if full.starts_with("full_") => identity::<LogSummary>(what, bytes),
-        ("logm", entry) if entry.contains(['/', '~']) => identity::<LogEntry>(what, bytes),
-        ("health", "quorum") => identity::<QuorumChecks>(what, bytes),
-        ("health", "mutes") => identity::<HealthMutes>(what, bytes),
+        ("monmap", number) if is_number(number) => assert_round_trip::<MonMap>(what, bytes),
+        ("mon", "commands") => assert_round_trip::<CommandTable>(what, bytes),
+        ("auth", number) if is_number(number) => assert_round_trip::<AuthIncremental>(what, bytes),
+        ("auth", full) if full.starts_with("full_") => assert_round_trip::<AuthFull>(what, bytes),
+        ("logm", number) if is_number(number) => assert_round_trip::<LogIncremental>(what, bytes),
+        ("logm", full) if full.starts_with("full_") => assert_round_trip::<LogSummary>(what, bytes),
+        ("logm", entry) if entry.contains(['/', '~']) => assert_round_trip::<LogEntry>(what, bytes),
+        ("health", "quorum") => assert_round_trip::<QuorumChecks>(what, bytes),
+        ("health", "mutes") => assert_round_trip::<HealthMutes>(what, bytes),
         ("health", number) if is_number(number) => return false,
-        ("health", _) => identity::<HealthCheckMap>(what, bytes),
-        ("kv", number) if is_number(number) => identity::<KvDelta>(what, bytes),
-        ("monitor", "connectivity_scores") => identity::<ConnectionTracker>(what, bytes),
-        ("mkfs" | "monitor", "feature_set") => identity::<CompatSet>(what, bytes),
+        ("health", _) => assert_round_trip::<HealthCheckMap>(what, bytes),
+        ("kv", number) if is_number(number) => assert_round_trip::<KvDelta>(what, bytes),
+        ("monitor", "connectivity_scores") => assert_round_trip::<ConnectionTracker>(what, bytes),
+        ("mkfs" | "monitor", "feature_set") => assert_round_trip::<CompatSet>(what, bytes),
         ("monitor_store" | "monitor", "last_metadata" | "store_last_metadata") => {
-            identity::<LastMetadata>(what, bytes);
+            assert_round_trip::<LastMetadata>(what, bytes);
         }
         ("osd_metadata" | "mgr_metadata", _) | ("osd" | "mgr", "metadata_0" | "metadata_x") => {
-            identity::<Metadata>(what, bytes);
+            assert_round_trip::<Metadata>(what, bytes);
         }
-        ("mgr", number) if is_number(number) => identity::<MgrMap>(what, bytes),
-        ("mgrstat", number) if is_number(number) => identity::<MgrStat>(what, bytes),
-        ("paxos", number) if is_number(number) => identity::<Transaction>(what, bytes),
+        ("mgr", number) if is_number(number) => assert_round_trip::<MgrMap>(what, bytes),
+        ("mgrstat", number) if is_number(number) => assert_round_trip::<MgrStat>(what, bytes),
+        ("paxos", number) if is_number(number) => assert_round_trip::<Transaction>(what, bytes),
         _ => return false,
     }
     true
@@ -105,7 +105,7 @@ fn is_number(key: &str) -> bool {
     key.parse::<u64>().is_ok()
 }
 
-fn identity<T: Decode + Encode + PartialEq + Debug>(what: &str, bytes: &[u8]) {
+fn assert_round_trip<T: Decode + Encode + PartialEq + Debug>(what: &str, bytes: &[u8]) {
     let value = T::from_bytes(bytes).unwrap_or_else(|e| panic!("{what}: {e}"));
     assert!(value.to_bytes() == bytes, "{what}: encodes to other bytes: {value:?}");
     for at in positions(bytes.len()) {
@@ -139,7 +139,7 @@ fn stored_values_are_byte_identical() {
     for release in RELEASES {
         for (name, bytes) in stored(release) {
             let (prefix, key) = name.split_once('_').unwrap();
-            assert!(check(&format!("{release} {prefix}/{key}"), prefix, key, &bytes), "{release} {name}");
+            assert!(check_value(&format!("{release} {prefix}/{key}"), prefix, key, &bytes), "{release} {name}");
         }
     }
 }
@@ -153,7 +153,7 @@ fn values_inside_paxos_values_are_byte_identical() {
             assert!(!transaction.is_empty());
             for op in transaction.ops() {
                 if let Op::Put { prefix, key, value } = op
-                    && check(&format!("{release} {name} {prefix}/{key}"), prefix, key, value)
+                    && check_value(&format!("{release} {name} {prefix}/{key}"), prefix, key, value)
                 {
                     *seen.entry(prefix.to_string()).or_default() += 1;
                 }

@@ -53,7 +53,7 @@ fn sample(path: &Path) -> RawMessage {
 }
 
 /// Returns whether the type's last field takes all remaining bytes, so that a truncated message is still valid.
-fn ends_anywhere(message: &Message) -> bool {
+fn is_open_ended(message: &Message) -> bool {
     matches!(
         message,
         Message::Unknown(_)
@@ -96,7 +96,7 @@ fn check_layout(message: impl Into<Message>, kind: u16, version: (u16, u16), fro
     assert_eq!((raw.tid, raw.kind, raw.version, raw.compat), (7, kind, version.0, version.1));
     assert_eq!(raw.front, hex(front));
     assert_eq!(Envelope::decode(&raw), Ok(envelope.clone()));
-    if !ends_anywhere(&envelope.message) {
+    if !is_open_ended(&envelope.message) {
         for cut in 0..raw.front.len() {
             let short = RawMessage { front: raw.front.slice(..cut), ..raw.clone() };
             assert!(Envelope::decode(&short).is_err(), "cut at {cut}");
@@ -267,7 +267,7 @@ fn messages_inside_forwards_and_routes_decode_too() {
 #[test]
 fn truncation_at_every_byte_is_an_error() {
     for (path, raw) in samples() {
-        if ends_anywhere(&Envelope::decode(&raw).unwrap().message) {
+        if is_open_ended(&Envelope::decode(&raw).unwrap().message) {
             continue;
         }
         for cut in 0..raw.front.len() {
@@ -281,7 +281,7 @@ fn truncation_at_every_byte_is_an_error() {
 fn bytes_appended_by_a_newer_release_are_skipped() {
     for (path, raw) in samples() {
         let message = Envelope::decode(&raw).unwrap().message;
-        if ends_anywhere(&message) {
+        if is_open_ended(&message) {
             continue;
         }
         let front: Bytes = [&raw.front[..], b"newer fields"].concat().into();

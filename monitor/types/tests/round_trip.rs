@@ -353,56 +353,56 @@ round_trips! {
 }
 
 /// Decodes arbitrary bytes and, on success, checks that the re-encoded value decodes too.
-fn survive<T: Encode + Decode>(bytes: &[u8]) {
+fn check_decode<T: Encode + Decode>(bytes: &[u8]) {
     if let Ok(value) = T::from_bytes(bytes) {
         let bytes = value.to_bytes();
         assert!(T::from_bytes(&bytes).is_ok());
     }
 }
 
-fn survive_all(bytes: &[u8]) {
-    survive::<EntityName>(bytes);
-    survive::<AddrVec>(bytes);
-    survive::<CryptoKey>(bytes);
-    survive::<MonCap>(bytes);
-    survive::<EntityAuth>(bytes);
-    survive::<RotatingSecrets>(bytes);
-    survive::<AuthFull>(bytes);
-    survive::<AuthIncremental>(bytes);
-    survive::<LogEntry>(bytes);
-    survive::<LogIncremental>(bytes);
-    survive::<LogSummary>(bytes);
-    survive::<HealthCheckMap>(bytes);
-    survive::<QuorumChecks>(bytes);
-    survive::<HealthMutes>(bytes);
-    survive::<ConnectionTracker>(bytes);
-    survive::<MonMap>(bytes);
-    survive::<Transaction>(bytes);
-    survive::<CommandTable>(bytes);
-    survive::<CompatSet>(bytes);
-    survive::<FeatureMap>(bytes);
-    survive::<KvDelta>(bytes);
-    survive::<LastMetadata>(bytes);
+fn check_decode_all(bytes: &[u8]) {
+    check_decode::<EntityName>(bytes);
+    check_decode::<AddrVec>(bytes);
+    check_decode::<CryptoKey>(bytes);
+    check_decode::<MonCap>(bytes);
+    check_decode::<EntityAuth>(bytes);
+    check_decode::<RotatingSecrets>(bytes);
+    check_decode::<AuthFull>(bytes);
+    check_decode::<AuthIncremental>(bytes);
+    check_decode::<LogEntry>(bytes);
+    check_decode::<LogIncremental>(bytes);
+    check_decode::<LogSummary>(bytes);
+    check_decode::<HealthCheckMap>(bytes);
+    check_decode::<QuorumChecks>(bytes);
+    check_decode::<HealthMutes>(bytes);
+    check_decode::<ConnectionTracker>(bytes);
+    check_decode::<MonMap>(bytes);
+    check_decode::<Transaction>(bytes);
+    check_decode::<CommandTable>(bytes);
+    check_decode::<CompatSet>(bytes);
+    check_decode::<FeatureMap>(bytes);
+    check_decode::<KvDelta>(bytes);
+    check_decode::<LastMetadata>(bytes);
 }
 
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(1000))]
     #[test]
     fn arbitrary_bytes_never_panic(bytes in vec(any::<u8>(), 0..200)) {
-        survive_all(&bytes);
+        check_decode_all(&bytes);
     }
 
     /// Small numbers reach deeper into a structure than evenly spread ones.
     #[test]
     fn bytes_like_counts_and_versions_never_panic(bytes in vec(prop_oneof![4 => Just(0u8), 3 => 1u8..12, 1 => any::<u8>()], 0..300)) {
-        survive_all(&bytes);
+        check_decode_all(&bytes);
     }
 
     #[test]
     fn envelopes_around_anything_never_panic(version in 0u8..12, compat in 0u8..8, body in vec(prop_oneof![3 => Just(0u8), 2 => 1u8..9, 1 => any::<u8>()], 0..200)) {
         let mut bytes = vec![version, compat];
         body.encode(&mut bytes);
-        survive_all(&bytes);
+        check_decode_all(&bytes);
     }
 
     #[test]

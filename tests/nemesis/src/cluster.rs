@@ -98,11 +98,11 @@ impl Cluster {
             auth
         };
         let mut keyring =
-            Keyring::of(EntityName::mon(), entity(CryptoKey::aes(now(), rand::random()), &["mon"]));
+            Keyring::single(EntityName::mon(), entity(CryptoKey::aes(now(), rand::random()), &["mon"]));
         let admin = entity(self.admin.clone(), &["mon", "osd", "mds", "mgr"]);
         keyring.entities.insert(admin_name(), admin.clone());
         fs::write(self.folder.join("mon.keyring"), keyring.to_text().as_bytes())?;
-        fs::write(self.folder.join("admin.keyring"), Keyring::of(admin_name(), admin).to_text().as_bytes())?;
+        fs::write(self.folder.join("admin.keyring"), Keyring::single(admin_name(), admin).to_text().as_bytes())?;
         let mut monmap = MonMap {
             fsid: self.fsid,
             created: now(),

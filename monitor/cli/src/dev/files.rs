@@ -24,12 +24,12 @@ pub(crate) fn create(cluster: &Cluster) -> Result<(), Failed> {
     }
     let admin = EntityName::new(EntityType::Client, "admin");
     let admin_auth = generate_entity(cluster, &["mon", "osd", "mds", "mgr"]);
-    let mut all = Keyring::of(EntityName::mon(), generate_entity(cluster, &["mon"]));
+    let mut all = Keyring::single(EntityName::mon(), generate_entity(cluster, &["mon"]));
     all.entities.insert(admin.clone(), admin_auth.clone());
     let write = |path: &Path, keyring: &Keyring| {
         keyring_file::write(path, keyring).map_err(|error| file_error("write", path, &error))
     };
-    write(&cluster.admin_keyring(), &Keyring::of(admin, admin_auth))?;
+    write(&cluster.admin_keyring(), &Keyring::single(admin, admin_auth))?;
     write(&cluster.mon_keyring(), &all)
 }
 

@@ -154,7 +154,7 @@ pub(crate) fn create_data_dir(cluster: &Cluster, member: &Member, monmap: &MonMa
     let own = keyring.entities.get(&EntityName::mon()).cloned().unwrap_or_default();
     std::fs::create_dir_all(&data).map_err(|error| file_error("create", &data, &error))?;
     let own_keyring = data.join("keyring");
-    keyring_file::write(&own_keyring, &Keyring::of(EntityName::mon(), own))
+    keyring_file::write(&own_keyring, &Keyring::single(EntityName::mon(), own))
         .map_err(|error| file_error("write", &own_keyring, &error))?;
     host::write_creation_info(&data, cluster.release).map_err(|error| file_error("write in", &data, &error))?;
     let store = mon_rocksdb::create(&data, TableFormat::for_release(cluster.release.number().0))?;

@@ -194,7 +194,7 @@ impl Service for Auth {
         } else if last.0 - map.full.0 >= full_interval {
             let mut keys = map.keys.clone();
             let release = stored_release(&round.view);
-            keys.shape_for(release);
+            keys.convert_to_release(release);
             let full = AuthFull { max_global_id: map.max_global_id, keys };
             value.put(Self::NAME, format!("full_{last}"), full.to_bytes());
             value.put_u64(Self::NAME, KEY_FULL_LATEST, last.0);

@@ -106,7 +106,7 @@ impl Service for Fs {
             return Ok(false);
         }
         let mut new: FsMap = stored(cx.store, Self::NAME, &versions.last.to_string())?;
-        new.complete();
+        new.add_implied_compat();
         let mut health = BTreeMap::new();
         for gid in new.roles.keys() {
             if let Some(told) = stored_optional(cx.store, HEALTH_PREFIX, &gid.to_string())? {
@@ -141,7 +141,7 @@ impl Service for Fs {
         let Changes { map, metadata, health } = std::mem::take(&mut round.next.fs);
         let (release, committed) = (round.identity.release, &round.view.maps.fs);
         let map = match committed.versions.last.0 {
-            0 => Some(FsMap::first(release, round.now.wall)),
+            0 => Some(FsMap::initial(release, round.now.wall)),
             _ => map,
         };
         let Some(mut map) = map else { return Ok(()) };

@@ -57,7 +57,7 @@ pub(super) fn each_transaction(
         transaction.put(
             KEYRING.0,
             KEYRING.1,
-            Keyring::of(EntityName::mon(), mon).to_text().as_bytes().to_vec(),
+            Keyring::single(EntityName::mon(), mon).to_text().as_bytes().to_vec(),
         );
     }
     for prefix in mon_core::restore::prefixes() {

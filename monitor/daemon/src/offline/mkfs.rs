@@ -68,7 +68,7 @@ pub fn mkfs(settings: &Settings, monmap: Option<&Path>) -> Result<MkfsOutcome, F
         Ok(()) | Err(_) => {}
     }
     if let Some(mon) = keyring.entities.get(&EntityName::mon()) {
-        let own = Keyring::of(EntityName::mon(), mon.clone());
+        let own = Keyring::single(EntityName::mon(), mon.clone());
         keyring_file::write(&data.join("keyring"), &own).map_err(io)?;
     }
     host::write_creation_info(data, settings.release).map_err(io)?;

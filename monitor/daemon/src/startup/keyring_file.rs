@@ -32,7 +32,7 @@ pub fn for_mkfs(settings: &Settings) -> Result<Keyring, Failed> {
         if let Some(key) = &settings.key {
             let mut mon = EntityAuth { key: key.clone(), ..EntityAuth::default() };
             mon.set_caps("mon", "allow *");
-            return Ok(Keyring::of(EntityName::mon(), mon));
+            return Ok(Keyring::single(EntityName::mon(), mon));
         }
         if !settings.auth.needs_keyring() {
             return Ok(Keyring::default());
@@ -97,7 +97,7 @@ mod tests {
         assert_eq!(mon_key(&configured, data.path()).unwrap_err().exit, Exit::Keyring);
         let key = CryptoKey::aes(UTime::default(), [7; 16]);
         let auth = EntityAuth { key: key.clone(), ..EntityAuth::default() };
-        write(&beside, &Keyring::of(EntityName::mon(), auth)).unwrap();
+        write(&beside, &Keyring::single(EntityName::mon(), auth)).unwrap();
         assert_eq!(std::fs::metadata(&beside).unwrap().permissions().mode() & 0o777, 0o600);
         assert_eq!(mon_key(&configured, data.path()), Ok(key.clone()));
         write(&configured, &Keyring::default()).unwrap();

@@ -80,7 +80,7 @@ impl Program for Administrator {
         maps.fsmap().into_iter().flat_map(|map| map.filesystems.values()).find_map(|fs| {
             let fs = &fs.mds_map;
             let active = fs.holders().filter(|info| info.state == MdsState::ACTIVE).count();
-            let is_served = i32::try_from(active) == Ok(fs.max_mds) && active == fs.inside.len();
+            let is_served = i32::try_from(active) == Ok(fs.max_mds) && active == fs.in_ranks.len();
             (!is_served).then(|| format!("sees {active} active ranks in {}, not {}", fs.fs_name, fs.max_mds))
         })
     }

@@ -35,7 +35,7 @@ impl Program for MetadataServer {
             self.wanted = self.next_state(turn);
         }
         self.seq += 1;
-        let mut compat = FsMap::first(Release::Tentacle, Default::default()).default_compat;
+        let mut compat = FsMap::initial(Release::Tentacle, Default::default()).default_compat;
         compat.incompat.insert(INLINE_DATA.0, INLINE_DATA.1);
         turn.send(MMDSBeacon {
             paxos: PaxosServiceMessage::at(Version(self.epoch.0.into())),

@@ -37,10 +37,10 @@ fn check(fs: &MdsMap) -> CheckResult {
     }
     let mut ranks: Vec<_> = fs.up.keys().chain(&fs.failed).chain(&fs.damaged).collect();
     ranks.sort();
-    if !ranks.iter().copied().eq(&fs.inside) || !fs.stopped.is_disjoint(&fs.inside) {
+    if !ranks.iter().copied().eq(&fs.in_ranks) || !fs.stopped.is_disjoint(&fs.in_ranks) {
         return Err(format!(
             "held, failed or damaged are {ranks:?}, stopped {:?}, of {:?}",
-            fs.stopped, fs.inside
+            fs.stopped, fs.in_ranks
         ));
     }
     Ok(())

@@ -48,8 +48,8 @@ impl AddrText {
     /// Scans the port and nonce that follow an IP or a host name.
     #[must_use]
     pub fn scan_port(kind: Option<AddrType>, mut socket: SocketAddr, text: &str) -> Option<(Self, &str)> {
-        let (port, rest) = number(text, ':');
-        let (nonce, rest) = number(rest, '/');
+        let (port, rest) = scan_number(text, ':');
+        let (nonce, rest) = scan_number(rest, '/');
         socket.set_port(u16::try_from(port.unwrap_or(0)).ok()?);
         // As in Ceph, a nonce that is too large keeps its low bits.
         Some((Self { kind, socket, has_port: port.is_some(), nonce: nonce.unwrap_or(0) as u32 }, rest))
@@ -64,21 +64,21 @@ impl AddrText {
 }
 
 fn bare_ip(text: &str) -> Option<(IpAddr, &str)> {
-    let (v4, rest) = leading(text, |c| c.is_ascii_digit() || c == '.');
+    let (v4, rest) = split_while(text, |c| c.is_ascii_digit() || c == '.');
     if let Ok(ip) = v4.parse::<Ipv4Addr>() {
         return Some((ip.into(), rest));
     }
-    let (v6, rest) = leading(text, |c| c.is_ascii_hexdigit() || c == ':');
+    let (v6, rest) = split_while(text, |c| c.is_ascii_hexdigit() || c == ':');
     Some((v6.parse::<Ipv6Addr>().ok()?.into(), rest))
 }
 
 /// Parses the number after `mark`, and returns it with the rest of the text.
-fn number(text: &str, mark: char) -> (Option<u64>, &str) {
+fn scan_number(text: &str, mark: char) -> (Option<u64>, &str) {
     let Some(after) = text.strip_prefix(mark) else { return (None, text) };
-    let (digits, rest) = leading(after, |c| c.is_ascii_digit());
+    let (digits, rest) = split_while(after, |c| c.is_ascii_digit());
     ((!digits.is_empty()).then(|| digits.parse().unwrap_or(u64::MAX)), rest)
 }
 
-fn leading(text: &str, matches: impl Fn(char) -> bool) -> (&str, &str) {
+fn split_while(text: &str, matches: impl Fn(char) -> bool) -> (&str, &str) {
     text.split_at(text.find(|c| !matches(c)).unwrap_or(text.len()))
 }

@@ -23,10 +23,10 @@ impl<'a> Cursor<'a> {
         // around the whole text, but fewer kinds around a separator.
         let strict = matches!(service, "osd" | "mds");
         let blanks = |cursor: &mut Self| {
-            cursor.run(|c| c == ' ' || c == '\t' && service != "mds" || c == '\n' && !strict)
+            cursor.take_while(|c| c == ' ' || c == '\t' && service != "mds" || c == '\n' && !strict)
         };
         let mut place = self.0;
-        self.white(strict);
+        self.whitespace(strict);
         if strict {
             place = self.0;
         }
@@ -43,7 +43,7 @@ impl<'a> Cursor<'a> {
             match separator {
                 Some(at) => place = at,
                 None => {
-                    self.white(strict);
+                    self.whitespace(strict);
                     return if self.0.is_empty() { Ok(grants) } else { Err(bad(self.0)) };
                 }
             }
@@ -92,7 +92,7 @@ impl<'a> Cursor<'a> {
         self.attempt(|cursor| {
             cursor.after_spaces("network")?;
             cursor.spaces()?;
-            cursor.run(|c| c.is_ascii_hexdigit() || "/.:[]".contains(c)).map(|text| Network(text.into()))
+            cursor.take_while(|c| c.is_ascii_hexdigit() || "/.:[]".contains(c)).map(|text| Network(text.into()))
         })
     }
 
@@ -130,11 +130,11 @@ impl<'a> Cursor<'a> {
     }
 
     pub(super) fn bare_word(&mut self) -> Option<String> {
-        self.run(|c| c.is_ascii_alphanumeric() || "_./-".contains(c)).map(Into::into)
+        self.take_while(|c| c.is_ascii_alphanumeric() || "_./-".contains(c)).map(Into::into)
     }
 
     pub(super) fn fs_name(&mut self) -> Option<String> {
-        self.run(|c| c.is_ascii_alphanumeric() || "_.-".contains(c)).map(Into::into)
+        self.take_while(|c| c.is_ascii_alphanumeric() || "_.-".contains(c)).map(Into::into)
     }
 
     /// Consumes `word` and the spaces that must follow it.
@@ -154,12 +154,12 @@ impl<'a> Cursor<'a> {
     }
 
     pub(super) fn spaces(&mut self) -> Option<()> {
-        self.white(false).map(|_| ())
+        self.whitespace(false).map(|_| ())
     }
 
     /// Consumes spaces, tabs and newlines. With `all`, consumes everything that C's `isspace` accepts.
-    fn white(&mut self, all: bool) -> Option<&'a str> {
-        self.run(|c| matches!(c, ' ' | '\n' | '\t') || all && matches!(c, '\r' | '\x0b' | '\x0c'))
+    fn whitespace(&mut self, all: bool) -> Option<&'a str> {
+        self.take_while(|c| matches!(c, ' ' | '\n' | '\t') || all && matches!(c, '\r' | '\x0b' | '\x0c'))
     }
 
     pub(super) fn literal(&mut self, text: &str) -> Option<()> {
@@ -168,7 +168,7 @@ impl<'a> Cursor<'a> {
     }
 
     /// Consumes the characters that match `wanted`. Returns `None` if there are none.
-    pub(super) fn run(&mut self, wanted: impl Fn(char) -> bool) -> Option<&'a str> {
+    pub(super) fn take_while(&mut self, wanted: impl Fn(char) -> bool) -> Option<&'a str> {
         let end = self.0.find(|c| !wanted(c)).unwrap_or(self.0.len());
         let (head, rest) = self.0.split_at_checked(end)?;
         self.0 = rest;

@@ -43,7 +43,7 @@ impl MdsGrant {
 
     /// Returns whether the grant allows writing.
     #[must_use]
-    pub fn writes(&self) -> bool {
+    pub fn allows_write(&self) -> bool {
         self.access != "r"
     }
 }
@@ -89,7 +89,7 @@ fn clause<T>(cursor: &mut Cursor<'_>, name: &str, value: fn(&mut Cursor<'_>) -> 
 }
 
 fn number(cursor: &mut Cursor<'_>) -> Option<()> {
-    cursor.run(|c| c.is_ascii_digit())?.parse::<u32>().ok().map(|_| ())
+    cursor.take_while(|c| c.is_ascii_digit())?.parse::<u32>().ok().map(|_| ())
 }
 
 #[cfg(test)]

@@ -17,7 +17,7 @@ const RBD_PROFILES: &str =
 
 /// Returns the profile's grants for `entity`. An unknown profile grants nothing.
 pub(super) fn expand(profile: &str, entity: &EntityName) -> Vec<Scope> {
-    let mut scopes = named(profile);
+    let mut scopes = base_scopes(profile);
     if matches!(profile, "mon" | "osd" | "mds" | "mgr") {
         let own = format!("daemon-private/{entity}/");
         for verb in ["get", "put", "set", "exists", "delete"] {
@@ -27,7 +27,7 @@ pub(super) fn expand(profile: &str, entity: &EntityName) -> Vec<Scope> {
     scopes
 }
 
-fn named(profile: &str) -> Vec<Scope> {
+fn base_scopes(profile: &str) -> Vec<Scope> {
     match profile {
         "read-only" => vec![Scope::Blanket { access: R, fs_name: None }],
         "read-write" => vec![Scope::Blanket { access: R | W, fs_name: None }],

@@ -55,7 +55,7 @@ pub fn check(service: &str, text: &str) -> Result<(), CapError> {
 
 /// The result of checking an entity's caps in an imported keyring, which may come from another cluster.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Import {
+pub enum ImportCheck {
     /// All caps are valid.
     Good,
     /// The caps are imported unchanged, and a health check reports these errors.
@@ -65,14 +65,14 @@ pub enum Import {
 }
 
 /// Checks the caps of one entity in a keyring, by service, as ceph-mon's `auth import` does.
-pub fn judge_import<'a>(caps: impl IntoIterator<Item = (&'a str, &'a str)>) -> Import {
+pub fn check_import<'a>(caps: impl IntoIterator<Item = (&'a str, &'a str)>) -> ImportCheck {
     let results: Vec<_> = caps.into_iter().map(|(service, text)| check(service, text)).collect();
     let no_caps = results.is_empty();
     let errors: Vec<_> = results.into_iter().filter_map(Result::err).collect();
     match errors.is_empty() {
-        _ if no_caps => Import::Refused,
-        true => Import::Good,
-        false => Import::Tolerated(errors),
+        _ if no_caps => ImportCheck::Refused,
+        true => ImportCheck::Good,
+        false => ImportCheck::Tolerated(errors),
     }
 }
 
@@ -183,11 +183,11 @@ mod tests {
 
     #[test]
     fn import_distinguishes_valid_invalid_and_missing_caps() {
-        let import = |caps: &[(&str, &str)]| judge_import(caps.iter().copied());
-        assert_eq!(import(&[("mon", "allow *"), ("mds", "allow")]), Import::Good);
-        assert_eq!(import(&[]), Import::Refused);
+        let import = |caps: &[(&str, &str)]| check_import(caps.iter().copied());
+        assert_eq!(import(&[("mon", "allow *"), ("mds", "allow")]), ImportCheck::Good);
+        assert_eq!(import(&[]), ImportCheck::Refused);
         let old = import(&[("mon", "allow r"), ("osd", "allow rwx auid 4"), ("nfs", "allow *")]);
-        let Import::Tolerated(errors) = old else { panic!("{old:?}") };
+        let ImportCheck::Tolerated(errors) = old else { panic!("{old:?}") };
         let texts: Vec<_> = errors.iter().map(ToString::to_string).collect();
         assert!(texts[0].contains("at 'auid 4'") && texts[1].contains("'nfs'"), "{texts:?}");
     }

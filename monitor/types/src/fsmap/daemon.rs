@@ -165,10 +165,10 @@ impl MdsInfo {
         self.flags & Self::FROZEN != 0
     }
 
-    fn write(&self, out: &mut Vec<u8>, form: Form) {
+    fn write(&self, out: &mut Vec<u8>, form: Encoding) {
         let version = match form {
-            Form::Whole => VERSION,
-            Form::OneAddress(_) => 7,
+            Encoding::Full => VERSION,
+            Encoding::OneAddress(_) => 7,
         };
         envelope(out, version, 4, |out| {
             self.gid.encode(out);
@@ -178,8 +178,8 @@ impl MdsInfo {
             self.state.encode(out);
             self.state_seq.encode(out);
             match form {
-                Form::Whole => self.addrs.encode(out),
-                Form::OneAddress(reader) => self.addrs.encode_single_for(reader, out),
+                Encoding::Full => self.addrs.encode(out),
+                Encoding::OneAddress(reader) => self.addrs.encode_single_for(reader, out),
             }
             self.laggy_since.encode(out);
             // Obsolete: the daemon that this one was a standby for, before file systems could be joined by name.
@@ -189,7 +189,7 @@ impl MdsInfo {
             self.features.encode(out);
             self.join_fs.encode(out);
             false.encode(out);
-            if form == Form::Whole {
+            if form == Encoding::Full {
                 self.flags.encode(out);
                 self.compat.encode(out);
             }
@@ -199,18 +199,18 @@ impl MdsInfo {
 
 /// The encoding of the map that a peer can decode.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Form {
+pub(super) enum Encoding {
     /// The full encoding.
-    Whole,
+    Full,
     /// For Linux before 5.11: daemons have one address, and no flags or compat set. The features select the address
     /// encoding.
     OneAddress(Features),
 }
 
-impl Form {
-    pub(super) fn of(reader: Features) -> Self {
+impl Encoding {
+    pub(super) fn for_reader(reader: Features) -> Self {
         if reader.contains(Features::SERVER_NAUTILUS | Features::MSG_ADDR2) {
-            Self::Whole
+            Self::Full
         } else {
             Self::OneAddress(reader)
         }
@@ -218,7 +218,7 @@ impl Form {
 }
 
 /// Encodes a map of daemons by global ID.
-pub(super) fn write_all(daemons: &BTreeMap<Gid, MdsInfo>, out: &mut Vec<u8>, form: Form) {
+pub(super) fn encode_daemons(daemons: &BTreeMap<Gid, MdsInfo>, out: &mut Vec<u8>, form: Encoding) {
     (daemons.len() as u32).encode(out);
     for (gid, info) in daemons {
         gid.encode(out);

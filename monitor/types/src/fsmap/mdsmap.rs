@@ -15,7 +15,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 
-use super::daemon::{Form, write_all};
+use super::daemon::{Encoding, encode_daemons};
 use super::{FeatureBits, FsFlags, Gid, MdsInfo, MdsRank, MdsState};
 use crate::compat_set::CompatSet;
 use crate::encode::{Decode, DecodeError, Encode, Reader, envelope};
@@ -63,7 +63,7 @@ pub struct MdsMap {
     /// The rank that serves the shared tables.
     pub tableserver: MdsRank,
     /// The ranks that are `in`, whether or not a daemon holds them.
-    pub inside: BTreeSet<MdsRank>,
+    pub in_ranks: BTreeSet<MdsRank>,
     /// Ranks with their daemons.
     pub up: BTreeMap<MdsRank, Gid>,
     /// Ranks that wait for a daemon.
@@ -127,7 +127,7 @@ impl Default for MdsMap {
             created: UTime::default(),
             modified: UTime::default(),
             tableserver: MdsRank(0),
-            inside: BTreeSet::new(),
+            in_ranks: BTreeSet::new(),
             up: BTreeMap::new(),
             failed: BTreeSet::new(),
             stopped: BTreeSet::new(),
@@ -197,16 +197,16 @@ impl MdsMap {
     /// Encodes the map for a peer with these features.
     #[must_use]
     pub fn to_bytes_for(&self, reader: Features) -> Bytes {
-        self.to_bytes_as(Form::of(reader))
+        self.to_bytes_as(Encoding::for_reader(reader))
     }
 
-    pub(super) fn to_bytes_as(&self, form: Form) -> Bytes {
+    pub(super) fn to_bytes_as(&self, form: Encoding) -> Bytes {
         let mut out = Vec::new();
         envelope(&mut out, 5, 4, |out| self.write(out, form));
         out.into()
     }
 
-    fn write(&self, out: &mut Vec<u8>, form: Form) {
+    fn write(&self, out: &mut Vec<u8>, form: Encoding) {
         self.epoch.encode(out);
         self.flags.encode(out);
         self.last_failure.encode(out);
@@ -215,7 +215,7 @@ impl MdsMap {
         self.session_autoclose.encode(out);
         self.max_file_size.encode(out);
         self.max_mds.encode(out);
-        write_all(&self.daemons, out, form);
+        encode_daemons(&self.daemons, out, form);
         self.data_pools.encode(out);
         self.cas_pool.encode(out);
         self.version.encode(out);
@@ -224,9 +224,9 @@ impl MdsMap {
         self.created.encode(out);
         self.modified.encode(out);
         self.tableserver.encode(out);
-        self.inside.encode(out);
+        self.in_ranks.encode(out);
         // Obsolete per-rank incarnations. Old decoders accept any increasing values.
-        self.inside.iter().map(|rank| (*rank, self.epoch)).collect::<BTreeMap<_, _>>().encode(out);
+        self.in_ranks.iter().map(|rank| (*rank, self.epoch)).collect::<BTreeMap<_, _>>().encode(out);
         self.up.encode(out);
         self.failed.encode(out);
         self.stopped.encode(out);
@@ -259,7 +259,7 @@ impl MdsMap {
 
 impl Encode for MdsMap {
     fn encode(&self, out: &mut Vec<u8>) {
-        envelope(out, 5, 4, |out| self.write(out, Form::Whole));
+        envelope(out, 5, 4, |out| self.write(out, Encoding::Full));
     }
 }
 
@@ -299,7 +299,7 @@ impl MdsMap {
         self.created = Decode::decode(input)?;
         self.modified = Decode::decode(input)?;
         self.tableserver = Decode::decode(input)?;
-        self.inside = Decode::decode(input)?;
+        self.in_ranks = Decode::decode(input)?;
         BTreeMap::<MdsRank, i32>::decode(input)?;
         self.up = Decode::decode(input)?;
         self.failed = Decode::decode(input)?;

@@ -8,7 +8,7 @@ use crate::encode::{Decode, DecodeError, Encode, Reader, envelope};
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct MirrorInfo {
     /// Whether mirroring is enabled.
-    pub is_on: bool,
+    pub is_enabled: bool,
     /// The peers by UUID.
     pub peers: BTreeMap<String, RemoteFs>,
 }
@@ -38,7 +38,7 @@ pub struct RemoteFs {
 impl Encode for MirrorInfo {
     fn encode(&self, out: &mut Vec<u8>) {
         envelope(out, 1, 1, |out| {
-            self.is_on.encode(out);
+            self.is_enabled.encode(out);
             let peer = |(uuid, remote): (&String, &RemoteFs)| MirrorPeer {
                 uuid: uuid.clone(),
                 remote: remote.clone(),
@@ -53,7 +53,7 @@ impl Decode for MirrorInfo {
         input.envelope("MirrorInfo", 1, |_, input| {
             let is_on = Decode::decode(input)?;
             let peers: Vec<MirrorPeer> = Decode::decode(input)?;
-            Ok(Self { is_on, peers: peers.into_iter().map(|peer| (peer.uuid, peer.remote)).collect() })
+            Ok(Self { is_enabled: is_on, peers: peers.into_iter().map(|peer| (peer.uuid, peer.remote)).collect() })
         })
     }
     const SIZE_MIN: usize = 11;

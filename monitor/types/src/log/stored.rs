@@ -119,7 +119,7 @@ impl Spans {
             super::check_version(version)?;
             let name = (EntityType::decode(input)?, text(input)?);
             let rank = EntityInstanceName::decode(input)?;
-            AddrVec::pass_over(input)?;
+            AddrVec::skip_encoded(input)?;
             let key = LogEntryKey { rank, stamp: UTime::decode(input)?, seq: u64::decode(input)? };
             let priority = Priority::decode(input)?;
             Ok(Self { name, key, priority, message: text(input)?, channel: text(input)?, bytes: 0..0 })

@@ -181,7 +181,7 @@ pub struct OsdStats {
     /// Ages of operations.
     pub op_queue_age_hist: Histogram,
     /// The object store's latencies.
-    pub perf: Milliseconds,
+    pub perf: StoreLatency,
     /// The epoch in which the OSD came up.
     pub up_from: u32,
     /// The report's sequence number.
@@ -218,7 +218,7 @@ pub struct Histogram(pub Vec<i32>);
 /// The latencies of an object store.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Encode, Decode)]
 #[denc(version = 1, compat = 1)]
-pub struct Milliseconds {
+pub struct StoreLatency {
     /// The commit latency in milliseconds.
     pub commit: u32,
     /// The apply latency in milliseconds.

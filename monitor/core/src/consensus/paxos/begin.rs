@@ -105,7 +105,7 @@ impl Paxos {
             }
             return Ok(());
         }
-        let changes = match Transaction::within(value) {
+        let changes = match Transaction::from_shared_bytes(value) {
             Ok(changes) => changes,
             Err(error) => {
                 cx.out.log(Level::Error, format!("cannot decode the leader's proposal: {error}"));

@@ -220,7 +220,7 @@ impl Log {
             }
             let ops = match self.decoded.0.take().filter(|_| is_stored) {
                 Some(changes) => changes,
-                None => Transaction::within(value).map_err(|error| BadValue { version, error })?,
+                None => Transaction::from_shared_bytes(value).map_err(|error| BadValue { version, error })?,
             };
             first = first_committed_in(&ops).unwrap_or(first);
             changes.append(ops);

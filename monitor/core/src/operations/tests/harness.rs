@@ -93,7 +93,7 @@ fn mkfs(store: &MemoryStore, release: Release) {
     for service in ["mds", "mgr", "mon", "osd"] {
         admin.set_caps(service, "allow *");
     }
-    let keyring = Keyring::of(EntityName::new(EntityType::Client, "admin"), admin);
+    let keyring = Keyring::single(EntityName::new(EntityType::Client, "admin"), admin);
     store.apply(&[crate::mkfs::mkfs(&map, &keyring)], true).unwrap();
 }
 

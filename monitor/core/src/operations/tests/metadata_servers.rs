@@ -202,7 +202,7 @@ fn beacon_replies_match_ceph_mon() {
         [Map(Some(MdsState::STOPPING)), Answer(MdsState::STOPPING)]
     );
     assert_eq!(a.say(&mut world, MdsState::STOPPED), [Map(None), Null]);
-    assert_eq!((fs(&world).stopped.len(), fs(&world).inside.len()), (1, 0));
+    assert_eq!((fs(&world).stopped.len(), fs(&world).in_ranks.len()), (1, 0));
     let mut a = Mds::boot(&mut world, 26, "a");
     assert_eq!(map(&world).daemon(Gid(26)).unwrap().state, MdsState::STARTING);
     a.become_active(&mut world);
@@ -271,7 +271,7 @@ fn ranks_are_added_and_stopped_one_by_one() {
     b.hear(&mut world);
     assert_eq!(map(&world).daemon(Gid(12)).unwrap().state, MdsState::STOPPING);
     assert_eq!(b.say(&mut world, MdsState::STOPPED), [Map(None), Null]);
-    assert_eq!((fs(&world).inside.len(), fs(&world).stopped.len()), (1, 1));
+    assert_eq!((fs(&world).in_ranks.len(), fs(&world).stopped.len()), (1, 1));
     ok(&mut world, json!({"prefix": "fs fail", "fs_name": "f"}));
     assert_eq!((fs(&world).daemons.len(), fs(&world).failed.len()), (0, 1));
     assert_eq!(world.run(&json!({"prefix": "fs rm", "fs_name": "f"})).code, -1, "it requires confirmation");

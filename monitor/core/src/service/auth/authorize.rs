@@ -127,7 +127,7 @@ fn check_access(release: Release, access: &str) -> Result<(), Failure> {
 
 /// Returns the caps of a new client.
 fn new_caps(fs: Option<&String>, wanted: &[MdsGrant]) -> BTreeMap<String, String> {
-    let osd = osd_grant(fs, wanted.iter().any(MdsGrant::writes));
+    let osd = osd_grant(fs, wanted.iter().any(MdsGrant::allows_write));
     let all = [("mds", joined(wanted)), ("mon", mon_grant(fs)), ("osd", osd)];
     all.map(|(service, text)| (service.to_owned(), text)).into()
 }
@@ -163,8 +163,8 @@ fn merged(
     let new_mds = merged_mds(&mds, wanted);
     let is_for_fs =
         |grant: &&MdsGrant| fs.is_none() || grant.fs_name.is_none() || grant.fs_name.as_ref() == fs;
-    let still_writes = new_mds.as_ref().unwrap_or(&mds).iter().filter(is_for_fs).any(MdsGrant::writes);
-    let new_osd = merged_osd(&osd, fs, wanted.iter().any(MdsGrant::writes), still_writes);
+    let still_writes = new_mds.as_ref().unwrap_or(&mds).iter().filter(is_for_fs).any(MdsGrant::allows_write);
+    let new_osd = merged_osd(&osd, fs, wanted.iter().any(MdsGrant::allows_write), still_writes);
     let changes =
         [("mds", new_mds.map(|grants| joined(&grants))), ("osd", new_osd), ("mon", merged_mon(&mon, fs))];
     all.extend(changes.into_iter().filter_map(|(service, text)| Some((service.to_owned(), text?))));

@@ -31,7 +31,7 @@ pub(super) fn change(round: &mut Round<'_>, changes: Vec<lockout::Change>) -> Re
             Some(auth) => set(round, name, auth),
             None => {
                 let mut auth = EntityAuth::default();
-                auth.shape_for(stored_release(&round.view));
+                auth.convert_to_release(stored_release(&round.view));
                 apply(round, KeyServerChange::Remove { name, auth });
             }
         }
@@ -58,7 +58,7 @@ fn check_size(round: &Round<'_>, name: &EntityName, auth: &EntityAuth) -> Result
 
 /// Sets an entity without the lockout check.
 pub(super) fn set(round: &mut Round<'_>, name: EntityName, mut auth: EntityAuth) {
-    auth.shape_for(stored_release(&round.view));
+    auth.convert_to_release(stored_release(&round.view));
     apply(round, KeyServerChange::Add { name, auth });
 }
 

@@ -18,14 +18,14 @@ pub(super) fn key(form: Format, key: &CryptoKey, end: &str) -> Bytes {
 
 /// Formats an entity as keyring text or JSON.
 pub(super) fn keyring(form: Format, name: &EntityName, auth: &EntityAuth) -> Bytes {
-    let text = || Keyring::of(name.clone(), auth.clone()).to_text().to_string();
+    let text = || Keyring::single(name.clone(), auth.clone()).to_text().to_string();
     format::text_or_json(form, text, || json!([entity(name, auth)]))
 }
 
 /// Formats an entity as `get-or-create` prints it: the text form omits caps.
 pub(super) fn keyring_without_caps(form: Format, name: &EntityName, auth: &EntityAuth) -> Bytes {
     let bare = EntityAuth { caps: Default::default(), ..auth.clone() };
-    let text = || Keyring::of(name.clone(), bare).to_text().to_string();
+    let text = || Keyring::single(name.clone(), bare).to_text().to_string();
     format::text_or_json(form, text, || json!([entity(name, auth)]))
 }
 

@@ -48,7 +48,7 @@ pub(super) fn beacon(round: &mut Round<'_>, requester: &Requester, beacon: &MMDS
     if beacon.paxos.version.0 != u64::from(epoch.0) {
         return ignored;
     }
-    let join_fs = committed.named(&beacon.join_fs).map_or(FsId::NONE, |(id, _)| id);
+    let join_fs = committed.find_by_name(&beacon.join_fs).map_or(FsId::NONE, |(id, _)| id);
     let said = round.view.maps.fs.health.get(&gid);
     let is_health_unchanged =
         said.map_or(beacon.health.metrics.is_empty(), |said| said.says_the_same(&beacon.health));
@@ -179,7 +179,7 @@ fn boot(round: &mut Round<'_>, requester: &Requester, beacon: &MMDSBeacon) -> Pr
         laggy_since: UTime::default(),
         export_targets: Default::default(),
         features: beacon.features,
-        join_fs: map.named(&beacon.join_fs).map_or(FsId::NONE, |(id, _)| id),
+        join_fs: map.find_by_name(&beacon.join_fs).map_or(FsId::NONE, |(id, _)| id),
         flags: 0,
         compat: beacon.compat.clone(),
     };

@@ -34,6 +34,6 @@ pub(super) fn standby(map: &FsMap, id: FsId) -> Option<Gid> {
 pub(super) fn fits(fs: &MdsMap, info: &MdsInfo) -> bool {
     let (has, needed) = (&info.compat.incompat, &fs.compat.incompat);
     let followed = fs.daemons.values().any(|info| info.state == MdsState::STANDBY_REPLAY);
-    let is_alone = fs.inside.is_empty() || (fs.inside.len() == 1 && !followed);
+    let is_alone = fs.in_ranks.is_empty() || (fs.in_ranks.len() == 1 && !followed);
     has.contains(needed) && (is_alone || needed.contains(has))
 }

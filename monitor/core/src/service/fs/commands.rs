@@ -41,7 +41,7 @@ fn refused(errno: Errno, text: impl Into<String>) -> Failure {
 /// Returns the file system that an argument names, if the client may change it.
 fn named<'a>(round: &'a Round<'_>, call: &Call, argument: &str) -> Result<(FsId, &'a Filesystem), Failure> {
     let name = text(call, argument);
-    let found = current(round).named(name);
+    let found = current(round).find_by_name(name);
     let found = found.ok_or_else(|| refused(Errno::ENOENT, format!("Filesystem not found: '{name}'")))?;
     may_change(&call.requester, name)?;
     Ok(found)
@@ -70,7 +70,7 @@ fn role(map: &FsMap, text: &str) -> Result<(FsId, MdsRank), Failure> {
         // A number may be an FSCID or a name; the FSCID takes precedence.
         Some((fs, rank)) => {
             let by_id = fs.parse().ok().map(FsId).filter(|id| map.filesystems.contains_key(id));
-            let id = by_id.or_else(|| map.named(fs).map(|(id, _)| id));
+            let id = by_id.or_else(|| map.find_by_name(fs).map(|(id, _)| id));
             (id.ok_or_else(|| refused(Errno::ENOENT, "Invalid filesystem"))?, rank)
         }
         None if map.default_fs == FsId::NONE => return Err(refused(Errno::ENOENT, "No filesystem selected")),
@@ -81,7 +81,7 @@ fn role(map: &FsMap, text: &str) -> Result<(FsId, MdsRank), Failure> {
         .ok()
         .filter(|number| *number >= 0)
         .ok_or_else(|| refused(Errno::EINVAL, format!("Invalid rank '{rank}'")))?;
-    let is_there = map.filesystems.get(&id).is_some_and(|fs| fs.mds_map.inside.contains(&MdsRank(number)));
+    let is_there = map.filesystems.get(&id).is_some_and(|fs| fs.mds_map.in_ranks.contains(&MdsRank(number)));
     match is_there {
         true => Ok((id, MdsRank(number))),
         false => Err(refused(Errno::ENOENT, format!("Rank '{rank}' not found"))),

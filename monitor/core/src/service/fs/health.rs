@@ -44,7 +44,7 @@ const ROWS: &[Row] = &[
         "filesystem is online with fewer MDS than max_mds",
         "filesystems are online with fewer MDS than max_mds",
         |_, _, fs| {
-            let (count, wanted) = (fs.inside.len(), fs.max_mds);
+            let (count, wanted) = (fs.in_ranks.len(), fs.max_mds);
             let is_less = i32::try_from(count).is_ok_and(|count| count < wanted);
             is_less.then(|| format!("has {count} MDS online, but wants {wanted}"))
         },

@@ -62,5 +62,5 @@ impl Round<'_> {
 
 /// Whether there is a file system of that name.
 pub(crate) fn exists(round: &Round<'_>, name: &str) -> bool {
-    current(round).named(name).is_some()
+    current(round).find_by_name(name).is_some()
 }

@@ -36,7 +36,7 @@ pub(super) const COMMANDS: &[Command] = &[
 /// Returns the file system that the `fs_name` argument names, from a map already filtered for the client.
 fn named<'a>(map: &'a FsMap, call: &Call) -> Result<(FsId, &'a Filesystem), Failure> {
     let name = call.arguments.text("fs_name").unwrap_or_default();
-    map.named(name).ok_or_else(|| Failure::refused(Errno::ENOENT, format!("filesystem '{name}' not found")))
+    map.find_by_name(name).ok_or_else(|| Failure::refused(Errno::ENOENT, format!("filesystem '{name}' not found")))
 }
 
 fn list(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
@@ -91,7 +91,7 @@ fn dump(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
 /// Loads the map of an epoch; `None` if it is not stored.
 fn at(read: &Read<'_>, epoch: Version) -> Result<Option<FsMap>, Halt> {
     let mut map: Option<FsMap> = stored_optional(read.store, Fs::NAME, &epoch.to_string())?;
-    map.iter_mut().for_each(FsMap::complete);
+    map.iter_mut().for_each(FsMap::add_implied_compat);
     Ok(map)
 }
 

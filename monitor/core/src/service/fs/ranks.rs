@@ -15,7 +15,7 @@ pub(super) fn promote(map: &mut FsMap, gid: Gid, id: FsId, rank: MdsRank, now: U
     let fs = &mut fs.mds_map;
     info.state = if fs.stopped.remove(&rank) {
         MdsState::STARTING
-    } else if fs.inside.contains(&rank) {
+    } else if fs.in_ranks.contains(&rank) {
         MdsState::REPLAY
     } else {
         MdsState::CREATING
@@ -23,7 +23,7 @@ pub(super) fn promote(map: &mut FsMap, gid: Gid, id: FsId, rank: MdsRank, now: U
     if !bug::is_on(Bug::RankStaysFailed) {
         fs.failed.remove(&rank);
     }
-    fs.inside.insert(rank);
+    fs.in_ranks.insert(rank);
     fs.up.insert(rank, gid);
     info.rank = rank;
     info.incarnation = epoch.0.try_into().unwrap_or(i32::MAX);
@@ -61,7 +61,7 @@ pub(super) fn drop_daemon(
         if info.state.holds_rank() {
             fs.up.remove(&info.rank);
             match info.state {
-                MdsState::CREATING => drop(fs.inside.remove(&info.rank)),
+                MdsState::CREATING => drop(fs.in_ranks.remove(&info.rank)),
                 _ => drop(fs.failed.insert(info.rank)),
             }
         }
@@ -72,7 +72,7 @@ pub(super) fn drop_daemon(
 /// Marks a rank without a daemon as damaged: no MDS gets it before `mds repaired`.
 pub(super) fn damaged(map: &mut FsMap, id: FsId, rank: MdsRank, now: UTime) {
     if let Some(fs) = touch(map, id, now) {
-        fs.mds_map.inside.insert(rank);
+        fs.mds_map.in_ranks.insert(rank);
         fs.mds_map.failed.remove(&rank);
         fs.mds_map.damaged.insert(rank);
     }
@@ -85,7 +85,7 @@ pub(super) fn stopped(map: &mut FsMap, gid: Gid, now: UTime) {
     let followers: Vec<Gid> = match touch(map, id, now).map(|fs| &mut fs.mds_map) {
         Some(fs) => {
             fs.up.remove(&info.rank);
-            fs.inside.remove(&info.rank);
+            fs.in_ranks.remove(&info.rank);
             fs.stopped.insert(info.rank);
             fs.daemons.values().filter(|other| other.rank == info.rank).map(|other| other.gid).collect()
         }

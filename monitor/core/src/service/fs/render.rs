@@ -74,7 +74,7 @@ pub(super) fn filesystem(id: FsId, fs: &Filesystem, release: Release) -> String 
     put("last_failure_osd_epoch", map.last_failure_osd_epoch.to_string());
     put("compat", map.compat.to_string());
     put("max_mds", map.max_mds.to_string());
-    put("in", list(&map.inside));
+    put("in", list(&map.in_ranks));
     put("up", format!("{{{}}}", list(map.up.iter().map(|(rank, gid)| format!("{rank}={gid}")))));
     put("failed", list(&map.failed));
     put("damaged", list(&map.damaged));
@@ -94,7 +94,7 @@ pub(super) fn filesystem(id: FsId, fs: &Filesystem, release: Release) -> String 
     let mut daemons: Vec<&MdsInfo> = map.daemons.values().collect();
     daemons.sort_by_key(|info| (info.rank, !info.state.holds_rank(), info.gid));
     daemons.into_iter().for_each(|info| out.push_str(&daemon(info)));
-    if mirror.is_on {
+    if mirror.is_enabled {
         let peers = mirror.peers.iter().map(|(uuid, remote)| {
             format!(
                 "{{uuid={uuid}, remote_cluster={{client_name={}, cluster_name={}, fs_name={}}}}}",
@@ -170,7 +170,7 @@ mod tests {
         };
         for (release, name, bytes, plain, expected_json) in all {
             let mut map = FsMap::from_bytes(bytes).unwrap();
-            map.complete();
+            map.add_implied_compat();
             assert_eq!(text(&map, release).trim_end(), plain.trim_end(), "{release} {name}");
             let expected_json: Value = serde_json::from_str(expected_json).unwrap();
             assert_eq!(json(&map, release).to_string(), expected_json.to_string(), "{release} {name}");

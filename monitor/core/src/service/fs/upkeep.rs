@@ -188,18 +188,18 @@ fn prefer_own(round: &mut Round<'_>, id: FsId) {
 /// Adds or stops one rank, until the file system has `max_mds` ranks.
 pub(super) fn resize(round: &mut Round<'_>, id: FsId) {
     let Some(fs) = current(round).filesystems.get(&id).map(|fs| &fs.mds_map) else { return };
-    let (count, wanted) = (fs.inside.len(), usize::try_from(fs.max_mds).unwrap_or_default());
+    let (count, wanted) = (fs.in_ranks.len(), usize::try_from(fs.max_mds).unwrap_or_default());
     if count == wanted || !is_calm(round, id) {
         return;
     }
     if count < wanted {
-        let free = (0..fs.max_mds).map(MdsRank).find(|rank| !fs.inside.contains(rank));
+        let free = (0..fs.max_mds).map(MdsRank).find(|rank| !fs.in_ranks.contains(rank));
         if let Some(rank) = free.filter(|_| fs.is_joinable()) {
             assign(round, id, rank);
         }
         return;
     }
-    let highest = fs.inside.last().and_then(|rank| fs.holder(*rank));
+    let highest = fs.in_ranks.last().and_then(|rank| fs.holder(*rank));
     let Some(gid) = highest.filter(|info| info.state == MdsState::ACTIVE).map(|info| info.gid) else {
         return;
     };

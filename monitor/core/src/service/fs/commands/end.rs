@@ -61,13 +61,13 @@ fn reset(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     )?;
     let compat = current(round).default_compat.clone();
     let rank = MdsRank(0);
-    let ranks = old.inside.iter().chain(&old.stopped).chain(&old.damaged);
+    let ranks = old.in_ranks.iter().chain(&old.stopped).chain(&old.damaged);
     let new = MdsMap {
         compat,
         created: round.now.wall,
         modified: round.now.wall,
         stopped: ranks.copied().filter(|known| *known != rank).collect(),
-        inside: [rank].into(),
+        in_ranks: [rank].into(),
         failed: [rank].into(),
         version: old.version,
         metadata_pool: old.metadata_pool,
@@ -90,7 +90,7 @@ fn reset(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
 fn remove(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     let name = text(call, "fs_name");
     may_change(&call.requester, name)?;
-    let Some((id, fs)) = current(round).named(name) else {
+    let Some((id, fs)) = current(round).find_by_name(name) else {
         return Ok(done(round, format!("filesystem '{name}' does not exist")));
     };
     is_idle(&fs.mds_map)?;

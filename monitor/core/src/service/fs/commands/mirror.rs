@@ -21,10 +21,10 @@ pub(in crate::service::fs) const COMMANDS: &[Command] = &[
 
 fn switch(round: &mut Round<'_>, call: &Call, on: bool) -> Result<Prepared, Failure> {
     let (id, fs) = named(round, call, "fs_name")?;
-    if fs.mirror.is_on != on {
+    if fs.mirror.is_enabled != on {
         let now = round.now.wall;
         if let Some(fs) = touch(edit(round), id, now) {
-            fs.mirror.is_on = on;
+            fs.mirror.is_enabled = on;
             fs.mirror.peers.clear();
         }
     }
@@ -33,7 +33,7 @@ fn switch(round: &mut Round<'_>, call: &Call, on: bool) -> Result<Prepared, Fail
 
 fn mirrored(round: &Round<'_>, call: &Call) -> Result<FsId, Failure> {
     let (id, fs) = named(round, call, "fs_name")?;
-    match fs.mirror.is_on {
+    match fs.mirror.is_enabled {
         true => Ok(id),
         false => {
             let text = format!("Mirroring not enabled for filesystem '{}'", fs.mds_map.fs_name);

@@ -26,8 +26,8 @@ fn rename(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     let (from, to) = (text(call, "fs_name"), text(call, "new_fs_name"));
     let is_new = round.identity.release >= Release::Squid;
     let map = current(round);
-    let taken = map.named(to).is_some();
-    let Some((id, fs)) = map.named(from) else {
+    let taken = map.find_by_name(to).is_some();
+    let Some((id, fs)) = map.find_by_name(from) else {
         return match taken {
             true => {
                 let text =
@@ -42,7 +42,7 @@ fn rename(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     if taken {
         return Err(refused(Errno::EINVAL, format!("Desired file system name '{to}' already in use")));
     }
-    if fs.mirror.is_on {
+    if fs.mirror.is_enabled {
         let text = format!(
             "Mirroring is enabled on file system '{from}'. Disable mirroring on the file system after ensuring it's OK to do \
              so, and then retry to rename."
@@ -84,7 +84,7 @@ fn swap(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     let names = [text(call, "fs1_name"), text(call, "fs2_name")];
     let ids = ["fs1_id", "fs2_id"].map(|name| call.arguments.int(name).unwrap_or(-1));
     let map = current(round);
-    let known = names.map(|name| map.named(name));
+    let known = names.map(|name| map.find_by_name(name));
     let [Some((first, one)), Some((second, other))] = known else {
         let missing = |name: &str| format!("File system '{name}' doesn't exist on this Ceph cluster.");
         let text = match known {
@@ -113,7 +113,7 @@ fn swap(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
         return Err(refused(Errno::EINVAL, text));
     }
     for (fs, name) in [(one, names[0]), (other, names[1])] {
-        if fs.mirror.is_on {
+        if fs.mirror.is_enabled {
             let text = format!("'{name}' is mirrored: disable mirroring before swapping names");
             return Err(refused(Errno::EPERM, text));
         }

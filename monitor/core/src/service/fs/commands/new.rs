@@ -35,7 +35,7 @@ fn new(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     may_name(&call.requester, name)?;
     let release = round.identity.release;
     let map = current(round);
-    if let Some((_, known)) = map.named(name) {
+    if let Some((_, known)) = map.find_by_name(name) {
         let known = &known.mds_map;
         return match known.metadata_pool == metadata && known.data_pools.first() == Some(&data) {
             true => Ok(done(round, format!("filesystem '{name}' already exists"))),
@@ -84,7 +84,7 @@ fn new(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
         ..MdsMap::default()
     };
     if recover {
-        fs.inside.insert(MdsRank(0));
+        fs.in_ranks.insert(MdsRank(0));
         fs.failed.insert(MdsRank(0));
         fs.flags.set(FsFlags::NOT_JOINABLE, true);
     }

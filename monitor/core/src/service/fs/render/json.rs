@@ -37,7 +37,7 @@ pub(crate) fn json(map: &FsMap, release: Release) -> Value {
 /// Builds the JSON of one file system.
 pub(in crate::service::fs) fn filesystem_json(id: FsId, fs: &Filesystem, release: Release) -> Value {
     let mut out = json!({ "mdsmap": mdsmap_json(&fs.mds_map, release), "id": id });
-    if fs.mirror.is_on {
+    if fs.mirror.is_enabled {
         let peers = fs.mirror.peers.iter().map(|(uuid, remote)| {
             let remote = json!({
                 "client_name": remote.client_name,
@@ -79,7 +79,7 @@ fn mdsmap_json(map: &MdsMap, release: Release) -> Value {
     put("last_failure_osd_epoch", map.last_failure_osd_epoch.into());
     put("compat", compat_json(&map.compat));
     put("max_mds", map.max_mds.into());
-    put("in", json!(map.inside));
+    put("in", json!(map.in_ranks));
     let up = map.up.iter().map(|(rank, gid)| (format!("mds_{rank}"), json!(gid)));
     put("up", up.collect::<Map<_, _>>().into());
     put("failed", json!(map.failed));

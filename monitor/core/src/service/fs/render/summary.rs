@@ -38,7 +38,7 @@ pub(in crate::service::fs) fn stat(map: &FsMap) -> String {
 pub(crate) fn daemons(map: &FsMap) -> Option<String> {
     let all = || map.filesystems.values().map(|fs| &fs.mds_map);
     let sum = |count: fn(&MdsMap) -> usize| all().map(count).sum::<usize>();
-    let mut out = format!("{}/{} daemons up", sum(|fs| fs.up.len()), sum(|fs| fs.inside.len()));
+    let mut out = format!("{}/{} daemons up", sum(|fs| fs.up.len()), sum(|fs| fs.in_ranks.len()));
     let failed = sum(|fs| fs.failed.len());
     if failed > 0 {
         let _ = write!(out, " ({failed} failed)");
@@ -88,7 +88,7 @@ pub(crate) fn summary_json(map: &FsMap) -> Value {
     if let Some((id, fs)) = map.filesystems.last_key_value() {
         put("id", json!(id));
         put("up", fs.mds_map.up.len().into());
-        put("in", fs.mds_map.inside.len().into());
+        put("in", fs.mds_map.in_ranks.len().into());
         put("max", fs.mds_map.max_mds.into());
     }
     let by_rank = map.filesystems.iter().flat_map(|(id, fs)| {

@@ -81,7 +81,7 @@ impl MonMap {
     /// # Errors
     /// Returns [`AddError`] if another monitor has one of the addresses, or if the monitor would be unreachable.
     pub fn set_addrs(&mut self, name: &str, addrs: &AddrVec) -> Result<bool, AddError> {
-        let addrs = self.place(name, addrs)?;
+        let addrs = self.validate_addrs(name, addrs)?;
         match self.mons.get_mut(name) {
             Some(info) if info.addrs != addrs => {
                 info.addrs = addrs;
@@ -106,7 +106,7 @@ impl MonMap {
     }
 
     /// Validates a monitor's addresses and returns them in the form to list.
-    pub(super) fn place(&self, name: &str, addrs: &AddrVec) -> Result<AddrVec, AddError> {
+    pub(super) fn validate_addrs(&self, name: &str, addrs: &AddrVec) -> Result<AddrVec, AddError> {
         // Before the first quorum a member may be known only by name, with a placeholder address.
         let unknown = self.epoch == MapEpoch(0) && !addrs.0.is_empty() && addrs.is_blank();
         let addrs = match unknown {

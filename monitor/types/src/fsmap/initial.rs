@@ -30,7 +30,7 @@ pub const INLINE_DATA: (u64, &str) = (7, "mds uses inline data");
 impl FsMap {
     /// Creates the initial map of a cluster.
     #[must_use]
-    pub fn first(release: Release, now: UTime) -> Self {
+    pub fn initial(release: Release, now: UTime) -> Self {
         let is_new = release >= Release::Squid;
         let known = FEATURES.iter().filter(|(number, _)| is_new || *number <= 10);
         let incompat: FeatureSet = known.map(|(number, name)| (*number, (*name).to_owned())).collect();
@@ -52,23 +52,23 @@ impl FsMap {
 
     /// Adds what every decoder assumes: [`INLINE_DATA`] is required, and a daemon without recorded compat features
     /// has those of its file system.
-    pub fn complete(&mut self) {
+    pub fn add_implied_compat(&mut self) {
         let complete = |compat: &mut CompatSet| compat.incompat.insert(INLINE_DATA.0, INLINE_DATA.1);
         let default = self.default_compat.clone();
         for fs in self.filesystems.values_mut().map(|fs| &mut fs.mds_map) {
             complete(&mut fs.compat);
             let own = fs.compat.clone();
-            fs.daemons.values_mut().for_each(|info| info.compat.or_insert(&own));
+            fs.daemons.values_mut().for_each(|info| info.compat.fill_if_empty(&own));
         }
         for info in self.standbys.values_mut() {
-            info.compat.or_insert(&default);
+            info.compat.fill_if_empty(&default);
             complete(&mut info.compat);
         }
     }
 }
 
 impl CompatSet {
-    fn or_insert(&mut self, other: &Self) {
+    fn fill_if_empty(&mut self, other: &Self) {
         if *self == Self::default() {
             self.clone_from(other);
         }
