@@ -239,9 +239,9 @@ impl Link {
 fn limits(target: &Target) -> Limits {
     let (ask, leave) = target.keepalive;
     Limits {
-        handshake_age_max: target.connect_timeout,
+        handshake_timeout: target.connect_timeout,
         keepalive_after: Some(ask),
-        silence_max: Some(leave),
+        idle_timeout: Some(leave),
         ..Limits::client()
     }
 }

@@ -306,7 +306,7 @@ fn limits(options: &Options) -> Result<LimitSettings, InvalidOption> {
         Ok(Limits {
             queue_bytes_max: options.integer(opt::MON_QUEUE_BYTES_MAX)?,
             queue_messages_max: options.integer(opt::MON_QUEUE_MESSAGES_MAX)?,
-            handshake_age_max: options.get(opt::MON_UNAUTHENTICATED_AGE_MAX),
+            handshake_timeout: options.get(opt::MON_UNAUTHENTICATED_AGE_MAX),
             unauthenticated_max: options.integer(opt::MON_UNAUTHENTICATED_MAX)?,
             sessions_max: options.integer(opt::MON_SESSIONS_MAX)?,
             ..base
@@ -314,7 +314,7 @@ fn limits(options: &Options) -> Result<LimitSettings, InvalidOption> {
     };
     let session_timeout = options.get(opt::MON_SESSION_TIMEOUT);
     let message_bytes_max = options.integer(opt::MON_MESSAGE_BYTES_MAX)?;
-    let client = Limits { silence_max: Some(session_timeout), message_bytes_max, ..Limits::client() };
+    let client = Limits { idle_timeout: Some(session_timeout), message_bytes_max, ..Limits::client() };
     // The largest client message must still fit when a peon forwards it.
     let peer = Limits {
         message_bytes_max: Limits::peer().message_bytes_max.max(message_bytes_max),

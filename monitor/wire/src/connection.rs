@@ -15,7 +15,7 @@
 //! After each event of the exchange, nothing more is read until the application responds.
 
 mod error;
-mod turn;
+mod auth_exchange;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -32,7 +32,7 @@ use crate::banner;
 use crate::crypto::{self, Transcript};
 use crate::frame::{Frame, FrameReader, FrameWriter};
 use crate::limits::Limits;
-use crate::session_frame::{MESSAGE_HEADER_LEN, SessionFrame, body, write_message};
+use crate::session_frame::{MESSAGE_HEADER_LEN, SessionFrame, decode_body, write_message};
 use crate::tag::Tag;
 
 pub use error::ConnectionError;
@@ -88,14 +88,14 @@ pub struct Connection {
     side: Side,
     phase: Phase,
     limits: Arc<Limits>,
-    our_kind: EntityType,
+    local_kind: EntityType,
     remote: EntityAddr,
     reader: FrameReader,
     writer: FrameWriter,
     out: BytesMut,
     transcript: Option<Box<Transcript>>,
     /// The signature that the peer must send.
-    signature_due: [u8; 32],
+    expected_signature: [u8; 32],
     modes_offered: Vec<u32>,
     first_request_seen: bool,
     peer_kind: u8,
@@ -105,7 +105,7 @@ pub struct Connection {
     established: bool,
     opened_at: Duration,
     received_at: Duration,
-    asked_at: Option<Duration>,
+    keepalive_sent_at: Option<Duration>,
 }
 
 impl std::fmt::Debug for Connection {
@@ -132,13 +132,13 @@ impl Connection {
             side,
             phase: Phase::Banner,
             limits,
-            our_kind,
+            local_kind: our_kind,
             remote,
             reader: FrameReader::default(),
             writer: FrameWriter::default(),
             out: BytesMut::from(banner.as_slice()),
             transcript: Some(Box::new(transcript)),
-            signature_due: [0; 32],
+            expected_signature: [0; 32],
             modes_offered: Vec::new(),
             first_request_seen: false,
             peer_kind: 0,
@@ -147,7 +147,7 @@ impl Connection {
             established: false,
             opened_at: now,
             received_at: now,
-            asked_at: None,
+            keepalive_sent_at: None,
         }
     }
 
@@ -203,7 +203,7 @@ impl Connection {
     /// Any error is fatal to the connection.
     pub fn handle_bytes(&mut self, now: Duration, bytes: &[u8]) -> Result<(), ConnectionError> {
         self.received_at = now;
-        self.asked_at = None;
+        self.keepalive_sent_at = None;
         let bytes_max = self.frame_bytes_max() * 2 + (64 << 10);
         if self.reader.pending().len() > bytes_max {
             return Err(ConnectionError::Ahead);
@@ -230,7 +230,7 @@ impl Connection {
                     // The acceptor sends HELLO only in reply. Sent together with the banner, it would reach Ceph's
                     // `ceph ping` before that is ready for it, and crash the client.
                     if self.side == Side::Connector {
-                        self.say_hello()?;
+                        self.send_hello()?;
                     }
                     None
                 }
@@ -253,10 +253,10 @@ impl Connection {
     /// Returns the time at which to call [`Self::handle_timeout`].
     #[must_use]
     pub fn poll_timeout(&self) -> Option<Duration> {
-        let handshake = (!self.established).then(|| self.opened_at + self.limits.handshake_age_max);
-        let silence = self.limits.silence_max.map(|max| self.received_at + max);
+        let handshake = (!self.established).then(|| self.opened_at + self.limits.handshake_timeout);
+        let silence = self.limits.idle_timeout.map(|max| self.received_at + max);
         let keepalive = match self.limits.keepalive_after {
-            Some(after) if self.established && self.asked_at.is_none() => Some(self.received_at + after),
+            Some(after) if self.established && self.keepalive_sent_at.is_none() => Some(self.received_at + after),
             _ => None,
         };
         [handshake, silence, keepalive].into_iter().flatten().min()
@@ -267,21 +267,21 @@ impl Connection {
     /// # Errors
     /// Fails if the handshake timeout or the idle timeout has expired.
     pub fn handle_timeout(&mut self, now: Duration) -> Result<(), ConnectionError> {
-        let age_max = self.limits.handshake_age_max;
+        let age_max = self.limits.handshake_timeout;
         if !self.established && now >= self.opened_at + age_max {
             return Err(ConnectionError::HandshakeTooSlow(age_max));
         }
-        if let Some(max) = self.limits.silence_max
+        if let Some(max) = self.limits.idle_timeout
             && now >= self.received_at + max
         {
             return Err(ConnectionError::Silent(max));
         }
         if let Some(after) = self.limits.keepalive_after
             && self.established
-            && self.asked_at.is_none()
+            && self.keepalive_sent_at.is_none()
             && now >= self.received_at + after
         {
-            self.asked_at = Some(now);
+            self.keepalive_sent_at = Some(now);
             self.write(Tag::Keepalive2, &UTime::from_duration(now))?;
         }
         Ok(())
@@ -336,47 +336,47 @@ impl Connection {
         let malformed = |error| ConnectionError::Malformed { tag, error };
         match (self.phase, self.side, tag) {
             (Phase::Hello, side, Tag::Hello) => {
-                let hello: Hello = body(first).map_err(malformed)?;
+                let hello: Hello = decode_body(first).map_err(malformed)?;
                 self.peer_kind = hello.kind;
                 match side {
                     Side::Acceptor => {
-                        self.say_hello()?;
+                        self.send_hello()?;
                         self.phase = Phase::Auth;
                         Ok(None)
                     }
-                    Side::Connector => self.hand_over(Event::Hello(hello)),
+                    Side::Connector => self.yield_to_application(Event::Hello(hello)),
                 }
             }
             (Phase::Auth, Side::Acceptor, Tag::AuthRequest) if !self.first_request_seen => {
-                let request: AuthRequest = body(first).map_err(malformed)?;
+                let request: AuthRequest = decode_body(first).map_err(malformed)?;
                 self.first_request_seen = true;
                 self.modes_offered.clone_from(&request.preferred_modes);
-                self.hand_over(Event::AuthRequest(request))
+                self.yield_to_application(Event::AuthRequest(request))
             }
             (Phase::Auth, Side::Acceptor, Tag::AuthRequestMore) if self.first_request_seen => {
-                let payload = body(first).map_err(malformed)?;
-                self.hand_over(Event::AuthRequestMore(payload))
+                let payload = decode_body(first).map_err(malformed)?;
+                self.yield_to_application(Event::AuthRequestMore(payload))
             }
             (Phase::Auth, Side::Connector, Tag::AuthReplyMore) => {
-                let payload = body(first).map_err(malformed)?;
-                self.hand_over(Event::AuthReplyMore(payload))
+                let payload = decode_body(first).map_err(malformed)?;
+                self.yield_to_application(Event::AuthReplyMore(payload))
             }
             (Phase::Auth, Side::Connector, Tag::AuthBadMethod) => {
-                let refusal = body(first).map_err(malformed)?;
-                self.hand_over(Event::AuthBadMethod(refusal))
+                let refusal = decode_body(first).map_err(malformed)?;
+                self.yield_to_application(Event::AuthBadMethod(refusal))
             }
             (Phase::Auth, Side::Connector, Tag::AuthDone) => {
-                let done: AuthDone = body(first).map_err(malformed)?;
+                let done: AuthDone = decode_body(first).map_err(malformed)?;
                 let offered = self.modes_offered.contains(&done.mode);
                 let Some(mode) = Mode::from_number(done.mode).filter(|_| offered) else {
                     return Err(ConnectionError::Mode(done.mode));
                 };
                 self.global_id = done.global_id;
                 self.mode = Some(mode);
-                self.hand_over(Event::AuthDone(done))
+                self.yield_to_application(Event::AuthDone(done))
             }
             (Phase::Signature, _, Tag::AuthSignature) => {
-                if !crypto::equal(first, &self.signature_due) {
+                if !crypto::constant_time_eq(first, &self.expected_signature) {
                     return Err(ConnectionError::BadSignature);
                 }
                 self.phase = Phase::Session;
@@ -396,15 +396,15 @@ impl Connection {
         };
         match (tag, self.side) {
             (Tag::Keepalive2, _) => {
-                let stamp: UTime = body(&frame.segments[0]).map_err(malformed)?;
-                self.check_reading()?;
+                let stamp: UTime = decode_body(&frame.segments[0]).map_err(malformed)?;
+                self.check_output_backlog()?;
                 self.write(Tag::Keepalive2Ack, &stamp)?;
                 Ok(Some(Event::Alive))
             }
             (Tag::Keepalive2Ack, _) => Ok(None),
             // The banner does not offer compression. A peer that requests it anyway gets the reply "off".
             (Tag::CompressionRequest, Side::Acceptor) if !self.established => {
-                self.check_reading()?;
+                self.check_output_backlog()?;
                 self.write(Tag::CompressionDone, &(false, 0u32))?;
                 Ok(None)
             }
@@ -412,7 +412,7 @@ impl Connection {
         }
     }
 
-    fn check_reading(&self) -> Result<(), ConnectionError> {
+    fn check_output_backlog(&self) -> Result<(), ConnectionError> {
         // The session's queue is bounded elsewhere, and is moved here in chunks.
         match self.out.len() > self.limits.control_bytes_max + crate::session::TRANSMIT_BYTES {
             true => Err(ConnectionError::NotReading(self.limits.control_bytes_max)),
@@ -420,11 +420,11 @@ impl Connection {
         }
     }
 
-    fn say_hello(&mut self) -> Result<(), ConnectionError> {
-        self.write(Tag::Hello, &Hello { kind: self.our_kind as u8, seen: self.remote })
+    fn send_hello(&mut self) -> Result<(), ConnectionError> {
+        self.write(Tag::Hello, &Hello { kind: self.local_kind as u8, seen: self.remote })
     }
 
-    fn hand_over(&mut self, event: Event) -> Result<Option<Event>, ConnectionError> {
+    fn yield_to_application(&mut self, event: Event) -> Result<Option<Event>, ConnectionError> {
         self.phase = Phase::Application;
         Ok(Some(event))
     }

@@ -100,7 +100,7 @@ impl CipherPair {
         };
         let (a, b) = nonces.split_at(12);
         let (rx, tx) = if connector { (a, b) } else { (b, a) };
-        let key = Arc::new(Key(expand(key).ok_or(CipherError::SecretTooShort(bytes.len()))?));
+        let key = Arc::new(Key(expand_key(key).ok_or(CipherError::SecretTooShort(bytes.len()))?));
         Ok(Self { rx: Cipher::new(key.clone(), rx)?, tx: Cipher::new(key, tx)? })
     }
 }
@@ -132,7 +132,7 @@ impl Cipher {
     }
 
     /// Encrypts `block` in place and returns the tag that follows it on the wire.
-    pub(crate) fn seal(&mut self, block: &mut [u8]) -> Result<[u8; TAG_LEN], CipherError> {
+    pub(crate) fn encrypt(&mut self, block: &mut [u8]) -> Result<[u8; TAG_LEN], CipherError> {
         let nonce = self.next_nonce()?;
         // Fails only for inputs beyond 64 GiB.
         let tag = self
@@ -144,7 +144,7 @@ impl Cipher {
     }
 
     /// Decrypts `block`, which ends with its tag, in place. Returns the plaintext length.
-    pub(crate) fn open(&mut self, block: &mut [u8]) -> Result<usize, CipherError> {
+    pub(crate) fn decrypt(&mut self, block: &mut [u8]) -> Result<usize, CipherError> {
         let nonce = self.next_nonce()?;
         let text =
             self.key.0.open_in_place(nonce, Aad::empty(), block).map_err(|_| CipherError::NotAuthentic)?;
@@ -155,14 +155,14 @@ impl Cipher {
 impl Drop for Key {
     /// ring does not wipe its keys, so another is written over this one.
     fn drop(&mut self) {
-        if let Some(blank) = expand(&[0; 16]) {
+        if let Some(blank) = expand_key(&[0; 16]) {
             self.0 = blank;
             std::hint::black_box(&self.0);
         }
     }
 }
 
-fn expand(key: &[u8]) -> Option<LessSafeKey> {
+fn expand_key(key: &[u8]) -> Option<LessSafeKey> {
     UnboundKey::new(&AES_128_GCM, key).ok().map(LessSafeKey::new)
 }
 
@@ -186,7 +186,7 @@ pub(crate) fn signature(session_key: &Secret, bytes: &[u8]) -> [u8; 32] {
 }
 
 /// Compares in constant time.
-pub(crate) fn equal(a: &[u8], b: &[u8]) -> bool {
+pub(crate) fn constant_time_eq(a: &[u8], b: &[u8]) -> bool {
     a.ct_eq(b).into()
 }
 
@@ -204,9 +204,9 @@ mod tests {
         let (mut connector, mut acceptor) = pair();
         for text in [b"first block".to_vec(), b"second".to_vec()] {
             let mut block = text.clone();
-            let tag = connector.tx.seal(&mut block).unwrap();
+            let tag = connector.tx.encrypt(&mut block).unwrap();
             block.extend_from_slice(&tag);
-            let length = acceptor.rx.open(&mut block).unwrap();
+            let length = acceptor.rx.decrypt(&mut block).unwrap();
             assert_eq!(block[..length], text);
         }
     }
@@ -215,19 +215,19 @@ mod tests {
     fn replayed_block_is_rejected() {
         let (mut connector, mut acceptor) = pair();
         let mut block = b"once".to_vec();
-        let tag = connector.tx.seal(&mut block).unwrap();
+        let tag = connector.tx.encrypt(&mut block).unwrap();
         block.extend_from_slice(&tag);
         let mut again = block.clone();
-        acceptor.rx.open(&mut block).unwrap();
-        assert_eq!(acceptor.rx.open(&mut again), Err(CipherError::NotAuthentic));
+        acceptor.rx.decrypt(&mut block).unwrap();
+        assert_eq!(acceptor.rx.decrypt(&mut again), Err(CipherError::NotAuthentic));
     }
 
     #[test]
     fn the_cipher_stops_before_a_nonce_repeats() {
         let (mut connector, _) = pair();
         connector.tx.counter = connector.tx.counter_first.wrapping_sub(1);
-        connector.tx.seal(&mut [0; 4]).unwrap();
-        assert_eq!(connector.tx.seal(&mut [0; 4]), Err(CipherError::NoncesUsedUp));
+        connector.tx.encrypt(&mut [0; 4]).unwrap();
+        assert_eq!(connector.tx.encrypt(&mut [0; 4]), Err(CipherError::NoncesUsedUp));
     }
 
     #[test]

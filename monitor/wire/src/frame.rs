@@ -159,7 +159,7 @@ pub(crate) struct FrameReader {
     buffer: BytesMut,
     cipher: Option<Cipher>,
     /// The preamble of the incomplete frame and, in secure mode, the decrypted start of segment 0.
-    begun: Option<(Preamble, Bytes)>,
+    partial_frame: Option<(Preamble, Bytes)>,
 }
 
 impl FrameReader {
@@ -169,7 +169,7 @@ impl FrameReader {
 
     /// Returns the number of buffered bytes, including the decrypted start of a frame.
     pub(crate) fn incomplete_bytes(&self) -> usize {
-        self.buffer.len() + self.begun.as_ref().map_or(0, |(_, start)| start.len())
+        self.buffer.len() + self.partial_frame.as_ref().map_or(0, |(_, start)| start.len())
     }
 
     /// Returns the received bytes that were not yet returned as frames.
@@ -178,7 +178,7 @@ impl FrameReader {
     }
 
     /// Switches to secure mode, starting with the next frame.
-    pub(crate) fn secure(&mut self, cipher: Cipher) {
+    pub(crate) fn enable_encryption(&mut self, cipher: Cipher) {
         self.cipher = Some(cipher);
     }
 
@@ -189,16 +189,16 @@ impl FrameReader {
         mut transcript: Option<&mut Vec<u8>>,
     ) -> Result<Option<Frame>, FrameError> {
         loop {
-            let (preamble, inline) = match self.begun.take() {
+            let (preamble, inline) = match self.partial_frame.take() {
                 Some(begun) => begun,
-                None => match self.begin(bytes_max, transcript.as_deref_mut())? {
+                None => match self.read_preamble(bytes_max, transcript.as_deref_mut())? {
                     Some(begun) => begun,
                     None => return Ok(None),
                 },
             };
             let rest_len = preamble.rest_len(self.cipher.is_some());
             if self.buffer.len() < rest_len {
-                self.begun = Some((preamble, inline));
+                self.partial_frame = Some((preamble, inline));
                 return Ok(None);
             }
             let rest = self.buffer.split_to(rest_len);
@@ -211,8 +211,8 @@ impl FrameReader {
                 transcript.extend_from_slice(&rest);
             }
             let (status, segments) = match &mut self.cipher {
-                Some(cipher) => open(cipher, &preamble, &inline, rest)?,
-                None => check(&preamble, rest.freeze())?,
+                Some(cipher) => read_secure(cipher, &preamble, &inline, rest)?,
+                None => read_crc(&preamble, rest.freeze())?,
             };
             match status & STATUS_MASK {
                 STATUS_COMPLETE => return Ok(Some(Frame { tag: preamble.tag, segments })),
@@ -222,7 +222,7 @@ impl FrameReader {
         }
     }
 
-    fn begin(
+    fn read_preamble(
         &mut self,
         bytes_max: usize,
         transcript: Option<&mut Vec<u8>>,
@@ -236,7 +236,7 @@ impl FrameReader {
             transcript.extend_from_slice(&block);
         }
         if let Some(cipher) = &mut self.cipher {
-            let length = cipher.open(&mut block)?;
+            let length = cipher.decrypt(&mut block)?;
             block.truncate(length);
         }
         let preamble = Preamble::decode(&block, bytes_max)?;
@@ -248,16 +248,16 @@ impl FrameReader {
 type StatusAndSegments = (u8, [Bytes; SEGMENTS_MAX]);
 
 /// Verifies a checksum. Peers with `ms_crc_data = false`, which tuning guides recommend, send 0 and verify none.
-fn is_whole(segment: &[u8], checksum: u32) -> bool {
+fn checksum_matches(segment: &[u8], checksum: u32) -> bool {
     checksum == 0 || crc32c(u32::MAX, segment) == checksum
 }
 
 /// Splits and verifies a CRC-mode frame. `rest` has exactly the length that the preamble specifies.
-fn check(preamble: &Preamble, mut rest: Bytes) -> Result<StatusAndSegments, FrameError> {
+fn read_crc(preamble: &Preamble, mut rest: Bytes) -> Result<StatusAndSegments, FrameError> {
     let mut segments = [const { Bytes::new() }; SEGMENTS_MAX];
     if preamble.lengths[0] > 0 {
         segments[0] = rest.split_to(preamble.lengths[0]);
-        if !is_whole(&segments[0], rest.get_u32_le()) {
+        if !checksum_matches(&segments[0], rest.get_u32_le()) {
             return Err(FrameError::Checksum("segment 0"));
         }
     }
@@ -269,7 +269,7 @@ fn check(preamble: &Preamble, mut rest: Bytes) -> Result<StatusAndSegments, Fram
     }
     let status = rest.get_u8();
     for segment in &segments[1..preamble.count] {
-        if !is_whole(segment, rest.get_u32_le()) {
+        if !checksum_matches(segment, rest.get_u32_le()) {
             return Err(FrameError::Checksum("a later segment"));
         }
     }
@@ -277,7 +277,7 @@ fn check(preamble: &Preamble, mut rest: Bytes) -> Result<StatusAndSegments, Fram
 }
 
 /// Decrypts a secure-mode frame.
-fn open(
+fn read_secure(
     cipher: &mut Cipher,
     preamble: &Preamble,
     inline: &Bytes,
@@ -287,7 +287,7 @@ fn open(
     let first = preamble.lengths[0];
     segments[0] = if padded(first) > INLINE_LEN {
         let mut block = rest.split_to(padded(first) - INLINE_LEN + TAG_LEN);
-        cipher.open(&mut block)?;
+        cipher.decrypt(&mut block)?;
         let mut whole = BytesMut::with_capacity(first);
         whole.extend_from_slice(inline);
         whole.extend_from_slice(&block[..first - INLINE_LEN]);
@@ -298,7 +298,7 @@ fn open(
     if preamble.count == 1 {
         return Ok((STATUS_COMPLETE, segments));
     }
-    cipher.open(&mut rest)?;
+    cipher.decrypt(&mut rest)?;
     let mut rest = rest.freeze();
     for (segment, &length) in segments.iter_mut().zip(&preamble.lengths).take(preamble.count).skip(1) {
         *segment = rest.slice(..length);
@@ -315,7 +315,7 @@ pub(crate) struct FrameWriter {
 
 impl FrameWriter {
     /// Switches to secure mode, starting with the next frame.
-    pub(crate) fn secure(&mut self, cipher: Cipher) {
+    pub(crate) fn enable_encryption(&mut self, cipher: Cipher) {
         self.cipher = Some(cipher);
     }
 
@@ -370,17 +370,17 @@ fn write_secure(
     let start = out.len();
     out.put_slice(preamble);
     put_padded(out, inline, INLINE_LEN);
-    seal(cipher, out, start)?;
+    encrypt_block(cipher, out, start)?;
     if !rest.is_empty() {
         let start = out.len();
         put_padded(out, rest, padded(rest.len()));
-        seal(cipher, out, start)?;
+        encrypt_block(cipher, out, start)?;
     }
     if !later.is_empty() {
         let start = out.len();
         later.iter().for_each(|segment| put_padded(out, segment, padded(segment.len())));
         put_padded(out, &[STATUS_COMPLETE], EPILOGUE_SECURE_LEN);
-        seal(cipher, out, start)?;
+        encrypt_block(cipher, out, start)?;
     }
     Ok(())
 }
@@ -390,8 +390,8 @@ fn put_padded(out: &mut BytesMut, bytes: &[u8], length: usize) {
     out.put_bytes(0, length - bytes.len());
 }
 
-fn seal(cipher: &mut Cipher, out: &mut BytesMut, start: usize) -> Result<(), CipherError> {
-    let tag = cipher.seal(&mut out[start..])?;
+fn encrypt_block(cipher: &mut Cipher, out: &mut BytesMut, start: usize) -> Result<(), CipherError> {
+    let tag = cipher.encrypt(&mut out[start..])?;
     out.put_slice(&tag);
     Ok(())
 }

@@ -10,7 +10,7 @@ pub struct Limits {
     /// Most bytes, each way, from the banner to the end of authentication (they are kept for the signature).
     pub handshake_bytes_max: usize,
     /// The handshake timeout, from the first byte to an established session.
-    pub handshake_age_max: Duration,
+    pub handshake_timeout: Duration,
     /// Largest message (front, middle and data together) that is received. Clients send commands, beacons and
     /// CRUSH maps; monitors send Paxos values and store chunks, many in one message.
     pub message_bytes_max: usize,
@@ -24,13 +24,13 @@ pub struct Limits {
     /// The idle time after which a keepalive is sent. `None` disables keepalives.
     pub keepalive_after: Option<Duration>,
     /// The idle timeout, after which the connection counts as dead. `None` disables it.
-    pub silence_max: Option<Duration>,
+    pub idle_timeout: Option<Duration>,
     /// The most messages kept for a monitor that has no established session. The oldest are dropped first, because
     /// old election messages are useless after a long absence.
     pub unopened_messages_max: usize,
     /// The time for which a disconnected lossless session is kept. After that, unacknowledged messages are
     /// discarded and a new session is created.
-    pub broken_age_max: Duration,
+    pub reconnect_timeout: Duration,
     /// The initial backoff between connection attempts of a lossless session. It doubles with each failure.
     pub backoff_min: Duration,
     /// The maximum backoff between connection attempts.
@@ -50,15 +50,15 @@ impl Limits {
         Self {
             handshake_frame_bytes_max: 64 << 10,
             handshake_bytes_max: 256 << 10,
-            handshake_age_max: Duration::from_secs(10),
+            handshake_timeout: Duration::from_secs(10),
             message_bytes_max: 32 << 20,
             queue_bytes_max: 16 << 20,
             queue_messages_max: 16 << 10,
             control_bytes_max: 256 << 10,
             keepalive_after: None,
-            silence_max: Some(Duration::from_secs(900)),
+            idle_timeout: Some(Duration::from_secs(900)),
             unopened_messages_max: 256,
-            broken_age_max: Duration::from_secs(30),
+            reconnect_timeout: Duration::from_secs(30),
             backoff_min: Duration::from_millis(50),
             backoff_max: Duration::from_secs(1),
             unauthenticated_max: 1024,
@@ -71,7 +71,7 @@ impl Limits {
     pub fn peer() -> Self {
         Self {
             keepalive_after: Some(Duration::from_secs(1)),
-            silence_max: Some(Duration::from_secs(6)),
+            idle_timeout: Some(Duration::from_secs(6)),
             message_bytes_max: 512 << 20,
             queue_bytes_max: 256 << 20,
             ..Self::client()

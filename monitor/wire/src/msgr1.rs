@@ -240,11 +240,11 @@ impl Session {
     fn deadline(&self) -> Option<(Duration, ConnectionError)> {
         match self.state {
             State::Banner | State::Connect | State::Login => {
-                let max = self.limits.handshake_age_max;
+                let max = self.limits.handshake_timeout;
                 Some((self.accepted_at + max, ConnectionError::HandshakeTooSlow(max)))
             }
             State::Open => {
-                self.limits.silence_max.map(|max| (self.received_at + max, ConnectionError::Silent(max)))
+                self.limits.idle_timeout.map(|max| (self.received_at + max, ConnectionError::Silent(max)))
             }
             State::Closed => None,
         }
@@ -291,7 +291,7 @@ impl Session {
         let Some(bytes) = self.input.get(..CONNECT_LEN) else { return Ok(false) };
         let connect = Connect::from_bytes(bytes)?;
         self.input.advance(CONNECT_LEN);
-        connect.answer(&self.identity, &mut self.control)?;
+        connect.write_reply(&self.identity, &mut self.control)?;
         self.features = Features(connect.features & self.identity.features_supported);
         self.state = State::Login;
         Ok(true)

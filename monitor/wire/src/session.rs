@@ -34,7 +34,7 @@ use crate::bug;
 use crate::connection::{Connection, ConnectionError, Event};
 use crate::limits::Limits;
 use crate::session_frame::SessionFrame;
-use error::name;
+use error::frame_name;
 use queue::Queue;
 
 pub use error::SessionError;
@@ -256,7 +256,7 @@ impl Session {
     pub fn handle_dial_failed(&mut self, now: Duration) {
         if self.state == State::Dialing {
             self.back_off(now);
-            self.forget_if_old(now);
+            self.reset_if_expired(now);
         }
     }
 
@@ -310,7 +310,7 @@ impl Session {
             let result = match polled {
                 Ok(None) => return None,
                 Ok(Some(Event::Frame(SessionFrame::Message { seq, ack_seq, message }))) if self.is_open() => {
-                    if self.note_message(seq, ack_seq, &message) {
+                    if self.record_received(seq, ack_seq, &message) {
                         return Some(SessionEvent::Message(message));
                     }
                     Ok(())
@@ -341,14 +341,14 @@ impl Session {
     /// are written. Messages that are not polled stay in the queue and count against its limits.
     pub fn poll_transmit(&mut self, now: Duration) -> Option<Bytes> {
         if self.state == State::Open
-            && let Err(error) = self.fill()
+            && let Err(error) = self.fill_output()
         {
             self.fail(Some(now), error);
         }
         self.connection.as_mut()?.poll_transmit()
     }
 
-    fn fill(&mut self) -> Result<(), ConnectionError> {
+    fn fill_output(&mut self) -> Result<(), ConnectionError> {
         let Some(connection) = &mut self.connection else { return Ok(()) };
         let keep = self.policy == Policy::Peer;
         while connection.out_len() < TRANSMIT_BYTES {
@@ -367,7 +367,7 @@ impl Session {
     }
 
     /// Records a received message and its ack. Returns `false` for a duplicate.
-    fn note_message(&mut self, seq: u64, ack_seq: u64, message: &RawMessage) -> bool {
+    fn record_received(&mut self, seq: u64, ack_seq: u64, message: &RawMessage) -> bool {
         self.queue.acknowledge(ack_seq);
         if self.policy == Policy::Peer {
             self.unacknowledged += message.payload_len().max(MESSAGE_WEIGHT_MIN);
@@ -401,16 +401,16 @@ impl Session {
             }
             (State::Identifying, SessionFrame::Reset { full }) if self.server_cookie != 0 => {
                 self.reset(full);
-                self.identify_again(0)
+                self.resend_ident(0)
             }
             (State::Identifying, SessionFrame::Retry { connect_seq }) if self.server_cookie != 0 => {
                 self.connect_seq = connect_seq.saturating_add(1);
-                self.identify_again(0)
+                self.resend_ident(0)
             }
             (State::Identifying, SessionFrame::RetryGlobal { global_seq }) if self.server_cookie != 0 => {
-                self.identify_again(global_seq)
+                self.resend_ident(global_seq)
             }
-            (_, frame) => Err(SessionError::Unexpected(name(&frame)).into()),
+            (_, frame) => Err(SessionError::Unexpected(frame_name(&frame)).into()),
         }
     }
 
@@ -418,7 +418,7 @@ impl Session {
     /// knows the client cookie).
     fn reset(&mut self, full: bool) {
         if full {
-            self.queue.forget_sent();
+            self.queue.discard_sent();
             // The spare may equal the old cookie when this side abandons the session. The next attempt then
             // supplies a new one.
             self.client_cookie = if self.client_cookie == self.cookie_spare { 0 } else { self.cookie_spare };
@@ -459,9 +459,9 @@ impl Session {
     }
 
     /// Resets a session that has been disconnected for longer than the reconnect timeout.
-    fn forget_if_old(&mut self, now: Duration) {
+    fn reset_if_expired(&mut self, now: Duration) {
         let Some(since) = self.broken_since else { return };
-        if self.server_cookie != 0 && now >= since + self.limits.broken_age_max {
+        if self.server_cookie != 0 && now >= since + self.limits.reconnect_timeout {
             self.reset(true);
             self.trim_unopened();
         }
@@ -488,7 +488,7 @@ impl Session {
             self.state = State::Idle { dial_at: wanted.then_some(now) };
         } else {
             self.back_off(now);
-            self.forget_if_old(now);
+            self.reset_if_expired(now);
         }
         self.events.push_back(SessionEvent::Down(error));
     }

@@ -76,7 +76,7 @@ pub(crate) struct MessageHeader {
 pub(crate) const MESSAGE_HEADER_LEN: usize = 41;
 
 /// Decodes a frame body. Trailing bytes, which a newer peer may append, are ignored.
-pub(crate) fn body<T: Decode>(bytes: &Bytes) -> Result<T, DecodeError> {
+pub(crate) fn decode_body<T: Decode>(bytes: &Bytes) -> Result<T, DecodeError> {
     T::decode(&mut Reader::new(bytes))
 }
 
@@ -85,18 +85,18 @@ impl SessionFrame {
     pub(crate) fn decode(frame: Frame) -> Result<Result<Self, Frame>, DecodeError> {
         let [first, front, middle, data] = &frame.segments;
         Ok(Ok(match frame.tag {
-            Tag::ClientIdent => Self::ClientIdent(body(first)?),
-            Tag::ServerIdent => Self::ServerIdent(body(first)?),
-            Tag::IdentMissingFeatures => Self::MissingFeatures(body(first)?),
-            Tag::SessionReconnect => Self::Reconnect(body(first)?),
-            Tag::SessionReset => Self::Reset { full: body(first)? },
-            Tag::SessionRetry => Self::Retry { connect_seq: body(first)? },
-            Tag::SessionRetryGlobal => Self::RetryGlobal { global_seq: body(first)? },
-            Tag::SessionReconnectOk => Self::ReconnectOk { msg_seq: body(first)? },
+            Tag::ClientIdent => Self::ClientIdent(decode_body(first)?),
+            Tag::ServerIdent => Self::ServerIdent(decode_body(first)?),
+            Tag::IdentMissingFeatures => Self::MissingFeatures(decode_body(first)?),
+            Tag::SessionReconnect => Self::Reconnect(decode_body(first)?),
+            Tag::SessionReset => Self::Reset { full: decode_body(first)? },
+            Tag::SessionRetry => Self::Retry { connect_seq: decode_body(first)? },
+            Tag::SessionRetryGlobal => Self::RetryGlobal { global_seq: decode_body(first)? },
+            Tag::SessionReconnectOk => Self::ReconnectOk { msg_seq: decode_body(first)? },
             Tag::Wait => Self::Wait,
-            Tag::Ack => Self::Ack { seq: body(first)? },
+            Tag::Ack => Self::Ack { seq: decode_body(first)? },
             Tag::Message => {
-                let header: MessageHeader = body(first)?;
+                let header: MessageHeader = decode_body(first)?;
                 let message = RawMessage {
                     tid: header.tid,
                     kind: header.kind,

@@ -106,7 +106,7 @@ fn record(mode: Mode) -> Recorded {
 /// Replays the connector's bytes, modified by `change`, to a fresh acceptor. Returns whether the acceptor replied
 /// as recorded (its signature covers what it received, and the connector checks it), opened a session and delivered
 /// a message, or else the error.
-fn play(mode: Mode, recorded: &Recorded, change: impl Fn(&mut Vec<u8>)) -> Result<bool, ConnectionError> {
+fn replay(mode: Mode, recorded: &Recorded, change: impl Fn(&mut Vec<u8>)) -> Result<bool, ConnectionError> {
     let mut stream = Vec::new();
     for (_, bytes) in recorded.turns.iter().filter(|(from_client, _)| *from_client) {
         stream.extend_from_slice(bytes);
@@ -155,10 +155,10 @@ fn play(mode: Mode, recorded: &Recorded, change: impl Fn(&mut Vec<u8>)) -> Resul
 fn recorded_client_is_accepted_and_truncation_waits_for_more() {
     for mode in [Mode::Crc, Mode::Secure] {
         let recorded = record(mode);
-        assert_eq!(play(mode, &recorded, |_| {}), Ok(true));
+        assert_eq!(replay(mode, &recorded, |_| {}), Ok(true));
         let length: usize = recorded.turns.iter().filter(|(c, _)| *c).map(|(_, bytes)| bytes.len()).sum();
         for cut in 0..length {
-            assert_eq!(play(mode, &recorded, |stream| stream.truncate(cut)), Ok(false), "cut at {cut}");
+            assert_eq!(replay(mode, &recorded, |stream| stream.truncate(cut)), Ok(false), "cut at {cut}");
         }
     }
 }
@@ -175,7 +175,7 @@ fn any_changed_handshake_byte_is_detected() {
         let recorded = record(mode);
         let length: usize = recorded.turns.iter().filter(|(c, _)| *c).map(|(_, bytes)| bytes.len()).sum();
         for at in 0..length {
-            let played = play(mode, &recorded, |stream| stream[at] ^= 0x20);
+            let played = replay(mode, &recorded, |stream| stream[at] ^= 0x20);
             if mode == Mode::Crc && at == length - 13 {
                 continue; // the epilogue's status byte: its upper half means nothing
             }
@@ -205,7 +205,7 @@ fn limits_hold_before_and_after_authentication() {
         }
     }
     assert!(rejected.is_some());
-    let old = START + limits.handshake_age_max;
+    let old = START + limits.handshake_timeout;
     assert_eq!(acceptor.poll_timeout(), Some(old));
     assert!(matches!(acceptor.handle_timeout(old), Err(ConnectionError::HandshakeTooSlow(_))));
 }
@@ -271,11 +271,11 @@ fn feature_mismatch_is_rejected() {
     let incoming = server
         .attach_incoming(connection(Side::Acceptor), &SessionFrame::ClientIdent(ident.clone()), 0)
         .unwrap();
-    assert!(matches!(incoming, Incoming::Refused(_, SessionError::PeerLacks(2))));
+    assert!(matches!(incoming, Incoming::Rejected(_, SessionError::PeerLacks(2))));
     let capable = mon_wire::ident::ClientIdent { features_supported: 7, ..ident };
     let incoming =
         server.attach_incoming(connection(Side::Acceptor), &SessionFrame::ClientIdent(capable), 0).unwrap();
-    assert!(matches!(incoming, Incoming::Refused(_, SessionError::WeLack(8))));
+    assert!(matches!(incoming, Incoming::Rejected(_, SessionError::WeLack(8))));
 }
 
 proptest! {
@@ -303,7 +303,7 @@ proptest! {
                 }
             }
         } else {
-            let _any = play(mode, &recorded, |stream| {
+            let _any = replay(mode, &recorded, |stream| {
                 let kept = keep.index(stream.len());
                 stream.truncate(kept);
                 stream.extend_from_slice(&garbage);

@@ -207,7 +207,7 @@ fn a_header_above_the_limit_closes_the_session_at_once() {
 
 #[test]
 fn a_login_is_limited_in_bytes_and_time() {
-    let Limits { handshake_bytes_max, handshake_age_max, .. } = Limits::client();
+    let Limits { handshake_bytes_max, handshake_timeout: handshake_age_max, .. } = Limits::client();
     let flood = vec![9; handshake_bytes_max];
     assert_eq!(
         feed(&mut connected(LINUX_6_1), &flood),
@@ -222,7 +222,7 @@ fn a_login_is_limited_in_bytes_and_time() {
 
 #[test]
 fn keepalives_are_answered_and_silence_closes_the_session() {
-    let (mut session, silence_max) = (open(), Limits::client().silence_max.unwrap());
+    let (mut session, silence_max) = (open(), Limits::client().idle_timeout.unwrap());
     let later = NOW + Duration::from_secs(10);
     session.handle_bytes(later, b"\x0e12345678\x09\x08\x01\0\0\0\0\0\0\0");
     assert_eq!(

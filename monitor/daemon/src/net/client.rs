@@ -49,7 +49,7 @@ pub(super) async fn serve(
         Session::new(Policy::Server, Arc::new(identity), AddrVec::default(), limits, global_seq);
     match session.attach_incoming(established.connection, ident, 0) {
         Ok(Incoming::Attached) => {}
-        Ok(Incoming::Refused(mut connection, error)) => {
+        Ok(Incoming::Rejected(mut connection, error)) => {
             let remedy =
                 if matches!(error, SessionError::PeerLacks(_)) { "; upgrade the client" } else { "" };
             let entity = &established.authenticated.entity;

@@ -51,7 +51,7 @@ pub(super) async fn dial_mgr(
             Some(authorizer.map_err(HandshakeError::Unavailable)?)
         }
     };
-    let timeout = limits.handshake_age_max;
+    let timeout = limits.handshake_timeout;
     tokio::time::timeout(timeout, authenticate(shared, to, limits, proof))
         .await
         .map_err(|_| HandshakeError::TimedOut)?

@@ -99,7 +99,7 @@ async fn handshake(
     shared: &Shared,
 ) -> Result<(Established, Socket, SessionFrame), HandshakeError> {
     let limits = shared.config.client_limits.clone();
-    let age_max = limits.handshake_age_max;
+    let age_max = limits.handshake_timeout;
     let mut socket = Socket::new(stream)?;
     let now = shared.clock.now().mono;
     let remote = EntityAddr::msgr2(remote);

@@ -61,7 +61,7 @@ pub(super) async fn serve(
     evicted: oneshot::Receiver<()>,
     shared: Arc<Shared>,
 ) {
-    let age_max = shared.config.client_limits.handshake_age_max;
+    let age_max = shared.config.client_limits.handshake_timeout;
     let log_in = async {
         let mut login = Login::new(&shared, stream, remote).map_err(HandshakeError::from)?;
         login.run().await.map(|authenticated| (login, authenticated))

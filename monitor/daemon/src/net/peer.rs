@@ -103,7 +103,7 @@ pub(super) async fn incoming(
     mut socket: Socket,
     mut ident: SessionFrame,
 ) {
-    let limit = shared.config.client_limits.handshake_age_max;
+    let limit = shared.config.client_limits.handshake_timeout;
     loop {
         let addrs = match &ident {
             SessionFrame::ClientIdent(ident) => &ident.addrs,
@@ -276,7 +276,7 @@ impl Peer {
                 self.failures = 0;
             }
             Ok(Incoming::Answered(connection)) => drop(answered.send((connection, socket))),
-            Ok(Incoming::Refused(mut connection, error)) => {
+            Ok(Incoming::Rejected(mut connection, error)) => {
                 let text = format_args!("monitor {} refused: {error}", self.session.peer());
                 self.shared.throttled_log.log(self.host(), Reason::Session, text);
                 if let Some(answer) = connection.poll_transmit() {

@@ -430,7 +430,7 @@ impl<P: Process> World<P> {
                     self.attach(number, node, from);
                 }
             }
-            Ok(Incoming::Refused(mut back, _)) => {
+            Ok(Incoming::Rejected(mut back, _)) => {
                 self.write_out(number, node, &mut back);
                 self.close_end(number, node);
             }

@@ -9,8 +9,8 @@ fn codecs(secure: bool) -> (FrameWriter, FrameReader) {
     let (mut writer, mut reader) = (FrameWriter::default(), FrameReader::default());
     if secure {
         let secret = Secret::new((0..40).collect());
-        writer.secure(CipherPair::new(&secret, true).unwrap().tx);
-        reader.secure(CipherPair::new(&secret, false).unwrap().rx);
+        writer.enable_encryption(CipherPair::new(&secret, true).unwrap().tx);
+        reader.enable_encryption(CipherPair::new(&secret, false).unwrap().rx);
     }
     (writer, reader)
 }

@@ -78,7 +78,7 @@ pub(super) fn decode_greeting(input: &[u8], remote: SocketAddr) -> Result<Option
 
 impl Connect {
     /// Appends the reply, which includes the reason if the client is rejected.
-    pub(super) fn answer(&self, monitor: &Identity, out: &mut Vec<u8>) -> Result<(), Msgr1Error> {
+    pub(super) fn write_reply(&self, monitor: &Identity, out: &mut Vec<u8>) -> Result<(), Msgr1Error> {
         let missing = monitor.features_required & !self.features;
         let (tag, result) = if self.host_type == EntityType::Mon as u32 {
             (TAG_BAD_PROTOCOL, Err(Msgr1Error::Monitor))

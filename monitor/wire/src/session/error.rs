@@ -40,7 +40,7 @@ pub enum SessionError {
 }
 
 /// Returns a frame's name for [`SessionError::Unexpected`].
-pub(super) fn name(frame: &SessionFrame) -> &'static str {
+pub(super) fn frame_name(frame: &SessionFrame) -> &'static str {
     match frame {
         SessionFrame::ClientIdent(_) => "ClientIdent",
         SessionFrame::ServerIdent(_) => "ServerIdent",

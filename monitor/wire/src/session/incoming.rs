@@ -28,14 +28,14 @@ pub enum Incoming {
     /// The peer got another reply. Write it, and keep polling the connection.
     Answered(Box<Connection>),
     /// The connection is rejected. Write any pending reply on a best-effort basis, then close it.
-    Refused(Box<Connection>, SessionError),
+    Rejected(Box<Connection>, SessionError),
 }
 
-enum Verdict {
+enum Decision {
     Attach { reset: bool },
-    Answer(SessionFrame),
-    Refuse(SessionError),
-    RefuseWith(SessionFrame, SessionError),
+    Reply(SessionFrame),
+    Reject(SessionError),
+    RejectWith(SessionFrame, SessionError),
 }
 
 impl Session {
@@ -50,12 +50,12 @@ impl Session {
         cookie: u64,
     ) -> Result<Incoming, ConnectionError> {
         let decision = match ident {
-            SessionFrame::ClientIdent(ident) => self.judge_ident(ident, connection.opened_at()),
-            SessionFrame::Reconnect(reconnect) => self.judge_reconnect(reconnect),
-            other => Verdict::Refuse(SessionError::Unexpected(super::name(other))),
+            SessionFrame::ClientIdent(ident) => self.check_ident(ident, connection.opened_at()),
+            SessionFrame::Reconnect(reconnect) => self.check_reconnect(reconnect),
+            other => Decision::Reject(SessionError::Unexpected(super::frame_name(other))),
         };
         match decision {
-            Verdict::Answer(frame) => {
+            Decision::Reply(frame) => {
                 if matches!(frame, SessionFrame::Reset { full: false }) && self.state == State::Identifying {
                     // The SERVER_IDENT for the outgoing attempt may only be late, with messages behind it. The peer
                     // will resend those.
@@ -64,12 +64,12 @@ impl Session {
                 connection.send(&frame)?;
                 Ok(Incoming::Answered(Box::new(connection)))
             }
-            Verdict::Refuse(error) => Ok(Incoming::Refused(Box::new(connection), error)),
-            Verdict::RefuseWith(frame, error) => {
+            Decision::Reject(error) => Ok(Incoming::Rejected(Box::new(connection), error)),
+            Decision::RejectWith(frame, error) => {
                 connection.send(&frame)?;
-                Ok(Incoming::Refused(Box::new(connection), error))
+                Ok(Incoming::Rejected(Box::new(connection), error))
             }
-            Verdict::Attach { reset } => {
+            Decision::Attach { reset } => {
                 // A peer that resumes the session has only changed connections. One that opens a new session has
                 // lost the old one.
                 let resumed = matches!(ident, SessionFrame::Reconnect(_));
@@ -96,74 +96,74 @@ impl Session {
         }
     }
 
-    fn judge_ident(&self, ident: &ClientIdent, accepted_at: Duration) -> Verdict {
+    fn check_ident(&self, ident: &ClientIdent, accepted_at: Duration) -> Decision {
         let lacking = self.identity.features_required & !ident.features_supported;
         if lacking != 0 {
-            return Verdict::RefuseWith(
+            return Decision::RejectWith(
                 SessionFrame::MissingFeatures(lacking),
                 SessionError::PeerLacks(lacking),
             );
         }
         let lacking = ident.features_required & !self.identity.features_supported;
         if lacking != 0 {
-            return Verdict::Refuse(SessionError::WeLack(lacking));
+            return Decision::Reject(SessionError::WeLack(lacking));
         }
         if self.policy != Policy::Peer {
             // A client may connect through a name or a translated address, so its target address is not checked.
-            return Verdict::Attach { reset: false };
+            return Decision::Attach { reset: false };
         }
         if SessionKey::of(&ident.addrs).is_none() {
-            return Verdict::Refuse(SessionError::NoAddress);
+            return Decision::Reject(SessionError::NoAddress);
         }
         if !self.identity.addrs.0.iter().any(|addr| addr.socket == ident.target.socket) {
-            return Verdict::Refuse(SessionError::NotUs(ident.target));
+            return Decision::Reject(SessionError::NotUs(ident.target));
         }
         // The peer completed a handshake after it sent the higher number, so this is not an abandoned attempt.
         let is_new_process = ident.cookie != self.client_cookie && accepted_at > self.peer_global_seq_at;
         if self.peer_global_seq > ident.global_seq && !is_new_process {
-            return Verdict::Refuse(SessionError::Stale(ident.global_seq, self.peer_global_seq));
+            return Decision::Reject(SessionError::Stale(ident.global_seq, self.peer_global_seq));
         }
         let was_established = self.client_cookie != 0 && self.server_cookie != 0;
         if was_established && self.client_cookie != ident.cookie {
             // The peer has lost the session, most likely through a restart.
-            return Verdict::Attach { reset: true };
+            return Decision::Attach { reset: true };
         }
-        self.race(&ident.addrs)
+        self.resolve_race(&ident.addrs)
     }
 
-    fn judge_reconnect(&self, reconnect: &Reconnect) -> Verdict {
+    fn check_reconnect(&self, reconnect: &Reconnect) -> Decision {
         if self.policy != Policy::Peer || self.client_cookie == 0 {
-            return Verdict::Answer(SessionFrame::Reset { full: true });
+            return Decision::Reply(SessionFrame::Reset { full: true });
         }
         if self.client_cookie != reconnect.client_cookie {
-            return Verdict::Answer(SessionFrame::Reset { full: true });
+            return Decision::Reply(SessionFrame::Reset { full: true });
         }
         if self.server_cookie == 0 {
             // The SERVER_IDENT for the outgoing attempt was lost, so only the peer considers the session
             // established.
-            return Verdict::Answer(SessionFrame::Reset { full: false });
+            return Decision::Reply(SessionFrame::Reset { full: false });
         }
         if self.server_cookie != reconnect.server_cookie {
-            return Verdict::Answer(SessionFrame::Reset { full: true });
+            return Decision::Reply(SessionFrame::Reset { full: true });
         }
         if self.peer_global_seq > reconnect.global_seq {
-            return Verdict::Answer(SessionFrame::RetryGlobal { global_seq: self.peer_global_seq });
+            return Decision::Reply(SessionFrame::RetryGlobal { global_seq: self.peer_global_seq });
         }
         if self.connect_seq > reconnect.connect_seq {
-            return Verdict::Answer(SessionFrame::Retry { connect_seq: self.connect_seq });
+            return Decision::Reply(SessionFrame::Retry { connect_seq: self.connect_seq });
         }
         if self.connect_seq == reconnect.connect_seq {
-            return self.race(&reconnect.addrs);
+            return self.resolve_race(&reconnect.addrs);
         }
-        Verdict::Attach { reset: false }
+        Decision::Attach { reset: false }
     }
 
     /// Resolves a connection race: if both sides are connecting, the lower address wins.
-    fn race(&self, peer: &AddrVec) -> Verdict {
-        if self.state == State::Identifying && order(peer) > order(&self.identity.addrs) {
-            return Verdict::Answer(SessionFrame::Wait);
+    fn resolve_race(&self, peer: &AddrVec) -> Decision {
+        if self.state == State::Identifying && addr_sort_key(peer) > addr_sort_key(&self.identity.addrs) {
+            return Decision::Reply(SessionFrame::Wait);
         }
-        Verdict::Attach { reset: false }
+        Decision::Attach { reset: false }
     }
 
     fn accept_ident(
@@ -211,7 +211,7 @@ impl Session {
 
 /// Returns the sort key of `entity_addr_t` that both sides use: type, nonce, then the bytes of the socket address
 /// (family, port, ..).
-fn order(addrs: &AddrVec) -> Option<(u32, u32, Vec<u8>)> {
+fn addr_sort_key(addrs: &AddrVec) -> Option<(u32, u32, Vec<u8>)> {
     let addr = SessionKey::of(addrs)?.addr();
     let mut bytes = Vec::new();
     match addr.socket? {

@@ -21,7 +21,7 @@ impl Session {
         if self.client_cookie == 0 {
             self.client_cookie = self.cookie_spare;
         }
-        let result = self.identify(&mut connection, target, 0);
+        let result = self.send_ident(&mut connection, target, 0);
         self.connection = Some(connection);
         self.state = State::Identifying;
         if let Err(error) = result {
@@ -64,7 +64,7 @@ impl Session {
     }
 
     /// Sends SESSION_RECONNECT if the session was established before, and CLIENT_IDENT otherwise.
-    fn identify(
+    fn send_ident(
         &mut self,
         connection: &mut Connection,
         target: EntityAddr,
@@ -96,10 +96,10 @@ impl Session {
         connection.send(&frame)
     }
 
-    pub(super) fn identify_again(&mut self, global_seq_floor: u64) -> Result<(), ConnectionError> {
+    pub(super) fn resend_ident(&mut self, global_seq_floor: u64) -> Result<(), ConnectionError> {
         let Some(mut connection) = self.connection.take() else { return Ok(()) };
         let target = self.target(&connection);
-        let result = self.identify(&mut connection, target, global_seq_floor);
+        let result = self.send_ident(&mut connection, target, global_seq_floor);
         self.connection = Some(connection);
         result
     }

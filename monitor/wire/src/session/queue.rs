@@ -17,14 +17,14 @@ pub(super) struct Queue {
 
 impl Queue {
     pub(super) fn push(&mut self, message: RawMessage) {
-        self.bytes += charge(&message);
+        self.bytes += accounted_bytes(&message);
         self.unsent.push_back((None, message));
     }
 
     /// Drops the oldest message that was never sent.
     pub(super) fn drop_oldest(&mut self) {
         if let Some((_, message)) = self.unsent.pop_front_if(|(seq, _)| seq.is_none()) {
-            self.bytes -= charge(&message);
+            self.bytes -= accounted_bytes(&message);
         }
     }
 
@@ -54,7 +54,7 @@ impl Queue {
         if keep {
             self.unacked.push_back((seq, message.clone()));
         } else {
-            self.bytes -= charge(&message);
+            self.bytes -= accounted_bytes(&message);
         }
         Some((seq, message))
     }
@@ -62,7 +62,7 @@ impl Queue {
     /// Drops the messages up to `seq`, which the peer has acknowledged.
     pub(super) fn acknowledge(&mut self, seq: u64) {
         while let Some((_, message)) = self.unacked.pop_front_if(|(s, _)| *s <= seq) {
-            self.bytes -= charge(&message);
+            self.bytes -= accounted_bytes(&message);
         }
     }
 
@@ -76,18 +76,18 @@ impl Queue {
     /// Drops the messages up to `seq` after [`Self::requeue`], because the peer reports that they had arrived.
     pub(super) fn acknowledge_requeued(&mut self, seq: u64) {
         while let Some((_, message)) = self.unsent.pop_front_if(|(s, _)| s.is_some_and(|s| s <= seq)) {
-            self.bytes -= charge(&message);
+            self.bytes -= accounted_bytes(&message);
         }
     }
 
     /// Discards the sent messages after the peer has lost the session. Unsent ones go into the next session.
-    pub(super) fn forget_sent(&mut self) {
+    pub(super) fn discard_sent(&mut self) {
         self.requeue();
         self.acknowledge_requeued(u64::MAX);
         self.seq_last = 0;
     }
 }
 
-fn charge(message: &RawMessage) -> usize {
+fn accounted_bytes(message: &RawMessage) -> usize {
     OVERHEAD + message.payload_len()
 }

@@ -36,7 +36,7 @@ enum End {
     Handshake(Box<Connection>),
     Attached,
     /// Closed at this end. Arriving bytes are discarded.
-    Gone,
+    Closed,
 }
 
 struct Link {
@@ -54,7 +54,7 @@ pub(crate) struct Node {
     /// The session's link.
     attached: Option<usize>,
     /// The link of this node's outgoing attempt, while it is in progress.
-    calling: Option<usize>,
+    dialing: Option<usize>,
     pub(crate) received: Vec<u64>,
     pub(crate) opened: Vec<bool>,
     /// The rank that the peer announced last.
@@ -91,7 +91,7 @@ fn node(number: usize, global_seq: u64) -> Node {
     Node {
         session,
         attached: None,
-        calling: None,
+        dialing: None,
         received: Vec::new(),
         opened: Vec::new(),
         peer_rank: -1,
@@ -154,7 +154,7 @@ impl Pair {
 
     fn close_end(&mut self, link: usize, node: usize) {
         let link = &mut self.links[link];
-        link.ends[node] = End::Gone;
+        link.ends[node] = End::Closed;
         link.inbound[node].clear();
         link.closed[node] = true;
         link.closed[1 - node] = true;
@@ -185,7 +185,7 @@ impl Pair {
                     inbound: [VecDeque::new(), VecDeque::new()],
                     closed: [false; 2],
                 };
-                self.nodes[node].calling = Some(self.links.len());
+                self.nodes[node].dialing = Some(self.links.len());
                 self.links.push(link);
             }
         }
@@ -203,7 +203,7 @@ impl Pair {
         let bytes: Vec<u8> = l.inbound[node].drain(..count).collect();
         let ended = l.closed[node] && l.inbound[node].is_empty();
         match &mut l.ends[node] {
-            End::Gone => return,
+            End::Closed => return,
             End::Attached => self.nodes[node].session.handle_bytes(self.now, &bytes),
             End::Handshake(connection) => {
                 if connection.handle_bytes(self.now, &bytes).is_err() {
@@ -215,7 +215,7 @@ impl Pair {
         self.drive(link, node);
         if ended {
             match self.links[link].ends[node] {
-                End::Gone => {}
+                End::Closed => {}
                 End::Attached => self.nodes[node].session.handle_lost(self.now, "cut"),
                 End::Handshake(_) => self.handshake_failed(link, node),
             }
@@ -242,7 +242,7 @@ impl Pair {
             for link in 0..self.links.len() {
                 for node in 0..2 {
                     let l = &self.links[link];
-                    if matches!(l.ends[node], End::Gone) || (l.inbound[node].is_empty() && !l.closed[node]) {
+                    if matches!(l.ends[node], End::Closed) || (l.inbound[node].is_empty() && !l.closed[node]) {
                         continue;
                     }
                     idle = false;
@@ -261,8 +261,8 @@ impl Pair {
 
     fn handshake_failed(&mut self, link: usize, node: usize) {
         self.close_end(link, node);
-        if self.nodes[node].calling == Some(link) {
-            self.nodes[node].calling = None;
+        if self.nodes[node].dialing == Some(link) {
+            self.nodes[node].dialing = None;
             self.nodes[node].session.handle_dial_failed(self.now);
         }
     }
@@ -274,8 +274,8 @@ impl Pair {
 
     /// Lets one end act on what it has received.
     fn drive(&mut self, link: usize, node: usize) {
-        match std::mem::replace(&mut self.links[link].ends[node], End::Gone) {
-            End::Gone => {}
+        match std::mem::replace(&mut self.links[link].ends[node], End::Closed) {
+            End::Closed => {}
             End::Attached => {
                 self.links[link].ends[node] = End::Attached;
                 self.drive_session(link, node);
@@ -315,7 +315,7 @@ impl Pair {
 
     fn drive_handshake(&mut self, link: usize, node: usize, mut connection: Box<Connection>) {
         let connector = self.links[link].connector == node;
-        if connector && self.nodes[node].calling != Some(link) {
+        if connector && self.nodes[node].dialing != Some(link) {
             return self.close_end(link, node); // abandoned because an incoming connection was attached
         }
         loop {
@@ -326,7 +326,7 @@ impl Pair {
                 Step::Failed => return self.handshake_failed(link, node),
                 Step::Authenticated if connector => {
                     let cookie = self.next_cookie();
-                    self.nodes[node].calling = None;
+                    self.nodes[node].dialing = None;
                     if self.nodes[node].session.attach_outgoing(*connection, cookie) {
                         self.attach(link, node);
                     } else {
@@ -342,13 +342,13 @@ impl Pair {
                             if let Some(old) = self.nodes[node].attached.take() {
                                 self.close_end(old, node);
                             }
-                            if let Some(call) = self.nodes[node].calling.take() {
+                            if let Some(call) = self.nodes[node].dialing.take() {
                                 self.close_end(call, node);
                             }
                             return self.attach(link, node);
                         }
                         Incoming::Answered(back) => connection = back,
-                        Incoming::Refused(mut back, _) => {
+                        Incoming::Rejected(mut back, _) => {
                             self.transmit(link, node, &mut back);
                             return self.close_end(link, node);
                         }
@@ -424,7 +424,7 @@ pub(crate) fn step(connection: &mut Connection, mode: Mode) -> Step {
 
 impl Pair {
     /// Makes all dials of a node fail for `duration`.
-    pub(crate) fn cannot_call(&mut self, node: usize, duration: Duration) {
+    pub(crate) fn fail_dials_for(&mut self, node: usize, duration: Duration) {
         let end = self.now + duration;
         while self.now < end {
             let node = &mut self.nodes[node];

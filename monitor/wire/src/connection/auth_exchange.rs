@@ -22,7 +22,7 @@ impl Connection {
         modes: &[Mode],
         payload: Bytes,
     ) -> Result<(), ConnectionError> {
-        self.take_turn(Side::Connector, Phase::Auth)?;
+        self.advance_phase(Side::Connector, Phase::Auth)?;
         self.modes_offered = modes.iter().map(|&mode| mode as u32).collect();
         let preferred_modes = self.modes_offered.clone();
         self.write(Tag::AuthRequest, &AuthRequest { method, preferred_modes, payload })
@@ -33,7 +33,7 @@ impl Connection {
     /// # Errors
     /// Fails if called in the wrong state.
     pub fn auth_request_more(&mut self, payload: &[u8]) -> Result<(), ConnectionError> {
-        self.take_turn(Side::Connector, Phase::Auth)?;
+        self.advance_phase(Side::Connector, Phase::Auth)?;
         self.write(Tag::AuthRequestMore, &payload)
     }
 
@@ -47,7 +47,7 @@ impl Connection {
         session_key: &Secret,
         connection_secret: &Secret,
     ) -> Result<(), ConnectionError> {
-        self.take_turn(Side::Connector, Phase::Signature)?;
+        self.advance_phase(Side::Connector, Phase::Signature)?;
         self.begin_mode(session_key, connection_secret)
     }
 
@@ -56,7 +56,7 @@ impl Connection {
     /// # Errors
     /// Fails if called in the wrong state.
     pub fn auth_reply_more(&mut self, payload: &[u8]) -> Result<(), ConnectionError> {
-        self.take_turn(Side::Acceptor, Phase::Auth)?;
+        self.advance_phase(Side::Acceptor, Phase::Auth)?;
         self.write(Tag::AuthReplyMore, &payload)
     }
 
@@ -65,7 +65,7 @@ impl Connection {
     /// # Errors
     /// Fails if called in the wrong state.
     pub fn auth_bad_method(&mut self, refusal: &AuthBadMethod) -> Result<(), ConnectionError> {
-        self.take_turn(Side::Acceptor, Phase::Auth)?;
+        self.advance_phase(Side::Acceptor, Phase::Auth)?;
         self.first_request_seen = false;
         self.write(Tag::AuthBadMethod, refusal)
     }
@@ -82,14 +82,14 @@ impl Connection {
         session_key: &Secret,
         connection_secret: &Secret,
     ) -> Result<(), ConnectionError> {
-        self.take_turn(Side::Acceptor, Phase::Signature)?;
+        self.advance_phase(Side::Acceptor, Phase::Signature)?;
         self.global_id = global_id;
         self.mode = Some(mode);
         self.write(Tag::AuthDone, &AuthDone { global_id, mode: mode as u32, payload })?;
         self.begin_mode(session_key, connection_secret)
     }
 
-    fn take_turn(&mut self, side: Side, next: Phase) -> Result<(), ConnectionError> {
+    fn advance_phase(&mut self, side: Side, next: Phase) -> Result<(), ConnectionError> {
         if self.phase != Phase::Application || self.side != side {
             return Err(ConnectionError::OutOfTurn);
         }
@@ -106,10 +106,10 @@ impl Connection {
         let transcript = self.transcript.take().unwrap_or_default();
         if self.mode == Some(Mode::Secure) {
             let ciphers = CipherPair::new(connection_secret, self.side == Side::Connector)?;
-            self.reader.secure(ciphers.rx);
-            self.writer.secure(ciphers.tx);
+            self.reader.enable_encryption(ciphers.rx);
+            self.writer.enable_encryption(ciphers.tx);
         }
-        self.signature_due = crypto::signature(session_key, &transcript.sent);
+        self.expected_signature = crypto::signature(session_key, &transcript.sent);
         let signature_to_send = crypto::signature(session_key, &transcript.received);
         Ok(self.writer.write(Tag::AuthSignature, [&signature_to_send, &[], &[], &[]], &mut self.out)?)
     }
