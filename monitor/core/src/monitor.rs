@@ -162,12 +162,12 @@ fn route(
             Ok(())
         }
         Event::GlobalIdRequested { request } => {
-            operations.global_id_wanted(cx, request);
+            operations.request_global_id(cx, request);
             Ok(())
         }
         Event::Admin { request, command } => operations.admin(cx, request, command),
         Event::Disk(disk) => {
-            operations.disk(cx, disk);
+            operations.set_disk_usage(cx, disk);
             consensus.set_disk_full(cx, operations.is_disk_full())
         }
         Event::Settings(config) => {
@@ -187,7 +187,7 @@ fn route_peer(
     message: Envelope,
     parsed: Option<Box<Parsed>>,
 ) -> Result<(), Halt> {
-    operations.note_lease_ack(cx, peer, &message.message);
+    operations.record_lease_ack_features(cx, peer, &message.message);
     let Some(message) = consensus.handle_peer(cx, peer, message)? else { return Ok(()) };
     if let Some(message) = operations.peer_message(cx, peer, message, parsed)? {
         cx.out.log(
@@ -211,7 +211,7 @@ fn run_until_idle(
         for outcome in outcomes {
             apply(cx, consensus, operations, proposed, outcome)?;
         }
-        if operations.wants_read() {
+        if operations.needs_read() {
             let id = consensus.request_read(cx)?;
             operations.read_requested(id);
             busy = true;
@@ -226,10 +226,10 @@ fn run_until_idle(
         if consensus.can_propose() {
             let last = consensus.last_committed().0;
             let lag = |(name, has): (&str, Version)| (name.to_owned(), last.saturating_sub(has.0));
-            operations.note_followers(consensus.following_learners().map(lag).collect());
+            operations.set_follower_lags(consensus.following_learners().map(lag).collect());
         }
         if consensus.can_propose()
-            && !operations.gathers(cx.now)
+            && !operations.should_delay_batch(cx.now)
             && let Some(value) = operations.take_proposal(cx)?
         {
             *proposed = true;
@@ -237,11 +237,11 @@ fn run_until_idle(
             busy = true;
         }
         // A prepared operation may need a confirmed read or a consensus command instead of a value.
-        busy |= operations.wants_read() || operations.has_consensus_commands();
+        busy |= operations.needs_read() || operations.has_consensus_commands();
         if !busy {
             operations.publish(cx, consensus);
             if consensus.is_leaving() {
-                consensus.set_replies_pending(operations.owes_answers())?;
+                consensus.set_replies_pending(operations.has_pending_forwards())?;
             }
             return Ok(());
         }

@@ -15,7 +15,7 @@
 //! whether that value was committed (`propose.rs`).
 
 mod admin;
-mod answer;
+mod reply;
 mod audit;
 mod bundle;
 mod client;
@@ -23,17 +23,17 @@ mod daemon_watch;
 mod digest;
 mod failure_reports;
 mod forward;
-mod gather;
-mod held;
-mod history;
+mod batch_delay;
+mod pending_bytes;
+mod op_history;
 mod mgr_client;
 mod mgr_proxy;
 mod mon_status;
-mod narrate;
+mod command_trace;
 mod operation;
 mod overview;
 mod pacing;
-mod patience;
+mod quorum_timeout;
 mod peer;
 mod propose;
 mod publish;
@@ -43,7 +43,7 @@ mod scores;
 mod submit;
 mod subscribe;
 mod tell;
-mod understand;
+mod parse_and_authorize;
 
 #[cfg(test)]
 mod tests;
@@ -59,7 +59,7 @@ use mon_types::kv::KvRead;
 use mon_types::monmap::MonMap;
 
 pub(crate) use self::digest::SUBSCRIPTION as DIGEST_SUBSCRIPTION;
-use self::held::Held;
+use self::pending_bytes::PendingBytes;
 use self::operation::{Operation, Origin};
 use crate::bug::{self, Bug};
 use crate::command::table::Table;
@@ -95,7 +95,7 @@ pub struct Operations {
     table: &'static Table,
     /// On the leader: writes that wait for the next value, in order.
     queue: VecDeque<Operation>,
-    gather: gather::Gather,
+    batch_delay: batch_delay::BatchDelay,
     pacer: pacing::Pacer,
     daemon_watch: daemon_watch::DaemonWatch,
     failure_reports: failure_reports::FailureReports,
@@ -105,11 +105,11 @@ pub struct Operations {
     unproposed: Option<propose::Unproposed>,
     /// Values that were in flight when the quorum was lost. Whether they were committed is not known yet.
     uncertain: Vec<propose::InFlight>,
-    highest: reply_cache::Highest,
+    highest_tids: reply_cache::HighestTids,
     reads: read::Reads,
     /// Input bytes of all pending operations.
-    held: Held,
-    history: history::History,
+    pending_bytes: PendingBytes,
+    history: op_history::OpHistory,
     /// On a peon: operations that were forwarded to the leader, by their forward tid.
     forwarded: BTreeMap<u64, Box<Operation>>,
     forward_counter: u64,
@@ -150,7 +150,7 @@ impl Operations {
             state,
             table: Table::for_release(identity.release),
             queue: VecDeque::new(),
-            gather: gather::Gather::default(),
+            batch_delay: batch_delay::BatchDelay::default(),
             pacer: pacing::Pacer::default(),
             daemon_watch: daemon_watch::DaemonWatch::default(),
             failure_reports: failure_reports::FailureReports::default(),
@@ -158,10 +158,10 @@ impl Operations {
             in_flight: None,
             unproposed: None,
             uncertain: Vec::new(),
-            highest: reply_cache::Highest::default(),
+            highest_tids: reply_cache::HighestTids::default(),
             reads: read::Reads::default(),
-            held: Held::default(),
-            history: history::History::default(),
+            pending_bytes: PendingBytes::default(),
+            history: op_history::OpHistory::default(),
             forwarded: BTreeMap::new(),
             forward_counter: 0,
             waiting: VecDeque::new(),
@@ -216,7 +216,7 @@ impl Operations {
         }
         if self.in_flight.is_none() || self.unproposed.is_some() {
             // The value was not proposed by these operations.
-            self.highest.forget();
+            self.highest_tids.clear();
         }
         self.abandon_overtaken_value(cx);
         if changed.contains(&Mgr::NAME) || changed.contains(&Fs::NAME) {
@@ -234,11 +234,11 @@ impl Operations {
         // Config masks depend on the CRUSH map.
         let follows_crush = |service: &str| service == ConfigDb::NAME && changed.contains(&Osd::NAME);
         self.notify_subscribers(cx, |service| changed.contains(&service) || follows_crush(service))?;
-        if changed.contains(&Osd::NAME) { self.tell_an_osd(cx) } else { Ok(()) }
+        if changed.contains(&Osd::NAME) { self.share_map_with_one_osd(cx) } else { Ok(()) }
     }
 
     /// Records which learners follow this leader, and how many committed values each lacks.
-    pub fn note_followers(&mut self, followers: BTreeMap<String, u64>) {
+    pub fn set_follower_lags(&mut self, followers: BTreeMap<String, u64>) {
         self.state.live.monmap.followers = followers;
     }
 
@@ -281,9 +281,9 @@ impl Operations {
     pub fn quorum_formed(&mut self, cx: &mut Cx<'_>, view: &QuorumView) -> Result<(), Halt> {
         self.count(if view.is_leader { "election_win" } else { "election_lose" });
         self.state.quorum_formed(cx, view);
-        self.highest.forget();
+        self.highest_tids.clear();
         if !self.uncertain.is_empty() || auth::needs_read(&self.state.live) {
-            self.reads.ask_about_uncertain();
+            self.reads.check_uncertain();
         }
         self.resume_forwarded(cx);
         for operation in std::mem::take(&mut self.queue).into_iter().chain(std::mem::take(&mut self.waiting))
@@ -327,7 +327,7 @@ impl Operations {
     pub fn tick(&mut self, cx: &mut Cx<'_>) {
         self.release_paced(cx.now.mono);
         // The batch delay must expire even when nothing can be proposed.
-        self.gathers(cx.now);
+        self.should_delay_batch(cx.now);
         self.tick_mgr(cx);
         if cx.now.mono < self.next_tick {
             return;
@@ -338,10 +338,10 @@ impl Operations {
             self.close_session(cx, session);
         }
         self.drop_abandoned_mgr_commands(cx);
-        self.send_home(cx);
+        self.close_misplaced_osd_sessions(cx);
         match self.state.quorum {
             Some(_) => self.state.upkeep_due = true,
-            None => self.give_up_waiting(cx),
+            None => self.expire_waiting_operations(cx),
         }
         self.watch_daemons(cx);
         self.trim_failure_reports();
@@ -364,7 +364,7 @@ impl Operations {
     pub fn next_deadline(&self) -> Option<Duration> {
         [
             Some(self.next_tick),
-            self.gather.deadline(self.queue.len()),
+            self.batch_delay.deadline(self.queue.len()),
             self.pacer.deadline(),
             self.next_backlog,
             self.mgr.deadline(),
@@ -376,15 +376,15 @@ impl Operations {
 
     /// Returns whether the next value should wait for more writes, until [`Operations::next_deadline`] at the
     /// latest.
-    pub fn gathers(&mut self, now: Now) -> bool {
-        self.gather.waits(now.mono, self.queue.len())
+    pub fn should_delay_batch(&mut self, now: Now) -> bool {
+        self.batch_delay.should_wait(now.mono, self.queue.len())
     }
 
-    pub fn disk(&mut self, cx: &mut Cx<'_>, disk: DiskUse) {
+    pub fn set_disk_usage(&mut self, cx: &mut Cx<'_>, disk: DiskUse) {
         health::measured_disk(&mut self.state.here(cx), disk);
     }
 
-    pub fn global_id_wanted(&mut self, cx: &mut Cx<'_>, request: RequestId) {
+    pub fn request_global_id(&mut self, cx: &mut Cx<'_>, request: RequestId) {
         auth::global_id_wanted(&mut self.state.here(cx), request);
     }
 
@@ -398,7 +398,7 @@ impl Operations {
         std::mem::take(&mut self.consensus_commands)
     }
 
-    fn we_lead(&self) -> bool {
+    fn is_leader(&self) -> bool {
         self.state.we_lead()
     }
 

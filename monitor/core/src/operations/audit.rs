@@ -39,7 +39,7 @@ pub(super) struct Audited<'a> {
     from: Sender<'a>,
     command: Cow<'a, str>,
     /// Whether only the `finished` line is logged. ceph-mon does the same for these commands, which are frequent.
-    only_the_end: bool,
+    finished_only: bool,
 }
 
 impl<'a> Audited<'a> {
@@ -51,10 +51,10 @@ impl<'a> Audited<'a> {
         Some(Self {
             from: Sender(&operation.requester),
             command: operation
-                .shown
+                .redacted
                 .as_deref()
-                .map_or_else(|| shown(call, &message.cmd.concat()).into(), Cow::from),
-            only_the_end: call.command.is_frequent,
+                .map_or_else(|| redact(call, &message.cmd.concat()).into(), Cow::from),
+            finished_only: call.command.is_frequent,
         })
     }
 
@@ -75,25 +75,25 @@ fn line(release: Release, from: &Sender<'_>, command: &str, outcome: &str) -> St
 impl Operations {
     /// Logs a command that the leader has prepared. The entries are committed in the same value as its changes.
     pub(super) fn audit(&mut self, cx: &mut Cx<'_>, operation: &Operation, changed: bool) {
-        if !changed && reveals(operation) {
+        if !changed && reveals_secrets(operation) {
             return self.audit_read(cx, operation);
         }
         let Some(audited) = Audited::of(operation) else { return };
-        if !audited.only_the_end {
+        if !audited.finished_only {
             let text = audited.dispatched(self.state.identity.release);
-            self.note_in_audit(cx, text);
+            self.write_audit_entry(cx, text);
         }
         if changed {
             let mut text = String::with_capacity(LINE_BYTES + audited.command.len());
             // Writing to a string does not fail.
             let _ = write!(text, "{} cmd='[{}]': finished", audited.from, audited.command);
-            self.note_in_audit(cx, text);
+            self.write_audit_entry(cx, text);
         }
     }
 
     /// Logs a command that changes nothing, if its reply contains secrets.
     pub(super) fn audit_read(&mut self, cx: &mut Cx<'_>, operation: &Operation) {
-        if reveals(operation)
+        if reveals_secrets(operation)
             && let Some(audited) = Audited::of(operation)
         {
             let text = audited.dispatched(self.state.identity.release);
@@ -103,7 +103,7 @@ impl Operations {
 
     /// Logs an admin socket or `tell` command that changes this monitor. Arguments are omitted, because they may be
     /// secret, as option values are.
-    pub(super) fn audit_told(&mut self, cx: &mut Cx<'_>, asker: ReplyTarget, words: &str) {
+    pub(super) fn audit_socket_command(&mut self, cx: &mut Cx<'_>, asker: ReplyTarget, words: &str) {
         let from = match asker {
             ReplyTarget::Request(_) => "from='admin socket' entity='admin socket'".to_owned(),
             ReplyTarget::Client { session, .. } => match self.state.sessions.find(session) {
@@ -167,12 +167,12 @@ impl Operations {
     ) {
         let mut arguments = sent.to_json();
         arguments.retain(|name, _| name == "prefix" || is_shown(name));
-        let command = shown_object(&arguments);
+        let command = format_redacted(&arguments);
         let text = line(self.state.identity.release, &Sender(requester), &command, " access denied");
         log::report_audit(&mut self.state.here(cx), priority, text);
     }
 
-    fn note_in_audit(&mut self, cx: &Cx<'_>, text: String) {
+    fn write_audit_entry(&mut self, cx: &Cx<'_>, text: String) {
         log::write_lazily(&mut self.state.round(cx), Priority::INFO, CHANNEL_AUDIT, text);
     }
 }
@@ -187,40 +187,40 @@ impl fmt::Display for Sender<'_> {
     }
 }
 
-fn reveals(operation: &Operation) -> bool {
+fn reveals_secrets(operation: &Operation) -> bool {
     operation.call.as_ref().is_some_and(|call| call.command.reveals)
 }
 
 /// Formats a command for logs: the arguments in its signature, in the client's order, without secrets, and
 /// truncated.
-pub(super) fn shown(call: &Call, sent: &str) -> String {
-    RawCommand::parse(sent).map(|sent| shown_parsed(call, &sent)).unwrap_or_default()
+pub(super) fn redact(call: &Call, sent: &str) -> String {
+    RawCommand::parse(sent).map(|sent| redact_parsed(call, &sent)).unwrap_or_default()
 }
 
 /// Like `redact`, for a command that is already parsed.
-pub(super) fn shown_parsed(call: &Call, sent: &RawCommand) -> String {
-    shortened(format::spaced(&Shown { call, sent }))
+pub(super) fn redact_parsed(call: &Call, sent: &RawCommand) -> String {
+    truncate_command(format::spaced(&Redacted { call, sent }))
 }
 
 /// Formats and truncates a command whose secrets were already removed.
-pub(super) fn shown_object(command: &Map<String, Value>) -> String {
-    shortened(format::spaced(command))
+pub(super) fn format_redacted(command: &Map<String, Value>) -> String {
+    truncate_command(format::spaced(command))
 }
 
-fn shortened(mut text: String) -> String {
-    if text.len() > SHOWN_MAX {
-        text.truncate(text.floor_char_boundary(SHOWN_MAX));
+fn truncate_command(mut text: String) -> String {
+    if text.len() > COMMAND_BYTES_MAX {
+        text.truncate(text.floor_char_boundary(COMMAND_BYTES_MAX));
         text.push_str("...");
     }
     text
 }
 
-struct Shown<'a> {
+struct Redacted<'a> {
     call: &'a Call,
     sent: &'a RawCommand,
 }
 
-impl Serialize for Shown<'_> {
+impl Serialize for Redacted<'_> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let Call { command, arguments, .. } = self.call;
         serializer.collect_map(self.sent.iter().filter(|(name, _)| {
@@ -233,7 +233,7 @@ impl Serialize for Shown<'_> {
 /// Typical length in bytes of a line, excluding its command.
 const LINE_BYTES: usize = 128;
 /// Maximum number of bytes of a command that are logged.
-const SHOWN_MAX: usize = 1024;
+const COMMAND_BYTES_MAX: usize = 1024;
 
 #[cfg(test)]
 mod tests {
@@ -246,7 +246,7 @@ mod tests {
         let (desc, arguments) = Table::for_release(Release::Tentacle).validate(sent).unwrap();
         let command = find(&desc.signature.prefix()).unwrap();
         let requester = Requester::own().into();
-        shown(&Call { command, arguments, input: Default::default(), requester }, sent)
+        redact(&Call { command, arguments, input: Default::default(), requester }, sent)
     }
 
     #[test]
@@ -273,6 +273,6 @@ mod tests {
     fn long_commands_are_truncated() {
         let sent = format!(r#"{{"prefix":"log","logtext":["{}"]}}"#, "ä".repeat(2000));
         let text = show(&sent);
-        assert!(text.len() <= SHOWN_MAX + 3 && text.ends_with("ä..."), "{}", text.len());
+        assert!(text.len() <= COMMAND_BYTES_MAX + 3 && text.ends_with("ä..."), "{}", text.len());
     }
 }

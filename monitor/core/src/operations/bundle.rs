@@ -23,9 +23,9 @@ impl Operations {
     pub(super) fn deliver_all(&mut self, cx: &mut Cx<'_>, answers: Vec<(Operation, Answer)>) {
         let mut bundles = BTreeMap::<AddrVec, Bundle>::new();
         for (operation, answer) in answers {
-            self.note_end(cx, &operation, &answer);
+            self.record_completion(cx, &operation, &answer);
             match (&operation.origin, answer) {
-                (Origin::Peer { addrs, tid, takes_bundles: true }, Answer::Command(reply))
+                (Origin::Peer { addrs, tid, accepts_bundles: true }, Answer::Command(reply))
                     if reply.output.is_empty() && reply.message.len() <= TEXT_BYTES_MAX =>
                 {
                     let answer = Bundled { session_mon_tid: *tid, code: reply.code, message: reply.message };
@@ -37,7 +37,7 @@ impl Operations {
                     {
                         cx.out.send(addrs, earlier, None);
                     }
-                    self.send_answer(cx, &operation, answer);
+                    self.send_reply(cx, &operation, answer);
                 }
             }
         }
@@ -45,7 +45,7 @@ impl Operations {
     }
 
     /// On a peon: handles a bundle of the leader's replies.
-    pub(super) fn take_bundle(&mut self, cx: &mut Cx<'_>, bundle: Bundle) {
+    pub(super) fn handle_bundle(&mut self, cx: &mut Cx<'_>, bundle: Bundle) {
         for Bundled { session_mon_tid, code, message } in bundle.answers {
             if let Some(operation) = self.take_forwarded(session_mon_tid) {
                 let reply = CommandReply { code, message, ..CommandReply::default() };

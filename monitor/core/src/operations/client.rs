@@ -27,7 +27,7 @@ const UNHANDLED_WARNINGS_MAX: usize = 100;
 impl Operations {
     pub fn client_opened(&mut self, cx: &mut Cx<'_>, session: SessionId, client: ClientInfo) {
         let is_full = self.state.sessions.count() >= self.state.settings.sessions_max;
-        if is_full || osd_of(&client.entity).is_some_and(|osd| self.osds_elsewhere(cx).contains(&osd)) {
+        if is_full || osd_of(&client.entity).is_some_and(|osd| self.misplaced_osds(cx).contains(&osd)) {
             cx.out.push(Effect::CloseSession { session });
             return;
         }
@@ -65,8 +65,8 @@ impl Operations {
     }
 
     /// Closes the sessions of OSDs that belong to other monitors. The OSDs find those monitors by themselves.
-    pub(super) fn send_home(&mut self, cx: &mut Cx<'_>) {
-        let elsewhere = self.osds_elsewhere(cx);
+    pub(super) fn close_misplaced_osd_sessions(&mut self, cx: &mut Cx<'_>) {
+        let elsewhere = self.misplaced_osds(cx);
         if elsewhere.is_empty() {
             return;
         }
@@ -79,7 +79,7 @@ impl Operations {
         }
     }
 
-    fn osds_elsewhere(&self, cx: &Cx<'_>) -> BTreeSet<OsdId> {
+    fn misplaced_osds(&self, cx: &Cx<'_>) -> BTreeSet<OsdId> {
         osd::osds_elsewhere(&self.state.read(cx).view)
     }
 
@@ -137,7 +137,7 @@ impl Operations {
             message if is_operation(&message) => {
                 found.operations += 1;
                 if let (Message::OsdFailure(report), EntityType::Osd) = (&message, requester.entity.kind) {
-                    self.note_failure_report(cx.now.mono, session, report);
+                    self.record_failure_report(cx.now.mono, session, report);
                 }
                 let origin = Origin::Client(session);
                 return self.begin(cx, Operation::new(origin, requester, tid, message, cx.now.mono), parsed);

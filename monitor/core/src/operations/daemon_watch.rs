@@ -32,16 +32,16 @@ use crate::service::{fs, mgr};
 
 /// The probe interval for a running daemon, and the time for which a successful probe stays valid.
 const WATCH_INTERVAL: Duration = Duration::from_secs(20);
-const REACHED_VALID: Duration = Duration::from_secs(45);
+const REACHED_TTL: Duration = Duration::from_secs(45);
 /// The connections of all members must be refused within this time.
-const REFUSAL_VALID: Duration = Duration::from_secs(3);
+const REFUSAL_TTL: Duration = Duration::from_secs(3);
 /// A session that closed this recently is announced again to a new quorum.
-const LOST_VALID: Duration = Duration::from_secs(10);
+const LOST_TTL: Duration = Duration::from_secs(10);
 
 /// Probe state, keyed by the daemon's global ID. Only daemons in a map are tracked.
 #[derive(Debug, Default)]
 pub(super) struct DaemonWatch {
-    sessions: BTreeMap<SessionId, Local>,
+    sessions: BTreeMap<SessionId, DaemonSession>,
     /// Daemons whose session with any monitor has closed.
     lost: BTreeMap<GlobalId, (AddrVec, Duration)>,
     /// The time of this monitor's last successful connection to each daemon.
@@ -52,7 +52,7 @@ pub(super) struct DaemonWatch {
 
 /// The session of a manager or MDS with this monitor.
 #[derive(Debug, Clone, Copy)]
-struct Local {
+struct DaemonSession {
     gid: GlobalId,
     ip: IpAddr,
     next_watch: Duration,
@@ -61,7 +61,7 @@ struct Local {
 impl DaemonWatch {
     pub(super) fn opened(&mut self, session: SessionId, client: &Requester) {
         if let (EntityType::Mgr | EntityType::Mds, Some(ip)) = (client.entity.kind, client.ip()) {
-            self.sessions.insert(session, Local { gid: client.global_id, ip, next_watch: Duration::ZERO });
+            self.sessions.insert(session, DaemonSession { gid: client.global_id, ip, next_watch: Duration::ZERO });
             self.lost.remove(&client.global_id);
         }
     }
@@ -72,9 +72,9 @@ impl Operations {
     pub(super) fn watch_daemons(&mut self, cx: &mut Cx<'_>) {
         let now = cx.now.mono;
         let watch = &mut self.daemon_watch;
-        watch.lost.retain(|_, (_, at)| now < *at + LOST_VALID);
-        watch.reached.retain(|_, (_, at)| now < *at + REACHED_VALID);
-        watch.refusals.retain(|_, members| members.values().any(|at| now < *at + REFUSAL_VALID));
+        watch.lost.retain(|_, (_, at)| now < *at + LOST_TTL);
+        watch.reached.retain(|_, (_, at)| now < *at + REACHED_TTL);
+        watch.refusals.retain(|_, members| members.values().any(|at| now < *at + REFUSAL_TTL));
         if self.watching_quorum().is_none() {
             return;
         }
@@ -110,7 +110,7 @@ impl Operations {
     }
 
     /// Handles a probe message from another monitor, or from this one.
-    pub(super) fn take_daemon_probe(&mut self, cx: &mut Cx<'_>, from: Option<Rank>, probe: DaemonProbe) {
+    pub(super) fn handle_daemon_probe(&mut self, cx: &mut Cx<'_>, from: Option<Rank>, probe: DaemonProbe) {
         if !self.state.option(opt::MON_FAST_FAILOVER) {
             return;
         }
@@ -147,7 +147,7 @@ impl Operations {
         }
         let reached = self.daemon_watch.reached.get(&probe.gid);
         let was_reached = reached
-            .is_some_and(|(addrs, at)| *addrs == probe.addrs && now < *at + REACHED_VALID)
+            .is_some_and(|(addrs, at)| *addrs == probe.addrs && now < *at + REACHED_TTL)
             || bug::is_on(Bug::FirewallProvesDeath);
         let Some(quorum) = self.watching_quorum().filter(|_| was_reached && probe.op == DaemonProbeOp::Lost)
         else {
@@ -155,7 +155,7 @@ impl Operations {
         };
         let gone = DaemonProbe { op: DaemonProbeOp::Gone, ..probe };
         match quorum.is_leader {
-            true => self.take_daemon_probe(cx, Some(quorum.leader), gone),
+            true => self.handle_daemon_probe(cx, Some(quorum.leader), gone),
             false => cx.out.send(&quorum.leader_addrs, gone, None),
         }
     }
@@ -164,7 +164,7 @@ impl Operations {
         let Some(quorum) = self.watching_quorum().filter(|quorum| quorum.is_leader) else { return };
         let refusals = self.daemon_watch.refusals.get(&gid).into_iter().flatten();
         let refused: BTreeSet<Rank> =
-            refusals.filter(|(_, at)| cx.now.mono < **at + REFUSAL_VALID).map(|(rank, _)| *rank).collect();
+            refusals.filter(|(_, at)| cx.now.mono < **at + REFUSAL_TTL).map(|(rank, _)| *rank).collect();
         if !refused.is_superset(&quorum.members) && !bug::is_on(Bug::OneRefusalProvesDeath) {
             return;
         }
@@ -193,7 +193,7 @@ impl Operations {
                 cx.out.send(&info.addrs, probe.clone(), None);
             }
         }
-        self.take_daemon_probe(cx, me, probe);
+        self.handle_daemon_probe(cx, me, probe);
     }
 
     /// Returns the quorum if fast failover applies. Returns `None` in a quorum with ceph-mon, which does not
@@ -207,7 +207,7 @@ impl Operations {
 
     /// Returns the daemon's addresses only if they are on the session's source host: a daemon must not be able to
     /// direct monitors to other hosts.
-    fn probed_addrs(&self, local: &Local) -> Option<AddrVec> {
+    fn probed_addrs(&self, local: &DaemonSession) -> Option<AddrVec> {
         let addrs = self.addrs_in_map(local.gid).filter(|addrs| !addrs.is_blank())?;
         let mut ips = addrs.0.iter().map(|addr| addr.socket.map(|socket| socket.ip().to_canonical()));
         ips.all(|ip| ip == Some(local.ip.to_canonical())).then(|| addrs.clone())

@@ -21,10 +21,10 @@ use crate::event::SessionId;
 pub(super) struct FailureReports(BTreeMap<(SessionId, OsdId), (MOSDFailure, Duration)>);
 
 impl Operations {
-    pub(super) fn note_failure_report(&mut self, now: Duration, session: SessionId, report: &MOSDFailure) {
+    pub(super) fn record_failure_report(&mut self, now: Duration, session: SessionId, report: &MOSDFailure) {
         let key = (session, report.target);
         // An immediate report is decided by the first leader that receives it.
-        if report.flags == FailureFlags::FAILED && is_open(self.osdmap(), report) {
+        if report.flags == FailureFlags::FAILED && is_target_up(self.osdmap(), report) {
             self.failure_reports.0.insert(key, (report.clone(), now));
         } else {
             self.failure_reports.0.remove(&key);
@@ -35,7 +35,7 @@ impl Operations {
     pub(super) fn trim_failure_reports(&mut self) {
         let (sessions, map) = (&self.state.sessions, &self.state.maps.osd.map);
         let reports = &mut self.failure_reports.0;
-        reports.retain(|(session, _), (report, _)| sessions.find(*session).is_some() && is_open(map, report));
+        reports.retain(|(session, _), (report, _)| sessions.find(*session).is_some() && is_target_up(map, report));
     }
 
     pub(super) fn resend_failure_reports(&mut self, cx: &mut Cx<'_>) {
@@ -55,7 +55,7 @@ impl Operations {
 }
 
 /// Returns whether the OSD process that the report is about is still up.
-fn is_open(map: &OsdMap, report: &MOSDFailure) -> bool {
+fn is_target_up(map: &OsdMap, report: &MOSDFailure) -> bool {
     map.osd(report.target).is_some_and(|osd| {
         osd.is_up() && osd.addrs.client == report.target_addrs && osd.info.up_from <= report.epoch
     })

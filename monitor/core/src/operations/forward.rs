@@ -29,17 +29,17 @@ use crate::service::request::{Answer, Requester};
 
 impl Operations {
     pub(super) fn forward(&mut self, cx: &mut Cx<'_>, mut operation: Operation) {
-        if operation.forwarded == 0 {
+        if operation.forward_tid == 0 {
             if self.forward_counter == 0 {
                 // Random rather than time-based: a process that restarts within a second, or with its clock set
                 // back, must not reuse the tids of its predecessor, whose results are still cached.
                 self.forward_counter = u64::from(self.state.rng.next_u32()) << 32;
             }
             self.forward_counter += 1;
-            operation.forwarded = self.forward_counter;
+            operation.forward_tid = self.forward_counter;
         }
         self.send_forward(cx, &operation);
-        self.forwarded.insert(operation.forwarded, operation.into());
+        self.forwarded.insert(operation.forward_tid, operation.into());
     }
 
     fn send_forward(&self, cx: &mut Cx<'_>, operation: &Operation) {
@@ -53,7 +53,7 @@ impl Operations {
         };
         let kind = if requester.socket.is_some() { AddrType::Any } else { AddrType::None };
         let forward = MForward {
-            tid: operation.forwarded,
+            tid: operation.forward_tid,
             client_type: requester.entity.kind as u8,
             client_addrs: requester.addrs.clone(),
             client_socket_addr: EntityAddr { kind, nonce: 0, socket: requester.socket },
@@ -62,8 +62,8 @@ impl Operations {
             con_features: requester.features,
             entity_name: requester.entity.clone(),
         };
-        self.tell_of(cx, operation, || {
-            format!("forwarded to the leader at {} with tid {}", quorum.leader_addrs, operation.forwarded)
+        self.trace_command(cx, operation, || {
+            format!("forwarded to the leader at {} with tid {}", quorum.leader_addrs, operation.forward_tid)
         });
         cx.out.send(&quorum.leader_addrs, forward, None);
     }
@@ -77,8 +77,8 @@ impl Operations {
 
     /// Returns whether clients of this monitor wait for replies from the leader.
     #[must_use]
-    pub fn owes_answers(&self) -> bool {
-        self.forwarded.values().any(|operation| self.is_wanted(operation))
+    pub fn has_pending_forwards(&self) -> bool {
+        self.forwarded.values().any(|operation| self.has_waiting_requester(operation))
     }
 
     /// Handles a new session with another monitor. If that is the leader, forwarded operations or their replies may
@@ -92,14 +92,14 @@ impl Operations {
     }
 
     /// On the leader: handles an operation forwarded by a peon.
-    pub(super) fn take_forward(
+    pub(super) fn handle_forward(
         &mut self,
         cx: &mut Cx<'_>,
         from: &AddrVec,
         forward: MForward,
         parsed: Option<Box<Parsed>>,
     ) -> Result<(), Halt> {
-        if !self.we_lead() {
+        if !self.is_leader() {
             // The peon resends it once it knows the leader.
             return Ok(());
         }
@@ -128,12 +128,12 @@ impl Operations {
         };
         let Envelope { tid, message } = envelope;
         let takes_bundles = forward.message.seq == MForward::TAKES_BUNDLES;
-        let origin = Origin::Peer { addrs: from.clone(), tid: forward.tid, takes_bundles };
+        let origin = Origin::Peer { addrs: from.clone(), tid: forward.tid, accepts_bundles: takes_bundles };
         self.begin(cx, Operation::new(origin, Arc::new(requester), tid, message, cx.now.mono), parsed)
     }
 
     /// On a peon: handles the leader's reply.
-    pub(super) fn take_route(&mut self, cx: &mut Cx<'_>, route: MRoute) {
+    pub(super) fn handle_route(&mut self, cx: &mut Cx<'_>, route: MRoute) {
         let Some(operation) = self.take_forwarded(route.session_mon_tid) else { return };
         if route.message.is_none() && route.send_osdmap_first > 0 {
             // Wait for a confirmed read, because the map for the reply may not be in the local store yet.

@@ -15,7 +15,7 @@ use serde_json::Value;
 use super::mgr_client::emit;
 use super::operation::{Operation, Origin};
 use super::submit::OPERATION_BYTES;
-use super::understand::denied;
+use super::parse_and_authorize::denied;
 use super::{Operations, audit};
 use crate::command::parsed::Parsed;
 use crate::command::table::Flags;
@@ -47,8 +47,8 @@ pub(super) struct MgrCall {
     /// differently.
     text: String,
     /// The redacted command, for the audit log and `ops`.
-    shown: String,
-    only_reads: bool,
+    redacted: String,
+    is_read_only: bool,
 }
 
 /// Maximum number of pending commands; fewer than a connection can queue.
@@ -114,8 +114,8 @@ impl Operations {
         arguments.retain(|argument, _| argument == "prefix" || is_public(argument));
         Some(Ok(MgrCall {
             text,
-            shown: audit::shown_object(&arguments),
-            only_reads: !letters.contains(['w', 'x']),
+            redacted: audit::format_redacted(&arguments),
+            is_read_only: !letters.contains(['w', 'x']),
         }))
     }
 
@@ -126,11 +126,11 @@ impl Operations {
     }
 
     pub(super) fn proxy_to_mgr(&mut self, cx: &mut Cx<'_>, mut operation: Operation, call: MgrCall) {
-        let MgrCall { text, shown, only_reads } = call;
+        let MgrCall { text, redacted: shown, is_read_only: only_reads } = call;
         if !only_reads {
             self.audit_proxied(cx, &operation.requester, &shown);
         }
-        operation.shown = Some(shown);
+        operation.redacted = Some(shown);
         let ratio = self.state.read(cx).option(opt::MON_MGR_PROXY_CLIENT_BYTES_RATIO);
         let bytes_max = (self.state.settings.operations_bytes_max as f64 * ratio) as usize;
         let bytes = OPERATION_BYTES + operation.size_bytes() + text.len();
@@ -141,7 +141,7 @@ impl Operations {
         if !self.can_wait_for_mgr(&operation) {
             return self.deliver(cx, &operation, no_manager());
         }
-        self.tell_of(cx, &operation, || "forwarded to the manager");
+        self.trace_command(cx, &operation, || "forwarded to the manager");
         let (proxied, proxy) = (Proxied { operation, text, bytes }, &mut self.mgr_proxy);
         proxy.last_tid += 1;
         if self.mgr.is_connected() {
@@ -179,7 +179,7 @@ impl Operations {
     /// waits.
     fn can_wait_for_mgr(&self, operation: &Operation) -> bool {
         match operation.origin {
-            Origin::Client(_) => self.is_wanted(operation),
+            Origin::Client(_) => self.has_waiting_requester(operation),
             Origin::Peer { .. } | Origin::Admin(_) => self.state.maps.mgr.map.available,
         }
     }

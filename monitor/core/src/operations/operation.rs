@@ -7,7 +7,7 @@ use mon_types::addr::AddrVec;
 use mon_types::encode::Encode;
 use mon_types::message::Message;
 
-use super::held::Hold;
+use super::pending_bytes::Reservation;
 use crate::event::{RequestId, SessionId};
 use crate::service::request::{Call, Requester};
 
@@ -20,7 +20,7 @@ pub(super) enum Origin {
     /// A client of this monitor.
     Client(SessionId),
     /// A client of another monitor, which forwarded the operation with its own tid.
-    Peer { addrs: AddrVec, tid: u64, takes_bundles: bool },
+    Peer { addrs: AddrVec, tid: u64, accepts_bundles: bool },
     /// The admin socket or the HTTP endpoint.
     Admin(RequestId),
 }
@@ -36,13 +36,13 @@ pub(super) struct Operation {
     /// The parsed command, if the message is one.
     pub(super) call: Option<Call>,
     /// The redacted command for logs, if it was formatted in advance.
-    pub(super) shown: Option<String>,
+    pub(super) redacted: Option<String>,
     /// Monotonic time of arrival.
     pub(super) arrived: Duration,
     /// The tid with which this monitor forwarded the operation; 0 if it did not.
-    pub(super) forwarded: u64,
+    pub(super) forward_tid: u64,
     /// The operation's share of the bytes of all pending operations.
-    pub(super) hold: Option<Hold>,
+    pub(super) reservation: Option<Reservation>,
 }
 
 impl Operation {
@@ -53,7 +53,7 @@ impl Operation {
         message: Message,
         arrived: Duration,
     ) -> Self {
-        Self { origin, requester, tid, message, call: None, shown: None, arrived, forwarded: 0, hold: None }
+        Self { origin, requester, tid, message, call: None, redacted: None, arrived, forward_tid: 0, reservation: None }
     }
 
     /// Returns the size of the input in bytes.

@@ -32,16 +32,16 @@ impl Operations {
     ) -> Result<Option<Envelope>, Halt> {
         let Envelope { tid, message } = envelope;
         match message {
-            Message::Forward(forward) => self.take_forward(cx, from, forward, parsed)?,
-            Message::Route(route) => self.take_route(cx, route),
-            Message::Bundle(bundle) => self.take_bundle(cx, bundle),
+            Message::Forward(forward) => self.handle_forward(cx, from, forward, parsed)?,
+            Message::Route(route) => self.handle_route(cx, route),
+            Message::Bundle(bundle) => self.handle_bundle(cx, bundle),
             Message::DaemonProbe(probe) => {
-                self.take_daemon_probe(cx, self.monmap().rank_of_addrs(from), probe)
+                self.handle_daemon_probe(cx, self.monmap().rank_of_addrs(from), probe)
             }
             // ceph-mon's responses to requests that this monitor does not send.
             Message::Subscribe(_) | Message::MonGetMap(_) => {}
             message if matches!(message, Message::MonCommand(_)) || handle_of(&message).is_some() => {
-                self.take_request(cx, from, tid, message);
+                self.handle_monitor_request(cx, from, tid, message);
             }
             message if self.state.hear(cx, from, &message) => {}
             other => return Ok(Some(other.with_tid(tid))),
@@ -51,7 +51,7 @@ impl Operations {
 
     /// Extracts the features of a peon's sessions from its lease acknowledgement, which is otherwise for the
     /// consensus.
-    pub fn note_lease_ack(&mut self, cx: &mut Cx<'_>, from: &AddrVec, message: &Message) {
+    pub fn record_lease_ack_features(&mut self, cx: &mut Cx<'_>, from: &AddrVec, message: &Message) {
         if let Message::Paxos(ack @ MMonPaxos { op: PaxosOp::LeaseAck, .. }) = message
             && let Ok(report) = FeatureMap::from_bytes(&ack.feature_map)
         {
@@ -65,7 +65,7 @@ impl Operations {
     }
 
     /// Handles a request that another monitor sends on its own behalf, with full caps.
-    fn take_request(&mut self, cx: &mut Cx<'_>, from: &AddrVec, tid: u64, message: Message) {
+    fn handle_monitor_request(&mut self, cx: &mut Cx<'_>, from: &AddrVec, tid: u64, message: Message) {
         let Some(quorum) = &self.state.quorum else { return };
         if !quorum.is_leader {
             let leader = quorum.leader_addrs.clone();
@@ -75,7 +75,7 @@ impl Operations {
             return;
         }
         // tid 0: no client waits for the reply.
-        let origin = Origin::Peer { addrs: from.clone(), tid: 0, takes_bundles: false };
+        let origin = Origin::Peer { addrs: from.clone(), tid: 0, accepts_bundles: false };
         let requester = Arc::new(Requester { addrs: from.clone(), ..Requester::own() });
         self.submit(cx, Operation::new(origin, requester, tid, message, cx.now.mono));
     }

@@ -51,7 +51,7 @@ impl Operations {
         // The next value would reuse the sequence number of a lost one, which would then look committed.
         let has_uncertain = self.uncertain.iter().any(|lost| !lost.waiters.is_empty());
         let nothing_waits = self.queue.is_empty() && !self.state.upkeep_due;
-        if !self.we_lead()
+        if !self.is_leader()
             || self.in_flight.is_some()
             || self.unproposed.is_some()
             || has_uncertain
@@ -60,7 +60,7 @@ impl Operations {
             return Ok(None);
         }
         let mut value = Transaction::new();
-        self.highest.limit();
+        self.highest_tids.enforce_limit();
         let mut cache = ReplyCache::open(cx.store, self.state.settings.results_kept_bytes)?;
         let waiters = self.prepare_queue(cx, &mut cache)?;
         self.charge_epoch(cx.now.mono);
@@ -68,7 +68,7 @@ impl Operations {
             self.state.upkeep(cx)?;
         }
         let packed_min = self.packed_min();
-        cache.close(cx.store, &mut self.highest, packed_min, &mut value)?;
+        cache.close(cx.store, &mut self.highest_tids, packed_min, &mut value)?;
         let rest = self.state.encode(cx, &mut value)?;
         if value.is_empty() {
             return Ok(None);
@@ -128,11 +128,11 @@ impl Operations {
         let (mut bytes, mut work) = (0, 0.0);
         while waiters.len() < operations_max && bytes < bytes_max && work < 1.0 {
             let Some(operation) = self.queue.pop_front() else { break };
-            if !self.is_wanted(&operation) {
+            if !self.has_waiting_requester(&operation) {
                 continue;
             }
-            let id = self.id_of(&operation);
-            if let Some(reply) = cache.find(cx.store, &mut self.highest, &id)? {
+            let id = self.command_id(&operation);
+            if let Some(reply) = cache.find(cx.store, &mut self.highest_tids, &id)? {
                 match waiters.is_empty() {
                     true => self.deliver(cx, &operation, Answer::Command(reply)),
                     // The result may belong to an operation of this round.
@@ -157,7 +157,7 @@ impl Operations {
             work +=
                 operation.call.as_ref().map_or(0.0, |call| osd::share_of_round(self.osdmap(), call.name()));
             self.audit(cx, &operation, matches!(prepared, Prepared::Changed(_)));
-            let is_kept = cache.keep(id, &prepared);
+            let is_kept = cache.record(id, &prepared);
             match prepared {
                 Prepared::Changed(answer) => waiters.push((operation, answer)),
                 // The reply may depend on a change of this round, or is itself stored by it.
@@ -179,7 +179,7 @@ impl Operations {
         let Some(call) = &operation.call else {
             return self.state.prepare(cx, &operation.requester, &operation.message);
         };
-        if let Some(reply) = self.no_space() {
+        if let Some(reply) = self.disk_full_reply() {
             return Ok(Prepared::unchanged(reply));
         }
         match call.command.run {
@@ -193,11 +193,11 @@ impl Operations {
     /// Returns whether this monitor would reject writes as the leader.
     #[must_use]
     pub fn is_disk_full(&self) -> bool {
-        self.no_space().is_some()
+        self.disk_full_reply().is_some()
     }
 
     /// Returns the reply that rejects every write while the leader's disk is nearly full.
-    fn no_space(&self) -> Option<CommandReply> {
+    fn disk_full_reply(&self) -> Option<CommandReply> {
         let disk = self.state.live.health.disk;
         let percent = disk.bytes_available.saturating_mul(100).checked_div(disk.bytes_total)?;
         let full = percent <= self.state.settings.disk_error_percent && !bug::is_on(Bug::FullDiskIgnored);
@@ -213,7 +213,7 @@ impl Operations {
         if let Some(in_flight) = self.in_flight.take() {
             // Count only commands: a reply does not prompt a daemon to send another message.
             let commands = in_flight.operations().filter(|operation| operation.call.is_some()).count();
-            self.gather.committed(cx.now.mono, commands, self.queue.len());
+            self.batch_delay.committed(cx.now.mono, commands, self.queue.len());
             self.deliver_all(cx, in_flight.waiters);
         }
     }

@@ -13,7 +13,7 @@ use crate::service::request::Answer;
 /// The operations that wait for a confirmed read.
 #[derive(Debug, Default)]
 pub(super) struct Reads {
-    fresh: Vec<Waiting>,
+    unrequested: Vec<Waiting>,
     requested: BTreeMap<ReadId, Vec<Waiting>>,
     /// The read whose reply a job is computing. Only one runs at a time, as each may take many megabytes.
     pub(super) computing: Option<Operation>,
@@ -33,24 +33,24 @@ enum Waiting {
 
 impl Reads {
     pub(super) fn query(&mut self, operation: Operation) {
-        self.fresh.push(Waiting::Query(Box::new(operation)));
+        self.unrequested.push(Waiting::Query(Box::new(operation)));
     }
 
     pub(super) fn answered(&mut self, operation: Operation, answer: Answer) {
-        self.fresh.push(Waiting::Answered(Box::new(operation), answer));
+        self.unrequested.push(Waiting::Answered(Box::new(operation), answer));
     }
 
-    pub(super) fn ask_about_uncertain(&mut self) {
-        self.fresh.push(Waiting::Uncertain);
+    pub(super) fn check_uncertain(&mut self) {
+        self.unrequested.push(Waiting::Uncertain);
     }
 
     pub(super) fn count(&self) -> usize {
-        self.fresh.len() + self.long.len() + self.requested.values().map(Vec::len).sum::<usize>()
+        self.unrequested.len() + self.long.len() + self.requested.values().map(Vec::len).sum::<usize>()
     }
 
     pub(super) fn operations(&self) -> impl Iterator<Item = &Operation> {
         let unconfirmed =
-            self.requested.values().flatten().chain(&self.fresh).filter_map(|waiting| match waiting {
+            self.requested.values().flatten().chain(&self.unrequested).filter_map(|waiting| match waiting {
                 Waiting::Query(operation) | Waiting::Answered(operation, _) => Some(&**operation),
                 Waiting::Uncertain => None,
             });
@@ -61,7 +61,7 @@ impl Reads {
     pub(super) fn take_all(&mut self) -> Vec<Operation> {
         let requested = std::mem::take(&mut self.requested).into_values().flatten();
         requested
-            .chain(std::mem::take(&mut self.fresh))
+            .chain(std::mem::take(&mut self.unrequested))
             .filter_map(|waiting| match waiting {
                 Waiting::Query(operation) | Waiting::Answered(operation, _) => Some(*operation),
                 Waiting::Uncertain => None,
@@ -75,15 +75,15 @@ impl Operations {
     /// Returns whether an operation waits for a read that was not requested yet. Before the first value there is no
     /// state to read, as in Ceph (`PaxosService::is_readable`).
     #[must_use]
-    pub fn wants_read(&self) -> bool {
+    pub fn needs_read(&self) -> bool {
         self.state.quorum.is_some()
-            && !self.reads.fresh.is_empty()
+            && !self.reads.unrequested.is_empty()
             && self.state.maps.monmap.versions.last.0 > 0
     }
 
     /// Records that a read was requested. It serves all operations that have arrived so far.
     pub fn read_requested(&mut self, id: ReadId) {
-        let fresh = std::mem::take(&mut self.reads.fresh);
+        let fresh = std::mem::take(&mut self.reads.unrequested);
         self.reads.requested.entry(id).or_default().extend(fresh);
     }
 

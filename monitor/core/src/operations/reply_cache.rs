@@ -8,9 +8,9 @@
 //! Operation IDs outlive the client, so their results are stored separately, where a flood of writes does not evict
 //! them.
 
-mod highest;
-mod named;
-mod numbered;
+mod highest_tids;
+mod by_operation_id;
+mod by_tid;
 mod packed;
 
 #[cfg(test)]
@@ -19,9 +19,9 @@ mod tests;
 use mon_types::kv::{KvRead, Transaction, format_key};
 use mon_types::message::Message;
 
-pub(super) use self::highest::Highest;
-use self::named::Name;
-use self::numbered::{Number, Segment};
+pub(super) use self::highest_tids::HighestTids;
+use self::by_operation_id::OperationId;
+use self::by_tid::{SenderTid, Segment};
 use super::Operations;
 use super::operation::{Operation, Origin};
 use crate::bug::{self, Bug};
@@ -31,24 +31,24 @@ use crate::service::request::{Answer, Errno, Prepared};
 /// Identifies a write, to recognise its duplicates.
 #[derive(Debug)]
 pub(super) struct CommandId {
-    number: Option<Number>,
-    name: Option<Name>,
+    tid: Option<SenderTid>,
+    operation_id: Option<OperationId>,
 }
 
 /// The results of the current round, with access to those in the store.
 #[derive(Debug)]
 pub(super) struct ReplyCache {
     segment: Segment,
-    numbered: Vec<(Number, CommandReply)>,
-    named: Vec<(Name, CommandReply)>,
+    by_tid: Vec<(SenderTid, CommandReply)>,
+    by_operation_id: Vec<(OperationId, CommandReply)>,
 }
 
 impl ReplyCache {
     pub(super) fn open(store: &dyn KvRead, segment_bytes_max: u64) -> Result<Self, Halt> {
         Ok(Self {
             segment: Segment::open(store, segment_bytes_max)?,
-            numbered: Vec::new(),
-            named: Vec::new(),
+            by_tid: Vec::new(),
+            by_operation_id: Vec::new(),
         })
     }
 
@@ -56,31 +56,31 @@ impl ReplyCache {
     pub(super) fn find(
         &self,
         store: &dyn KvRead,
-        highest: &mut Highest,
+        highest: &mut HighestTids,
         id: &CommandId,
     ) -> Result<Option<CommandReply>, Halt> {
-        if let Some(number) = id.number.as_ref().filter(|_| !bug::is_on(Bug::DoneAgain))
-            && let Some(reply) = self.find_numbered(store, highest, number)?
+        if let Some(number) = id.tid.as_ref().filter(|_| !bug::is_on(Bug::DoneAgain))
+            && let Some(reply) = self.find_by_tid(store, highest, number)?
         {
             return Ok(Some(reply));
         }
-        let Some(name) = id.name.as_ref().filter(|_| !bug::is_on(Bug::SameOperationTwice)) else {
+        let Some(name) = id.operation_id.as_ref().filter(|_| !bug::is_on(Bug::SameOperationTwice)) else {
             return Ok(None);
         };
-        let of_round = || self.named.iter().find(|(first, _)| first.id == name.id).cloned();
-        Ok(named::read(store, name)?.or_else(of_round).map(|first| name.answer(first)))
+        let of_round = || self.by_operation_id.iter().find(|(first, _)| first.id == name.id).cloned();
+        Ok(by_operation_id::read(store, name)?.or_else(of_round).map(|first| name.duplicate_reply(first)))
     }
 
-    fn find_numbered(
+    fn find_by_tid(
         &self,
         store: &dyn KvRead,
-        highest: &mut Highest,
-        number: &Number,
+        highest: &mut HighestTids,
+        number: &SenderTid,
     ) -> Result<Option<CommandReply>, Halt> {
-        let places = highest.note(store, &self.segment, number)?;
+        let places = highest.record(store, &self.segment, number)?;
         if places.packed
             && !bug::is_on(Bug::PackedResultsIgnored)
-            && let Some(found) = packed::up_to(store, &self.segment, &number.sender, number.tid)?
+            && let Some(found) = packed::find_up_to(store, &self.segment, &number.sender, number.tid)?
             && (found.tid, found.checksum) == (number.tid, number.checksum)
         {
             return Ok(Some(found.reply));
@@ -89,12 +89,12 @@ impl ReplyCache {
             return Ok(None);
         }
         let of_round =
-            || self.numbered.iter().find(|(known, _)| known == number).map(|(_, reply)| reply.clone());
+            || self.by_tid.iter().find(|(known, _)| known == number).map(|(_, reply)| reply.clone());
         Ok(self.segment.read(store, number)?.or_else(of_round))
     }
 
     /// Caches the result of a write if necessary. Returns whether it was cached.
-    pub(super) fn keep(&mut self, id: CommandId, prepared: &Prepared) -> bool {
+    pub(super) fn record(&mut self, id: CommandId, prepared: &Prepared) -> bool {
         let (Prepared::Changed(Answer::Command(reply)) | Prepared::Unchanged(Answer::Command(reply))) =
             prepared
         else {
@@ -103,13 +103,13 @@ impl ReplyCache {
         // A late duplicate of a rejected write might succeed, so rejections are cached too, unless the disk is
         // full.
         let is_forgotten = matches!(prepared, Prepared::Unchanged(_)) && bug::is_on(Bug::RefusalForgotten);
-        let number = id.number.filter(|_| reply.code != Errno::ENOSPC.code() && !is_forgotten);
+        let number = id.tid.filter(|_| reply.code != Errno::ENOSPC.code() && !is_forgotten);
         // A rejected command may be retried with the same operation ID. "Nothing to do" is cached: a late retry
         // might find something to do.
-        let name = id.name.filter(|_| reply.code == 0);
+        let name = id.operation_id.filter(|_| reply.code == 0);
         let is_kept = number.is_some() || name.is_some();
-        self.numbered.extend(number.map(|number| (number, reply.clone())));
-        self.named.extend(name.map(|name| (name, reply.clone())));
+        self.by_tid.extend(number.map(|number| (number, reply.clone())));
+        self.by_operation_id.extend(name.map(|name| (name, reply.clone())));
         is_kept
     }
 
@@ -117,35 +117,35 @@ impl ReplyCache {
     pub(super) fn close(
         mut self,
         store: &dyn KvRead,
-        highest: &mut Highest,
+        highest: &mut HighestTids,
         packed_min: usize,
         value: &mut Transaction,
     ) -> Result<(), Halt> {
-        let added = self.numbered.iter().map(|(number, reply)| Segment::size_bytes(number, reply)).sum();
-        let stripe = (self.numbered.len() >= packed_min).then(|| packed::stretch(&self.segment));
-        self.numbered.sort_unstable_by(|(a, _), (b, _)| a.cmp(b));
-        self.numbered.retain_mut(|(number, reply)| {
+        let added = self.by_tid.iter().map(|(number, reply)| Segment::size_bytes(number, reply)).sum();
+        let stripe = (self.by_tid.len() >= packed_min).then(|| packed::current_stripe(&self.segment));
+        self.by_tid.sort_unstable_by(|(a, _), (b, _)| a.cmp(b));
+        self.by_tid.retain_mut(|(number, reply)| {
             let is_first = stripe.and_then(|stripe| highest.pack(number, stripe));
             match is_first {
-                Some(true) => packed::note_first(&self.segment, number, value),
+                Some(true) => packed::record_first(&self.segment, number, value),
                 Some(false) => {}
                 None => self.segment.write(number, std::mem::take(reply), value),
             }
             is_first.is_some()
         });
-        if !self.numbered.is_empty() {
-            packed::write(&self.segment, &self.numbered, value);
+        if !self.by_tid.is_empty() {
+            packed::write(&self.segment, &self.by_tid, value);
         }
         if added > 0 {
             self.segment.close(added, value);
         }
-        Ok(named::write(store, &self.named, value)?)
+        Ok(by_operation_id::write(store, &self.by_operation_id, value)?)
     }
 }
 
 impl Operations {
-    pub(super) fn id_of(&self, operation: &Operation) -> CommandId {
-        CommandId { number: self.number_of(operation), name: operation.call.as_ref().and_then(Name::of) }
+    pub(super) fn command_id(&self, operation: &Operation) -> CommandId {
+        CommandId { tid: self.sender_tid(operation), operation_id: operation.call.as_ref().and_then(OperationId::of) }
     }
 
     /// Returns the minimum number of results in a value for them to be packed.
@@ -156,7 +156,7 @@ impl Operations {
 
     /// Returns the sender and tid of a command. Returns `None` while a ceph-mon is in the quorum: as the leader it
     /// would cache no results.
-    fn number_of(&self, operation: &Operation) -> Option<Number> {
+    fn sender_tid(&self, operation: &Operation) -> Option<SenderTid> {
         let Message::MonCommand(command) = &operation.message else { return None };
         if !self.state.quorum.as_ref().is_some_and(|quorum| quorum.all_moncluster) {
             return None;
@@ -168,13 +168,13 @@ impl Operations {
                 (format_key!("{}/{:x}", requester.entity, requester.global_id.0), operation.tid)
             }
             Origin::Peer { addrs, tid, .. } if *tid > 0 => (format_key!("{addrs}"), *tid),
-            Origin::Client(_) | Origin::Admin(_) if operation.forwarded > 0 => {
-                (format_key!("{}", self.state.identity.addrs), operation.forwarded)
+            Origin::Client(_) | Origin::Admin(_) if operation.forward_tid > 0 => {
+                (format_key!("{}", self.state.identity.addrs), operation.forward_tid)
             }
             Origin::Peer { .. } | Origin::Client(_) | Origin::Admin(_) => return None,
         };
         let words = command.cmd.iter().map(|word| word.as_bytes()).chain([&command.input[..]]);
         let checksum = words.fold(0, crc32c::crc32c_append);
-        Some(Number { sender, tid, checksum })
+        Some(SenderTid { sender, tid, checksum })
     }
 }

@@ -4,7 +4,7 @@ use mon_types::message::Message;
 
 use super::Operations;
 use super::operation::{Operation, Origin};
-use super::understand::Understood;
+use super::parse_and_authorize::Disposition;
 use crate::bug::{self, Bug};
 use crate::command::parsed::Parsed;
 use crate::cx::Cx;
@@ -19,17 +19,17 @@ impl Operations {
         mut operation: Operation,
         parsed: Option<Box<Parsed>>,
     ) -> Result<(), Halt> {
-        match self.understand(cx, &mut operation, parsed)? {
-            Understood::ForManager(call) => {
-                self.tell_came(cx, &operation);
+        match self.parse_and_authorize(cx, &mut operation, parsed)? {
+            Disposition::ForManager(call) => {
+                self.trace_received(cx, &operation);
                 self.proxy_to_mgr(cx, operation, call);
             }
-            Understood::Valid => {
-                self.tell_came(cx, &operation);
+            Disposition::Valid => {
+                self.trace_received(cx, &operation);
                 self.submit(cx, operation);
             }
-            Understood::Answered(answer) => {
-                self.tell_came(cx, &operation);
+            Disposition::Answered(answer) => {
+                self.trace_received(cx, &operation);
                 self.audit_denied(cx, &operation, &answer);
                 self.deliver(cx, &operation, answer);
             }
@@ -45,21 +45,21 @@ impl Operations {
             + self.forwarded.len()
             + self.reads.count();
         let is_over_limit =
-            waiting >= settings.operations_max || self.held.bytes() > settings.operations_bytes_max;
+            waiting >= settings.operations_max || self.pending_bytes.bytes() > settings.operations_bytes_max;
         if is_over_limit && let Origin::Client(session) = operation.origin {
-            self.tell_of(cx, &operation, || "dropped with its session: too many pending operations");
+            self.trace_command(cx, &operation, || "dropped with its session: too many pending operations");
             self.close_session(cx, session);
             return;
         }
-        if operation.hold.is_none() {
-            operation.hold = Some(self.held.hold(OPERATION_BYTES + operation.size_bytes()));
+        if operation.reservation.is_none() {
+            operation.reservation = Some(self.pending_bytes.reserve(OPERATION_BYTES + operation.size_bytes()));
         }
         let Some(quorum) = &self.state.quorum else {
-            self.tell_of(cx, &operation, || "waits for a quorum");
+            self.trace_command(cx, &operation, || "waits for a quorum");
             self.waiting.push_back(operation);
             return;
         };
-        match (only_reads(&operation), quorum.is_leader) {
+        match (is_read_only(&operation), quorum.is_leader) {
             (true, false) if operation.call.as_ref().is_some_and(|call| call.command.needs_leader) => {
                 self.forward(cx, operation);
             }
@@ -72,13 +72,13 @@ impl Operations {
 
     /// Resubmits an operation after a quorum change, if its requester still waits for the reply.
     pub(super) fn resubmit(&mut self, cx: &mut Cx<'_>, operation: Operation) {
-        if self.is_wanted(&operation) {
+        if self.has_waiting_requester(&operation) {
             self.submit(cx, operation);
         }
     }
 
     /// Returns whether the requester still waits for the reply.
-    pub(super) fn is_wanted(&self, operation: &Operation) -> bool {
+    pub(super) fn has_waiting_requester(&self, operation: &Operation) -> bool {
         match &operation.origin {
             Origin::Client(session) => self.state.sessions.find(*session).is_some(),
             Origin::Peer { .. } | Origin::Admin(_) => true,
@@ -87,7 +87,7 @@ impl Operations {
 }
 
 /// Returns whether any member may serve the operation from committed state.
-fn only_reads(operation: &Operation) -> bool {
+fn is_read_only(operation: &Operation) -> bool {
     match &operation.call {
         Some(call) => call.command.only_reads(),
         None if matches!(operation.message, Message::Subscribe(_)) => true,

@@ -143,7 +143,7 @@ impl Operations {
     /// Sends a new map to one OSD, a different one for each map. OSDs subscribe only while they know that they lack
     /// maps, and share the maps that they have. Without this, OSDs that no client writes to would stay on an old
     /// map. Every monitor notifies one of the OSDs connected to it, as in Ceph.
-    pub(super) fn tell_an_osd(&self, cx: &mut Cx<'_>) -> Result<(), Halt> {
+    pub(super) fn share_map_with_one_osd(&self, cx: &mut Cx<'_>) -> Result<(), Halt> {
         let read = self.state.read(cx);
         let last = read.maps.osd.versions.last;
         let is_up = |session: &Session| {

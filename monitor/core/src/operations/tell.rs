@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 
 use super::operation::Operation;
 use super::propose::InFlight;
-use super::{Operations, history, mon_status, scores};
+use super::{Operations, op_history, mon_status, scores};
 use crate::command::arguments::Format;
 use crate::command::format;
 use crate::command::raw::RawCommand;
@@ -37,18 +37,18 @@ impl Operations {
         let Some(found) = self.state.sessions.find(session) else { return Ok(()) };
         let requester = found.requester.clone();
         let asker = ReplyTarget::Client { session, tid };
-        match self.understand_tell(&requester, command) {
+        match self.parse_and_authorize_tell(&requester, command) {
             Ok((prefix, arguments)) => self.socket_command(cx, asker, &prefix, arguments),
             Err(rejection) => {
                 self.audit_denied_tell(cx, &requester, command, &rejection);
-                answer(cx, asker, rejection);
+                send_command_reply(cx, asker, rejection);
             }
         }
         Ok(())
     }
 
     /// Parses a command. As in Ceph, every command needs r, w and x on `mon`, or a grant that names it.
-    fn understand_tell(
+    fn parse_and_authorize_tell(
         &self,
         requester: &Requester,
         command: &MCommand,
@@ -79,7 +79,7 @@ impl Operations {
         arguments: BTreeMap<String, Value>,
     ) {
         if let Some(command) = socket::find(prefix).filter(|command| command.is_mutating) {
-            self.audit_told(cx, asker, command.words);
+            self.audit_socket_command(cx, asker, command.words);
         }
         let reply = match socket::find(prefix) {
             Some(SocketCommand { handled_by: HandledBy::Process, words, .. }) => {
@@ -98,7 +98,7 @@ impl Operations {
             }
             None => CommandReply::refused(Errno::EINVAL, format!("unknown command '{prefix}': see 'help'")),
         };
-        answer(cx, asker, reply);
+        send_command_reply(cx, asker, reply);
     }
 
     /// Runs an admin socket command that concerns the monitor rather than the process.
@@ -117,7 +117,7 @@ impl Operations {
             services.consensus_commands.push(order);
             CommandReply::done(text)
         };
-        let op_form = history::Form::from(self.state.identity.release);
+        let op_form = op_history::DumpFormat::from(self.state.identity.release);
         let is_sure = || {
             arguments.get("yes_i_really_mean_it").is_some_and(|value| match value {
                 Value::Bool(sure) => *sure,
@@ -206,7 +206,7 @@ impl Operations {
     }
 
     fn operations(&self, cx: &Cx<'_>) -> Value {
-        history::in_flight(cx.now, history::Form::from(self.state.identity.release), self.ops_in_flight())
+        op_history::in_flight(cx.now, op_history::DumpFormat::from(self.state.identity.release), self.ops_in_flight())
     }
 
     /// Returns all operations that have no reply yet.
@@ -222,7 +222,7 @@ impl Operations {
     }
 }
 
-fn answer(cx: &mut Cx<'_>, asker: ReplyTarget, reply: CommandReply) {
+fn send_command_reply(cx: &mut Cx<'_>, asker: ReplyTarget, reply: CommandReply) {
     match asker {
         ReplyTarget::Request(request) => cx.out.push(Effect::AdminReply { request, reply }),
         ReplyTarget::Client { session, tid } => {

@@ -16,16 +16,16 @@ use mon_types::encode::{Decode, Encode};
 use mon_types::kv::{KvRead, StoreError, Transaction};
 use mon_types::results::{CommandResult, pack, unpack};
 
-use super::numbered::{Number, Segment, key};
+use super::by_tid::{SenderTid, Segment, key};
 use crate::effect::CommandReply;
 use crate::service::versions::OWN_PREFIX;
 
-const STRETCHES: u64 = 32;
+const STRIPES: u64 = 32;
 /// Number of values read at a time. The result for a client that resends is in one of the last.
 const PAGE: usize = 4;
 
 /// A part of a segment: the segment's index, and the exclusive end position of the part.
-pub(super) type Stretch = (u64, u64);
+pub(super) type Stripe = (u64, u64);
 
 /// A result that was found.
 #[derive(Debug)]
@@ -36,17 +36,17 @@ pub(super) struct Found {
 }
 
 /// Returns the stripe for the results of this round.
-pub(super) fn stretch(segment: &Segment) -> Stretch {
-    (segment.index, (segment.bytes + 1).next_multiple_of(segment.bytes_max.div_ceil(STRETCHES).max(1)))
+pub(super) fn current_stripe(segment: &Segment) -> Stripe {
+    (segment.index, (segment.bytes + 1).next_multiple_of(segment.bytes_max.div_ceil(STRIPES).max(1)))
 }
 
 /// Records that a result of this round is its sender's first in the stripe.
-pub(super) fn note_first(segment: &Segment, number: &Number, value: &mut Transaction) {
-    let (index, end) = stretch(segment);
+pub(super) fn record_first(segment: &Segment, number: &SenderTid, value: &mut Transaction) {
+    let (index, end) = current_stripe(segment);
     value.put(OWN_PREFIX, first_key(index, &number.sender, number.tid), (segment.bytes, end).to_bytes());
 }
 
-pub(super) fn write(segment: &Segment, results: &[(Number, CommandReply)], value: &mut Transaction) {
+pub(super) fn write(segment: &Segment, results: &[(SenderTid, CommandReply)], value: &mut Transaction) {
     let results = results.iter().map(|(number, reply)| CommandResult {
         sender: number.sender.as_bytes(),
         tid: number.tid,
@@ -59,13 +59,13 @@ pub(super) fn write(segment: &Segment, results: &[(Number, CommandReply)], value
 }
 
 /// Returns the sender's result with the highest tid up to `tid`.
-pub(super) fn up_to(
+pub(super) fn find_up_to(
     store: &dyn KvRead,
     segment: &Segment,
     sender: &str,
     tid: u64,
 ) -> Result<Option<Found>, StoreError> {
-    for index in segment.kept() {
+    for index in segment.retained_indexes() {
         let next = store.scan(OWN_PREFIX, &first_key(index, sender, tid), 1)?.pop();
         let Some((key, place)) = next.filter(|(key, _)| *key <= first_key(index, sender, 0)) else {
             continue;

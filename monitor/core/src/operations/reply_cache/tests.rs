@@ -18,11 +18,11 @@ fn finds_exactly_the_retained_results() {
     for seed in 0..20 {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
         let mut below = |end: u64| rng.next_u64() % end;
-        let (store, mut highest, mut packed_min) = (MemoryStore::new(), Highest::default(), 1);
+        let (store, mut highest, mut packed_min) = (MemoryStore::new(), HighestTids::default(), 1);
         let (mut last, mut done) = ([0; SENDERS.len()], BTreeMap::new());
         for round in 0..300 {
             if below(20) == 0 {
-                highest.forget();
+                highest.clear();
                 packed_min = [1, 1, 4, usize::MAX][below(4) as usize];
             }
             let mut cache = ReplyCache::open(&store, KEPT_BYTES).unwrap();
@@ -36,14 +36,14 @@ fn finds_exactly_the_retained_results() {
                 } else {
                     last[sender] - below(4).min(last[sender] - 1)
                 };
-                let number = Number { sender: SENDERS[sender].into(), tid, checksum: 7 };
-                let id = CommandId { number: Some(number.clone()), name: None };
+                let number = SenderTid { sender: SENDERS[sender].into(), tid, checksum: 7 };
+                let id = CommandId { tid: Some(number.clone()), operation_id: None };
                 let found = cache.find(&store, &mut highest, &id).unwrap();
                 let kept = done.get(&number).filter(|(of_segment, _)| of_segment + 1 >= segment);
                 assert_eq!(found.as_ref(), kept.map(|(_, reply)| reply), "seed {seed}: {number:?}");
                 if found.is_some() {
                     packed_found += usize::from(cache.segment.read(&store, &number).unwrap().is_none());
-                    let other = CommandId { number: Some(Number { checksum: 8, ..number }), name: None };
+                    let other = CommandId { tid: Some(SenderTid { checksum: 8, ..number }), operation_id: None };
                     assert_eq!(cache.find(&store, &mut highest, &other).unwrap(), None);
                     continue;
                 }
@@ -52,7 +52,7 @@ fn finds_exactly_the_retained_results() {
                     message: format!("{round}"),
                     output: "x".into(),
                 };
-                cache.keep(id, &Prepared::changed(reply.clone()));
+                cache.record(id, &Prepared::changed(reply.clone()));
                 done.insert(number, (segment, reply));
             }
             let mut value = Transaction::new();

@@ -12,9 +12,9 @@ use crate::effect::{Effect, Level};
 fn noop_writes_are_audited_and_reads_are_not() {
     let mut world = World::of_release(Release::Reef);
     let session = world.open_session(1, "client.x", "allow *");
-    assert_eq!(world.ask(session, &json!({"prefix": "mon rm", "name": "nobody"})).code, 0);
-    world.ask(session, &json!({"prefix": "health"}));
-    world.ask(session, &json!({"prefix": "config-key set", "key": "k", "val": "secret"}));
+    assert_eq!(world.run_as(session, &json!({"prefix": "mon rm", "name": "nobody"})).code, 0);
+    world.run_as(session, &json!({"prefix": "health"}));
+    world.run_as(session, &json!({"prefix": "config-key set", "key": "k", "val": "secret"}));
     let audit = world.text(&json!({"prefix": "log last", "channel": "audit"}));
     let lines: Vec<_> = audit.lines().map(|line| line.split_once("from=").unwrap().1).collect();
     let from = "'client.4101 v2:127.0.0.1:0/0' entity='client.x'";
@@ -35,7 +35,7 @@ fn reads_of_secrets_are_audited_without_a_commit_for_each() {
     let mut world = World::new();
     let set = json!({"prefix": "config-key set", "key": "k", "val": "v"});
     assert_eq!(world.run(&set).code, 0);
-    world.pass(10);
+    world.advance_secs(10);
     let admin = world.open_session(1, "client.admin", "allow *");
     let before = world.values;
     let reads = [
@@ -50,29 +50,29 @@ fn reads_of_secrets_are_audited_without_a_commit_for_each() {
     ];
     for _ in 0..3 {
         for read in &reads[..7] {
-            assert_eq!(world.ask(admin, read).code, 0, "{read}");
+            assert_eq!(world.run_as(admin, read).code, 0, "{read}");
         }
         // Over a session its result would be cached, because it might have created a key.
         assert_eq!(world.run(&reads[7]).code, 0);
-        assert_eq!(world.ask(admin, &json!({"prefix": "config-key ls"})).code, 0);
+        assert_eq!(world.run_as(admin, &json!({"prefix": "config-key ls"})).code, 0);
     }
-    world.pass(10);
+    world.advance_secs(10);
     assert_eq!(world.values, before);
-    world.pass(60);
+    world.advance_secs(60);
     assert_eq!(world.values, before + 1);
     for read in &reads {
         let name = format!("entity='client.admin' cmd={{\"prefix\": {}", read["prefix"]);
         assert_eq!(audit_lines(&mut world, &name), 1, "{name}");
     }
     assert_eq!(audit_lines(&mut world, "config-key ls"), 0);
-    world.pass(120);
+    world.advance_secs(120);
     assert_eq!(world.values, before + 1);
 }
 
 #[test]
 fn audited_reads_are_flushed_when_many_are_pending() {
     let mut world = World::new();
-    world.pass(10);
+    world.advance_secs(10);
     let before = world.values;
     for number in 0..600 {
         assert_eq!(world.run(&json!({"prefix": "config-key get", "key": format!("k{number}")})).code, -2);
@@ -91,12 +91,12 @@ fn peon_reports_reads_of_secrets_to_the_leader() {
         let logs = sent.filter_map(|message| if let Message::Log(log) = message { Some(log) } else { None });
         logs.flat_map(|log| log.entries).map(|entry| entry.message).collect()
     };
-    world.pass(10);
+    world.advance_secs(10);
     world.run(&json!({"prefix": "auth get", "entity": "client.admin"}));
     reported(&mut world);
-    world.pass(10);
+    world.advance_secs(10);
     assert!(!reported(&mut world).iter().any(|line| line.contains("auth get")));
-    world.pass(60);
+    world.advance_secs(60);
     assert!(reported(&mut world).iter().any(|line| line.contains("auth get")));
 }
 
@@ -110,21 +110,21 @@ fn a_command_can_be_followed_in_the_debug_log() {
         world.effects.drain(..).filter_map(log).filter(|text| text.starts_with("command ")).collect()
     };
     let admin = world.open_session(1, "client.admin", "allow *");
-    world.ask(admin, &set);
+    world.run_as(admin, &set);
     assert_eq!(lines(&mut world), Vec::<String>::new());
     world.services.state.settings.trace_commands = true;
-    world.ask(admin, &set);
+    world.run_as(admin, &set);
     let trace = lines(&mut world);
     assert!(trace[0].ends_with(r#"): {"prefix": "config-key set", "key": "k"}"#), "{trace:?}");
     assert!(trace[1].ends_with("answered with 0 after 0 ms"), "{trace:?}");
-    world.ask(admin, &json!({"prefix": "no such thing", "val": "secret"}));
+    world.run_as(admin, &json!({"prefix": "no such thing", "val": "secret"}));
     let trace = lines(&mut world);
     assert!(trace[0].ends_with("): no such thing") && trace[1].contains("answered with -22"), "{trace:?}");
 
     world.view.is_leader = false;
     (world.view.leader, world.view.leader_addrs) = (Rank(1), addrs(3301));
     world.form_quorum();
-    world.say(admin, 9, super::harness::command_message(&set));
+    world.client_send(admin, 9, super::harness::command_message(&set));
     let trace = lines(&mut world);
     assert!(
         trace[1].contains("command 9 of client.admin (client.4101 ") && trace[1].contains("forwarded to the leader")

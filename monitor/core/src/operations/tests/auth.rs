@@ -100,7 +100,7 @@ fn secrets_rotate_and_can_be_wiped() {
         world.keys().rotating[&EntityType::Osd].secrets.keys().copied().collect()
     };
     assert_eq!(ids(&world), [1, 2, 3]);
-    world.pass(2 * 3600);
+    world.advance_secs(2 * 3600);
     assert_eq!(ids(&world), [2, 3, 4]);
     let reply = world.run(&json!({"prefix": "auth wipe-rotating-service-keys"}));
     assert_eq!(reply.code, 0);
@@ -115,7 +115,7 @@ fn global_ids_are_allocated_immediately_and_blocks_reserved_ahead() {
     let mut given = Vec::new();
     for request in 1..=4000 {
         let request = RequestId(request);
-        world.with(|services, cx| services.global_id_wanted(cx, request));
+        world.with(|services, cx| services.request_global_id(cx, request));
         world.settle();
     }
     for effect in std::mem::take(&mut world.effects) {
@@ -178,9 +178,9 @@ fn a_pending_key_becomes_the_key_when_it_is_first_used() {
     world.settle();
     assert_eq!(keys_of_x(&mut world), (pending, false));
     // By then the next block of global IDs is reserved too.
-    world.pass(6);
+    world.advance_secs(6);
     let version = world.services.versions()["auth"];
-    world.pass(60);
+    world.advance_secs(60);
     assert_eq!(world.services.versions()["auth"], version, "the key is committed only once");
 }
 
@@ -206,7 +206,7 @@ fn peon_reports_a_used_pending_key_until_it_is_committed() {
     let first = reported(&mut world);
     assert_eq!(first.len(), 1);
     assert_eq!(first[0].keys.values().collect::<Vec<_>>(), [&pending]);
-    world.pass(6);
+    world.advance_secs(6);
     assert_eq!(reported(&mut world), first, "the leader may have died");
 
     // The same world now acts as the leader that receives the report.
@@ -214,11 +214,11 @@ fn peon_reports_a_used_pending_key_until_it_is_committed() {
     world.view = leader;
     world.form_quorum();
     assert!(keys_of_x(&mut world).1);
-    world.peer_says(&addrs(3302), first[0].clone());
+    world.peer_send(&addrs(3302), first[0].clone());
     assert_eq!(keys_of_x(&mut world), (pending, false));
     // A late report from another monitor: the key is already the current one.
     let version = world.services.versions()["auth"];
-    world.peer_says(&addrs(3301), first[0].clone());
+    world.peer_send(&addrs(3301), first[0].clone());
     assert_eq!(world.services.versions()["auth"], version);
 }
 

@@ -13,12 +13,12 @@ fn peon() -> World {
 }
 
 /// Returns a leader's replies when all `forwards` are batched into one value.
-fn answers(forwards: Vec<MForward>) -> Vec<Message> {
+fn leader_replies(forwards: Vec<MForward>) -> Vec<Message> {
     let mut leader = World::new();
     leader.commits = false;
     leader.send(&set("first"), b"");
     leader.settle();
-    forwards.into_iter().for_each(|forward| leader.peer_says(&addrs(3301), forward));
+    forwards.into_iter().for_each(|forward| leader.peer_send(&addrs(3301), forward));
     assert_eq!(leader.sent_to(&addrs(3301)), [], "nothing is answered before its commit");
     leader.commits = true;
     leader.settle();
@@ -42,17 +42,17 @@ fn bundles_preserve_replies_and_their_order() {
     let [bundled, routed] = [true, false].map(|takes_bundles| {
         let mut peon = peon();
         let session = peon.open_session(1, "client.admin", "allow *");
-        (1..).zip(commands()).for_each(|(tid, command)| peon.say(session, tid, command_message(&command)));
+        (1..).zip(commands()).for_each(|(tid, command)| peon.client_send(session, tid, command_message(&command)));
         let mut forwards = forwards(&mut peon);
         if !takes_bundles {
             // As sent by ceph-mon, or by an earlier moncluster version.
             forwards.iter_mut().for_each(|forward| forward.message.seq = 0);
         }
-        let answers = answers(forwards);
+        let answers = leader_replies(forwards);
         let names: Vec<_> = answers.iter().map(Message::name).collect();
-        answers.into_iter().for_each(|answer| peon.peer_says(&addrs(3301), answer));
-        assert!(!peon.services.owes_answers());
-        (names, peon.heard(session))
+        answers.into_iter().for_each(|answer| peon.peer_send(&addrs(3301), answer));
+        assert!(!peon.services.has_pending_forwards());
+        (names, peon.take_replies(session))
     });
     assert_eq!((bundled.0, routed.0), (vec!["Bundle", "Route", "Bundle"], vec!["Route"; 5]));
     assert_eq!(bundled.1, routed.1);
@@ -64,7 +64,7 @@ fn bundles_preserve_replies_and_their_order() {
 fn long_reply_is_not_bundled() {
     let mut peon = peon();
     peon.send(&json!({"prefix": "config-key set", "key": "k".repeat(1024), "val": "x"}), b"");
-    assert!(matches!(answers(forwards(&mut peon))[..], [Message::Route(_)]));
+    assert!(matches!(leader_replies(forwards(&mut peon))[..], [Message::Route(_)]));
 }
 
 #[test]
@@ -86,7 +86,7 @@ fn unmatched_replies_in_a_bundle_are_skipped() {
     let answer =
         |session_mon_tid, message: &str| Bundled { session_mon_tid, code: 0, message: message.into() };
     let answers = vec![answer(0, "nobody's"), answer(forward.tid, "first"), answer(forward.tid, "again")];
-    peon.peer_says(&addrs(3301), Bundle { answers });
+    peon.peer_send(&addrs(3301), Bundle { answers });
     assert_eq!(peon.reply_to(request).unwrap().message, "first");
     assert_eq!(peon.reply_to(request), None);
 }

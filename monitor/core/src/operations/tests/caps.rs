@@ -16,8 +16,8 @@ const EINVAL: i32 = -22;
 const EPERM: i32 = -1;
 
 fn is_tell_denied(world: &mut World, session: SessionId, command: &Value) -> bool {
-    world.say(session, 9, MCommand { fsid: fsid(), cmd: vec![command.to_string()], ..Default::default() });
-    let reply = world.heard(session).pop().map(|envelope| envelope.message);
+    world.client_send(session, 9, MCommand { fsid: fsid(), cmd: vec![command.to_string()], ..Default::default() });
+    let reply = world.take_replies(session).pop().map(|envelope| envelope.message);
     matches!(reply, Some(Message::CommandReply(reply)) if reply.code == EACCES)
 }
 
@@ -49,7 +49,7 @@ fn compare(release: Release, recording: &str) {
         for ((verdict, session), caps) in verdicts.chars().zip(&sessions).zip(&caps) {
             let is_denied = match kind {
                 "tell" => is_tell_denied(&mut world, *session, &command),
-                _ => world.ask(*session, &command).message.starts_with("access denied"),
+                _ => world.run_as(*session, &command).message.starts_with("access denied"),
             };
             world.effects.clear();
             if is_denied != (verdict == '-') && !is_known_difference(release, &command, caps, is_denied) {
@@ -85,14 +85,14 @@ fn denied_commands_are_audited_without_secrets() {
         json!({"prefix": "auth get"}),
         json!({"prefix": "fs ls"}),
     ] {
-        assert_eq!(world.ask(session, &command).code, EACCES, "{command}");
+        assert_eq!(world.run_as(session, &command).code, EACCES, "{command}");
     }
     assert!(is_tell_denied(
         &mut world,
         session,
         &json!({"prefix": "injectargs", "injected_args": ["secret"]})
     ));
-    world.pass(5);
+    world.advance_secs(5);
     let log = world.text(&json!({"prefix": "log last", "level": "debug", "channel": "audit"}));
     let lines: Vec<_> = log.lines().map(|line| line.split_once(" : audit ").unwrap().1).collect();
     let expected = [
@@ -111,9 +111,9 @@ fn denied_commands_are_audited_without_secrets() {
 
 fn is_answered(world: &mut World, caps: &str, message: impl Into<Message>) -> bool {
     let session = world.open_session(1, "client.x", caps);
-    world.say(session, 1, message);
+    world.client_send(session, 1, message);
     world.with(|services, cx| services.client_closed(cx, session));
-    !world.heard(session).is_empty()
+    !world.take_replies(session).is_empty()
 }
 
 #[test]
@@ -170,12 +170,12 @@ fn self_managed_snapshots_need_caps_for_their_pool() {
         let entity = format!("client.{id}");
         world.run(&json!({"prefix": "auth add", "entity": entity, "caps": ["mon", mon, "osd", osd]}));
         let session = world.open_session(id, &entity, &mon);
-        world.say(
+        world.client_send(
             session,
             1,
             MPoolOp { fsid: fsid(), pool: 1, op: CREATE_UNMANAGED_SNAP, ..Default::default() },
         );
-        let reply = world.heard(session).into_iter().find_map(|envelope| match envelope.message {
+        let reply = world.take_replies(session).into_iter().find_map(|envelope| match envelope.message {
             Message::PoolOpReply(reply) => Some(reply.code),
             _ => None,
         });

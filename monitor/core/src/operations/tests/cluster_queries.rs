@@ -17,7 +17,7 @@ fn the_leader_counts_the_clients_of_peons() {
     let mut features = FeatureMap::default();
     features.add(EntityType::Mon, Features::all(Release::Tentacle));
     features.add(EntityType::Client, Features(1));
-    world.peer_says(&addrs(3301), SessionFeatures { features });
+    world.peer_send(&addrs(3301), SessionFeatures { features });
     let shown = world.json(json!({"prefix": "features"}));
     assert_eq!((&shown["mon"][0]["num"], &shown["client"][0]["features"]), (&json!(3), &json!("0x1")));
     let require = json!({"prefix": "osd set-require-min-compat-client", "version": "reef"});
@@ -45,7 +45,7 @@ fn a_peon_reports_new_features_at_once_and_forwards_the_command() {
         assert_eq!(world.services.take_feature_map(), Some(features.to_bytes()));
         let expected = all_ours.then(|| Message::from(SessionFeatures { features }));
         assert_eq!(world.sent_to(&addrs(3301)), Vec::from_iter(expected));
-        world.say(session, 1, command_message(&json!({"prefix": "features"})));
+        world.client_send(session, 1, command_message(&json!({"prefix": "features"})));
         assert!(matches!(world.sent_to(&addrs(3301))[..], [Message::Forward(_)]));
     }
 }

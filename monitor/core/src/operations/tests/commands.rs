@@ -45,13 +45,13 @@ fn config_keys_are_set_read_listed_and_removed() {
 #[test]
 fn noop_commands_commit_nothing() {
     let mut world = World::new();
-    world.pass(10);
+    world.advance_secs(10);
     let before = world.values;
     world.run(&json!({"prefix": "config-key rm", "key": "nope"}));
     world.run(&json!({"prefix": "auth rm", "entity": "client.nope"}));
     world.text(&json!({"prefix": "status"}));
     for _ in 0..20 {
-        world.pass(5);
+        world.advance_secs(5);
     }
     assert_eq!(world.values, before, "an idle cluster commits nothing");
 }
@@ -193,30 +193,30 @@ fn caps_are_checked_for_every_command() {
     let reader = world.open_session(1, "client.reader", "allow r");
     let nobody = world.open_session(2, "client.nobody", "allow command fsid");
     let get = json!({"prefix": "config-key get", "key": "x"});
-    assert_eq!(world.ask(reader, &get).code, -13);
-    assert_eq!(world.ask(reader, &json!({"prefix": "mon dump"})).code, 0);
-    assert_eq!(world.ask(reader, &json!({"prefix": "mon rm", "name": "c"})).code, -13);
-    assert_eq!(world.ask(nobody, &json!({"prefix": "status"})).code, -13);
-    assert_eq!(world.ask(nobody, &json!({"prefix": "fsid"})).code, 0);
+    assert_eq!(world.run_as(reader, &get).code, -13);
+    assert_eq!(world.run_as(reader, &json!({"prefix": "mon dump"})).code, 0);
+    assert_eq!(world.run_as(reader, &json!({"prefix": "mon rm", "name": "c"})).code, -13);
+    assert_eq!(world.run_as(nobody, &json!({"prefix": "status"})).code, -13);
+    assert_eq!(world.run_as(nobody, &json!({"prefix": "fsid"})).code, 0);
 }
 
 #[test]
 fn invalid_commands_are_rejected_immediately() {
     let mut world = World::new();
     let session = world.open_session(1, "client.admin", "allow *");
-    assert_eq!(world.ask(session, &json!({"prefix": "bogus"})).code, -22);
-    assert_eq!(world.ask(session, &json!({"prefix": "osd pool create", "pool": ""})).code, -22);
-    let reply = world.ask(session, &json!({"prefix": "nvme-gw show", "pool": "p", "group": "g"}));
+    assert_eq!(world.run_as(session, &json!({"prefix": "bogus"})).code, -22);
+    assert_eq!(world.run_as(session, &json!({"prefix": "osd pool create", "pool": ""})).code, -22);
+    let reply = world.run_as(session, &json!({"prefix": "nvme-gw show", "pool": "p", "group": "g"}));
     let text = "'nvme-gw show' is not supported: NVMe-oF gateways are not implemented";
     assert_eq!((reply.code, reply.message.as_str()), (-95, text));
-    assert_eq!(world.ask(session, &json!({"prefix": "config-key get"})).code, -2, "as in ceph-mon");
-    assert_eq!(world.ask(session, &json!({"prefix": "config-key set"})).code, -22);
+    assert_eq!(world.run_as(session, &json!({"prefix": "config-key get"})).code, -2, "as in ceph-mon");
+    assert_eq!(world.run_as(session, &json!({"prefix": "config-key set"})).code, -22);
     let mut foreign = command_message(&json!({"prefix": "fsid"}));
     foreign.fsid = "99999999-2222-3333-4444-555555555555".parse().unwrap();
-    world.say(session, 5, foreign);
-    let replies = format!("{:?}", world.heard(session));
+    world.client_send(session, 5, foreign);
+    let replies = format!("{:?}", world.take_replies(session));
     assert!(replies.contains("wrong fsid"), "{replies}");
-    let descriptions = world.ask(session, &json!({"prefix": "get_command_descriptions"}));
+    let descriptions = world.run_as(session, &json!({"prefix": "get_command_descriptions"}));
     let all: serde_json::Value = serde_json::from_slice(&descriptions.output).unwrap();
     assert!(all.as_object().unwrap().len() > 200);
 }

@@ -19,16 +19,16 @@ fn set(who: &str, name: &str, value: &str) -> Value {
 
 fn subscribe(world: &mut World, session: SessionId, name: &str, start: u64, flags: u8) {
     let what = BTreeMap::from([(name.to_owned(), SubscribeItem { start: Version(start), flags })]);
-    world.say(session, 0, MMonSubscribe { what, hostname: "h".into() });
+    world.client_send(session, 0, MMonSubscribe { what, hostname: "h".into() });
 }
 
 /// Returns the settings in each config message that a session was sent.
-fn told(world: &mut World, session: SessionId) -> Vec<BTreeMap<String, String>> {
+fn sent_configs(world: &mut World, session: SessionId) -> Vec<BTreeMap<String, String>> {
     let settings = |message| match message {
         Message::Config(config) => Some(config.config),
         _ => None,
     };
-    world.heard(session).into_iter().filter_map(|envelope| settings(envelope.message)).collect()
+    world.take_replies(session).into_iter().filter_map(|envelope| settings(envelope.message)).collect()
 }
 
 fn one(name: &str, value: &str) -> BTreeMap<String, String> {
@@ -46,7 +46,7 @@ fn run(world: &mut World, command: &Value) {
 
 /// Batches commands behind a value that is in flight. Returns their result codes and the number of values that they
 /// needed.
-fn together(world: &mut World, commands: &[Value]) -> (Vec<i32>, usize) {
+fn run_batch(world: &mut World, commands: &[Value]) -> (Vec<i32>, usize) {
     world.commits = false;
     world.send(&json!({"prefix": "config-key set", "key": "first", "val": "0"}), b"");
     world.settle();
@@ -66,15 +66,15 @@ fn subscribers_receive_their_own_settings() {
     let client = world.open_session(2, "client.a", "allow r");
     subscribe(&mut world, osd, "config", 0, 0);
     subscribe(&mut world, client, "config", 0, 0);
-    assert_eq!(told(&mut world, osd), [BTreeMap::new()]);
-    assert_eq!(told(&mut world, client), [BTreeMap::new()]);
+    assert_eq!(sent_configs(&mut world, osd), [BTreeMap::new()]);
+    assert_eq!(sent_configs(&mut world, client), [BTreeMap::new()]);
     run(&mut world, &set("osd", "osd_max_backfills", "3"));
-    assert_eq!(told(&mut world, osd), [one("osd_max_backfills", "3")]);
-    assert_eq!(told(&mut world, client), []);
+    assert_eq!(sent_configs(&mut world, osd), [one("osd_max_backfills", "3")]);
+    assert_eq!(sent_configs(&mut world, client), []);
     run(&mut world, &set("osd.3", "osd_max_backfills", "4"));
-    assert_eq!(told(&mut world, osd), [one("osd_max_backfills", "4")]);
+    assert_eq!(sent_configs(&mut world, osd), [one("osd_max_backfills", "4")]);
     run(&mut world, &json!({"prefix": "config rm", "who": "osd.3", "name": "osd_max_backfills"}));
-    assert_eq!(told(&mut world, osd), [one("osd_max_backfills", "3")]);
+    assert_eq!(sent_configs(&mut world, osd), [one("osd_max_backfills", "3")]);
 }
 
 #[test]
@@ -86,13 +86,13 @@ fn up_to_date_subscriber_waits_for_a_change() {
     subscribe(&mut world, ahead, "config", far, 0);
     let once = world.open_session(2, "client.b", "allow r");
     subscribe(&mut world, once, "config", 0, SubscribeItem::ONETIME);
-    assert_eq!(told(&mut world, ahead), []);
-    assert_eq!(told(&mut world, once), [one("debug_ms", "1/1")]);
+    assert_eq!(sent_configs(&mut world, ahead), []);
+    assert_eq!(sent_configs(&mut world, once), [one("debug_ms", "1/1")]);
     // A repeated one-time subscription gets nothing new, and still ends.
     subscribe(&mut world, once, "config", 0, SubscribeItem::ONETIME);
     run(&mut world, &set("global", "debug_ms", "2"));
-    assert_eq!(told(&mut world, ahead), [one("debug_ms", "2/2")]);
-    assert_eq!(told(&mut world, once), []);
+    assert_eq!(sent_configs(&mut world, ahead), [one("debug_ms", "2/2")]);
+    assert_eq!(sent_configs(&mut world, once), []);
 }
 
 #[test]
@@ -101,8 +101,8 @@ fn settings_of_other_entities_can_be_requested() {
     run(&mut world, &set("osd/class:ssd", "osd_max_backfills", "3"));
     let session = world.open_session(1, "client.a", "allow r");
     let (name, host) = ("osd.0".parse().unwrap(), String::new());
-    world.say(session, 0, MGetConfig { name, host, device_class: "ssd".into() });
-    assert_eq!(told(&mut world, session), [one("osd_max_backfills", "3")]);
+    world.client_send(session, 0, MGetConfig { name, host, device_class: "ssd".into() });
+    assert_eq!(sent_configs(&mut world, session), [one("osd_max_backfills", "3")]);
 }
 
 #[test]
@@ -110,9 +110,9 @@ fn managers_follow_settings_as_config_keys() {
     let mut world = World::new();
     let manager = world.open_session(1, "mgr.x", "allow profile mgr");
     subscribe(&mut world, manager, "kv:config/", 0, 0);
-    world.heard(manager);
+    world.take_replies(manager);
     run(&mut world, &set("mgr", "debug_mgr", "5"));
-    match world.heard(manager).pop().map(|envelope| envelope.message) {
+    match world.take_replies(manager).pop().map(|envelope| envelope.message) {
         Some(Message::KvData(data)) => {
             let change = ("config/mgr/debug_mgr".to_owned(), Some("5/5".into()));
             assert!(data.incremental);
@@ -129,13 +129,13 @@ fn manually_set_config_keys_take_effect() {
     let mut world = World::new();
     let session = world.open_session(1, "mon.a", "allow r");
     subscribe(&mut world, session, "config", 0, 0);
-    told(&mut world, session);
+    sent_configs(&mut world, session);
     let before = version(&world);
     run(&mut world, &json!({"prefix": "config-key set", "key": "config/mon/mon_lease", "val": "8"}));
     assert_eq!(world.text(&json!({"prefix": "config get", "who": "mon.a", "key": "mon_lease"})), "8\n");
-    assert_eq!((version(&world), told(&mut world, session)), (before, vec![]));
+    assert_eq!((version(&world), sent_configs(&mut world, session)), (before, vec![]));
     run(&mut world, &set("osd", "debug_ms", "1"));
-    assert_eq!(told(&mut world, session), [one("mon_lease", "8")]);
+    assert_eq!(sent_configs(&mut world, session), [one("mon_lease", "8")]);
 }
 
 #[test]
@@ -143,13 +143,13 @@ fn invalid_entries_are_removed_and_logged() {
     let mut world = World::new();
     run(&mut world, &json!({"prefix": "config-key set", "key": "config/bogus/debug_ms", "val": "1"}));
     let before = version(&world);
-    world.pass(5);
+    world.advance_secs(5);
     assert_eq!(world.store.read("mon_config_key", "config/bogus/debug_ms").unwrap(), None);
     assert_eq!(version(&world), before + 1);
     let log = world.text(&json!({"prefix": "config log", "num": 1}));
     assert!(log.ends_with("- bogus/debug_ms = 1\n"), "{log}");
     let values = world.values;
-    world.pass(5);
+    world.advance_secs(5);
     assert_eq!((version(&world), world.values), (before + 1, values));
 }
 
@@ -159,7 +159,7 @@ fn changes_of_one_value_are_one_version_and_see_each_other() {
     let before = version(&world);
     let remove = json!({"prefix": "config rm", "who": "global", "name": "debug_ms"});
     let both = [set("global", "debug_ms", "1"), set("osd", "debug_osd", "2"), remove];
-    assert_eq!(together(&mut world, &both), (vec![0; 3], 1));
+    assert_eq!(run_batch(&mut world, &both), (vec![0; 3], 1));
     assert_eq!(version(&world), before + 1);
     assert_eq!(world.json(json!({"prefix": "config dump"})).as_array().unwrap().len(), 1);
 }
@@ -172,7 +172,7 @@ fn a_reset_has_a_version_of_its_own() {
     run(&mut world, &set("global", "debug_ms", "2"));
     let reset = json!({"prefix": "config reset", "num": before});
     let (codes, values) =
-        together(&mut world, &[set("osd", "debug_osd", "3"), reset, set("osd", "debug_osd", "4")]);
+        run_batch(&mut world, &[set("osd", "debug_osd", "3"), reset, set("osd", "debug_osd", "4")]);
     assert_eq!((codes, values), (vec![0; 3], 3));
     let dump = world.json(json!({"prefix": "config dump"}));
     let shown: Vec<_> = dump.as_array().unwrap().iter().map(|entry| &entry["value"]).collect();
@@ -187,9 +187,9 @@ fn config_set_sees_config_keys_of_the_same_batch() {
         |value: &str| json!({"prefix": "config-key set", "key": "config/mon/mon_lease", "val": value});
     let lease = json!({"prefix": "config get", "who": "mon", "key": "mon_lease"});
     // `config set` repeats the committed value, which the same batch has just changed.
-    let (codes, _) = together(&mut world, &[by_hand("7"), set("mon", "mon_lease", "6")]);
+    let (codes, _) = run_batch(&mut world, &[by_hand("7"), set("mon", "mon_lease", "6")]);
     assert_eq!((codes, world.text(&lease).as_str()), (vec![0; 2], "6.000000\n"));
-    let (codes, _) = together(&mut world, &[set("mon", "mon_lease", "8"), by_hand("9")]);
+    let (codes, _) = run_batch(&mut world, &[set("mon", "mon_lease", "8"), by_hand("9")]);
     assert_eq!((codes, world.text(&lease).as_str()), (vec![0; 2], "9\n"));
 }
 

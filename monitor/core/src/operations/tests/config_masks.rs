@@ -33,13 +33,13 @@ fn cluster() -> World {
 fn subscribe(world: &mut World, id: u64, entity: &str) -> SessionId {
     let session = world.open_session(id, entity, "allow r");
     let what = [("config".to_owned(), SubscribeItem { start: Version(0), flags: 0 })].into();
-    world.say(session, 0, MMonSubscribe { what, hostname: "host1".into() });
+    world.client_send(session, 0, MMonSubscribe { what, hostname: "host1".into() });
     session
 }
 
 /// Returns the configurations that a session was sent, each as `name=value ...`.
 fn sent(world: &mut World, session: SessionId) -> Vec<String> {
-    let configs = world.heard(session).into_iter().filter_map(|envelope| match envelope.message {
+    let configs = world.take_replies(session).into_iter().filter_map(|envelope| match envelope.message {
         Message::Config(config) => Some(config.config),
         _ => None,
     });
@@ -66,7 +66,7 @@ fn an_osd_is_at_its_own_item_and_others_are_above_their_host() {
     assert_eq!(sent(&mut world, client), ["debug_rados=3/3 debug_tp=3/3"]);
     let request =
         MGetConfig { name: "mds.a".parse().unwrap(), host: "host1".into(), device_class: String::new() };
-    world.say(client, 1, request);
+    world.client_send(client, 1, request);
     assert_eq!(sent(&mut world, client), ["debug_rados=3/3 debug_tp=3/3"]);
     let mut get = |who: &str| world.text(&json!({"prefix": "config get", "who": who, "key": "debug_timer"}));
     assert_eq!([get("osd.0"), get("osd.1"), get("client.x")], ["3/3\n", "0/1\n", "0/1\n"]);

@@ -100,9 +100,9 @@ fn a_peon_forwards_writes_and_answers_reads() {
     world.run(&set("0"));
     become_peon(&mut world);
     let session = world.open_session(1, "client.admin", "allow *");
-    assert_eq!(world.ask(session, &json!({"prefix": "config-key get", "key": "k"})).output, "0");
-    world.say(session, 9, command_message(&set("1")));
-    assert_eq!(world.heard(session), []);
+    assert_eq!(world.run_as(session, &json!({"prefix": "config-key get", "key": "k"})).output, "0");
+    world.client_send(session, 9, command_message(&set("1")));
+    assert_eq!(world.take_replies(session), []);
     let [forward] = forwards(&mut world).try_into().unwrap();
     let envelope = forward.message.envelope().unwrap();
     assert_eq!(envelope.tid, 9);
@@ -114,8 +114,8 @@ fn a_peon_forwards_writes_and_answers_reads() {
         message: Some(mon_types::message::EmbeddedMessage::new(forward.message.source, &answer)),
         send_osdmap_first: 0,
     };
-    world.peer_says(&addrs(3301), route);
-    assert_eq!(world.heard(session), [answer]);
+    world.peer_send(&addrs(3301), route);
+    assert_eq!(world.take_replies(session), [answer]);
 }
 
 #[test]
@@ -164,14 +164,14 @@ fn resent_forward_is_applied_once() {
     let [forward] = forwards(&mut peon).try_into().unwrap();
 
     let mut leader = World::new();
-    leader.peer_says(&addrs(3301), forward.clone());
+    leader.peer_send(&addrs(3301), forward.clone());
     let [first] = routes(&mut leader, 3301).try_into().unwrap();
     assert_eq!(first.code, 0, "{}", first.message);
     // The reply was lost. A new quorum forms with the same store.
     leader.lose_quorum();
     leader.form_quorum();
     let version_before = version(&leader);
-    leader.peer_says(&addrs(3301), forward);
+    leader.peer_send(&addrs(3301), forward);
     let [second] = routes(&mut leader, 3301).try_into().unwrap();
     assert_eq!((second.code, &second.output), (first.code, &first.output));
     assert_eq!(version(&leader), version_before);
@@ -191,13 +191,13 @@ fn forward_of_a_promoted_learner_is_applied_once() {
         leader.run(&json!({"prefix": "mon learner add", "name": "d", "addr": "v2:127.0.0.1:3303"})).code,
         0
     );
-    leader.peer_says(&addrs(3303), forward.clone());
+    leader.peer_send(&addrs(3303), forward.clone());
     assert_eq!(routes(&mut leader, 3303).len(), 1);
     assert_eq!(leader.run(&json!({"prefix": "mon add", "name": "d", "addr": "v2:127.0.0.1:3303"})).code, 0);
     leader.lose_quorum();
     leader.form_quorum();
     let before = version(&leader);
-    leader.peer_says(&addrs(3303), forward);
+    leader.peer_send(&addrs(3303), forward);
     assert_eq!(routes(&mut leader, 3303).len(), 1);
     assert_eq!(version(&leader), before);
 }
@@ -213,11 +213,11 @@ fn forward_of_a_removed_learner_is_applied_once() {
     let mut leader = World::new();
     let learner = json!({"prefix": "mon learner add", "name": "d", "addr": "v2:127.0.0.1:3303"});
     assert_eq!(leader.run(&learner).code, 0);
-    leader.peer_says(&addrs(3303), forward.clone());
+    leader.peer_send(&addrs(3303), forward.clone());
     assert_eq!(routes(&mut leader, 3303).len(), 1);
     assert_eq!(leader.run(&json!({"prefix": "mon learner rm", "name": "d"})).code, 0);
     let before = version(&leader);
-    leader.peer_says(&addrs(3303), forward);
+    leader.peer_send(&addrs(3303), forward);
     assert_eq!(routes(&mut leader, 3303).len(), 1);
     assert_eq!(version(&leader), before);
 }
@@ -240,8 +240,8 @@ fn forward_is_resent_in_a_new_session_and_applied_once() {
     let mut leader = World::new();
     leader.commits = false;
     leader.send(&set("0"), b"");
-    leader.peer_says(&addrs(3301), first);
-    leader.peer_says(&addrs(3301), second);
+    leader.peer_send(&addrs(3301), first);
+    leader.peer_send(&addrs(3301), second);
     leader.commits = true;
     leader.run(&set("1"));
     // A second execution would find that the key exists.
@@ -259,7 +259,7 @@ fn restarted_monitor_never_reuses_a_forward_tid() {
         become_peon(&mut peon);
         peon.send(&set(value), b"");
         let [forward] = forwards(&mut peon).try_into().unwrap();
-        leader.peer_says(&addrs(3301), forward);
+        leader.peer_send(&addrs(3301), forward);
         let [answer] = routes(&mut leader, 3301).try_into().unwrap();
         assert_eq!(answer.code, 0, "{}", answer.message);
         assert_eq!(leader.text(&json!({"prefix": "config-key get", "key": "k"})), value);
@@ -271,10 +271,10 @@ fn sessions_are_closed_after_the_quorum_timeout() {
     let mut world = World::new();
     let session = world.open_session(1, "client.admin", "allow *");
     world.lose_quorum();
-    world.say(session, 1, command_message(&set("1")));
-    world.pass(4);
+    world.client_send(session, 1, command_message(&set("1")));
+    world.advance_secs(4);
     assert!(!world.effects.iter().any(|effect| matches!(effect, Effect::CloseSession { .. })));
-    world.pass(2);
+    world.advance_secs(2);
     let closed =
         world.effects.iter().any(|e| matches!(e, Effect::CloseSession { session: s } if *s == session));
     assert!(closed);
@@ -287,9 +287,9 @@ fn idle_sessions_are_closed() {
     let mut world = World::new();
     let session = world.open_session(1, "client.admin", "allow *");
     let active = world.open_session(2, "client.admin", "allow *");
-    world.pass(200);
+    world.advance_secs(200);
     world.with(|services, cx| services.client_alive(cx, active));
-    world.pass(150);
+    world.advance_secs(150);
     let closed: Vec<_> = world
         .effects
         .iter()
@@ -309,17 +309,17 @@ fn pending_bytes_are_limited_across_all_sessions() {
     let big = "x".repeat(30_000);
     let sessions: Vec<_> = (1..=6).map(|id| world.open_session(id, "client.admin", "allow *")).collect();
     for session in &sessions {
-        world.say(*session, 1, command_message(&set(&big)));
+        world.client_send(*session, 1, command_message(&set(&big)));
     }
     let closed = |world: &World| -> usize {
         world.effects.iter().filter(|effect| matches!(effect, Effect::CloseSession { .. })).count()
     };
     assert_eq!(closed(&world), 2, "four of 30 kB exceed it");
-    assert!(world.services.held.bytes() > 100_000);
+    assert!(world.services.pending_bytes.bytes() > 100_000);
     world.form_quorum();
-    assert_eq!(world.services.held.bytes(), 0, "completed operations hold no bytes");
+    assert_eq!(world.services.pending_bytes.bytes(), 0, "completed operations hold no bytes");
     let late = world.open_session(9, "client.admin", "allow *");
-    assert_eq!(world.ask(late, &set("small")).code, 0);
+    assert_eq!(world.run_as(late, &set("small")).code, 0);
 }
 
 /// The next value reused the lost one's sequence number. If it was committed before the read that checks that

@@ -25,7 +25,7 @@ fn a_commit_that_arrives_before_the_read_index_is_in_the_first_answer() {
     subscribe(&mut world, session, "kv:");
     world.commit();
     world.settle();
-    let [answer] = world.heard(session).try_into().unwrap();
+    let [answer] = world.take_replies(session).try_into().unwrap();
     assert!(matches!(&answer.message, Message::KvData(all) if all.data.contains_key("late")), "{answer:?}");
 }
 
@@ -37,9 +37,9 @@ fn every_topic_waits_for_a_confirmed_read() {
     for (id, name) in (1..).zip(topics) {
         let session = world.open_session(id, "client.admin", "allow *");
         subscribe(&mut world, session, name);
-        assert_eq!(world.heard(session), [], "{name}");
+        assert_eq!(world.take_replies(session), [], "{name}");
         world.settle();
-        assert_ne!(world.heard(session), [], "{name}");
+        assert_ne!(world.take_replies(session), [], "{name}");
     }
 }
 
@@ -54,11 +54,11 @@ fn requests_for_the_monmap_and_the_config_wait_for_a_confirmed_read_if_there_is_
             world.with(|services, cx| {
                 services.client_message(cx, session, message.clone().into(), None).unwrap()
             });
-            world.heard(session)
+            world.take_replies(session)
         };
         assert_eq!(ask(&mut world), []);
         world.settle();
-        let confirmed = world.heard(session);
+        let confirmed = world.take_replies(session);
         assert_eq!(confirmed.len(), 1);
         world.lose_quorum();
         assert_eq!(ask(&mut world), confirmed);
@@ -72,5 +72,5 @@ fn a_subscription_outlasts_an_election() {
     subscribe(&mut world, session, "osdmap");
     world.lose_quorum();
     world.form_quorum();
-    assert_eq!(world.heard(session).len(), 1);
+    assert_eq!(world.take_replies(session).len(), 1);
 }

@@ -14,7 +14,7 @@ use mon_types::time::UTime;
 use serde_json::Value;
 
 use super::harness::World;
-use super::osd_replay::{Varies, differences, prefix, world};
+use super::osd_replay::{Normalizer, differences, prefix, world};
 use crate::service::find;
 
 /// Commands with their replies, and the maps: epoch, length, bytes.
@@ -37,7 +37,7 @@ const RELEASES: [(Release, &[u8], &[u8]); 3] = [
 ];
 
 /// Known differences, by step number.
-const DIFFERS: &[(&[u64], &str)] = &[
+const KNOWN_DIFFERENCES: &[(&[u64], &str)] = &[
     (
         &[78, 79, 111, 145, 223, 287, 301, 328, 340],
         "the test setup: three monitors, and keys of the old type",
@@ -59,7 +59,7 @@ fn maps(packed: &[u8]) -> BTreeMap<u32, FsMap> {
     maps
 }
 
-fn timeless(mut map: FsMap) -> FsMap {
+fn without_timestamps(mut map: FsMap) -> FsMap {
     map.btime = map.btime.map(|_| UTime::default());
     for fs in map.filesystems.values_mut().map(|fs| &mut fs.mds_map) {
         (fs.created, fs.modified) = Default::default();
@@ -69,12 +69,12 @@ fn timeless(mut map: FsMap) -> FsMap {
 
 fn stored(world: &World, epoch: u32) -> Option<FsMap> {
     let bytes = world.store.read("mdsmap", &epoch.to_string()).unwrap()?;
-    Some(timeless(FsMap::from_bytes(&bytes).unwrap()))
+    Some(without_timestamps(FsMap::from_bytes(&bytes).unwrap()))
 }
 
 #[test]
 fn file_system_commands_match_ceph_mon() {
-    let normalizer = Varies::new();
+    let normalizer = Normalizer::new();
     let shown = std::env::var("REPLAY").ok();
     let mut differs = BTreeSet::new();
     for (release, packed, recorded) in RELEASES {
@@ -99,10 +99,10 @@ fn file_system_commands_match_ceph_mon() {
         let recorded = maps(recorded);
         assert!(recorded.len() > 100);
         for (epoch, expected) in recorded {
-            let (actual, expected) = (stored(&world, epoch), Some(timeless(expected)));
+            let (actual, expected) = (stored(&world, epoch), Some(without_timestamps(expected)));
             assert!(actual == expected, "{release:?}: the map of epoch {epoch} is {actual:#?}, not {expected:#?}");
         }
     }
-    let known: BTreeSet<u64> = DIFFERS.iter().flat_map(|(steps, _)| steps.iter().copied()).collect();
+    let known: BTreeSet<u64> = KNOWN_DIFFERENCES.iter().flat_map(|(steps, _)| steps.iter().copied()).collect();
     assert_eq!(differs, known);
 }

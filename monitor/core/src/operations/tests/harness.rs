@@ -108,14 +108,14 @@ impl World {
     }
 
     pub(super) fn seeded(release: Release, seed: [u8; 32]) -> Self {
-        let mut world = Self::beginning(release, seed, &[]);
+        let mut world = Self::start(release, seed, &[]);
         world.form_quorum();
         world
     }
 
     /// Creates a cluster with a realistic wall-clock time, whose monitors were started with some of Ceph's options.
     pub(super) fn with_options(release: Release, options: &[(&str, &str)]) -> Self {
-        let mut world = Self::beginning(release, [9; 32], options);
+        let mut world = Self::start(release, [9; 32], options);
         world.now.wall.sec += 1_700_000_000;
         world.form_quorum();
         world
@@ -123,14 +123,14 @@ impl World {
 
     /// Creates the leader of a quorum whose first value is in flight.
     pub(super) fn before_the_first_value() -> Self {
-        let mut world = Self::beginning(Release::Tentacle, [9; 32], &[]);
+        let mut world = Self::start(Release::Tentacle, [9; 32], &[]);
         world.commits = false;
         world.form_quorum();
         world
     }
 
     /// Creates a monitor that has just started.
-    fn beginning(release: Release, seed: [u8; 32], options: &[(&str, &str)]) -> Self {
+    fn start(release: Release, seed: [u8; 32], options: &[(&str, &str)]) -> Self {
         let store = MemoryStore::new();
         mkfs(&store, release);
         let mut config = Config::default();
@@ -207,7 +207,7 @@ impl World {
                 self.with(|services, cx| services.computed(cx, job.run()).unwrap());
                 continue;
             }
-            if self.services.wants_read() {
+            if self.services.needs_read() {
                 self.reads += 1;
                 let id = ReadId(self.reads);
                 self.services.read_requested(id);
@@ -219,7 +219,7 @@ impl World {
             }
             if self.in_flight.is_some() && self.commits {
                 self.commit();
-            } else if !self.services.wants_read() && self.next_job().is_none() {
+            } else if !self.services.needs_read() && self.next_job().is_none() {
                 return;
             }
         }
@@ -250,7 +250,7 @@ impl World {
         self.with(|services, cx| services.quorum_lost(cx));
     }
 
-    pub(super) fn pass(&mut self, seconds: u64) {
+    pub(super) fn advance_secs(&mut self, seconds: u64) {
         self.now.mono += Duration::from_secs(seconds);
         self.now.wall.sec += seconds as u32;
         self.with(|services, cx| services.tick(cx));
@@ -349,14 +349,14 @@ impl World {
         session
     }
 
-    pub(super) fn say(&mut self, session: SessionId, tid: u64, message: impl Into<Message>) {
+    pub(super) fn client_send(&mut self, session: SessionId, tid: u64, message: impl Into<Message>) {
         let envelope = Envelope { tid, message: message.into() };
         self.with(|services, cx| services.client_message(cx, session, envelope, None).unwrap());
         self.settle();
     }
 
     /// Removes and returns the messages that were sent to a session.
-    pub(super) fn heard(&mut self, wanted: SessionId) -> Vec<Envelope> {
+    pub(super) fn take_replies(&mut self, wanted: SessionId) -> Vec<Envelope> {
         let mut replies = Vec::new();
         self.effects.retain(|effect| match effect {
             Effect::Reply { session, message, .. } if *session == wanted => {
@@ -381,18 +381,18 @@ impl World {
         sent
     }
 
-    pub(super) fn peer_says(&mut self, from: &AddrVec, message: impl Into<Message>) {
+    pub(super) fn peer_send(&mut self, from: &AddrVec, message: impl Into<Message>) {
         let envelope = message.into().with_tid(0);
         self.with(|services, cx| assert_eq!(services.peer_message(cx, from, envelope, None).unwrap(), None));
         self.settle();
     }
 
     /// Runs a command over a session, and returns its reply.
-    pub(super) fn ask(&mut self, session: SessionId, command: &Value) -> MMonCommandAck {
+    pub(super) fn run_as(&mut self, session: SessionId, command: &Value) -> MMonCommandAck {
         self.requests += 1;
         let sent_tid = self.requests;
-        self.say(session, sent_tid, command_message(command));
-        match self.heard(session).pop() {
+        self.client_send(session, sent_tid, command_message(command));
+        match self.take_replies(session).pop() {
             Some(Envelope { tid, message: Message::MonCommandAck(ack) }) if tid == sent_tid => ack,
             other => panic!("no reply to {command}: {other:?}"),
         }

@@ -18,7 +18,7 @@ pub(super) fn set(world: &mut World, name: &str, value: &str) {
 
 /// Returns the summary and the details of a check after the next tick; empty if it is not raised.
 pub(super) fn check(world: &mut World, code: &str) -> Vec<String> {
-    world.pass(5);
+    world.advance_secs(5);
     let check = &world.json(json!({"prefix": "health", "detail": "detail"}))["checks"][code];
     let lines = [&check["summary"]].into_iter().chain(check["detail"].as_array().into_iter().flatten());
     lines.filter_map(|line| line["message"].as_str()).map(String::from).collect()
@@ -34,7 +34,7 @@ fn logged(world: &mut World, part: &str) -> Vec<String> {
 fn options_raise_and_silence_the_checks_of_a_monitor() {
     let mut world = World::new();
     let disk = DiskUse { bytes_total: 100 << 30, bytes_available: 80 << 30, bytes_store: 16 << 30 };
-    world.with(|services, cx| services.disk(cx, disk));
+    world.with(|services, cx| services.set_disk_usage(cx, disk));
     let lines = ["mon a is using a lot of disk space", "mon.a is 16 GiB >= mon_data_size_warn (15 GiB)"];
     assert_eq!(check(&mut world, "MON_DISK_BIG"), lines);
     set(&mut world, "mon_osd_down_out_interval", "0");
@@ -62,7 +62,7 @@ fn daemons_of_an_older_version_are_named_after_the_delay() {
     let start = |world: &mut World, gid: u64, version: &str| {
         let session = world.open_session(gid, &format!("mgr.{gid}"), "profile mgr");
         let metadata = [("ceph_version_short".to_owned(), version.to_owned())].into();
-        world.say(
+        world.client_send(
             session,
             0,
             MMgrBeacon { fsid: fsid(), gid, name: gid.to_string(), metadata, ..Default::default() },
@@ -114,16 +114,16 @@ fn flag(world: &mut World, verb: &str, key: &str) {
 fn the_end_of_a_mute_is_logged_and_muted_checks_are_not() {
     let mut world = World::new();
     flag(&mut world, "set", "noout");
-    world.pass(5);
+    world.advance_secs(5);
     run(&mut world, json!({"prefix": "health mute", "code": "OSDMAP_FLAGS"}));
     flag(&mut world, "set", "noin");
-    world.pass(5);
+    world.advance_secs(5);
     let ended = ["Health alert mute OSDMAP_FLAGS cleared (count increased from 5 to 10)"];
     assert_eq!(logged(&mut world, "Health alert"), ended);
     run(&mut world, json!({"prefix": "health mute", "code": "OSDMAP_FLAGS", "sticky": true}));
     let before = logged(&mut world, "Health check");
     flag(&mut world, "set", "noup");
-    world.pass(10);
+    world.advance_secs(10);
     assert_eq!(logged(&mut world, "Health check"), before);
     assert_eq!(world.run(&json!({"prefix": "health mute", "code": "OSDMAP_FLAGS", "ttl": "0"})).code, -22);
 }
@@ -134,16 +134,16 @@ fn updates_of_a_check_are_logged_once_per_period() {
     set(&mut world, "mon_health_log_update_period", "60");
     for key in ["noout", "noin", "noup"] {
         flag(&mut world, "set", key);
-        world.pass(5);
+        world.advance_secs(5);
     }
     assert_eq!(logged(&mut world, "Health check update"), [""; 0]);
-    world.pass(60);
+    world.advance_secs(60);
     let update = ["Health check update: noup,noout,noin flag(s) set (OSDMAP_FLAGS)"];
     assert_eq!(logged(&mut world, "Health check update"), update);
     set(&mut world, "mon_health_to_clog", "false");
     for key in ["noout", "noin", "noup"] {
         flag(&mut world, "unset", key);
     }
-    world.pass(60);
+    world.advance_secs(60);
     assert_eq!(logged(&mut world, "Health check cleared: OSDMAP_FLAGS"), [""; 0]);
 }

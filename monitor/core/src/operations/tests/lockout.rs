@@ -17,7 +17,7 @@ fn keyring_of(world: &mut World, entity: &str) -> String {
 }
 
 /// Returns a keyring without its caps lines, as clients have it in /etc/ceph.
-fn key_alone(keyring: &str) -> String {
+fn without_caps(keyring: &str) -> String {
     keyring.lines().filter(|line| !line.contains("caps")).map(|line| format!("{line}\n")).collect()
 }
 
@@ -29,8 +29,8 @@ fn a_keyring_without_caps_is_not_imported() {
         let (admin, x) = (keyring_of(&mut world, "client.admin"), keyring_of(&mut world, "client.x"));
         let version = world.services.versions()["auth"];
         // The first entity has caps and the second does not, so nothing is imported.
-        let mixed = x.replace("allow r", "allow rw") + &key_alone(&admin);
-        for file in [key_alone(&admin), key_alone(&x), mixed] {
+        let mixed = x.replace("allow r", "allow rw") + &without_caps(&admin);
+        for file in [without_caps(&admin), without_caps(&x), mixed] {
             let reply = world.run_with_input(&json!({"prefix": "auth import"}), file.as_bytes());
             assert_eq!(reply.code, -22, "{}", reply.message);
             assert!(reply.message.contains("no caps supplied"), "{}", reply.message);
@@ -62,7 +62,7 @@ fn a_key_is_added_with_the_caps_of_its_file() {
     assert_eq!(world.run_with_input(&add, file.as_bytes()).code, 0);
     assert_eq!(world.run_with_input(&add, file.as_bytes()).code, 0);
     let other = keyring_of(&mut world, "client.admin").replace("client.admin", "client.old");
-    let rekeyed = key_alone(&other) + "caps osd = \"allow rwx auid 4\"\n";
+    let rekeyed = without_caps(&other) + "caps osd = \"allow rwx auid 4\"\n";
     assert_eq!(world.run_with_input(&add, rekeyed.as_bytes()).code, -17);
 }
 

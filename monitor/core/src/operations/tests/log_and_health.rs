@@ -67,14 +67,14 @@ fn resent_entry_is_deduplicated_after_a_restart_at_any_version() {
         for number in 1..=120 {
             let log = MLog { fsid: fsid(), entries: vec![entry(number, "cluster")], ..MLog::default() };
             let session = world.open_session(2 * u64::from(number), "client.x", "allow *");
-            world.say(session, 1, log.clone());
+            world.client_send(session, 1, log.clone());
             let version = world.store.read_u64("logm", "last_committed").unwrap();
             world.services = world.restarted().unwrap();
             world.form_quorum();
             let session = world.open_session(2 * u64::from(number) + 1, "client.x", "allow *");
             world.effects.clear();
-            world.say(session, 1, log);
-            assert_eq!(world.heard(session).len(), 1, "entry {number} is acknowledged");
+            world.client_send(session, 1, log);
+            assert_eq!(world.take_replies(session).len(), 1, "entry {number} is acknowledged");
             let text = world.text(&json!({"prefix": "log last", "num": 1000}));
             let line = format!("entry {number}");
             let times = text.lines().filter(|shown| shown.ends_with(&line)).count();
@@ -90,7 +90,7 @@ fn large_multi_channel_versions_are_counted_and_deduplicated() {
     let entry = |number: u32| entry(number, if number.is_multiple_of(3) { "cephadm" } else { "cluster" });
     // The last batch repeats the newest hundred entries, which span three versions.
     for numbers in [0..150, 150..300, 300..330, 330..360, 260..360] {
-        world.say(
+        world.client_send(
             session,
             1,
             MLog { fsid: fsid(), entries: numbers.map(entry).collect(), ..MLog::default() },
@@ -141,7 +141,7 @@ fn mon_down_is_raised_muted_and_cleared() {
         (&json["checks"]["MON_DOWN"]["muted"], &json["mutes"][0]["sticky"]),
         (&json!(true), &json!(false))
     );
-    world.pass(3700);
+    world.advance_secs(3700);
     assert!(world.text(&json!({"prefix": "health"})).starts_with("HEALTH_WARN"));
     world.lose_quorum();
     world.view.members.insert(Rank(2));
@@ -157,7 +157,7 @@ fn mon_down_is_raised_muted_and_cleared() {
 fn a_full_disk_warns_and_then_stops_writes() {
     let mut world = World::of_release(Release::Reef);
     let mut disk = DiskUse { bytes_total: 1000, bytes_available: 200, bytes_store: 10 };
-    world.with(|services, cx| services.disk(cx, disk));
+    world.with(|services, cx| services.set_disk_usage(cx, disk));
     world.settle();
     let text = world.text(&json!({"prefix": "health", "detail": "detail"}));
     assert!(
@@ -165,7 +165,7 @@ fn a_full_disk_warns_and_then_stops_writes() {
         "{text}"
     );
     disk.bytes_available = 40;
-    world.with(|services, cx| services.disk(cx, disk));
+    world.with(|services, cx| services.set_disk_usage(cx, disk));
     world.settle();
     assert!(world.text(&json!({"prefix": "health"})).starts_with("HEALTH_ERR"));
     assert_eq!(world.run(&json!({"prefix": "config-key set", "key": "k", "val": "x"})).code, -28);
@@ -176,7 +176,7 @@ fn insecure_global_id_reclaim_is_reported() {
     let mut world = World::of_release(Release::Reef);
     world.id_origin = IdOrigin::ReclaimedInsecurely;
     world.open_session(1, "client.old", "allow r");
-    world.with(|services, cx| services.disk(cx, DiskUse::default()));
+    world.with(|services, cx| services.set_disk_usage(cx, DiskUse::default()));
     world.settle();
     let text = world.text(&json!({"prefix": "health", "detail": "detail"}));
     let expected =
@@ -257,7 +257,7 @@ fn elections_are_in_the_log_with_the_next_change_or_soon() {
     let before = world.values;
     world.view.members = BTreeSet::from([Rank(0), Rank(2)]);
     (0..3).for_each(|_| election(&mut world));
-    world.pass(5);
+    world.advance_secs(5);
     let lines = log(&mut world);
     let count = |lines: &[String], text: &str| lines.iter().filter(|line| line.ends_with(text)).count();
     assert_eq!(count(&lines, "mon.a calling monitor election"), 3);
@@ -266,14 +266,14 @@ fn elections_are_in_the_log_with_the_next_change_or_soon() {
     let before = world.values;
     election(&mut world);
     assert_eq!(world.values, before, "nothing is committed before it is due");
-    world.pass(5);
+    world.advance_secs(5);
     assert_eq!((world.values, count(&log(&mut world), "calling monitor election")), (before + 1, 4));
-    (0..20).for_each(|_| world.pass(5));
+    (0..20).for_each(|_| world.advance_secs(5));
     assert_eq!(world.values, before + 1, "an idle cluster commits nothing");
     // The entry is committed with the next value.
     election(&mut world);
     world.run(&json!({"prefix": "config-key set", "key": "k", "val": "v"}));
-    world.pass(5);
+    world.advance_secs(5);
     assert_eq!((world.values, count(&log(&mut world), "calling monitor election")), (before + 2, 5));
 }
 
@@ -286,7 +286,7 @@ fn peon_resends_its_election_entries_until_they_are_committed() {
     (0..30).for_each(|_| election(&mut world));
     world.effects.clear();
     let reported = |world: &mut World| -> Vec<LogEntry> {
-        world.pass(5);
+        world.advance_secs(5);
         let sent = world.sent_to(&addrs(3301)).into_iter().filter_map(|message| match message {
             Message::Log(log) => Some(log.entries),
             _ => None,
@@ -302,7 +302,7 @@ fn peon_resends_its_election_entries_until_they_are_committed() {
     let mut leader = World::new();
     for _ in 0..2 {
         let news = MLog { fsid: fsid(), entries: entries.clone(), ..MLog::default() };
-        leader.peer_says(&addrs(3300), news);
+        leader.peer_send(&addrs(3300), news);
     }
     let lines = log(&mut leader);
     assert_eq!(lines.iter().filter(|line| line.ends_with("calling monitor election")).count(), 16);
@@ -324,17 +324,17 @@ fn overall_health_is_logged_on_change_and_on_a_new_leader() {
     assert!(log(&mut world).contains(&"[INF] overall HEALTH_OK".to_owned()));
     world.view.members = BTreeSet::from([Rank(0), Rank(1)]);
     election(&mut world);
-    world.pass(5);
+    world.advance_secs(5);
     let lines = log(&mut world);
     let latest: Vec<_> = lines.iter().rev().take(3).rev().map(String::as_str).collect();
     let detail = "[WRN]     mon.c (rank 2) addr v2:127.0.0.1:3302/0 is down (out of quorum)";
     let summary = "[WRN] Health detail: HEALTH_WARN 1/3 mons down, quorum a,b";
     assert_eq!(latest, [summary, "[WRN] [WRN] MON_DOWN: 1/3 mons down, quorum a,b", detail], "{lines:?}");
     world.run(&json!({"prefix": "health mute", "code": "MON_DOWN", "ttl": "1h"}));
-    (0..100).for_each(|_| world.pass(5));
+    (0..100).for_each(|_| world.advance_secs(5));
     world.view.members.insert(Rank(2));
     election(&mut world);
-    world.pass(5);
+    world.advance_secs(5);
     let lines = log(&mut world);
     let count = |text: &str| lines.iter().filter(|line| line.contains(text)).count();
     // Logged at startup, when the check was muted, and when all monitors were back.
@@ -371,9 +371,9 @@ fn unparsable_caps_are_a_health_error() {
         assert!(text.starts_with("HEALTH_ERR 1 auth entities have invalid capabilities\n"), "{text}");
         let detail = "client.bad mon capability parse failed, stopped at 'allow bogus' of 'allow bogus'";
         assert!(text.contains(detail), "{text}");
-        world.pass(5);
+        world.advance_secs(5);
         let before = world.values;
-        (0..5).for_each(|_| world.pass(5));
+        (0..5).for_each(|_| world.advance_secs(5));
         assert_eq!(world.values, before);
         assert_eq!(world.run(&json!({"prefix": "health mute", "code": "AUTH_BAD_CAPS"})).code, 0);
         assert!(world.text(&json!({"prefix": "health"})).starts_with("HEALTH_OK (muted: AUTH_BAD_CAPS)"));
@@ -392,7 +392,7 @@ fn scrub_results_are_logged_on_an_idle_cluster() {
     let keys = BTreeMap::from([("auth".to_owned(), 7), ("kv".to_owned(), 4)]);
     let mut report = ScrubReport { members, keys, differences: Vec::new() };
     world.with(|services, cx| services.scrubbed(cx, &report));
-    world.pass(10);
+    world.advance_secs(10);
     let last = json!({"prefix": "log last", "num": 3, "level": "debug"});
     let text = world.text(&last);
     assert!(text.ends_with("cluster [DBG] scrub ok on 0,1,2: ScrubResult(keys {auth=7,kv=4})\n"), "{text}");
@@ -406,7 +406,7 @@ fn scrub_results_are_logged_on_an_idle_cluster() {
         member_result: result(2),
     });
     world.with(|services, cx| services.scrubbed(cx, &report));
-    world.pass(10);
+    world.advance_secs(10);
     let text = world.text(&last);
     let ends = [
         "scrub mismatch",
@@ -425,7 +425,7 @@ fn health_reports_monitors_without_authentication() {
     assert!(!world.text(&detail).contains("AUTH_NOT_REQUIRED"));
     world.services.state.settings.allow_none = true;
     world.services.state.settings.allow_unauthenticated_monitors = true;
-    world.pass(10);
+    world.advance_secs(10);
     let text = world.text(&detail);
     let summary = "[WRN] AUTH_NOT_REQUIRED: mon a is open to everybody, without authentication\n";
     assert!(
@@ -441,7 +441,7 @@ fn health_reports_a_monitor_that_needs_a_restart_for_its_new_address() {
     let mut world = World::new();
     let mut moved_to = |addrs: &str| {
         assert_eq!(world.run(&json!({"prefix": "mon set-addrs", "name": "a", "addrs": addrs})).code, 0);
-        world.pass(10);
+        world.advance_secs(10);
         world.text(&json!({"prefix": "health", "detail": "detail"}))
     };
     let text = moved_to("v2:127.0.0.1:3310");

@@ -75,9 +75,9 @@ fn map(world: &World) -> &MgrMap {
 fn two_managers() -> (World, SessionId, SessionId) {
     let mut world = World::new();
     let (x, y) = (manager(&mut world, 1, "x"), manager(&mut world, 2, "y"));
-    world.say(x, 0, beacon("x", 11));
-    world.say(x, 0, available("x", 11));
-    world.say(y, 0, beacon("y", 12));
+    world.client_send(x, 0, beacon("x", 11));
+    world.client_send(x, 0, available("x", 11));
+    world.client_send(y, 0, beacon("y", 12));
     (world, x, y)
 }
 
@@ -87,9 +87,9 @@ fn the_first_manager_becomes_active_and_the_next_stands_by() {
     let now = map(&world);
     assert_eq!((now.active_name.as_str(), now.active_gid, now.available), ("x", 11, true));
     assert_eq!(now.standbys[&12].name, "y");
-    assert_eq!(world.heard(x), [], "beacons are never answered");
+    assert_eq!(world.take_replies(x), [], "beacons are never answered");
     let values = world.values;
-    world.say(x, 0, available("x", 11));
+    world.client_send(x, 0, available("x", 11));
     assert_eq!(world.values, values, "an unchanged beacon commits nothing");
     assert_eq!(world.json(json!({"prefix": "mgr stat"}))["num_standby"], 1);
     assert_eq!(world.json(json!({"prefix": "mgr metadata", "who": "y"}))["name"], "y");
@@ -104,16 +104,16 @@ fn the_first_manager_becomes_active_and_the_next_stands_by() {
 fn unauthorized_or_invalid_beacons_and_reports_are_ignored() {
     let mut world = World::new();
     let client = world.open_session(1, "client.x", "allow r");
-    world.say(client, 0, beacon("x", 11));
+    world.client_send(client, 0, beacon("x", 11));
     let x = manager(&mut world, 2, "x");
-    world.say(x, 0, MMgrBeacon { fsid: Default::default(), ..beacon("x", 11) });
+    world.client_send(x, 0, MMgrBeacon { fsid: Default::default(), ..beacon("x", 11) });
     assert_eq!(map(&world).active_gid, 0);
-    world.say(x, 0, beacon("x", 11));
-    world.say(client, 0, report(11));
-    world.say(x, 0, report(12));
+    world.client_send(x, 0, beacon("x", 11));
+    world.client_send(client, 0, report(11));
+    world.client_send(x, 0, report(12));
     assert_eq!(world.services.state.maps.mgrstat.versions.last.0, 1, "only the active manager reports");
     let broken = MMonMgrReport { digest: report(11).digest.slice(..99), ..report(11) };
-    world.say(x, 0, broken);
+    world.client_send(x, 0, broken);
     assert_eq!(world.services.state.maps.mgrstat.versions.last.0, 1, "an undecodable report is not stored");
 }
 
@@ -121,12 +121,12 @@ fn unauthorized_or_invalid_beacons_and_reports_are_ignored() {
 fn a_silent_manager_is_replaced() {
     let (mut world, _, y) = two_managers();
     for _ in 0..6 {
-        world.say(y, 0, beacon("y", 12));
-        world.pass(5);
+        world.client_send(y, 0, beacon("y", 12));
+        world.advance_secs(5);
         assert_eq!(map(&world).active_name, "x");
     }
-    world.say(y, 0, beacon("y", 12));
-    world.pass(5);
+    world.client_send(y, 0, beacon("y", 12));
+    world.advance_secs(5);
     let now = map(&world);
     assert_eq!((now.active_name.as_str(), now.available, now.standbys.len()), ("y", false, 0));
     assert!(now.active_addrs.is_blank() && now.clients.is_empty());
@@ -134,7 +134,7 @@ fn a_silent_manager_is_replaced() {
     assert!(world.store.read("mgr_metadata", "y").unwrap().is_some());
     // No standby is left to take over.
     for _ in 0..8 {
-        world.pass(5);
+        world.advance_secs(5);
     }
     assert_eq!((map(&world).active_gid, map(&world).active_name.as_str()), (0, ""));
 }
@@ -144,16 +144,16 @@ fn a_silent_manager_is_replaced() {
 fn a_new_leader_waits_for_the_whole_grace() {
     let (mut world, ..) = two_managers();
     world.lose_quorum();
-    world.pass(100);
+    world.advance_secs(100);
     world.form_quorum();
     let x = manager(&mut world, 3, "x");
     for _ in 0..5 {
-        world.pass(5);
+        world.advance_secs(5);
         assert_eq!(map(&world).active_name, "x");
     }
-    world.say(x, 0, available("x", 11));
+    world.client_send(x, 0, available("x", 11));
     for _ in 0..6 {
-        world.pass(5);
+        world.advance_secs(5);
         assert_eq!(map(&world).active_name, "x", "its beacon counts");
     }
 }
@@ -162,15 +162,15 @@ fn a_new_leader_waits_for_the_whole_grace() {
 #[test]
 fn leader_stall_does_not_fail_the_manager() {
     let (mut world, ..) = two_managers();
-    world.pass(5);
-    world.pass(60);
+    world.advance_secs(5);
+    world.advance_secs(60);
     assert_eq!(map(&world).active_name, "x");
 }
 
 #[test]
 fn restarted_manager_replaces_its_old_instance() {
     let (mut world, x, _) = two_managers();
-    world.say(x, 0, beacon("x", 21));
+    world.client_send(x, 0, beacon("x", 21));
     let now = map(&world);
     assert_eq!((now.active_gid, now.available), (21, false), "the old instance was dropped from the map");
     assert!(now.active_addrs.is_blank() && now.standbys.contains_key(&12));
@@ -182,12 +182,12 @@ fn mgr_fail_and_mgr_set_down() {
     let fail = json!({"prefix": "mgr fail"});
     assert_eq!(world.run(&fail).message, "");
     assert_eq!((map(&world).active_name.as_str(), map(&world).standbys.len()), ("y", 0));
-    world.say(x, 0, beacon("x", 31));
+    world.client_send(x, 0, beacon("x", 31));
     assert_eq!(world.run(&json!({"prefix": "mgr fail", "who": "31"})).message, "");
     assert_eq!((map(&world).active_name.as_str(), map(&world).standbys.len()), ("y", 0), "a number is a gid");
     assert_eq!(world.run(&json!({"prefix": "mgr set", "var": "down", "val": "true"})).code, 0);
-    world.say(x, 0, beacon("x", 31));
-    world.pass(5);
+    world.client_send(x, 0, beacon("x", 31));
+    world.advance_secs(5);
     assert_eq!((map(&world).active_gid, map(&world).standbys.len()), (0, 1), "no manager becomes active");
     assert_eq!(world.run(&json!({"prefix": "mgr set", "var": "down", "val": "false"})).code, 0);
     assert_eq!(map(&world).active_name, "x");
@@ -197,20 +197,20 @@ fn mgr_fail_and_mgr_set_down() {
 #[test]
 fn mgr_down_is_raised_once_there_are_osds() {
     let mut world = World::new();
-    world.pass(5);
+    world.advance_secs(5);
     assert_eq!(world.json(json!({"prefix": "health"}))["checks"]["MGR_DOWN"], Value::Null);
     let osd = json!({"prefix": "osd new", "uuid": "00000000-0000-4000-8000-000000000001"});
     assert_eq!(world.run(&osd).code, 0);
-    world.pass(5);
+    world.advance_secs(5);
     let checks = |world: &mut World| world.json(json!({"prefix": "health"}))["checks"]["MGR_DOWN"].clone();
     let wanted = json!({"message": "no active mgr", "count": 0});
     let found = checks(&mut world);
     assert_eq!((&found["severity"], &found["summary"]), (&json!("HEALTH_WARN"), &wanted));
-    (0..13).for_each(|_| world.pass(5));
+    (0..13).for_each(|_| world.advance_secs(5));
     assert_eq!(checks(&mut world)["severity"], "HEALTH_ERR");
     let x = manager(&mut world, 1, "x");
-    world.say(x, 0, beacon("x", 11));
-    world.pass(5);
+    world.client_send(x, 0, beacon("x", 11));
+    world.advance_secs(5);
     assert_eq!(checks(&mut world), Value::Null);
 }
 
@@ -218,7 +218,7 @@ fn mgr_down_is_raised_once_there_are_osds() {
 fn the_report_is_stored_and_shown() {
     let (mut world, x, _) = two_managers();
     let sent = report(11);
-    world.say(x, 0, sent.clone());
+    world.client_send(x, 0, sent.clone());
     let version = world.services.state.maps.mgrstat.versions.last;
     let stored = world.store.read("mgrstat", &version.0.to_string()).unwrap().unwrap();
     assert!(stored.starts_with(&sent.digest), "the digest is stored unmodified");
@@ -245,7 +245,7 @@ fn the_report_is_stored_and_shown() {
     // A new leader has the health checks before the manager reports them again.
     world.lose_quorum();
     world.form_quorum();
-    world.pass(5);
+    world.advance_secs(5);
     assert_eq!(world.json(json!({"prefix": "health", "detail": "detail"}))["checks"], health["checks"]);
 }
 
@@ -258,14 +258,14 @@ fn subscribe(name: &str) -> MMonSubscribe {
 fn subscribers_follow_the_maps() {
     let (mut world, x, _) = two_managers();
     let client = world.open_session(9, "client.a", "allow r");
-    world.say(client, 0, subscribe("mgrmap"));
-    world.say(client, 0, subscribe("servicemap"));
+    world.client_send(client, 0, subscribe("mgrmap"));
+    world.client_send(client, 0, subscribe("servicemap"));
     let names =
-        |world: &mut World| world.heard(client).iter().map(|reply| reply.message.name()).collect::<Vec<_>>();
+        |world: &mut World| world.take_replies(client).iter().map(|reply| reply.message.name()).collect::<Vec<_>>();
     assert_eq!(names(&mut world), ["MgrMap", "ServiceMap"]);
-    world.say(x, 0, report(11));
+    world.client_send(x, 0, report(11));
     let service_map = mon_types::service_map::ServiceMap { epoch: 99, ..Default::default() };
-    world.say(x, 0, MMonMgrReport { service_map: service_map.to_bytes(), ..report(11) });
+    world.client_send(x, 0, MMonMgrReport { service_map: service_map.to_bytes(), ..report(11) });
     world.run(&json!({"prefix": "mgr fail"}));
     let received = names(&mut world);
     assert!(received.contains(&"ServiceMap") && received.last() == Some(&"MgrMap"), "{received:?}");
@@ -274,9 +274,9 @@ fn subscribers_follow_the_maps() {
 #[test]
 fn active_manager_receives_digests() {
     let (mut world, x, _) = two_managers();
-    world.say(x, 0, subscribe("mgrdigest"));
+    world.client_send(x, 0, subscribe("mgrdigest"));
     let take_digests = |world: &mut World| {
-        let digests = world.heard(x).into_iter().filter_map(|reply| match reply.message {
+        let digests = world.take_replies(x).into_iter().filter_map(|reply| match reply.message {
             Message::MgrDigest(digest) => Some(digest),
             _ => None,
         });
@@ -287,9 +287,9 @@ fn active_manager_receives_digests() {
     let health: Value = serde_json::from_slice(&first[0].health).unwrap();
     assert_eq!((first.len(), &status["name"], &status["state"]), (1, &json!("a"), &json!("probing")));
     assert_eq!(health["checks"]["PG_AVAILABILITY"], Value::Null);
-    world.pass(5);
+    world.advance_secs(5);
     assert!(!take_digests(&mut world).is_empty(), "a digest is sent every few seconds");
-    world.say(x, 0, report(11));
+    world.client_send(x, 0, report(11));
     let last = take_digests(&mut world).pop().expect("a health change sends a digest immediately");
     let health: Value = serde_json::from_slice(&last.health).unwrap();
     assert!(health["checks"]["PG_AVAILABILITY"]["detail"].is_array(), "{health}");
@@ -301,10 +301,10 @@ fn module_options_and_commands_are_registered() {
     let set = json!({"prefix": "config set", "who": "mgr", "name": "mgr/balancer/active", "value": "false"});
     assert_eq!(world.run(&set).code, -22, "no manager has reported its modules");
     let x = manager(&mut world, 1, "x");
-    world.say(x, 0, beacon("x", 11));
-    world.say(x, 0, available("x", 11));
+    world.client_send(x, 0, beacon("x", 11));
+    world.client_send(x, 0, available("x", 11));
     assert_eq!(world.run(&set).code, 0);
-    let descriptions = world.ask(x, &json!({"prefix": "get_command_descriptions"}));
+    let descriptions = world.run_as(x, &json!({"prefix": "get_command_descriptions"}));
     let descriptions: Value = serde_json::from_slice(&descriptions.output).unwrap();
     assert_eq!(descriptions["cmd000"]["sig"], json!(["balancer", "status"]));
     assert_eq!(
@@ -322,10 +322,10 @@ fn module_options_and_commands_are_registered() {
     let mut lacking = available("x", 11);
     let alerts = lacking.available_modules.iter_mut().find(|module| module.name == "alerts").unwrap();
     (alerts.can_run, alerts.error) = (false, "no mail".into());
-    world.say(x, 0, lacking);
+    world.client_send(x, 0, lacking);
     let reply = world.run(&enable);
     assert!(reply.code == -2 && reply.message.contains("manager daemon: no mail (pass --force"), "{reply:?}");
-    world.say(x, 0, available("x", 11));
+    world.client_send(x, 0, available("x", 11));
     assert_eq!((world.run(&enable).code, map(&world).modules.contains("alerts")), (0, true));
 }
 
@@ -342,7 +342,7 @@ fn a_manager_gets_its_first_map_after_a_confirmed_read() {
     }
     let maps = |world: &mut World| {
         sessions
-            .map(|id| world.heard(id).iter().filter(|it| matches!(it.message, Message::MgrMap(_))).count())
+            .map(|id| world.take_replies(id).iter().filter(|it| matches!(it.message, Message::MgrMap(_))).count())
     };
     assert_eq!(maps(&mut world), [0, 0]);
     world.settle();
@@ -356,8 +356,8 @@ fn a_dropped_manager_that_claims_to_be_active_is_restarted() {
     for name in ["y", "x"] {
         assert_eq!(world.run(&json!({"prefix": "mgr fail", "who": name})).code, 0);
     }
-    world.say(x, 0, available("x", 11));
+    world.client_send(x, 0, available("x", 11));
     assert_eq!((map(&world).active_gid, map(&world).standbys.len()), (0, 0));
-    let Some(Message::MgrMap(sent)) = world.heard(x).pop().map(|envelope| envelope.message) else { panic!() };
+    let Some(Message::MgrMap(sent)) = world.take_replies(x).pop().map(|envelope| envelope.message) else { panic!() };
     assert_eq!(MgrMap::from_bytes(&sent.map.0).map(|map| (map.epoch.0, map.active_gid)), Ok((u32::MAX, 0)));
 }

@@ -193,10 +193,10 @@ fn a_learner_replaces_a_voter_in_one_epoch() {
     assert_eq!(world.services.learners().get("d"), Some(&addrs(3303)));
     let replace = json!({"prefix": "mon replace", "voter": "b", "learner": "d", "expected_epoch": 1, "operation_id": "x"});
     assert_eq!(world.run(&replace).code, -16, "the learner has not connected");
-    world.services.note_followers([("d".to_owned(), 11)].into());
+    world.services.set_follower_lags([("d".to_owned(), 11)].into());
     assert_eq!(world.run(&replace).code, -16, "the learner is too far behind");
     assert_eq!(epoch(&world), 1);
-    world.services.note_followers([("d".to_owned(), 3)].into());
+    world.services.set_follower_lags([("d".to_owned(), 3)].into());
     let listed = |world: &mut World| world.json(json!({"prefix": "mon learner ls"}))[0]["lacks"].clone();
     assert_eq!(listed(&mut world), 3);
     assert_eq!(world.run(&replace).code, 0);
@@ -217,7 +217,7 @@ fn the_only_voter_is_not_replaced_in_one_step() {
         assert_eq!(world.run(&json!({"prefix": "mon rm", "name": name})).code, 0);
     }
     world.run(&json!({"prefix": "mon learner add", "name": "d", "addr": "v2:127.0.0.1:3303"}));
-    world.services.note_followers([("d".to_owned(), 0)].into());
+    world.services.set_follower_lags([("d".to_owned(), 0)].into());
     let rejected = world.run(&json!({"prefix": "mon replace", "voter": "a", "learner": "d"}));
     assert_eq!(rejected.code, -22);
     assert!(rejected.message.contains("mon add"), "{}", rejected.message);
@@ -233,12 +233,12 @@ fn joining_monitors_are_listed() {
         addrs: addrs(port),
         ..Default::default()
     };
-    world.peer_says(&addrs(3303), join("d", 3303));
+    world.peer_send(&addrs(3303), join("d", 3303));
     assert_eq!(world.services.monmap().ranks, ["a", "b", "c", "d"]);
-    world.peer_says(&addrs(3304), join("d", 3304));
+    world.peer_send(&addrs(3304), join("d", 3304));
     assert_eq!(world.services.monmap().mons["d"].addrs, addrs(3304));
     let before = epoch(&world);
-    world.peer_says(&addrs(3304), join("d", 3304));
+    world.peer_send(&addrs(3304), join("d", 3304));
     assert_eq!(epoch(&world), before);
 }
 
@@ -257,15 +257,15 @@ fn monitor_reports_its_location_and_an_administrator_can_override_it() {
         let there = &world.services.monmap().mons["d"].crush_location;
         there.iter().map(|(kind, name)| format!("{kind}={name}")).collect::<Vec<_>>()
     };
-    world.peer_says(&addrs(3303), join(&[("datacenter", "x")], true));
+    world.peer_send(&addrs(3303), join(&[("datacenter", "x")], true));
     assert_eq!(location(&world), ["datacenter=x"]);
     let moved = json!({"prefix": "mon set_location", "name": "d", "args": ["datacenter=y"]});
     assert_eq!(world.run(&moved).code, 0);
     let before = epoch(&world);
-    world.peer_says(&addrs(3303), join(&[("datacenter", "x")], false));
-    world.peer_says(&addrs(3303), join(&[], true));
+    world.peer_send(&addrs(3303), join(&[("datacenter", "x")], false));
+    world.peer_send(&addrs(3303), join(&[], true));
     assert_eq!((epoch(&world), location(&world)), (before, vec!["datacenter=y".into()]));
-    world.peer_says(&addrs(3303), join(&[("datacenter", "z"), ("rack", "1")], true));
+    world.peer_send(&addrs(3303), join(&[("datacenter", "z"), ("rack", "1")], true));
     assert_eq!(location(&world), ["datacenter=z", "rack=1"]);
 }
 
@@ -279,10 +279,10 @@ fn a_member_known_by_its_address_gets_its_name_and_keeps_its_rank() {
         addrs: addrs(port),
         ..Default::default()
     };
-    world.peer_says(&addrs(3303), join("noname-d", 3303));
-    world.peer_says(&addrs(3304), join("e", 3304));
+    world.peer_send(&addrs(3303), join("noname-d", 3303));
+    world.peer_send(&addrs(3304), join("e", 3304));
     assert_eq!(world.services.monmap().ranks, ["a", "b", "c", "noname-d", "e"]);
-    world.peer_says(&addrs(3303), join("d", 3303));
+    world.peer_send(&addrs(3303), join("d", 3303));
     assert_eq!(world.services.monmap().ranks, ["a", "b", "c", "d", "e"]);
 }
 

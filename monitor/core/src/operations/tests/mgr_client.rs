@@ -24,8 +24,8 @@ fn start_manager(world: &mut World, gid: u64) {
         ..read
     });
     let session = world.open_session(gid, "mgr.x", "allow profile mgr");
-    world.say(session, 0, MMgrBeacon { available: false, ..beacon.clone() });
-    world.say(session, 0, beacon);
+    world.client_send(session, 0, MMgrBeacon { available: false, ..beacon.clone() });
+    world.client_send(session, 0, beacon);
 }
 
 fn effects(world: &mut World) -> Vec<MgrEffect> {
@@ -76,12 +76,12 @@ fn a_command_goes_to_the_manager_and_its_reply_to_the_client() {
     // A built-in command with an argument that the manager will reject, and a module's command.
     for command in [json!({"prefix": "osd df", "output_method": 7}), json!({"prefix": "balancer status"})] {
         let request = MMonCommand { input: "in".into(), ..command_message(&command) };
-        world.say(admin, 5, request.clone());
+        world.client_send(admin, 5, request.clone());
         let [(tid, sent, input)] = &commands(&mut world)[..] else { panic!("{command}") };
         assert_eq!((sent, &input[..]), (&command, &b"in"[..]));
         reply(&mut world, connection, *tid);
         reply(&mut world, connection, *tid);
-        let [Envelope { tid: 5, message: Message::MonCommandAck(ack) }] = &world.heard(admin)[..] else {
+        let [Envelope { tid: 5, message: Message::MonCommandAck(ack) }] = &world.take_replies(admin)[..] else {
             panic!()
         };
         assert_eq!(
@@ -89,7 +89,7 @@ fn a_command_goes_to_the_manager_and_its_reply_to_the_client() {
             (-2, "why", &b"out"[..], &request.cmd)
         );
     }
-    assert_eq!(world.ask(admin, &json!({"prefix": "balancer"})).code, -22);
+    assert_eq!(world.run_as(admin, &json!({"prefix": "balancer"})).code, -22);
 }
 
 #[test]
@@ -99,18 +99,18 @@ fn mon_caps_decide_and_writes_are_audited() {
         (json!({"prefix": "balancer status"}), json!({"prefix": "balancer on", "token": "secret"}));
     let reader = world.open_session(2, "client.reader", "allow r");
     let osd_only = world.open_session(3, "client.osd", "allow service osd rwx");
-    assert_eq!(world.ask(reader, &on).code, -13);
-    assert_eq!(world.ask(reader, &json!({"prefix": "osd purge", "id": 0})).code, -13);
-    assert_eq!(world.ask(osd_only, &status).code, -13);
+    assert_eq!(world.run_as(reader, &on).code, -13);
+    assert_eq!(world.run_as(reader, &json!({"prefix": "osd purge", "id": 0})).code, -13);
+    assert_eq!(world.run_as(osd_only, &status).code, -13);
     assert_eq!(commands(&mut world), []);
 
     let twice = r#"{"prefix": "balancer on", "prefix": "balancer status"}"#;
-    world.say(reader, 1, MMonCommand { cmd: vec![twice.into()], ..MMonCommand::default() });
+    world.client_send(reader, 1, MMonCommand { cmd: vec![twice.into()], ..MMonCommand::default() });
     assert!(!format!("{:?}", effects(&mut world)).contains("balancer on"));
-    world.say(osd_only, 1, command_message(&json!({"prefix": "osd purge", "id": 0})));
-    world.say(admin, 1, command_message(&on));
+    world.client_send(osd_only, 1, command_message(&json!({"prefix": "osd purge", "id": 0})));
+    world.client_send(admin, 1, command_message(&on));
     assert_eq!(commands(&mut world).len(), 2);
-    world.pass(5);
+    world.advance_secs(5);
     let log = world.text(&json!({"prefix": "log last", "channel": "audit", "num": 100}));
     assert!(log.contains(r#"entity='client.osd' cmd={"prefix": "osd purge", "id": 0} : dispatch"#), "{log}");
     assert!(log.contains(r#"entity='client.admin' cmd={"prefix": "balancer on"} : dispatch"#), "{log}");
@@ -122,9 +122,9 @@ fn commands_wait_for_a_manager_and_are_resent_while_their_client_is_there() {
     let mut world = World::new();
     let [waiting, gone] = [1, 2].map(|id| world.open_session(id, "client.admin", "allow *"));
     let stat = json!({"prefix": "pg stat"});
-    world.say(waiting, 1, command_message(&stat));
-    world.say(gone, 1, command_message(&json!({"prefix": "osd purge", "id": 0})));
-    assert_eq!(world.heard(waiting), []);
+    world.client_send(waiting, 1, command_message(&stat));
+    world.client_send(gone, 1, command_message(&json!({"prefix": "osd purge", "id": 0})));
+    assert_eq!(world.take_replies(waiting), []);
     assert_eq!(world.run(&stat).code, -95, "HTTP and the admin socket do not wait");
     world.with(|services, cx| services.client_closed(cx, gone));
 
@@ -134,7 +134,7 @@ fn commands_wait_for_a_manager_and_are_resent_while_their_client_is_there() {
     assert_eq!(sent, [(1, stat, Bytes::new())]);
     event(&mut world, first, MgrEvent::Closed);
     assert_eq!(effects(&mut world), []);
-    world.pass(1);
+    world.advance_secs(1);
     let second = accept(&mut world);
     assert_eq!(commands(&mut world), sent);
 
@@ -144,9 +144,9 @@ fn commands_wait_for_a_manager_and_are_resent_while_their_client_is_there() {
     let third = accept(&mut world);
     assert_eq!(commands(&mut world), sent);
     reply(&mut world, second, 1);
-    assert_eq!(world.heard(waiting), []);
+    assert_eq!(world.take_replies(waiting), []);
     reply(&mut world, third, 1);
-    assert_eq!(world.heard(waiting).len(), 1);
+    assert_eq!(world.take_replies(waiting).len(), 1);
 }
 
 #[test]
@@ -154,14 +154,14 @@ fn waiting_commands_are_limited() {
     let (mut world, connection, admin) = connected(&[("mon_mgr_proxy_client_bytes_ratio", "0.001")]);
     let large =
         MMonCommand { input: vec![0; 200_000].into(), ..command_message(&json!({"prefix": "pg stat"})) };
-    world.say(admin, 1, large.clone());
-    world.say(admin, 2, large.clone());
-    let [Envelope { tid: 2, message: Message::MonCommandAck(ack) }] = &world.heard(admin)[..] else {
+    world.client_send(admin, 1, large.clone());
+    world.client_send(admin, 2, large.clone());
+    let [Envelope { tid: 2, message: Message::MonCommandAck(ack) }] = &world.take_replies(admin)[..] else {
         panic!()
     };
     assert_eq!((ack.code, &*ack.message), (-11, "hit limit on proxied mgr commands"));
     reply(&mut world, connection, 1);
-    world.say(admin, 3, large);
+    world.client_send(admin, 3, large);
     assert_eq!(commands(&mut world).len(), 2);
 }
 
@@ -179,12 +179,12 @@ fn reports_follow_the_managers_period_and_count_slow_ops() {
     let configure = MMgrConfigure { stats_period: 4, stats_threshold: 8, ..MMgrConfigure::default() };
     event(&mut world, connection, MgrEvent::Message(configure.into()));
     assert_eq!(reported(&mut world), [(0, 0)]);
-    world.say(admin, 1, command_message(&json!({"prefix": "pg stat"})));
+    world.client_send(admin, 1, command_message(&json!({"prefix": "pg stat"})));
     for (seconds, expected) in [(3, None), (1, Some((0, 0))), (4, Some((1, 8)))] {
-        world.pass(seconds);
+        world.advance_secs(seconds);
         assert_eq!(reported(&mut world).pop(), expected);
     }
     reply(&mut world, connection, 1);
-    world.pass(4);
+    world.advance_secs(4);
     assert_eq!(reported(&mut world), [(0, 0)]);
 }

@@ -39,7 +39,7 @@ fn rotation_stores_the_key_and_revokes_that_of_the_file() {
     assert_eq!(view.mon_fallback, None);
 
     world.lose_quorum();
-    world.pass(5);
+    world.advance_secs(5);
     let outside = published(&world);
     assert_eq!((&outside.mon.key, &outside.mon_fallback), (&view.mon.key, &Some(of_file)));
     world.form_quorum();

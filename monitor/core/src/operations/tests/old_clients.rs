@@ -36,7 +36,7 @@ fn monmap_versions(world: &mut World, session: SessionId) -> Vec<u8> {
         Message::MonMap(sent) => sent.monmap[0],
         other => panic!("{other:?}"),
     };
-    world.heard(session).into_iter().map(|envelope| version(envelope.message)).collect()
+    world.take_replies(session).into_iter().map(|envelope| version(envelope.message)).collect()
 }
 
 #[test]
@@ -47,10 +47,10 @@ fn a_msgr1_client_gets_the_monmap_at_login_and_always_in_its_encoding() {
     assert_eq!([old, new].map(|session| monmap_versions(&mut world, session)), [vec![1], vec![]]);
     for (session, version) in [(old, 1), (new, 9)] {
         let what = [("monmap".to_owned(), SubscribeItem { start: Version(0), flags: 0 })].into();
-        world.say(session, 0, MMonSubscribe { what, hostname: String::new() });
-        world.say(session, 0, MMonGetMap {});
+        world.client_send(session, 0, MMonSubscribe { what, hostname: String::new() });
+        world.client_send(session, 0, MMonGetMap {});
         assert_eq!(monmap_versions(&mut world, session), [version; 2]);
-        assert_eq!(world.ask(session, &json!({"prefix": "mon getmap"})).output[0], version);
+        assert_eq!(world.run_as(session, &json!({"prefix": "mon getmap"})).output[0], version);
     }
     assert_eq!(world.run(&json!({"prefix": "mon getmap"})).output[0], 9);
     assert_eq!(world.services.state.sessions.count_msgr1(), 1);

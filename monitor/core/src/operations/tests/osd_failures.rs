@@ -33,15 +33,15 @@ fn report(world: &World, target: i32, flags: FailureFlags) -> MOSDFailure {
 
 fn send_report(world: &mut World, by: u64, target: i32, flags: FailureFlags) {
     let session = session(world, by);
-    world.say(session, 0, report(world, target, flags));
+    world.client_send(session, 0, report(world, target, flags));
 }
 
 fn up(world: &World) -> Vec<i32> {
     (0..4).filter(|osd| world.services.osdmap().is_up(OsdId(*osd))).collect()
 }
 
-fn epochs_heard(world: &mut World, session: SessionId) -> Vec<u32> {
-    let epochs = world.heard(session).into_iter().flat_map(|envelope| match envelope.message {
+fn received_epochs(world: &mut World, session: SessionId) -> Vec<u32> {
+    let epochs = world.take_replies(session).into_iter().flat_map(|envelope| match envelope.message {
         Message::OsdMap(maps) => maps.incremental_maps.into_keys(),
         other => panic!("unexpected {other:?}"),
     });
@@ -56,16 +56,16 @@ fn a_report_from_before_the_last_boot_does_not_count() {
     assert_eq!(up(&world), [0, 1, 2]);
     boot(&mut world, 3);
     let reporter = session(&mut world, 1);
-    world.say(reporter, 0, late);
+    world.client_send(reporter, 0, late);
     assert_eq!(up(&world), [0, 1, 2, 3]);
 }
 
 #[test]
 fn uncanceled_report_expires() {
     let mut world = two_sites();
-    world.pass(60);
+    world.advance_secs(60);
     send_report(&mut world, 0, 3, FailureFlags::FAILED);
-    world.pass(700);
+    world.advance_secs(700);
     send_report(&mut world, 1, 3, FailureFlags::FAILED);
     assert_eq!(up(&world), [0, 1, 2, 3]);
     send_report(&mut world, 2, 3, FailureFlags::FAILED);
@@ -87,9 +87,9 @@ fn a_new_leader_is_sent_the_reports_that_were_not_canceled() {
     let mut world = two_sites();
     let reporter = session(&mut world, 0);
     for (target, flags) in [(2, FailureFlags::FAILED), (3, FailureFlags::FAILED), (2, FailureFlags(0))] {
-        world.say(reporter, 0, report(&world, target, flags));
+        world.client_send(reporter, 0, report(&world, target, flags));
     }
-    world.pass(7);
+    world.advance_secs(7);
     become_peon(&mut world);
     world.form_quorum();
     let again = forwards(&mut world).pop().unwrap().message.envelope().unwrap().message;
@@ -107,8 +107,8 @@ fn a_new_leader_is_sent_the_reports_that_were_not_canceled() {
 fn one_round_marks_no_more_down_than_the_ratio_allows() {
     let mut world = two_sites();
     // The leader begins to wait for beacons at its next tick.
-    world.pass(5);
-    world.pass(1_000);
+    world.advance_secs(5);
+    world.advance_secs(1_000);
     assert_eq!(up(&world), [3]);
 }
 
@@ -119,10 +119,10 @@ fn message_from_a_down_osd_is_answered_with_the_map() {
     let beacon = MOSDBeacon { paxos: PaxosServiceMessage::at(Version(has.into())), ..Default::default() };
     assert_eq!(world.run(&json!({"prefix": "osd down", "ids": ["3"]})).code, 0);
     let osd = session(&mut world, 3);
-    world.heard(osd);
+    world.take_replies(osd);
     for message in [Message::from(beacon), report.into()] {
-        world.say(osd, 0, message);
-        assert_eq!(epochs_heard(&mut world, osd), [has + 1]);
+        world.client_send(osd, 0, message);
+        assert_eq!(received_epochs(&mut world, osd), [has + 1]);
     }
     assert_eq!(up(&world), [0, 1, 2]);
 }
@@ -132,9 +132,9 @@ fn peon_sends_the_maps_that_a_ceph_mon_leader_requests() {
     let mut world = two_sites();
     become_peon(&mut world);
     let (osd, last) = (session(&mut world, 0), world.services.osdmap().epoch.0);
-    world.say(osd, 0, MOSDAlive::default());
+    world.client_send(osd, 0, MOSDAlive::default());
     let [forward] = forwards(&mut world).try_into().unwrap();
     let route = MRoute { session_mon_tid: forward.tid, send_osdmap_first: last - 1, ..Default::default() };
-    world.peer_says(&addrs(3301), route);
-    assert_eq!(epochs_heard(&mut world, osd), [last - 1, last]);
+    world.peer_send(&addrs(3301), route);
+    assert_eq!(received_epochs(&mut world, osd), [last - 1, last]);
 }

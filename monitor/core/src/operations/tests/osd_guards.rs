@@ -5,7 +5,7 @@ use mon_osdmap::crush::RuleType;
 use serde_json::{Value, json};
 
 use super::harness::World;
-use super::stretch::{do_all, two_sites};
+use super::stretch::{run_all, two_sites};
 
 const UUID: &str = "00000009-0000-4000-8000-000000000009";
 const KEY: &str = "AQAAAAAAAAAAABAAAAAAAAAAAAAAAAAAAAAAAA==";
@@ -49,8 +49,8 @@ fn destroying_an_osd_removes_its_private_config_keys_alone() {
     let mut world = World::new();
     assert_eq!(osd_new(&mut world, &secrets("phrase", "}")).0, 0);
     let keys = ["daemon-private/osd.0/a", "daemon-private/osd.0/b", "daemon-private/osd.01/a"];
-    do_all(&mut world, &keys.map(|key| json!({"prefix": "config-key set", "key": key, "val": "v"})));
-    do_all(&mut world, &[json!({"prefix": "osd destroy-actual", "id": 0, "yes_i_really_mean_it": true})]);
+    run_all(&mut world, &keys.map(|key| json!({"prefix": "config-key set", "key": key, "val": "v"})));
+    run_all(&mut world, &[json!({"prefix": "osd destroy-actual", "id": 0, "yes_i_really_mean_it": true})]);
     assert_eq!(config_keys(&mut world), keys[2..]);
 }
 
@@ -72,7 +72,7 @@ fn all_means_every_osd_only_as_the_first_word() {
 #[test]
 fn the_managers_reweights_are_accepted() {
     let mut world = two_sites();
-    do_all(&mut world, &[json!({"prefix": "osd reweightn", "weights": "{'0':'32768','1':'16384'}"})]);
+    run_all(&mut world, &[json!({"prefix": "osd reweightn", "weights": "{'0':'32768','1':'16384'}"})]);
     assert_eq!([0, 1].map(|osd| world.services.osdmap().weight(OsdId(osd)).0), [32768, 16384]);
 }
 
@@ -80,7 +80,7 @@ fn the_managers_reweights_are_accepted() {
 fn a_moved_or_linked_host_keeps_its_weight_in_the_weight_set() {
     for verb in ["move", "link"] {
         let mut world = two_sites();
-        do_all(
+        run_all(
             &mut world,
             &[
                 json!({"prefix": "osd crush weight-set create-compat"}),
@@ -124,7 +124,7 @@ fn prior_version_sees_an_edit_of_the_same_round() {
 fn current_clients_do_not_keep_require_min_compat_client_from_rising() {
     let mut world = World::of_release(mon_types::release::Release::Pacific);
     world.open_session(1, "client.admin", "allow *");
-    do_all(&mut world, &[json!({"prefix": "osd set-require-min-compat-client", "version": "octopus"})]);
+    run_all(&mut world, &[json!({"prefix": "osd set-require-min-compat-client", "version": "octopus"})]);
 }
 
 #[test]

@@ -20,7 +20,7 @@ fn with_osd(release: Release, addrs: &str, objectstore: &str) -> World {
     (boot.superblock.cluster, boot.superblock.whoami) = (fsid(), OsdId(0));
     boot.superblock.osd = UUID.parse().unwrap();
     boot.metadata.insert("osd_objectstore".into(), objectstore.into());
-    world.say(session, 1, boot);
+    world.client_send(session, 1, boot);
     assert_eq!(world.json(json!({"prefix": "osd stat"}))["num_up_osds"], 1);
     world
 }

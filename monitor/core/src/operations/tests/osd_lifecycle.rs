@@ -11,24 +11,24 @@ use mon_types::message::{
 use serde_json::{Value, json};
 
 use super::harness::{World, addrs};
-use super::moving_groups::with_data;
-use super::stretch::{boot, do_all};
+use super::prime_pg_temp::with_data;
+use super::stretch::{boot, run_all};
 use crate::effect::{Effect, Level};
 
 fn set(world: &mut World, name: &str, value: &str) {
-    do_all(world, &[json!({"prefix": "config set", "who": "mon", "name": name, "value": value})]);
+    run_all(world, &[json!({"prefix": "config set", "who": "mon", "name": name, "value": value})]);
 }
 
 fn mark(world: &mut World, how: &str, ids: &[&str]) {
-    do_all(world, &[json!({"prefix": format!("osd {how}"), "ids": ids})]);
+    run_all(world, &[json!({"prefix": format!("osd {how}"), "ids": ids})]);
 }
 
-fn say(world: &mut World, osd: i32, message: impl Into<Message>) {
+fn send_as_osd(world: &mut World, osd: i32, message: impl Into<Message>) {
     let session = world.open_session(300, &format!("osd.{osd}"), "allow profile osd");
-    world.say(session, 0, message);
+    world.client_send(session, 0, message);
 }
 
-fn inside(world: &World) -> Vec<i32> {
+fn osds_in(world: &World) -> Vec<i32> {
     (0..4).filter(|osd| world.services.osdmap().is_in(OsdId(*osd))).collect()
 }
 
@@ -40,7 +40,7 @@ fn is_full(world: &World) -> bool {
 fn a_full_osd_blocks_its_pools_only_while_it_is_up_and_in() {
     for how in ["down", "out"] {
         let mut world = with_data();
-        say(&mut world, 3, MOSDFull { state: OsdState::FULL.0, ..Default::default() });
+        send_as_osd(&mut world, 3, MOSDFull { state: OsdState::FULL.0, ..Default::default() });
         assert!(is_full(&world));
         mark(&mut world, how, &["3"]);
         assert!(!is_full(&world), "{how}");
@@ -52,15 +52,15 @@ fn a_full_osd_blocks_its_pools_only_while_it_is_up_and_in() {
 fn a_restarted_osd_corrects_its_fullness_before_it_boots() {
     let mut world = with_data();
     let is_nearfull = |world: &World| world.services.osdmap().state(OsdId(3)).contains(OsdState::NEARFULL);
-    say(&mut world, 3, MOSDFull { state: OsdState::NEARFULL.0, ..Default::default() });
+    send_as_osd(&mut world, 3, MOSDFull { state: OsdState::NEARFULL.0, ..Default::default() });
     mark(&mut world, "down", &["3"]);
-    say(&mut world, 3, MOSDFull::default());
+    send_as_osd(&mut world, 3, MOSDFull::default());
     assert!(is_nearfull(&world), "the process that was marked down is ignored");
 
     let session = world.open_session(301, "osd.3", "allow profile osd");
     let requester = &mut world.services.state.sessions.find_mut(session).unwrap().requester;
     std::sync::Arc::make_mut(requester).addrs = addrs(6801);
-    world.say(session, 0, MOSDFull::default());
+    world.client_send(session, 0, MOSDFull::default());
     assert!(!is_nearfull(&world));
 }
 
@@ -68,12 +68,12 @@ fn a_restarted_osd_corrects_its_fullness_before_it_boots() {
 fn an_election_does_not_restart_the_down_out_timer() {
     let mut world = with_data();
     mark(&mut world, "down", &["3"]);
-    world.pass(590);
+    world.advance_secs(590);
     world.lose_quorum();
     world.form_quorum();
-    assert_eq!(inside(&world), [0, 1, 2, 3]);
-    world.pass(20);
-    assert_eq!(inside(&world), [0, 1, 2]);
+    assert_eq!(osds_in(&world), [0, 1, 2, 3]);
+    world.advance_secs(20);
+    assert_eq!(osds_in(&world), [0, 1, 2]);
 }
 
 /// The tree has hosts directly below data centers, and no racks.
@@ -82,13 +82,13 @@ fn lost_site_stays_in_and_osds_that_stay_down_get_the_full_interval() {
     let mut world = with_data();
     set(&mut world, "mon_osd_report_timeout", "100000");
     mark(&mut world, "down", &["2", "3"]);
-    world.pass(700);
-    world.pass(590);
+    world.advance_secs(700);
+    world.advance_secs(590);
     boot(&mut world, 2);
-    world.pass(590);
-    assert_eq!(inside(&world), [0, 1, 2, 3]);
-    world.pass(20);
-    assert_eq!(inside(&world), [0, 1, 2]);
+    world.advance_secs(590);
+    assert_eq!(osds_in(&world), [0, 1, 2, 3]);
+    world.advance_secs(20);
+    assert_eq!(osds_in(&world), [0, 1, 2]);
 }
 
 #[test]
@@ -96,7 +96,7 @@ fn a_replaced_disk_is_marked_in_when_it_boots() {
     let mut world = with_data();
     mark(&mut world, "out", &["3"]);
     mark(&mut world, "down", &["3"]);
-    do_all(
+    run_all(
         &mut world,
         &[
             json!({"prefix": "osd destroy-actual", "id": 3, "yes_i_really_mean_it": true}),
@@ -104,11 +104,11 @@ fn a_replaced_disk_is_marked_in_when_it_boots() {
         ],
     );
     boot(&mut world, 3);
-    assert_eq!(inside(&world), [0, 1, 2, 3]);
+    assert_eq!(osds_in(&world), [0, 1, 2, 3]);
 }
 
 fn create_epochs(world: &mut World, count: usize) {
-    do_all(world, &vec![json!({"prefix": "osd unset", "key": "noout"}); count]);
+    run_all(world, &vec![json!({"prefix": "osd unset", "key": "noout"}); count]);
 }
 
 /// Reports that these PGs of pool 1 are clean now.
@@ -116,7 +116,7 @@ fn beacon(world: &mut World, osd: i32, pgs: std::ops::Range<u32>) -> MapEpoch {
     let epoch = world.services.osdmap().epoch;
     let pgs = pgs.map(|seed| PgId::new(PoolId(1), seed)).collect();
     let paxos = PaxosServiceMessage::at(Version(epoch.0.into()));
-    say(world, osd, MOSDBeacon { paxos, pgs, min_last_epoch_clean: epoch, ..Default::default() });
+    send_as_osd(world, osd, MOSDBeacon { paxos, pgs, min_last_epoch_clean: epoch, ..Default::default() });
     epoch
 }
 
@@ -163,8 +163,8 @@ fn a_one_time_subscription_gets_one_message_of_maps() {
     create_epochs(&mut world, 100);
     let osd = world.open_session(1, "osd.0", "allow profile osd");
     let what = [("osdmap".to_owned(), SubscribeItem { start: Version(2), flags: 1 })].into();
-    world.say(osd, 0, MMonSubscribe { what, hostname: String::new() });
-    let [envelope] = world.heard(osd).try_into().unwrap();
+    world.client_send(osd, 0, MMonSubscribe { what, hostname: String::new() });
+    let [envelope] = world.take_replies(osd).try_into().unwrap();
     let Message::OsdMap(maps) = envelope.message else { panic!("{envelope:?}") };
     assert!(maps.incremental_maps.into_keys().eq(2..42));
 }
@@ -174,7 +174,7 @@ fn an_unknown_message_type_is_counted_and_warned_of_once() {
     let mut world = World::new();
     world.effects.clear();
     for kind in [0x7001, 0x7001, 0x7002] {
-        say(&mut world, 0, Message::Unknown(RawMessage { kind, ..Default::default() }));
+        send_as_osd(&mut world, 0, Message::Unknown(RawMessage { kind, ..Default::default() }));
     }
     let warnings = world.effects.iter().filter(|effect| matches!(effect, Effect::Log(Level::Warn, _)));
     assert_eq!((warnings.count(), world.services.counters["unhandled_messages"]), (2, 3));
@@ -183,7 +183,7 @@ fn an_unknown_message_type_is_counted_and_warned_of_once() {
 #[test]
 fn group_flags_are_listed_in_alphabetical_order() {
     let mut world = with_data();
-    do_all(
+    run_all(
         &mut world,
         &[json!({"prefix": "osd set-group", "flags": "noup,noin,nodown,noout", "who": ["default"]})],
     );

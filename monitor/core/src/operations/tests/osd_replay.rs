@@ -46,7 +46,7 @@ const RELEASES: [(Release, Recorded); 3] = [
 ];
 
 /// Steps whose incrementals are known to differ.
-const CHANGES_OTHERWISE: &[(Release, u64, &str)] = &[
+const KNOWN_INCREMENTAL_DIFFERENCES: &[(Release, u64, &str)] = &[
     (Release::Pacific, 712, "16 does not let OSDs forget a pool's removed snapshots"),
     (Release::Reef, 720, "changes of a rejected command leak into the next one, here a rename"),
     (Release::Tentacle, 720, "the same"),
@@ -56,7 +56,7 @@ const CHANGES_OTHERWISE: &[(Release, u64, &str)] = &[
 const IGNORED_INPUT: u64 = 76;
 
 /// Known differences in replies, by step number.
-const DIFFERS: &[(&[u64], &str)] = &[
+const KNOWN_DIFFERENCES: &[(&[u64], &str)] = &[
     (
         &[1, 2, 4, 6, 40, 102, 934, 935, 971, 1010, 1191, 1213, 1214, 1219, 1223, 1224],
         "the test's monitors: hosts, keys, quorum",
@@ -78,7 +78,7 @@ const DIFFERS: &[(&[u64], &str)] = &[
 ];
 
 /// Patterns that vary between runs, with the placeholders that the recordings use.
-const VARIES: &[(&str, &str)] = &[
+const VOLATILE_PATTERNS: &[(&str, &str)] = &[
     (r"\d{4}-\d\d-\d\d[T ]\d\d:\d\d:\d\d[.:]\d+(?:[+-]\d{4}|Z)?", "<time>"),
     (r"127\.\d+\.\d+\.\d+:\d+/\d+", "<addr>"),
     (r#""addr":\s*"127\.[\d.]+:\d+",\s*"nonce":\s*\d+"#, r#""addr":"<addr>","nonce":0"#),
@@ -95,15 +95,15 @@ const VARIES: &[(&str, &str)] = &[
     ),
 ];
 
-pub(super) struct Varies(Vec<(Regex, &'static str)>, Regex);
+pub(super) struct Normalizer(Vec<(Regex, &'static str)>, Regex);
 
-impl Varies {
+impl Normalizer {
     pub(super) fn new() -> Self {
-        let rules = VARIES.iter().map(|(rule, with)| (Regex::new(rule).unwrap(), *with)).collect();
+        let rules = VOLATILE_PATTERNS.iter().map(|(rule, with)| (Regex::new(rule).unwrap(), *with)).collect();
         Self(rules, Regex::new(r"\b[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}\b").unwrap())
     }
 
-    fn take_out(&self, text: &str) -> String {
+    fn normalize(&self, text: &str) -> String {
         let text =
             self.0.iter().fold(text.to_owned(), |text, (rule, with)| rule.replace_all(&text, *with).into());
         let is_fixed =
@@ -134,7 +134,7 @@ pub(super) fn world(release: Release) -> World {
 /// Runs a step, and returns the differences between the replies of ceph-mon and moncluster.
 pub(super) fn differences(
     world: &mut World,
-    normalizer: &Varies,
+    normalizer: &Normalizer,
     step: &Value,
     saved: &mut BTreeMap<String, Vec<u8>>,
 ) -> Vec<String> {
@@ -153,7 +153,7 @@ pub(super) fn differences(
         if format == "json" {
             command["format"] = json!("json");
         }
-        rehearse(world, &command, &input);
+        dry_run(world, &command, &input);
         let (before, fs_before) = (epoch(world), fs_epoch(world));
         // Give every epoch its own time. ceph-mon replied within milliseconds.
         let wall = world.now.wall.to_duration() + Duration::from_millis(5);
@@ -173,7 +173,7 @@ pub(super) fn differences(
             Ok(text)
                 if !text.contains('\0') && !["osd getmap", "osd getcrushmap"].contains(&prefix(step)) =>
             {
-                json!(normalizer.take_out(&text))
+                json!(normalizer.normalize(&text))
             }
             _ if reply.output.is_empty() => json!(""),
             _ if prefix(step).contains("crush") => {
@@ -184,7 +184,7 @@ pub(super) fn differences(
         };
         let actual = [
             ("rc", json!(reply.code)),
-            ("st", json!(normalizer.take_out(&reply.message))),
+            ("st", json!(normalizer.normalize(&reply.message))),
             ("out", output),
             ("osdmap", json!(epoch(world) - before)),
             ("fsmap", json!(fs_epoch(world) - fs_before)),
@@ -195,7 +195,7 @@ pub(super) fn differences(
             && reply.message.contains(&format!("'{}'", prefix(step)));
         for (field, actual) in actual {
             let plain = |value: &Value| match value {
-                Value::String(text) => json!(same_order(prefix(step), normalizer.take_out(text).trim_end())),
+                Value::String(text) => json!(sort_entries(prefix(step), normalizer.normalize(text).trim_end())),
                 // The recordings omit the field if there is no new FSMap.
                 Value::Null if field == "fsmap" => json!(0),
                 other => other.clone(),
@@ -213,7 +213,7 @@ pub(super) fn differences(
 
 /// Prepares a command behind another one in a round that is then discarded. A rejected command must leave the round
 /// unchanged.
-fn rehearse(world: &mut World, command: &Value, input: &[u8]) {
+fn dry_run(world: &mut World, command: &Value, input: &[u8]) {
     let (before, prepared, after) = world.with(|services, cx| {
         let mut prepare = |command: &Value, input: &[u8]| {
             let (desc, arguments) = services.table.validate(&command.to_string()).ok()?;
@@ -235,7 +235,7 @@ fn rehearse(world: &mut World, command: &Value, input: &[u8]) {
 }
 
 /// Sorts the entries of a list that ceph-mon prints in hash table order.
-fn same_order(prefix: &str, text: &str) -> String {
+fn sort_entries(prefix: &str, text: &str) -> String {
     if !prefix.ends_with("list ls") {
         return text.to_owned();
     }
@@ -293,7 +293,7 @@ fn unpacked(packed: &[u8]) -> String {
 
 #[test]
 fn replies_match_ceph_mon() {
-    let normalizer = Varies::new();
+    let normalizer = Normalizer::new();
     let shown = std::env::var("REPLAY").ok();
     let (mut differs, mut written) = (BTreeSet::new(), 0);
     for (release, Recorded { answers, changes }) in RELEASES {
@@ -326,7 +326,7 @@ fn replies_match_ceph_mon() {
                 // The number of incrementals is compared together with the replies.
                 if let Some(expected) = expected.filter(|expected| expected.len() == actual.len()) {
                     let is_known =
-                        CHANGES_OTHERWISE.iter().any(|known| (known.0, known.1) == (release, number));
+                        KNOWN_INCREMENTAL_DIFFERENCES.iter().any(|known| (known.0, known.1) == (release, number));
                     assert_eq!(actual == expected, !is_known, "{release:?} #{number}: {actual:?}, ceph-mon {expected:?}");
                     written += 1;
                 }
@@ -344,7 +344,7 @@ fn replies_match_ceph_mon() {
         }
         println!("{release:?}: {same} of {count} served steps match");
     }
-    let known: BTreeSet<u64> = DIFFERS.iter().flat_map(|(steps, _)| steps.iter().copied()).collect();
+    let known: BTreeSet<u64> = KNOWN_DIFFERENCES.iter().flat_map(|(steps, _)| steps.iter().copied()).collect();
     assert_eq!(differs, known);
     assert!(written > 1200, "{written}");
 }

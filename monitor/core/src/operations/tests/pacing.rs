@@ -26,7 +26,7 @@ fn paced(options: &[(&str, &str)]) -> World {
             0
         );
     }
-    world.pass(60);
+    world.advance_secs(60);
     world
 }
 
@@ -36,7 +36,7 @@ fn epoch(world: &World) -> u32 {
 
 fn pass_ms(world: &mut World, ms: u64) {
     world.now.mono += Duration::from_millis(ms);
-    world.pass(0);
+    world.advance_secs(0);
 }
 
 fn client(world: &mut World, number: u64) -> SessionId {
@@ -46,7 +46,7 @@ fn client(world: &mut World, number: u64) -> SessionId {
 fn change(world: &mut World, session: SessionId, number: u64) {
     let addr = format!("192.0.2.1:0/{}", number + 1);
     let command = json!({"prefix": "osd blocklist", "blocklistop": "add", "addr": addr});
-    world.say(session, number + 1, command_message(&command));
+    world.client_send(session, number + 1, command_message(&command));
 }
 
 /// Forty clients change the map 100 times a second. Returns the number of epochs.
@@ -76,10 +76,10 @@ fn a_script_seldom_waits() {
         for number in 0..300 {
             let session = client(&mut world, number % clients);
             change(&mut world, session, number);
-            if world.heard(session).is_empty() {
+            if world.take_replies(session).is_empty() {
                 waits += 1;
                 pass_ms(&mut world, 360);
-                assert_eq!(world.heard(session).len(), 1);
+                assert_eq!(world.take_replies(session).len(), 1);
             }
         }
         assert!((1..=waits_max).contains(&waits), "{waits}");
@@ -91,18 +91,18 @@ fn failures_up_thru_fencing_and_other_services_do_not_wait() {
     let mut world = paced(&[]);
     let manager = world.open_session(1, "mgr.x", "allow profile mgr");
     let available = super::manager::available("x", 11);
-    world.say(manager, 0, mon_types::message::MMgrBeacon { available: false, ..available.clone() });
-    world.say(manager, 0, available);
+    world.client_send(manager, 0, mon_types::message::MMgrBeacon { available: false, ..available.clone() });
+    world.client_send(manager, 0, available);
     churn(&mut world, 20);
     let (held, before) = (world.services.pacer.held.len(), epoch(&world));
     assert!(held > 0);
     let osd = world.open_session(100, "osd.0", "allow profile osd");
     let paxos = PaxosServiceMessage::at(Version(before.into()));
-    world.say(osd, 0, MOSDAlive { paxos, want: MapEpoch(before) });
+    world.client_send(osd, 0, MOSDAlive { paxos, want: MapEpoch(before) });
     let (target, flags) = (OsdId(3), FailureFlags(FailureFlags::FAILED.0 | FailureFlags::IMMEDIATE.0));
     let target_addrs = world.services.osdmap().addrs(target).unwrap().client.clone();
     let (fsid, at) = (fsid(), MapEpoch(before));
-    world.say(osd, 0, MOSDFailure { fsid, target, target_addrs, epoch: at, flags, ..Default::default() });
+    world.client_send(osd, 0, MOSDFailure { fsid, target, target_addrs, epoch: at, flags, ..Default::default() });
     assert_eq!(world.run(&json!({"prefix": "mgr fail"})).code, 0);
     assert_eq!(world.run(&json!({"prefix": "config-key set", "key": "k", "val": "v"})).code, 0);
     assert_eq!((epoch(&world), world.services.pacer.held.len()), (before + 3, held));
@@ -128,8 +128,8 @@ fn the_options_of_ceph_apply_where_they_are_set() {
     assert_eq!(world.services.osdmap().blocklist.len(), 4);
 }
 
-fn epochs_heard(world: &mut World, session: SessionId) -> Vec<u32> {
-    let maps = world.heard(session).into_iter().filter_map(|envelope| match envelope.message {
+fn received_epochs(world: &mut World, session: SessionId) -> Vec<u32> {
+    let maps = world.take_replies(session).into_iter().filter_map(|envelope| match envelope.message {
         Message::OsdMap(maps) => Some(maps.incremental_maps.into_keys()),
         _ => None,
     });
@@ -142,8 +142,8 @@ fn a_backlog_of_maps_is_sent_once_and_in_pieces() {
     churn(&mut world, 400);
     let subscribe = |world: &mut World, session, flags| {
         let what = [("osdmap".to_owned(), SubscribeItem { start: Version(2), flags })].into();
-        world.say(session, 0, MMonSubscribe { what, hostname: String::new() });
-        epochs_heard(world, session)
+        world.client_send(session, 0, MMonSubscribe { what, hostname: String::new() });
+        received_epochs(world, session)
     };
     let session = client(&mut world, 50);
     let mut received = subscribe(&mut world, session, 0);
@@ -151,14 +151,14 @@ fn a_backlog_of_maps_is_sent_once_and_in_pieces() {
     for _ in 0..2 {
         assert!(world.services.next_deadline() <= Some(world.now.mono + Duration::from_millis(10)));
         pass_ms(&mut world, 10);
-        received.extend(epochs_heard(&mut world, session));
+        received.extend(received_epochs(&mut world, session));
     }
     assert_eq!(received, (2..=epoch(&world)).collect::<Vec<_>>());
 
     let osd = world.open_session(100, "osd.0", "allow profile osd");
-    world.heard(osd);
+    world.take_replies(osd);
     assert_eq!(subscribe(&mut world, osd, 1).len(), 40);
-    world.say(osd, 0, MOSDAlive { paxos: PaxosServiceMessage::at(Version(1)), want: MapEpoch(0) });
-    assert_eq!(epochs_heard(&mut world, osd), [0u32; 0], "these were already sent");
+    world.client_send(osd, 0, MOSDAlive { paxos: PaxosServiceMessage::at(Version(1)), want: MapEpoch(0) });
+    assert_eq!(received_epochs(&mut world, osd), [0u32; 0], "these were already sent");
     assert_eq!(subscribe(&mut world, osd, 1).len(), 40, "an explicit subscription is served");
 }

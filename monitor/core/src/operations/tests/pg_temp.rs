@@ -6,8 +6,8 @@ use mon_types::message::MOSDPGTemp;
 use serde_json::json;
 
 use super::harness::World;
-use super::moving_groups::with_data;
-use super::stretch::do_all;
+use super::prime_pg_temp::with_data;
+use super::stretch::run_all;
 
 fn place(world: &World, pg: PgId) -> PgMapping {
     world.services.osdmap().placement().place(pg).unwrap()
@@ -17,7 +17,7 @@ fn request(world: &mut World, by: i32, pg: PgId, acting: &[i32]) {
     let session = world.open_session(300, &format!("osd.{by}"), "allow profile osd");
     let pg_temp = [(pg, acting.iter().copied().map(OsdId).collect())].into();
     let map_epoch = world.services.osdmap().epoch;
-    world.say(session, 0, MOSDPGTemp { map_epoch, pg_temp, ..Default::default() });
+    world.client_send(session, 0, MOSDPGTemp { map_epoch, pg_temp, ..Default::default() });
 }
 
 #[test]
@@ -35,7 +35,7 @@ fn only_the_primary_sets_pg_temp() {
 fn repeer_keeps_the_primary_and_leaves_nothing_behind() {
     let (mut world, pg) = (with_data(), PgId::new(PoolId(1), 0));
     let acting = place(&world, pg).acting;
-    do_all(&mut world, &[json!({"prefix": "pg repeer", "pgid": "1.0"})]);
+    run_all(&mut world, &[json!({"prefix": "pg repeer", "pgid": "1.0"})]);
     assert_eq!(place(&world, pg).acting, acting[..1]);
     request(&mut world, acting[0], pg, &[]);
     let map = world.services.osdmap();
@@ -46,7 +46,7 @@ fn repeer_keeps_the_primary_and_leaves_nothing_behind() {
 fn with_erasure_pool() -> (World, PgId) {
     let mut world = with_data();
     let profile = ["plugin=isa", "k=2", "m=1", "crush-failure-domain=osd"];
-    do_all(
+    run_all(
         &mut world,
         &[
             json!({"prefix": "osd erasure-code-profile set", "name": "e", "profile": profile}),
@@ -59,7 +59,7 @@ fn with_erasure_pool() -> (World, PgId) {
 }
 
 fn optimize(world: &mut World) {
-    do_all(
+    run_all(
         world,
         &[json!({"prefix": "osd pool set", "pool": "e", "var": "allow_ec_optimizations", "val": "true"})],
     );
@@ -83,7 +83,7 @@ fn a_pg_temp_that_only_changes_the_primary_is_kept() {
     let (mut world, pg) = with_erasure_pool();
     optimize(&mut world);
     let up = place(&world, pg).up;
-    do_all(&mut world, &[json!({"prefix": "osd down", "ids": [up[0].to_string()]})]);
+    run_all(&mut world, &[json!({"prefix": "osd down", "ids": [up[0].to_string()]})]);
     let degraded = [OsdId::NONE.0, up[1], up[2]];
     request(&mut world, up[1], pg, &degraded);
     let placed = place(&world, pg);

@@ -27,8 +27,8 @@ fn with_pools(release: Release, names: &[&str]) -> World {
 
 fn start_manager(world: &mut World) -> SessionId {
     let manager = world.open_session(1, "mgr.x", "allow profile mgr");
-    world.say(manager, 0, MMgrBeacon { available: false, ..available("x", 11) });
-    world.say(manager, 0, available("x", 11));
+    world.client_send(manager, 0, MMgrBeacon { available: false, ..available("x", 11) });
+    world.client_send(manager, 0, available("x", 11));
     manager
 }
 
@@ -38,7 +38,7 @@ fn report_usage(world: &mut World, manager: SessionId, pool: i32, sum: ObjectSum
     let mut usage = PoolStats::default();
     usage.stats.sum = sum;
     digest.pools = vec![(pool, usage)];
-    world.say(manager, 0, MMonMgrReport { digest: digest.to_bytes(), ..report(11) });
+    world.client_send(manager, 0, MMonMgrReport { digest: digest.to_bytes(), ..report(11) });
 }
 
 fn set_profile(world: &mut World, settings: &[&str]) -> i32 {
@@ -57,7 +57,7 @@ fn create_coded(world: &mut World) -> i32 {
 }
 
 fn health_check(world: &mut World, code: &str) -> Value {
-    world.pass(5);
+    world.advance_secs(5);
     world.json(json!({"prefix": "health", "detail": "detail"}))["checks"][code].take()
 }
 
@@ -129,7 +129,7 @@ fn fake_deletion_renames_a_pool_that_librados_deletes() {
         &json!({"prefix": "config set", "who": "mon", "name": "mon_fake_pool_delete", "value": "true"}),
     );
     let client = world.open_session(1, "client.admin", "allow *");
-    world.say(client, 1, MPoolOp { fsid: fsid(), pool: 1, op: 2, ..MPoolOp::default() });
+    world.client_send(client, 1, MPoolOp { fsid: fsid(), pool: 1, op: 2, ..MPoolOp::default() });
     assert_eq!(world.text(&json!({"prefix": "osd pool ls"})), "p.1.DELETED\n");
 }
 

@@ -18,12 +18,12 @@ fn osds_receive_purged_snaps_up_to_the_newest_map() {
     mon_store::KvStore::apply(&world.store, &[write], true).unwrap();
     let osd = world.open_session(1, "osd.1", "allow profile osd");
     for (start, known) in [(1, 1), (2, 0)] {
-        world.say(
+        world.client_send(
             osd,
             1,
             MMonGetPurgedSnaps { start: MapEpoch(start), last: MapEpoch(9), ..Default::default() },
         );
-        let replies = world.heard(osd);
+        let replies = world.take_replies(osd);
         let Some(Message::GetPurgedSnapsReply(reply)) = replies.first().map(|envelope| &envelope.message)
         else {
             panic!("no reply: {replies:?}")

@@ -9,7 +9,7 @@ use mon_types::release::Release;
 use serde_json::{Value, json};
 
 use super::harness::{World, fsid};
-use super::stretch::do_all;
+use super::stretch::run_all;
 use crate::command::table::Table;
 use crate::service::versions::stored_optional;
 
@@ -21,17 +21,17 @@ fn releases(holds: impl Fn(Release) -> bool) -> Vec<u8> {
 }
 
 fn health(world: &mut World) -> Value {
-    world.pass(10);
+    world.advance_secs(10);
     world.json(json!({"prefix": "health"}))["checks"].take()
 }
 
 fn boots(world: &mut World, release: Release) -> bool {
-    do_all(world, &[json!({"prefix": "osd new", "uuid": UUID})]);
+    run_all(world, &[json!({"prefix": "osd new", "uuid": UUID})]);
     let session = world.open_session(1, "osd.0", "allow profile osd");
     let mut boot = MOSDBoot { osd_features: Features::all(release).0, ..Default::default() };
     boot.superblock.cluster = fsid();
     boot.superblock.osd = UUID.parse().unwrap();
-    world.say(session, 1, boot);
+    world.client_send(session, 1, boot);
     world.services.osdmap().is_up(OsdId(0))
 }
 
@@ -72,7 +72,7 @@ fn options_come_with_their_release() {
 fn each_release_can_be_required_of_osds() {
     for release in Release::ALL {
         let mut world = World::of_release(release);
-        do_all(&mut world, &[json!({"prefix": "osd require-osd-release", "release": release.name()})]);
+        run_all(&mut world, &[json!({"prefix": "osd require-osd-release", "release": release.name()})]);
         assert!(boots(&mut world, release), "{release}");
         assert_eq!(health(&mut world).get("OSD_UPGRADE_FINISHED"), None, "{release}");
     }
@@ -97,8 +97,8 @@ fn quincy_managers_create_their_pool_without_a_confirmation() {
 fn file_systems_have_the_fields_of_their_release() {
     let dumps = Release::ALL.map(|release| {
         let mut world = World::of_release(release);
-        do_all(&mut world, &["meta", "data"].map(|pool| json!({"prefix": "osd pool create", "pool": pool})));
-        do_all(
+        run_all(&mut world, &["meta", "data"].map(|pool| json!({"prefix": "osd pool create", "pool": pool})));
+        run_all(
             &mut world,
             &[json!({"prefix": "fs new", "fs_name": "vol", "metadata": "meta", "data": "data"})],
         );
@@ -128,9 +128,9 @@ fn squid_requires_aes256k_only_when_asked() {
     assert!(world.run(&set_cipher).message.contains("ceph mon feature set cephx_auth_aes256k"));
 
     let require = json!({"prefix": "mon feature set", "feature_name": "cephx_auth_aes256k", "yes_i_really_mean_it": true});
-    do_all(&mut world, &[require]);
+    run_all(&mut world, &[require]);
     assert!(health(&mut world).get("AUTH_INSECURE_SERVICE_TICKETS").is_some());
-    do_all(&mut world, &[set_cipher]);
+    run_all(&mut world, &[set_cipher]);
     assert_eq!(world.json(json!({"prefix": "mon dump"}))["auth_service_cipher"]["name"], "aes256k");
 }
 
@@ -141,7 +141,7 @@ fn beside_ceph_mon_the_features_are_those_of_the_whole_quorum() {
         world.lose_quorum();
         (world.view.all_moncluster, world.view.mon_features) = (false, features);
         world.form_quorum();
-        world.pass(10);
+        world.advance_secs(10);
         let dump = world.json(json!({"prefix": "mon dump"}));
         assert_eq!(dump.get("auth_service_cipher").is_some(), is_required, "{dump}");
     }

@@ -11,8 +11,8 @@ use mon_types::message::{MOSDBoot, MOSDPGCreated};
 use serde_json::{Value, json};
 
 use super::harness::{World, fsid};
-use super::moving_groups::with_data;
-use super::stretch::do_all;
+use super::prime_pg_temp::with_data;
+use super::stretch::run_all;
 use crate::effect::Effect;
 use crate::event::SessionId;
 
@@ -37,12 +37,12 @@ fn restore(mut world: World) -> World {
 /// Returns a cluster that continued after the backup, and the restored one. Equal worlds have equal histories.
 fn lost_and_restored() -> (World, World) {
     let mut lost = with_data();
-    do_all(&mut lost, &[json!({"prefix": "osd pool create", "pool": "later", "pg_num": 2})]);
+    run_all(&mut lost, &[json!({"prefix": "osd pool create", "pool": "later", "pg_num": 2})]);
     let session = lost.open_session(201, "osd.0", "allow profile osd");
     for seed in 0..2 {
-        lost.say(session, 1, MOSDPGCreated { pg: PgId::new(PoolId(2), seed), ..Default::default() });
+        lost.client_send(session, 1, MOSDPGCreated { pg: PgId::new(PoolId(2), seed), ..Default::default() });
     }
-    do_all(&mut lost, &[json!({"prefix": "osd set", "key": "noout"})]);
+    run_all(&mut lost, &[json!({"prefix": "osd set", "key": "noout"})]);
     (lost, restore(with_data()))
 }
 
@@ -54,7 +54,7 @@ fn report(world: &mut World, osd: i32, newest: u32) -> SessionId {
         newest_map: MapEpoch(newest),
         ..Superblock::default()
     };
-    world.say(session, 0, MOSDBoot { superblock, ..MOSDBoot::default() });
+    world.client_send(session, 0, MOSDBoot { superblock, ..MOSDBoot::default() });
     session
 }
 
@@ -81,9 +81,9 @@ fn no_epoch_is_issued_until_the_maps_of_all_osds_are_imported() {
     let session = report(&mut world, 3, newest);
     report(&mut world, 3, backup);
     assert_eq!(world.run(&json!({"prefix": "osd set", "key": "nodown"})).code, EBUSY);
-    do_all(&mut world, &[json!({"prefix": "config-key set", "key": "k", "val": "v"})]);
+    run_all(&mut world, &[json!({"prefix": "config-key set", "key": "k", "val": "v"})]);
     // Long enough for silent OSDs to be marked down and out.
-    (0..400).for_each(|_| world.pass(5));
+    (0..400).for_each(|_| world.advance_secs(5));
     world.lose_quorum();
     world.form_quorum();
     assert_eq!(epoch(&world), backup);
@@ -101,7 +101,7 @@ fn no_epoch_is_issued_until_the_maps_of_all_osds_are_imported() {
     assert!(
         world.effects.iter().any(|it| matches!(it, Effect::CloseSession { session: id } if *id == session))
     );
-    do_all(&mut world, &[json!({"prefix": "osd set", "key": "nodown"})]);
+    run_all(&mut world, &[json!({"prefix": "osd set", "key": "nodown"})]);
     let creating = |world: &World| world.store.read("osd_pg_creating", "creating").unwrap().unwrap().len();
     assert_eq!(creating(&world), creating(&lost), "PGs that exist are not created again");
 }
@@ -118,7 +118,7 @@ fn a_full_map_bridges_epochs_that_the_osds_have_trimmed() {
     for osd in 0..4 {
         report(&mut world, osd, newest);
     }
-    do_all(&mut world, &[json!({"prefix": "osd set", "key": "nodown"})]);
+    run_all(&mut world, &[json!({"prefix": "osd set", "key": "nodown"})]);
     assert_eq!(epoch(&world), newest + 1);
 }
 
@@ -127,7 +127,7 @@ fn damaged_and_foreign_maps_are_rejected() {
     let (lost, mut world) = lost_and_restored();
     let mut other = with_data();
     let next = epoch(&world) + 1;
-    do_all(
+    run_all(
         &mut other,
         &[json!({"prefix": "osd set", "key": "noin"}), json!({"prefix": "osd set", "key": "noup"})],
     );
@@ -159,9 +159,9 @@ fn resuming_without_an_osd_needs_its_id_and_keeps_it_down() {
 #[test]
 fn a_backup_without_osds_waits_for_the_administrator() {
     let mut world = restore(World::new());
-    world.pass(5);
+    world.advance_secs(5);
     assert_eq!(check(&mut world)["severity"], "HEALTH_ERR");
-    do_all(&mut world, &[json!({"prefix": "osd restore resume", "yes_i_really_mean_it": true})]);
+    run_all(&mut world, &[json!({"prefix": "osd restore resume", "yes_i_really_mean_it": true})]);
     assert_eq!(check(&mut world), Value::Null);
     assert!(world.json(json!({"prefix": "fs dump"}))["epoch"].as_u64() > Some(1_000_000));
 }

@@ -8,7 +8,7 @@ use mon_types::message::{MPoolOp, MRemoveSnaps, Message};
 use serde_json::json;
 
 use super::harness::{World, fsid};
-use super::stretch::do_all;
+use super::stretch::run_all;
 
 const CREATE_SNAP: u32 = 0x11;
 const DELETE_SNAP: u32 = 0x12;
@@ -19,8 +19,8 @@ const DELETE_UNMANAGED_SNAP: u32 = 0x22;
 fn with_pools() -> World {
     let mut world = World::new();
     let pools = ["plain", "base", "cache", "meta", "data"];
-    do_all(&mut world, &pools.map(|pool| json!({"prefix": "osd pool create", "pool": pool, "pg_num": 1})));
-    do_all(
+    run_all(&mut world, &pools.map(|pool| json!({"prefix": "osd pool create", "pool": pool, "pg_num": 1})));
+    run_all(
         &mut world,
         &[
             json!({"prefix": "osd tier add", "pool": "base", "tierpool": "cache"}),
@@ -41,8 +41,8 @@ fn queued(world: &World, id: i64) -> Vec<(u64, u64)> {
 
 fn pool_op(world: &mut World, pool: u32, op: u32, snapid: u64) -> i32 {
     let session = world.open_session(1, "client.admin", "allow *");
-    world.say(session, 1, MPoolOp { fsid: fsid(), pool, op, snapid, name: "s".into(), ..Default::default() });
-    match world.heard(session).pop().map(|envelope| envelope.message) {
+    world.client_send(session, 1, MPoolOp { fsid: fsid(), pool, op, snapid, name: "s".into(), ..Default::default() });
+    match world.take_replies(session).pop().map(|envelope| envelope.message) {
         Some(Message::PoolOpReply(reply)) => reply.code,
         other => panic!("no reply: {other:?}"),
     }
@@ -53,8 +53,8 @@ fn remove_snaps(world: &mut World, caps: &str, snaps: &[(i32, &[u64])]) -> bool 
     let session = world.open_session(2, "mds.a", caps);
     let snaps = snaps.iter().map(|(pool, ids)| (*pool, ids.to_vec())).collect();
     let request = MRemoveSnaps { snaps, ..Default::default() };
-    world.say(session, 0, request.clone());
-    world.heard(session).iter().any(|envelope| envelope.message == request.clone().into())
+    world.client_send(session, 0, request.clone());
+    world.take_replies(session).iter().any(|envelope| envelope.message == request.clone().into())
 }
 
 #[test]
@@ -85,7 +85,7 @@ fn a_purged_snapshot_is_not_queued_again() {
 #[test]
 fn a_cache_tier_follows_its_base_pool() {
     let mut world = with_pools();
-    do_all(&mut world, &[json!({"prefix": "osd pool application enable", "pool": "base", "app": "rbd"})]);
+    run_all(&mut world, &[json!({"prefix": "osd pool application enable", "pool": "base", "app": "rbd"})]);
     assert_eq!(pool_op(&mut world, 2, CREATE_SNAP, 0), 0);
     let (base, cache) = (pool(&world, 2), pool(&world, 3));
     assert_eq!((cache.snap_seq, &cache.snaps), (1, &base.snaps));

@@ -23,7 +23,7 @@ fn uuid(osd: i32) -> String {
     format!("0000000{osd}-0000-4000-8000-00000000000{osd}")
 }
 
-fn message(world: &World, osd: i32) -> MOSDBoot {
+fn boot_message(world: &World, osd: i32) -> MOSDBoot {
     let version = world.services.versions()["osdmap"];
     let superblock = Superblock {
         cluster: fsid(),
@@ -41,8 +41,8 @@ fn message(world: &World, osd: i32) -> MOSDBoot {
 
 pub(super) fn boot(world: &mut World, osd: i32) {
     let session = world.open_session(100 + osd as u64, &format!("osd.{osd}"), "allow profile osd");
-    let boot = message(world, osd);
-    world.say(session, 1, boot);
+    let boot = boot_message(world, osd);
+    world.client_send(session, 1, boot);
     assert!(world.services.state.maps.osd.map.is_up(OsdId(osd)), "osd.{osd}");
 }
 
@@ -51,13 +51,13 @@ fn boot_elsewhere(world: &mut World, osd: i32) {
     let mut peon = World::new();
     become_peon(&mut peon);
     let session = peon.open_session(1, &format!("osd.{osd}"), "allow profile osd");
-    peon.say(session, 1, message(world, osd));
+    peon.client_send(session, 1, boot_message(world, osd));
     let [forward] = forwards(&mut peon).try_into().unwrap();
-    world.peer_says(&addrs(3301), forward);
+    world.peer_send(&addrs(3301), forward);
     assert!(world.services.state.maps.osd.map.is_up(OsdId(osd)), "osd.{osd}");
 }
 
-pub(super) fn do_all(world: &mut World, commands: &[Value]) {
+pub(super) fn run_all(world: &mut World, commands: &[Value]) {
     for command in commands {
         let reply = world.run(command);
         assert_eq!(reply.code, 0, "{command}: {}", reply.message);
@@ -69,7 +69,7 @@ pub(super) fn two_sites() -> World {
     let mut world = World::new();
     for osd in 0..4 {
         let place = [format!("host=h{osd}"), format!("datacenter=dc{}", 1 + osd / 2), "root=default".into()];
-        do_all(
+        run_all(
             &mut world,
             &[
                 json!({"prefix": "osd new", "uuid": uuid(osd), "id": osd}),
@@ -78,7 +78,7 @@ pub(super) fn two_sites() -> World {
         );
         boot(&mut world, osd);
     }
-    do_all(
+    run_all(
         &mut world,
         &[
             json!({"prefix": "osd crush rule create-replicated", "name": "spread", "root": "default", "type": "host"}),
@@ -101,7 +101,7 @@ fn set_location(mon: &str, site: &str) -> Value {
 
 fn stretched() -> World {
     let mut world = two_sites();
-    do_all(
+    run_all(
         &mut world,
         &[
             json!({"prefix": "mon set election_strategy", "strategy": "connectivity"}),
@@ -126,14 +126,14 @@ fn mode(world: &World) -> (StretchMode, (u8, u8, u32, i32)) {
 fn with_members(world: &mut World, ranks: &[u32]) {
     world.view.members = ranks.iter().map(|rank| Rank(*rank)).collect::<BTreeSet<_>>();
     world.form_quorum();
-    world.pass(5);
+    world.advance_secs(5);
 }
 
 #[test]
 fn enabling_stretch_mode_checks_its_preconditions() {
     let mut world = two_sites();
     let mut assert_rejected = |change: Option<Value>, command: Value, code: i32, text: &str| {
-        change.iter().for_each(|change| do_all(&mut world, std::slice::from_ref(change)));
+        change.iter().for_each(|change| run_all(&mut world, std::slice::from_ref(change)));
         let reply = world.run(&command);
         assert_eq!((reply.code, reply.message.as_str()), (code, text));
         assert!(!world.services.state.maps.osd.map.stretch.enabled);
@@ -148,7 +148,7 @@ fn enabling_stretch_mode_checks_its_preconditions() {
     assert_rejected(Some(set_location("b", "dc2")), enable("nomon", "spread"), -2, "mon nomondoes not seem to exist");
     let text = "The named tiebreaker monitor c is in the same CRUSH bucket dc2 as other monitors";
     assert_rejected(Some(set_location("c", "dc2")), enable("c", "spread"), -22, text);
-    do_all(&mut world, &[set_location("c", "dc3"), enable("c", "spread")]);
+    run_all(&mut world, &[set_location("c", "dc3"), enable("c", "spread")]);
     let again = world.run(&enable("c", "spread"));
     assert_eq!((again.code, again.message.as_str()), (-22, "stretch mode is already engaged"));
 }
@@ -167,8 +167,8 @@ fn cluster_stays_degraded_until_a_lost_site_has_recovered() {
     // A site counts as lost only if both its OSDs and its monitors are down.
     with_members(&mut world, &[0, 2]);
     assert_eq!(mode(&world).0, healthy);
-    do_all(&mut world, &[json!({"prefix": "osd down", "ids": ["2", "3"]})]);
-    world.pass(5);
+    run_all(&mut world, &[json!({"prefix": "osd down", "ids": ["2", "3"]})]);
+    world.advance_secs(5);
     let left = world.services.state.maps.osd.map.crush.item_named("dc1").unwrap();
     let degraded = StretchMode { degraded: 1, ..healthy };
     assert_eq!(mode(&world), (degraded, (4, 1, 1, left)));
@@ -177,7 +177,7 @@ fn cluster_stays_degraded_until_a_lost_site_has_recovered() {
     let text = "We are missing stretch mode buckets, only requiring 1 of 2 buckets to peer";
     assert!(health.contains(text), "{health}");
     // New pools are also served by the surviving site.
-    do_all(&mut world, &[json!({"prefix": "osd pool create", "pool": "new", "pg_num": 1})]);
+    run_all(&mut world, &[json!({"prefix": "osd pool create", "pool": "new", "pg_num": 1})]);
     let map = &world.services.state.maps.osd.map;
     let new = map.pool(map.pool_named("new").unwrap()).unwrap();
     assert_eq!((new.size, new.min_size, new.peering_crush.unwrap().mandatory_member), (4, 1, left));
@@ -186,20 +186,20 @@ fn cluster_stays_degraded_until_a_lost_site_has_recovered() {
     assert_eq!(mode(&world).0, degraded, "the site's monitor is back, but not its OSDs");
     boot_elsewhere(&mut world, 2);
     boot_elsewhere(&mut world, 3);
-    world.pass(5);
+    world.advance_secs(5);
     let recovering = StretchMode { recovering: 1, ..degraded };
     assert_eq!(mode(&world), (recovering, (4, 1, 1, left)));
 
     let clean =
         PgMapDigest { num_pg: 9, num_pg_active: 9, unavailable: Some(Vec::new()), ..Default::default() };
     let manager = world.open_session(90, "mgr.x", "allow profile mgr");
-    world.say(manager, 0, MMgrBeacon { available: false, ..available("x", 11) });
-    world.say(manager, 1, available("x", 11));
-    world.pass(5);
-    world.pass(16);
+    world.client_send(manager, 0, MMgrBeacon { available: false, ..available("x", 11) });
+    world.client_send(manager, 1, available("x", 11));
+    world.advance_secs(5);
+    world.advance_secs(16);
     assert_eq!(mode(&world).0, recovering, "the manager has not reported clean PGs");
-    world.say(manager, 2, MMonMgrReport { digest: clean.to_bytes(), ..report(11) });
-    world.pass(1);
+    world.client_send(manager, 2, MMonMgrReport { digest: clean.to_bytes(), ..report(11) });
+    world.advance_secs(1);
     assert_eq!(mode(&world), (healthy, (4, 2, 2, OsdId::NONE.0)));
     assert!(!monmap(&world).is_barred("b") && world.services.versions()["mgrstat"] > Version(1));
 }
@@ -207,7 +207,7 @@ fn cluster_stays_degraded_until_a_lost_site_has_recovered() {
 #[test]
 fn osds_must_connect_to_monitors_of_their_site() {
     let mut world = stretched();
-    world.pass(5);
+    world.advance_secs(5);
     let here = world.open_session(200, "osd.1", "allow profile osd");
     let elsewhere = world.open_session(201, "osd.2", "allow profile osd");
     let closed = |world: &World, wanted| {
@@ -225,7 +225,7 @@ fn stretch_mode_can_be_disabled() {
     let mut world = stretched();
     let disable = |rule: &str| json!({"prefix": "mon disable_stretch_mode", "crush_rule": rule, "yes_i_really_mean_it": true});
     assert_eq!(world.run(&disable("spread")).code, -22, "pools already use this rule");
-    do_all(&mut world, &[disable("replicated_rule")]);
+    run_all(&mut world, &[disable("replicated_rule")]);
     let (osdmap, monmap) = (&world.services.state.maps.osd.map, &world.services.state.maps.monmap.map);
     assert_eq!(osdmap.stretch, StretchMode::default());
     assert!(
@@ -238,8 +238,8 @@ fn stretch_mode_can_be_disabled() {
 fn health_warns_of_uneven_sites_and_of_a_third_one() {
     let mut world = stretched();
     let mut after = |command: Value| {
-        do_all(&mut world, &[command]);
-        world.pass(5);
+        run_all(&mut world, &[command]);
+        world.advance_secs(5);
         let health = world.json(json!({"prefix": "health"}));
         let checks =
             health["checks"].as_object().unwrap().iter().filter(|(code, _)| code.contains("STRETCH"));

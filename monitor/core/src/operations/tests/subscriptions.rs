@@ -7,7 +7,7 @@ use mon_types::message::{MKVData, MMonSubscribe, Message, SubscribeItem};
 use serde_json::json;
 
 use super::harness::{World, addrs};
-use super::osd_numbers::{boot, with_osds};
+use super::osd_ids::{boot, with_osds};
 use crate::event::SessionId;
 
 fn subscribe(names: &[(&str, u64, u8)]) -> MMonSubscribe {
@@ -17,15 +17,15 @@ fn subscribe(names: &[(&str, u64, u8)]) -> MMonSubscribe {
 }
 
 fn names(world: &mut World, session: SessionId) -> Vec<&'static str> {
-    world.heard(session).iter().map(|envelope| envelope.message.name()).collect()
+    world.take_replies(session).iter().map(|envelope| envelope.message.name()).collect()
 }
 
 #[test]
 fn a_client_gets_what_the_cli_needs_to_start() {
     let mut world = World::new();
     let session = world.open_session(1, "client.admin", "allow *");
-    world.say(session, 0, mon_types::message::MMonGetMap::default());
-    world.say(
+    world.client_send(session, 0, mon_types::message::MMonGetMap::default());
+    world.client_send(
         session,
         0,
         subscribe(&[("config", 0, 0), ("monmap", 0, 0), ("mgrmap", 0, 0), ("osdmap", 0, 0)]),
@@ -34,14 +34,14 @@ fn a_client_gets_what_the_cli_needs_to_start() {
     world.run(&json!({"prefix": "mon add", "name": "d", "addr": "127.0.0.1:3303"}));
     assert_eq!(names(&mut world, session), ["MonMap"]);
     let once = world.open_session(2, "client.admin", "allow *");
-    world.say(once, 0, subscribe(&[("monmap", 0, SubscribeItem::ONETIME)]));
+    world.client_send(once, 0, subscribe(&[("monmap", 0, SubscribeItem::ONETIME)]));
     assert_eq!(names(&mut world, once), ["MonMap"]);
     world.run(&json!({"prefix": "mon rm", "name": "d"}));
     assert_eq!(names(&mut world, once), [""; 0]);
 }
 
 fn data(world: &mut World, session: SessionId) -> Vec<MKVData> {
-    let replies = world.heard(session);
+    let replies = world.take_replies(session);
     replies
         .into_iter()
         .map(|envelope| match envelope.message {
@@ -57,7 +57,7 @@ fn key_subscribers_get_everything_first_and_changes_then() {
     world.run(&json!({"prefix": "config-key set", "key": "a/1", "val": "x"}));
     world.run(&json!({"prefix": "config-key set", "key": "b/1", "val": "x"}));
     let session = world.open_session(1, "mgr.x", "allow *");
-    world.say(session, 0, subscribe(&[("kv:a/", 0, 0)]));
+    world.client_send(session, 0, subscribe(&[("kv:a/", 0, 0)]));
     let [full] = data(&mut world, session).try_into().unwrap();
     assert!(!full.incremental);
     assert_eq!(full.data, BTreeMap::from([("a/1".to_owned(), Some("x".into()))]));
@@ -74,10 +74,10 @@ fn keys_are_sent_only_to_subscribers_with_caps() {
     let mut world = World::new();
     world.run(&json!({"prefix": "config-key set", "key": "mgr/secret", "val": "x"}));
     let reader = world.open_session(1, "client.reader", "allow r");
-    world.say(reader, 0, subscribe(&[("kv:mgr/", 0, 0), ("log-info", 0, 0)]));
+    world.client_send(reader, 0, subscribe(&[("kv:mgr/", 0, 0), ("log-info", 0, 0)]));
     assert!(!names(&mut world, reader).contains(&"KvData"));
     let writer = world.open_session(2, "client.kv", "allow service config-key r");
-    world.say(writer, 0, subscribe(&[("kv:mgr/", 0, 0)]));
+    world.client_send(writer, 0, subscribe(&[("kv:mgr/", 0, 0)]));
     assert_eq!(data(&mut world, writer).len(), 1);
 }
 
@@ -88,7 +88,7 @@ fn caps_for_one_key_do_not_expose_keys_with_that_prefix() {
     world.run(&json!({"prefix": "config-key set", "key": "r", "val": "x"}));
     world.run(&json!({"prefix": "config-key set", "key": "r/secret", "val": "x"}));
     let session = world.open_session(1, "client.one", "allow command \"config-key get\" with key=r");
-    world.say(session, 0, subscribe(&[("kv:r", 0, 0)]));
+    world.client_send(session, 0, subscribe(&[("kv:r", 0, 0)]));
     world.run(&json!({"prefix": "config-key set", "key": "r/secret", "val": "y"}));
     let shown = data(&mut world, session);
     assert_eq!(shown.len(), 1, "{shown:?}");
@@ -102,7 +102,7 @@ fn store_content_is_not_sent_without_a_quorum() {
     world.run(&json!({"prefix": "config-key set", "key": "a", "val": "x"}));
     world.lose_quorum();
     let session = world.open_session(1, "client.admin", "allow *");
-    world.say(session, 0, subscribe(&[("kv:", 0, 0), ("log-info", 0, 0), ("monmap", 0, 0)]));
+    world.client_send(session, 0, subscribe(&[("kv:", 0, 0), ("log-info", 0, 0), ("monmap", 0, 0)]));
     assert_eq!(names(&mut world, session), ["MonMap"]);
     world.form_quorum();
     assert!(names(&mut world, session).contains(&"KvData"));
@@ -112,10 +112,10 @@ fn store_content_is_not_sent_without_a_quorum() {
 fn the_log_is_followed() {
     let mut world = World::new();
     let session = world.open_session(1, "client.admin", "allow *");
-    world.say(session, 0, subscribe(&[("log-info", 0, 0)]));
-    world.heard(session);
+    world.client_send(session, 0, subscribe(&[("log-info", 0, 0)]));
+    world.take_replies(session);
     world.run(&json!({"prefix": "log", "logtext": ["hello"]}));
-    let log = match world.heard(session).pop().map(|envelope| envelope.message) {
+    let log = match world.take_replies(session).pop().map(|envelope| envelope.message) {
         Some(Message::Log(log)) => log,
         other => panic!("unexpected {other:?}"),
     };
@@ -135,10 +135,10 @@ fn later_log_subscription_replaces_the_earlier() {
     let session = world.open_session(1, "client.admin", "allow *");
     world.run(&json!({"prefix": "log", "logtext": ["first"]}));
     let mut received_after = |names: &[(&str, u64, u8)], line: &str| {
-        world.say(session, 0, subscribe(names));
-        world.heard(session);
+        world.client_send(session, 0, subscribe(names));
+        world.take_replies(session);
         world.run(&json!({"prefix": "log", "logtext": [line]}));
-        let received = world.heard(session).into_iter().filter_map(|envelope| match envelope.message {
+        let received = world.take_replies(session).into_iter().filter_map(|envelope| match envelope.message {
             Message::Log(log) => Some(log.entries.iter().filter(|entry| entry.message == line).count()),
             _ => None,
         });
@@ -158,12 +158,12 @@ fn each_new_map_is_pushed_to_one_up_osd() {
     let sessions = [0, 1].map(|id| boot(&mut world, id));
     world.open_session(7, "client.x", "allow *");
     for session in sessions {
-        world.heard(session);
+        world.take_replies(session);
     }
     for (word, key) in [("osd set", "noout"), ("osd unset", "noout")] {
         assert_eq!(world.run(&json!({"prefix": word, "key": key})).code, 0);
         let epoch = world.services.versions()["osdmap"].0 as u32;
-        let sent = sessions.iter().flat_map(|session| world.heard(*session));
+        let sent = sessions.iter().flat_map(|session| world.take_replies(*session));
         let maps = sent.filter_map(|envelope| match envelope.message {
             Message::OsdMap(maps) => Some(maps.incremental_maps.into_keys().collect::<Vec<_>>()),
             _ => None,

@@ -18,8 +18,8 @@ use crate::quorum::ConsensusCommand;
 /// Sends a command as `ceph tell` does, and returns the immediate reply, if any.
 fn tell(world: &mut World, session: SessionId, command: &Value) -> Option<CommandReply> {
     let message = MCommand { fsid: fsid(), cmd: vec![command.to_string()], ..Default::default() };
-    world.say(session, 9, message);
-    world.heard(session).pop().map(|envelope| match envelope.message {
+    world.client_send(session, 9, message);
+    world.take_replies(session).pop().map(|envelope| match envelope.message {
         Message::CommandReply(reply) => {
             CommandReply { code: reply.code, message: reply.message, output: reply.output }
         }
@@ -223,7 +223,7 @@ fn socket_and_tell_commands_are_audited() {
     tell(&mut world, admin, &json!({"prefix": "quorum enter"}));
     tell(&mut world, admin, &json!({"prefix": "config set", "var": "debug_mon", "val": ["secret"]}));
     socket(&mut world, "quorum exit");
-    world.pass(10);
+    world.advance_secs(10);
     let text = world.text(&json!({"prefix": "log last", "num": 20, "channel": "audit"}));
     for line in [
         "entity='client.admin' cmd='quorum enter': dispatch",

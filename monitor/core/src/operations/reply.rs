@@ -75,7 +75,7 @@ impl Operations {
         while self.reads.computing.is_none()
             && let Some(next) = self.reads.long.pop_front()
         {
-            if self.is_wanted(&next) {
+            if self.has_waiting_requester(&next) {
                 self.query(cx, next)?;
             }
         }
@@ -83,17 +83,17 @@ impl Operations {
     }
 
     pub(super) fn deliver(&mut self, cx: &mut Cx<'_>, operation: &Operation, answer: Answer) {
-        self.note_end(cx, operation, &answer);
-        self.send_answer(cx, operation, answer);
+        self.record_completion(cx, operation, &answer);
+        self.send_reply(cx, operation, answer);
     }
 
     /// Records a completed operation in the history and the command trace.
-    pub(super) fn note_end(&mut self, cx: &mut Cx<'_>, operation: &Operation, answer: &Answer) {
-        self.history.note(cx.now, operation, &self.state.settings.history);
-        self.tell_answered(cx, operation, answer);
+    pub(super) fn record_completion(&mut self, cx: &mut Cx<'_>, operation: &Operation, answer: &Answer) {
+        self.history.record(cx.now, operation, &self.state.settings.history);
+        self.trace_replied(cx, operation, answer);
     }
 
-    pub(super) fn send_answer(&mut self, cx: &mut Cx<'_>, operation: &Operation, answer: Answer) {
+    pub(super) fn send_reply(&mut self, cx: &mut Cx<'_>, operation: &Operation, answer: Answer) {
         let answer = match (answer, &operation.call) {
             (Answer::Command(reply), Some(call)) => Answer::Command(call.formatted(reply)),
             (Answer::OsdMaps(from), _) if !matches!(operation.origin, Origin::Peer { .. }) => {

@@ -12,7 +12,7 @@ use crate::event::SessionId;
 const UUIDS: [&str; 2] = ["7d5b1b1e-5f0e-4c55-8d2c-0c2f5a1f3e10", "7d5b1b1e-5f0e-4c55-8d2c-0c2f5a1f3e11"];
 
 /// Runs a command in one round with another that changes the map.
-fn refused_beside_a_change(world: &mut World, command: &Value, input: &[u8]) -> i32 {
+fn run_batched_with_a_change(world: &mut World, command: &Value, input: &[u8]) -> i32 {
     let before = world.services.versions()["osdmap"].0;
     let rejected = world.send(command, input);
     let other = world.send(&json!({"prefix": "osd set", "key": "noout"}), &[]);
@@ -37,7 +37,7 @@ pub(super) fn boot(world: &mut World, id: i32) -> SessionId {
     boot.superblock.cluster = fsid();
     boot.superblock.whoami = OsdId(id);
     boot.superblock.osd = UUIDS[id as usize].parse().unwrap();
-    world.say(session, 1, boot);
+    world.client_send(session, 1, boot);
     session
 }
 
@@ -48,7 +48,7 @@ fn osd_rm_removes_none_if_one_is_up() {
     assert_eq!(world.json(json!({"prefix": "osd stat"}))["num_up_osds"], 1);
 
     let remove = json!({"prefix": "osd rm", "ids": ["0", "1"]});
-    assert_eq!(refused_beside_a_change(&mut world, &remove, &[]), -16);
+    assert_eq!(run_batched_with_a_change(&mut world, &remove, &[]), -16);
     assert_eq!(world.text(&json!({"prefix": "osd ls"})), "0\n1\n");
 }
 
@@ -64,7 +64,7 @@ fn a_dm_crypt_key_that_does_not_match_leaves_no_cephx_key() {
     let new = json!({"prefix": "osd new", "uuid": UUIDS[0], "id": 0});
     let key = "AQBCp+VnAAAAABAAVmZ2bXl0ZXN0a2V5MDAwMQ==";
     let input = json!({"cephx_secret": key, "cephx_lockbox_secret": key, "dmcrypt_key": "new"}).to_string();
-    assert_eq!(refused_beside_a_change(&mut world, &new, input.as_bytes()), -17);
+    assert_eq!(run_batched_with_a_change(&mut world, &new, input.as_bytes()), -17);
     assert_eq!(world.run(&json!({"prefix": "auth get", "entity": "osd.0"})).code, -2);
 }
 

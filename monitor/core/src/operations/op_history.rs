@@ -17,26 +17,26 @@ use crate::now::Now;
 
 /// Completed operations.
 #[derive(Debug, Default)]
-pub(super) struct History {
+pub(super) struct OpHistory {
     last: u64,
     /// The longest operations, by duration and then sequence number.
-    longest: BTreeMap<(Duration, u64), Ended>,
-    slow: VecDeque<Ended>,
+    longest: BTreeMap<(Duration, u64), CompletedOp>,
+    slow: VecDeque<CompletedOp>,
     /// A lower bound on the arrival times of all entries.
     oldest: Duration,
 }
 
 /// A completed operation, without its input.
 #[derive(Debug, Clone)]
-struct Ended {
+struct CompletedOp {
     /// Monotonic time of arrival.
     arrived: Duration,
     number: u64,
-    shown: Shown,
+    summary: OpSummary,
 }
 
 #[derive(Debug, Clone)]
-struct Shown {
+struct OpSummary {
     description: String,
     source: String,
     from_monitor: bool,
@@ -45,14 +45,14 @@ struct Shown {
     duration: Duration,
 }
 
-impl History {
+impl OpHistory {
     /// Records an operation that was answered.
-    pub(super) fn note(&mut self, now: Now, operation: &Operation, limits: &HistoryLimits) {
+    pub(super) fn record(&mut self, now: Now, operation: &Operation, limits: &HistoryLimits) {
         self.last += 1;
         let number = self.last;
         let duration = now.mono.saturating_sub(operation.arrived);
         if self.longest.len() >= limits.size && now.mono >= self.oldest + limits.duration {
-            self.forget_old(now, limits);
+            self.trim_expired(now, limits);
         }
         let is_full = self.longest.len() >= limits.size;
         let is_slow = duration >= limits.slow_threshold;
@@ -63,7 +63,7 @@ impl History {
         if !enters && !is_slow {
             return;
         }
-        let ended = Ended { arrived: operation.arrived, number, shown: Shown::of(now, operation) };
+        let ended = CompletedOp { arrived: operation.arrived, number, summary: OpSummary::of(now, operation) };
         self.oldest = self.oldest.min(ended.arrived);
         if is_slow {
             self.slow.push_back(ended.clone());
@@ -79,8 +79,8 @@ impl History {
         }
     }
 
-    fn forget_old(&mut self, now: Now, limits: &HistoryLimits) {
-        let is_recent = |ended: &Ended| now.mono < ended.arrived + limits.duration;
+    fn trim_expired(&mut self, now: Now, limits: &HistoryLimits) {
+        let is_recent = |ended: &CompletedOp| now.mono < ended.arrived + limits.duration;
         self.longest.retain(|_, ended| is_recent(ended));
         self.slow.retain(is_recent);
         self.oldest =
@@ -92,11 +92,11 @@ impl History {
         &mut self,
         now: Now,
         limits: &HistoryLimits,
-        form: Form,
+        form: DumpFormat,
         longest_first: bool,
     ) -> Value {
-        self.forget_old(now, limits);
-        let mut kept: Vec<&Ended> = self.longest.values().rev().collect();
+        self.trim_expired(now, limits);
+        let mut kept: Vec<&CompletedOp> = self.longest.values().rev().collect();
         if !longest_first {
             kept.sort_by_key(|ended| (ended.arrived, ended.number));
         }
@@ -108,8 +108,8 @@ impl History {
     }
 
     /// Returns the output of `dump_historic_slow_ops`.
-    pub(super) fn dump_slow(&mut self, now: Now, limits: &HistoryLimits, form: Form) -> Value {
-        self.forget_old(now, limits);
+    pub(super) fn dump_slow(&mut self, now: Now, limits: &HistoryLimits, form: DumpFormat) -> Value {
+        self.trim_expired(now, limits);
         json!({
             "num to keep": limits.slow_size,
             "threshold to keep": limits.slow_threshold.as_secs(),
@@ -120,39 +120,39 @@ impl History {
 
 /// The output format of a release.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Form {
+pub(super) struct DumpFormat {
     /// Whether each operation has the field `continuous`, as in Ceph 20. It is always false here.
     continuous: bool,
 }
 
-impl From<Release> for Form {
+impl From<Release> for DumpFormat {
     fn from(release: Release) -> Self {
         Self { continuous: release >= Release::Squid }
     }
 }
 
 /// Returns the output of `ops`: the operations that are not answered yet.
-pub(super) fn in_flight<'a>(now: Now, form: Form, waiting: impl Iterator<Item = &'a Operation>) -> Value {
+pub(super) fn in_flight<'a>(now: Now, form: DumpFormat, waiting: impl Iterator<Item = &'a Operation>) -> Value {
     let mut waiting: Vec<&Operation> = waiting.collect();
     waiting.sort_by_key(|operation| operation.arrived);
     let list: Vec<Value> = waiting
         .into_iter()
         .enumerate()
         .map(|(number, operation)| {
-            let shown = Shown::of(now, operation);
+            let shown = OpSummary::of(now, operation);
             shown.json(now.mono.saturating_sub(operation.arrived), number as u64, form, false)
         })
         .collect();
     json!({ "num_ops": list.len(), "ops": list })
 }
 
-impl Ended {
-    fn json(&self, now: Now, form: Form) -> Value {
-        self.shown.json(now.mono.saturating_sub(self.arrived), self.number, form, true)
+impl CompletedOp {
+    fn json(&self, now: Now, form: DumpFormat) -> Value {
+        self.summary.json(now.mono.saturating_sub(self.arrived), self.number, form, true)
     }
 }
 
-impl Shown {
+impl OpSummary {
     fn of(now: Now, operation: &Operation) -> Self {
         let duration = now.mono.saturating_sub(operation.arrived);
         let requester = &operation.requester;
@@ -160,13 +160,13 @@ impl Shown {
             description: describe(operation),
             source: format!("{} {}", requester.instance(), requester.addrs),
             from_monitor: matches!(operation.origin, Origin::Peer { .. }),
-            forwarded: operation.forwarded > 0,
+            forwarded: operation.forward_tid > 0,
             initiated: UTime::from_duration(now.wall.to_duration().saturating_sub(duration)),
             duration,
         }
     }
 
-    fn json(&self, age: Duration, number: u64, form: Form, done: bool) -> Value {
+    fn json(&self, age: Duration, number: u64, form: DumpFormat, done: bool) -> Value {
         let event = |name: &str, time: UTime, took: Duration| json!({ "event": name, "time": timestamp::text(time), "duration": took.as_secs_f64() });
         let mut events = vec![event("initiated", self.initiated, Duration::ZERO)];
         if done {
@@ -199,10 +199,10 @@ impl Shown {
 fn describe(operation: &Operation) -> String {
     match (&operation.call, &operation.message) {
         (Some(call), Message::MonCommand(message)) => {
-            format!("mon_command({} v 0)", audit::shown(call, &message.cmd.concat()))
+            format!("mon_command({} v 0)", audit::redact(call, &message.cmd.concat()))
         }
-        (None, Message::MonCommand(_)) if operation.shown.is_some() => {
-            format!("mon_command({} v 0)", operation.shown.as_deref().unwrap_or_default())
+        (None, Message::MonCommand(_)) if operation.redacted.is_some() => {
+            format!("mon_command({} v 0)", operation.redacted.as_deref().unwrap_or_default())
         }
         (None, Message::Log(log)) => format!("log({} entries)", log.entries.len()),
         (_, message) => message.name().to_owned(),

@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use super::{World, fs, make_fs, ok};
+use super::{World, fs, create_fs, ok};
 
 fn set(world: &mut World, variable: &str, value: &str) -> i32 {
     let confirm = "--yes-i-am-really-a-mds";
@@ -14,7 +14,7 @@ fn set(world: &mut World, variable: &str, value: &str) -> i32 {
 #[test]
 fn invalid_values_are_rejected() {
     let mut world = World::new();
-    make_fs(&mut world, "f");
+    create_fs(&mut world, "f");
     for (variable, value, code) in [
         ("max_file_size", "-1", -34),
         ("max_file_size", "9223372036854775808", -22),
@@ -31,7 +31,7 @@ fn invalid_values_are_rejected() {
 #[test]
 fn a_failed_file_system_stays_offline_until_it_is_joinable() {
     let mut world = World::new();
-    make_fs(&mut world, "f");
+    create_fs(&mut world, "f");
     ok(&mut world, json!({"prefix": "fs fail", "fs_name": "f"}));
     assert_eq!(set(&mut world, "down", "false"), 0);
     assert!(!fs(&world).is_joinable());

@@ -24,7 +24,7 @@ use crate::service::versions::{OWN_PREFIX, stored_optional};
 const SEGMENT_KEY: &str = "done_volume";
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Number {
+pub(super) struct SenderTid {
     pub(super) sender: Key,
     pub(super) tid: u64,
     /// Checksum of the command: a client that reuses a tid for another command must not get an old result.
@@ -40,7 +40,7 @@ pub(super) struct Segment {
     pub(super) bytes_max: u64,
 }
 
-impl Number {
+impl SenderTid {
     fn key(&self, segment: u64) -> String {
         key(segment, format_args!("{}/{:x}", self.sender, self.tid))
     }
@@ -53,7 +53,7 @@ impl Segment {
     }
 
     /// Returns the indexes of the retained segments, newest first.
-    pub(super) fn kept(&self) -> impl Iterator<Item = u64> {
+    pub(super) fn retained_indexes(&self) -> impl Iterator<Item = u64> {
         let older = self.index.checked_sub(1).filter(|_| !bug::is_on(Bug::OlderResultsIgnored));
         [Some(self.index), older].into_iter().flatten()
     }
@@ -61,7 +61,7 @@ impl Segment {
     /// Returns whether a sender has a result with an individual key. The scan stops at the latest at
     /// [`SEGMENT_KEY`], which sorts after all results.
     pub(super) fn has_sender(&self, store: &dyn KvRead, sender: &str) -> Result<bool, StoreError> {
-        for start in self.kept().map(|segment| key(segment, format_args!("{sender}/"))) {
+        for start in self.retained_indexes().map(|segment| key(segment, format_args!("{sender}/"))) {
             if store.scan(OWN_PREFIX, &start, 1)?.iter().any(|(key, _)| key.starts_with(&start)) {
                 return Ok(true);
             }
@@ -69,8 +69,8 @@ impl Segment {
         Ok(false)
     }
 
-    pub(super) fn read(&self, store: &dyn KvRead, id: &Number) -> Result<Option<CommandReply>, Halt> {
-        for segment in self.kept() {
+    pub(super) fn read(&self, store: &dyn KvRead, id: &SenderTid) -> Result<Option<CommandReply>, Halt> {
+        for segment in self.retained_indexes() {
             let record: Option<((u32, i32), (String, Bytes))> =
                 stored_optional(store, OWN_PREFIX, &id.key(segment))?;
             if let Some(((checksum, code), (message, output))) = record
@@ -83,13 +83,13 @@ impl Segment {
     }
 
     /// Writes a result under an individual key.
-    pub(super) fn write(&self, id: &Number, reply: CommandReply, value: &mut Transaction) {
+    pub(super) fn write(&self, id: &SenderTid, reply: CommandReply, value: &mut Transaction) {
         let CommandReply { code, message, output } = reply;
         value.put(OWN_PREFIX, id.key(self.index), ((id.checksum, code), (message, output)).to_bytes());
     }
 
     /// Returns the number of bytes that [`Segment::write`] adds.
-    pub(super) fn size_bytes(id: &Number, reply: &CommandReply) -> u64 {
+    pub(super) fn size_bytes(id: &SenderTid, reply: &CommandReply) -> u64 {
         const FIXED: usize = "done/00000000//".len() + 4 * size_of::<u32>();
         let digits = id.tid.checked_ilog2().unwrap_or(0) as usize / 4 + 1;
         (FIXED + id.sender.len() + digits + reply.message.len() + reply.output.len()) as u64

@@ -19,17 +19,17 @@ use crate::service::request::{Call, Errno};
 use crate::service::versions::{OWN_PREFIX, stored_optional};
 
 /// Number of results that are kept. It is documented in docs/reference/http.md.
-const KEPT: u64 = 1000;
+const RESULTS_MAX: u64 = 1000;
 
 #[derive(Debug, Clone)]
-pub(super) struct Name {
+pub(super) struct OperationId {
     pub(super) id: String,
     /// The request in canonical form, which ignores the expected epoch and the output format: a retry may change
     /// both.
     request: Bytes,
 }
 
-impl Name {
+impl OperationId {
     pub(super) fn of(call: &Call) -> Option<Self> {
         let id = call.arguments.text("operation_id")?.into();
         let prefix = match call.name() {
@@ -42,7 +42,7 @@ impl Name {
 
     /// Returns the reply to a command whose ID was used before: the first result, or an error if that was for a
     /// different request.
-    pub(super) fn answer(&self, (first, reply): (Self, CommandReply)) -> CommandReply {
+    pub(super) fn duplicate_reply(&self, (first, reply): (Self, CommandReply)) -> CommandReply {
         if first.request == self.request {
             return reply;
         }
@@ -53,13 +53,13 @@ impl Name {
 }
 
 /// Returns the first request with the same ID, and its result.
-pub(super) fn read(store: &dyn KvRead, name: &Name) -> Result<Option<(Name, CommandReply)>, Halt> {
+pub(super) fn read(store: &dyn KvRead, name: &OperationId) -> Result<Option<(OperationId, CommandReply)>, Halt> {
     let Some((code, message)) = stored_optional(store, OWN_PREFIX, &result_key(&name.id))? else {
         return Ok(None);
     };
     let request = store.read(OWN_PREFIX, &request_key(&name.id))?.unwrap_or_else(|| name.request.clone());
     Ok(Some((
-        Name { id: name.id.clone(), request },
+        OperationId { id: name.id.clone(), request },
         CommandReply { code, message, ..CommandReply::default() },
     )))
 }
@@ -67,18 +67,18 @@ pub(super) fn read(store: &dyn KvRead, name: &Name) -> Result<Option<(Name, Comm
 /// Writes results into the value, and removes the oldest.
 pub(super) fn write(
     store: &dyn KvRead,
-    new: &[(Name, CommandReply)],
+    new: &[(OperationId, CommandReply)],
     value: &mut Transaction,
 ) -> Result<(), StoreError> {
     if new.is_empty() {
         return Ok(());
     }
     let before = store.read_u64(OWN_PREFIX, KEY_LAST)?.unwrap_or(0);
-    for (number, (Name { id, request }, reply)) in (before + 1..).zip(new) {
+    for (number, (OperationId { id, request }, reply)) in (before + 1..).zip(new) {
         value.put(OWN_PREFIX, result_key(id), (reply.code, reply.message.clone()).to_bytes());
         value.put(OWN_PREFIX, request_key(id), request.clone());
         value.put(OWN_PREFIX, order_key(number), id.clone().into_bytes());
-        let Some(oldest) = number.checked_sub(KEPT).filter(|number| *number > 0) else { continue };
+        let Some(oldest) = number.checked_sub(RESULTS_MAX).filter(|number| *number > 0) else { continue };
         // A result of this round is not in the store yet.
         let evicted = match oldest.checked_sub(before + 1).and_then(|index| usize::try_from(index).ok()) {
             Some(index) => new.get(index).map(|(name, _)| name.id.clone()),

@@ -13,25 +13,25 @@ use mon_types::message::Message;
 use serde_json::Value;
 
 use super::Operations;
-use super::audit::shown;
+use super::audit::redact;
 use super::operation::{Operation, Origin};
 use crate::cx::Cx;
 use crate::effect::Level;
 use crate::service::request::Answer;
 
 impl Operations {
-    pub(super) fn tell_came(&self, cx: &mut Cx<'_>, operation: &Operation) {
-        self.tell_of(cx, operation, || match &operation.origin {
-            Origin::Client(_) | Origin::Admin(_) => text(operation),
+    pub(super) fn trace_received(&self, cx: &mut Cx<'_>, operation: &Operation) {
+        self.trace_command(cx, operation, || match &operation.origin {
+            Origin::Client(_) | Origin::Admin(_) => command_text(operation),
             Origin::Peer { addrs, tid, .. } => {
-                format!("{}, from the monitor at {addrs} with tid {tid}", text(operation))
+                format!("{}, from the monitor at {addrs} with tid {tid}", command_text(operation))
             }
         });
     }
 
-    pub(super) fn tell_answered(&self, cx: &mut Cx<'_>, operation: &Operation, answer: &Answer) {
+    pub(super) fn trace_replied(&self, cx: &mut Cx<'_>, operation: &Operation, answer: &Answer) {
         let took = cx.now.mono.saturating_sub(operation.arrived).as_millis();
-        self.tell_of(cx, operation, || match answer {
+        self.trace_command(cx, operation, || match answer {
             Answer::Command(reply) => format!("answered with {} after {took} ms", reply.code),
             Answer::Message(message) => match &**message {
                 Message::MonCommandAck(ack) => format!("answered with {} after {took} ms", ack.code),
@@ -43,7 +43,7 @@ impl Operations {
     }
 
     /// Logs a step of a command. The text is built only if tracing is enabled.
-    pub(super) fn tell_of<T: Display>(
+    pub(super) fn trace_command<T: Display>(
         &self,
         cx: &mut Cx<'_>,
         operation: &Operation,
@@ -61,11 +61,11 @@ impl Operations {
 
 /// Returns the command without secrets. Only the name of an unparsed command is shown, because its secret arguments
 /// are unknown.
-fn text(operation: &Operation) -> String {
+fn command_text(operation: &Operation) -> String {
     let Message::MonCommand(message) = &operation.message else { return String::new() };
     let sent = message.cmd.concat();
     if let Some(call) = &operation.call {
-        return shown(call, &sent);
+        return redact(call, &sent);
     }
     let object: Option<Value> = serde_json::from_str(&sent).ok();
     let name = object.as_ref().and_then(|object| object["prefix"].as_str()).unwrap_or("not a command");

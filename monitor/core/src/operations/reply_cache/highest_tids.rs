@@ -5,12 +5,12 @@ use std::collections::BTreeMap;
 
 use mon_types::kv::{Key, KvRead, StoreError};
 
-use super::numbered::{Number, Segment};
-use super::packed::{self, Stretch};
+use super::by_tid::{SenderTid, Segment};
+use super::packed::{self, Stripe};
 
 /// The highest tids by sender. Valid only while this leader proposes every value.
 #[derive(Debug, Default)]
-pub(crate) struct Highest(BTreeMap<Key, Sender>);
+pub(crate) struct HighestTids(BTreeMap<Key, Sender>);
 
 #[derive(Debug)]
 struct Sender {
@@ -21,7 +21,7 @@ struct Sender {
     /// The highest tid among packed results; 0 if there are none.
     packed: u64,
     /// The stripe into which this leader last packed a result of the sender.
-    stretch: Option<Stretch>,
+    stripe: Option<Stripe>,
 }
 
 /// The places in which a tid may have a result.
@@ -35,13 +35,13 @@ pub(super) struct Places {
 /// Above this many senders all entries are dropped, which only costs store reads.
 const SENDERS_MAX: usize = 16_384;
 
-impl Highest {
+impl HighestTids {
     /// Records a tid, and returns the places in which it may already have a result.
-    pub(super) fn note(
+    pub(super) fn record(
         &mut self,
         store: &dyn KvRead,
         segment: &Segment,
-        number: &Number,
+        number: &SenderTid,
     ) -> Result<Places, StoreError> {
         if let Some(sender) = self.0.get_mut(&number.sender) {
             let single = number.tid <= sender.tid || segment.index < sender.complete_from;
@@ -50,28 +50,28 @@ impl Highest {
         }
         let single = segment.has_sender(store, &number.sender)?;
         let complete_from = if single { segment.index + 2 } else { 0 };
-        let packed = packed::up_to(store, segment, &number.sender, u64::MAX)?.map_or(0, |found| found.tid);
+        let packed = packed::find_up_to(store, segment, &number.sender, u64::MAX)?.map_or(0, |found| found.tid);
         self.0
-            .insert(number.sender.clone(), Sender { tid: number.tid, complete_from, packed, stretch: None });
+            .insert(number.sender.clone(), Sender { tid: number.tid, complete_from, packed, stripe: None });
         Ok(Places { single, packed: number.tid <= packed })
     }
 
     /// Records that a result is packed, and returns whether it is its sender's first in the stripe. Returns `None`
     /// if it cannot be packed.
-    pub(super) fn pack(&mut self, number: &Number, stripe: Stretch) -> Option<bool> {
+    pub(super) fn pack(&mut self, number: &SenderTid, stripe: Stripe) -> Option<bool> {
         let sender = self.0.get_mut(&number.sender).filter(|sender| number.tid > sender.packed)?;
         sender.packed = number.tid;
-        Some(sender.stretch.replace(stripe) != Some(stripe))
+        Some(sender.stripe.replace(stripe) != Some(stripe))
     }
 
     /// Enforces `SENDERS_MAX`. Call it only between rounds, when the store has all results.
-    pub(crate) fn limit(&mut self) {
+    pub(crate) fn enforce_limit(&mut self) {
         if self.0.len() > SENDERS_MAX {
-            self.forget();
+            self.clear();
         }
     }
 
-    pub(crate) fn forget(&mut self) {
+    pub(crate) fn clear(&mut self) {
         self.0.clear();
     }
 }

@@ -23,7 +23,7 @@ use crate::service::request::{Answer, Call, Errno, Requester, answered};
 use crate::service::{find, missing};
 
 /// The result of parsing and authorizing a new operation.
-pub(super) enum Understood {
+pub(super) enum Disposition {
     Valid,
     /// The operation is rejected, or needs no quorum.
     Answered(Answer),
@@ -32,15 +32,15 @@ pub(super) enum Understood {
 
 impl Operations {
     /// Parses an operation's command and checks the caps for it.
-    pub(super) fn understand(
+    pub(super) fn parse_and_authorize(
         &self,
         cx: &Cx<'_>,
         operation: &mut Operation,
         parsed: Option<Box<Parsed>>,
-    ) -> Result<Understood, Halt> {
-        let reply = |reply| Ok(Understood::Answered(Answer::Command(reply)));
+    ) -> Result<Disposition, Halt> {
+        let reply = |reply| Ok(Disposition::Answered(Answer::Command(reply)));
         let requester = &operation.requester;
-        let Message::MonCommand(command) = &operation.message else { return Ok(Understood::Valid) };
+        let Message::MonCommand(command) = &operation.message else { return Ok(Disposition::Valid) };
         let parsed = parsed.map_or_else(|| Parsed::of(self.table, command), |parsed| Ok(*parsed));
         if parsed.as_ref().is_ok_and(|parsed| is_descriptions(&parsed.sent)) {
             return reply(self.descriptions(requester.reader()));
@@ -53,9 +53,9 @@ impl Operations {
             ));
         }
         if let Some(call) = parsed.as_ref().ok().and_then(|parsed| self.mgr_call(requester, parsed)) {
-            return call.map_or_else(reply, |call| Ok(Understood::ForManager(call)));
+            return call.map_or_else(reply, |call| Ok(Disposition::ForManager(call)));
         }
-        let (call, sent) = match self.read_command(requester, parsed, command.input.clone()) {
+        let (call, sent) = match self.validate_command(requester, parsed, command.input.clone()) {
             Ok(call) => call,
             Err(rejection) => return reply(rejection),
         };
@@ -64,13 +64,13 @@ impl Operations {
             return reply(call.formatted(result));
         }
         // Format the command for the audit log now, while it is parsed anyway.
-        operation.shown =
-            (self.we_lead() && !call.command.only_reads()).then(|| audit::shown_parsed(&call, &sent));
+        operation.redacted =
+            (self.is_leader() && !call.command.only_reads()).then(|| audit::redact_parsed(&call, &sent));
         operation.call = Some(call);
-        Ok(Understood::Valid)
+        Ok(Disposition::Valid)
     }
 
-    fn read_command(
+    fn validate_command(
         &self,
         requester: &Arc<Requester>,
         parsed: Result<Parsed, CommandError>,

@@ -27,12 +27,12 @@ struct Mds {
 
 /// A message that an MDS receives: a map with its state in that map, a null map, or a beacon reply.
 #[derive(Debug, Clone, Copy, PartialEq)]
-enum Heard {
+enum Received {
     Map(Option<MdsState>),
     Null,
     Answer(MdsState),
 }
-use Heard::{Answer, Map, Null};
+use Received::{Answer, Map, Null};
 
 impl Mds {
     /// Starts, subscribes and boots.
@@ -45,14 +45,14 @@ impl Mds {
         let mut mds = Self { session, gid, name, seq: 0, epoch: 0, join_fs, metrics: Vec::new() };
         let item = SubscribeItem { start: Version(0), flags: 0 };
         let what = [("mdsmap".to_owned(), item)].into();
-        world.say(session, 0, MMonSubscribe { what, hostname: String::new() });
-        assert_eq!(mds.hear(world), [Map(None)]);
-        let received = mds.say(world, MdsState::BOOT);
+        world.client_send(session, 0, MMonSubscribe { what, hostname: String::new() });
+        assert_eq!(mds.receive(world), [Map(None)]);
+        let received = mds.send_beacon(world, MdsState::BOOT);
         assert!(received.starts_with(&[Map(Some(MdsState::STANDBY)), Answer(MdsState::BOOT)]), "{received:?}");
         mds
     }
 
-    fn say(&mut self, world: &mut World, state: MdsState) -> Vec<Heard> {
+    fn send_beacon(&mut self, world: &mut World, state: MdsState) -> Vec<Received> {
         self.seq += 1;
         let known = &world.services.state.maps.fs.map.default_compat;
         let mut compat: CompatSet = known.clone();
@@ -70,12 +70,12 @@ impl Mds {
             features: u64::MAX,
             join_fs: self.join_fs.into(),
         };
-        world.say(self.session, 0, beacon);
-        self.hear(world)
+        world.client_send(self.session, 0, beacon);
+        self.receive(world)
     }
 
-    fn hear(&mut self, world: &mut World) -> Vec<Heard> {
-        let received = world.heard(self.session).into_iter();
+    fn receive(&mut self, world: &mut World) -> Vec<Received> {
+        let received = world.take_replies(self.session).into_iter();
         let received = received.map(|envelope| match envelope.message {
             Message::MdsMap(sent) => {
                 let map = MdsMap::from_bytes(&sent.encoded).unwrap();
@@ -92,15 +92,15 @@ impl Mds {
     }
 
     /// Sends a periodic beacon with the current state.
-    fn live(&mut self, world: &mut World) {
-        self.hear(world);
+    fn send_periodic_beacon(&mut self, world: &mut World) {
+        self.receive(world);
         let state = map(world).daemon(Gid(self.gid)).unwrap().state;
-        assert_eq!(self.say(world, state), [Answer(state)]);
+        assert_eq!(self.send_beacon(world, state), [Answer(state)]);
     }
 
     /// Goes through the states from a new or failed rank to active.
     fn become_active(&mut self, world: &mut World) {
-        self.hear(world);
+        self.receive(world);
         let steps: &[MdsState] = match map(world).daemon(Gid(self.gid)).unwrap().state {
             MdsState::REPLAY => {
                 &[MdsState::RECONNECT, MdsState::REJOIN, MdsState::CLIENTREPLAY, MdsState::ACTIVE]
@@ -108,7 +108,7 @@ impl Mds {
             _ => &[MdsState::ACTIVE],
         };
         for state in steps {
-            assert_eq!(self.say(world, *state), [Map(Some(*state)), Answer(*state)]);
+            assert_eq!(self.send_beacon(world, *state), [Map(Some(*state)), Answer(*state)]);
         }
     }
 }
@@ -126,7 +126,7 @@ fn ok(world: &mut World, command: Value) {
     assert_eq!(reply.code, 0, "{command}: {reply:?}");
 }
 
-fn make_fs(world: &mut World, name: &str) {
+fn create_fs(world: &mut World, name: &str) {
     for pool in ["meta", "data"] {
         ok(world, json!({"prefix": "osd pool create", "pool": format!("{name}.{pool}"), "pg_num": 4}));
     }
@@ -135,16 +135,16 @@ fn make_fs(world: &mut World, name: &str) {
 }
 
 /// Returns the number of blocklisted clients and daemons.
-fn turned_away(world: &World) -> usize {
+fn blocklisted(world: &World) -> usize {
     world.services.state.maps.osd.map.blocklist.len()
 }
 
 /// Creates a file system `f` with the active MDS a and the standby b.
-fn served() -> (World, Mds, Mds) {
+fn active_and_standby() -> (World, Mds, Mds) {
     let mut world = World::new();
     let mut a = Mds::boot(&mut world, 11, "a");
-    make_fs(&mut world, "f");
-    assert_eq!(a.hear(&mut world), [Map(Some(MdsState::CREATING))]);
+    create_fs(&mut world, "f");
+    assert_eq!(a.receive(&mut world), [Map(Some(MdsState::CREATING))]);
     a.become_active(&mut world);
     let b = Mds::boot(&mut world, 12, "b");
     (world, a, b)
@@ -155,21 +155,21 @@ fn served() -> (World, Mds, Mds) {
 fn beacon_replies_match_ceph_mon() {
     let mut world = World::new();
     let mut x = Mds::boot(&mut world, 21, "x");
-    assert_eq!(x.say(&mut world, MdsState::BOOT), [], "again");
-    assert_eq!(x.say(&mut world, MdsState::STANDBY), [Answer(MdsState::STANDBY)]);
-    assert_eq!(x.say(&mut world, MdsState::ACTIVE), [Map(None), Null], "it was not assigned a rank");
-    assert_eq!(x.say(&mut world, MdsState::STANDBY), [Null]);
+    assert_eq!(x.send_beacon(&mut world, MdsState::BOOT), [], "again");
+    assert_eq!(x.send_beacon(&mut world, MdsState::STANDBY), [Answer(MdsState::STANDBY)]);
+    assert_eq!(x.send_beacon(&mut world, MdsState::ACTIVE), [Map(None), Null], "it was not assigned a rank");
+    assert_eq!(x.send_beacon(&mut world, MdsState::STANDBY), [Null]);
     let mut x = Mds::boot(&mut world, 22, "x");
     let mut other = Mds::boot(&mut world, 23, "x");
-    assert_eq!(x.hear(&mut world), [Map(None)], "another MDS took its name");
-    assert_eq!(other.say(&mut world, MdsState::DNE), [Map(None), Answer(MdsState::DNE)]);
-    assert_eq!(turned_away(&world), 0, "they held no rank");
+    assert_eq!(x.receive(&mut world), [Map(None)], "another MDS took its name");
+    assert_eq!(other.send_beacon(&mut world, MdsState::DNE), [Map(None), Answer(MdsState::DNE)]);
+    assert_eq!(blocklisted(&world), 0, "they held no rank");
 
     let mut a = Mds::boot(&mut world, 24, "a");
-    make_fs(&mut world, "f");
-    assert_eq!(a.hear(&mut world), [Map(Some(MdsState::CREATING))]);
+    create_fs(&mut world, "f");
+    assert_eq!(a.receive(&mut world), [Map(Some(MdsState::CREATING))]);
     let newest = std::mem::replace(&mut a.epoch, 1);
-    assert_eq!(a.say(&mut world, MdsState::ACTIVE), [Answer(MdsState::ACTIVE)], "its map is outdated");
+    assert_eq!(a.send_beacon(&mut world, MdsState::ACTIVE), [Answer(MdsState::ACTIVE)], "its map is outdated");
     a.epoch = newest;
     a.become_active(&mut world);
     let slow = |message: &str| MdsMetric {
@@ -181,32 +181,32 @@ fn beacon_replies_match_ceph_mon() {
     for metrics in [vec![slow("slow")], vec![slow("slower")], vec![]] {
         a.metrics = metrics;
         assert_eq!(
-            a.say(&mut world, MdsState::ACTIVE),
+            a.send_beacon(&mut world, MdsState::ACTIVE),
             [Map(Some(MdsState::ACTIVE)), Answer(MdsState::ACTIVE)]
         );
-        assert_eq!(a.say(&mut world, MdsState::ACTIVE), [Answer(MdsState::ACTIVE)], "nothing new");
+        assert_eq!(a.send_beacon(&mut world, MdsState::ACTIVE), [Answer(MdsState::ACTIVE)], "nothing new");
         let health = world.text(&json!({"prefix": "health", "detail": "detail"}));
         let line = a.metrics.first().map(|metric| format!("mds.a(mds.0): {}", metric.message));
         assert_eq!(health.contains("1 MDSs behind on trimming"), line.is_some(), "{health}");
         assert!(line.is_none_or(|line| health.contains(&line)), "{health}");
     }
-    assert_eq!(a.say(&mut world, MdsState::REPLAY), [Map(None), Null], "active to replay is an invalid transition");
-    assert_eq!(turned_away(&world), 1);
+    assert_eq!(a.send_beacon(&mut world, MdsState::REPLAY), [Map(None), Null], "active to replay is an invalid transition");
+    assert_eq!(blocklisted(&world), 1);
     assert_eq!(fs(&world).failed.len(), 1);
     assert_eq!(fs(&world).last_failure_osd_epoch, world.services.state.maps.osd.map.epoch.0);
 
     let mut a = Mds::boot(&mut world, 25, "a");
     a.become_active(&mut world);
     assert_eq!(
-        a.say(&mut world, MdsState::STOPPING),
+        a.send_beacon(&mut world, MdsState::STOPPING),
         [Map(Some(MdsState::STOPPING)), Answer(MdsState::STOPPING)]
     );
-    assert_eq!(a.say(&mut world, MdsState::STOPPED), [Map(None), Null]);
+    assert_eq!(a.send_beacon(&mut world, MdsState::STOPPED), [Map(None), Null]);
     assert_eq!((fs(&world).stopped.len(), fs(&world).in_ranks.len()), (1, 0));
     let mut a = Mds::boot(&mut world, 26, "a");
     assert_eq!(map(&world).daemon(Gid(26)).unwrap().state, MdsState::STARTING);
     a.become_active(&mut world);
-    assert_eq!(a.say(&mut world, MdsState::DAMAGED), [Map(None), Answer(MdsState::DAMAGED)]);
+    assert_eq!(a.send_beacon(&mut world, MdsState::DAMAGED), [Map(None), Answer(MdsState::DAMAGED)]);
     Mds::boot(&mut world, 27, "a");
     assert_eq!((fs(&world).damaged.len(), fs(&world).up.len()), (1, 0), "a damaged rank is not assigned");
     ok(&mut world, json!({"prefix": "mds repaired", "role": "f:0"}));
@@ -215,22 +215,22 @@ fn beacon_replies_match_ceph_mon() {
 
 #[test]
 fn silent_mds_is_blocklisted_and_replaced_in_one_value() {
-    let (mut world, _, mut b) = served();
+    let (mut world, _, mut b) = active_and_standby();
     // A new leader waits longer, because daemons may have to find another monitor first.
     for _ in 0..11 {
-        b.live(&mut world);
-        world.pass(5);
+        b.send_periodic_beacon(&mut world);
+        world.advance_secs(5);
         assert_eq!(fs(&world).up.values().next(), Some(&Gid(11)));
     }
     let mut passed = 0;
     while fs(&world).up.values().next() == Some(&Gid(11)) {
-        assert_eq!(turned_away(&world), 0);
-        b.live(&mut world);
-        world.pass(5);
+        assert_eq!(blocklisted(&world), 0);
+        b.send_periodic_beacon(&mut world);
+        world.advance_secs(5);
         passed += 5;
         assert!(passed <= 20);
     }
-    assert_eq!((map(&world).daemon(Gid(11)), turned_away(&world)), (None, 1));
+    assert_eq!((map(&world).daemon(Gid(11)), blocklisted(&world)), (None, 1));
     assert_eq!(fs(&world).last_failure_osd_epoch, world.services.state.maps.osd.map.epoch.0);
     assert_eq!(fs(&world).failed.len(), 0, "no map shows the rank as failed");
     b.become_active(&mut world);
@@ -239,38 +239,38 @@ fn silent_mds_is_blocklisted_and_replaced_in_one_value() {
 
 #[test]
 fn no_mds_is_blocklisted_when_all_are_silent() {
-    let (mut world, mut a, _) = served();
+    let (mut world, mut a, _) = active_and_standby();
     for _ in 0..20 {
-        world.pass(5);
+        world.advance_secs(5);
     }
     assert!(map(&world).daemons().all(|info| info.is_laggy()));
-    assert_eq!((map(&world).daemons().count(), turned_away(&world)), (2, 0));
-    a.hear(&mut world);
-    assert_eq!(a.say(&mut world, MdsState::ACTIVE), [Map(Some(MdsState::ACTIVE)), Answer(MdsState::ACTIVE)]);
+    assert_eq!((map(&world).daemons().count(), blocklisted(&world)), (2, 0));
+    a.receive(&mut world);
+    assert_eq!(a.send_beacon(&mut world, MdsState::ACTIVE), [Map(Some(MdsState::ACTIVE)), Answer(MdsState::ACTIVE)]);
     assert!(!map(&world).daemon(Gid(11)).unwrap().is_laggy());
 }
 
 #[test]
 fn ranks_are_added_and_stopped_one_by_one() {
-    let (mut world, _a, mut b) = served();
+    let (mut world, _a, mut b) = active_and_standby();
     ok(&mut world, json!({"prefix": "fs set", "fs_name": "f", "var": "max_mds", "val": "2"}));
     b.become_active(&mut world);
     assert_eq!(fs(&world).up.len(), 2);
     let mut c = Mds::boot(&mut world, 13, "c");
     ok(&mut world, json!({"prefix": "fs set", "fs_name": "f", "var": "allow_standby_replay", "val": "true"}));
-    assert_eq!(c.hear(&mut world), [Map(Some(MdsState::STANDBY_REPLAY))]);
+    assert_eq!(c.receive(&mut world), [Map(Some(MdsState::STANDBY_REPLAY))]);
     assert!(world.text(&json!({"prefix": "status"})).contains("mds: 2/2 daemons up, 1 hot standby"));
     // The standby-replay MDS takes over the rank that it follows.
     ok(&mut world, json!({"prefix": "mds fail", "role_or_gid": "f:0"}));
     assert_eq!(map(&world).daemon(Gid(13)).unwrap().state, MdsState::REPLAY);
-    c.hear(&mut world);
+    c.receive(&mut world);
     for state in [MdsState::RESOLVE, MdsState::RECONNECT, MdsState::REJOIN, MdsState::ACTIVE] {
-        assert_eq!(c.say(&mut world, state), [Map(Some(state)), Answer(state)]);
+        assert_eq!(c.send_beacon(&mut world, state), [Map(Some(state)), Answer(state)]);
     }
     ok(&mut world, json!({"prefix": "fs set", "fs_name": "f", "var": "max_mds", "val": "1"}));
-    b.hear(&mut world);
+    b.receive(&mut world);
     assert_eq!(map(&world).daemon(Gid(12)).unwrap().state, MdsState::STOPPING);
-    assert_eq!(b.say(&mut world, MdsState::STOPPED), [Map(None), Null]);
+    assert_eq!(b.send_beacon(&mut world, MdsState::STOPPED), [Map(None), Null]);
     assert_eq!((fs(&world).in_ranks.len(), fs(&world).stopped.len()), (1, 1));
     ok(&mut world, json!({"prefix": "fs fail", "fs_name": "f"}));
     assert_eq!((fs(&world).daemons.len(), fs(&world).failed.len()), (0, 1));
@@ -279,12 +279,12 @@ fn ranks_are_added_and_stopped_one_by_one() {
 
 #[test]
 fn daemons_serve_the_file_system_that_they_belong_to() {
-    let (mut world, mut a, b) = served();
+    let (mut world, mut a, b) = active_and_standby();
     let mut c = Mds::joining(&mut world, 13, "c", "f");
-    assert_eq!(a.hear(&mut world).last(), Some(&Map(None)), "a has no affinity, so c replaces it");
+    assert_eq!(a.receive(&mut world).last(), Some(&Map(None)), "a has no affinity, so c replaces it");
     assert_eq!(map(&world).daemon(Gid(13)).unwrap().state, MdsState::REPLAY);
     c.become_active(&mut world);
-    make_fs(&mut world, "g");
+    create_fs(&mut world, "g");
     assert_eq!(map(&world).daemon(Gid(b.gid)).unwrap().state, MdsState::CREATING);
     let stat = world.text(&json!({"prefix": "mds stat"}));
     assert_eq!(stat, "f:1 g:1 {f:0=c=up:active,g:0=b=up:creating}\n");
@@ -292,14 +292,14 @@ fn daemons_serve_the_file_system_that_they_belong_to() {
 
 #[test]
 fn clients_receive_only_the_file_systems_that_their_caps_allow() {
-    let (mut world, ..) = served();
-    make_fs(&mut world, "g");
+    let (mut world, ..) = active_and_standby();
+    create_fs(&mut world, "g");
     let kept = |world: &mut World, id: u64, caps: &str, names: &[&str]| -> Vec<String> {
         let session = world.open_session(id, "client.x", caps);
         let item = SubscribeItem { start: Version(0), flags: 0 };
         let what = names.iter().map(|name| ((*name).to_owned(), item)).collect();
-        world.say(session, 0, MMonSubscribe { what, hostname: String::new() });
-        let received = world.heard(session).into_iter().map(|envelope| match envelope.message {
+        world.client_send(session, 0, MMonSubscribe { what, hostname: String::new() });
+        let received = world.take_replies(session).into_iter().map(|envelope| match envelope.message {
             Message::MdsMap(sent) => MdsMap::from_bytes(&sent.encoded).unwrap().fs_name,
             Message::FsMap(sent) => {
                 let map = FsMap::from_bytes(&sent.fsmap.0).unwrap();
@@ -316,28 +316,28 @@ fn clients_receive_only_the_file_systems_that_their_caps_allow() {
 
     let g = world.open_session(34, "client.g", "allow rw fsname=g");
     assert!(
-        String::from_utf8_lossy(&world.ask(g, &json!({"prefix": "fs ls"})).output).starts_with("name: g,")
+        String::from_utf8_lossy(&world.run_as(g, &json!({"prefix": "fs ls"})).output).starts_with("name: g,")
     );
     let set = |name: &str| json!({"prefix": "fs set", "fs_name": name, "var": "max_mds", "val": "3"});
-    assert_eq!(world.ask(g, &set("f")).code, -1);
-    assert_eq!(world.ask(g, &set("g")).code, 0);
+    assert_eq!(world.run_as(g, &set("f")).code, -1);
+    assert_eq!(world.run_as(g, &set("g")).code, 0);
     // This command crashes ceph-mon of every release, because the default file system is not among the visible
     // ones.
-    assert_eq!(world.ask(g, &json!({"prefix": "mds metadata", "who": "0"})).code, -22);
+    assert_eq!(world.run_as(g, &json!({"prefix": "mds metadata", "who": "0"})).code, -22);
 }
 
 /// A rejected command changes nothing, whatever else its round changes.
 #[test]
 fn mds_health_and_metadata_survive_a_leader_change() {
-    let (mut world, mut a, _) = served();
+    let (mut world, mut a, _) = active_and_standby();
     a.metrics = vec![MdsMetric {
         kind: MdsMetricKind::CACHE_OVERSIZED,
         severity: 1,
         message: "large".into(),
         metadata: [("limit".to_owned(), "1".to_owned())].into(),
     }];
-    a.hear(&mut world);
-    a.say(&mut world, MdsState::ACTIVE);
+    a.receive(&mut world);
+    a.send_beacon(&mut world, MdsState::ACTIVE);
     world.lose_quorum();
     world.form_quorum();
     let health = world.text(&json!({"prefix": "health", "detail": "detail"}));

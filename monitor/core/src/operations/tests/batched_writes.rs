@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use super::harness::{World, addrs, fsid};
 
 /// Runs commands as one batch, and returns their result codes.
-fn together(world: &mut World, commands: &[Value]) -> Vec<i32> {
+fn run_batch(world: &mut World, commands: &[Value]) -> Vec<i32> {
     world.commits = false;
     world.send(&json!({"prefix": "config-key set", "key": "first", "val": "0"}), b"");
     world.settle();
@@ -22,8 +22,8 @@ fn together(world: &mut World, commands: &[Value]) -> Vec<i32> {
 fn a_new_key_and_new_key_types_do_not_lock_the_administrator_out() {
     let rotate = json!({"prefix": "auth rotate", "entity": "client.admin", "key_type": "aes256k"});
     let allow = json!({"prefix": "mon set", "name": "auth_allowed_ciphers", "value": "aes"});
-    assert_eq!(together(&mut World::new(), &[rotate.clone(), allow.clone()]), [0, -1]);
-    assert_eq!(together(&mut World::new(), &[allow, rotate]), [0, -22]);
+    assert_eq!(run_batch(&mut World::new(), &[rotate.clone(), allow.clone()]), [0, -1]);
+    assert_eq!(run_batch(&mut World::new(), &[allow, rotate]), [0, -22]);
 }
 
 /// The core sets a deadline for the end of the batch delay, and clears it afterwards.
@@ -31,15 +31,15 @@ fn a_new_key_and_new_key_types_do_not_lock_the_administrator_out() {
 fn write_waits_for_the_writers_that_were_just_answered() {
     let mut world = World::new();
     let set = |key: &str| json!({"prefix": "config-key set", "key": key, "val": "1"});
-    world.pass(0);
-    assert_eq!(together(&mut world, &[set("a"), set("b")]), [0, 0]);
+    world.advance_secs(0);
+    assert_eq!(run_batch(&mut world, &[set("a"), set("b")]), [0, 0]);
     let tick = world.services.next_deadline();
     world.send(&set("a"), b"");
-    assert!(world.services.gathers(world.now));
+    assert!(world.services.should_delay_batch(world.now));
     world.now.mono = world.services.next_deadline().filter(|end| Some(*end) < tick).unwrap();
     world.with(|services, cx| services.tick(cx));
     assert_eq!(world.services.next_deadline(), tick);
-    assert!(!world.services.gathers(world.now));
+    assert!(!world.services.should_delay_batch(world.now));
 }
 
 /// Members change one at a time, whatever the source of the request.
@@ -48,9 +48,9 @@ fn a_second_change_of_members_has_a_value_of_its_own() {
     let mut world = World::new();
     let add = |name: &str, addr: &str| json!({"prefix": "mon add", "name": name, "addr": addr});
     let before = world.services.monmap().epoch.0;
-    assert_eq!(together(&mut world, &[add("d", "10.0.0.4"), add("e", "10.0.0.5")]), [0, 0]);
+    assert_eq!(run_batch(&mut world, &[add("d", "10.0.0.4"), add("e", "10.0.0.5")]), [0, 0]);
     assert_eq!(world.services.monmap().epoch.0, before + 2);
     let join = MMonJoin { fsid: fsid(), name: "f".into(), addrs: addrs(3306), ..Default::default() };
-    world.peer_says(&addrs(3306), join);
+    world.peer_send(&addrs(3306), join);
     assert_eq!(world.services.monmap().size(), 6);
 }

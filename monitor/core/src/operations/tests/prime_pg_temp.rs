@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use super::harness::World;
 use super::stretch::two_sites;
 
-const GROUPS: u32 = 8;
+const PG_COUNT: u32 = 8;
 
 fn run(world: &mut World, command: &Value) {
     let reply = world.run(command);
@@ -15,17 +15,17 @@ fn run(world: &mut World, command: &Value) {
 }
 
 /// Returns the up sets and the acting sets of the PGs.
-fn places(world: &World) -> (Vec<Vec<i32>>, Vec<Vec<i32>>) {
+fn up_and_acting(world: &World) -> (Vec<Vec<i32>>, Vec<Vec<i32>>) {
     let placement = world.services.state.maps.osd.map.placement();
     let place = |seed| placement.place(PgId::new(PoolId(1), seed)).unwrap();
-    (0..GROUPS).map(place).map(|placed| (placed.up, placed.acting)).unzip()
+    (0..PG_COUNT).map(place).map(|placed| (placed.up, placed.acting)).unzip()
 }
 
 pub(super) fn with_data() -> World {
     let mut world = two_sites();
     let session = world.open_session(200, "osd.0", "allow profile osd");
-    for seed in 0..GROUPS {
-        world.say(session, 1, MOSDPGCreated { pg: PgId::new(PoolId(1), seed), ..Default::default() });
+    for seed in 0..PG_COUNT {
+        world.client_send(session, 1, MOSDPGCreated { pg: PgId::new(PoolId(1), seed), ..Default::default() });
     }
     world
 }
@@ -34,18 +34,18 @@ pub(super) fn with_data() -> World {
 #[test]
 fn acting_sets_are_preserved_when_osds_go_out_and_in() {
     let mut world = with_data();
-    let (up, acting) = places(&world);
+    let (up, acting) = up_and_acting(&world);
     assert_eq!(up, acting);
     run(&mut world, &json!({"prefix": "osd out", "ids": ["3"]}));
-    assert_ne!(places(&world).0, up, "the up sets change");
-    assert_eq!(places(&world).1, acting);
+    assert_ne!(up_and_acting(&world).0, up, "the up sets change");
+    assert_eq!(up_and_acting(&world).1, acting);
     run(&mut world, &json!({"prefix": "osd in", "ids": ["3"]}));
-    assert_eq!(places(&world), (up, acting.clone()));
+    assert_eq!(up_and_acting(&world), (up, acting.clone()));
     assert!(world.services.state.maps.osd.map.pg_temp.is_empty(), "acting equals up again");
 
     run(&mut world, &json!({"prefix": "osd down", "ids": ["3"]}));
     let left = |served: &Vec<i32>| served.iter().copied().filter(|osd| *osd != 3).collect::<Vec<_>>();
-    assert_eq!(places(&world).1, acting.iter().map(left).collect::<Vec<_>>(), "a down OSD is in no acting set");
+    assert_eq!(up_and_acting(&world).1, acting.iter().map(left).collect::<Vec<_>>(), "a down OSD is in no acting set");
 }
 
 #[test]
@@ -56,7 +56,7 @@ fn priming_can_be_disabled() {
         &json!({"prefix": "config set", "who": "mon", "name": "mon_osd_prime_pg_temp", "value": "false"}),
     );
     run(&mut world, &json!({"prefix": "osd out", "ids": ["3"]}));
-    let (up, acting) = places(&world);
+    let (up, acting) = up_and_acting(&world);
     assert_eq!(up, acting);
 }
 
@@ -76,10 +76,10 @@ fn pgs_of_the_changed_osd_are_found_in_a_large_pool() {
         world.commits = pg.seed == MANY / 2;
         world.settle();
         let session = world.open_session(1_000 + u64::from(pg.seed / 64), "osd.0", "allow profile osd");
-        world.say(session, 1, MOSDPGCreated { pg, ..Default::default() });
+        world.client_send(session, 1, MOSDPGCreated { pg, ..Default::default() });
     }
     world.commits = true;
-    world.pass(10);
+    world.advance_secs(10);
     let placed = |world: &World| -> (Vec<_>, Vec<_>) {
         let placement = world.services.osdmap().placement();
         pgs().map(|pg| placement.place(pg).unwrap()).map(|placed| (placed.up, placed.acting)).unzip()

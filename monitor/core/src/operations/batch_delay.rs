@@ -8,8 +8,8 @@ use std::time::Duration;
 
 /// The target size and the deadline of the next batch.
 #[derive(Debug, Default)]
-pub(super) struct Gather {
-    wanted: usize,
+pub(super) struct BatchDelay {
+    target: usize,
     until: Duration,
     /// The number of values still to be proposed without a delay.
     pause: u32,
@@ -19,34 +19,34 @@ pub(super) struct Gather {
 const WAIT_MAX: Duration = Duration::from_millis(3);
 /// Up to this many writers share one value. More writers alternate, so that some are prepared while the others are
 /// written to disk.
-const TOGETHER_MAX: usize = 32;
+const SINGLE_BATCH_WRITERS_MAX: usize = 32;
 const PAUSE_VALUES: u32 = 4;
 
-impl Gather {
+impl BatchDelay {
     /// Sets the next target after a commit that answered `answered` commands while `queued` other writes wait.
     pub(super) fn committed(&mut self, now: Duration, answered: usize, queued: usize) {
         let writers = answered + queued;
-        self.wanted = if self.pause > 0 { 0 } else { writers.min(TOGETHER_MAX).max(writers * 2 / 3) };
+        self.target = if self.pause > 0 { 0 } else { writers.min(SINGLE_BATCH_WRITERS_MAX).max(writers * 2 / 3) };
         self.pause = self.pause.saturating_sub(1);
         self.until = now + WAIT_MAX;
     }
 
     /// Returns the time until which `queued` writes wait for more, or `None` if they do not wait.
     pub(super) fn deadline(&self, queued: usize) -> Option<Duration> {
-        (1..self.wanted).contains(&queued).then_some(self.until)
+        (1..self.target).contains(&queued).then_some(self.until)
     }
 
     /// Returns whether `queued` writes should still wait.
-    pub(super) fn waits(&mut self, now: Duration, queued: usize) -> bool {
+    pub(super) fn should_wait(&mut self, now: Duration, queued: usize) -> bool {
         let deadline = self.deadline(queued);
         if deadline.is_some_and(|at| now < at) {
             return true;
         }
-        if deadline.is_some() && queued * 4 < self.wanted * 3 {
+        if deadline.is_some() && queued * 4 < self.target * 3 {
             self.pause = PAUSE_VALUES;
         }
         if queued > 0 {
-            self.wanted = 0;
+            self.target = 0;
         }
         false
     }
@@ -58,8 +58,8 @@ mod tests {
 
     const NOW: Duration = Duration::from_secs(9);
 
-    fn after(answered: usize, queued: usize) -> Gather {
-        let mut delay = Gather::default();
+    fn after(answered: usize, queued: usize) -> BatchDelay {
+        let mut delay = BatchDelay::default();
         delay.committed(NOW, answered, queued);
         delay
     }
@@ -68,9 +68,9 @@ mod tests {
     fn batch_target_is_all_of_few_writers_and_most_of_many() {
         for (answered, queued, wanted) in [(1, 0, 1), (0, 5, 5), (10, 6, 16), (20, 20, 32), (100, 50, 100)] {
             let mut delay = after(answered, queued);
-            assert!(!delay.waits(NOW, 0), "upkeep does not wait");
-            assert!((1..wanted).all(|queued| delay.waits(NOW, queued)), "{wanted}");
-            assert!(!delay.waits(NOW, wanted));
+            assert!(!delay.should_wait(NOW, 0), "upkeep does not wait");
+            assert!((1..wanted).all(|queued| delay.should_wait(NOW, queued)), "{wanted}");
+            assert!(!delay.should_wait(NOW, wanted));
             assert_eq!(delay.deadline(1), None, "writes left over from a full value do not wait");
         }
     }
@@ -79,11 +79,11 @@ mod tests {
     fn delay_expires_and_is_suspended_if_no_write_arrived() {
         let mut delay = after(1, 1);
         assert_eq!(delay.deadline(1), Some(NOW + WAIT_MAX));
-        assert!(!delay.waits(NOW + WAIT_MAX, 1));
+        assert!(!delay.should_wait(NOW + WAIT_MAX, 1));
         assert_eq!(delay.deadline(1), None);
         for value in 0..=PAUSE_VALUES {
             delay.committed(NOW, 1, 1);
-            assert_eq!(delay.waits(NOW, 1), value == PAUSE_VALUES);
+            assert_eq!(delay.should_wait(NOW, 1), value == PAUSE_VALUES);
         }
     }
 }

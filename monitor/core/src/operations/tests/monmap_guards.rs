@@ -43,7 +43,7 @@ fn a_new_monitor_is_listed_with_msgr2_whatever_port_is_typed() {
     }
 }
 
-const NOWHERE: [&str; 8] = [
+const UNREACHABLE_ADDRS: [&str; 8] = [
     "v1:10.0.0.4:5000",
     "[v1:10.0.0.4:6789]",
     "[v2:10.0.0.4:0,v1:10.0.0.4:6789]",
@@ -58,7 +58,7 @@ const NOWHERE: [&str; 8] = [
 fn unreachable_addresses_are_rejected() {
     let mut world = World::new();
     let before = world.services.monmap().clone();
-    for typed in NOWHERE.iter().filter(|typed| **typed != "[v1:10.0.0.4:6789]") {
+    for typed in UNREACHABLE_ADDRS.iter().filter(|typed| **typed != "[v1:10.0.0.4:6789]") {
         for command in [
             add("d", typed),
             json!({"prefix": "mon learner add", "name": "d", "addr": typed}),
@@ -72,10 +72,10 @@ fn unreachable_addresses_are_rejected() {
         let set = json!({"prefix": "mon set-addrs", "name": "a", "addrs": typed});
         assert_eq!(world.run(&set).code, -22, "{typed}");
     }
-    for typed in NOWHERE {
+    for typed in UNREACHABLE_ADDRS {
         let addrs: AddrVec = typed.parse().unwrap();
         let join = MMonJoin { fsid: fsid(), name: "d".into(), addrs: addrs.clone(), ..Default::default() };
-        world.peer_says(&addrs, join);
+        world.peer_send(&addrs, join);
     }
     assert_eq!(*world.services.monmap(), before);
     assert!(world.services.learners().is_empty());
@@ -96,7 +96,7 @@ fn addresses_are_listed_without_nonces() {
         addrs: "v2:10.0.0.4:3300/77".parse().unwrap(),
         ..Default::default()
     };
-    world.peer_says(&addrs(3303), join);
+    world.peer_send(&addrs(3303), join);
     assert_eq!(listed(&world, "d"), "v2:10.0.0.4:3300/0");
 }
 
@@ -109,7 +109,7 @@ fn a_monitor_is_not_added_where_a_learner_is() {
 }
 
 /// Creates a quorum of these ranks.
-fn without(members: &[u32]) -> World {
+fn with_quorum(members: &[u32]) -> World {
     let mut world = World::new();
     world.view.members = members.iter().copied().map(Rank).collect();
     world.form_quorum();
@@ -119,7 +119,7 @@ fn without(members: &[u32]) -> World {
 /// With one of three monitors down, a live one was removed, and the remaining one waited forever for the dead one.
 #[test]
 fn live_monitors_are_not_removed_while_others_are_down() {
-    let mut world = without(&[0, 1]);
+    let mut world = with_quorum(&[0, 1]);
     for name in ["a", "b"] {
         let reply = world.run(&json!({"prefix": "mon rm", "name": name}));
         assert_eq!(reply.code, -16, "{}", reply.message);
@@ -134,10 +134,10 @@ fn live_monitors_are_not_removed_while_others_are_down() {
 #[test]
 fn a_monitor_moves_to_another_host_only_while_enough_others_are_up() {
     let set = |name: &str, addrs: &str| json!({"prefix": "mon set-addrs", "name": name, "addrs": addrs});
-    let mut world = without(&[0, 1]);
+    let mut world = with_quorum(&[0, 1]);
     assert_eq!(world.run(&set("a", "v2:10.0.0.1:3300")).code, -16);
     assert_eq!(world.run(&set("c", "v2:10.0.0.3:3300")).code, 0, "moving a down monitor cannot break the quorum");
-    let mut world = without(&[0, 1, 2]);
+    let mut world = with_quorum(&[0, 1, 2]);
     assert_eq!(world.run(&set("b", "v2:10.0.0.1:3300")).code, 0);
 }
 
@@ -145,7 +145,7 @@ fn a_monitor_moves_to_another_host_only_while_enough_others_are_up() {
 #[test]
 fn a_monitor_that_is_needed_moves_to_another_port_only_by_force() {
     let set = |name: &str, port: u16| json!({"prefix": "mon set-addrs", "name": name, "addrs": format!("v2:127.0.0.1:{port}")});
-    let mut world = without(&[0, 1]);
+    let mut world = with_quorum(&[0, 1]);
     let reply = world.run(&set("a", 3310));
     assert_eq!(
         (reply.code, reply.message.contains("until mon.a is started")),
@@ -157,15 +157,15 @@ fn a_monitor_that_is_needed_moves_to_another_port_only_by_force() {
     let mut forced = set("a", 3310);
     forced["yes_i_really_mean_it"] = true.into();
     assert_eq!(world.run(&forced).code, 0);
-    let mut world = without(&[0, 1, 2]);
+    let mut world = with_quorum(&[0, 1, 2]);
     let moved = world.run(&set("a", 3310));
     assert_eq!((moved.code, moved.message.contains("started again")), (0, true), "{}", moved.message);
 }
 
 #[test]
 fn monitors_are_added_only_if_they_form_a_quorum_with_the_live_ones() {
-    let mut world = without(&[0, 1]);
-    world.services.note_followers(["d", "e", "f"].map(|name| (name.to_owned(), 0)).into());
+    let mut world = with_quorum(&[0, 1]);
+    world.services.set_follower_lags(["d", "e", "f"].map(|name| (name.to_owned(), 0)).into());
     assert_eq!(world.run(&add("d", "10.0.0.4")).code, 0, "a, b and d are three of four");
     assert_eq!(world.services.monmap().size(), 4);
     assert_eq!(world.run(&add("e", "10.0.0.5")).code, 0);
@@ -175,12 +175,12 @@ fn monitors_are_added_only_if_they_form_a_quorum_with_the_live_ones() {
 
 #[test]
 fn one_live_monitor_must_remain_an_allowed_leader() {
-    let mut world = without(&[0, 1]);
+    let mut world = with_quorum(&[0, 1]);
     world.run(&json!({"prefix": "mon set election_strategy", "strategy": "disallow"}));
     let disallow = |name: &str| json!({"prefix": "mon add disallowed_leader", "name": name});
     assert_eq!(world.run(&disallow("a")).code, 0);
     assert_eq!(world.run(&disallow("b")).code, -22, "c is down");
-    let mut world = without(&[0, 1, 2]);
+    let mut world = with_quorum(&[0, 1, 2]);
     world.run(&json!({"prefix": "mon set election_strategy", "strategy": "disallow"}));
     assert_eq!(world.run(&disallow("a")).code, 0);
     assert_eq!(world.run(&disallow("b")).code, 0);
@@ -190,20 +190,20 @@ fn one_live_monitor_must_remain_an_allowed_leader() {
 /// With a mistyped address, the quorum would wait forever for a monitor that does not exist.
 #[test]
 fn monitor_that_never_connected_does_not_count_toward_the_quorum() {
-    let mut alone = without(&[0, 1, 2]);
+    let mut alone = with_quorum(&[0, 1, 2]);
     for name in ["b", "c"] {
         assert_eq!(alone.run(&json!({"prefix": "mon rm", "name": name})).code, 0);
     }
     alone.view.members = [Rank(0)].into();
     alone.form_quorum();
-    for (mut world, size) in [(alone, 1), (without(&[0, 1]), 3)] {
+    for (mut world, size) in [(alone, 1), (with_quorum(&[0, 1]), 3)] {
         let reply = world.run(&add("d", "10.0.0.44"));
         assert_eq!((reply.code, world.services.monmap().size()), (0, size), "{}", reply.message);
         assert!(reply.message.contains("start it"), "{}", reply.message);
         // The monitor joins from its real address.
         let at = "v2:10.0.0.4:3300/0".parse::<AddrVec>().unwrap();
         let join = MMonJoin { fsid: fsid(), name: "d".into(), addrs: at.clone(), ..Default::default() };
-        world.peer_says(&at, join);
+        world.peer_send(&at, join);
         assert_eq!((world.services.monmap().size(), listed(&world, "d")), (size + 1, at.to_string()));
     }
 }
@@ -211,7 +211,7 @@ fn monitor_that_never_connected_does_not_count_toward_the_quorum() {
 /// The result codes are those of ceph-mon 16 and 20.
 #[test]
 fn stretch_mode_keeps_its_tiebreaker_and_the_locations() {
-    let mut world = without(&[0, 1, 2]);
+    let mut world = with_quorum(&[0, 1, 2]);
     for (name, site) in [("a", "dc1"), ("b", "dc2"), ("c", "dc3")] {
         let set = json!({"prefix": "mon set_location", "name": name, "args": [format!("datacenter={site}")]});
         assert_eq!(world.run(&set).code, 0);

@@ -14,7 +14,7 @@ fn first(world: &World) -> u64 {
     world.store.read_u64("osdmap", "first_committed").unwrap().unwrap()
 }
 
-fn make_maps(world: &mut World, count: usize) {
+fn create_epochs(world: &mut World, count: usize) {
     for _ in 0..count {
         assert_eq!(world.run(&json!({"prefix": "osd unset", "key": "noout"})).code, 0);
     }
@@ -27,7 +27,7 @@ fn dump(epoch: u64) -> Value {
 #[test]
 fn maps_left_after_a_trim_lead_to_the_newest() {
     let mut world = World::with_options(Release::Reef, &[("mon_min_osdmap_epochs", "10")]);
-    make_maps(&mut world, 600);
+    create_epochs(&mut world, 600);
     let kept = first(&world);
     assert!(kept > 250, "{kept}");
     assert!(world.store.read("osdmap", &format!("full_{}", kept - 1)).unwrap().is_none());
@@ -37,9 +37,9 @@ fn maps_left_after_a_trim_lead_to_the_newest() {
     let osd = world.open_session(1, "osd.0", "allow profile osd");
     let item = SubscribeItem { start: Version(2), flags: 0 };
     let what = BTreeMap::from([("osdmap".to_owned(), item)]);
-    world.say(osd, 1, MMonSubscribe { what, hostname: "h".into() });
+    world.client_send(osd, 1, MMonSubscribe { what, hostname: "h".into() });
     let (mut full, mut incrementals) = (Vec::new(), Vec::new());
-    for envelope in world.heard(osd) {
+    for envelope in world.take_replies(osd) {
         let Message::OsdMap(message) = envelope.message else { continue };
         full.extend(message.maps.keys().map(|epoch| u64::from(*epoch)));
         incrementals.extend(message.incremental_maps.keys().map(|epoch| u64::from(*epoch)));
@@ -52,7 +52,7 @@ fn maps_left_after_a_trim_lead_to_the_newest() {
 fn no_map_is_trimmed_until_pgs_report_clean() {
     let mut world = World::with_options(Release::Reef, &[("mon_min_osdmap_epochs", "10")]);
     assert_eq!(world.run(&json!({"prefix": "osd pool create", "pool": "data", "pg_num": 1})).code, 0);
-    make_maps(&mut world, 300);
+    create_epochs(&mut world, 300);
     assert_eq!(first(&world), 1);
 }
 
@@ -66,15 +66,15 @@ fn pruned_maps_are_rebuilt_and_trimmed_later() {
     let mut world = World::with_options(Release::Reef, &options);
     let full = |world: &World, epoch: u64| world.store.read("osdmap", &format!("full_{epoch}")).unwrap();
     assert_eq!(world.run(&json!({"prefix": "osd pool create", "pool": "data", "pg_num": 1})).code, 0);
-    make_maps(&mut world, 50);
+    create_epochs(&mut world, 50);
     let stored = full(&world, 17).unwrap();
-    make_maps(&mut world, 250);
+    create_epochs(&mut world, 250);
     assert_eq!((1..30).filter(|epoch| full(&world, *epoch).is_some()).collect::<Vec<_>>(), [1, 11, 21]);
     assert_eq!(world.run(&json!({"prefix": "osd getmap", "epoch": 17})).output, stored);
 
     let remove = json!({"prefix": "osd pool rm", "pool": "data", "pool2": "data", "yes_i_really_really_mean_it": true});
     assert_eq!(world.run(&remove).code, 0);
-    make_maps(&mut world, 1);
+    create_epochs(&mut world, 1);
     assert!(first(&world) > 290 && full(&world, first(&world)).is_some());
     assert_eq!(world.store.read("osdmap", "osdmap_manifest").unwrap(), None);
 }

@@ -5,34 +5,34 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 /// The total in bytes.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Held(Arc<AtomicUsize>);
+pub(super) struct PendingBytes(Arc<AtomicUsize>);
 
 /// The share of one operation. Dropping it subtracts its bytes.
 #[derive(Debug)]
-pub(super) struct Hold {
-    held: Held,
+pub(super) struct Reservation {
+    total: PendingBytes,
     bytes: usize,
 }
 
-impl Held {
+impl PendingBytes {
     pub(super) fn bytes(&self) -> usize {
         self.0.load(Ordering::Relaxed)
     }
 
-    pub(super) fn hold(&self, bytes: usize) -> Hold {
+    pub(super) fn reserve(&self, bytes: usize) -> Reservation {
         self.0.fetch_add(bytes, Ordering::Relaxed);
-        Hold { held: self.clone(), bytes }
+        Reservation { total: self.clone(), bytes }
     }
 }
 
-impl Clone for Hold {
+impl Clone for Reservation {
     fn clone(&self) -> Self {
-        self.held.hold(self.bytes)
+        self.total.reserve(self.bytes)
     }
 }
 
-impl Drop for Hold {
+impl Drop for Reservation {
     fn drop(&mut self) {
-        self.held.0.fetch_sub(self.bytes, Ordering::Relaxed);
+        self.total.0.fetch_sub(self.bytes, Ordering::Relaxed);
     }
 }

@@ -8,14 +8,14 @@ use super::failover::{become_peon, forwards, routes, set, version};
 use super::harness::{World, addrs, command_message};
 use crate::event::SessionId;
 
-const NUMBER: u64 = 7;
+const TID: u64 = 7;
 
 /// Returns the message that a peon forwards for a client that sent `command` with [`TID`] and then timed out.
-fn late_copy(command: &Value) -> MForward {
+fn late_duplicate(command: &Value) -> MForward {
     let mut peon = World::new();
     become_peon(&mut peon);
     let session = peon.open_session(1, "client.app", "allow *");
-    peon.say(session, NUMBER, command_message(command));
+    peon.client_send(session, TID, command_message(command));
     let [forward] = forwards(&mut peon).try_into().unwrap();
     forward
 }
@@ -33,15 +33,15 @@ fn value(leader: &mut World) -> String {
 /// executed, which overwrote another client's acknowledged write.
 #[test]
 fn write_sent_through_two_monitors_is_executed_once() {
-    let late = late_copy(&set("1"));
+    let late = late_duplicate(&set("1"));
     let mut leader = World::new();
     let session = client(&mut leader);
-    leader.say(session, NUMBER, command_message(&set("1")));
-    let [answer] = leader.heard(session).try_into().unwrap();
+    leader.client_send(session, TID, command_message(&set("1")));
+    let [answer] = leader.take_replies(session).try_into().unwrap();
     assert_eq!(leader.run(&set("2")).code, 0);
     let before = version(&leader);
 
-    leader.peer_says(&addrs(3301), late);
+    leader.peer_send(&addrs(3301), late);
     assert_eq!((value(&mut leader).as_str(), version(&leader)), ("2", before));
     let [again] = routes(&mut leader, 3301).try_into().unwrap();
     assert_eq!(mon_types::message::Message::MonCommandAck(again), answer.message);
@@ -50,26 +50,26 @@ fn write_sent_through_two_monitors_is_executed_once() {
 #[test]
 fn a_removal_that_found_nothing_removes_nothing_later() {
     let remove = json!({"prefix": "config-key rm", "key": "k"});
-    let late = late_copy(&remove);
+    let late = late_duplicate(&remove);
     let mut leader = World::new();
     let session = client(&mut leader);
-    leader.say(session, NUMBER, command_message(&remove));
+    leader.client_send(session, TID, command_message(&remove));
     assert_eq!(leader.run(&set("2")).code, 0);
-    leader.peer_says(&addrs(3301), late);
+    leader.peer_send(&addrs(3301), late);
     assert_eq!(value(&mut leader), "2");
 }
 
 #[test]
 fn two_copies_in_one_round_are_one_write() {
     let add = json!({"prefix": "config-key cas", "key": "k", "expected_version": 0, "val": "1"});
-    let late = late_copy(&add);
+    let late = late_duplicate(&add);
     let mut leader = World::new();
     let session = client(&mut leader);
     leader.commits = false;
     leader.send(&json!({"prefix": "config-key set", "key": "other", "val": ""}), b"");
     leader.settle();
-    leader.say(session, NUMBER, command_message(&add));
-    leader.peer_says(&addrs(3301), late);
+    leader.client_send(session, TID, command_message(&add));
+    leader.peer_send(&addrs(3301), late);
     leader.commit();
     leader.settle();
     assert_eq!(routes(&mut leader, 3301).len(), 0, "the reply is sent after the commit, not before");
@@ -78,7 +78,7 @@ fn two_copies_in_one_round_are_one_write() {
     leader.settle();
     let [answer] = routes(&mut leader, 3301).try_into().unwrap();
     assert_eq!(answer.code, 0, "a second execution would find that the key exists");
-    assert_eq!(leader.heard(session).len(), 1);
+    assert_eq!(leader.take_replies(session).len(), 1);
 }
 
 /// A client should never reuse a tid. If it does, it must not get a success for a command that was not executed.
@@ -87,7 +87,7 @@ fn different_command_with_a_reused_tid_is_executed() {
     let mut leader = World::new();
     let session = client(&mut leader);
     for text in ["1", "2"] {
-        leader.say(session, NUMBER, command_message(&set(text)));
+        leader.client_send(session, TID, command_message(&set(text)));
         assert_eq!(value(&mut leader), text);
     }
 }
@@ -98,8 +98,8 @@ fn same_tid_from_another_client_is_a_new_write() {
     let mut leader = World::new();
     for id in [1, 2] {
         let session = leader.open_session(id, "client.app", "allow *");
-        leader.say(session, NUMBER, command_message(&set("1")));
-        assert_eq!(leader.heard(session).len(), 1);
+        leader.client_send(session, TID, command_message(&set("1")));
+        assert_eq!(leader.take_replies(session).len(), 1);
     }
     assert_eq!(version(&leader), 3);
 }
@@ -117,7 +117,7 @@ fn latest_results_are_kept_and_the_oldest_evicted() {
         results.map(|(key, result)| key.len() + result.len()).sum()
     };
     for number in 1..=95 {
-        leader.say(session, number, command_message(&set(&number.to_string())));
+        leader.client_send(session, number, command_message(&set(&number.to_string())));
         let kept = kept(&leader);
         assert!(kept <= 2 * (KEPT + ONE) && (number < 10 || kept >= KEPT - ONE), "{kept} after {number}");
         // A new leader continues from the state in the store.
@@ -127,7 +127,7 @@ fn latest_results_are_kept_and_the_oldest_evicted() {
         }
     }
     for (number, expected) in [(88, "95"), (1, "1")] {
-        leader.say(session, number, command_message(&set(&number.to_string())));
+        leader.client_send(session, number, command_message(&set(&number.to_string())));
         assert_eq!(value(&mut leader), expected);
     }
 }
@@ -136,11 +136,11 @@ fn latest_results_are_kept_and_the_oldest_evicted() {
 fn new_leader_finds_results_above_the_first_tid_that_it_sees() {
     let mut leader = World::new();
     let session = client(&mut leader);
-    leader.say(session, 9, command_message(&set("9")));
+    leader.client_send(session, 9, command_message(&set("9")));
     leader.lose_quorum();
     leader.form_quorum();
     for number in [8, 9] {
-        leader.say(session, number, command_message(&set(&number.to_string())));
+        leader.client_send(session, number, command_message(&set(&number.to_string())));
         assert_eq!(value(&mut leader), "8");
     }
 }
@@ -156,7 +156,7 @@ fn results_are_packed_only_if_every_monitor_reads_them() {
         leader.form_quorum();
         let session = client(&mut leader);
         for (number, text) in [(1, "1"), (2, "2"), (1, "1")] {
-            leader.say(session, number, command_message(&set(text)));
+            leader.client_send(session, number, command_message(&set(text)));
         }
         assert_eq!(value(&mut leader), "2");
         let kept = leader.store.scan("moncluster", "done/", usize::MAX).unwrap();

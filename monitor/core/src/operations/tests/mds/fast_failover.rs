@@ -6,12 +6,12 @@ use serde_json::json;
 
 use super::super::harness::{World, addrs};
 use super::super::manager::available;
-use super::{map, ok, served, turned_away};
+use super::{map, ok, active_and_standby, blocklisted};
 use crate::effect::Effect;
 use crate::event::{ProbeResult, SessionId};
 
 /// Completes this monitor's pending probes with `result`, and returns them.
-fn probes_find(world: &mut World, result: ProbeResult) -> Vec<DaemonProbe> {
+fn complete_probes(world: &mut World, result: ProbeResult) -> Vec<DaemonProbe> {
     let probes = world.effects.extract_if(.., |effect| matches!(effect, Effect::ProbeDaemon(_)));
     let probes: Vec<_> = probes
         .filter_map(|effect| if let Effect::ProbeDaemon(probe) = effect { Some(probe) } else { None })
@@ -24,11 +24,11 @@ fn probes_find(world: &mut World, result: ProbeResult) -> Vec<DaemonProbe> {
 }
 
 /// Closes the session. This monitor's probes get `result`, and `peons` report refused connections.
-fn lose(world: &mut World, session: SessionId, result: ProbeResult, peons: &[u16]) {
+fn lose_session(world: &mut World, session: SessionId, result: ProbeResult, peons: &[u16]) {
     world.with(|services, cx| services.client_closed(cx, session));
-    for probe in probes_find(world, result) {
+    for probe in complete_probes(world, result) {
         for port in peons {
-            world.peer_says(&addrs(*port), DaemonProbe { op: DaemonProbeOp::Gone, ..probe.clone() });
+            world.peer_send(&addrs(*port), DaemonProbe { op: DaemonProbeOp::Gone, ..probe.clone() });
         }
     }
 }
@@ -56,51 +56,51 @@ fn an_mds_is_replaced_only_if_every_member_is_refused_where_it_connected_before(
         (Alive, Unknown, BOTH, false),
         (Gone, Gone, BOTH, false),
     ] {
-        let (mut world, a, _) = served();
-        assert_eq!(probes_find(&mut world, before).len(), 2);
-        lose(&mut world, a.session, after, peons);
-        let outcome = (is_replaced(&world), turned_away(&world));
+        let (mut world, a, _) = active_and_standby();
+        assert_eq!(complete_probes(&mut world, before).len(), 2);
+        lose_session(&mut world, a.session, after, peons);
+        let outcome = (is_replaced(&world), blocklisted(&world));
         assert_eq!(outcome, (expected, usize::from(expected)), "{before:?} {after:?} {peons:?}");
     }
 }
 
 #[test]
 fn a_death_during_an_election_is_proven_after_it() {
-    let (mut world, a, _) = served();
-    probes_find(&mut world, ProbeResult::Alive);
+    let (mut world, a, _) = active_and_standby();
+    complete_probes(&mut world, ProbeResult::Alive);
     world.lose_quorum();
     world.with(|services, cx| services.client_closed(cx, a.session));
     world.view.members.pop_last();
     world.form_quorum();
-    let lost = probes_find(&mut world, ProbeResult::Gone).pop().unwrap();
+    let lost = complete_probes(&mut world, ProbeResult::Gone).pop().unwrap();
     assert!(!is_replaced(&world));
-    world.peer_says(&addrs(3301), DaemonProbe { op: DaemonProbeOp::Gone, ..lost });
+    world.peer_send(&addrs(3301), DaemonProbe { op: DaemonProbeOp::Gone, ..lost });
     assert!(is_replaced(&world));
 }
 
 #[test]
 fn announcements_that_overtake_the_victory_are_not_lost() {
-    let (mut world, _, _) = served();
-    let watch = probes_find(&mut world, ProbeResult::Unknown).remove(0);
+    let (mut world, _, _) = active_and_standby();
+    let watch = complete_probes(&mut world, ProbeResult::Unknown).remove(0);
     world.lose_quorum();
-    world.peer_says(&addrs(3301), watch.clone());
-    world.peer_says(&addrs(3301), DaemonProbe { op: DaemonProbeOp::Lost, ..watch.clone() });
-    assert_eq!(probes_find(&mut world, ProbeResult::Alive), std::slice::from_ref(&watch));
+    world.peer_send(&addrs(3301), watch.clone());
+    world.peer_send(&addrs(3301), DaemonProbe { op: DaemonProbeOp::Lost, ..watch.clone() });
+    assert_eq!(complete_probes(&mut world, ProbeResult::Alive), std::slice::from_ref(&watch));
     world.form_quorum();
-    let last = probes_find(&mut world, ProbeResult::Unknown).pop();
+    let last = complete_probes(&mut world, ProbeResult::Unknown).pop();
     assert_eq!(last, Some(DaemonProbe { op: DaemonProbeOp::Lost, ..watch }));
 }
 
 #[test]
 fn nothing_is_probed_when_the_option_is_off_or_beside_ceph_mon() {
     for is_off in [true, false] {
-        let (mut world, a, _) = served();
-        probes_find(&mut world, ProbeResult::Alive);
+        let (mut world, a, _) = active_and_standby();
+        complete_probes(&mut world, ProbeResult::Alive);
         enable(&mut world, !is_off);
         world.view.all_moncluster = is_off;
         world.form_quorum();
         world.with(|services, cx| services.client_closed(cx, a.session));
-        assert_eq!(probes_find(&mut world, ProbeResult::Gone), []);
+        assert_eq!(complete_probes(&mut world, ProbeResult::Gone), []);
     }
 }
 
@@ -110,9 +110,9 @@ fn managers(server_addrs: &str) -> (World, SessionId) {
     let [x, y] =
         [(1, "mgr.x"), (2, "mgr.y")].map(|(id, name)| world.open_session(id, name, "allow profile mgr"));
     let beacon = MMgrBeacon { server_addrs: server_addrs.parse().unwrap(), ..available("x", 4101) };
-    world.say(x, 0, MMgrBeacon { available: false, ..beacon.clone() });
-    world.say(x, 0, beacon);
-    world.say(y, 0, MMgrBeacon { available: false, ..available("y", 4102) });
+    world.client_send(x, 0, MMgrBeacon { available: false, ..beacon.clone() });
+    world.client_send(x, 0, beacon);
+    world.client_send(y, 0, MMgrBeacon { available: false, ..available("y", 4102) });
     (world, x)
 }
 
@@ -124,14 +124,14 @@ fn active(world: &World) -> &str {
 fn a_dead_manager_is_replaced_unless_it_respawns_for_its_modules_or_the_standby_is_silent() {
     for (case, expected) in [("killed", "y"), ("respawns", "x"), ("silent standby", "x")] {
         let (mut world, x) = managers("v2:127.0.0.1:6800/1");
-        probes_find(&mut world, ProbeResult::Alive);
+        complete_probes(&mut world, ProbeResult::Alive);
         match case {
             "respawns" => ok(&mut world, json!({"prefix": "mgr module disable", "module": "iostat"})),
-            "silent standby" => world.pass(6),
+            "silent standby" => world.advance_secs(6),
             _ => {}
         }
-        lose(&mut world, x, ProbeResult::Gone, BOTH);
-        assert_eq!((active(&world), turned_away(&world) > 0), (expected, expected == "y"), "{case}");
+        lose_session(&mut world, x, ProbeResult::Gone, BOTH);
+        assert_eq!((active(&world), blocklisted(&world) > 0), (expected, expected == "y"), "{case}");
     }
 }
 
@@ -139,12 +139,12 @@ fn a_dead_manager_is_replaced_unless_it_respawns_for_its_modules_or_the_standby_
 fn an_address_on_another_host_is_not_probed() {
     let (mut world, x) = managers("v2:192.0.2.1:6800/1");
     world.with(|services, cx| services.client_closed(cx, x));
-    assert_eq!(probes_find(&mut world, ProbeResult::Alive), []);
+    assert_eq!(complete_probes(&mut world, ProbeResult::Alive), []);
 }
 
 #[test]
 fn a_report_must_name_the_process() {
-    let (mut world, _, _) = served();
+    let (mut world, _, _) = active_and_standby();
     assert_eq!(world.run(&json!({"prefix": "mds gone", "who": "a"})).code, -22);
     assert_eq!(world.run(&json!({"prefix": "mds gone", "who": "a", "ip": "pod"})).code, -22);
     ok(&mut world, json!({"prefix": "mds gone", "who": "a", "ip": "192.0.2.1"}));
@@ -152,7 +152,7 @@ fn a_report_must_name_the_process() {
     assert!(!is_replaced(&world));
     for _ in 0..2 {
         ok(&mut world, json!({"prefix": "mds gone", "who": "a", "ip": "127.0.0.1"}));
-        assert_eq!((is_replaced(&world), turned_away(&world)), (true, 1));
+        assert_eq!((is_replaced(&world), blocklisted(&world)), (true, 1));
     }
 
     let (mut world, _) = managers("v2:192.0.2.1:6800/1");

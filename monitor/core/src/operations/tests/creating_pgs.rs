@@ -6,7 +6,7 @@ use serde_json::json;
 
 use super::harness::World;
 
-fn is_being_made(world: &mut World) -> bool {
+fn is_creating(world: &mut World) -> bool {
     let pools = world.text(&json!({"prefix": "osd pool ls", "detail": "detail"}));
     pools.contains("creating")
 }
@@ -17,16 +17,16 @@ fn force_create_pg_recreates_a_lost_pg() {
     assert_eq!(world.run(&json!({"prefix": "osd pool create", "pool": "data", "pg_num": 1})).code, 0);
     let osd = world.open_session(1, "osd.0", "allow profile osd");
     let created = MOSDPGCreated { pg: PgId::new(PoolId(1), 0), ..Default::default() };
-    assert!(is_being_made(&mut world));
-    world.say(osd, 1, created.clone());
-    assert!(!is_being_made(&mut world));
+    assert!(is_creating(&mut world));
+    world.client_send(osd, 1, created.clone());
+    assert!(!is_creating(&mut world));
 
     let lost = json!({"prefix": "osd force-create-pg", "pgid": "1.0", "yes_i_really_mean_it": true});
     for expected in ["pg 1.0 now creating, ok", "pg 1.0 already creating"] {
         let reply = world.run(&lost);
         assert_eq!((reply.code, reply.message.as_str()), (0, expected));
-        assert!(is_being_made(&mut world));
+        assert!(is_creating(&mut world));
     }
-    world.say(osd, 2, created);
-    assert!(!is_being_made(&mut world));
+    world.client_send(osd, 2, created);
+    assert!(!is_creating(&mut world));
 }
