@@ -33,12 +33,12 @@ pub use spec::{
     DisruptionSpec, DrainPolicy, ExposeSpec, ExposeType, HealingMode, HealingSpec, ImageSpec, IpFamily,
     LogLevel, MSGR1_PORT, MonCluster, MonClusterSpec, NetworkSpec, PdbMode, PlacementSpec, PodTemplate,
     Portability, PullPolicy, ReplaceAfter, Retention, SecretRef, StorageRequests, StorageSpec, TrafficPolicy,
-    UpdateSpec, UpdateStrategy, VolumeFate,
+    UpdateSpec, UpdateStrategy, RetentionPolicy,
 };
 pub use status::{
-    AuthStatus, Candidate, CauseOfOutage, Condition, ConditionStatus, Endpoints, Finished, HealingStatus,
+    AuthStatus, Candidate, OutageCause, Condition, ConditionStatus, Endpoints, FinishedOperation, HealingStatus,
     Hold, HoldReason, MemberSpec, MemberState, MemberStatus, MonClusterStatus, Operation, OperationKind,
-    OperationResult, PaxosStatus, QuorumState, QuorumStatus, Recovery, ReleaseStatus, Replaced,
-    RequestResult, RequestStatus, RolledVersion, Rollout, Step,
+    OperationResult, PaxosStatus, QuorumState, QuorumStatus, Recovery, ReleaseStatus, ReplacementRecord,
+    RequestResult, RequestStatus, VersionStatus, Rollout, Step,
 };
 pub use validated::{Invalid, ValidatedCluster};

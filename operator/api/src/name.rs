@@ -21,7 +21,7 @@ pub struct BadMemberName(String);
 
 impl MemberName {
     /// Returns the name for an index: 0 is `a`, 25 is `z`, 26 is `aa`.
-    pub fn of_index(index: u32) -> Self {
+    pub fn from_index(index: u32) -> Self {
         let mut rest = u64::from(index) + 1;
         let mut letters = Vec::new();
         while rest > 0 {
@@ -176,11 +176,11 @@ mod tests {
     #[test]
     fn index_and_name_round_trip() {
         for (index, name) in [(0, "a"), (25, "z"), (26, "aa"), (27, "ab"), (701, "zz"), (702, "aaa")] {
-            assert_eq!(MemberName::of_index(index).as_str(), name);
+            assert_eq!(MemberName::from_index(index).as_str(), name);
             assert_eq!(name.parse::<MemberName>().unwrap().index(), Some(index));
         }
         for index in (0..10_000).chain([u32::MAX - 1, u32::MAX]) {
-            assert_eq!(MemberName::of_index(index).index(), Some(index));
+            assert_eq!(MemberName::from_index(index).index(), Some(index));
         }
         assert_eq!("zzzzzzzzzzzz".parse::<MemberName>().unwrap().index(), None);
         assert_eq!("node1".parse::<MemberName>().unwrap().index(), None);

@@ -80,7 +80,7 @@ pub enum RecoveryPhase {
 
 impl RecoveryPhase {
     /// Returns whether the phase is final.
-    pub const fn has_ended(self) -> bool {
+    pub const fn is_final(self) -> bool {
         match self {
             Self::Waiting | Self::Running => false,
             Self::Succeeded | Self::Failed => true,

@@ -18,7 +18,7 @@ pub struct Request {
     /// The requested action.
     pub verb: Verb,
     /// Time of the request.
-    pub asked: Moment,
+    pub requested_at: Moment,
 }
 
 /// An action that can be requested.
@@ -59,16 +59,16 @@ impl FromStr for Request {
             "retry" => (Verb::Retry, rest),
             _ => return Err(bad()),
         };
-        Ok(Self { verb, asked: time.parse().map_err(|_| bad())? })
+        Ok(Self { verb, requested_at: time.parse().map_err(|_| bad())? })
     }
 }
 
 impl fmt::Display for Request {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.verb {
-            Verb::Replace(member) => write!(f, "replace:{member}:{}", self.asked),
-            Verb::StepDown => write!(f, "step-down:{}", self.asked),
-            Verb::Retry => write!(f, "retry:{}", self.asked),
+            Verb::Replace(member) => write!(f, "replace:{member}:{}", self.requested_at),
+            Verb::StepDown => write!(f, "step-down:{}", self.requested_at),
+            Verb::Retry => write!(f, "retry:{}", self.requested_at),
         }
     }
 }

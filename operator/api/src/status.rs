@@ -10,8 +10,8 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 pub use self::condition::{Condition, ConditionStatus};
-pub use self::member::{CauseOfOutage, MemberState, MemberStatus, PaxosStatus};
-pub use self::operation::{Finished, Operation, OperationKind, OperationResult, Step};
+pub use self::member::{OutageCause, MemberState, MemberStatus, PaxosStatus};
+pub use self::operation::{FinishedOperation, Operation, OperationKind, OperationResult, Step};
 pub use self::quorum::{QuorumState, QuorumStatus};
 pub use self::rollout::{Hold, HoldReason, MemberSpec, Rollout};
 
@@ -43,7 +43,7 @@ pub struct MonClusterStatus {
     /// Index of the next new member. It never decreases.
     pub next_member_index: u32,
     /// Versions of the monitors.
-    pub version: RolledVersion,
+    pub version: VersionStatus,
     /// The Ceph release.
     #[serde(skip_serializing_if = "is_default")]
     pub release: ReleaseStatus,
@@ -63,7 +63,7 @@ pub struct MonClusterStatus {
     pub operation: Option<Operation>,
     /// The last ten finished operations, newest first.
     #[schemars(length(max = 10))]
-    pub history: Vec<Finished>,
+    pub history: Vec<FinishedOperation>,
     /// Rate limit and backoff of replacements.
     pub healing: HealingStatus,
     /// State of the rollout of spec changes to the members.
@@ -100,7 +100,7 @@ impl MonClusterStatus {
 /// Versions of the monitors.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
-pub struct RolledVersion {
+pub struct VersionStatus {
     /// Oldest running version.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64))]
@@ -149,7 +149,7 @@ fn is_default<T: Default + PartialEq>(value: &T) -> bool {
 pub struct HealingStatus {
     /// Replacements that were started within the last hour, oldest first.
     #[schemars(length(max = 16))]
-    pub replacements: Vec<Replaced>,
+    pub replacements: Vec<ReplacementRecord>,
     /// Number of consecutive failed replacements.
     pub failures: u32,
     /// End of the backoff: no replacement starts before this time.
@@ -164,7 +164,7 @@ pub struct HealingStatus {
 /// A replacement that was started.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
-pub struct Replaced {
+pub struct ReplacementRecord {
     /// Start time of the replacement.
     pub time: Moment,
     /// The member to be replaced.

@@ -96,12 +96,12 @@ impl TryFrom<&MonCluster> for ValidatedCluster {
         let stall = spec.update.stall_timeout;
         require(Span::minutes(1) <= stall && stall <= DAY, "update.stallTimeout: choose 1m to 24h");
         require(spec.update.min_in_quorum <= Span::minutes(10), "update.minInQuorum: choose up to 10m");
-        let size = bytes(&spec.storage.volume_claim_template.resources.requests.storage);
+        let size = parse_quantity(&spec.storage.volume_claim_template.resources.requests.storage);
         require(size.is_some_and(|size| size >= 1 << 30), "storage: give at least 1Gi");
-        for name in spec.config.keys().filter(|name| OURS.contains(&name.as_str())) {
+        for name in spec.config.keys().filter(|name| RESERVED_OPTIONS.contains(&name.as_str())) {
             require(false, &format!("config.{name}: the operator sets it itself, remove it"));
         }
-        for name in spec.config.keys().filter(|name| !is_option(name)) {
+        for name in spec.config.keys().filter(|name| !is_valid_option_name(name)) {
             require(false, &format!("config.{name}: write names of options like mon_lease"));
         }
         if let Some(image) = &spec.image {
@@ -138,7 +138,7 @@ impl ValidatedCluster {
         };
         let mut fallback = Self { is_fallback: true, ..requested.clone() };
         last_good.clone().apply_to(&mut fallback.spec);
-        let size = bytes(&last_good.volume_claim_template.resources.requests.storage);
+        let size = parse_quantity(&last_good.volume_claim_template.resources.requests.storage);
         fallback.storage_bytes = size.unwrap_or(requested.storage_bytes);
         let hold = rollout.hold.as_ref().filter(|hold| hold.generation == self.generation);
         match hold.is_some_and(|hold| hold.reason.falls_back()) {
@@ -262,13 +262,13 @@ fn is_short_label(name: &str) -> bool {
 }
 
 /// Checks an option name against the schema's pattern, `^[a-z][a-z0-9_]{0,63}$`.
-fn is_option(name: &str) -> bool {
+fn is_valid_option_name(name: &str) -> bool {
     let fits = |letter: u8| letter.is_ascii_lowercase() || letter.is_ascii_digit() || letter == b'_';
     name.len() <= 64 && name.as_bytes().first().is_some_and(u8::is_ascii_lowercase) && name.bytes().all(fits)
 }
 
 /// Parses a quantity in the format that the schema allows, and returns bytes.
-fn bytes(quantity: &str) -> Option<u64> {
+fn parse_quantity(quantity: &str) -> Option<u64> {
     let digits_end = quantity.find(|letter: char| letter.is_ascii_alphabetic()).unwrap_or(quantity.len());
     let (number, unit) = quantity.split_at(digits_end);
     let scale: u64 = match unit {
@@ -294,7 +294,7 @@ fn bytes(quantity: &str) -> Option<u64> {
 
 /// Options that the operator sets itself, because the cluster's identity or the operator's access to the monitors
 /// depends on them. The schema's rule has the same list.
-const OURS: [&str; 18] = [
+const RESERVED_OPTIONS: [&str; 18] = [
     "fsid",
     "mon_data",
     "keyring",
@@ -372,10 +372,10 @@ mod tests {
     #[test]
     fn quantities() {
         for (text, size) in [("10Gi", 10 << 30), ("1.5Ki", 1536), ("2G", 2_000_000_000), ("7", 7)] {
-            assert_eq!(bytes(text), Some(size), "{text}");
+            assert_eq!(parse_quantity(text), Some(size), "{text}");
         }
         for text in ["", "x", "1Ei", "99999999999999Ti"] {
-            assert_eq!(bytes(text), None, "{text}");
+            assert_eq!(parse_quantity(text), None, "{text}");
         }
     }
 }

@@ -39,8 +39,8 @@ fn cases(kind: &str) -> Vec<Case> {
 }
 
 /// Returns the validation errors of an object, without transition rules.
-fn complaints(object: &Value) -> Vec<String> {
-    let mut wrong = schema::complaints(&schema::of(&MonCluster::crd()), object);
+fn validation_errors(object: &Value) -> Vec<String> {
+    let mut wrong = schema::validation_errors(&schema::of(&MonCluster::crd()), object);
     if wrong.is_empty() {
         let mut cluster: MonCluster = serde_json::from_value(object.clone()).unwrap();
         cluster.metadata.namespace = Some("default".into());
@@ -55,7 +55,7 @@ fn good_objects_are_accepted() {
     assert!(cases.len() >= 10);
     for case in cases {
         for object in &case.documents {
-            assert_eq!(complaints(object), Vec::<String>::new(), "{}", case.path.display());
+            assert_eq!(validation_errors(object), Vec::<String>::new(), "{}", case.path.display());
         }
     }
 }
@@ -69,7 +69,7 @@ fn bad_objects_are_rejected_with_the_expected_message() {
         let path = path.display();
         let expect = expect.unwrap_or_else(|| panic!("{path} does not say what to expect"));
         let by_rule = crd.contains(&expect.replace('"', "\\\""));
-        let wrong = complaints(documents.last().unwrap());
+        let wrong = validation_errors(documents.last().unwrap());
         match documents.len() {
             // A forbidden transition: both objects are valid, and the rule is in the schema.
             2 if wrong.is_empty() => assert!(by_rule, "{path}: no rule says: {expect}"),
@@ -82,7 +82,7 @@ fn bad_objects_are_rejected_with_the_expected_message() {
             }
         }
         for object in &documents[..documents.len() - 1] {
-            assert!(complaints(object).is_empty(), "{path}: the first document is bad already");
+            assert!(validation_errors(object).is_empty(), "{path}: the first document is bad already");
         }
     }
 }

@@ -5,7 +5,7 @@ mod clusters;
 use std::sync::Arc;
 use std::time::Duration;
 
-use moncluster_api::{Finished, MonClusterStatus};
+use moncluster_api::{FinishedOperation, MonClusterStatus};
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::DescriptorEncoder;
 use prometheus_client::metrics::counter::Counter;
@@ -100,7 +100,7 @@ impl Metrics {
         self.errors.get_or_create(&labels).inc();
     }
 
-    pub(crate) fn ended(&self, key: &Key, finished: &Finished) {
+    pub(crate) fn ended(&self, key: &Key, finished: &FinishedOperation) {
         let mut labels = of_cluster(key);
         labels.push(("type", finished.kind.to_string()));
         // The cast is exact for any realistic duration.
@@ -147,7 +147,7 @@ mod tests {
         status.members.push(MemberStatus {
             in_quorum: true,
             rank: Some(0),
-            ..MemberStatus::new(MemberName::of_index(0))
+            ..MemberStatus::new(MemberName::from_index(0))
         });
         metrics.show(&key, &status, 3);
         metrics.failed(&key, "api");

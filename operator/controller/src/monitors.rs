@@ -168,7 +168,7 @@ mod tests {
 
     fn request(verb: Verb) -> (String, String, Option<Value>) {
         let call = MonitorCall {
-            via: MemberName::of_index(0),
+            via: MemberName::from_index(0),
             verb,
             expected_epoch: 7,
             operation_id: "op-1".into(),
@@ -179,7 +179,7 @@ mod tests {
 
     #[test]
     fn every_change_carries_its_guards() {
-        let (a, b) = (MemberName::of_index(0), MemberName::of_index(1));
+        let (a, b) = (MemberName::from_index(0), MemberName::from_index(1));
         let guards = json!({"learner": "b", "expected_epoch": 7, "operation_id": "op-1"});
         let replaced = request(Verb::Replace { voter: a, learner: b.clone() });
         assert_eq!(replaced, ("POST".into(), "/v1/members/a/replace".into(), Some(guards)));

@@ -78,7 +78,7 @@ fn request(cluster: &MonCluster, kind: &Wish, now: Moment) -> Result<Request> {
         }
     };
     let last = status.request.map(|last| last.asked.after(Duration::from_secs(1)));
-    Ok(Request { verb, asked: last.map_or(now, |last| last.max(now)) })
+    Ok(Request { verb, requested_at: last.map_or(now, |last| last.max(now)) })
 }
 
 /// Returns the reasons why the operator would reject the request now, as far as the status shows.
@@ -88,7 +88,7 @@ fn doubts(cluster: &MonCluster, request: &Request, now: Moment) -> Vec<String> {
     if let Some(operation) = &status.operation {
         doubts.push(format!("{} is in progress: the request is handled afterwards", operation.summary));
     }
-    if !status.quorum.state.holds() {
+    if !status.quorum.state.has_quorum() {
         doubts.push("there is no quorum".into());
     }
     match &request.verb {
@@ -100,7 +100,7 @@ fn doubts(cluster: &MonCluster, request: &Request, now: Moment) -> Vec<String> {
                 doubts.push(format!("mon.{name} is not in the monmap"));
             }
             let others = status.quorum.in_quorum.iter().filter(|other| *other != name).count();
-            if status.quorum.state.holds() && others + 1 < status.quorum.size as usize {
+            if status.quorum.state.has_quorum() && others + 1 < status.quorum.size as usize {
                 doubts.push("another member is out of quorum and is healed first".into());
             }
             let advice = status.healing.no_spare_node.as_ref();
@@ -135,7 +135,7 @@ pub(crate) async fn follow(access: &Access, request: &Request) -> Result<ExitCod
     let mut last = String::new();
     loop {
         let status = limited(access.cluster()).await?.status.unwrap_or_default();
-        let handled = status.request.as_ref().filter(|taken| taken.asked >= request.asked);
+        let handled = status.request.as_ref().filter(|taken| taken.asked >= request.requested_at);
         match handled.map(|taken| (taken.result, taken.message.clone())) {
             Some((RequestResult::Done, message)) => {
                 println!("done: {message}");
@@ -254,7 +254,7 @@ mod tests {
             message: String::new(),
         };
         cluster.status.as_mut().unwrap().request = Some(last);
-        assert!(request(&cluster, &Wish::StepDown, now).unwrap().asked > now);
+        assert!(request(&cluster, &Wish::StepDown, now).unwrap().requested_at > now);
     }
 
     #[test]

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use moncluster_api::{CauseOfOutage, QuorumState};
+use moncluster_api::{OutageCause, QuorumState};
 
 use crate::render::alerts;
 use crate::screen::Screen;
@@ -112,24 +112,24 @@ fn operator(screen: &Screen) -> Finding {
     }
 }
 
-const fn advice(cause: CauseOfOutage) -> &'static str {
+const fn advice(cause: OutageCause) -> &'static str {
     match cause {
-        CauseOfOutage::VolumeLost | CauseOfOutage::StoreCorrupt | CauseOfOutage::AddressLost => {
+        OutageCause::VolumeLost | OutageCause::StoreCorrupt | OutageCause::AddressLost => {
             "it is replaced immediately if there is a spare node"
         }
-        CauseOfOutage::NodeDeleted | CauseOfOutage::OutOfService => {
+        OutageCause::NodeDeleted | OutageCause::OutOfService => {
             "it is replaced immediately if there is a spare node"
         }
-        CauseOfOutage::NodeUnreachable => {
+        OutageCause::NodeUnreachable => {
             "bring the node back; or delete it, or taint it node.kubernetes.io/out-of-service, to replace it now"
         }
-        CauseOfOutage::PodFailing => "see kubectl describe and kubectl logs of its pod",
-        CauseOfOutage::Drained => "uncordon the node; or kubectl moncluster replace",
-        CauseOfOutage::Partitioned => "check the network of its node",
-        CauseOfOutage::SyncStalled => "check its log: the store sync makes no progress",
-        CauseOfOutage::Synchronizing => "wait: the store sync is in progress",
-        CauseOfOutage::Electing => "wait; if this persists, check the network between it and the others",
-        CauseOfOutage::Foreign => "its volume belongs to another cluster: see docs/guides/runbook.md",
+        OutageCause::PodFailing => "see kubectl describe and kubectl logs of its pod",
+        OutageCause::Drained => "uncordon the node; or kubectl moncluster replace",
+        OutageCause::Partitioned => "check the network of its node",
+        OutageCause::SyncStalled => "check its log: the store sync makes no progress",
+        OutageCause::Synchronizing => "wait: the store sync is in progress",
+        OutageCause::Electing => "wait; if this persists, check the network between it and the others",
+        OutageCause::Foreign => "its volume belongs to another cluster: see docs/guides/runbook.md",
     }
 }
 

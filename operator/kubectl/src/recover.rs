@@ -35,7 +35,7 @@ pub(crate) async fn recover(access: &Access, lost: &[String], new_addresses: boo
     if options.dry_run {
         println!("monrecovery/{name} would be created");
         let mut doubts = change::stopped(&cluster, Timestamp::now().into());
-        if cluster.status.as_ref().is_some_and(|status| status.quorum.state.holds()) {
+        if cluster.status.as_ref().is_some_and(|status| status.quorum.state.has_quorum()) {
             doubts.push("there is a quorum".into());
         }
         for doubt in &doubts {
@@ -79,7 +79,7 @@ fn confirmed(
 /// Describes the members' state and the recovery options for the administrator.
 fn prospects(cluster: &MonCluster) -> String {
     let status = cluster.status.clone().unwrap_or_default();
-    if status.quorum.state.holds() {
+    if status.quorum.state.has_quorum() {
         return format!("there is a quorum ({}): nothing to recover\n", status.quorum.summary);
     }
     let mut text = format!("quorum {}: {}\n", status.quorum.state, status.quorum.summary);

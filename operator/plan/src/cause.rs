@@ -2,26 +2,26 @@
 
 use std::time::Duration;
 
-use moncluster_api::{CauseOfOutage, MemberName, MemberStatus};
+use moncluster_api::{OutageCause, MemberName, MemberStatus};
 
 use crate::observation::{ClaimFact, ContainerState, MonState, PodFact};
 use crate::view::{View, is_running};
 
 /// Returns the most likely cause of a member's outage.
-pub(crate) fn cause(view: &View<'_>, member: &MemberStatus) -> CauseOfOutage {
+pub(crate) fn cause(view: &View<'_>, member: &MemberStatus) -> OutageCause {
     let name = &member.name;
     if view.answers_foreign(name) {
-        return CauseOfOutage::Foreign;
+        return OutageCause::Foreign;
     }
     let Some(claim) = view.store(name) else {
-        return CauseOfOutage::VolumeLost;
+        return OutageCause::VolumeLost;
     };
     if view.seen.addresses_refused.contains(name) {
-        return CauseOfOutage::AddressLost;
+        return OutageCause::AddressLost;
     }
     let pod = view.seen.pods.get(name);
     if pod.is_some_and(says_store_is_bad) {
-        return CauseOfOutage::StoreCorrupt;
+        return OutageCause::StoreCorrupt;
     }
     if let Some(cause) = node_cause(view, pod, claim) {
         return cause;
@@ -30,18 +30,18 @@ pub(crate) fn cause(view: &View<'_>, member: &MemberStatus) -> CauseOfOutage {
         Some(answer) if answer.state == MonState::Synchronizing => {
             let last = member.sync_progress_time.unwrap_or(view.seen.now);
             match view.seen.now.since(last) >= SYNC_STALLED_AFTER {
-                true => CauseOfOutage::SyncStalled,
-                false => CauseOfOutage::Synchronizing,
+                true => OutageCause::SyncStalled,
+                false => OutageCause::Synchronizing,
             }
         }
-        Some(_) => CauseOfOutage::Electing,
-        None if pod.is_some_and(|pod| is_running(pod) && !pod.deleting) => CauseOfOutage::Partitioned,
-        None => CauseOfOutage::PodFailing,
+        Some(_) => OutageCause::Electing,
+        None if pod.is_some_and(|pod| is_running(pod) && !pod.deleting) => OutageCause::Partitioned,
+        None => OutageCause::PodFailing,
     }
 }
 
 /// Returns the cause according to the pod's node or, for an unscheduled pod, the nodes that the volume is bound to.
-fn node_cause(view: &View<'_>, pod: Option<&PodFact>, claim: &ClaimFact) -> Option<CauseOfOutage> {
+fn node_cause(view: &View<'_>, pod: Option<&PodFact>, claim: &ClaimFact) -> Option<OutageCause> {
     let names: Vec<&String> = match pod.and_then(|pod| pod.node.as_ref()) {
         Some(node) => vec![node],
         None => claim.nodes.iter().flatten().collect(),
@@ -51,54 +51,54 @@ fn node_cause(view: &View<'_>, pod: Option<&PodFact>, claim: &ClaimFact) -> Opti
     }
     let nodes: Vec<_> = names.iter().filter_map(|name| view.seen.nodes.get(*name)).collect();
     if nodes.is_empty() {
-        return Some(CauseOfOutage::NodeDeleted);
+        return Some(OutageCause::NodeDeleted);
     }
     if nodes.iter().all(|node| node.out_of_service) {
-        return Some(CauseOfOutage::OutOfService);
+        return Some(OutageCause::OutOfService);
     }
     // A node that is cordoned and down is under maintenance and expected to return.
     if nodes.iter().all(|node| node.cordoned) {
-        return Some(CauseOfOutage::Drained);
+        return Some(OutageCause::Drained);
     }
-    nodes.iter().all(|node| !node.ready).then_some(CauseOfOutage::NodeUnreachable)
+    nodes.iter().all(|node| !node.ready).then_some(OutageCause::NodeUnreachable)
 }
 
 /// Returns how long a member may be out for this cause before it is replaced; `None` means never.
-pub(crate) fn patience(view: &View<'_>, name: &MemberName, cause: CauseOfOutage) -> Option<Duration> {
+pub(crate) fn patience(view: &View<'_>, name: &MemberName, cause: OutageCause) -> Option<Duration> {
     let after = view.cluster.healing().replace_after;
     let or_never = |span: moncluster_api::Span| (!span.is_zero()).then_some(span.0);
     match cause {
-        CauseOfOutage::VolumeLost | CauseOfOutage::StoreCorrupt | CauseOfOutage::AddressLost => {
+        OutageCause::VolumeLost | OutageCause::StoreCorrupt | OutageCause::AddressLost => {
             Some(after.volume_lost.0)
         }
-        CauseOfOutage::NodeDeleted | CauseOfOutage::OutOfService => Some(after.node_deleted.0),
-        CauseOfOutage::NodeUnreachable => or_never(after.node_unreachable),
-        CauseOfOutage::PodFailing | CauseOfOutage::SyncStalled => or_never(after.pod_failing),
-        CauseOfOutage::Drained => or_never(after.drained),
+        OutageCause::NodeDeleted | OutageCause::OutOfService => Some(after.node_deleted.0),
+        OutageCause::NodeUnreachable => or_never(after.node_unreachable),
+        OutageCause::PodFailing | OutageCause::SyncStalled => or_never(after.pod_failing),
+        OutageCause::Drained => or_never(after.drained),
         // The operator itself may be partitioned, so two other members must also report it as out of quorum.
-        CauseOfOutage::Partitioned | CauseOfOutage::Electing => match view.peers_that_miss(name) >= 2 {
+        OutageCause::Partitioned | OutageCause::Electing => match view.peers_that_miss(name) >= 2 {
             true => or_never(after.node_unreachable),
             false => None,
         },
-        CauseOfOutage::Synchronizing | CauseOfOutage::Foreign => None,
+        OutageCause::Synchronizing | OutageCause::Foreign => None,
     }
 }
 
 /// Returns whether the volume is at fault, so that the same node can be reused.
-pub(crate) const fn is_local(cause: CauseOfOutage) -> bool {
+pub(crate) const fn is_local(cause: OutageCause) -> bool {
     match cause {
-        CauseOfOutage::VolumeLost | CauseOfOutage::StoreCorrupt => true,
-        CauseOfOutage::AddressLost
-        | CauseOfOutage::NodeDeleted
-        | CauseOfOutage::OutOfService
-        | CauseOfOutage::NodeUnreachable
-        | CauseOfOutage::PodFailing
-        | CauseOfOutage::Drained
-        | CauseOfOutage::Partitioned
-        | CauseOfOutage::SyncStalled
-        | CauseOfOutage::Synchronizing
-        | CauseOfOutage::Electing
-        | CauseOfOutage::Foreign => false,
+        OutageCause::VolumeLost | OutageCause::StoreCorrupt => true,
+        OutageCause::AddressLost
+        | OutageCause::NodeDeleted
+        | OutageCause::OutOfService
+        | OutageCause::NodeUnreachable
+        | OutageCause::PodFailing
+        | OutageCause::Drained
+        | OutageCause::Partitioned
+        | OutageCause::SyncStalled
+        | OutageCause::Synchronizing
+        | OutageCause::Electing
+        | OutageCause::Foreign => false,
     }
 }
 

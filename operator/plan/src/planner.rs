@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use moncluster_api::{
-    Finished, MemberName, MemberStatus, Moment, MonClusterStatus, MonRecoveryStatus, Operation,
-    OperationKind, OperationResult, Replaced, RequestResult, Step,
+    FinishedOperation, MemberName, MemberStatus, Moment, MonClusterStatus, MonRecoveryStatus, Operation,
+    OperationKind, OperationResult, ReplacementRecord, RequestResult, Step,
 };
 
 use crate::action::{Action, MonitorCall, Role, Target, Verb};
@@ -81,9 +81,9 @@ impl Planner<'_> {
     pub(crate) fn newcomer(&mut self) -> MemberName {
         let external = &self.view.cluster.spec().external_members;
         let mut free = (self.status.next_member_index..=u32::MAX)
-            .filter(|index| !external.contains(&MemberName::of_index(*index)));
+            .filter(|index| !external.contains(&MemberName::from_index(*index)));
         self.status.next_member_index = free.next().unwrap_or(u32::MAX);
-        let name = MemberName::of_index(self.status.next_member_index);
+        let name = MemberName::from_index(self.status.next_member_index);
         self.status.next_member_index = self.status.next_member_index.saturating_add(1);
         self.status.members.push(MemberStatus::new(name.clone()));
         name
@@ -123,14 +123,14 @@ impl Planner<'_> {
         let now = self.now();
         let replaced = &mut self.status.healing.replacements;
         replaced.retain(|replaced| now.since(replaced.time) < HOUR);
-        replaced.push(Replaced { time: now, member: member.clone(), reason: reason.into() });
+        replaced.push(ReplacementRecord { time: now, member: member.clone(), reason: reason.into() });
         let surplus = replaced.len().saturating_sub(REPLACEMENTS_MAX);
         replaced.drain(..surplus);
     }
 
     /// Removes a replacement from the hourly count, if it was aborted because it was not needed.
     pub(crate) fn uncount_replacement(&mut self, operation: &Operation) {
-        let is_it = |done: &Replaced| done.member == operation.target && done.time == operation.started_time;
+        let is_it = |done: &ReplacementRecord| done.member == operation.target && done.time == operation.started_time;
         self.status.healing.replacements.retain(|done| !is_it(done));
     }
 
@@ -179,7 +179,7 @@ impl Planner<'_> {
             let duration = self.now().since(operation.started_time);
             self.status.history.insert(
                 0,
-                Finished {
+                FinishedOperation {
                     id: operation.id,
                     kind: operation.kind,
                     target: operation.target,

@@ -12,7 +12,7 @@ pub(crate) mod suppress_noise;
 
 use moncluster_api::{
     AuthStatus, Candidate, Endpoints, MemberName, MemberStatus, MonClusterStatus, ObjectNames, QuorumState,
-    Recovery, RolledVersion, addrvec, majority,
+    Recovery, VersionStatus, addrvec, majority,
 };
 
 use crate::decision::{Event, Reason};
@@ -41,7 +41,7 @@ pub(crate) fn observed(view: &View<'_>) -> (MonClusterStatus, Vec<Event>) {
         status.auth = AuthStatus { admin_key_generation: generation, replacing_admin_key: None };
     }
     status.healing.no_spare_node = (!placement::has_spare(view)).then(|| placement::advice(view));
-    status.version = RolledVersion {
+    status.version = VersionStatus {
         current: view.answers().map(|(_, answer)| answer.version.clone()).filter(|v| !v.is_empty()).min(),
         target: Some(view.seen.cluster.image.clone()).filter(|image| !image.is_empty()),
     };
@@ -242,7 +242,7 @@ fn told(view: &View<'_>, status: &MonClusterStatus) -> Vec<Event> {
             }
             QuorumState::Full | QuorumState::Degraded | QuorumState::Unknown => {}
         }
-        if old == QuorumState::Lost && new.holds() {
+        if old == QuorumState::Lost && new.has_quorum() {
             emit(Reason::QuorumRestored, None, format!("{} in quorum", status.quorum.summary));
         }
     }

@@ -15,8 +15,8 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use moncluster_api::{
-    CauseOfOutage, DrainPolicy, HealingMode, Hold, HoldReason, LogLevel, MemberName, Moment, MonClusterSpec,
-    MonRecoveryStatus, Operation, OperationKind, Replaced, Span, Step,
+    OutageCause, DrainPolicy, HealingMode, Hold, HoldReason, LogLevel, MemberName, Moment, MonClusterSpec,
+    MonRecoveryStatus, Operation, OperationKind, ReplacementRecord, Span, Step,
 };
 use moncluster_plan::{
     Action, ClaimPhase, ContainerState, Decision, MonState, Observation, Reason, RecoveryFact, Role, Row,
@@ -95,7 +95,7 @@ fn apply(spec: &mut MonClusterSpec, seen: &mut Observation, size: usize, (kind, 
         27 => {
             if let Some(member) = seen.status.members.iter_mut().find(|member| member.name == name) {
                 member.out_since = Some(then);
-                member.out_cause = Some(CauseOfOutage::PodFailing);
+                member.out_cause = Some(OutageCause::PodFailing);
             }
         }
         28 => {
@@ -110,7 +110,7 @@ fn apply(spec: &mut MonClusterSpec, seen: &mut Observation, size: usize, (kind, 
             }
         }
         29 => {
-            let by = Replaced { time: then, member: name, reason: "NodeDeleted".into() };
+            let by = ReplacementRecord { time: then, member: name, reason: "NodeDeleted".into() };
             seen.status.healing.replacements.push(by);
         }
         30 => seen.status.healing.backoff_until = Some(then.after(Duration::from_secs(2500))),

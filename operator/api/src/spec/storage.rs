@@ -69,14 +69,14 @@ pub enum Portability {
 #[serde(rename_all = "camelCase", default)]
 pub struct Retention {
     /// What happens to a member's PVC after a scale-down.
-    pub when_scaled_down: VolumeFate,
+    pub when_scaled_down: RetentionPolicy,
     /// How long the PVC of a replaced member is kept.
     pub failed_member: Span,
 }
 
 /// Retention policy for the PVC of a removed member.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub enum VolumeFate {
+pub enum RetentionPolicy {
     /// Delete the PVC once all remaining members are in quorum.
     Delete,
     /// Keep the PVC for the duration of `failedMember`.
@@ -111,6 +111,6 @@ impl Default for StorageRequests {
 
 impl Default for Retention {
     fn default() -> Self {
-        Self { when_scaled_down: VolumeFate::Delete, failed_member: Span::minutes(24 * 60) }
+        Self { when_scaled_down: RetentionPolicy::Delete, failed_member: Span::minutes(24 * 60) }
     }
 }

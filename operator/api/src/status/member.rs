@@ -80,7 +80,7 @@ pub struct MemberStatus {
     pub out_since: Option<Moment>,
     /// Reason why the member is out of quorum.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub out_cause: Option<CauseOfOutage>,
+    pub out_cause: Option<OutageCause>,
     /// Bytes received by the store sync when it last made progress.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sync_bytes: Option<u64>,
@@ -170,7 +170,7 @@ impl fmt::Display for MemberState {
 
 /// Reason why a member is out of quorum. The causes that most certainly indicate a permanent failure come first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
-pub enum CauseOfOutage {
+pub enum OutageCause {
     /// The PVC or its volume no longer exists.
     VolumeLost,
     /// The monitor reports a corrupt store.
@@ -199,7 +199,7 @@ pub enum CauseOfOutage {
     Foreign,
 }
 
-impl fmt::Display for CauseOfOutage {
+impl fmt::Display for OutageCause {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.pad(match self {
             Self::VolumeLost => "VolumeLost",

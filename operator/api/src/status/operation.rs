@@ -111,7 +111,7 @@ pub enum Step {
 /// A finished operation.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
-pub struct Finished {
+pub struct FinishedOperation {
     /// ID of the operation.
     #[schemars(length(max = 64))]
     pub id: String,

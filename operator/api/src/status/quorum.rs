@@ -63,7 +63,7 @@ pub enum QuorumState {
 
 impl QuorumState {
     /// Returns whether there is a quorum.
-    pub const fn holds(self) -> bool {
+    pub const fn has_quorum(self) -> bool {
         match self {
             Self::Full | Self::Degraded | Self::AtRisk => true,
             Self::Lost | Self::Unknown => false,

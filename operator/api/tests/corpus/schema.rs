@@ -10,7 +10,7 @@ pub(crate) fn of(crd: &CustomResourceDefinition) -> Value {
 }
 
 /// Returns the validation errors of an object, each with its path.
-pub(crate) fn complaints(schema: &Value, object: &Value) -> Vec<String> {
+pub(crate) fn validation_errors(schema: &Value, object: &Value) -> Vec<String> {
     let mut wrong = Vec::new();
     check("spec", &schema["properties"]["spec"], &object["spec"], &mut wrong);
     wrong

@@ -91,7 +91,7 @@ impl Worker {
     /// Counts the voters that are unreachable and out of quorum but whose pods are Ready. A pod on a dead node
     /// stays Ready for a minute.
     pub(crate) fn dead_but_ready(&self, scene: &Scene<'_>) -> u32 {
-        use moncluster_api::CauseOfOutage::{
+        use moncluster_api::OutageCause::{
             Drained, NodeDeleted, NodeUnreachable, OutOfService, Partitioned,
         };
         let pods = self.pods();

@@ -3,7 +3,7 @@
 use std::ops::ControlFlow::{self, Break, Continue};
 use std::time::Duration;
 
-use moncluster_api::{CauseOfOutage, ExposeType, MemberName, Moment, Operation, Step};
+use moncluster_api::{OutageCause, ExposeType, MemberName, Moment, Operation, Step};
 
 use crate::action::{Action, Role, Verb};
 use crate::cause::{cause, is_local};
@@ -125,7 +125,7 @@ pub(crate) fn is_late(p: &Planner<'_>, operation: &Operation, name: &MemberName)
 
 /// Returns why the new member can never start: its volume, its node or its volume's node is lost. It holds no
 /// unique data, so nothing waits for its return.
-pub(super) fn loss(p: &Planner<'_>, name: &MemberName) -> Option<CauseOfOutage> {
+pub(super) fn loss(p: &Planner<'_>, name: &MemberName) -> Option<OutageCause> {
     let member = p.status.member(name)?;
     // Before its PVC exists there is nothing to lose.
     member.pvc_uid.as_ref()?;
@@ -133,19 +133,19 @@ pub(super) fn loss(p: &Planner<'_>, name: &MemberName) -> Option<CauseOfOutage> 
     let placed = p.view.seen.pods.get(name).is_some_and(|pod| pod.node.is_some());
     let cause = cause(&p.view, member);
     let lost = match cause {
-        CauseOfOutage::VolumeLost
-        | CauseOfOutage::StoreCorrupt
-        | CauseOfOutage::AddressLost
-        | CauseOfOutage::NodeDeleted
-        | CauseOfOutage::OutOfService => true,
-        CauseOfOutage::NodeUnreachable => silent,
-        CauseOfOutage::Drained => silent && !placed,
-        CauseOfOutage::PodFailing
-        | CauseOfOutage::Partitioned
-        | CauseOfOutage::SyncStalled
-        | CauseOfOutage::Synchronizing
-        | CauseOfOutage::Electing
-        | CauseOfOutage::Foreign => false,
+        OutageCause::VolumeLost
+        | OutageCause::StoreCorrupt
+        | OutageCause::AddressLost
+        | OutageCause::NodeDeleted
+        | OutageCause::OutOfService => true,
+        OutageCause::NodeUnreachable => silent,
+        OutageCause::Drained => silent && !placed,
+        OutageCause::PodFailing
+        | OutageCause::Partitioned
+        | OutageCause::SyncStalled
+        | OutageCause::Synchronizing
+        | OutageCause::Electing
+        | OutageCause::Foreign => false,
     };
     lost.then_some(cause)
 }

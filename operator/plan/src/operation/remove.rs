@@ -3,7 +3,7 @@
 use std::ops::ControlFlow::Break;
 use std::time::Duration;
 
-use moncluster_api::{Operation, OperationResult, Step, VolumeFate};
+use moncluster_api::{Operation, OperationResult, Step, RetentionPolicy};
 
 use super::leaver;
 use crate::action::Verb;
@@ -61,8 +61,8 @@ fn settle(p: &mut Planner<'_>, operation: &Operation) -> Choice {
     }
     let retention = p.view.cluster.retention();
     let keep = match retention.when_scaled_down {
-        VolumeFate::Delete => Duration::ZERO,
-        VolumeFate::Retain => retention.failed_member.0,
+        RetentionPolicy::Delete => Duration::ZERO,
+        RetentionPolicy::Retain => retention.failed_member.0,
     };
     if let Break(choice) = leaver::retire(p, name, keep) {
         return choice;

@@ -9,7 +9,7 @@
 
 use std::ops::ControlFlow::Break;
 
-use moncluster_api::{CauseOfOutage, MemberName, Operation, OperationResult, Step};
+use moncluster_api::{OutageCause, MemberName, Operation, OperationResult, Step};
 
 use super::{leaver, newcomer, yield_to_healing};
 use crate::action::{Action, Role, Verb};
@@ -70,7 +70,7 @@ fn reason_to_abort(p: &Planner<'_>, operation: &Operation, new: &MemberName) -> 
         }
     }
     let is_unreachable =
-        operation.reason == CauseOfOutage::AddressLost.to_string() && !p.has_its_address(old);
+        operation.reason == OutageCause::AddressLost.to_string() && !p.has_its_address(old);
     match view.in_quorum.contains(old) {
         true if is_voluntary(&operation.reason) || is_unreachable => {
             yield_to_healing::waiting(p, operation).as_ref().map(yield_to_healing::first)

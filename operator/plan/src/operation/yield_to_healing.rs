@@ -2,7 +2,7 @@
 //! until its timeout. So it is aborted in favour of that member's replacement, as long as the monmap has not
 //! changed. Its row restarts it when all members are back.
 
-use moncluster_api::{CauseOfOutage, MemberName, Operation, OperationResult};
+use moncluster_api::{OutageCause, MemberName, Operation, OperationResult};
 
 use crate::decision::Reason;
 use crate::planner::{Choice, Planner};
@@ -14,7 +14,7 @@ use crate::view::View;
 pub(super) fn waiting(p: &Planner<'_>, operation: &Operation) -> Option<MemberName> {
     let (name, cause) = replace::most_dead(p)?;
     // A member whose pod is being recreated may return, unless it has no node or no store.
-    if name == operation.target && cause > CauseOfOutage::NodeUnreachable {
+    if name == operation.target && cause > OutageCause::NodeUnreachable {
         return None;
     }
     let newcomer = operation.replacement.as_ref().unwrap_or(&operation.target);

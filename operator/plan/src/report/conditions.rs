@@ -299,7 +299,7 @@ fn healing(view: &View<'_>, blocked: Option<&Blocked>) -> Now {
         Some(blocked) => {
             condition(kind, ConditionStatus::False, &format!("{:?}", blocked.reason), blocked.message.clone())
         }
-        None if view.seen.status.bootstrapped && !view.state.holds() => {
+        None if view.seen.status.bootstrapped && !view.state.has_quorum() => {
             condition(kind, ConditionStatus::False, "NoQuorum", "membership changes require a quorum")
         }
         None => condition(kind, ConditionStatus::True, "Allowed", ""),

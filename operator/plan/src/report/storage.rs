@@ -1,6 +1,6 @@
 //! The `StorageHealthy` condition: problems with the members' volumes.
 
-use moncluster_api::{CauseOfOutage, MemberName, MonClusterStatus};
+use moncluster_api::{OutageCause, MemberName, MonClusterStatus};
 
 use crate::cause::has_full_disk;
 use crate::decision::Reason;
@@ -75,7 +75,7 @@ fn expanding(view: &View<'_>) -> Option<(&'static str, String)> {
 
 fn lost(status: &MonClusterStatus) -> Option<(&'static str, String)> {
     let member = status.members.iter().find(|member| {
-        matches!(member.out_cause, Some(CauseOfOutage::VolumeLost | CauseOfOutage::StoreCorrupt))
+        matches!(member.out_cause, Some(OutageCause::VolumeLost | OutageCause::StoreCorrupt))
     })?;
     Some(("StoreLost", format!("the store of mon.{} is lost", member.name)))
 }

@@ -4,7 +4,7 @@
 
 use std::collections::BTreeSet;
 
-use moncluster_api::{Finished, MemberName, MemberStatus, OperationKind, OperationResult};
+use moncluster_api::{FinishedOperation, MemberName, MemberStatus, OperationKind, OperationResult};
 
 use crate::decision::{Reason, Requeue, Row};
 use crate::observation::ClaimFact;
@@ -45,7 +45,7 @@ pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
     p.tell(Reason::Adopted, None, message.clone());
     p.status.history.insert(
         0,
-        Finished {
+        FinishedOperation {
             id: seen.fresh.operation.clone(),
             kind: OperationKind::Adopt,
             target,

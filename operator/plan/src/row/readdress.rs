@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use moncluster_api::{CauseOfOutage, MemberName, OperationKind, QuorumState};
+use moncluster_api::{OutageCause, MemberName, OperationKind, QuorumState};
 
 use crate::decision::{Reason, Row};
 use crate::planner::{Choice, Planner, Start};
@@ -17,7 +17,7 @@ pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
     if p.view.state == QuorumState::Full
         && let Some(name) = p.view.voters.iter().find(is_lost).cloned()
     {
-        return super::replace::begin(p, name, CauseOfOutage::AddressLost);
+        return super::replace::begin(p, name, OutageCause::AddressLost);
     }
     let name = drifted(p)?;
     if !p.view.others_in_quorum(&name) || p.view.seen.addresses_refused.contains(&name) || !p.can_begin() {

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use moncluster_api::{
-    Candidate, CauseOfOutage, MemberName, MonRecoveryStatus, OperationKind, OperationResult, RecoveryPhase,
+    Candidate, OutageCause, MemberName, MonRecoveryStatus, OperationKind, OperationResult, RecoveryPhase,
     majority,
 };
 
@@ -67,7 +67,7 @@ pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
 
 /// Returns the newest unfinished MonRecovery. A later one names members that were found to be lost meanwhile.
 fn newest<'a>(p: &Planner<'a>) -> Option<&'a RecoveryFact> {
-    p.view.seen.recoveries.iter().rev().find(|it| !it.status.phase.has_ended())
+    p.view.seen.recoveries.iter().rev().find(|it| !it.status.phase.is_final())
 }
 
 /// Sets the newest MonRecovery to Waiting, with this reason.
@@ -163,18 +163,18 @@ fn unfit(p: &Planner<'_>, name: &MemberName) -> Option<&'static str> {
         return Some("it is external and the operator cannot change its store");
     }
     match cause(&p.view, p.status.member(name)?) {
-        CauseOfOutage::VolumeLost => Some("its volume is lost"),
-        CauseOfOutage::StoreCorrupt => Some("its store is damaged"),
-        CauseOfOutage::NodeDeleted | CauseOfOutage::OutOfService => Some("its node is gone"),
-        CauseOfOutage::NodeUnreachable => Some("its node is unreachable"),
-        CauseOfOutage::Drained => Some("its node is cordoned and accepts no new pod"),
-        CauseOfOutage::Foreign => Some("its volume belongs to another cluster"),
-        CauseOfOutage::AddressLost
-        | CauseOfOutage::PodFailing
-        | CauseOfOutage::Partitioned
-        | CauseOfOutage::SyncStalled
-        | CauseOfOutage::Synchronizing
-        | CauseOfOutage::Electing => None,
+        OutageCause::VolumeLost => Some("its volume is lost"),
+        OutageCause::StoreCorrupt => Some("its store is damaged"),
+        OutageCause::NodeDeleted | OutageCause::OutOfService => Some("its node is gone"),
+        OutageCause::NodeUnreachable => Some("its node is unreachable"),
+        OutageCause::Drained => Some("its node is cordoned and accepts no new pod"),
+        OutageCause::Foreign => Some("its volume belongs to another cluster"),
+        OutageCause::AddressLost
+        | OutageCause::PodFailing
+        | OutageCause::Partitioned
+        | OutageCause::SyncStalled
+        | OutageCause::Synchronizing
+        | OutageCause::Electing => None,
     }
 }
 

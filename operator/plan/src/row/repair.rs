@@ -1,7 +1,7 @@
 //! `Row::Repair`: a voter's pod fails, and the spec was corrected or rolled back since the pod was created. Recreating
 //! it costs nothing, so it waits for no operation and no timeout.
 
-use moncluster_api::{CauseOfOutage, OperationKind};
+use moncluster_api::{OutageCause, OperationKind};
 
 use crate::decision::Row;
 use crate::placement;
@@ -17,7 +17,7 @@ pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
         .status
         .members
         .iter()
-        .filter(|member| member.out_cause == Some(CauseOfOutage::PodFailing))
+        .filter(|member| member.out_cause == Some(OutageCause::PodFailing))
         .map(|member| &member.name)
         .filter(|name| start_failure(view, name).is_some() || scheduling_failure(view, name).is_some())
         .filter(|name| !placement::must_move(view, name))

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use moncluster_api::{CauseOfOutage, MemberName, OperationKind};
+use moncluster_api::{OutageCause, MemberName, OperationKind};
 
 use super::backoff;
 use crate::cause::{is_local, patience};
@@ -19,7 +19,7 @@ pub(crate) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
 }
 
 /// Starts a replacement, or reports what blocks it.
-pub(super) fn begin(p: &mut Planner<'_>, name: MemberName, cause: CauseOfOutage) -> Option<Choice> {
+pub(super) fn begin(p: &mut Planner<'_>, name: MemberName, cause: OutageCause) -> Option<Choice> {
     if let Some(why) = backoff::why_not_heal(p) {
         let text = format!("mon.{name} is due for replacement ({cause}), and {why}");
         p.block(Reason::CircuitOpen, Some(&name), text);
@@ -30,7 +30,7 @@ pub(super) fn begin(p: &mut Planner<'_>, name: MemberName, cause: CauseOfOutage)
         let text = format!("mon.{name} is due for replacement ({cause}): {advice}");
         p.block(Reason::NoSpareNode, Some(&name), text);
         // A monitor that runs and does not join may only need the corrected spec.
-        let runs = matches!(cause, CauseOfOutage::Partitioned | CauseOfOutage::Electing);
+        let runs = matches!(cause, OutageCause::Partitioned | OutageCause::Electing);
         let restart = runs.then(|| super::restart::decide(p)).flatten();
         return restart.or_else(|| Some(p.rest(Row::NoSpareNode)));
     }
@@ -54,12 +54,12 @@ pub(super) fn begin(p: &mut Planner<'_>, name: MemberName, cause: CauseOfOutage)
 }
 
 /// Returns whether a node could host the replacement: a spare one, or the member's own if only its volume is lost.
-pub(super) fn has_place(view: &View<'_>, name: &MemberName, cause: CauseOfOutage) -> bool {
+pub(super) fn has_place(view: &View<'_>, name: &MemberName, cause: OutageCause) -> bool {
     placement::has_spare(view) || is_local(cause) && placement::home_is_usable(view, name)
 }
 
 /// Returns the member whose timeout has expired. Among several: the most certain failure, then the longest outage.
-pub(crate) fn most_dead(p: &Planner<'_>) -> Option<(MemberName, CauseOfOutage)> {
+pub(crate) fn most_dead(p: &Planner<'_>) -> Option<(MemberName, OutageCause)> {
     let due = p.status.members.iter().filter_map(|member| {
         let (since, cause) = (member.out_since?, member.out_cause?);
         let timeout = patience(&p.view, &member.name, cause)?;

@@ -19,14 +19,14 @@ pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
         return None;
     }
     let request = match text.parse::<Request>() {
-        Ok(request) if last.is_some_and(|last| request.asked <= last.asked) => return None,
+        Ok(request) if last.is_some_and(|last| request.requested_at <= last.asked) => return None,
         Ok(request) => request,
         Err(error) => {
             let asked = last.map_or_else(|| p.now(), |last| last.asked);
             return Some(refuse(p, asked, text, error.to_string()));
         }
     };
-    let asked = request.asked;
+    let asked = request.requested_at;
     if p.now().since(asked) > Request::AGE_MAX || asked.since(p.now()) > Request::AGE_MAX {
         return Some(refuse(p, asked, text, "its timestamp is too old or in the future: send it again".into()));
     }

@@ -8,7 +8,7 @@
 use std::time::Duration;
 
 use moncluster_api::{
-    CauseOfOutage, ClaimTemplate, Hold, HoldReason, MemberName, MemberSpec, Operation, OperationKind,
+    OutageCause, ClaimTemplate, Hold, HoldReason, MemberName, MemberSpec, Operation, OperationKind,
     QuorumState,
 };
 
@@ -73,7 +73,7 @@ fn choose_for_healing(
     if let Some(operation) = operation {
         let is_about_it = operation.target == name;
         let is_restarting =
-            operation.kind == OperationKind::Restart && is_about_it && cause > CauseOfOutage::NodeUnreachable;
+            operation.kind == OperationKind::Restart && is_about_it && cause > OutageCause::NodeUnreachable;
         let is_replacing = operation.replacement.as_ref().is_some_and(|new| {
             !is_voluntary(&operation.reason) || is_about_it && p.view.answer(new).is_some()
         });
@@ -111,7 +111,7 @@ fn failing_voter(p: &Planner<'_>) -> Option<Failure> {
     let out = p.status.members.iter().filter(|it| view.is_voter(&it.name) && !it.in_quorum);
     out.filter(|it| is_current(view, &it.name) && !has_full_disk(view, &it.name)).find_map(|member| {
         let name = &member.name;
-        let causes = [CauseOfOutage::PodFailing, CauseOfOutage::Partitioned, CauseOfOutage::Electing];
+        let causes = [OutageCause::PodFailing, OutageCause::Partitioned, OutageCause::Electing];
         if !causes.contains(&cause(view, member)) {
             return None;
         }

@@ -58,7 +58,7 @@ pub(crate) fn node() -> NodeFact {
 }
 
 pub(crate) fn name(index: usize) -> MemberName {
-    MemberName::of_index(u32::try_from(index).unwrap())
+    MemberName::from_index(u32::try_from(index).unwrap())
 }
 
 /// Returns `size` members that have been in quorum for an hour. mon.a leads and is on n1, mon.b is on n2, and so
