@@ -5,7 +5,7 @@
 
 mod client;
 mod config;
-mod guard;
+mod policy;
 mod labels;
 mod member;
 mod pod;
@@ -14,9 +14,9 @@ mod secret;
 
 pub use client::{client_config, client_service};
 pub use config::{member_config, mon_config};
-pub use guard::{disruption_budget, network_policy};
-pub use labels::{can_be_pruned, not_to_be_pruned, owned_by_cluster, selector};
-pub use member::{claim, service, shrinking, stateful_set};
+pub use policy::{disruption_budget, network_policy};
+pub use labels::{can_be_pruned, no_prune_patch, owned_by_cluster, selector};
+pub use member::{claim, service, shrink_monmap_stateful_set, stateful_set};
 pub use pod::node_selector;
 pub use revision::revision;
 pub use secret::{
@@ -33,7 +33,7 @@ use crate::defaults::Defaults;
 
 /// Input of the builders.
 #[derive(Debug, Clone, Copy)]
-pub struct Scene<'a> {
+pub struct BuildContext<'a> {
     pub cluster: &'a ValidatedCluster,
     /// The MonCluster object, for owner references.
     pub object: &'a MonCluster,
@@ -49,7 +49,7 @@ pub struct Scene<'a> {
     pub pods_on_ipv6: bool,
 }
 
-impl Scene<'_> {
+impl BuildContext<'_> {
     /// Returns the monitor image.
     pub fn image(&self) -> String {
         self.cluster
@@ -127,7 +127,7 @@ mod tests {
     }
 
     /// Calls `look` with the build context of a cluster of mon.a and mon.c.
-    fn in_scene(look: impl FnOnce(&Scene<'_>)) {
+    fn with_context(look: impl FnOnce(&BuildContext<'_>)) {
         let mut object = MonCluster::new("sample", moncluster_api::MonClusterSpec::default());
         object.metadata.namespace = Some("ceph".into());
         object.metadata.uid = Some("cluster-uid".into());
@@ -136,7 +136,7 @@ mod tests {
             [("a", 1), ("c", 3)]
                 .map(|(name, last)| (name.parse::<MemberName>().unwrap(), format!("10.0.0.{last}:3300"))),
         );
-        look(&Scene {
+        look(&BuildContext {
             cluster: &cluster,
             object: &object,
             defaults: &Defaults { image: "mon:1".into(), ..Defaults::default() },
@@ -149,7 +149,7 @@ mod tests {
 
     #[test]
     fn member_config_map_is_owned_by_the_pvc_not_the_service() {
-        in_scene(|scene| {
+        with_context(|scene| {
             let member = "a".parse().unwrap();
             let owner = |claim| {
                 let role = moncluster_plan::Role::Voter;
@@ -168,7 +168,7 @@ mod tests {
     /// Argo CD prunes objects that have its label and no owner.
     #[test]
     fn no_object_has_a_gitops_tracking_label() {
-        in_scene(|scene| {
+        with_context(|scene| {
             let member = "a".parse().unwrap();
             let role = moncluster_plan::Role::Voter;
             let address = "10.0.0.1:3300";
@@ -193,7 +193,7 @@ mod tests {
 
     #[test]
     fn monitors_use_the_operators_image_defaults() {
-        in_scene(|scene| {
+        with_context(|scene| {
             let defaults = Defaults {
                 image: "registry.example/mon:1".into(),
                 pull_policy: moncluster_api::PullPolicy::Always,
@@ -201,7 +201,7 @@ mod tests {
                 architecture: Some("arm64".into()),
                 any_user: true,
             };
-            let scene = Scene { defaults: &defaults, ..*scene };
+            let scene = BuildContext { defaults: &defaults, ..*scene };
             let role = moncluster_plan::Role::Voter;
             let set = stateful_set(&scene, &"a".parse().unwrap(), role, "fsid", "10.0.0.1:3300");
             let pod = &set["spec"]["template"]["spec"];
@@ -221,9 +221,9 @@ mod tests {
     /// Kubelets and the operator connect to the primary pod IP, clients to the Service IP.
     #[test]
     fn monitors_listen_on_both_families_where_pods_and_services_differ() {
-        in_scene(|scene| {
+        with_context(|scene| {
             let listens = |pods_on_ipv6, address| {
-                let scene = Scene { pods_on_ipv6, ..*scene };
+                let scene = BuildContext { pods_on_ipv6, ..*scene };
                 let role = moncluster_plan::Role::Voter;
                 let config = member_config(&scene, &"a".parse().unwrap(), role, "fsid", address, None);
                 let text = config["data"]["mon.yaml"].as_str().unwrap().to_owned();
@@ -240,7 +240,7 @@ mod tests {
     /// Istio assumes that a port named http is plaintext.
     #[test]
     fn service_ports_declare_their_app_protocol() {
-        in_scene(|scene| {
+        with_context(|scene| {
             for service in [service(scene, &"a".parse().unwrap(), None, None, false), client_service(scene)] {
                 let speaks = |port: &Value| port["appProtocol"].clone();
                 let ports: Vec<_> = service["spec"]["ports"].as_array().unwrap().iter().map(speaks).collect();
@@ -252,12 +252,12 @@ mod tests {
     /// An upgrade of the operator must not restart monitors or open a port.
     #[test]
     fn an_existing_cluster_stays_without_msgr1() {
-        in_scene(|scene| {
+        with_context(|scene| {
             let mut object = scene.object.clone();
             object.status = Some(MonClusterStatus { bootstrapped: true, ..MonClusterStatus::default() });
-            let old = Scene { object: &object, fsid: Some("fsid"), ..*scene };
+            let old = BuildContext { object: &object, fsid: Some("fsid"), ..*scene };
             let member = "a".parse().unwrap();
-            let objects = |scene: &Scene<'_>| {
+            let objects = |scene: &BuildContext<'_>| {
                 let role = moncluster_plan::Role::Voter;
                 [
                     service(scene, &member, None, Some(moncluster_api::ExposeType::LoadBalancer), false),
@@ -272,7 +272,7 @@ mod tests {
             let mut object = object.clone();
             object.status.as_mut().unwrap().endpoints.msgr1 = true;
             let msgr1 = scene.voters.keys().cloned().collect();
-            let new = Scene { object: &object, msgr1: &msgr1, ..old };
+            let new = BuildContext { object: &object, msgr1: &msgr1, ..old };
             assert_eq!(objects(&new), [true; 5]);
             assert_ne!(revision(&old, &member, "fsid", "x"), revision(&new, &member, "fsid", "x"));
         });
@@ -280,7 +280,7 @@ mod tests {
 
     #[test]
     fn pdb_excludes_removed_members() {
-        in_scene(|scene| {
+        with_context(|scene| {
             let budget = |left: &[&str]| {
                 let left = left.iter().map(|name| name.parse().unwrap()).collect();
                 disruption_budget(scene, &left, 0).unwrap()

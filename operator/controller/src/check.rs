@@ -8,7 +8,7 @@ use tokio::net::TcpStream;
 use tokio::time::{sleep, timeout};
 
 /// Timeout for the operator to become ready.
-const PATIENCE: Duration = Duration::from_secs(30);
+const READY_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Polls `http://HOST:PORT/PATH` until it returns 200.
 ///
@@ -18,8 +18,8 @@ pub async fn check(url: &str) -> anyhow::Result<()> {
     let place = url.strip_prefix("http://").and_then(|rest| rest.split_once('/'));
     let (host, path) = place.with_context(|| format!("'{url}' is not of the form http://HOST:PORT/PATH"))?;
     let mut last = None;
-    let result = timeout(PATIENCE, async {
-        while let Err(error) = ask(host, path).await {
+    let result = timeout(READY_TIMEOUT, async {
+        while let Err(error) = http_get(host, path).await {
             last = Some(error);
             sleep(Duration::from_millis(500)).await;
         }
@@ -31,7 +31,7 @@ pub async fn check(url: &str) -> anyhow::Result<()> {
     Ok(())
 }
 
-async fn ask(host: &str, path: &str) -> anyhow::Result<()> {
+async fn http_get(host: &str, path: &str) -> anyhow::Result<()> {
     let mut stream = TcpStream::connect(host).await?;
     stream.write_all(format!("GET /{path} HTTP/1.0\r\nHost: {host}\r\n\r\n").as_bytes()).await?;
     let mut answer = Vec::new();

@@ -12,13 +12,13 @@ use kube::client::Body;
 use tokio::time::{Duration, Instant, timeout};
 
 /// Seconds by which the system clock is ahead of the API server's.
-static AHEAD_S: AtomicI64 = AtomicI64::new(0);
+static CLOCK_SKEW_S: AtomicI64 = AtomicI64::new(0);
 
 /// A smaller skew is ignored: a response takes time, and its `Date` header has whole seconds.
 const TOLERANCE_S: i64 = 10;
 
 /// Timeout of the request. A slower response is useless for measuring skew.
-const ANSWERS_IN: Duration = Duration::from_secs(2);
+const SKEW_CHECK_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Source of the current time.
 #[derive(Debug, Clone, Copy)]
@@ -44,7 +44,7 @@ impl Clock {
     pub fn now(&self) -> Timestamp {
         match self {
             Self::System => {
-                let ahead = SignedDuration::from_secs(AHEAD_S.load(Ordering::Relaxed));
+                let ahead = SignedDuration::from_secs(CLOCK_SKEW_S.load(Ordering::Relaxed));
                 Timestamp::now().checked_sub(ahead).unwrap_or(Timestamp::MAX)
             }
             Self::Simulated { began, at } => {
@@ -56,12 +56,12 @@ impl Clock {
 }
 
 /// Measures the skew between the system clock and the API server's. Without a response, the last value is kept.
-pub(crate) async fn compare(client: &kube::Client) {
+pub(crate) async fn measure_skew(client: &kube::Client) {
     let Ok(request) = http::Request::get("/version").body(Body::empty()) else { return };
-    let Ok(Ok(answer)) = timeout(ANSWERS_IN, client.send(request)).await else { return };
+    let Ok(Ok(answer)) = timeout(SKEW_CHECK_TIMEOUT, client.send(request)).await else { return };
     let date = answer.headers().get(http::header::DATE).and_then(|date| date.to_str().ok());
     let Some(ahead) = date.and_then(|date| seconds_ahead(Timestamp::now(), date)) else { return };
-    let before = AHEAD_S.swap(ahead, Ordering::Relaxed);
+    let before = CLOCK_SKEW_S.swap(ahead, Ordering::Relaxed);
     if before == 0 && ahead != 0 {
         tracing::warn!("this node's clock is {ahead} s ahead of the API server's, which is used instead");
     }

@@ -3,8 +3,8 @@
 
 use moncluster_api::MemberName;
 
-use crate::monitors::AskError;
-use crate::tls::CannotCertify;
+use crate::monitors::RequestError;
+use crate::tls::CertificateError;
 
 /// The reason why a reconcile failed.
 #[derive(Debug, thiserror::Error)]
@@ -22,16 +22,16 @@ pub enum Error {
     Stale(String),
     /// The name is taken by an object that does not belong to this MonCluster.
     #[error("{0} exists and does not belong to this MonCluster: delete it, or give the MonCluster another name")]
-    Taken(String),
+    NameTaken(String),
     /// A monitor did not respond.
     #[error("mon.{0}: {1}")]
-    Silent(MemberName, AskError),
+    MonitorUnreachable(MemberName, RequestError),
     /// A monitor rejected the request.
     #[error("mon.{0} rejected the request: {1}")]
-    Refused(MemberName, String),
+    MonitorRejected(MemberName, String),
     /// A certificate could not be generated.
     #[error(transparent)]
-    Certificate(#[from] CannotCertify),
+    Certificate(#[from] CertificateError),
     /// A fact that the decision needs is no longer known: observe again.
     #[error("{0} is not known")]
     Unknown(String),
@@ -43,9 +43,9 @@ impl Error {
         match self {
             Self::Api { .. } => "api",
             Self::Stale(_) => "stale",
-            Self::Taken(_) => "taken",
-            Self::Silent(..) => "monitor_silent",
-            Self::Refused(..) => "monitor_refused",
+            Self::NameTaken(_) => "taken",
+            Self::MonitorUnreachable(..) => "monitor_silent",
+            Self::MonitorRejected(..) => "monitor_refused",
             Self::Certificate(_) => "certificate",
             Self::Unknown(_) => "unknown",
         }
@@ -56,10 +56,10 @@ impl Error {
     pub fn refusal(&self) -> Option<(String, bool)> {
         let (what, source) = match self {
             Self::Api { what, source } => (what, source),
-            Self::Taken(_) => return Some((self.to_string(), true)),
+            Self::NameTaken(_) => return Some((self.to_string(), true)),
             Self::Stale(_)
-            | Self::Silent(..)
-            | Self::Refused(..)
+            | Self::MonitorUnreachable(..)
+            | Self::MonitorRejected(..)
             | Self::Certificate(_)
             | Self::Unknown(_) => return None,
         };
@@ -73,7 +73,7 @@ impl Error {
         match self {
             Self::Stale(_) | Self::Unknown(_) => true,
             Self::Api { source, .. } => is_status(source, 409),
-            Self::Taken(_) | Self::Silent(..) | Self::Refused(..) | Self::Certificate(_) => false,
+            Self::NameTaken(_) | Self::MonitorUnreachable(..) | Self::MonitorRejected(..) | Self::Certificate(_) => false,
         }
     }
 }

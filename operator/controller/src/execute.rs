@@ -18,10 +18,10 @@ use std::fmt::Debug;
 use tokio::time::Instant;
 use zeroize::Zeroizing;
 
-use crate::build::{self, Scene};
+use crate::build::{self, BuildContext};
 use crate::error::{Error, api_error, is_status};
 use crate::keyring;
-use crate::monitors::{Answer, Request};
+use crate::monitors::{Response, Request};
 use crate::object_cache::ObjectCache;
 use crate::observe::AdminKey;
 use crate::tls::Certificates;
@@ -47,7 +47,7 @@ impl Worker {
     ///
     /// # Errors
     /// Fails if the action was not executed, or if its outcome is unknown.
-    pub(crate) async fn execute(&mut self, scene: &Scene<'_>, action: &Action) -> Result<(), Error> {
+    pub(crate) async fn execute(&mut self, scene: &BuildContext<'_>, action: &Action) -> Result<(), Error> {
         match action {
             Action::AddFinalizer => self.set_finalizer(scene.object, true).await,
             Action::RemoveFinalizer => self.set_finalizer(scene.object, false).await,
@@ -58,53 +58,53 @@ impl Worker {
                 self.apply_service(member, &service, ip.is_some()).await
             }
             Action::DeleteService { member, target } => {
-                let cache = self.tools.watches.services.clone();
-                self.take_away(&cache, &self.names().member(member), target).await
+                let cache = self.context.watches.services.clone();
+                self.delete_if_unchanged(&cache, &self.names().member(member), target).await
             }
             Action::CreateClaim { member, fsid, address, expose } => {
                 let claim = build::claim(scene, member, fsid, address, *expose);
                 self.create_claim(member, &claim).await
             }
             Action::ProtectClaim { member, target } => {
-                self.change_claim(member, target, build::not_to_be_pruned()).await
+                self.patch_claim(member, target, build::no_prune_patch()).await
             }
             Action::ResizeClaim { member, target, bytes } => {
                 let change = json!({"spec": {"resources": {"requests": {"storage": bytes.to_string()}}}});
-                self.change_claim(member, target, change).await
+                self.patch_claim(member, target, change).await
             }
             Action::RetireClaim { member, target, until } => {
                 let change = json!({"metadata": {"annotations": {label::RETIRED_UNTIL: until}}});
-                self.change_claim(member, target, change).await
+                self.patch_claim(member, target, change).await
             }
             Action::ReaddressClaim { member, target, address, expose } => {
                 let now = json!({ label::ADDRESS: address, label::EXPOSE: expose });
-                self.change_claim(member, target, json!({"metadata": {"annotations": now}})).await
+                self.patch_claim(member, target, json!({"metadata": {"annotations": now}})).await
             }
             Action::DeleteClaim { member, target } => {
-                let cache = self.tools.watches.claims.clone();
-                self.take_away(&cache, &self.names().claim(member), target).await
+                let cache = self.context.watches.claims.clone();
+                self.delete_if_unchanged(&cache, &self.names().claim(member), target).await
             }
             Action::ApplyStatefulSet { member, role, fsid, address } => {
                 self.apply_stateful_set(scene, member, *role, fsid, address).await
             }
             Action::ShrinkMonmap { member, keep, moved, revision, fsid, address } => {
-                let set = build::shrinking(scene, member, (keep, moved), revision, fsid, address);
+                let set = build::shrink_monmap_stateful_set(scene, member, (keep, moved), revision, fsid, address);
                 self.apply_member(scene, member, Role::Voter, fsid, address, &set).await
             }
             Action::DeleteStatefulSet { member, target } => {
-                let cache = self.tools.watches.stateful_sets.clone();
-                self.take_away(&cache, &self.names().member(member), target).await
+                let cache = self.context.watches.stateful_sets.clone();
+                self.delete_if_unchanged(&cache, &self.names().member(member), target).await
             }
             Action::EvictPod { member, target } => self.evict(member, target).await,
             Action::DeletePod { member, target } => {
-                let cache = self.tools.watches.pods.clone();
-                self.take_away(&cache, &self.names().pod(member), target).await
+                let cache = self.context.watches.pods.clone();
+                self.delete_if_unchanged(&cache, &self.names().pod(member), target).await
             }
-            Action::Monitor(call) => self.call(scene, &call.via, &Request::change(call)).await.map(drop),
+            Action::Monitor(call) => self.call_monitor(scene, &call.via, &Request::change(call)).await.map(drop),
             Action::SetMsgr1 { via, member, address, enabled } => {
                 let command =
                     json!({"prefix": "mon set-addrs", "name": member, "addrs": addrvec(address, *enabled)});
-                self.call(scene, via, &Request::command(&command, "")).await.map(drop)
+                self.call_monitor(scene, via, &Request::command(&command, "")).await.map(drop)
             }
             Action::RotateAdminKey { via } => self.rotate_admin_key(scene, via).await,
         }
@@ -130,21 +130,21 @@ impl Worker {
         }
     }
 
-    async fn apply_support(&mut self, scene: &Scene<'_>, kind: SupportKind) -> Result<(), Error> {
-        let watches = self.tools.watches.clone();
-        let now = self.tools.clock.now();
+    async fn apply_support(&mut self, scene: &BuildContext<'_>, kind: SupportKind) -> Result<(), Error> {
+        let watches = self.context.watches.clone();
+        let now = self.context.clock.now();
         match kind {
-            SupportKind::MonKeyring => self.keep_keyring(scene, now).await,
+            SupportKind::MonKeyring => self.ensure_keyring(scene, now).await,
             SupportKind::Token => {
                 let present = self.live_secret(&scene.cluster.names().token()).await?;
-                match present.filter(|present| self.is_ours(&present.metadata)) {
+                match present.filter(|present| self.owns(&present.metadata)) {
                     Some(present) if build::token_of(&present).is_some() => Ok(()),
                     present => self.put_secret(&build::token(scene), present).await,
                 }
             }
             SupportKind::Tls => {
                 let present = self.live_secret(&scene.cluster.names().tls()).await?;
-                let present = present.filter(|present| self.is_ours(&present.metadata));
+                let present = present.filter(|present| self.owns(&present.metadata));
                 let known = present.as_ref().and_then(build::read_certificates);
                 let names = build::tls_names(self.name(), self.namespace());
                 match Certificates::renew(known.as_ref(), &names, now)? {
@@ -157,7 +157,7 @@ impl Worker {
                 self.apply(&watches.policies, &build::network_policy(scene, self.admin_ports())).await
             }
             SupportKind::DisruptionBudget => {
-                match build::disruption_budget(scene, &self.leftovers(scene), self.dead_but_ready(scene)) {
+                match build::disruption_budget(scene, &self.terminating_removed_members(scene), self.dead_but_ready(scene)) {
                     Some(budget) => self.apply(&watches.budgets, &budget).await,
                     None => Ok(()),
                 }
@@ -178,35 +178,35 @@ impl Worker {
     }
 
     /// Generates the cluster's keys, unless they exist.
-    async fn keep_keyring(&mut self, scene: &Scene<'_>, now: jiff::Timestamp) -> Result<(), Error> {
+    async fn ensure_keyring(&mut self, scene: &BuildContext<'_>, now: jiff::Timestamp) -> Result<(), Error> {
         let name = scene.cluster.names().mon_keyring();
         let Some(present) = self.live_secret(&name).await? else {
             return self.create_secret(&build::mon_keyring(scene, now)).await;
         };
         if build::can_be_pruned(&present.metadata, self.name()) {
-            let mut change = build::not_to_be_pruned();
+            let mut change = build::no_prune_patch();
             change["metadata"]["resourceVersion"] = json!(present.metadata.resource_version);
             let params = PatchParams::default();
             let changed = self.api::<Secret>().patch(&name, &params, &Patch::Merge(change)).await;
             changed.map_err(api_error(format!("cannot change Secret {name}")))?;
         }
-        self.memory.secrets.remove(&name);
+        self.state.secrets.remove(&name);
         Ok(())
     }
 
-    async fn delete_support(&mut self, scene: &Scene<'_>, kind: SupportKind) -> Result<(), Error> {
+    async fn delete_support(&mut self, scene: &BuildContext<'_>, kind: SupportKind) -> Result<(), Error> {
         let names = scene.cluster.names();
-        let watches = self.tools.watches.clone();
+        let watches = self.context.watches.clone();
         match kind {
             SupportKind::MonKeyring => self.delete_secret(&names.mon_keyring()).await,
             SupportKind::Token => self.delete_secret(&names.token()).await,
             SupportKind::Tls => self.delete_secret(&names.tls()).await,
             SupportKind::ClientKeyring => self.delete_secret(&names.client_keyring()).await,
-            SupportKind::MonConfig => self.delete_ours(&watches.config_maps, &names.mon_config()).await,
-            SupportKind::ClientConfig => self.delete_ours(&watches.config_maps, &names.client_config()).await,
-            SupportKind::NetworkPolicy => self.delete_ours(&watches.policies, &names.network_policy()).await,
-            SupportKind::DisruptionBudget => self.delete_ours(&watches.budgets, &names.budget()).await,
-            SupportKind::ClientService => self.delete_ours(&watches.services, &names.client_service()).await,
+            SupportKind::MonConfig => self.delete_if_owned(&watches.config_maps, &names.mon_config()).await,
+            SupportKind::ClientConfig => self.delete_if_owned(&watches.config_maps, &names.client_config()).await,
+            SupportKind::NetworkPolicy => self.delete_if_owned(&watches.policies, &names.network_policy()).await,
+            SupportKind::DisruptionBudget => self.delete_if_owned(&watches.budgets, &names.budget()).await,
+            SupportKind::ClientService => self.delete_if_owned(&watches.services, &names.client_service()).await,
         }
     }
 
@@ -216,16 +216,16 @@ impl Worker {
         service: &Value,
         has_ip: bool,
     ) -> Result<(), Error> {
-        let cache = self.tools.watches.services.clone();
+        let cache = self.context.watches.services.clone();
         let is_new = cache.get(self.namespace(), &self.names().member(member)).is_none();
         match self.apply(&cache, service).await {
             Ok(()) => {
-                self.memory.refused.remove(member);
+                self.state.rejected_addresses.remove(member);
                 Ok(())
             }
             // Another Service has taken the address, or the address is outside the Service IP range.
             Err(Error::Api { source, .. }) if is_new && has_ip && is_status(&source, 422) => {
-                self.memory.refused.insert(member.clone(), Instant::now());
+                self.state.rejected_addresses.insert(member.clone(), Instant::now());
                 Ok(())
             }
             Err(error) => Err(error),
@@ -234,7 +234,7 @@ impl Worker {
 
     async fn apply_stateful_set(
         &mut self,
-        scene: &Scene<'_>,
+        scene: &BuildContext<'_>,
         member: &MemberName,
         role: Role,
         fsid: &str,
@@ -250,14 +250,14 @@ impl Worker {
     /// Applies the member's ConfigMap and then its StatefulSet: a pod must not start without its configuration.
     async fn apply_member(
         &mut self,
-        scene: &Scene<'_>,
+        scene: &BuildContext<'_>,
         member: &MemberName,
         role: Role,
         fsid: &str,
         address: &str,
         set: &Value,
     ) -> Result<(), Error> {
-        let watches = self.tools.watches.clone();
+        let watches = self.context.watches.clone();
         let claim = watches.claims.get(self.namespace(), &self.names().claim(member));
         let claim_uid = claim.and_then(|claim| claim.uid());
         let config = build::member_config(scene, member, role, fsid, address, claim_uid.as_deref());
@@ -268,17 +268,17 @@ impl Worker {
     /// Creates a member's PVC. A foreign PVC of the same name holds other data, perhaps kept on purpose, so the
     /// member gets another name.
     async fn create_claim(&mut self, member: &MemberName, claim: &Value) -> Result<(), Error> {
-        let cache = self.tools.watches.claims.clone();
+        let cache = self.context.watches.claims.clone();
         match self.create(&cache, claim).await {
-            Err(Error::Taken(_)) => {
-                self.memory.claims_taken.insert(member.clone());
+            Err(Error::NameTaken(_)) => {
+                self.state.claims_taken.insert(member.clone());
                 Ok(())
             }
             done => done,
         }
     }
 
-    async fn change_claim(
+    async fn patch_claim(
         &self,
         member: &MemberName,
         target: &Target,
@@ -290,12 +290,12 @@ impl Worker {
         let api = self.api::<PersistentVolumeClaim>();
         match api.patch(&name, &PatchParams::default(), &Patch::Merge(change)).await {
             Ok(claim) => {
-                self.tools.watches.claims.wrote(claim);
+                self.context.watches.claims.record_write(claim);
                 Ok(())
             }
             Err(error) => {
                 if is_status(&error, 409) {
-                    self.look_again(&self.tools.watches.claims, &name).await?;
+                    self.refresh_cached(&self.context.watches.claims, &name).await?;
                 }
                 Err(api_error(format!("cannot patch PVC {name}"))(error))
             }
@@ -304,11 +304,11 @@ impl Worker {
 
     async fn evict(&self, member: &MemberName, target: &Target) -> Result<(), Error> {
         let name = self.names().pod(member);
-        let cache = &self.tools.watches.pods;
-        let Some(pod) = self.confirmed(cache, &name, target).await? else { return Ok(()) };
+        let cache = &self.context.watches.pods;
+        let Some(pod) = self.get_if_unchanged(cache, &name, target).await? else { return Ok(()) };
         let params = EvictParams {
             delete_options: Some(DeleteParams {
-                preconditions: Some(exactly(&pod)),
+                preconditions: Some(preconditions_for(&pod)),
                 ..DeleteParams::default()
             }),
             post_options: PostParams::default(),
@@ -317,42 +317,42 @@ impl Worker {
             .evict(&name, &params)
             .await
             .map_err(api_error(format!("cannot evict pod {name}")))?;
-        self.look_again(cache, &name).await
+        self.refresh_cached(cache, &name).await
     }
 
-    async fn call(
+    async fn call_monitor(
         &mut self,
-        scene: &Scene<'_>,
+        scene: &BuildContext<'_>,
         via: &MemberName,
         request: &Request,
-    ) -> Result<Answer, Error> {
-        let access = self.access().await?.ok_or_else(|| Error::Unknown("the monitors' token".into()))?;
+    ) -> Result<Response, Error> {
+        let access = self.credentials().await?.ok_or_else(|| Error::Unknown("the monitors' token".into()))?;
         let endpoint = self
             .endpoint(scene.cluster, &access, via)
             .ok_or_else(|| Error::Unknown(format!("the address of mon.{via}")))?;
-        let answer = self.tools.monitors.ask(&endpoint, request).await;
-        let answer = answer.map_err(|error| Error::Silent(via.clone(), error))?;
+        let answer = self.context.monitors.send_request(&endpoint, request).await;
+        let answer = answer.map_err(|error| Error::MonitorUnreachable(via.clone(), error))?;
         match answer.status {
             200..300 => Ok(answer),
-            _ => Err(Error::Refused(via.clone(), answer.problem())),
+            _ => Err(Error::MonitorRejected(via.clone(), answer.problem())),
         }
     }
 
     /// Reimports the entity's keyring with a new key, because only Ceph 20 has `auth rotate`.
-    async fn rotate_admin_key(&mut self, scene: &Scene<'_>, via: &MemberName) -> Result<(), Error> {
+    async fn rotate_admin_key(&mut self, scene: &BuildContext<'_>, via: &MemberName) -> Result<(), Error> {
         let get = Request::command(&json!({"prefix": "auth get", "entity": "client.admin"}), "");
-        let answer = self.call(scene, via, &get).await?;
+        let answer = self.call_monitor(scene, via, &get).await?;
         let text = answer.body["output"].as_str().unwrap_or_default();
-        let old = keyring::administrators_key(text);
+        let old = keyring::parse_admin_key(text);
         let old = old.ok_or_else(|| Error::Unknown("the key of client.admin".into()))?;
         let new =
-            Zeroizing::new(text.replace(old.as_str(), &keyring::new_key_like(&old, self.tools.clock.now())));
-        self.memory.admin_key = AdminKey::default();
-        self.call(scene, via, &Request::command(&json!({"prefix": "auth import"}), &new)).await.map(drop)
+            Zeroizing::new(text.replace(old.as_str(), &keyring::new_key_like(&old, self.context.clock.now())));
+        self.state.admin_key = AdminKey::default();
+        self.call_monitor(scene, via, &Request::command(&json!({"prefix": "auth import"}), &new)).await.map(drop)
     }
 
     async fn delete_secret(&mut self, name: &str) -> Result<(), Error> {
-        self.memory.secrets.remove(name);
+        self.state.secrets.remove(name);
         let Some(present) = self.live_secret(name).await? else { return Ok(()) };
         if !build::owned_by_cluster(&present.metadata, self.name()) {
             return Ok(());
@@ -360,7 +360,7 @@ impl Worker {
         self.delete(&self.api::<Secret>(), &present).await.map(drop)
     }
 
-    async fn delete_ours<K: Object>(&self, cache: &ObjectCache<K>, name: &str) -> Result<(), Error> {
+    async fn delete_if_owned<K: Object>(&self, cache: &ObjectCache<K>, name: &str) -> Result<(), Error> {
         let live = self.api::<K>().get_opt(name).await;
         let live = live.map_err(api_error(format!("cannot read {} {name}", K::kind(&()))))?;
         match live {
@@ -369,29 +369,29 @@ impl Worker {
                     uid: live.uid().unwrap_or_default(),
                     resource_version: live.resource_version().unwrap_or_default(),
                 };
-                self.take_away(cache, name, &target).await
+                self.delete_if_unchanged(cache, name, &target).await
             }
             Some(_) | None => Ok(()),
         }
     }
 
     /// Deletes an object if it has not changed since the decision.
-    async fn take_away<K: Object>(
+    async fn delete_if_unchanged<K: Object>(
         &self,
         cache: &ObjectCache<K>,
         name: &str,
         target: &Target,
     ) -> Result<(), Error> {
-        let Some(live) = self.confirmed(cache, name, target).await? else { return Ok(()) };
+        let Some(live) = self.get_if_unchanged(cache, name, target).await? else { return Ok(()) };
         match self.delete(&self.api::<K>(), &live).await? {
-            Some(left) => cache.wrote(left),
-            None => cache.forget(&target.uid),
+            Some(left) => cache.record_write(left),
+            None => cache.record_deletion(&target.uid),
         }
         Ok(())
     }
 
     /// Returns the live object if it matches `target`, or `None` if it no longer exists.
-    async fn confirmed<K: Object>(
+    async fn get_if_unchanged<K: Object>(
         &self,
         cache: &ObjectCache<K>,
         name: &str,
@@ -400,18 +400,18 @@ impl Worker {
         let what = format!("{} {name}", K::kind(&()));
         let live = self.api::<K>().get_opt(name).await.map_err(api_error(format!("cannot read {what}")))?;
         let Some(live) = live else {
-            cache.forget(&target.uid);
+            cache.record_deletion(&target.uid);
             return Ok(None);
         };
         if live.uid().as_ref() != Some(&target.uid) {
-            cache.forget(&target.uid);
-            cache.wrote(live);
+            cache.record_deletion(&target.uid);
+            cache.record_write(live);
             return Err(Error::Stale(what));
         }
         let is_unchanged = target.resource_version.is_empty()
             || live.resource_version().as_ref() == Some(&target.resource_version);
         if !is_unchanged || !build::owned_by_cluster(live.meta(), self.name()) {
-            cache.wrote(live);
+            cache.record_write(live);
             return Err(Error::Stale(what));
         }
         Ok(Some(live))
@@ -421,7 +421,7 @@ impl Worker {
     async fn delete<K: Object>(&self, api: &Api<K>, live: &K) -> Result<Option<K>, Error> {
         let name = live.name_any();
         let params = DeleteParams {
-            preconditions: Some(exactly(live)),
+            preconditions: Some(preconditions_for(live)),
             propagation_policy: Some(PropagationPolicy::Background),
             ..DeleteParams::default()
         };
@@ -433,19 +433,19 @@ impl Worker {
     }
 
     /// Refreshes an outdated cache entry from the API server.
-    async fn look_again<K: Object>(&self, cache: &ObjectCache<K>, name: &str) -> Result<(), Error> {
+    async fn refresh_cached<K: Object>(&self, cache: &ObjectCache<K>, name: &str) -> Result<(), Error> {
         let live = self.api::<K>().get_opt(name).await;
         let live = live.map_err(api_error(format!("cannot read {} {name}", K::kind(&()))))?;
         if let Some(live) = live {
-            cache.wrote(live);
+            cache.record_write(live);
         } else if let Some(known) = cache.get(self.namespace(), name).and_then(|known| known.uid()) {
-            cache.forget(&known);
+            cache.record_deletion(&known);
         }
         Ok(())
     }
 }
 
-fn exactly<K: Resource>(object: &K) -> Preconditions {
+fn preconditions_for<K: Resource>(object: &K) -> Preconditions {
     let meta = object.meta();
     Preconditions { uid: meta.uid.clone(), resource_version: meta.resource_version.clone() }
 }

@@ -20,7 +20,7 @@ pub async fn serve(listen: SocketAddr, metrics: Arc<Metrics>) -> std::io::Result
     let listener = match TcpListener::bind(listen).await {
         Ok(listener) => listener,
         Err(error) => {
-            let Some(instead) = without_ipv6(listen, &error) else { return Err(error) };
+            let Some(instead) = ipv4_fallback(listen, &error) else { return Err(error) };
             tracing::warn!(
                 "cannot listen on {listen}: {error}; this node has no IPv6, listening on {instead}"
             );
@@ -31,7 +31,7 @@ pub async fn serve(listen: SocketAddr, metrics: Arc<Metrics>) -> std::io::Result
 }
 
 /// Returns the IPv4 wildcard address to listen on instead of `[::]` if the kernel has no IPv6.
-fn without_ipv6(listen: SocketAddr, error: &std::io::Error) -> Option<SocketAddr> {
+fn ipv4_fallback(listen: SocketAddr, error: &std::io::Error) -> Option<SocketAddr> {
     // Other errors, such as a port in use, are the same for any address.
     let is_about_the_port = matches!(error.kind(), ErrorKind::AddrInUse | ErrorKind::PermissionDenied);
     (listen.ip() == Ipv6Addr::UNSPECIFIED && !is_about_the_port)
@@ -45,11 +45,11 @@ fn router(metrics: Arc<Metrics>) -> Router {
         .route("/livez", ok.clone())
         .route("/healthz", ok.clone())
         .route("/readyz", ok)
-        .route("/metrics", get(show))
+        .route("/metrics", get(get_metrics))
         .with_state(metrics)
 }
 
-async fn show(State(metrics): State<Arc<Metrics>>) -> impl IntoResponse {
+async fn get_metrics(State(metrics): State<Arc<Metrics>>) -> impl IntoResponse {
     let kind = "application/openmetrics-text; version=1.0.0; charset=utf-8";
     ([(CONTENT_TYPE, kind)], metrics.text())
 }
@@ -62,7 +62,7 @@ mod tests {
     fn wildcard_address_falls_back_to_ipv4() {
         // EAFNOSUPPORT, as returned by a kernel with ipv6.disable=1.
         let none = std::io::Error::from_raw_os_error(97);
-        let instead = |listen: &str, error| without_ipv6(listen.parse().unwrap(), error);
+        let instead = |listen: &str, error| ipv4_fallback(listen.parse().unwrap(), error);
         assert_eq!(instead("[::]:8080", &none), Some("0.0.0.0:8080".parse().unwrap()));
         assert_eq!(instead("[::1]:8080", &none), None);
         assert_eq!(instead("[::]:8080", &ErrorKind::AddrInUse.into()), None);

@@ -41,19 +41,19 @@ fn generate((kind, length): (u16, u16), now: Timestamp) -> Zeroizing<String> {
 }
 
 /// Returns the keyring for new monitors, with the keys of `mon.` and client.admin.
-pub fn monitors(mon: &str, admin: &str) -> Zeroizing<String> {
-    Zeroizing::new(format!("[mon.]\n\tkey = {mon}\n\tcaps mon = \"allow *\"\n{}", &*administrator(admin)))
+pub fn mon_keyring(mon: &str, admin: &str) -> Zeroizing<String> {
+    Zeroizing::new(format!("[mon.]\n\tkey = {mon}\n\tcaps mon = \"allow *\"\n{}", &*admin_keyring(admin)))
 }
 
 /// Returns the keyring of client.admin.
-pub fn administrator(key: &str) -> Zeroizing<String> {
+pub fn admin_keyring(key: &str) -> Zeroizing<String> {
     let caps: String =
         ["mon", "osd", "mds", "mgr"].iter().map(|it| format!("\tcaps {it} = \"allow *\"\n")).collect();
     Zeroizing::new(format!("[client.admin]\n\tkey = {key}\n{caps}"))
 }
 
 /// Returns the key of client.admin in a keyring, if any.
-pub fn administrators_key(keyring: &str) -> Option<Zeroizing<String>> {
+pub fn parse_admin_key(keyring: &str) -> Option<Zeroizing<String>> {
     let section = keyring.split("[client.admin]").nth(1)?;
     let section = section.split('[').next()?;
     let line = section.lines().find_map(|line| line.trim().strip_prefix("key"))?;
@@ -87,9 +87,9 @@ mod tests {
 
     #[test]
     fn the_administrators_key_is_found() {
-        let keyring = monitors("MONKEY==", "ADMINKEY==");
-        assert_eq!(administrators_key(&keyring).unwrap().as_str(), "ADMINKEY==");
-        assert!(administrators_key("[mon.]\n\tkey = x\n").is_none());
+        let keyring = mon_keyring("MONKEY==", "ADMINKEY==");
+        assert_eq!(parse_admin_key(&keyring).unwrap().as_str(), "ADMINKEY==");
+        assert!(parse_admin_key("[mon.]\n\tkey = x\n").is_none());
         assert!(new_token().len() >= 32);
     }
 }

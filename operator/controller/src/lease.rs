@@ -24,11 +24,11 @@ pub(crate) struct Election {
 }
 
 /// Duration of a lease without renewal.
-const LASTS: Duration = Duration::from_secs(15);
+const LEASE_DURATION: Duration = Duration::from_secs(15);
 /// An operator that fails to renew for this long stops, well before another may take over.
-const GIVES_UP: Duration = Duration::from_secs(10);
-const RETRY: Duration = Duration::from_secs(2);
-const RENEW: Duration = Duration::from_secs(5);
+const RENEW_TIMEOUT: Duration = Duration::from_secs(10);
+const RETRY_INTERVAL: Duration = Duration::from_secs(2);
+const RENEW_INTERVAL: Duration = Duration::from_secs(5);
 
 impl Election {
     /// Creates an election on the named Lease.
@@ -38,52 +38,52 @@ impl Election {
     }
 
     /// Waits until this operator holds the lease.
-    pub(crate) async fn win(&mut self) {
+    pub(crate) async fn acquire(&mut self) {
         loop {
-            match self.attempt().await {
-                Ok(Held::Ours) => return,
-                Ok(Held::Others | Held::Unclear) => {}
+            match self.try_acquire_or_renew().await {
+                Ok(LeaseHolder::ThisOperator) => return,
+                Ok(LeaseHolder::OtherOperator | LeaseHolder::Unknown) => {}
                 Err(error) => tracing::warn!(%error, "cannot acquire the lease, will retry"),
             }
-            sleep(RETRY).await;
+            sleep(RETRY_INTERVAL).await;
         }
     }
 
     /// Renews the lease, and returns when it is lost.
-    pub(crate) async fn keep(&mut self) {
+    pub(crate) async fn renew_until_lost(&mut self) {
         let mut renewed = Instant::now();
-        let mut pause = RENEW;
+        let mut pause = RENEW_INTERVAL;
         loop {
             sleep(pause).await;
             // The attempt needs a timeout: an unresponsive API server must not keep the operator running without
             // the lease.
-            let attempt = match timeout(RETRY, self.attempt()).await {
+            let attempt = match timeout(RETRY_INTERVAL, self.try_acquire_or_renew()).await {
                 Ok(attempt) => attempt,
-                Err(_) => Ok(Held::Unclear),
+                Err(_) => Ok(LeaseHolder::Unknown),
             };
             match attempt {
-                Ok(Held::Ours) => {
+                Ok(LeaseHolder::ThisOperator) => {
                     renewed = Instant::now();
-                    pause = RENEW;
+                    pause = RENEW_INTERVAL;
                     continue;
                 }
-                Ok(Held::Others) => return,
-                Ok(Held::Unclear) if renewed.elapsed() < GIVES_UP => {}
-                Ok(Held::Unclear) => return,
-                Err(error) if renewed.elapsed() >= GIVES_UP => {
+                Ok(LeaseHolder::OtherOperator) => return,
+                Ok(LeaseHolder::Unknown) if renewed.elapsed() < RENEW_TIMEOUT => {}
+                Ok(LeaseHolder::Unknown) => return,
+                Err(error) if renewed.elapsed() >= RENEW_TIMEOUT => {
                     tracing::error!(%error, "the lease could not be renewed");
                     return;
                 }
                 Err(error) => tracing::warn!(%error, "cannot renew the lease, will retry"),
             }
-            pause = RETRY;
+            pause = RETRY_INTERVAL;
         }
     }
 
     /// Releases the lease, so that a standby can take over immediately.
     pub(crate) async fn release(&mut self) {
         if let Ok(Some(mut lease)) = self.api.get_opt(&self.name).await
-            && self.is_ours(&lease)
+            && self.is_held_by_self(&lease)
         {
             if let Some(spec) = &mut lease.spec {
                 spec.holder_identity = None;
@@ -93,34 +93,34 @@ impl Election {
         }
     }
 
-    async fn attempt(&mut self) -> Result<Held, kube::Error> {
+    async fn try_acquire_or_renew(&mut self) -> Result<LeaseHolder, kube::Error> {
         let present = self.api.get_opt(&self.name).await?;
         let Some(present) = present else {
             let lease = Lease {
                 metadata: ObjectMeta { name: Some(self.name.clone()), ..ObjectMeta::default() },
                 spec: Some(self.spec(None)),
             };
-            return taken(self.api.create(&PostParams::default(), &lease).await);
+            return holder_after_write(self.api.create(&PostParams::default(), &lease).await);
         };
-        if !self.is_ours(&present) && !self.has_ended(&present) {
-            return Ok(Held::Others);
+        if !self.is_held_by_self(&present) && !self.has_expired(&present) {
+            return Ok(LeaseHolder::OtherOperator);
         }
         let spec = self.spec(present.spec.as_ref());
         let lease = Lease { spec: Some(spec), ..present };
-        taken(self.api.replace(&self.name, &PostParams::default(), &lease).await)
+        holder_after_write(self.api.replace(&self.name, &PostParams::default(), &lease).await)
     }
 
-    fn is_ours(&self, lease: &Lease) -> bool {
+    fn is_held_by_self(&self, lease: &Lease) -> bool {
         holder(lease) == Some(&self.identity)
     }
 
-    fn has_ended(&mut self, lease: &Lease) -> bool {
+    fn has_expired(&mut self, lease: &Lease) -> bool {
         if holder(lease).is_none_or(|holder| holder.is_empty()) {
             return true;
         }
         let version = lease.metadata.resource_version.clone().unwrap_or_default();
         match &self.seen {
-            Some((known, since)) if *known == version => since.elapsed() >= LASTS,
+            Some((known, since)) if *known == version => since.elapsed() >= LEASE_DURATION,
             _ => {
                 self.seen = Some((version, Instant::now()));
                 false
@@ -135,7 +135,7 @@ impl Election {
         let acquired = present.and_then(|spec| spec.acquire_time.clone()).filter(|_| is_ours);
         LeaseSpec {
             holder_identity: Some(self.identity.clone()),
-            lease_duration_seconds: i32::try_from(LASTS.as_secs()).ok(),
+            lease_duration_seconds: i32::try_from(LEASE_DURATION.as_secs()).ok(),
             acquire_time: Some(acquired.unwrap_or(MicroTime(now))),
             renew_time: Some(MicroTime(now)),
             lease_transitions: Some(if is_ours { transitions } else { transitions.saturating_add(1) }),
@@ -149,17 +149,17 @@ fn holder(lease: &Lease) -> Option<&String> {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Held {
-    Ours,
-    Others,
+enum LeaseHolder {
+    ThisOperator,
+    OtherOperator,
     /// The Lease was modified concurrently, or the request timed out.
-    Unclear,
+    Unknown,
 }
 
-fn taken(result: Result<Lease, kube::Error>) -> Result<Held, kube::Error> {
+fn holder_after_write(result: Result<Lease, kube::Error>) -> Result<LeaseHolder, kube::Error> {
     match result {
-        Ok(_) => Ok(Held::Ours),
-        Err(kube::Error::Api(status)) if status.code == 409 => Ok(Held::Unclear),
+        Ok(_) => Ok(LeaseHolder::ThisOperator),
+        Err(kube::Error::Api(status)) if status.code == 409 => Ok(LeaseHolder::Unknown),
         Err(error) => Err(error),
     }
 }

@@ -12,7 +12,7 @@ use moncluster_controller::clock::Clock;
 use moncluster_controller::defaults::Defaults;
 use moncluster_controller::metrics::Metrics;
 use moncluster_controller::monitors::Https;
-use moncluster_controller::operator::{self, Config, Ended};
+use moncluster_controller::operator::{self, Config, ExitReason};
 use moncluster_controller::{NotReady, check, http, preflight};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::time::{Duration, sleep};
@@ -89,14 +89,14 @@ async fn run(args: RunArgs) -> anyhow::Result<()> {
         }
     };
     let work = async {
-        in_place(&client, &config.namespaces).await;
+        wait_for_preflight(&client, &config.namespaces).await;
         let monitors = Arc::new(Https::default());
         operator::run(client.clone(), monitors, Clock::System, config, metrics.clone(), stop).await
     };
     tokio::select! {
         ended = work => match ended {
-            Ended::Asked => Ok(()),
-            Ended::LeaseLost => anyhow::bail!("lost the leader election lease: another operator takes over"),
+            ExitReason::StopRequested => Ok(()),
+            ExitReason::LeaseLost => anyhow::bail!("lost the leader election lease: another operator takes over"),
         },
         served = http::serve(args.listen, metrics.clone()) => {
             served.with_context(|| format!("cannot serve on {}", args.listen))
@@ -105,17 +105,17 @@ async fn run(args: RunArgs) -> anyhow::Result<()> {
 }
 
 /// Waits until MonClusters can be listed, and logs what is missing meanwhile.
-async fn in_place(client: &kube::Client, namespaces: &[String]) {
+async fn wait_for_preflight(client: &kube::Client, namespaces: &[String]) {
     const RETRY_INTERVAL: Duration = Duration::from_secs(5);
     let mut last_logged = String::new();
     while let Err(missing) = preflight(client, namespaces).await {
         let text = missing.to_string();
         match missing {
-            NotReady::NoCrd | NotReady::NoRights(_) | NotReady::NoServer(_) if text != last_logged => {
+            NotReady::NoCrd | NotReady::Forbidden(_) | NotReady::ApiServerUnreachable(_) if text != last_logged => {
                 tracing::error!("{text}");
                 last_logged = text;
             }
-            NotReady::NoCrd | NotReady::NoRights(_) | NotReady::NoServer(_) => {}
+            NotReady::NoCrd | NotReady::Forbidden(_) | NotReady::ApiServerUnreachable(_) => {}
         }
         sleep(RETRY_INTERVAL).await;
     }

@@ -22,7 +22,7 @@ pub struct Metrics {
     registry: Registry,
     leader: Gauge,
     synced: Gauge,
-    rounds: Histogram,
+    reconcile_durations: Histogram,
     errors: Family<Labels, Counter>,
     operations: Family<Labels, Counter>,
     durations: Family<Labels, Histogram>,
@@ -35,11 +35,11 @@ impl Metrics {
     pub fn new(clock: Clock) -> Self {
         let mut registry = Registry::default();
         let clusters = Arc::new(Clusters::new(clock));
-        registry.register_collector(Box::new(Shown(clusters.clone())));
+        registry.register_collector(Box::new(ClusterCollector(clusters.clone())));
         let metrics = Self {
             leader: Gauge::default(),
             synced: Gauge::default(),
-            rounds: Histogram::new(exponential_buckets(0.001, 4.0, 8)),
+            reconcile_durations: Histogram::new(exponential_buckets(0.001, 4.0, 8)),
             errors: Family::default(),
             operations: Family::default(),
             durations: Family::new_with_constructor(|| Histogram::new(exponential_buckets(1.0, 3.0, 8))),
@@ -55,7 +55,7 @@ impl Metrics {
         registry.register(
             "moncluster_operator_reconcile_seconds",
             "duration of reconciles",
-            metrics.rounds.clone(),
+            metrics.reconcile_durations.clone(),
         );
         registry.register(
             "moncluster_operator_reconcile_errors",
@@ -82,26 +82,26 @@ impl Metrics {
     }
 
     /// Records whether this operator holds the lease.
-    pub fn leads(&self, leads: bool) {
+    pub fn set_leader(&self, leads: bool) {
         self.leader.set(i64::from(leads));
     }
 
-    pub(crate) fn synced(&self, synced: bool) {
+    pub(crate) fn set_synced(&self, synced: bool) {
         self.synced.set(i64::from(synced));
     }
 
-    pub(crate) fn round(&self, took: Duration) {
-        self.rounds.observe(took.as_secs_f64());
+    pub(crate) fn record_reconcile(&self, took: Duration) {
+        self.reconcile_durations.observe(took.as_secs_f64());
     }
 
-    pub(crate) fn failed(&self, key: &Key, what: &str) {
-        let mut labels = of_cluster(key);
+    pub(crate) fn record_error(&self, key: &Key, what: &str) {
+        let mut labels = cluster_labels(key);
         labels.push(("error", what.to_owned()));
         self.errors.get_or_create(&labels).inc();
     }
 
-    pub(crate) fn ended(&self, key: &Key, finished: &FinishedOperation) {
-        let mut labels = of_cluster(key);
+    pub(crate) fn record_operation(&self, key: &Key, finished: &FinishedOperation) {
+        let mut labels = cluster_labels(key);
         labels.push(("type", finished.kind.to_string()));
         // The cast is exact for any realistic duration.
         self.durations.get_or_create(&labels).observe(finished.duration_seconds as f64);
@@ -109,26 +109,26 @@ impl Metrics {
         self.operations.get_or_create(&labels).inc();
     }
 
-    pub(crate) fn show(&self, key: &Key, status: &MonClusterStatus, replicas: u32) {
-        self.clusters.show(key, status, replicas);
+    pub(crate) fn set_cluster_status(&self, key: &Key, status: &MonClusterStatus, replicas: u32) {
+        self.clusters.set_status(key, status, replicas);
     }
 
-    pub(crate) fn forget(&self, key: &Key) {
-        self.clusters.forget(key);
+    pub(crate) fn remove_cluster(&self, key: &Key) {
+        self.clusters.remove(key);
     }
 }
 
 /// The collector that the registry owns.
 #[derive(Debug)]
-struct Shown(Arc<Clusters>);
+struct ClusterCollector(Arc<Clusters>);
 
-impl Collector for Shown {
+impl Collector for ClusterCollector {
     fn encode(&self, encoder: DescriptorEncoder<'_>) -> Result<(), std::fmt::Error> {
         self.0.encode(encoder)
     }
 }
 
-fn of_cluster((namespace, name): &Key) -> Labels {
+fn cluster_labels((namespace, name): &Key) -> Labels {
     vec![("namespace", namespace.clone()), ("cluster", name.clone())]
 }
 
@@ -149,8 +149,8 @@ mod tests {
             rank: Some(0),
             ..MemberStatus::new(MemberName::from_index(0))
         });
-        metrics.show(&key, &status, 3);
-        metrics.failed(&key, "api");
+        metrics.set_cluster_status(&key, &status, 3);
+        metrics.record_error(&key, "api");
         let text = metrics.text();
         for line in [
             "moncluster_cluster_quorum_required{namespace=\"ceph\",cluster=\"main\"} 2",
@@ -159,7 +159,7 @@ mod tests {
         ] {
             assert!(text.lines().any(|it| it == line), "{line} in\n{text}");
         }
-        metrics.forget(&key);
+        metrics.remove_cluster(&key);
         assert!(!metrics.text().contains("moncluster_cluster_quorum_required{"));
     }
 }

@@ -4,7 +4,7 @@ mod https;
 mod status;
 
 pub use https::Https;
-pub use status::{members, members_of_map, parse_status, release_of_map};
+pub use status::{parse_members, parse_monmap, parse_status, parse_monmap_release};
 
 use std::future::Future;
 use std::net::IpAddr;
@@ -21,10 +21,10 @@ use zeroize::Zeroizing;
 /// Sends requests to monitors. Tests use a simulated network.
 pub trait Monitors: Send + Sync {
     /// Sends a request and applies its timeout.
-    fn ask<'a>(&'a self, at: &'a Endpoint, request: &'a Request) -> Asked<'a>;
+    fn send_request<'a>(&'a self, at: &'a Endpoint, request: &'a Request) -> ResponseFuture<'a>;
 }
 
-pub type Asked<'a> = Pin<Box<dyn Future<Output = Result<Answer, AskError>> + Send + 'a>>;
+pub type ResponseFuture<'a> = Pin<Box<dyn Future<Output = Result<Response, RequestError>> + Send + 'a>>;
 
 /// A monitor's address, and the credentials for it.
 #[derive(Debug, Clone)]
@@ -34,12 +34,12 @@ pub struct Endpoint {
     /// The HTTP port.
     pub port: u16,
     /// The CA certificates that verify the monitor, and the bearer token.
-    pub access: Access,
+    pub access: Credentials,
 }
 
 /// The CA, server name and token that all monitors of a cluster share.
 #[derive(Clone)]
-pub struct Access {
+pub struct Credentials {
     /// The DNS name in the monitors' certificate.
     pub server_name: String,
     /// CA certificates in PEM.
@@ -47,7 +47,7 @@ pub struct Access {
     pub token: Arc<Zeroizing<String>>,
 }
 
-impl std::fmt::Debug for Access {
+impl std::fmt::Debug for Credentials {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("Access").field("server_name", &self.server_name).finish_non_exhaustive()
     }
@@ -62,11 +62,11 @@ pub struct Request {
     /// JSON, for a POST.
     pub body: Option<Value>,
     /// Timeout of the request.
-    pub within: Duration,
+    pub timeout: Duration,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Answer {
+pub struct Response {
     /// HTTP status.
     pub status: u16,
     /// JSON body; null if there is none.
@@ -74,35 +74,35 @@ pub struct Answer {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum AskError {
+pub enum RequestError {
     #[error("no answer within {0:?}")]
-    Silent(Duration),
+    Timeout(Duration),
     /// The connection was refused or broke, or certificate verification failed.
     #[error("{0}")]
     Failed(String),
 }
 
 /// Timeout of a status request.
-const STATUS_WITHIN: Duration = Duration::from_millis(1500);
+const STATUS_TIMEOUT: Duration = Duration::from_millis(1500);
 /// Timeout of a request to the quorum, which may have to wait for an election.
-const CHANGE_WITHIN: Duration = Duration::from_secs(15);
+const CHANGE_TIMEOUT: Duration = Duration::from_secs(15);
 
 impl Request {
     /// Creates a `GET` request, which the monitor or an existing quorum answers.
     pub fn get(path: &str) -> Self {
-        Self { method: Method::GET, path: path.into(), body: None, within: STATUS_WITHIN }
+        Self { method: Method::GET, path: path.into(), body: None, timeout: STATUS_TIMEOUT }
     }
 
     /// Creates a request for a mutating monitor command. `input` is what `ceph -i` would send.
     pub fn command(command: &Value, input: &str) -> Self {
         let body = Some(json!({"command": command, "input": input}));
-        Self { method: Method::POST, path: "/v1/command".into(), body, within: CHANGE_WITHIN }
+        Self { method: Method::POST, path: "/v1/command".into(), body, timeout: CHANGE_TIMEOUT }
     }
 
     /// Creates a request for a read-only monitor command. See [`Answer::output`].
     pub fn query(mut command: Value) -> Self {
         command["format"] = "json".into();
-        Self { within: STATUS_WITHIN, ..Self::command(&command, "") }
+        Self { timeout: STATUS_TIMEOUT, ..Self::command(&command, "") }
     }
 
     /// Creates the request for a monmap change.
@@ -114,13 +114,13 @@ impl Request {
             if let (Some(body), Some(guards)) = (body.as_object_mut(), guards.as_object()) {
                 body.extend(guards.clone());
             }
-            Self { method: Method::POST, path, body: Some(body), within: CHANGE_WITHIN }
+            Self { method: Method::POST, path, body: Some(body), timeout: CHANGE_TIMEOUT }
         };
         let delete = |kind: &str, name: &MemberName| Self {
             method: Method::DELETE,
             path: format!("/v1/{kind}/{name}?expected_epoch={expected_epoch}&operation_id={operation_id}"),
             body: None,
-            within: CHANGE_WITHIN,
+            timeout: CHANGE_TIMEOUT,
         };
         match verb {
             Verb::AddLearner { name, address, msgr1 } => {
@@ -138,13 +138,13 @@ impl Request {
                 method: Method::POST,
                 path: "/v1/leader/step-down".into(),
                 body: None,
-                within: CHANGE_WITHIN,
+                timeout: CHANGE_TIMEOUT,
             },
         }
     }
 }
 
-impl Answer {
+impl Response {
     /// Returns the JSON output of a successful command.
     pub fn output(&self) -> Option<Value> {
         serde_json::from_str(self.body.get("output")?.as_str()?).ok()

@@ -16,14 +16,14 @@ use tokio::time::Instant;
 pub struct ObjectCache<K>(Arc<Mutex<Inner<K>>>);
 
 struct Inner<K> {
-    objects: BTreeMap<Key, Held<K>>,
+    objects: BTreeMap<Key, CacheEntry<K>>,
     /// Objects of a list in progress, by watch ID.
     lists: BTreeMap<usize, Vec<K>>,
     /// Tombstones: UIDs of objects that are known to be deleted.
-    gone: BTreeMap<String, Instant>,
+    tombstones: BTreeMap<String, Instant>,
 }
 
-struct Held<K> {
+struct CacheEntry<K> {
     object: Arc<K>,
     /// ID of the watch that reported the object; `None` for the operator's own write.
     from: Option<usize>,
@@ -32,9 +32,9 @@ struct Held<K> {
     unlisted: Option<Instant>,
 }
 
-impl<K> Held<K> {
+impl<K> CacheEntry<K> {
     /// An unlisted object counts as deleted if no event reports it within `LISTS_LAG_MAX`.
-    fn is_there(&self) -> bool {
+    fn exists(&self) -> bool {
         self.unlisted.is_none_or(|since| since.elapsed() < LISTS_LAG_MAX)
     }
 }
@@ -45,7 +45,7 @@ pub type Key = (String, String);
 /// Maximum time for which a list may lack the operator's own write.
 const LISTS_LAG_MAX: Duration = Duration::from_secs(10);
 /// Lifetime of a tombstone: the time for which a watch may still report a deleted object.
-const GONE_KEPT: Duration = Duration::from_secs(300);
+const TOMBSTONE_TTL: Duration = Duration::from_secs(300);
 
 impl<K> Clone for ObjectCache<K> {
     fn clone(&self) -> Self {
@@ -58,7 +58,7 @@ impl<K> Default for ObjectCache<K> {
         Self(Arc::new(Mutex::new(Inner {
             objects: BTreeMap::new(),
             lists: BTreeMap::new(),
-            gone: BTreeMap::new(),
+            tombstones: BTreeMap::new(),
         })))
     }
 }
@@ -67,7 +67,7 @@ impl<K: Resource<DynamicType = ()> + Clone> ObjectCache<K> {
     /// Returns the object with this name.
     pub fn get(&self, namespace: &str, name: &str) -> Option<Arc<K>> {
         let inner = self.lock();
-        let held = inner.objects.get(&(namespace.to_owned(), name.to_owned())).filter(|held| held.is_there());
+        let held = inner.objects.get(&(namespace.to_owned(), name.to_owned())).filter(|held| held.exists());
         held.map(|held| held.object.clone())
     }
 
@@ -80,29 +80,29 @@ impl<K: Resource<DynamicType = ()> + Clone> ObjectCache<K> {
     /// Returns the matching objects, sorted by key.
     pub fn filter(&self, fits: impl Fn(&K) -> bool) -> Vec<Arc<K>> {
         let inner = self.lock();
-        let there = inner.objects.values().filter(|held| held.is_there() && fits(&held.object));
+        let there = inner.objects.values().filter(|held| held.exists() && fits(&held.object));
         there.map(|held| held.object.clone()).collect()
     }
 
     /// Stores the API server's response to one of the operator's writes.
-    pub fn wrote(&self, object: K) {
+    pub fn record_write(&self, object: K) {
         let mut inner = self.lock();
         inner.put(object, None, Some(Instant::now()));
     }
 
     /// Records that an object was deleted.
-    pub fn forget(&self, uid: &str) {
-        self.lock().forget(uid);
+    pub fn record_deletion(&self, uid: &str) {
+        self.lock().record_deletion(uid);
     }
 
     /// Handles a watch event.
-    pub fn take(&self, watch: usize, event: Event<K>) {
+    pub fn handle_event(&self, watch: usize, event: Event<K>) {
         let mut inner = self.lock();
         match event {
             Event::Apply(object) => inner.put(object, Some(watch), None),
             Event::Delete(object) => {
                 if let Some(uid) = &object.meta().uid {
-                    inner.forget(uid);
+                    inner.record_deletion(uid);
                 }
             }
             Event::Init => {
@@ -124,7 +124,7 @@ impl<K: Resource<DynamicType = ()> + Clone> ObjectCache<K> {
 impl<K: Resource<DynamicType = ()> + Clone> Inner<K> {
     fn put(&mut self, object: K, from: Option<usize>, written: Option<Instant>) {
         let uid = object.meta().uid.clone().unwrap_or_default();
-        if self.gone.get(&uid).is_some_and(|since| since.elapsed() < GONE_KEPT) {
+        if self.tombstones.get(&uid).is_some_and(|since| since.elapsed() < TOMBSTONE_TTL) {
             return;
         }
         let key = key_of(&object);
@@ -132,13 +132,13 @@ impl<K: Resource<DynamicType = ()> + Clone> Inner<K> {
         if newest {
             let written = written.or_else(|| self.objects.get(&key).and_then(|held| held.written));
             let from = from.or_else(|| self.objects.get(&key).and_then(|held| held.from));
-            self.objects.insert(key, Held { object: Arc::new(object), from, written, unlisted: None });
+            self.objects.insert(key, CacheEntry { object: Arc::new(object), from, written, unlisted: None });
         }
     }
 
-    fn forget(&mut self, uid: &str) {
-        self.gone.retain(|_, since| since.elapsed() < GONE_KEPT);
-        self.gone.insert(uid.to_owned(), Instant::now());
+    fn record_deletion(&mut self, uid: &str) {
+        self.tombstones.retain(|_, since| since.elapsed() < TOMBSTONE_TTL);
+        self.tombstones.insert(uid.to_owned(), Instant::now());
         self.objects.retain(|_, held| held.object.meta().uid.as_deref() != Some(uid));
     }
 
@@ -149,13 +149,13 @@ impl<K: Resource<DynamicType = ()> + Clone> Inner<K> {
                 return true;
             }
             held.unlisted = held.unlisted.or_else(|| Some(Instant::now()));
-            held.written.is_some_and(|at| !is_past(at))
+            held.written.is_some_and(|at| !is_visible_in_lists(at))
         });
         for object in list {
             // Resource versions go backwards when etcd is restored from a backup. The list is then authoritative,
             // except for the operator's writes made while it was in flight.
             let key = key_of(&object);
-            if self.objects.get(&key).is_some_and(|held| held.written.is_none_or(is_past)) {
+            if self.objects.get(&key).is_some_and(|held| held.written.is_none_or(is_visible_in_lists)) {
                 self.objects.remove(&key);
             }
             self.put(object, Some(watch), None);
@@ -164,7 +164,7 @@ impl<K: Resource<DynamicType = ()> + Clone> Inner<K> {
 }
 
 /// Returns whether a write is old enough that any list reflects it.
-fn is_past(written: Instant) -> bool {
+fn is_visible_in_lists(written: Instant) -> bool {
     written.elapsed() >= LISTS_LAG_MAX
 }
 
@@ -196,7 +196,7 @@ mod tests {
         ConfigMap { metadata, ..ConfigMap::default() }
     }
 
-    fn shown(cache: &ObjectCache<ConfigMap>) -> Option<(String, String)> {
+    fn cached(cache: &ObjectCache<ConfigMap>) -> Option<(String, String)> {
         let found = cache.get("n", "a")?;
         Some((found.metadata.uid.clone()?, found.metadata.resource_version.clone()?))
     }
@@ -204,77 +204,77 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn older_version_never_replaces_newer() {
         let cache = ObjectCache::default();
-        cache.take(0, Event::Apply(object("x", 5)));
-        cache.wrote(object("x", 7));
-        cache.take(0, Event::Apply(object("x", 6)));
-        assert_eq!(shown(&cache), Some(("x".into(), "7".into())));
+        cache.handle_event(0, Event::Apply(object("x", 5)));
+        cache.record_write(object("x", 7));
+        cache.handle_event(0, Event::Apply(object("x", 6)));
+        assert_eq!(cached(&cache), Some(("x".into(), "7".into())));
         // A stale list.
         for event in [Event::Init, Event::InitDone] {
-            cache.take(0, event);
+            cache.handle_event(0, event);
         }
-        assert_eq!(shown(&cache), Some(("x".into(), "7".into())));
+        assert_eq!(cached(&cache), Some(("x".into(), "7".into())));
         tokio::time::advance(LISTS_LAG_MAX).await;
         for event in [Event::Init, Event::InitDone] {
-            cache.take(0, event);
+            cache.handle_event(0, event);
         }
-        assert_eq!(shown(&cache), None);
+        assert_eq!(cached(&cache), None);
     }
 
     /// The object was deleted without a watch event, and only a list shows that. It must not stay cached forever.
     #[tokio::test(start_paused = true)]
     async fn written_object_missing_from_list_expires() {
         let cache = ObjectCache::default();
-        cache.wrote(object("x", 7));
+        cache.record_write(object("x", 7));
         for event in [Event::Init, Event::InitDone] {
-            cache.take(0, event);
+            cache.handle_event(0, event);
         }
-        assert!(shown(&cache).is_some());
+        assert!(cached(&cache).is_some());
         tokio::time::advance(LISTS_LAG_MAX).await;
-        assert!(shown(&cache).is_none() && cache.filter(|_| true).is_empty());
-        cache.take(0, Event::Apply(object("x", 8)));
-        assert!(shown(&cache).is_some());
+        assert!(cached(&cache).is_none() && cache.filter(|_| true).is_empty());
+        cache.handle_event(0, Event::Apply(object("x", 8)));
+        assert!(cached(&cache).is_some());
     }
 
     #[tokio::test(start_paused = true)]
     async fn tombstone_blocks_deleted_object_but_not_its_successor() {
         let cache = ObjectCache::default();
-        cache.take(0, Event::Apply(object("x", 5)));
-        cache.forget("x");
-        cache.take(0, Event::Apply(object("x", 6)));
-        assert_eq!(shown(&cache), None);
-        cache.take(0, Event::Apply(object("y", 8)));
-        assert_eq!(shown(&cache), Some(("y".into(), "8".into())));
+        cache.handle_event(0, Event::Apply(object("x", 5)));
+        cache.record_deletion("x");
+        cache.handle_event(0, Event::Apply(object("x", 6)));
+        assert_eq!(cached(&cache), None);
+        cache.handle_event(0, Event::Apply(object("y", 8)));
+        assert_eq!(cached(&cache), Some(("y".into(), "8".into())));
     }
 
     #[tokio::test(start_paused = true)]
     async fn list_wins_after_etcd_restore() {
         let cache = ObjectCache::default();
-        cache.take(0, Event::Apply(object("x", 50)));
-        cache.wrote(object("x", 51));
+        cache.handle_event(0, Event::Apply(object("x", 50)));
+        cache.record_write(object("x", 51));
         let list = || [Event::Init, Event::InitApply(object("x", 7)), Event::InitDone];
-        list().into_iter().for_each(|event| cache.take(0, event));
+        list().into_iter().for_each(|event| cache.handle_event(0, event));
         assert_eq!(
-            shown(&cache),
+            cached(&cache),
             Some(("x".into(), "51".into())),
             "the list may be older than the write"
         );
         tokio::time::advance(LISTS_LAG_MAX).await;
-        list().into_iter().for_each(|event| cache.take(0, event));
-        assert_eq!(shown(&cache), Some(("x".into(), "7".into())));
+        list().into_iter().for_each(|event| cache.handle_event(0, event));
+        assert_eq!(cached(&cache), Some(("x".into(), "7".into())));
         // An object that was deleted after the backup reappears.
-        cache.forget("x");
-        tokio::time::advance(GONE_KEPT).await;
-        list().into_iter().for_each(|event| cache.take(0, event));
-        assert!(shown(&cache).is_some());
+        cache.record_deletion("x");
+        tokio::time::advance(TOMBSTONE_TTL).await;
+        list().into_iter().for_each(|event| cache.handle_event(0, event));
+        assert!(cached(&cache).is_some());
     }
 
     #[tokio::test(start_paused = true)]
     async fn a_list_of_one_namespace_does_not_empty_another() {
         let cache = ObjectCache::default();
-        cache.take(1, Event::Apply(object("x", 5)));
+        cache.handle_event(1, Event::Apply(object("x", 5)));
         for event in [Event::Init, Event::InitDone] {
-            cache.take(2, event);
+            cache.handle_event(2, event);
         }
-        assert!(shown(&cache).is_some());
+        assert!(cached(&cache).is_some());
     }
 }

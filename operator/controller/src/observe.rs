@@ -3,14 +3,14 @@
 mod ceph;
 pub(crate) mod node;
 mod objects;
-mod podless;
+mod missing_pods;
 mod probe;
 mod recoveries;
-mod room;
+mod free_volumes;
 mod support;
 
 pub(crate) use self::ceph::AdminKey;
-pub(crate) use self::podless::Podless;
+pub(crate) use self::missing_pods::MissingPod;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -18,13 +18,13 @@ use moncluster_api::{MemberName, Moment, MonCluster, ValidatedCluster, label};
 use moncluster_plan::{Action, Caches, ClusterFacts, Fresh, Observation};
 use tokio::time::Duration;
 
-use crate::build::{self, Scene};
+use crate::build::{self, BuildContext};
 use crate::error::Error;
 use crate::refusals::Refusals;
 use crate::worker::Worker;
 
 /// Delay before retrying an address that another Service held.
-const ADDRESS_ASKED_AGAIN: Duration = Duration::from_secs(60);
+const ADDRESS_RETRY_INTERVAL: Duration = Duration::from_secs(60);
 
 impl Worker {
     /// Observes the cluster.
@@ -42,26 +42,26 @@ impl Worker {
         let mut services = self.services();
         let claims = self.claims(cluster, &status, &pods).await?;
         let mut nodes = self.nodes(cluster, &pods).await?;
-        self.look_for_volumes(cluster, &claims, &mut nodes).await?;
+        self.mark_nodes_without_volume(cluster, &claims, &mut nodes).await?;
         let mut alternative_nodes = BTreeMap::new();
         if let Some(alternative) = cluster.alternative() {
             alternative_nodes = self.nodes(alternative, &pods).await?;
-            self.look_for_volumes(alternative, &claims, &mut alternative_nodes).await?;
+            self.mark_nodes_without_volume(alternative, &claims, &mut alternative_nodes).await?;
         }
         let settings = (cluster.generation(), cluster.is_fallback(), cluster.target_release());
-        if self.memory.settings.replace(settings).is_some_and(|before| before != settings) {
+        if self.state.settings.replace(settings).is_some_and(|before| before != settings) {
             // These were derived from the previous settings.
-            self.memory.revisions.clear();
-            self.memory.refusals = Refusals::default();
-            self.memory.podless.clear();
+            self.state.revisions.clear();
+            self.state.refusals = Refusals::default();
+            self.state.missing_pods.clear();
         }
         let to_probe = status.members.iter().map(|member| member.name.clone()).chain(services.keys().cloned());
         self.probe(cluster, to_probe.collect()).await?;
         let ceph = self.ceph_facts(cluster, &status).await?;
         let voters = self.voters(&status);
         let msgr1 = self.msgr1_members(&status);
-        let defaults = self.tools.defaults.clone();
-        let scene = Scene {
+        let defaults = self.context.defaults.clone();
+        let scene = BuildContext {
             cluster,
             object,
             defaults: &defaults,
@@ -75,7 +75,7 @@ impl Worker {
             let (member, expose, fenced) = (name.clone(), service.expose, service.fenced);
             let again = Action::ApplyService { member, ip: None, expose, fenced };
             service.outdated =
-                self.is_outdated(&scene, name, service) && !self.memory.refusals.is_recent(&again);
+                self.is_outdated(&scene, name, service) && !self.state.refusals.is_recent(&again);
         }
         let image = scene.image();
         let fsid = status.fsid.clone().unwrap_or_default();
@@ -89,23 +89,23 @@ impl Worker {
         for (name, mut fact) in stateful_sets {
             if let Some(address) = address_of(&name) {
                 let of = (cluster.generation(), image.clone(), fsid.clone(), address, msgr1.contains(&name));
-                let known = self.memory.revisions.get(&name).filter(|(known, _)| *known == of);
+                let known = self.state.revisions.get(&name).filter(|(known, _)| *known == of);
                 fact.revision_wanted = match known {
                     Some((_, revision)) => revision.clone(),
                     None => build::revision(&scene, &name, &of.2, &of.3),
                 };
                 fact.configured = self.is_configured(&scene, &name, &fact, &of.3, claims.get(&name));
-                self.memory.revisions.insert(name.clone(), (of, fact.revision_wanted.clone()));
+                self.state.revisions.insert(name.clone(), (of, fact.revision_wanted.clone()));
             }
             sets.insert(name, fact);
         }
-        self.memory.revisions.retain(|name, _| sets.contains_key(name));
-        let mut refusals: Vec<_> = self.memory.refusals.standing().collect();
+        self.state.revisions.retain(|name, _| sets.contains_key(name));
+        let mut refusals: Vec<_> = self.state.refusals.reportable().collect();
         refusals.extend(self.refused_pods(&sets, &pods).await);
-        self.memory.refused.retain(|_, since| since.elapsed() < ADDRESS_ASKED_AGAIN);
-        let refused: BTreeSet<_> = self.memory.refused.keys().cloned().chain(self.not_as_asked()).collect();
+        self.state.rejected_addresses.retain(|_, since| since.elapsed() < ADDRESS_RETRY_INTERVAL);
+        let refused: BTreeSet<_> = self.state.rejected_addresses.keys().cloned().chain(self.members_with_wrong_balancer_ip()).collect();
         let now = self.now();
-        let behind = self.tools.watches.behind();
+        let behind = self.context.watches.lag();
         Ok(Observation {
             now,
             fresh: Fresh {
@@ -135,12 +135,12 @@ impl Worker {
             status,
             support,
             probes: self
-                .memory
+                .state
                 .probes
                 .iter()
                 .map(|(name, (probe, _))| (name.clone(), probe.clone()))
                 .collect(),
-            committed: self.memory.committed.clone(),
+            committed: self.state.committed.clone(),
             ceph,
             services,
             claims,
@@ -149,13 +149,13 @@ impl Worker {
             nodes,
             alternative_nodes,
             addresses_refused: refused.into_iter().collect(),
-            claims_taken: self.memory.claims_taken.iter().cloned().collect(),
+            claims_taken: self.state.claims_taken.iter().cloned().collect(),
             recoveries: self.recoveries(),
             refusals,
         })
     }
 
     pub(crate) fn now(&self) -> Moment {
-        self.tools.clock.now().into()
+        self.context.clock.now().into()
     }
 }

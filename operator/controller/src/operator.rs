@@ -15,7 +15,7 @@ use crate::metrics::Metrics;
 use crate::monitors::Monitors;
 use crate::object_cache::Key;
 use crate::watches::Watches;
-use crate::worker::{Tools, Worker};
+use crate::worker::{WorkerContext, Worker};
 
 /// Settings of an operator.
 #[derive(Debug, Clone)]
@@ -33,14 +33,14 @@ pub struct Config {
 
 /// The reason why an operator exits.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Ended {
-    Asked,
+pub enum ExitReason {
+    StopRequested,
     /// Another operator holds the lease, or it could not be renewed.
     LeaseLost,
 }
 
 /// Interval of the scan for new clusters, in case a notification was lost.
-const LOOK: Duration = Duration::from_secs(10);
+const RESYNC_INTERVAL: Duration = Duration::from_secs(10);
 
 /// Runs until `stop` completes or the lease is lost.
 pub async fn run(
@@ -50,19 +50,19 @@ pub async fn run(
     config: Config,
     metrics: Arc<Metrics>,
     stop: impl Future<Output = ()>,
-) -> Ended {
+) -> ExitReason {
     let mut election =
         Election::new(client.clone(), &config.lease_namespace, &config.lease, &config.identity, clock);
     tokio::pin!(stop);
     tracing::info!(identity = config.identity, "waiting for the lease");
     tokio::select! {
-        () = election.win() => {}
-        () = &mut stop => return Ended::Asked,
+        () = election.acquire() => {}
+        () = &mut stop => return ExitReason::StopRequested,
     }
     tracing::info!(identity = config.identity, "holding the lease");
-    clock::compare(&client).await;
-    metrics.leads(true);
-    let tools = Tools {
+    clock::measure_skew(&client).await;
+    metrics.set_leader(true);
+    let tools = WorkerContext {
         client,
         monitors,
         watches: Watches::default(),
@@ -72,43 +72,43 @@ pub async fn run(
         identity: config.identity.as_str().into(),
     };
     let ended = tokio::select! {
-        () = work(tools, &config.namespaces) => Ended::Asked,
-        () = election.keep() => Ended::LeaseLost,
-        () = &mut stop => Ended::Asked,
+        () = run_as_leader(tools, &config.namespaces) => ExitReason::StopRequested,
+        () = election.renew_until_lost() => ExitReason::LeaseLost,
+        () = &mut stop => ExitReason::StopRequested,
     };
-    metrics.leads(false);
-    if ended == Ended::Asked {
+    metrics.set_leader(false);
+    if ended == ExitReason::StopRequested {
         election.release().await;
     }
     ended
 }
 
 /// Runs the watches and a worker for every cluster. Never returns.
-async fn work(tools: Tools, namespaces: &[String]) {
-    let follow = tools.watches.follow(&tools.client, namespaces);
+async fn run_as_leader(tools: WorkerContext, namespaces: &[String]) {
+    let follow = tools.watches.run(&tools.client, namespaces);
     let metrics = tools.metrics.clone();
     let watches = tools.watches.clone();
     let report = async {
         loop {
-            sleep(LOOK).await;
-            clock::compare(&tools.client).await;
-            for error in watches.complaints() {
+            sleep(RESYNC_INTERVAL).await;
+            clock::measure_skew(&tools.client).await;
+            for error in watches.errors() {
                 tracing::warn!("{error}; check the operator's role, and that the CRD is installed");
             }
-            metrics.synced(watches.behind().is_some_and(|behind| behind.is_zero()));
+            metrics.set_synced(watches.lag().is_some_and(|behind| behind.is_zero()));
         }
     };
-    tokio::join!(follow, look_after(&tools), report);
+    tokio::join!(follow, run_workers(&tools), report);
 }
 
-async fn look_after(tools: &Tools) {
+async fn run_workers(tools: &WorkerContext) {
     let mut workers: FuturesUnordered<BoxFuture<'static, Key>> = FuturesUnordered::new();
     let mut busy: BTreeSet<Key> = BTreeSet::new();
     let another = tools.watches.wakers().clusters();
     loop {
         // Until all initial lists are complete, decisions would be based on partial state.
-        if tools.watches.behind().is_some() {
-            tools.metrics.synced(true);
+        if tools.watches.lag().is_some() {
+            tools.metrics.set_synced(true);
             for cluster in tools.watches.clusters.filter(|_| true) {
                 let meta = &cluster.metadata;
                 let key = (meta.namespace.clone().unwrap_or_default(), meta.name.clone().unwrap_or_default());
@@ -121,7 +121,7 @@ async fn look_after(tools: &Tools) {
                 }
             }
         }
-        let pause = if tools.watches.behind().is_some() { LOOK } else { Duration::from_millis(100) };
+        let pause = if tools.watches.lag().is_some() { RESYNC_INTERVAL } else { Duration::from_millis(100) };
         tokio::select! {
             biased;
             Some(gone) = workers.next(), if !workers.is_empty() => {

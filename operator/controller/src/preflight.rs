@@ -19,12 +19,12 @@ pub enum NotReady {
     #[error(
         "the operator's role does not let it list MonClusters{0}: install the chart with rbac.create, or bind its role"
     )]
-    NoRights(String),
+    Forbidden(String),
     /// The API server does not answer.
     #[error(
         "cannot reach the API server: {0}; is KUBECONFIG right, or does this run in a pod with a service account?"
     )]
-    NoServer(Box<kube::Error>),
+    ApiServerUnreachable(Box<kube::Error>),
 }
 
 /// Checks whether MonClusters can be listed.
@@ -42,11 +42,11 @@ pub async fn preflight(client: &Client, namespaces: &[String]) -> Result<(), Not
         Err(error) if is_status(&error, 404) => Err(NotReady::NoCrd),
         Err(error) if is_status(&error, 403) || is_status(&error, 401) => {
             let place = namespaces.first().map(|namespace| format!(" in namespace {namespace}"));
-            Err(NotReady::NoRights(place.unwrap_or_default()))
+            Err(NotReady::Forbidden(place.unwrap_or_default()))
         }
         Err(error) => {
             tracing::debug!(plural = %MonCluster::plural(&()), %error, "preflight");
-            Err(NotReady::NoServer(Box::new(error)))
+            Err(NotReady::ApiServerUnreachable(Box::new(error)))
         }
     }
 }

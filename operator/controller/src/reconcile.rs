@@ -14,7 +14,7 @@ use moncluster_api::{
 use moncluster_plan::{Requeue, plan};
 use tokio::time::{Instant, sleep};
 
-use crate::build::Scene;
+use crate::build::BuildContext;
 use crate::error::{Error, api_error};
 use crate::worker::Worker;
 
@@ -27,23 +27,23 @@ pub(crate) enum Next {
 }
 
 /// Delay between a change and the next reconcile, to batch further changes.
-const SETTLE: Duration = Duration::from_millis(100);
+const DEBOUNCE_DELAY: Duration = Duration::from_millis(100);
 /// Delay between two steps of an operation.
-const AT_ONCE: Duration = Duration::from_millis(20);
-const AFTER_RACE: Duration = Duration::from_millis(250);
-const AFTER_ERROR: Duration = Duration::from_secs(1);
-const AFTER_ERROR_MAX: Duration = Duration::from_secs(30);
+const STEP_DELAY: Duration = Duration::from_millis(20);
+const RACE_RETRY_DELAY: Duration = Duration::from_millis(250);
+const ERROR_BACKOFF_MIN: Duration = Duration::from_secs(1);
+const ERROR_BACKOFF_MAX: Duration = Duration::from_secs(30);
 /// Delay before an invalid spec is checked again.
-const INVALID: Duration = Duration::from_secs(60);
+const INVALID_SPEC_RETRY_DELAY: Duration = Duration::from_secs(60);
 
 impl Worker {
     /// Reconciles until the MonCluster is deleted.
     pub async fn run(mut self) {
-        let waker = self.tools.watches.wakers().of(&self.key);
+        let waker = self.context.watches.wakers().for_cluster(&self.key);
         let mut failures = 0u32;
         loop {
             let began = Instant::now();
-            let outcome = self.round().await;
+            let outcome = self.reconcile().await;
             let pause = match outcome {
                 Ok(Next::Gone) => break,
                 Ok(Next::After(pause)) => {
@@ -51,46 +51,46 @@ impl Worker {
                     pause
                 }
                 Err(error) => {
-                    self.tools.metrics.failed(&self.key, error.label());
+                    self.context.metrics.record_error(&self.key, error.label());
                     if error.is_race() {
                         tracing::debug!(namespace = self.namespace(), cluster = self.name(), %error, "stale observation, will retry");
-                        AFTER_RACE
+                        RACE_RETRY_DELAY
                     } else {
                         tracing::warn!(namespace = self.namespace(), cluster = self.name(), %error, "reconcile failed, will retry");
                         failures = failures.saturating_add(1);
-                        (AFTER_ERROR * 2u32.pow(failures.min(6) - 1)).min(AFTER_ERROR_MAX)
+                        (ERROR_BACKOFF_MIN * 2u32.pow(failures.min(6) - 1)).min(ERROR_BACKOFF_MAX)
                     }
                 }
             };
-            self.tools.metrics.round(began.elapsed());
+            self.context.metrics.record_reconcile(began.elapsed());
             tokio::select! {
                 biased;
-                () = waker.notified() => sleep(SETTLE.min(pause)).await,
+                () = waker.notified() => sleep(DEBOUNCE_DELAY.min(pause)).await,
                 () = sleep(pause) => {}
             }
         }
-        self.tools.metrics.forget(&self.key);
-        self.tools.watches.wakers().remove(&self.key);
+        self.context.metrics.remove_cluster(&self.key);
+        self.context.watches.wakers().remove(&self.key);
     }
 
     /// Runs one reconcile.
-    async fn round(&mut self) -> Result<Next, Error> {
+    async fn reconcile(&mut self) -> Result<Next, Error> {
         // Bypasses the cache: with a stale status an operation could start twice.
         let Some(object) = self.read_cluster().await? else {
             // The deletion is certain even if the watch lags: another operator would read the same.
-            let clusters = &self.tools.watches.clusters;
+            let clusters = &self.context.watches.clusters;
             if let Some(uid) =
                 clusters.get(self.namespace(), self.name()).and_then(|known| known.metadata.uid.clone())
             {
-                clusters.forget(&uid);
+                clusters.record_deletion(&uid);
             }
             return Ok(Next::Gone);
         };
         let cluster = match ValidatedCluster::try_from(&object) {
             Ok(cluster) => cluster,
-            Err(invalid) => match without_spec(&object) {
+            Err(invalid) => match default_spec_for_deletion(&object) {
                 Some(cluster) => cluster,
-                None => return self.refuse(object, &invalid).await,
+                None => return self.reject_spec(object, &invalid).await,
             },
         };
         let cluster = match &object.status {
@@ -102,7 +102,7 @@ impl Worker {
             Err(error) => {
                 // An incomplete observation allows no decision, but the error is reported in the status.
                 if let Some((text, true)) = error.refusal() {
-                    self.say_not_ready(object, "Refused", text).await?;
+                    self.set_not_ready(object, "Refused", text).await?;
                 }
                 return Err(error);
             }
@@ -112,21 +112,21 @@ impl Worker {
             namespace = self.namespace(), cluster = self.name(),
             row = ?decision.row, action = ?decision.action, requeue = ?decision.requeue, "decided"
         );
-        self.tools.metrics.show(&self.key, &decision.status, cluster.replicas());
+        self.context.metrics.set_cluster_status(&self.key, &decision.status, cluster.replicas());
         let mut object = object;
         if decision.status != observation.status {
-            self.count_ended(&observation.status, &decision.status);
+            self.record_finished_operations(&observation.status, &decision.status);
             object = self.write_status(object, &decision.status).await?;
         }
         if let Some((name, status)) = &decision.recovery {
-            self.tell_recovery(name, status).await?;
+            self.write_recovery_status(name, status).await?;
         }
         let mut done = Ok(());
         if let Some(action) = &decision.action {
             let voters = self.voters(&decision.status);
             let msgr1 = self.msgr1_members(&decision.status);
-            let defaults = self.tools.defaults.clone();
-            let scene = Scene {
+            let defaults = self.context.defaults.clone();
+            let scene = BuildContext {
                 cluster: &cluster,
                 object: &object,
                 defaults: &defaults,
@@ -136,7 +136,7 @@ impl Worker {
                 pods_on_ipv6: self.are_pods_on_ipv6(),
             };
             done = self.execute(&scene, action).await;
-            self.memory.refusals.note(action, &done);
+            self.state.refusals.record(action, &done);
         }
         // These events describe the status, which is already written, so they are published even if the action
         // failed.
@@ -144,8 +144,8 @@ impl Worker {
         done?;
         self.publish(&object, decision.action_event.as_slice()).await;
         Ok(Next::After(match decision.requeue {
-            Requeue::Now => AT_ONCE,
-            Requeue::After(pause) => pause.max(AT_ONCE),
+            Requeue::Now => STEP_DELAY,
+            Requeue::After(pause) => pause.max(STEP_DELAY),
         }))
     }
 
@@ -157,20 +157,20 @@ impl Worker {
         written.map_err(api_error(what))
     }
 
-    fn count_ended(&self, before: &MonClusterStatus, after: &MonClusterStatus) {
+    fn record_finished_operations(&self, before: &MonClusterStatus, after: &MonClusterStatus) {
         for ended in after.history.iter().filter(|it| before.history.iter().all(|known| known.id != it.id)) {
-            self.tools.metrics.ended(&self.key, ended);
+            self.context.metrics.record_operation(&self.key, ended);
         }
     }
 
     /// Reports an invalid spec in the status, and changes nothing else.
-    async fn refuse(&self, object: MonCluster, Invalid(lines): &Invalid) -> Result<Next, Error> {
-        self.say_not_ready(object, "InvalidSpec", lines.join("; ")).await?;
-        Ok(Next::After(INVALID))
+    async fn reject_spec(&self, object: MonCluster, Invalid(lines): &Invalid) -> Result<Next, Error> {
+        self.set_not_ready(object, "InvalidSpec", lines.join("; ")).await?;
+        Ok(Next::After(INVALID_SPEC_RETRY_DELAY))
     }
 
     /// Sets the Ready condition to False with this reason. The rest of the status is kept.
-    async fn say_not_ready(&self, object: MonCluster, reason: &str, message: String) -> Result<(), Error> {
+    async fn set_not_ready(&self, object: MonCluster, reason: &str, message: String) -> Result<(), Error> {
         let before = object.status.clone().unwrap_or_default();
         let mut status = before.clone();
         let generation = object.metadata.generation.unwrap_or(0);
@@ -197,7 +197,7 @@ impl Worker {
 
 /// Substitutes the default spec, so that a cluster with an invalid spec can still be deleted. All data is then
 /// retained.
-fn without_spec(object: &MonCluster) -> Option<ValidatedCluster> {
+fn default_spec_for_deletion(object: &MonCluster) -> Option<ValidatedCluster> {
     object.metadata.deletion_timestamp.as_ref()?;
     let plain = MonCluster { spec: MonClusterSpec::default(), ..object.clone() };
     ValidatedCluster::try_from(&plain).ok()

@@ -24,17 +24,17 @@ struct Refused {
 }
 
 /// Retry interval of non-urgent actions.
-const ASKED_AGAIN: Duration = Duration::from_secs(15);
+const RETRY_INTERVAL: Duration = Duration::from_secs(15);
 /// Delay before a possibly transient rejection is reported.
-const LASTING: Duration = Duration::from_secs(10);
+const REPORT_DELAY: Duration = Duration::from_secs(10);
 /// A rejection expires if the action is not retried for this long. Actions that are still needed are retried at
 /// least every 30 s.
-const FORGOTTEN: Duration = Duration::from_secs(90);
+const EXPIRY: Duration = Duration::from_secs(90);
 
 impl Refusals {
     /// Records the result of an action.
-    pub(crate) fn note(&mut self, action: &Action, outcome: &Result<(), Error>) {
-        let key = about(action);
+    pub(crate) fn record(&mut self, action: &Action, outcome: &Result<(), Error>) {
+        let key = action_key(action);
         let now = Instant::now();
         match outcome {
             Ok(()) => drop(self.0.remove(&key)),
@@ -43,7 +43,7 @@ impl Refusals {
                 let since = self.0.get(&key).map_or(now, |known| known.since);
                 self.0.insert(
                     key,
-                    Refused { text, is_taken: matches!(error, Error::Taken(_)), is_final, since, last: now },
+                    Refused { text, is_taken: matches!(error, Error::NameTaken(_)), is_final, since, last: now },
                 );
             }
         }
@@ -51,13 +51,13 @@ impl Refusals {
 
     /// Returns whether the action was rejected recently, in which case other actions go first.
     pub(crate) fn is_recent(&self, action: &Action) -> bool {
-        self.0.get(&about(action)).is_some_and(|refused| refused.last.elapsed() < ASKED_AGAIN)
+        self.0.get(&action_key(action)).is_some_and(|refused| refused.last.elapsed() < RETRY_INTERVAL)
     }
 
     /// Returns the rejections to report.
-    pub(crate) fn standing(&mut self) -> impl Iterator<Item = Refusal> {
-        self.0.retain(|_, refused| refused.last.elapsed() < FORGOTTEN);
-        let counts = |refused: &&Refused| refused.is_final || refused.since.elapsed() >= LASTING;
+    pub(crate) fn reportable(&mut self) -> impl Iterator<Item = Refusal> {
+        self.0.retain(|_, refused| refused.last.elapsed() < EXPIRY);
+        let counts = |refused: &&Refused| refused.is_final || refused.since.elapsed() >= REPORT_DELAY;
         self.0
             .values()
             .filter(counts)
@@ -66,7 +66,7 @@ impl Refusals {
 }
 
 /// Returns a key that identifies an action and its object, without the version.
-fn about(action: &Action) -> String {
+fn action_key(action: &Action) -> String {
     let words = json!(action);
     let words = ["do", "kind", "member"].map(|field| words[field].as_str().unwrap_or_default());
     words.join(" ")
@@ -91,19 +91,19 @@ mod tests {
             fenced: false,
         };
         let mut refusals = Refusals::default();
-        let count = |refusals: &mut Refusals| refusals.standing().count();
-        refusals.note(&action("a"), &answer(403));
-        refusals.note(&action("b"), &answer(500));
-        refusals.note(&action("c"), &answer(409));
+        let count = |refusals: &mut Refusals| refusals.reportable().count();
+        refusals.record(&action("a"), &answer(403));
+        refusals.record(&action("b"), &answer(500));
+        refusals.record(&action("c"), &answer(409));
         assert_eq!(count(&mut refusals), 1, "a 500 may be transient, and a conflict is not a rejection");
         assert!(refusals.is_recent(&action("a")) && !refusals.is_recent(&action("c")));
-        tokio::time::advance(ASKED_AGAIN).await;
+        tokio::time::advance(RETRY_INTERVAL).await;
         assert!(!refusals.is_recent(&action("a")));
-        refusals.note(&action("b"), &answer(500));
+        refusals.record(&action("b"), &answer(500));
         assert_eq!(count(&mut refusals), 2);
-        refusals.note(&action("a"), &Ok(()));
+        refusals.record(&action("a"), &Ok(()));
         assert_eq!(count(&mut refusals), 1);
-        tokio::time::advance(FORGOTTEN).await;
+        tokio::time::advance(EXPIRY).await;
         assert_eq!(count(&mut refusals), 0);
     }
 }

@@ -12,27 +12,27 @@ use zeroize::Zeroizing;
 #[derive(Clone)]
 pub struct Certificates {
     /// CA certificates, newest first. The previous CA may still be in use.
-    pub authorities: String,
+    pub ca_bundle: String,
     /// Key of the newest CA.
-    pub authority_key: Zeroizing<String>,
+    pub ca_key: Zeroizing<String>,
     /// Time at which the CA must be renewed.
-    pub authority_until: Timestamp,
+    pub renew_ca_at: Timestamp,
     /// The monitors' certificate.
     pub certificate: String,
     pub key: Zeroizing<String>,
     /// Time at which the certificate must be renewed.
-    pub until: Timestamp,
+    pub renew_at: Timestamp,
 }
 
 #[derive(Debug, thiserror::Error)]
 #[error("cannot generate a certificate: {0}")]
-pub struct CannotCertify(#[from] rcgen::Error);
+pub struct CertificateError(#[from] rcgen::Error);
 
 /// Validity periods. The certificate and the CA are renewed after two thirds of theirs.
 const CERTIFICATE_DAYS: i64 = 365;
-const AUTHORITY_DAYS: i64 = 3650;
+const CA_DAYS: i64 = 3650;
 /// Backdating of certificates, to tolerate clock skew between nodes.
-const EARLIER: SignedDuration = SignedDuration::from_hours(1);
+const BACKDATE: SignedDuration = SignedDuration::from_hours(1);
 
 impl Certificates {
     /// Generates the certificates that are missing or due for renewal. Returns `None` if there are none.
@@ -43,29 +43,29 @@ impl Certificates {
         present: Option<&Self>,
         names: &[String],
         now: Timestamp,
-    ) -> Result<Option<Self>, CannotCertify> {
+    ) -> Result<Option<Self>, CertificateError> {
         match present {
-            Some(present) if now < present.until && now < present.authority_until => Ok(None),
-            Some(present) if now < present.authority_until => {
-                let key = KeyPair::from_pem(&present.authority_key)?;
+            Some(present) if now < present.renew_at && now < present.renew_ca_at => Ok(None),
+            Some(present) if now < present.renew_ca_at => {
+                let key = KeyPair::from_pem(&present.ca_key)?;
                 let (certificate, own_key) = issue(key, names, now)?;
-                let until = due(now, CERTIFICATE_DAYS);
-                Ok(Some(Self { certificate, key: own_key, until, ..present.clone() }))
+                let until = renewal_time(now, CERTIFICATE_DAYS);
+                Ok(Some(Self { certificate, key: own_key, renew_at: until, ..present.clone() }))
             }
             earlier => {
                 let key = KeyPair::generate()?;
                 let authority_key = Zeroizing::new(key.serialize_pem());
-                let authority = authority(now).self_signed(&key)?.pem();
+                let authority = ca_params(now).self_signed(&key)?.pem();
                 let (certificate, own_key) = issue(key, names, now)?;
                 // Monitors that have not reloaded yet still present a certificate of the previous CA.
-                let earlier = earlier.map(|it| first(&it.authorities)).unwrap_or_default();
+                let earlier = earlier.map(|it| first_certificate(&it.ca_bundle)).unwrap_or_default();
                 Ok(Some(Self {
-                    authorities: authority + earlier,
-                    authority_key,
-                    authority_until: due(now, AUTHORITY_DAYS),
+                    ca_bundle: authority + earlier,
+                    ca_key: authority_key,
+                    renew_ca_at: renewal_time(now, CA_DAYS),
                     certificate,
                     key: own_key,
-                    until: due(now, CERTIFICATE_DAYS),
+                    renew_at: renewal_time(now, CERTIFICATE_DAYS),
                 }))
             }
         }
@@ -74,7 +74,7 @@ impl Certificates {
 
 impl std::fmt::Debug for Certificates {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let Self { until, authority_until, .. } = self;
+        let Self { renew_at: until, renew_ca_at: authority_until, .. } = self;
         f.debug_struct("Certificates")
             .field("renew_at", until)
             .field("renew_ca_at", authority_until)
@@ -82,7 +82,7 @@ impl std::fmt::Debug for Certificates {
     }
 }
 
-fn due(now: Timestamp, days: i64) -> Timestamp {
+fn renewal_time(now: Timestamp, days: i64) -> Timestamp {
     later(now, SignedDuration::from_hours(days * 24 * 2 / 3))
 }
 
@@ -90,22 +90,22 @@ fn later(now: Timestamp, span: SignedDuration) -> Timestamp {
     now.checked_add(span).unwrap_or(Timestamp::MAX)
 }
 
-fn validity(params: &mut CertificateParams, now: Timestamp, days: i64) {
+fn set_validity(params: &mut CertificateParams, now: Timestamp, days: i64) {
     let date = |time: Timestamp| {
         let date = time.to_zoned(jiff::tz::TimeZone::UTC).date();
         // Month and day fit in a u8.
         rcgen::date_time_ymd(i32::from(date.year()), date.month() as u8, date.day() as u8)
     };
-    params.not_before = date(later(now, -EARLIER));
+    params.not_before = date(later(now, -BACKDATE));
     params.not_after = date(later(now, SignedDuration::from_hours((days + 1) * 24)));
 }
 
-fn authority(now: Timestamp) -> CertificateParams {
+fn ca_params(now: Timestamp) -> CertificateParams {
     let mut params = CertificateParams::default();
     params.distinguished_name.push(DnType::CommonName, "moncluster monitors");
     params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
     params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
-    validity(&mut params, now, AUTHORITY_DAYS);
+    set_validity(&mut params, now, CA_DAYS);
     params
 }
 
@@ -113,21 +113,21 @@ fn issue(
     key: KeyPair,
     names: &[String],
     now: Timestamp,
-) -> Result<(String, Zeroizing<String>), CannotCertify> {
-    let issuer = Issuer::new(authority(now), key);
+) -> Result<(String, Zeroizing<String>), CertificateError> {
+    let issuer = Issuer::new(ca_params(now), key);
     let mut params = CertificateParams::new(names.to_vec())?;
     params.distinguished_name.push(DnType::CommonName, "moncluster monitor");
     params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth];
     params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
     params.use_authority_key_identifier_extension = true;
-    validity(&mut params, now, CERTIFICATE_DAYS);
+    set_validity(&mut params, now, CERTIFICATE_DAYS);
     let own = KeyPair::generate()?;
     let certificate = params.signed_by(&own, &issuer)?;
     Ok((certificate.pem(), Zeroizing::new(own.serialize_pem())))
 }
 
 /// Returns the first certificate of a PEM bundle.
-fn first(pem: &str) -> &str {
+fn first_certificate(pem: &str) -> &str {
     const END: &str = "-----END CERTIFICATE-----\n";
     pem.find(END).map_or("", |at| &pem[..at + END.len()])
 }
@@ -146,11 +146,11 @@ mod tests {
         assert!(Certificates::renew(Some(&made), &names, half_a_year).unwrap().is_none());
         let nine_months = later(start, SignedDuration::from_hours(24 * 275));
         let second = Certificates::renew(Some(&made), &names, nine_months).unwrap().unwrap();
-        assert_eq!(second.authorities, made.authorities);
-        assert!(second.certificate != made.certificate && second.until > made.until);
+        assert_eq!(second.ca_bundle, made.ca_bundle);
+        assert!(second.certificate != made.certificate && second.renew_at > made.renew_at);
         let years = later(start, SignedDuration::from_hours(24 * 365 * 8));
         let third = Certificates::renew(Some(&second), &names, years).unwrap().unwrap();
-        assert!(third.authorities.ends_with(&made.authorities) && third.authorities != made.authorities);
+        assert!(third.ca_bundle.ends_with(&made.ca_bundle) && third.ca_bundle != made.ca_bundle);
         assert!(!format!("{third:?}").contains("PRIVATE"));
     }
 }

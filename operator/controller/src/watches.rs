@@ -62,18 +62,18 @@ struct State {
 }
 
 /// Maximum backoff before a failed watch is retried.
-const RETRY_MAX: Duration = Duration::from_secs(4);
+const BACKOFF_MAX: Duration = Duration::from_secs(4);
 /// A watch counts as healthy after this long without an error.
-const RECOVERED: Duration = Duration::from_secs(10);
+const HEALTHY_AFTER: Duration = Duration::from_secs(10);
 
 impl Watches {
     /// Runs all watches. An empty `namespaces` means all namespaces.
-    pub fn follow(&self, client: &Client, namespaces: &[String]) -> impl Future<Output = ()> + Send + use<> {
+    pub fn run(&self, client: &Client, namespaces: &[String]) -> impl Future<Output = ()> + Send + use<> {
         let mut all: FuturesUnordered<BoxFuture<'static, ()>> = FuturesUnordered::new();
         let mut number = 0;
         let mut next = || {
             number += 1;
-            self.health.expect(number);
+            self.health.register(number);
             number
         };
         let labelled = watcher::Config::default().labels(label::CLUSTER);
@@ -81,24 +81,24 @@ impl Watches {
             if namespaces.is_empty() { vec![None] } else { namespaces.iter().map(Some).collect() };
         for scope in scopes.iter().copied() {
             let anything = watcher::Config::default();
-            all.push(self.one(next(), api(client, scope), anything, &self.clusters));
-            all.push(self.one(next(), api(client, scope), labelled.clone(), &self.stateful_sets));
-            all.push(self.one(next(), api(client, scope), labelled.clone(), &self.pods));
-            all.push(self.one(next(), api(client, scope), labelled.clone(), &self.claims));
-            all.push(self.one(next(), api(client, scope), labelled.clone(), &self.services));
-            all.push(self.one(next(), api(client, scope), labelled.clone(), &self.config_maps));
-            all.push(self.one(next(), api(client, scope), labelled.clone(), &self.budgets));
-            all.push(self.one(next(), api(client, scope), labelled.clone(), &self.policies));
+            all.push(self.watch(next(), api(client, scope), anything, &self.clusters));
+            all.push(self.watch(next(), api(client, scope), labelled.clone(), &self.stateful_sets));
+            all.push(self.watch(next(), api(client, scope), labelled.clone(), &self.pods));
+            all.push(self.watch(next(), api(client, scope), labelled.clone(), &self.claims));
+            all.push(self.watch(next(), api(client, scope), labelled.clone(), &self.services));
+            all.push(self.watch(next(), api(client, scope), labelled.clone(), &self.config_maps));
+            all.push(self.watch(next(), api(client, scope), labelled.clone(), &self.budgets));
+            all.push(self.watch(next(), api(client, scope), labelled.clone(), &self.policies));
         }
         let nodes = Api::all(client.clone());
         let anything = watcher::Config::default;
-        all.push(self.one_with(next(), nodes, anything(), &self.nodes, node::has_news, node::slim));
+        all.push(self.watch_filtered(next(), nodes, anything(), &self.nodes, node::has_relevant_change, node::strip_node));
         let volumes = Api::all(client.clone());
-        all.push(self.one_with(next(), volumes, anything(), &self.volumes, |_, _| true, node::slim_volume));
+        all.push(self.watch_filtered(next(), volumes, anything(), &self.volumes, |_, _| true, node::strip_volume));
         // An older chart does not install this CRD. Everything else works without it, so startup does not wait for
         // this watch.
         for (count, scope) in scopes.into_iter().enumerate() {
-            all.push(self.one(usize::MAX - count, api(client, scope), anything(), &self.recoveries));
+            all.push(self.watch(usize::MAX - count, api(client, scope), anything(), &self.recoveries));
         }
         async move { while all.next().await.is_some() {} }
     }
@@ -108,16 +108,16 @@ impl Watches {
     }
 
     /// Returns how long the longest-failing watch has been failing, or `None` until all initial lists are complete.
-    pub fn behind(&self) -> Option<Duration> {
-        self.health.behind()
+    pub fn lag(&self) -> Option<Duration> {
+        self.health.lag()
     }
 
     /// Returns the errors of the failing watches.
-    pub fn complaints(&self) -> Vec<String> {
-        self.health.complaints()
+    pub fn errors(&self) -> Vec<String> {
+        self.health.errors()
     }
 
-    fn one<K>(
+    fn watch<K>(
         &self,
         number: usize,
         api: Api<K>,
@@ -127,11 +127,11 @@ impl Watches {
     where
         K: Resource<DynamicType = ()> + Clone + DeserializeOwned + Debug + Send + Sync + 'static,
     {
-        self.one_with(number, api, config, cache, |_, _| true, |_| {})
+        self.watch_filtered(number, api, config, cache, |_, _| true, |_| {})
     }
 
     /// Runs one watch. Only a change for which `is_relevant` holds wakes a worker; `strip` removes unused fields.
-    fn one_with<K>(
+    fn watch_filtered<K>(
         &self,
         number: usize,
         api: Api<K>,
@@ -145,11 +145,11 @@ impl Watches {
     {
         let (cache, wakers, health) = (cache.clone(), self.wakers.clone(), self.health.clone());
         Box::pin(async move {
-            let mut events = watcher(api, config).backoff(Retry::default()).boxed();
+            let mut events = watcher(api, config).backoff(WatchBackoff::default()).boxed();
             while let Some(event) = events.next().await {
                 match event {
                     Ok(mut event) => {
-                        health.works(number, matches!(event, watcher::Event::InitDone));
+                        health.record_success(number, matches!(event, watcher::Event::InitDone));
                         let gone = matches!(event, watcher::Event::Delete(_));
                         if let Some(object) = object_of(&mut event) {
                             object.meta_mut().managed_fields = None;
@@ -159,11 +159,11 @@ impl Watches {
                                 wakers.wake_for(object.meta());
                             }
                         }
-                        cache.take(number, event);
+                        cache.handle_event(number, event);
                     }
                     Err(error) => {
                         tracing::debug!(kind = %K::kind(&()), %error, "watch interrupted");
-                        health.fails(number, format!("cannot watch {}: {error}", K::plural(&())));
+                        health.record_failure(number, format!("cannot watch {}: {error}", K::plural(&())));
                     }
                 }
             }
@@ -192,7 +192,7 @@ fn object_of<K>(event: &mut watcher::Event<K>) -> Option<&mut K> {
 
 impl Wakers {
     /// Returns the signal that wakes a cluster's worker.
-    pub fn of(&self, key: &Key) -> Arc<Notify> {
+    pub fn for_cluster(&self, key: &Key) -> Arc<Notify> {
         self.lock().entry(key.clone()).or_default().clone()
     }
 
@@ -236,18 +236,18 @@ impl Wakers {
 }
 
 impl Health {
-    fn expect(&self, number: usize) {
+    fn register(&self, number: usize) {
         self.lock().insert(number, State { listed: false, failing: None });
     }
 
-    fn works(&self, number: usize, listed: bool) {
+    fn record_success(&self, number: usize, listed: bool) {
         if let Some(state) = self.lock().get_mut(&number) {
             state.listed |= listed;
             state.failing = None;
         }
     }
 
-    fn fails(&self, number: usize, why: String) {
+    fn record_failure(&self, number: usize, why: String) {
         let now = Instant::now();
         if let Some(state) = self.lock().get_mut(&number) {
             let since = state.failing.as_ref().map_or(now, |(since, ..)| *since);
@@ -255,7 +255,7 @@ impl Health {
         }
     }
 
-    fn behind(&self) -> Option<Duration> {
+    fn lag(&self) -> Option<Duration> {
         let states = self.lock();
         if states.values().any(|state| !state.listed) {
             return None;
@@ -264,7 +264,7 @@ impl Health {
         Some(failing.map(|since| since.elapsed()).max().unwrap_or_default())
     }
 
-    fn complaints(&self) -> Vec<String> {
+    fn errors(&self) -> Vec<String> {
         let states = self.lock();
         let failing = states.values().filter(|state| state.failing_since().is_some() || !state.listed);
         failing.filter_map(|state| state.failing.as_ref().map(|(.., why)| why.clone())).collect()
@@ -278,27 +278,27 @@ impl Health {
 impl State {
     fn failing_since(&self) -> Option<Instant> {
         let (since, last, _) = self.failing.as_ref()?;
-        (last.elapsed() < RECOVERED).then_some(*since)
+        (last.elapsed() < HEALTHY_AFTER).then_some(*since)
     }
 }
 
 /// Exponential backoff, starting at 500 ms.
 #[derive(Debug, Default)]
-struct Retry {
+struct WatchBackoff {
     failures: u32,
 }
 
-impl Iterator for Retry {
+impl Iterator for WatchBackoff {
     type Item = Duration;
 
     fn next(&mut self) -> Option<Duration> {
         let delay = Duration::from_millis(500) * 2u32.pow(self.failures.min(3));
         self.failures += 1;
-        Some(delay.min(RETRY_MAX))
+        Some(delay.min(BACKOFF_MAX))
     }
 }
 
-impl Backoff for Retry {
+impl Backoff for WatchBackoff {
     fn reset(&mut self) {
         self.failures = 0;
     }

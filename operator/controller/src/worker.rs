@@ -17,14 +17,14 @@ use crate::error::{Error, api_error};
 use crate::metrics::Metrics;
 use crate::monitors::Monitors;
 use crate::object_cache::Key;
-use crate::observe::{AdminKey, Podless};
+use crate::observe::{AdminKey, MissingPod};
 use crate::refusals::Refusals;
 use crate::watches::Watches;
 use crate::write::Applied;
 
 /// Dependencies shared by all workers.
 #[derive(Clone)]
-pub struct Tools {
+pub struct WorkerContext {
     /// Client for the API server.
     pub client: Client,
     pub monitors: Arc<dyn Monitors>,
@@ -38,14 +38,14 @@ pub struct Tools {
 }
 
 pub struct Worker {
-    pub(crate) tools: Tools,
+    pub(crate) context: WorkerContext,
     pub(crate) key: Key,
-    pub(crate) memory: Memory,
+    pub(crate) state: WorkerState,
 }
 
 /// State cached between reconciles.
 #[derive(Default)]
-pub(crate) struct Memory {
+pub(crate) struct WorkerState {
     /// Secrets by name, with the time they were read. Secrets are not watched, because a watch would have to
     /// include all of them.
     pub(crate) secrets: BTreeMap<String, (Instant, Option<Secret>)>,
@@ -53,17 +53,17 @@ pub(crate) struct Memory {
     pub(crate) probes: BTreeMap<MemberName, (Probe, Option<Instant>)>,
     pub(crate) committed: Option<Committed>,
     /// Members whose address the API server rejected, and when.
-    pub(crate) refused: BTreeMap<MemberName, Instant>,
+    pub(crate) rejected_addresses: BTreeMap<MemberName, Instant>,
     /// Members whose PVC name is taken by a foreign PVC.
     pub(crate) claims_taken: BTreeSet<MemberName>,
     /// Revisions of members' pods, with the input that they were computed from.
-    pub(crate) revisions: BTreeMap<MemberName, (RevisionOf, String)>,
+    pub(crate) revisions: BTreeMap<MemberName, (RevisionInputs, String)>,
     /// The generation of the spec in the last reconcile, whether `lastGood` was in effect instead, and the release
     /// of the pods.
     pub(crate) settings: Option<(i64, bool, Option<CephRelease>)>,
     pub(crate) admin_key: AdminKey,
     /// Published events, with their time.
-    pub(crate) told: BTreeMap<String, Instant>,
+    pub(crate) published_events: BTreeMap<String, Instant>,
     /// Storage classes with the time they were read; `None` if a class does not exist.
     pub(crate) classes: BTreeMap<String, (Instant, Option<StorageClass>)>,
     /// Results of server-side applies.
@@ -71,18 +71,18 @@ pub(crate) struct Memory {
     /// Actions that the API server rejected.
     pub(crate) refusals: Refusals,
     /// Members whose pod is not created.
-    pub(crate) podless: BTreeMap<MemberName, Podless>,
+    pub(crate) missing_pods: BTreeMap<MemberName, MissingPod>,
 }
 
 /// Generation of the spec, image, fsid, address and msgr1: everything that a revision depends on.
-pub(crate) type RevisionOf = (i64, String, String, String, bool);
+pub(crate) type RevisionInputs = (i64, String, String, String, bool);
 
 /// Cache lifetime of a Secret.
-const SECRET_KEPT: Duration = Duration::from_secs(30);
+const SECRET_CACHE_TTL: Duration = Duration::from_secs(30);
 
 impl Worker {
-    pub fn new(tools: Tools, key: Key) -> Self {
-        Self { tools, key, memory: Memory::default() }
+    pub fn new(tools: WorkerContext, key: Key) -> Self {
+        Self { context: tools, key, state: WorkerState::default() }
     }
 
     pub(crate) fn namespace(&self) -> &str {
@@ -102,19 +102,19 @@ impl Worker {
     where
         K: Resource<DynamicType = (), Scope = k8s_openapi::NamespaceResourceScope>,
     {
-        Api::namespaced(self.tools.client.clone(), self.namespace())
+        Api::namespaced(self.context.client.clone(), self.namespace())
     }
 
     /// Returns a Secret of this cluster, cached for up to 30 s. A foreign Secret counts as missing.
     pub(crate) async fn own_secret(&mut self, name: &str) -> Result<Option<Secret>, Error> {
         let secret = self.secret(name).await?;
-        Ok(secret.filter(|secret| self.is_ours(&secret.metadata)))
+        Ok(secret.filter(|secret| self.owns(&secret.metadata)))
     }
 
     /// Returns a Secret, cached for up to 30 s.
     pub(crate) async fn secret(&mut self, name: &str) -> Result<Option<Secret>, Error> {
-        if let Some((at, secret)) = self.memory.secrets.get(name)
-            && at.elapsed() < SECRET_KEPT
+        if let Some((at, secret)) = self.state.secrets.get(name)
+            && at.elapsed() < SECRET_CACHE_TTL
         {
             return Ok(secret.clone());
         }
@@ -125,14 +125,14 @@ impl Worker {
             .map_err(api_error(format!("cannot read Secret {name}")))?;
         // A missing Secret may be created at any moment, so its absence is not cached.
         if secret.is_some() {
-            self.memory.secrets.insert(name.to_owned(), (Instant::now(), secret.clone()));
+            self.state.secrets.insert(name.to_owned(), (Instant::now(), secret.clone()));
         }
         Ok(secret)
     }
 
     /// Returns the known voters and their addresses.
     pub(crate) fn voters(&self, status: &MonClusterStatus) -> BTreeMap<MemberName, String> {
-        match &self.memory.committed {
+        match &self.state.committed {
             Some(map) => map.voters.iter().map(|voter| (voter.name.clone(), voter.address.clone())).collect(),
             None => status
                 .members
@@ -145,7 +145,7 @@ impl Worker {
 
     /// Returns the monitors with a msgr1 address, according to the monmap or, for those not in it, the status.
     pub(crate) fn msgr1_members(&self, status: &MonClusterStatus) -> BTreeSet<MemberName> {
-        let listed = self.memory.committed.iter().flat_map(|map| map.voters.iter().chain(&map.learners));
+        let listed = self.state.committed.iter().flat_map(|map| map.voters.iter().chain(&map.learners));
         let mut all: BTreeMap<_, _> = status.members.iter().map(|it| (&it.name, it.msgr1)).collect();
         all.extend(listed.map(|it| (&it.name, it.msgr1)));
         all.into_iter().filter(|(_, msgr1)| *msgr1).map(|(name, _)| name.clone()).collect()

@@ -21,11 +21,11 @@ use crate::worker::Worker;
 
 /// A resourceVersion that no object has. A server-side apply with it either creates the object or fails. Unlike a
 /// plain create, it sets field ownership like any other apply.
-const OF_NOTHING: &str = "1";
+const CREATE_ONLY_VERSION: &str = "1";
 
 impl Worker {
     /// Returns whether an object belongs to this cluster, according to its label.
-    pub(crate) fn is_ours(&self, meta: &ObjectMeta) -> bool {
+    pub(crate) fn owns(&self, meta: &ObjectMeta) -> bool {
         meta.namespace.as_deref() == Some(self.namespace()) && build::owned_by_cluster(meta, self.name())
     }
 
@@ -38,25 +38,25 @@ impl Worker {
         let name = name_of(wanted);
         let present = match cache.get(self.namespace(), name) {
             Some(known) => {
-                let live = self.live::<K>(name).await?;
+                let live = self.get_live::<K>(name).await?;
                 if live.is_none() {
-                    cache.forget(&known.uid().unwrap_or_default());
+                    cache.record_deletion(&known.uid().unwrap_or_default());
                 }
                 live
             }
             None => None,
         };
         let made = self.put(wanted, present).await?;
-        self.memory.applied.note(wanted, made.meta());
-        cache.wrote(made);
+        self.state.applied.record(wanted, made.meta());
+        cache.record_write(made);
         Ok(())
     }
 
     /// Creates or updates a Secret.
     pub(crate) async fn put_secret(&mut self, wanted: &Value, present: Option<Secret>) -> Result<(), Error> {
         let made = self.put(wanted, present).await?;
-        self.memory.applied.note(wanted, made.meta());
-        self.memory.secrets.insert(name_of(wanted).to_owned(), (Instant::now(), Some(made)));
+        self.state.applied.record(wanted, made.meta());
+        self.state.secrets.insert(name_of(wanted).to_owned(), (Instant::now(), Some(made)));
         Ok(())
     }
 
@@ -65,29 +65,29 @@ impl Worker {
         let what = || format!("cannot apply {} {name}", K::kind(&()));
         let present = match present {
             Some(present) => present,
-            None => match self.send(wanted, OF_NOTHING).await {
+            None => match self.server_side_apply(wanted, CREATE_ONLY_VERSION).await {
                 Err(error) if is_status(&error, 409) => {
-                    self.live(name).await?.ok_or_else(|| Error::Stale(what()))?
+                    self.get_live(name).await?.ok_or_else(|| Error::Stale(what()))?
                 }
                 made => return made.map_err(api_error(what())),
             },
         };
-        if !self.is_ours(present.meta()) {
-            return Err(Error::Taken(format!("{} {name}", K::kind(&()))));
+        if !self.owns(present.meta()) {
+            return Err(Error::NameTaken(format!("{} {name}", K::kind(&()))));
         }
         let version = present.resource_version().unwrap_or_default();
-        let made: K = self.send(wanted, &version).await.map_err(api_error(what()))?;
+        let made: K = self.server_side_apply(wanted, &version).await.map_err(api_error(what()))?;
         if !build::can_be_pruned(made.meta(), self.name()) {
             return Ok(made);
         }
         // Omitting the label from the apply does not remove it if another field manager owns it.
         let params = PatchParams::default();
-        let change = Patch::Merge(build::not_to_be_pruned());
+        let change = Patch::Merge(build::no_prune_patch());
         self.api::<K>().patch(name, &params, &change).await.map_err(api_error(what()))
     }
 
     /// Sends a server-side apply with this operator's field manager.
-    async fn send<K: Object>(&self, wanted: &Value, version: &str) -> Result<K, kube::Error> {
+    async fn server_side_apply<K: Object>(&self, wanted: &Value, version: &str) -> Result<K, kube::Error> {
         let mut wanted = wanted.clone();
         wanted["metadata"]["resourceVersion"] = version.into();
         let params = PatchParams::apply(label::FIELD_OWNER).force();
@@ -105,16 +105,16 @@ impl Worker {
         let object: K = serde_json::from_value(wanted.clone()).map_err(|_| Error::Unknown(what.clone()))?;
         match self.api::<K>().create(&PostParams::default(), &object).await {
             Ok(made) => {
-                cache.wrote(made);
+                cache.record_write(made);
                 Ok(())
             }
-            Err(error) if is_status(&error, 409) => match self.live::<K>(name).await? {
-                Some(live) if !self.is_ours(live.meta()) => {
-                    Err(Error::Taken(format!("{} {name}", K::kind(&()))))
+            Err(error) if is_status(&error, 409) => match self.get_live::<K>(name).await? {
+                Some(live) if !self.owns(live.meta()) => {
+                    Err(Error::NameTaken(format!("{} {name}", K::kind(&()))))
                 }
                 // An earlier request may have created the object, and its response was lost.
                 live => {
-                    live.into_iter().for_each(|live| cache.wrote(live));
+                    live.into_iter().for_each(|live| cache.record_write(live));
                     Err(api_error(what)(error))
                 }
             },
@@ -130,11 +130,11 @@ impl Worker {
             serde_json::from_value(wanted.clone()).map_err(|_| Error::Unknown(what.clone()))?;
         match self.api::<Secret>().create(&PostParams::default(), &secret).await {
             Ok(made) => {
-                self.memory.secrets.insert(name, (Instant::now(), Some(made)));
+                self.state.secrets.insert(name, (Instant::now(), Some(made)));
                 Ok(())
             }
             Err(error) if is_status(&error, 409) => {
-                self.memory.secrets.remove(&name);
+                self.state.secrets.remove(&name);
                 Ok(())
             }
             Err(error) => Err(api_error(what)(error)),
@@ -142,10 +142,10 @@ impl Worker {
     }
 
     pub(crate) async fn live_secret(&self, name: &str) -> Result<Option<Secret>, Error> {
-        self.live(name).await
+        self.get_live(name).await
     }
 
-    async fn live<K: Object>(&self, name: &str) -> Result<Option<K>, Error> {
+    async fn get_live<K: Object>(&self, name: &str) -> Result<Option<K>, Error> {
         let api: Api<K> = self.api();
         api.get_opt(name).await.map_err(api_error(format!("cannot read {} {name}", K::kind(&()))))
     }
@@ -157,7 +157,7 @@ impl Worker {
 pub(crate) struct Applied(BTreeMap<String, (u64, Option<String>)>);
 
 impl Applied {
-    fn note(&mut self, wanted: &Value, made: &ObjectMeta) {
+    fn record(&mut self, wanted: &Value, made: &ObjectMeta) {
         self.0.insert(key_of(wanted), (digest(wanted), made.resource_version.clone()));
     }
 

@@ -58,7 +58,7 @@ const SEEDS: u64 = 25;
 const RUNS_MIN: usize = 5000;
 
 /// Approximate time budget of the whole test.
-const TIME: Duration = Duration::from_secs(165);
+const TIME_BUDGET: Duration = Duration::from_secs(165);
 
 fn scenario(name: &str) {
     let scenario = SCENARIOS
@@ -79,33 +79,33 @@ fn scenario(name: &str) {
         return repeat(scenario, &one);
     }
     let start = start(scenario.from);
-    let plain = Run::recorded(scenario).go(&start);
+    let plain = Run::recorded(scenario).execute(&start);
     plain.check("undisturbed");
     let mut runs = 1;
     let mut longest = plain.took;
     // The cluster does not change between two calls, so a crash after one call equals a crash before the next. One
     // extra run covers the crash after the last call.
-    for call in (0..=plain.calls).filter(|call| has_turn(*call)) {
+    for call in (0..=plain.calls).filter(|call| is_selected(*call)) {
         // A machine that is too slow for all runs does every tenth; see `count`.
-        if is_late() && call % 10 != 0 {
+        if is_over_budget() && call % 10 != 0 {
             continue;
         }
-        let outcome = Run::die(scenario, call, &start, &plain);
+        let outcome = Run::run_with_crash_at(scenario, call, &start, &plain);
         outcome.check(&format!("calls:{call}"));
         longest = longest.max(outcome.took);
         runs += 1;
     }
-    for seed in (0..SEEDS).filter(|seed| has_turn(*seed)) {
-        if is_late() && seed % 10 != 0 {
+    for seed in (0..SEEDS).filter(|seed| is_selected(*seed)) {
+        if is_over_budget() && seed % 10 != 0 {
             continue;
         }
-        let outcome = Run::disturbed(scenario, seed, plain.calls).go(&start);
+        let outcome = Run::with_faults(scenario, seed, plain.calls).execute(&start);
         outcome.check(&format!("seed:{seed}"));
         longest = longest.max(outcome.took);
         runs += 1;
     }
-    let cut = if is_late() { "; cut short, as the time for all scenarios was over" } else { "" };
-    count(runs);
+    let cut = if is_over_budget() { "; cut short, as the time for all scenarios was over" } else { "" };
+    count_runs(runs);
     println!(
         "{name}: {runs} runs, {} calls each{cut}; {:?} undisturbed, {longest:?} at most",
         plain.calls, plain.took
@@ -118,17 +118,17 @@ fn a_member_without_its_node_is_replaced_in_time() {
     for scenario in INTERRUPTED {
         let start = start(scenario.from);
         let healed = Scenario { done: scenario::is_healed, ..*scenario };
-        let outcome = Run::undisturbed(&healed).go(&start);
+        let outcome = Run::without_faults(&healed).execute(&start);
         outcome.check("undisturbed");
         assert!(outcome.took <= Duration::from_secs(45), "{}: {:?}", scenario.name, outcome.took);
         // The interrupted operation must also be resumed.
-        Run::undisturbed(scenario).go(&start).check("undisturbed");
+        Run::without_faults(scenario).execute(&start).check("undisturbed");
     }
 }
 
 /// Counts runs; the last scenario checks the total. Too few are allowed only if the time budget ran out, and the
 /// gate then lists the test as skipped.
-fn count(runs: usize) {
+fn count_runs(runs: usize) {
     static MADE: Mutex<(usize, usize)> = Mutex::new((0, 0));
     let (scenarios, total) = {
         let mut made = MADE.lock().unwrap();
@@ -139,12 +139,12 @@ fn count(runs: usize) {
     if scenarios < SCENARIOS.len() || total >= wanted {
         return;
     }
-    assert!(is_late(), "{total} runs, and {wanted} are wanted: raise SEEDS");
+    assert!(is_over_budget(), "{total} runs, and {wanted} are wanted: raise SEEDS");
     // Bypasses the test harness, which captures the output of passing tests and may be in the middle of a line.
     let text = format!(
         "\ntest crash_points ... skipped: {} of {wanted} runs, as {} s were over\n",
         wanted - total,
-        TIME.as_secs()
+        TIME_BUDGET.as_secs()
     );
     std::io::stdout().lock().write_all(text.as_bytes()).unwrap();
 }
@@ -154,24 +154,24 @@ fn third() -> Option<u64> {
     std::env::var("CRASH_THIRD").ok().map(|third| third.parse().unwrap())
 }
 
-fn has_turn(run: u64) -> bool {
+fn is_selected(run: u64) -> bool {
     third().is_none_or(|third| run % 3 == third)
 }
 
 /// Returns whether the time budget for all scenarios is used up.
-fn is_late() -> bool {
+fn is_over_budget() -> bool {
     static BEGAN: OnceLock<Instant> = OnceLock::new();
-    BEGAN.get_or_init(Instant::now).elapsed() > TIME
+    BEGAN.get_or_init(Instant::now).elapsed() > TIME_BUDGET
 }
 
 fn repeat(scenario: &Scenario, one: &str) {
     let start = start(scenario.from);
-    let plain = Run::recorded(scenario).go(&start);
+    let plain = Run::recorded(scenario).execute(&start);
     let parts: Vec<&str> = one.split(':').collect();
     let outcome = match parts.as_slice() {
         ["undisturbed"] => plain,
-        ["calls", call] => Run::die(scenario, call.parse().unwrap(), &start, &plain),
-        ["seed", seed] => Run::disturbed(scenario, seed.parse().unwrap(), plain.calls).go(&start),
+        ["calls", call] => Run::run_with_crash_at(scenario, call.parse().unwrap(), &start, &plain),
+        ["seed", seed] => Run::with_faults(scenario, seed.parse().unwrap(), plain.calls).execute(&start),
         _ => panic!("CRASH_RUN is undisturbed, calls:N or seed:N"),
     };
     for line in &outcome.log {
@@ -197,9 +197,9 @@ const RARELY_USED: [(&str, &str); 8] = [
 #[test]
 fn chart_role_has_no_unused_permission() {
     let used =
-        SCENARIOS.iter().flat_map(|scenario| Run::undisturbed(scenario).go(&start(scenario.from)).rights);
+        SCENARIOS.iter().flat_map(|scenario| Run::without_faults(scenario).execute(&start(scenario.from)).rights);
     let used: BTreeSet<_> = used.collect();
-    let idle = role::of_the_chart().difference(&used).map(ToString::to_string).collect::<BTreeSet<_>>();
+    let idle = role::chart_permissions().difference(&used).map(ToString::to_string).collect::<BTreeSet<_>>();
     let known: BTreeSet<_> = RARELY_USED.iter().map(|(right, _)| (*right).to_owned()).collect();
     let idle: Vec<_> = idle.difference(&known).collect();
     assert!(
@@ -211,68 +211,68 @@ fn chart_role_has_no_unused_permission() {
 #[test]
 fn documented_scenarios_work() {
     for scenario in DOCUMENTED {
-        Run::undisturbed(scenario).go(&start(scenario.from)).check("undisturbed");
+        Run::without_faults(scenario).execute(&start(scenario.from)).check("undisturbed");
     }
 }
 
 #[test]
 fn foreign_objects_are_tolerated_and_untouched() {
-    bears(NEIGHBOURS);
+    run_with_and_without_faults(NEIGHBOURS);
 }
 
 #[test]
 fn members_are_exposed_externally() {
-    bears(EXPOSED);
+    run_with_and_without_faults(EXPOSED);
 }
 
 #[test]
 fn typos_that_stop_a_pod_are_rolled_back() {
-    bears(ROLLED_BACK);
+    run_with_and_without_faults(ROLLED_BACK);
 }
 
 #[test]
 fn typos_in_storage_and_placement_stop_no_pod() {
-    bears(HARMLESS);
+    run_with_and_without_faults(HARMLESS);
 }
 
 #[test]
 fn changes_keep_redundancy() {
-    bears(CHANGES);
+    run_with_and_without_faults(CHANGES);
 }
 
 #[test]
 fn a_revert_does_not_wait_for_the_stall_timeout() {
     let scenario = CHANGES.iter().find(|it| it.name == "a_bad_image_is_reverted_at_once").unwrap();
-    let outcome = Run::undisturbed(scenario).go(&start(scenario.from));
+    let outcome = Run::without_faults(scenario).execute(&start(scenario.from));
     outcome.check("undisturbed");
     assert!(outcome.took <= Duration::from_secs(20), "{:?}", outcome.took);
 }
 
 #[test]
 fn clusters_hibernate_and_wake() {
-    bears(HIBERNATION);
+    run_with_and_without_faults(HIBERNATION);
 }
 
 #[test]
 fn msgr1_release_and_keys_change() {
-    bears(PROTOCOLS);
+    run_with_and_without_faults(PROTOCOLS);
 }
 
 #[test]
 fn external_voters_are_kept() {
-    bears(EXTERNAL);
+    run_with_and_without_faults(EXTERNAL);
 }
 
 /// Runs each scenario without faults, and then with all kinds of faults.
-fn bears(scenarios: &[Scenario]) {
+fn run_with_and_without_faults(scenarios: &[Scenario]) {
     for scenario in scenarios {
         // An assertion inside a scenario does not print the scenario's name.
         println!("{}", scenario.name);
         let start = start(scenario.from);
-        let plain = Run::undisturbed(scenario).go(&start);
+        let plain = Run::without_faults(scenario).execute(&start);
         plain.check("undisturbed");
         for seed in 0..3 {
-            Run::disturbed(scenario, seed, plain.calls).go(&start).check(&format!("seed:{seed}"));
+            Run::with_faults(scenario, seed, plain.calls).execute(&start).check(&format!("seed:{seed}"));
         }
     }
 }

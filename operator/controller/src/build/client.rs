@@ -3,14 +3,14 @@
 use moncluster_api::{addrvec, msgr1_address};
 use serde_json::{Value, json};
 
-use super::{Scene, labels, member};
+use super::{BuildContext, labels, member};
 
 /// Builds the Service that selects the members in quorum.
-pub fn client_service(scene: &Scene<'_>) -> Value {
+pub fn client_service(scene: &BuildContext<'_>) -> Value {
     json!({
         "apiVersion": "v1",
         "kind": "Service",
-        "metadata": labels::head(scene, &scene.cluster.names().client_service(), None, true),
+        "metadata": labels::metadata(scene, &scene.cluster.names().client_service(), None, true),
         "spec": {
             "type": "ClusterIP",
             "clusterIP": "None",
@@ -23,7 +23,7 @@ pub fn client_service(scene: &Scene<'_>) -> Value {
 /// Builds the ConfigMap for clients, or returns `None` until there is a voter. Consumers of Rook's
 /// `rook-ceph-mon-endpoints` read `data`, `maxMonId`, `mapping` and `csi-cluster-config-json`; ceph-csi reads
 /// `config.json`.
-pub fn client_config(scene: &Scene<'_>) -> Option<Value> {
+pub fn client_config(scene: &BuildContext<'_>) -> Option<Value> {
     let fsid = scene.fsid.filter(|_| !scene.voters.is_empty())?;
     let msgr1 = scene.object.status.as_ref().is_some_and(|status| status.endpoints.msgr1);
     let hosts =
@@ -52,7 +52,7 @@ pub fn client_config(scene: &Scene<'_>) -> Option<Value> {
     Some(json!({
         "apiVersion": "v1",
         "kind": "ConfigMap",
-        "metadata": labels::head(scene, &scene.cluster.names().client_config(), None, true),
+        "metadata": labels::metadata(scene, &scene.cluster.names().client_config(), None, true),
         "data": {
             "fsid": fsid,
             "mon_host": mon_host,

@@ -6,20 +6,20 @@ use moncluster_api::{LogLevel, MemberName, addrvec};
 use moncluster_plan::Role;
 use serde_json::{Value, json};
 
-use super::pod::{RUN, SECRETS, STATE};
-use super::{Scene, labels};
+use super::pod::{RUN_DIR, SECRETS_DIR, STATE_DIR};
+use super::{BuildContext, labels};
 
 /// Builds the shared ConfigMap: the options from the spec, and the voters' addresses.
-pub fn mon_config(scene: &Scene<'_>) -> Value {
+pub fn mon_config(scene: &BuildContext<'_>) -> Value {
     json!({
         "apiVersion": "v1",
         "kind": "ConfigMap",
-        "metadata": labels::head(scene, &scene.cluster.names().mon_config(), None, true),
+        "metadata": labels::metadata(scene, &scene.cluster.names().mon_config(), None, true),
         "data": {"ceph.conf": ceph_conf(scene)},
     })
 }
 
-fn ceph_conf(scene: &Scene<'_>) -> String {
+fn ceph_conf(scene: &BuildContext<'_>) -> String {
     let mut text = String::from("[global]\n");
     if !scene.voters.is_empty() {
         text.push_str(&format!("mon host = {}\n", scene.mon_host()));
@@ -30,7 +30,7 @@ fn ceph_conf(scene: &Scene<'_>) -> String {
 }
 
 /// Renders the options from the spec. Monitors read them at startup, so changing them changes the revision.
-pub(super) fn options(scene: &Scene<'_>) -> String {
+pub(super) fn options(scene: &BuildContext<'_>) -> String {
     let level = match scene.cluster.spec().log_level {
         LogLevel::Error => "error",
         LogLevel::Warn => "warn",
@@ -57,7 +57,7 @@ pub(super) fn options(scene: &Scene<'_>) -> String {
 /// recreated, which would garbage-collect the ConfigMap.) Running pods see its updates: that is how a monitor that
 /// became a voter loses permission to start with an empty store.
 pub fn member_config(
-    scene: &Scene<'_>,
+    scene: &BuildContext<'_>,
     member: &MemberName,
     role: Role,
     fsid: &str,
@@ -66,7 +66,7 @@ pub fn member_config(
 ) -> Value {
     let names = scene.cluster.names();
     // A member without its PVC is replaced soon. Until then the MonCluster owns the ConfigMap.
-    let mut head = labels::head(scene, &names.member(member), Some(member), claim_uid.is_none());
+    let mut head = labels::metadata(scene, &names.member(member), Some(member), claim_uid.is_none());
     if let Some(uid) = claim_uid {
         head["ownerReferences"] = json!([
             {"apiVersion": "v1", "kind": "PersistentVolumeClaim", "name": names.claim(member), "uid": uid},
@@ -80,22 +80,22 @@ pub fn member_config(
     })
 }
 
-fn mon_yaml(scene: &Scene<'_>, member: &MemberName, role: Role, fsid: &str, address: &str) -> String {
+fn mon_yaml(scene: &BuildContext<'_>, member: &MemberName, role: Role, fsid: &str, address: &str) -> String {
     let is_v6 = address
         .rsplit_once(':')
         .is_some_and(|(ip, _)| ip.trim_matches(['[', ']']).parse::<IpAddr>().is_ok_and(|ip| ip.is_ipv6()));
     let any = |is_v6| if is_v6 { "[::]" } else { "0.0.0.0" };
     let mut mon = json!({
-        "data": format!("{STATE}/mon"),
+        "data": format!("{STATE_DIR}/mon"),
         // Only the monmap decides membership: a removed monitor must not request to rejoin.
         "learner": role != Role::Bootstrap,
         "mkfs_if_empty": role != Role::Voter,
         // Kubelets and the operator connect to the primary pod IP, which may be of the other family. `[::]` serves
         // both.
         "http_listen": format!("{}:{}", any(is_v6 || scene.pods_on_ipv6), scene.cluster.spec().admin.port),
-        "http_tls_cert": format!("{SECRETS}/tls.crt"),
-        "http_tls_key": format!("{SECRETS}/tls.key"),
-        "http_token_file": format!("{SECRETS}/token"),
+        "http_tls_cert": format!("{SECRETS_DIR}/tls.crt"),
+        "http_tls_key": format!("{SECRETS_DIR}/tls.key"),
+        "http_token_file": format!("{SECRETS_DIR}/token"),
         "cluster_log_to_file": false,
         "cluster_log_to_stderr": false,
         "log_format": "json",
@@ -111,8 +111,8 @@ fn mon_yaml(scene: &Scene<'_>, member: &MemberName, role: Role, fsid: &str, addr
         "public_addrv": addrvec(address, scene.msgr1.contains(member)),
         // The public address is the Service's, which no process can bind.
         "public_bind_addr": format!("v2:{}:{}", any(is_v6), scene.cluster.network().msgr2_port),
-        "keyring": format!("{SECRETS}/keyring"),
-        "run_dir": RUN,
+        "keyring": format!("{SECRETS_DIR}/keyring"),
+        "run_dir": RUN_DIR,
         "log_to_file": false,
         "log_to_stderr": true,
         "mon": mon,

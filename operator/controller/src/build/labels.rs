@@ -4,10 +4,10 @@ use kube::Resource;
 use moncluster_api::{MemberName, label};
 use serde_json::{Map, Value, json};
 
-use super::Scene;
+use super::BuildContext;
 
 /// Builds `metadata`: name, labels and, if the object is `owned` by the MonCluster, an owner reference.
-pub(super) fn head(scene: &Scene<'_>, name: &str, member: Option<&MemberName>, owned: bool) -> Value {
+pub(super) fn metadata(scene: &BuildContext<'_>, name: &str, member: Option<&MemberName>, owned: bool) -> Value {
     let mut metadata = json!({
         "name": name,
         "namespace": scene.cluster.namespace(),
@@ -16,32 +16,32 @@ pub(super) fn head(scene: &Scene<'_>, name: &str, member: Option<&MemberName>, o
     if owned {
         metadata["ownerReferences"] = json!([owner(scene)]);
     } else {
-        metadata["annotations"] = json!({ GITOPS: HANDS_OFF });
+        metadata["annotations"] = json!({ ARGOCD_SYNC_OPTIONS: NO_PRUNE });
     }
     metadata
 }
 
 /// GitOps tools prune objects that have no owner and are in no repository. This annotation prevents that.
-const GITOPS: &str = "argocd.argoproj.io/sync-options";
-const HANDS_OFF: &str = "Prune=false,Delete=false";
+const ARGOCD_SYNC_OPTIONS: &str = "argocd.argoproj.io/sync-options";
+const NO_PRUNE: &str = "Prune=false,Delete=false";
 
 /// Argo CD treats an object with this label as part of the named application, and prunes it. Older operators set it
 /// to the MonCluster's name, which may also be the application's name.
-const APPLICATION: &str = "app.kubernetes.io/instance";
+const INSTANCE_LABEL: &str = "app.kubernetes.io/instance";
 
 /// Returns whether an object has the label, set by an older operator, that makes GitOps tools prune it.
 pub fn can_be_pruned(object: &kube::api::ObjectMeta, cluster: &str) -> bool {
-    let value = object.labels.as_ref().and_then(|labels| labels.get(APPLICATION));
+    let value = object.labels.as_ref().and_then(|labels| labels.get(INSTANCE_LABEL));
     owned_by_cluster(object, cluster) && value.is_some_and(|value| value == cluster)
 }
 
 /// Returns a merge patch that protects an object from pruning.
-pub fn not_to_be_pruned() -> Value {
-    json!({"metadata": {"labels": {APPLICATION: null}, "annotations": {GITOPS: HANDS_OFF}}})
+pub fn no_prune_patch() -> Value {
+    json!({"metadata": {"labels": {INSTANCE_LABEL: null}, "annotations": {ARGOCD_SYNC_OPTIONS: NO_PRUNE}}})
 }
 
 /// Returns the labels of every object that the operator manages.
-pub(super) fn labels(scene: &Scene<'_>, member: Option<&MemberName>) -> Map<String, Value> {
+pub(super) fn labels(scene: &BuildContext<'_>, member: Option<&MemberName>) -> Map<String, Value> {
     let mut labels = Map::new();
     let mut put = |key: &str, value: &str| labels.insert(key.into(), value.into());
     put("app.kubernetes.io/name", "moncluster");
@@ -60,7 +60,7 @@ pub fn selector(cluster: &str) -> String {
 }
 
 /// Returns the `matchLabels` for the pods of a cluster or of one member.
-pub(super) fn match_labels(scene: &Scene<'_>, member: Option<&MemberName>) -> Value {
+pub(super) fn match_labels(scene: &BuildContext<'_>, member: Option<&MemberName>) -> Value {
     let mut labels =
         json!({ label::CLUSTER: scene.cluster.name(), "app.kubernetes.io/component": "monitor" });
     if let Some(member) = member {
@@ -69,7 +69,7 @@ pub(super) fn match_labels(scene: &Scene<'_>, member: Option<&MemberName>) -> Va
     labels
 }
 
-fn owner(scene: &Scene<'_>) -> Value {
+fn owner(scene: &BuildContext<'_>) -> Value {
     let uid = scene.object.metadata.uid.clone().unwrap_or_default();
     json!({
         "apiVersion": moncluster_api::MonCluster::api_version(&()),

@@ -6,14 +6,14 @@ use moncluster_api::{ExposeType, IpFamily, MSGR1_PORT, MemberName, TrafficPolicy
 use moncluster_plan::Role;
 use serde_json::{Value, json};
 
-use super::{Scene, labels, pod};
+use super::{BuildContext, labels, pod};
 
 /// Builds a member's Service. Its address is the member's identity, so it outlives the MonCluster.
 ///
 /// It also routes to a pod that is not ready: monitors must reach each other to become ready. A fenced member's
 /// Service selects no pod.
 pub fn service(
-    scene: &Scene<'_>,
+    scene: &BuildContext<'_>,
     member: &MemberName,
     ip: Option<&str>,
     expose: Option<ExposeType>,
@@ -36,21 +36,21 @@ pub fn service(
         IpFamily::IPv6 => spec["ipFamilies"] = json!(["IPv6"]),
     }
     let name = scene.cluster.names().member(member);
-    let mut head = labels::head(scene, &name, Some(member), false);
+    let mut head = labels::metadata(scene, &name, Some(member), false);
     match expose {
         None => {
             if let Some(ip) = ip {
                 spec["clusterIP"] = ip.into();
             }
         }
-        Some(ExposeType::LoadBalancer) => balance(scene, member, ip, &mut head, &mut spec),
+        Some(ExposeType::LoadBalancer) => set_load_balancer(scene, member, ip, &mut head, &mut spec),
     }
     json!({"apiVersion": "v1", "kind": "Service", "metadata": head, "spec": spec})
 }
 
 /// Turns a Service into a LoadBalancer Service. Its external IP is also the member's address inside the Kubernetes
 /// cluster: nodes route it directly, without the load balancer.
-fn balance(scene: &Scene<'_>, member: &MemberName, ip: Option<&str>, head: &mut Value, spec: &mut Value) {
+fn set_load_balancer(scene: &BuildContext<'_>, member: &MemberName, ip: Option<&str>, head: &mut Value, spec: &mut Value) {
     spec["type"] = "LoadBalancer".into();
     // The HTTP endpoint is not exposed: the operator and Prometheus connect to pods directly.
     spec["ports"] = ceph_ports(scene, Some(member)).into();
@@ -76,13 +76,13 @@ fn balance(scene: &Scene<'_>, member: &MemberName, ip: Option<&str>, head: &mut 
 
 /// Returns the ports of a monitor Service. Service meshes use `appProtocol` and fall back to the port name, and the
 /// name `http` predates TLS on that endpoint.
-pub(super) fn ports(scene: &Scene<'_>, member: Option<&MemberName>) -> Value {
+pub(super) fn ports(scene: &BuildContext<'_>, member: Option<&MemberName>) -> Value {
     let mut ports = ceph_ports(scene, member);
     ports.push(port("http", scene.cluster.spec().admin.port, "https"));
     ports.into()
 }
 
-fn ceph_ports(scene: &Scene<'_>, member: Option<&MemberName>) -> Vec<Value> {
+fn ceph_ports(scene: &BuildContext<'_>, member: Option<&MemberName>) -> Vec<Value> {
     let mut ports = vec![port("msgr2", scene.cluster.network().msgr2_port, "tcp")];
     if scene.opens_msgr1(member) {
         // Targets the port by number: adding a named port to the pod would need another restart.
@@ -99,7 +99,7 @@ fn port(name: &str, port: u16, app_protocol: &str) -> Value {
 
 /// Builds a member's PVC. Its annotations hold what is needed to adopt it if the MonCluster is lost.
 pub fn claim(
-    scene: &Scene<'_>,
+    scene: &BuildContext<'_>,
     member: &MemberName,
     fsid: &str,
     address: &str,
@@ -107,7 +107,7 @@ pub fn claim(
 ) -> Value {
     let template = &scene.cluster.spec().storage.volume_claim_template;
     let name = scene.cluster.names().claim(member);
-    let mut head = labels::head(scene, &name, Some(member), false);
+    let mut head = labels::metadata(scene, &name, Some(member), false);
     head["annotations"][label::FSID] = fsid.into();
     head["annotations"][label::ADDRESS] = address.into();
     if let Some(expose) = expose {
@@ -125,10 +125,10 @@ pub fn claim(
 
 /// Builds a member's single-replica StatefulSet. It guarantees at most one pod per identity and recreates the pod
 /// without the operator. Changes apply to the next pod.
-pub fn stateful_set(scene: &Scene<'_>, member: &MemberName, role: Role, fsid: &str, address: &str) -> Value {
+pub fn stateful_set(scene: &BuildContext<'_>, member: &MemberName, role: Role, fsid: &str, address: &str) -> Value {
     let revision = super::revision(scene, member, fsid, address);
     let names = scene.cluster.names();
-    let mut head = labels::head(scene, &names.member(member), Some(member), true);
+    let mut head = labels::metadata(scene, &names.member(member), Some(member), true);
     head["labels"][label::ROLE] = role.as_str().into();
     head["annotations"] = json!({ label::REVISION: revision });
     json!({
@@ -149,8 +149,8 @@ pub fn stateful_set(scene: &Scene<'_>, member: &MemberName, role: Role, fsid: &s
 
 /// Builds a member's StatefulSet with pods that run `shrink-monmap` on the store. `kept` holds the members to keep
 /// and their new addresses. The container exits when done and is restarted; repeating the command changes nothing.
-pub fn shrinking(
-    scene: &Scene<'_>,
+pub fn shrink_monmap_stateful_set(
+    scene: &BuildContext<'_>,
     member: &MemberName,
     kept: (&[MemberName], &BTreeMap<MemberName, String>),
     revision: &str,
@@ -161,6 +161,6 @@ pub fn shrinking(
     set["metadata"]["annotations"][label::REVISION] = revision.into();
     let template = &mut set["spec"]["template"];
     template["metadata"]["labels"][label::REVISION] = revision.into();
-    pod::shrink_instead(&mut template["spec"]["containers"][0], member, kept);
+    pod::set_shrink_monmap_command(&mut template["spec"]["containers"][0], member, kept);
     set
 }

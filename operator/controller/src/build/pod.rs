@@ -6,19 +6,19 @@ use moncluster_api::{AntiAffinity, MemberName, PullPolicy, ValidatedCluster, lab
 use moncluster_plan::Role;
 use serde_json::{Map, Value, json};
 
-use super::{Scene, labels};
+use super::{BuildContext, labels};
 use crate::defaults::Defaults;
 
 /// Default UID and GID of the monitor: Ceph's, as in the image. The image also runs under any other user.
 const USER: u32 = 167;
-pub(super) const STATE: &str = "/var/lib/ceph";
-pub(super) const SECRETS: &str = "/etc/moncluster/secret";
-pub(super) const RUN: &str = "/run/ceph";
+pub(super) const STATE_DIR: &str = "/var/lib/ceph";
+pub(super) const SECRETS_DIR: &str = "/etc/moncluster/secret";
+pub(super) const RUN_DIR: &str = "/run/ceph";
 const MEMBER_CONFIG: &str = "/etc/moncluster/member";
 const CLUSTER_CONFIG: &str = "/etc/moncluster/cluster";
 
 /// Builds a member's pod template. `role` is only a label: the member's config file controls its startup behaviour.
-pub(super) fn template(scene: &Scene<'_>, member: &MemberName, role: Role, revision: &str) -> Value {
+pub(super) fn template(scene: &BuildContext<'_>, member: &MemberName, role: Role, revision: &str) -> Value {
     let spec = scene.cluster.spec();
     let mut all: Map<String, Value> =
         spec.pod_template.labels.iter().map(|(key, value)| (key.clone(), value.as_str().into())).collect();
@@ -32,7 +32,7 @@ pub(super) fn template(scene: &Scene<'_>, member: &MemberName, role: Role, revis
 }
 
 /// Builds the pod spec, which is the same for every role.
-pub(super) fn pod(scene: &Scene<'_>, member: &MemberName) -> Value {
+pub(super) fn pod(scene: &BuildContext<'_>, member: &MemberName) -> Value {
     let spec = scene.cluster.spec();
     let mut pod = json!({
         "automountServiceAccountToken": false,
@@ -64,7 +64,7 @@ pub(super) fn pod(scene: &Scene<'_>, member: &MemberName) -> Value {
     pod
 }
 
-fn security(scene: &Scene<'_>) -> Value {
+fn security(scene: &BuildContext<'_>) -> Value {
     if let Some(given) = &scene.cluster.spec().pod_template.security_context {
         return json!(given);
     }
@@ -91,7 +91,7 @@ pub fn node_selector(cluster: &ValidatedCluster, defaults: &Defaults) -> BTreeMa
     labels
 }
 
-fn container(scene: &Scene<'_>, member: &MemberName) -> Value {
+fn container(scene: &BuildContext<'_>, member: &MemberName) -> Value {
     let spec = scene.cluster.spec();
     let policy = match spec.image.as_ref().map_or(scene.defaults.pull_policy, |image| image.pull_policy) {
         PullPolicy::IfNotPresent => "IfNotPresent",
@@ -120,7 +120,7 @@ fn container(scene: &Scene<'_>, member: &MemberName) -> Value {
             format!("--ceph-conf={CLUSTER_CONFIG}/ceph.conf"),
         ],
         // The root is read-only, and opening a store for inspection briefly logs to a temporary directory.
-        "env": [{"name": "TMPDIR", "value": RUN}],
+        "env": [{"name": "TMPDIR", "value": RUN_DIR}],
         "ports": [
             {"name": "msgr2", "containerPort": scene.cluster.network().msgr2_port, "protocol": "TCP"},
             {"name": "http", "containerPort": spec.admin.port, "protocol": "TCP"},
@@ -137,18 +137,18 @@ fn container(scene: &Scene<'_>, member: &MemberName) -> Value {
         },
         "terminationMessagePolicy": "FallbackToLogsOnError",
         "volumeMounts": [
-            {"name": "data", "mountPath": STATE},
+            {"name": "data", "mountPath": STATE_DIR},
             {"name": "member", "mountPath": MEMBER_CONFIG, "readOnly": true},
             {"name": "cluster", "mountPath": CLUSTER_CONFIG, "readOnly": true},
-            {"name": "secret", "mountPath": SECRETS, "readOnly": true},
-            {"name": "run", "mountPath": RUN},
+            {"name": "secret", "mountPath": SECRETS_DIR, "readOnly": true},
+            {"name": "run", "mountPath": RUN_DIR},
         ],
         "resources": resources,
     })
 }
 
 /// Changes a monitor container to run only `shrink-monmap` on its store.
-pub(super) fn shrink_instead(
+pub(super) fn set_shrink_monmap_command(
     container: &mut Value,
     member: &MemberName,
     (keep, moved): (&[MemberName], &BTreeMap<MemberName, String>),
@@ -157,7 +157,7 @@ pub(super) fn shrink_instead(
     container["args"] = json!([
         "shrink-monmap",
         format!("--name={member}"),
-        format!("--data={STATE}/mon"),
+        format!("--data={STATE_DIR}/mon"),
         format!("--keep={}", keep.join(",")),
     ]);
     if !moved.is_empty()
@@ -173,7 +173,7 @@ pub(super) fn shrink_instead(
     }
 }
 
-fn volumes(scene: &Scene<'_>, member: &MemberName) -> Value {
+fn volumes(scene: &BuildContext<'_>, member: &MemberName) -> Value {
     let names = scene.cluster.names();
     let keyring = scene
         .cluster
@@ -200,7 +200,7 @@ fn volumes(scene: &Scene<'_>, member: &MemberName) -> Value {
     ])
 }
 
-fn affinity(scene: &Scene<'_>) -> Value {
+fn affinity(scene: &BuildContext<'_>) -> Value {
     let placement = &scene.cluster.spec().placement;
     let term = json!({
         "topologyKey": placement.topology_key,

@@ -3,12 +3,12 @@
 use moncluster_api::MemberName;
 use sha2::{Digest, Sha256};
 
-use super::{Scene, config, pod};
+use super::{BuildContext, config, pod};
 
 /// Returns a short hash of all settings that require a new pod: the pod spec, the labels and annotations from the
 /// spec, and the options that a monitor reads at startup. The role, the certificates and the membership are
 /// excluded.
-pub fn revision(scene: &Scene<'_>, member: &MemberName, fsid: &str, address: &str) -> String {
+pub fn revision(scene: &BuildContext<'_>, member: &MemberName, fsid: &str, address: &str) -> String {
     let template = &scene.cluster.spec().pod_template;
     let mut hash = Sha256::new();
     hash.update(pod::pod(scene, member).to_string());

@@ -7,7 +7,7 @@ use k8s_openapi::api::core::v1::Secret;
 use serde_json::{Value, json};
 use zeroize::Zeroizing;
 
-use super::{Scene, labels};
+use super::{BuildContext, labels};
 use crate::keyring;
 use crate::tls::Certificates;
 
@@ -16,40 +16,40 @@ pub type CertificateSecret = Option<Certificates>;
 
 /// Annotations with the renewal times of the certificate and the CA, which avoid parsing the certificates.
 const RENEW: &str = "moncluster.io/renew-after";
-const RENEW_AUTHORITY: &str = "moncluster.io/renew-authority-after";
+const RENEW_CA: &str = "moncluster.io/renew-authority-after";
 
 /// Builds the Secret with the initial keys of new monitors. It is the cluster's identity, so it outlives the
 /// MonCluster.
-pub fn mon_keyring(scene: &Scene<'_>, now: Timestamp) -> Value {
+pub fn mon_keyring(scene: &BuildContext<'_>, now: Timestamp) -> Value {
     let (mon, admin) = (keyring::new_key(now), keyring::new_key(now));
     secret(
         scene,
         &scene.cluster.names().mon_keyring(),
         false,
-        &[("keyring", &keyring::monitors(&mon, &admin))],
+        &[("keyring", &keyring::mon_keyring(&mon, &admin))],
     )
 }
 
 /// Builds the Secret with the token of the HTTP endpoints.
-pub fn token(scene: &Scene<'_>) -> Value {
+pub fn token(scene: &BuildContext<'_>) -> Value {
     secret(scene, &scene.cluster.names().token(), true, &[("token", &keyring::new_token())])
 }
 
 /// Builds the Secret with the CA and the certificate of the HTTP endpoints.
-pub fn tls(scene: &Scene<'_>, certificates: &Certificates) -> Value {
-    let Certificates { authorities, authority_key, authority_until, certificate, key, until } = certificates;
+pub fn tls(scene: &BuildContext<'_>, certificates: &Certificates) -> Value {
+    let Certificates { ca_bundle: authorities, ca_key: authority_key, renew_ca_at: authority_until, certificate, key, renew_at: until } = certificates;
     let content: [(&str, &str); 4] =
         [("ca.crt", authorities), ("ca.key", authority_key), ("tls.crt", certificate), ("tls.key", key)];
     let mut secret = secret(scene, &scene.cluster.names().tls(), true, &content);
     secret["metadata"]["annotations"] =
-        json!({ RENEW: until.to_string(), RENEW_AUTHORITY: authority_until.to_string() });
+        json!({ RENEW: until.to_string(), RENEW_CA: authority_until.to_string() });
     secret
 }
 
 /// Builds the client Secret from the key of client.admin, with the entries that Rook and ceph-csi read.
-pub fn client_keyring(scene: &Scene<'_>, key: &str) -> Value {
+pub fn client_keyring(scene: &BuildContext<'_>, key: &str) -> Value {
     let content: [(&str, &str); 11] = [
-        ("keyring", &keyring::administrator(key)),
+        ("keyring", &keyring::admin_keyring(key)),
         ("userID", "admin"),
         ("userKey", key),
         ("adminID", "admin"),
@@ -65,7 +65,7 @@ pub fn client_keyring(scene: &Scene<'_>, key: &str) -> Value {
     secret(scene, &scene.cluster.names().client_keyring(), true, &content)
 }
 
-fn secret(scene: &Scene<'_>, name: &str, owned: bool, content: &[(&str, &str)]) -> Value {
+fn secret(scene: &BuildContext<'_>, name: &str, owned: bool, content: &[(&str, &str)]) -> Value {
     use base64::Engine;
     let encoded: BTreeMap<_, _> = content
         .iter()
@@ -75,7 +75,7 @@ fn secret(scene: &Scene<'_>, name: &str, owned: bool, content: &[(&str, &str)]) 
         "apiVersion": "v1",
         "kind": "Secret",
         "type": "Opaque",
-        "metadata": labels::head(scene, name, None, owned),
+        "metadata": labels::metadata(scene, name, None, owned),
         "data": encoded,
     })
 }
@@ -91,12 +91,12 @@ pub fn tls_names(cluster: &str, namespace: &str) -> Vec<String> {
 pub fn read_certificates(secret: &Secret) -> CertificateSecret {
     let annotation = |name: &str| secret.metadata.annotations.as_ref()?.get(name)?.parse::<Timestamp>().ok();
     Some(Certificates {
-        authorities: entry(secret, "ca.crt")?.to_string(),
-        authority_key: entry(secret, "ca.key")?,
-        authority_until: annotation(RENEW_AUTHORITY)?,
+        ca_bundle: entry(secret, "ca.crt")?.to_string(),
+        ca_key: entry(secret, "ca.key")?,
+        renew_ca_at: annotation(RENEW_CA)?,
         certificate: entry(secret, "tls.crt")?.to_string(),
         key: entry(secret, "tls.key")?,
-        until: annotation(RENEW)?,
+        renew_at: annotation(RENEW)?,
     })
 }
 

@@ -8,36 +8,36 @@ use prometheus_client::collector::Collector;
 use prometheus_client::encoding::DescriptorEncoder;
 use prometheus_client::metrics::MetricType;
 
-use super::{Labels, of_cluster};
+use super::{Labels, cluster_labels};
 use crate::clock::Clock;
 use crate::object_cache::Key;
 
 #[derive(Debug)]
 pub(super) struct Clusters {
     clock: Clock,
-    shown: Mutex<BTreeMap<Key, (MonClusterStatus, u32)>>,
+    statuses: Mutex<BTreeMap<Key, (MonClusterStatus, u32)>>,
 }
 
 impl Clusters {
     pub(super) fn new(clock: Clock) -> Self {
-        Self { clock, shown: Mutex::default() }
+        Self { clock, statuses: Mutex::default() }
     }
 
-    pub(super) fn show(&self, key: &Key, status: &MonClusterStatus, replicas: u32) {
-        let mut shown = self.shown.lock().unwrap_or_else(PoisonError::into_inner);
+    pub(super) fn set_status(&self, key: &Key, status: &MonClusterStatus, replicas: u32) {
+        let mut shown = self.statuses.lock().unwrap_or_else(PoisonError::into_inner);
         shown.insert(key.clone(), (status.clone(), replicas));
     }
 
-    pub(super) fn forget(&self, key: &Key) {
-        self.shown.lock().unwrap_or_else(PoisonError::into_inner).remove(key);
+    pub(super) fn remove(&self, key: &Key) {
+        self.statuses.lock().unwrap_or_else(PoisonError::into_inner).remove(key);
     }
 
     fn samples(&self) -> Samples {
         let mut samples = Samples::default();
         let now = self.clock.now().as_second();
-        let shown = self.shown.lock().unwrap_or_else(PoisonError::into_inner);
+        let shown = self.statuses.lock().unwrap_or_else(PoisonError::into_inner);
         for (key, (status, replicas)) in &*shown {
-            let labels = of_cluster(key);
+            let labels = cluster_labels(key);
             let with = |more: &[(&'static str, String)]| {
                 let mut labels = labels.clone();
                 labels.extend_from_slice(more);

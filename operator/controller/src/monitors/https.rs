@@ -14,7 +14,7 @@ use tokio::net::TcpStream;
 use tokio::sync::Mutex;
 use tokio_rustls::TlsConnector;
 
-use super::{Answer, AskError, Asked, Endpoint, Monitors, Request};
+use super::{Response, RequestError, ResponseFuture, Endpoint, Monitors, Request};
 
 /// Maximum size of a response body. No monitor sends more.
 const BODY_BYTES_MAX: usize = 4 << 20;
@@ -30,18 +30,18 @@ pub struct Https {
 const CONFIGS_MAX: usize = 32;
 
 impl Monitors for Https {
-    fn ask<'a>(&'a self, at: &'a Endpoint, request: &'a Request) -> Asked<'a> {
+    fn send_request<'a>(&'a self, at: &'a Endpoint, request: &'a Request) -> ResponseFuture<'a> {
         Box::pin(async move {
-            match tokio::time::timeout(request.within, self.send(at, request)).await {
+            match tokio::time::timeout(request.timeout, self.send(at, request)).await {
                 Ok(answer) => answer,
-                Err(_) => Err(AskError::Silent(request.within)),
+                Err(_) => Err(RequestError::Timeout(request.timeout)),
             }
         })
     }
 }
 
 impl Https {
-    async fn send(&self, at: &Endpoint, request: &Request) -> Result<Answer, AskError> {
+    async fn send(&self, at: &Endpoint, request: &Request) -> Result<Response, RequestError> {
         let config = self.config(&at.access.authorities).await?;
         let name = ServerName::try_from(at.access.server_name.clone()).map_err(failed)?;
         let stream = TcpStream::connect((at.ip, at.port)).await.map_err(failed)?;
@@ -63,7 +63,7 @@ impl Https {
             let status = response.status().as_u16();
             let body = http_body_util::Limited::new(response.into_body(), BODY_BYTES_MAX);
             let body = body.collect().await.map_err(failed)?.to_bytes();
-            Ok(Answer { status, body: serde_json::from_slice(&body).unwrap_or_default() })
+            Ok(Response { status, body: serde_json::from_slice(&body).unwrap_or_default() })
         };
         // If the connection closes first, the exchange fails with its own error.
         let connection = async {
@@ -77,7 +77,7 @@ impl Https {
         }
     }
 
-    async fn config(&self, authorities: &Arc<str>) -> Result<Arc<ClientConfig>, AskError> {
+    async fn config(&self, authorities: &Arc<str>) -> Result<Arc<ClientConfig>, RequestError> {
         let mut configs = self.configs.lock().await;
         if let Some((_, config)) = configs.iter().find(|(known, _)| known == authorities) {
             return Ok(config.clone());
@@ -101,6 +101,6 @@ impl Https {
     }
 }
 
-fn failed(error: impl std::fmt::Display) -> AskError {
-    AskError::Failed(error.to_string())
+fn failed(error: impl std::fmt::Display) -> RequestError {
+    RequestError::Failed(error.to_string())
 }

@@ -96,23 +96,23 @@ pub fn parse_status(expected: &MemberName, body: &Value) -> Option<Answer> {
 }
 
 /// Parses the epoch, fsid and voters from `GET /v1/monmap`, which has the format of Ceph's `mon dump`.
-pub fn members_of_map(body: &Value) -> Option<(u32, String, Vec<Voter>)> {
+pub fn parse_monmap(body: &Value) -> Option<(u32, String, Vec<Voter>)> {
     let epoch = u32::try_from(body.get("epoch")?.as_u64()?).ok()?;
     let fsid = body.get("fsid")?.as_str()?.to_owned();
-    Some((epoch, fsid, members(body.get("mons")?)?))
+    Some((epoch, fsid, parse_members(body.get("mons")?)?))
 }
 
 /// Parses the cluster's release from `GET /v1/monmap`.
-pub fn release_of_map(body: &Value) -> Option<CephRelease> {
+pub fn parse_monmap_release(body: &Value) -> Option<CephRelease> {
     CephRelease::from_number(body.get("min_mon_release")?.as_u64()?.try_into().ok()?)
 }
 
 /// Parses a list of monitors, such as the response to `GET /v1/learners`.
-pub fn members(list: &Value) -> Option<Vec<Voter>> {
-    list.as_array()?.iter().map(member).collect()
+pub fn parse_members(list: &Value) -> Option<Vec<Voter>> {
+    list.as_array()?.iter().map(parse_member).collect()
 }
 
-fn member(mon: &Value) -> Option<Voter> {
+fn parse_member(mon: &Value) -> Option<Voter> {
     let name = mon.get("name")?.as_str()?.parse().ok()?;
     let addrs = mon.pointer("/public_addrs/addrvec").and_then(Value::as_array);
     let is_v2 = |addr: &&Value| addr.get("type").and_then(Value::as_str) == Some("v2");
@@ -135,11 +135,11 @@ mod tests {
             {"type": "v2", "addr": "10.0.0.1:3300", "nonce": 0},
         ]});
         let map = json!({"epoch": 3, "fsid": "f", "mons": [{"rank": 0, "name": "a", "public_addrs": addrs}]});
-        let (epoch, fsid, voters) = members_of_map(&map).unwrap();
+        let (epoch, fsid, voters) = parse_monmap(&map).unwrap();
         assert_eq!((epoch, fsid.as_str()), (3, "f"));
         assert_eq!((voters[0].address.as_str(), voters[0].msgr1), ("10.0.0.1:3300", true));
-        assert!(members_of_map(&json!({"epoch": 3})).is_none());
-        assert_eq!(members(&json!([])), Some(Vec::new()));
+        assert!(parse_monmap(&json!({"epoch": 3})).is_none());
+        assert_eq!(parse_members(&json!([])), Some(Vec::new()));
     }
 
     #[test]

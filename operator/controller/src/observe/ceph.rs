@@ -13,7 +13,7 @@ use crate::worker::Worker;
 
 /// Polling interval of the key, and so the delay until the Secret follows `ceph auth rotate`. Each read adds a line
 /// to the audit log.
-const KEY_POLL: Duration = Duration::from_secs(30);
+const KEY_POLL_INTERVAL: Duration = Duration::from_secs(30);
 
 /// The last read of the key of `client.admin`.
 #[derive(Default)]
@@ -29,10 +29,10 @@ impl Worker {
         cluster: &ValidatedCluster,
         status: &MonClusterStatus,
     ) -> Result<CephFacts, Error> {
-        let mut facts = CephFacts { no_commands: self.memory.admin_key.no_commands, ..CephFacts::default() };
-        let access = self.access().await?;
+        let mut facts = CephFacts { no_commands: self.state.admin_key.no_commands, ..CephFacts::default() };
+        let access = self.credentials().await?;
         let now = self.now();
-        let map = self.memory.committed.as_ref();
+        let map = self.state.committed.as_ref();
         let map =
             map.filter(|map| now.since(map.at).as_secs() <= 1 && status.fsid.as_ref() == Some(&map.fsid));
         let Some(endpoint) =
@@ -40,12 +40,12 @@ impl Worker {
         else {
             return Ok(facts);
         };
-        let monitors = self.tools.monitors.clone();
-        let query = async |command: Value| monitors.ask(&endpoint, &Request::query(command)).await.ok();
+        let monitors = self.context.monitors.clone();
+        let query = async |command: Value| monitors.send_request(&endpoint, &Request::query(command)).await.ok();
         let is_rotating =
             cluster.spec().auth.admin_key_generation.unwrap_or(0) > status.auth.admin_key_generation;
-        let known = &mut self.memory.admin_key;
-        if is_rotating || known.read_at.is_none_or(|at| at.elapsed() >= KEY_POLL) {
+        let known = &mut self.state.admin_key;
+        if is_rotating || known.read_at.is_none_or(|at| at.elapsed() >= KEY_POLL_INTERVAL) {
             let answer = query(json!({"prefix": "auth get-key", "entity": "client.admin"})).await;
             if let Some(answer) = answer.filter(|answer| answer.status < 500) {
                 let key = answer.output().and_then(|output| Some(output["key"].as_str()?.to_owned().into()));

@@ -19,10 +19,10 @@ use moncluster_api::MemberName;
 const HOSTNAME: &str = "kubernetes.io/hostname";
 const OUT_OF_SERVICE: &str = "node.kubernetes.io/out-of-service";
 /// Taints that autoscalers set, instead of cordoning, on a node that they are about to drain.
-const OF_SCALERS: [&str; 3] =
+const AUTOSCALER_TAINTS: [&str; 3] =
     ["ToBeDeletedByClusterAutoscaler", "karpenter.sh/disrupted", "karpenter.sh/disruption"];
 /// Taints that reflect a node's state, which other fields of the fact already cover.
-const OF_STATE: [&str; 4] = [
+const NODE_STATE_TAINTS: [&str; 4] = [
     "node.kubernetes.io/unschedulable",
     "node.kubernetes.io/not-ready",
     "node.kubernetes.io/unreachable",
@@ -38,19 +38,19 @@ impl Worker {
         pods: &BTreeMap<MemberName, PodFact>,
     ) -> Result<BTreeMap<String, NodeFact>, Error> {
         for node in pods.values().filter_map(|pod| pod.node.as_ref()) {
-            if self.tools.watches.nodes.get("", node).is_none() {
-                let api: Api<Node> = Api::all(self.tools.client.clone());
+            if self.context.watches.nodes.get("", node).is_none() {
+                let api: Api<Node> = Api::all(self.context.client.clone());
                 let found = api.get_opt(node).await.map_err(api_error(format!("cannot read node {node}")))?;
                 if let Some(found) = found {
-                    self.tools.watches.nodes.wrote(found);
+                    self.context.watches.nodes.record_write(found);
                 }
             }
         }
         let placement = PlacementSpec {
-            node_selector: build::node_selector(cluster, &self.tools.defaults),
+            node_selector: build::node_selector(cluster, &self.context.defaults),
             ..cluster.spec().placement.clone()
         };
-        let all = self.tools.watches.nodes.filter(|_| true);
+        let all = self.context.watches.nodes.filter(|_| true);
         Ok(all
             .iter()
             .filter_map(|node| Some((node.metadata.name.clone()?, fact(node, &placement))))
@@ -59,7 +59,7 @@ impl Worker {
 
     /// Returns whether the primary pod IP is IPv6.
     pub(crate) fn are_pods_on_ipv6(&self) -> bool {
-        self.tools.watches.nodes.filter(|_| true).iter().any(|node| is_on_ipv6(node))
+        self.context.watches.nodes.filter(|_| true).iter().any(|node| is_on_ipv6(node))
     }
 }
 
@@ -72,7 +72,7 @@ fn is_on_ipv6(node: &Node) -> bool {
 
 /// Returns whether a field that the operator reads has changed. Most node updates are kubelet heartbeats, which
 /// arrive constantly in a large cluster.
-pub(crate) fn has_news(before: &Node, now: &Node) -> bool {
+pub(crate) fn has_relevant_change(before: &Node, now: &Node) -> bool {
     fn read(node: &Node) -> impl PartialEq {
         let (meta, spec) = (&node.metadata, node.spec.as_ref());
         let place = spec.map(|spec| (&spec.taints, spec.unschedulable));
@@ -83,7 +83,7 @@ pub(crate) fn has_news(before: &Node, now: &Node) -> bool {
 
 /// Strips the fields that the operator does not read. All nodes are cached, and their image lists are most of their
 /// size.
-pub(crate) fn slim(node: &mut Node) {
+pub(crate) fn strip_node(node: &mut Node) {
     node.metadata.annotations = None;
     if let Some(status) = &mut node.status {
         *status = NodeStatus {
@@ -95,7 +95,7 @@ pub(crate) fn slim(node: &mut Node) {
 }
 
 /// Strips the unused fields of a PersistentVolume. There may be as many volumes as pods.
-pub(crate) fn slim_volume(volume: &mut PersistentVolume) {
+pub(crate) fn strip_volume(volume: &mut PersistentVolume) {
     volume.metadata.annotations = None;
     if let Some(spec) = &mut volume.spec {
         *spec = PersistentVolumeSpec {
@@ -120,21 +120,21 @@ fn fact(node: &Node, placement: &PlacementSpec) -> NodeFact {
     NodeFact {
         ready: is_ready(node),
         cordoned: spec.and_then(|spec| spec.unschedulable).unwrap_or(false)
-            || taints.iter().any(|taint| OF_SCALERS.contains(&taint.key.as_str())),
+            || taints.iter().any(|taint| AUTOSCALER_TAINTS.contains(&taint.key.as_str())),
         out_of_service: taints.iter().any(|taint| taint.key == OUT_OF_SERVICE),
         deleting: node.metadata.deletion_timestamp.is_some(),
-        fits: fits(node, taints, placement),
+        fits: satisfies_placement(node, taints, placement),
         topology: labels(node).get(&placement.topology_key).cloned(),
         no_volume: false,
     }
 }
 
-fn fits(node: &Node, taints: &[Taint], placement: &PlacementSpec) -> bool {
+fn satisfies_placement(node: &Node, taints: &[Taint], placement: &PlacementSpec) -> bool {
     let labels = labels(node);
     let selected = placement.node_selector.iter().all(|(key, value)| labels.get(key) == Some(value));
     let has_untolerated_taint = taints.iter().any(|taint| {
         let hard = taint.effect == "NoSchedule" || taint.effect == "NoExecute";
-        hard && !OF_STATE.contains(&taint.key.as_str())
+        hard && !NODE_STATE_TAINTS.contains(&taint.key.as_str())
             && !placement.tolerations.iter().any(|it| tolerates(it, taint))
     });
     let required = placement
@@ -168,10 +168,10 @@ fn tolerates(toleration: &Toleration, taint: &Taint) -> bool {
 
 fn matches(term: &NodeSelectorTerm, node: &Node) -> bool {
     let labels = labels(node);
-    let of_label = |requirement: &NodeSelectorRequirement| holds(requirement, labels.get(&requirement.key));
+    let of_label = |requirement: &NodeSelectorRequirement| satisfies_requirement(requirement, labels.get(&requirement.key));
     let name = node.metadata.name.as_ref();
     let of_field = |requirement: &NodeSelectorRequirement| {
-        holds(requirement, name.filter(|_| requirement.key == "metadata.name"))
+        satisfies_requirement(requirement, name.filter(|_| requirement.key == "metadata.name"))
     };
     let expressions = term.match_expressions.as_deref().unwrap_or_default();
     let fields = term.match_fields.as_deref().unwrap_or_default();
@@ -181,7 +181,7 @@ fn matches(term: &NodeSelectorTerm, node: &Node) -> bool {
         && fields.iter().all(of_field)
 }
 
-fn holds(requirement: &NodeSelectorRequirement, value: Option<&String>) -> bool {
+fn satisfies_requirement(requirement: &NodeSelectorRequirement, value: Option<&String>) -> bool {
     let values = requirement.values.as_deref().unwrap_or_default();
     let number = |text: &String| text.parse::<i64>().ok();
     match requirement.operator.as_str() {
@@ -286,9 +286,9 @@ mod tests {
         });
         let whole: Node = serde_json::from_value(whole).unwrap();
         let mut node = whole.clone();
-        slim(&mut node);
+        strip_node(&mut node);
         assert!(serde_json::to_string(&node).unwrap().len() < 300);
-        assert!(!has_news(&whole, &node) && is_on_ipv6(&node), "the fields in use are kept");
+        assert!(!has_relevant_change(&whole, &node) && is_on_ipv6(&node), "the fields in use are kept");
     }
 
     #[test]
@@ -299,11 +299,11 @@ mod tests {
             serde_json::from_value(json!({"metadata": meta, "status": {"conditions": [condition]}})).unwrap()
         };
         let before = seen("True", "2026-01-01T00:00:00Z");
-        assert!(!has_news(&before, &seen("True", "2026-01-01T00:00:10Z")));
-        assert!(has_news(&before, &seen("Unknown", "2026-01-01T00:00:00Z")));
+        assert!(!has_relevant_change(&before, &seen("True", "2026-01-01T00:00:10Z")));
+        assert!(has_relevant_change(&before, &seen("Unknown", "2026-01-01T00:00:00Z")));
         let taint = json!([{"key": "k", "effect": "NoSchedule"}]);
-        assert!(has_news(&node("n", json!({}), json!([])), &node("n", json!({}), taint)));
-        assert!(has_news(&node("n", json!({}), json!([])), &node("n", json!({"zone": "b"}), json!([]))));
+        assert!(has_relevant_change(&node("n", json!({}), json!([])), &node("n", json!({}), taint)));
+        assert!(has_relevant_change(&node("n", json!({}), json!([])), &node("n", json!({"zone": "b"}), json!([]))));
     }
 
     #[test]

@@ -13,13 +13,13 @@ use moncluster_plan::{
 };
 
 use super::node;
-use crate::build::{self, Scene};
+use crate::build::{self, BuildContext};
 use crate::error::{Error, api_error};
 use crate::worker::Worker;
 
 impl Worker {
     pub(super) fn stateful_sets(&self) -> BTreeMap<MemberName, StatefulSetFact> {
-        let found = self.tools.watches.stateful_sets.filter(|set| self.is_ours(&set.metadata));
+        let found = self.context.watches.stateful_sets.filter(|set| self.owns(&set.metadata));
         let facts = found.iter().filter_map(|set| {
             let member = member_of(&set.metadata)?;
             (set.metadata.name.as_deref() == Some(&self.names().member(&member))).then_some(())?;
@@ -48,7 +48,7 @@ impl Worker {
     /// are ignored: they are applied with the next pod template.
     pub(super) fn is_configured(
         &self,
-        scene: &Scene<'_>,
+        scene: &BuildContext<'_>,
         member: &MemberName,
         set: &StatefulSetFact,
         address: &str,
@@ -62,16 +62,16 @@ impl Worker {
         {
             wanted.remove("data");
         }
-        let present = self.tools.watches.config_maps.get(self.namespace(), &self.names().member(member));
-        self.compared(&wanted, present.as_deref()) == SupportState::Current
+        let present = self.context.watches.config_maps.get(self.namespace(), &self.names().member(member));
+        self.compare_with_desired(&wanted, present.as_deref()) == SupportState::Current
     }
 
     /// Returns the members that were removed from the monmap and whose pods are terminating, possibly stuck on a
     /// dead node.
-    pub(crate) fn leftovers(&self, scene: &Scene<'_>) -> BTreeSet<MemberName> {
-        let (pods, sets) = (&self.tools.watches.pods, &self.tools.watches.stateful_sets);
+    pub(crate) fn terminating_removed_members(&self, scene: &BuildContext<'_>) -> BTreeSet<MemberName> {
+        let (pods, sets) = (&self.context.watches.pods, &self.context.watches.stateful_sets);
         let going =
-            pods.filter(|pod| self.is_ours(&pod.metadata) && pod.metadata.deletion_timestamp.is_some());
+            pods.filter(|pod| self.owns(&pod.metadata) && pod.metadata.deletion_timestamp.is_some());
         let members = going.iter().filter_map(|pod| member_of(&pod.metadata));
         let is_left = |member: &MemberName| {
             !scene.voters.is_empty()
@@ -84,13 +84,13 @@ impl Worker {
     /// Returns the HTTP ports of the members' pods. They differ from `admin.port` while a change of it is rolled
     /// out.
     pub(crate) fn admin_ports(&self) -> BTreeSet<u16> {
-        let pods = self.tools.watches.pods.filter(|pod| self.is_ours(&pod.metadata));
+        let pods = self.context.watches.pods.filter(|pod| self.owns(&pod.metadata));
         pods.iter().filter_map(|pod| moncluster_api::admin_port(pod)).collect()
     }
 
     /// Counts the voters that are unreachable and out of quorum but whose pods are Ready. A pod on a dead node
     /// stays Ready for a minute.
-    pub(crate) fn dead_but_ready(&self, scene: &Scene<'_>) -> u32 {
+    pub(crate) fn dead_but_ready(&self, scene: &BuildContext<'_>) -> u32 {
         use moncluster_api::OutageCause::{
             Drained, NodeDeleted, NodeUnreachable, OutOfService, Partitioned,
         };
@@ -108,7 +108,7 @@ impl Worker {
     }
 
     pub(super) fn services(&self) -> BTreeMap<MemberName, ServiceFact> {
-        let found = self.tools.watches.services.filter(|service| self.is_ours(&service.metadata));
+        let found = self.context.watches.services.filter(|service| self.owns(&service.metadata));
         let facts = found.iter().filter_map(|service| {
             let member = member_of(&service.metadata)?;
             (service.metadata.name.as_deref() == Some(&self.names().member(&member))).then_some(())?;
@@ -124,7 +124,7 @@ impl Worker {
                     Some(balancer) => balancer.ip.clone(),
                 },
                 expose: balancer.as_ref().map(|_| ExposeType::LoadBalancer),
-                only_named: balancer.is_some_and(|balancer| balancer.ip.is_none() && balancer.is_named),
+                only_named: balancer.is_some_and(|balancer| balancer.ip.is_none() && balancer.has_hostname),
                 msgr1: spec
                     .and_then(|spec| spec.ports.as_ref())
                     .is_some_and(|ports| ports.iter().any(|port| port.name.as_deref() == Some("msgr1"))),
@@ -140,27 +140,27 @@ impl Worker {
     }
 
     /// Returns whether a member's Service differs from the desired one at its current address.
-    pub(super) fn is_outdated(&self, scene: &Scene<'_>, member: &MemberName, service: &ServiceFact) -> bool {
-        let present = self.tools.watches.services.get(self.namespace(), &self.names().member(member));
-        let asked = present.as_deref().and_then(balancer_of).and_then(|balancer| balancer.asked);
+    pub(super) fn is_outdated(&self, scene: &BuildContext<'_>, member: &MemberName, service: &ServiceFact) -> bool {
+        let present = self.context.watches.services.get(self.namespace(), &self.names().member(member));
+        let asked = present.as_deref().and_then(balancer_of).and_then(|balancer| balancer.requested_ip);
         let ip = asked.as_ref().or(service.ip.as_ref()).map(String::as_str);
         let wanted = build::service(scene, member, ip, service.expose, service.fenced);
         let prunable = |service: &Service| build::can_be_pruned(&service.metadata, self.name());
         present.as_deref().is_some_and(prunable)
-            || self.compared(&wanted, present.as_deref()) == SupportState::Differs
+            || self.compare_with_desired(&wanted, present.as_deref()) == SupportState::Differs
     }
 
     /// Returns the members whose load balancer IP differs from the requested one.
-    pub(super) fn not_as_asked(&self) -> impl Iterator<Item = MemberName> {
-        let found = self.tools.watches.services.filter(|service| self.is_ours(&service.metadata));
+    pub(super) fn members_with_wrong_balancer_ip(&self) -> impl Iterator<Item = MemberName> {
+        let found = self.context.watches.services.filter(|service| self.owns(&service.metadata));
         found.into_iter().filter_map(|service| {
             let balancer = balancer_of(&service)?;
-            (balancer.asked? != balancer.ip?).then(|| member_of(&service.metadata))?
+            (balancer.requested_ip? != balancer.ip?).then(|| member_of(&service.metadata))?
         })
     }
 
     pub(super) fn pods(&self) -> BTreeMap<MemberName, PodFact> {
-        let found = self.tools.watches.pods.filter(|pod| self.is_ours(&pod.metadata));
+        let found = self.context.watches.pods.filter(|pod| self.owns(&pod.metadata));
         let facts = found.iter().filter_map(|pod| {
             let member = member_of(&pod.metadata)?;
             (pod.metadata.name.as_deref() == Some(&self.names().pod(&member))).then_some(())?;
@@ -179,17 +179,17 @@ impl Worker {
     ) -> Result<BTreeMap<MemberName, ClaimFact>, Error> {
         for member in status.members.iter().filter(|member| member.pvc_uid.is_some()) {
             let name = self.names().claim(&member.name);
-            if self.tools.watches.claims.get(self.namespace(), &name).is_none()
+            if self.context.watches.claims.get(self.namespace(), &name).is_none()
                 && let Some(claim) = self
                     .api::<PersistentVolumeClaim>()
                     .get_opt(&name)
                     .await
                     .map_err(api_error(format!("cannot read PVC {name}")))?
             {
-                self.tools.watches.claims.wrote(claim);
+                self.context.watches.claims.record_write(claim);
             }
         }
-        let found = self.tools.watches.claims.filter(|claim| self.is_ours(&claim.metadata));
+        let found = self.context.watches.claims.filter(|claim| self.owns(&claim.metadata));
         let mut facts = BTreeMap::new();
         for claim in &found {
             let Some(member) = member_of(&claim.metadata) else { continue };
@@ -223,7 +223,7 @@ impl Worker {
         });
         let nodes = match cluster.spec().storage.portability {
             Portability::Auto => {
-                let nodes = self.tools.watches.nodes.filter(|_| true);
+                let nodes = self.context.watches.nodes.filter(|_| true);
                 volume.as_ref().and_then(|volume| node::nodes_of_volume(volume, &nodes))
             }
             Portability::Portable => None,
@@ -233,7 +233,7 @@ impl Worker {
             .and_then(|spec| spec.resources.as_ref())
             .and_then(|resources| resources.requests.as_ref())
             .and_then(|requests| requests.get("storage"))
-            .and_then(|quantity| bytes(&quantity.0))
+            .and_then(|quantity| parse_quantity(&quantity.0))
             .unwrap_or(0);
         let class = spec.and_then(|spec| spec.storage_class_name.clone());
         let template = &cluster.spec().storage.volume_claim_template;
@@ -243,7 +243,7 @@ impl Worker {
                 BTreeSet::from_iter(modes) != BTreeSet::from_iter(&template.access_modes)
             });
         let status = claim.status.as_ref();
-        let capacity = status.and_then(|status| bytes(&status.capacity.as_ref()?.get("storage")?.0));
+        let capacity = status.and_then(|status| parse_quantity(&status.capacity.as_ref()?.get("storage")?.0));
         // This condition means that the volume is expanded, and only the file system resize waits for the kubelet.
         let mut conditions = status.into_iter().flat_map(|status| status.conditions.iter().flatten());
         let has_grown = conditions.any(|it| it.type_ == "FileSystemResizePending" && it.status == "True");
@@ -281,13 +281,13 @@ impl Worker {
     /// Returns a PersistentVolume. One that is missing from the cache is read from the API server, because its
     /// absence triggers a replacement.
     async fn volume(&self, name: &str) -> Result<Option<PersistentVolume>, Error> {
-        if let Some(volume) = self.tools.watches.volumes.get("", name) {
+        if let Some(volume) = self.context.watches.volumes.get("", name) {
             return Ok(Some((*volume).clone()));
         }
-        let api: Api<PersistentVolume> = Api::all(self.tools.client.clone());
+        let api: Api<PersistentVolume> = Api::all(self.context.client.clone());
         let volume = api.get_opt(name).await.map_err(api_error(format!("cannot read volume {name}")))?;
         if let Some(volume) = &volume {
-            self.tools.watches.volumes.wrote(volume.clone());
+            self.context.watches.volumes.record_write(volume.clone());
         }
         Ok(volume)
     }
@@ -296,11 +296,11 @@ impl Worker {
 /// A Service's load balancer.
 struct Balancer {
     /// The IP that the Service requests.
-    asked: Option<String>,
+    requested_ip: Option<String>,
     /// The assigned IP.
     ip: Option<String>,
     /// Whether the load balancer has a hostname.
-    is_named: bool,
+    has_hostname: bool,
 }
 
 fn balancer_of(service: &Service) -> Option<Balancer> {
@@ -308,9 +308,9 @@ fn balancer_of(service: &Service) -> Option<Balancer> {
     let status = service.status.as_ref().and_then(|status| status.load_balancer.as_ref());
     let points: Vec<_> = status.into_iter().flat_map(|balancer| balancer.ingress.iter().flatten()).collect();
     Some(Balancer {
-        asked: spec.load_balancer_ip.clone().filter(|ip| !ip.is_empty()),
+        requested_ip: spec.load_balancer_ip.clone().filter(|ip| !ip.is_empty()),
         ip: points.iter().find_map(|point| point.ip.clone()).filter(|ip| !ip.is_empty()),
-        is_named: points.iter().any(|point| point.hostname.is_some()),
+        has_hostname: points.iter().any(|point| point.hostname.is_some()),
     })
 }
 
@@ -396,7 +396,7 @@ fn member_of(meta: &ObjectMeta) -> Option<MemberName> {
 }
 
 /// Parses a storage quantity into bytes, rounding down.
-pub(super) fn bytes(quantity: &str) -> Option<u64> {
+pub(super) fn parse_quantity(quantity: &str) -> Option<u64> {
     let end = quantity.find(|letter: char| letter.is_ascii_alphabetic()).unwrap_or(quantity.len());
     let (number, unit) = quantity.split_at(end);
     let scale: f64 = match unit {
@@ -427,8 +427,8 @@ mod tests {
         for (text, wanted) in
             [("10Gi", 10 << 30), ("1500Mi", 1500 << 20), ("2G", 2_000_000_000), ("1.5Ki", 1536)]
         {
-            assert_eq!(bytes(text), Some(wanted), "{text}");
+            assert_eq!(parse_quantity(text), Some(wanted), "{text}");
         }
-        assert_eq!(bytes("much"), None);
+        assert_eq!(parse_quantity("much"), None);
     }
 }

@@ -10,11 +10,11 @@ use tokio::time::Instant;
 
 use crate::build;
 use crate::error::Error;
-use crate::monitors::{self, Access, AskError, Endpoint, Request};
+use crate::monitors::{self, Credentials, RequestError, Endpoint, Request};
 use crate::worker::Worker;
 
 /// Upper bound on the delay of a response.
-const ANSWERS_LATE_MAX: Duration = Duration::from_secs(30);
+const RESPONSE_DELAY_MAX: Duration = Duration::from_secs(30);
 
 impl Worker {
     /// Probes all members concurrently.
@@ -23,14 +23,14 @@ impl Worker {
         cluster: &ValidatedCluster,
         members: BTreeSet<MemberName>,
     ) -> Result<(), Error> {
-        self.memory.probes.retain(|name, _| members.contains(name));
-        let access = self.access().await?;
+        self.state.probes.retain(|name, _| members.contains(name));
+        let access = self.credentials().await?;
         let interval = cluster.healing().probe_interval.0;
         let endpoint = |name: &MemberName| self.endpoint(cluster, access.as_ref()?, name);
         let to_ask: Vec<(MemberName, Option<Endpoint>)> = members
             .into_iter()
             .filter(|name| {
-                let skip_until = self.memory.probes.get(name).and_then(|(_, until)| *until);
+                let skip_until = self.state.probes.get(name).and_then(|(_, until)| *until);
                 skip_until.is_none_or(|until| Instant::now() >= until)
             })
             .map(|name| {
@@ -39,16 +39,16 @@ impl Worker {
             })
             .collect();
         let request = Request::get("/v1/status");
-        let monitors = self.tools.monitors.clone();
+        let monitors = self.context.monitors.clone();
         let answers = join_all(to_ask.iter().map(async |(_, endpoint)| match endpoint {
-            Some(endpoint) => Some(monitors.ask(endpoint, &request).await),
+            Some(endpoint) => Some(monitors.send_request(endpoint, &request).await),
             None => None,
         }))
         .await;
         let now = self.now();
         for ((name, _), answer) in to_ask.into_iter().zip(answers) {
             // A monitor that times out would delay every observation, so it is skipped for one interval.
-            let silent = matches!(answer, Some(Err(AskError::Silent(_))));
+            let silent = matches!(answer, Some(Err(RequestError::Timeout(_))));
             let until = silent.then(|| Instant::now() + interval);
             let known = match answer {
                 Some(Ok(answer)) if answer.status == 200 => monitors::parse_status(&name, &answer.body),
@@ -62,7 +62,7 @@ impl Worker {
                 }
                 None => None,
             };
-            self.memory.probes.insert(name, (Probe { at: now, answer: known }, until));
+            self.state.probes.insert(name, (Probe { at: now, answer: known }, until));
         }
         if let Some(access) = access {
             self.read_map(cluster, &access).await;
@@ -71,9 +71,9 @@ impl Worker {
     }
 
     /// Reads the monmap through the quorum: from the leader, or else from a ready peon.
-    async fn read_map(&mut self, cluster: &ValidatedCluster, access: &Access) {
+    async fn read_map(&mut self, cluster: &ValidatedCluster, access: &Credentials) {
         let serving = |state: MonState| {
-            self.memory.probes.iter().filter(move |(_, (probe, _))| {
+            self.state.probes.iter().filter(move |(_, (probe, _))| {
                 probe.answer.as_ref().is_some_and(|answer| answer.ready && answer.state == state)
             })
         };
@@ -83,12 +83,12 @@ impl Worker {
         let Some(endpoint) = self.endpoint(cluster, access, &via) else { return };
         let (map_request, learners_request) = (Request::get("/v1/monmap"), Request::get("/v1/learners"));
         let (map, learners) = futures::join!(
-            self.tools.monitors.ask(&endpoint, &map_request),
-            self.tools.monitors.ask(&endpoint, &learners_request)
+            self.context.monitors.send_request(&endpoint, &map_request),
+            self.context.monitors.send_request(&endpoint, &learners_request)
         );
         let (Ok(map), Ok(learners)) = (map, learners) else { return };
-        let release = monitors::release_of_map(&map.body);
-        let read = monitors::members_of_map(&map.body).zip(monitors::members(&learners.body));
+        let release = monitors::parse_monmap_release(&map.body);
+        let read = monitors::parse_monmap(&map.body).zip(monitors::parse_members(&learners.body));
         let Some(((epoch, fsid, voters), learners)) =
             read.filter(|_| map.status == 200 && learners.status == 200)
         else {
@@ -99,23 +99,23 @@ impl Worker {
         // discards epochs that only the lost members had.
         let now = self.now();
         let is_older = |known: &Committed| {
-            known.fsid == fsid && known.epoch > epoch && now.since(known.at) < ANSWERS_LATE_MAX
+            known.fsid == fsid && known.epoch > epoch && now.since(known.at) < RESPONSE_DELAY_MAX
         };
-        if !self.memory.committed.as_ref().is_some_and(is_older) {
-            self.memory.committed = Some(Committed { at: now, via, epoch, fsid, voters, learners, release });
+        if !self.state.committed.as_ref().is_some_and(is_older) {
+            self.state.committed = Some(Committed { at: now, via, epoch, fsid, voters, learners, release });
         }
     }
 
     /// Returns the credentials for the monitors, or `None` until the Secrets exist.
-    pub(crate) async fn access(&mut self) -> Result<Option<Access>, Error> {
+    pub(crate) async fn credentials(&mut self) -> Result<Option<Credentials>, Error> {
         let (tls, token) = (self.names().tls(), self.names().token());
         let certificates = self.own_secret(&tls).await?.as_ref().and_then(build::read_certificates);
         let token = self.own_secret(&token).await?.as_ref().and_then(build::token_of);
         let name = build::tls_names(self.name(), self.namespace()).into_iter().next();
         Ok(match (certificates, token, name) {
-            (Some(certificates), Some(token), Some(server_name)) => Some(Access {
+            (Some(certificates), Some(token), Some(server_name)) => Some(Credentials {
                 server_name,
-                authorities: certificates.authorities.as_str().into(),
+                authorities: certificates.ca_bundle.as_str().into(),
                 token: token.into(),
             }),
             _ => None,
@@ -126,10 +126,10 @@ impl Worker {
     pub(crate) fn endpoint(
         &self,
         cluster: &ValidatedCluster,
-        access: &Access,
+        access: &Credentials,
         member: &MemberName,
     ) -> Option<Endpoint> {
-        let pod = self.tools.watches.pods.get(self.namespace(), &self.names().pod(member))?;
+        let pod = self.context.watches.pods.get(self.namespace(), &self.names().pod(member))?;
         let ip = pod.status.as_ref()?.pod_ip.as_ref()?.parse().ok()?;
         let port = moncluster_api::admin_port(&pod).unwrap_or_else(|| cluster.spec().admin.port);
         Some(Endpoint { ip, port, access: access.clone() })

@@ -15,7 +15,7 @@ impl Worker {
         let is_ours = |one: &MonRecovery| {
             one.namespace().as_deref() == Some(self.namespace()) && one.spec.cluster == self.name()
         };
-        let mut found = self.tools.watches.recoveries.filter(is_ours);
+        let mut found = self.context.watches.recoveries.filter(is_ours);
         found.retain(|one| one.metadata.deletion_timestamp.is_none());
         found.sort_by_key(|one| (one.creation_timestamp().map(|time| time.0), one.name_any()));
         let fact = |one: &MonRecovery| RecoveryFact {
@@ -29,11 +29,11 @@ impl Worker {
     }
 
     /// Writes the status of a MonRecovery. One that was deleted is ignored.
-    pub(crate) async fn tell_recovery(&self, name: &str, status: &MonRecoveryStatus) -> Result<(), Error> {
+    pub(crate) async fn write_recovery_status(&self, name: &str, status: &MonRecoveryStatus) -> Result<(), Error> {
         let change = Patch::Merge(json!({ "status": status }));
         match self.api::<MonRecovery>().patch_status(name, &PatchParams::default(), &change).await {
             Ok(updated) => {
-                self.tools.watches.recoveries.wrote(updated);
+                self.context.watches.recoveries.record_write(updated);
                 Ok(())
             }
             Err(error) if is_status(&error, 404) => Ok(()),

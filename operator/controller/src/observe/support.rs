@@ -8,18 +8,18 @@ use serde::Serialize;
 use serde_json::Value;
 use zeroize::Zeroizing;
 
-use crate::build::{self, Scene};
+use crate::build::{self, BuildContext};
 use crate::error::Error;
 use crate::keyring;
 use crate::worker::Worker;
 
 impl Worker {
     /// Returns the state of each support object that should exist.
-    pub(super) async fn support(&mut self, scene: &Scene<'_>) -> Result<Vec<SupportFact>, Error> {
+    pub(super) async fn support(&mut self, scene: &BuildContext<'_>) -> Result<Vec<SupportFact>, Error> {
         let mut facts = Vec::new();
         let mut put = |kind, state| facts.push(SupportFact { kind, state, refused: false });
         let names = scene.cluster.names();
-        let now = self.tools.clock.now();
+        let now = self.context.clock.now();
         let (keyring, admin_key) = self.keyring(scene).await?;
         put(SupportKind::MonKeyring, keyring);
         let token = self.own_secret(&names.token()).await?;
@@ -36,39 +36,39 @@ impl Worker {
             SupportKind::Tls,
             match tls.map(|secret| build::read_certificates(&secret)) {
                 None => SupportState::Missing,
-                Some(Some(known)) if now < known.until && now < known.authority_until => {
+                Some(Some(known)) if now < known.renew_at && now < known.renew_ca_at => {
                     SupportState::Current
                 }
                 Some(_) => SupportState::Differs,
             },
         );
-        let watches = &self.tools.watches;
+        let watches = &self.context.watches;
         let here = self.namespace();
         let config = watches.config_maps.get(here, &names.mon_config());
-        put(SupportKind::MonConfig, self.compared(&build::mon_config(scene), config.as_deref()));
+        put(SupportKind::MonConfig, self.compare_with_desired(&build::mon_config(scene), config.as_deref()));
         let policy = watches.policies.get(here, &names.network_policy());
         put(
             SupportKind::NetworkPolicy,
-            self.compared(&build::network_policy(scene, self.admin_ports()), policy.as_deref()),
+            self.compare_with_desired(&build::network_policy(scene, self.admin_ports()), policy.as_deref()),
         );
         let budget = watches.budgets.get(here, &names.budget());
         let owned = |budget: &PodDisruptionBudget| build::owned_by_cluster(&budget.metadata, self.name());
-        match build::disruption_budget(scene, &self.leftovers(scene), self.dead_but_ready(scene)) {
-            Some(wanted) => put(SupportKind::DisruptionBudget, self.compared(&wanted, budget.as_deref())),
+        match build::disruption_budget(scene, &self.terminating_removed_members(scene), self.dead_but_ready(scene)) {
+            Some(wanted) => put(SupportKind::DisruptionBudget, self.compare_with_desired(&wanted, budget.as_deref())),
             None if budget.as_deref().is_some_and(owned) => {
                 put(SupportKind::DisruptionBudget, SupportState::Unwanted);
             }
             None => {}
         }
         let service = watches.services.get(here, &names.client_service());
-        put(SupportKind::ClientService, self.compared(&build::client_service(scene), service.as_deref()));
+        put(SupportKind::ClientService, self.compare_with_desired(&build::client_service(scene), service.as_deref()));
         put(
             SupportKind::ClientConfig,
             match build::client_config(scene) {
                 None => SupportState::Waiting,
                 Some(wanted) => {
                     let present = watches.config_maps.get(here, &names.client_config());
-                    self.compared(&wanted, present.as_deref())
+                    self.compare_with_desired(&wanted, present.as_deref())
                 }
             },
         );
@@ -79,13 +79,13 @@ impl Worker {
                 (Some(_), None) => SupportState::Missing,
                 (Some(_), Some(present)) => {
                     let key = self.admin_key(Some(&present), key);
-                    self.compared(&build::client_keyring(scene, &key), Some(&present))
+                    self.compare_with_desired(&build::client_keyring(scene, &key), Some(&present))
                 }
             };
             facts.push(SupportFact { kind: SupportKind::ClientKeyring, state, refused: false });
         }
         for fact in &mut facts {
-            fact.refused = self.memory.refusals.is_recent(&Action::ApplySupport { kind: fact.kind });
+            fact.refused = self.state.refusals.is_recent(&Action::ApplySupport { kind: fact.kind });
         }
         Ok(facts)
     }
@@ -93,14 +93,14 @@ impl Worker {
     /// Returns the key for the client Secret: the cluster's current key. Until that is read, the Secret keeps its
     /// key, because the initial key may have been rotated.
     pub(crate) fn admin_key(&self, secret: Option<&Secret>, initial: Zeroizing<String>) -> Zeroizing<String> {
-        let known = self.memory.admin_key.key.clone();
+        let known = self.state.admin_key.key.clone();
         known.or_else(|| build::client_key_of(secret?)).unwrap_or(initial)
     }
 
     /// Returns the state of the keyring Secret, and the key of client.admin in it.
     pub(crate) async fn keyring(
         &mut self,
-        scene: &Scene<'_>,
+        scene: &BuildContext<'_>,
     ) -> Result<(SupportState, Option<Zeroizing<String>>), Error> {
         let given = scene.cluster.spec().auth.keyring_secret_ref.as_ref().map(|secret| secret.name.clone());
         let name = given.clone().unwrap_or_else(|| scene.cluster.names().mon_keyring());
@@ -119,11 +119,11 @@ impl Worker {
                 "Secret {name} has no key of mon. under 'keyring': add it"
             )),
         };
-        Ok((state, keyring.as_ref().and_then(|keyring| keyring::administrators_key(keyring))))
+        Ok((state, keyring.as_ref().and_then(|keyring| keyring::parse_admin_key(keyring))))
     }
 
     /// Compares a live object with the desired one.
-    pub(super) fn compared<K>(&self, wanted: &Value, present: Option<&K>) -> SupportState
+    pub(super) fn compare_with_desired<K>(&self, wanted: &Value, present: Option<&K>) -> SupportState
     where
         K: Resource<DynamicType = ()> + Serialize,
     {
@@ -135,7 +135,7 @@ impl Worker {
                 present[field] = value.clone();
             }
         }
-        match build::differs(wanted, &present) && !self.memory.applied.is_result(wanted, object.meta()) {
+        match build::differs(wanted, &present) && !self.state.applied.is_result(wanted, object.meta()) {
             true => SupportState::Differs,
             false => SupportState::Current,
         }

@@ -7,7 +7,7 @@ use crate::scenario::*;
 
 pub(crate) const DOCUMENTED: &[Scenario] = &[Scenario {
     name: "the_sample_for_one_node",
-    from: Origin::Nothing,
+    from: Origin::Empty,
     act: |world| {
         now(|| {
             for number in 2..=6 {

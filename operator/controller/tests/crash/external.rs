@@ -8,7 +8,7 @@ use tokio::time::sleep;
 
 use crate::lab::{NAMESPACE, Origin};
 use crate::scenario::*;
-use crate::waiting::{said, until};
+use crate::waiting::{wait_for_message, wait_until};
 
 pub(crate) const EXTERNAL: &[Scenario] = &[
     Scenario {
@@ -17,10 +17,10 @@ pub(crate) const EXTERNAL: &[Scenario] = &[
         act: |world| {
             Box::pin(async move {
                 join(&world, 2).await;
-                spec(&world, json!({"logLevel": "Debug"}));
-                until("the restarts are done", 600, || is_full(&world, 2).is_ok()).await;
+                patch_spec(&world, json!({"logLevel": "Debug"}));
+                wait_until("the restarts are done", 600, || is_full(&world, 2).is_ok()).await;
                 delete_node_of(&world, "a");
-                until("mon.a is replaced", 600, || !world.voters().contains(&"a".to_owned())).await;
+                wait_until("mon.a is replaced", 600, || !world.voters().contains(&"a".to_owned())).await;
             })
         },
         done: |world| is_full(world, 2),
@@ -32,8 +32,8 @@ pub(crate) const EXTERNAL: &[Scenario] = &[
             Box::pin(async move {
                 join(&world, 2).await;
                 world.kill_node("external");
-                said(&world, "Ready", "mon.d (external)").await;
-                spec(&world, json!({"logLevel": "Debug"}));
+                wait_for_message(&world, "Ready", "mon.d (external)").await;
+                patch_spec(&world, json!({"logLevel": "Debug"}));
                 sleep(Duration::from_secs(200)).await;
                 assert!(!world.evict(NAMESPACE, &pod_of("a")));
                 world.revive_node("external");
@@ -47,10 +47,10 @@ pub(crate) const EXTERNAL: &[Scenario] = &[
         act: |world| {
             Box::pin(async move {
                 join(&world, 4).await;
-                spec(&world, json!({"externalMembers": ["dd"]}));
-                said(&world, "Healing", "dd there may be a typo").await;
+                patch_spec(&world, json!({"externalMembers": ["dd"]}));
+                wait_for_message(&world, "Healing", "dd there may be a typo").await;
                 sleep(Duration::from_secs(60)).await;
-                spec(&world, json!({"externalMembers": ["d"]}));
+                patch_spec(&world, json!({"externalMembers": ["d"]}));
             })
         },
         done: |world| is_full(world, 4),
@@ -61,7 +61,7 @@ pub(crate) const EXTERNAL: &[Scenario] = &[
         act: |world| {
             Box::pin(async move {
                 join(&world, 2).await;
-                spec(&world, json!({"replicas": 3, "externalMembers": null}));
+                patch_spec(&world, json!({"replicas": 3, "externalMembers": null}));
             })
         },
         done: |world| is_settled(world, 3),
@@ -70,11 +70,11 @@ pub(crate) const EXTERNAL: &[Scenario] = &[
 
 /// Adds an external monitor with the name that the next member would get.
 async fn join(world: &World, replicas: usize) {
-    spec(world, json!({"externalMembers": ["d"]}));
-    said(world, "Ready", "no external monitor of that name").await;
+    patch_spec(world, json!({"externalMembers": ["d"]}));
+    wait_for_message(world, "Ready", "no external monitor of that name").await;
     world.add_external_voter("d");
-    spec(world, json!({"replicas": replicas}));
-    until("the cluster has its size", 600, || is_full(world, replicas).is_ok()).await;
+    patch_spec(world, json!({"replicas": replicas}));
+    wait_until("the cluster has its size", 600, || is_full(world, replicas).is_ok()).await;
 }
 
 fn is_full(world: &World, replicas: usize) -> Result<(), String> {

@@ -8,8 +8,8 @@ use tokio::time::sleep;
 
 use crate::lab::{NAMESPACE, Origin};
 use crate::scenario::*;
-use crate::typos::is_settled_with_the_first;
-use crate::waiting::{said, until};
+use crate::typos::is_settled_with_original_members;
+use crate::waiting::{wait_for_message, wait_until};
 
 pub(crate) const HIBERNATION: &[Scenario] = &[
     Scenario {
@@ -24,10 +24,10 @@ pub(crate) const HIBERNATION: &[Scenario] = &[
                 world.revive_node(node);
                 assert!(world.list("pods", NAMESPACE).is_empty());
                 assert_eq!(condition(&world, "Ready")["reason"], "Hibernated");
-                spec(&world, json!({"hibernate": false}));
+                patch_spec(&world, json!({"hibernate": false}));
             })
         },
-        done: is_settled_with_the_first,
+        done: is_settled_with_original_members,
     },
     Scenario {
         name: "hibernation_waits_for_a_replacement",
@@ -35,10 +35,10 @@ pub(crate) const HIBERNATION: &[Scenario] = &[
         act: |world| {
             Box::pin(async move {
                 delete_node_of(&world, "b");
-                until("the replacement begins", 600, || members_of(&world, "services").len() > 3).await;
+                wait_until("the replacement begins", 600, || members_of(&world, "services").len() > 3).await;
                 hibernate(&world).await;
                 assert!(!world.voters().contains(&"b".to_owned()));
-                spec(&world, json!({"hibernate": false}));
+                patch_spec(&world, json!({"hibernate": false}));
             })
         },
         done: |world| is_settled(world, 3),
@@ -49,17 +49,17 @@ pub(crate) const HIBERNATION: &[Scenario] = &[
         act: |world| {
             Box::pin(async move {
                 hibernate(&world).await;
-                spec(&world, json!({"hibernate": false, "placement": {"nodeSelector": {"disk": "sdd"}}}));
-                said(&world, "Healing", "keeps running until it can be replaced").await;
+                patch_spec(&world, json!({"hibernate": false, "placement": {"nodeSelector": {"disk": "sdd"}}}));
+                wait_for_message(&world, "Healing", "keeps running until it can be replaced").await;
                 assert_eq!(world.in_quorum().len(), 3);
-                spec(&world, json!({"placement": null}));
+                patch_spec(&world, json!({"placement": null}));
             })
         },
-        done: is_settled_with_the_first,
+        done: is_settled_with_original_members,
     },
 ];
 
 async fn hibernate(world: &World) {
-    spec(world, json!({"hibernate": true}));
-    until("all monitors have stopped", 600, || condition(world, "Hibernated")["status"] == "True").await;
+    patch_spec(world, json!({"hibernate": true}));
+    wait_until("all monitors have stopped", 600, || condition(world, "Hibernated")["status"] == "True").await;
 }

@@ -16,8 +16,8 @@ pub(crate) const INTERRUPTED: &[Scenario] = &[
         from: Origin::Three,
         act: |world| {
             Box::pin(async move {
-                spec(&world, json!({"replicas": 5}));
-                let _ = during(&world, "Add").await;
+                patch_spec(&world, json!({"replicas": 5}));
+                let _ = wait_for_operation(&world, "Add").await;
                 delete_node_of(&world, &peon(&world));
             })
         },
@@ -28,8 +28,8 @@ pub(crate) const INTERRUPTED: &[Scenario] = &[
         from: Origin::Five,
         act: |world| {
             Box::pin(async move {
-                spec(&world, json!({"image": {"repository": "moncluster", "tag": "next"}}));
-                let restarted = during(&world, "Restart").await;
+                patch_spec(&world, json!({"image": {"repository": "moncluster", "tag": "next"}}));
+                let restarted = wait_for_operation(&world, "Restart").await;
                 let other = world.in_quorum().into_iter().rfind(|name| *name != restarted).unwrap();
                 delete_node_of(&world, &other);
             })
@@ -42,7 +42,7 @@ pub(crate) const INTERRUPTED: &[Scenario] = &[
         act: |world| {
             Box::pin(async move {
                 request(&world, "replace:a");
-                let _ = during(&world, "Replace").await;
+                let _ = wait_for_operation(&world, "Replace").await;
                 let other = world.in_quorum().into_iter().rfind(|name| name != "a").unwrap();
                 delete_node_of(&world, &other);
             })
@@ -55,7 +55,7 @@ pub(crate) const INTERRUPTED: &[Scenario] = &[
         act: |world| {
             Box::pin(async move {
                 delete_node_of(&world, &peon(&world));
-                let _ = during(&world, "Replace").await;
+                let _ = wait_for_operation(&world, "Replace").await;
                 let voters = world.voters();
                 let newcomer = members_of(&world, "pods").into_iter().find(|name| !voters.contains(name));
                 if let Some(newcomer) = newcomer {
@@ -69,7 +69,7 @@ pub(crate) const INTERRUPTED: &[Scenario] = &[
 
 /// Waits until an operation of this kind is in progress, and returns its target. If operators crash, the operation
 /// may be missed; the next fault then hits an idle cluster.
-async fn during(world: &World, kind: &str) -> String {
+async fn wait_for_operation(world: &World, kind: &str) -> String {
     for _ in 0..600 {
         let object = world.get("monclusters", NAMESPACE, CLUSTER).unwrap_or_default();
         let operation = &object["status"]["operation"];

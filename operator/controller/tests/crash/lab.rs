@@ -9,7 +9,7 @@ use jiff::Timestamp;
 use moncluster_controller::clock::Clock;
 use moncluster_controller::defaults::Defaults;
 use moncluster_controller::metrics::Metrics;
-use moncluster_controller::monitors::{Answer, AskError, Asked, Endpoint, Monitors, Request};
+use moncluster_controller::monitors::{Response, RequestError, ResponseFuture, Endpoint, Monitors, Request};
 use moncluster_controller::operator::{self, Config};
 use moncluster_memapi::{Crash, FaultProxy, Faults, Random, Right, Side, Snapshot, World};
 use serde_json::{Value, json};
@@ -24,11 +24,11 @@ pub(crate) const CLUSTER: &str = "test";
 /// The initial state of a scenario.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Origin {
-    Nothing,
+    Empty,
     One,
     Three,
     Five,
-    Kept,
+    Retained,
 }
 
 /// Configuration of one run.
@@ -57,19 +57,19 @@ pub(crate) struct Outcome {
     /// RBAC permissions that the operator has used since the cluster was created.
     pub(crate) rights: BTreeSet<Right>,
     /// Snapshots before each call, if recorded; and the time at which the scenario's actions ended.
-    moments: Vec<Snapshot>,
+    snapshots: Vec<Snapshot>,
     acted: Option<Timestamp>,
 }
 
 /// Duration of fault injection.
-const TROUBLE: Duration = Duration::from_secs(90);
+const FAULT_DURATION: Duration = Duration::from_secs(90);
 /// Timeout for convergence.
-const PATIENCE: Duration = Duration::from_secs(2400);
+const CONVERGENCE_TIMEOUT: Duration = Duration::from_secs(2400);
 /// Time for which the cluster must stay converged.
-const STABLE: Duration = Duration::from_secs(8);
+const STABLE_DURATION: Duration = Duration::from_secs(8);
 
 impl<'a> Run<'a> {
-    pub(crate) fn undisturbed(scenario: &'a Scenario) -> Self {
+    pub(crate) fn without_faults(scenario: &'a Scenario) -> Self {
         Self {
             scenario,
             seed: 0,
@@ -82,27 +82,27 @@ impl<'a> Run<'a> {
 
     /// Creates a fault-free run that records the snapshots from which single-crash runs start.
     pub(crate) fn recorded(scenario: &'a Scenario) -> Self {
-        Self { records: true, ..Self::undisturbed(scenario) }
+        Self { records: true, ..Self::without_faults(scenario) }
     }
 
     /// Runs with a crash before `call`. The part that would repeat the recorded run is skipped where possible.
-    pub(crate) fn die(scenario: &'a Scenario, call: u64, start: &Snapshot, plain: &Outcome) -> Outcome {
-        let run = Self::dying(scenario, Crash { call, side: Side::Before });
+    pub(crate) fn run_with_crash_at(scenario: &'a Scenario, call: u64, start: &Snapshot, plain: &Outcome) -> Outcome {
+        let run = Self::with_crash(scenario, Crash { call, side: Side::Before });
         match plain
-            .moments
+            .snapshots
             .get(call as usize)
             .filter(|moment| plain.acted.is_some_and(|at| moment.now() > at))
         {
-            Some(moment) => Self { resumed: true, crashes: Vec::new(), ..run }.go(moment),
-            None => run.go(start),
+            Some(moment) => Self { resumed: true, crashes: Vec::new(), ..run }.execute(moment),
+            None => run.execute(start),
         }
     }
 
-    pub(crate) fn dying(scenario: &'a Scenario, crash: Crash) -> Self {
-        Self { seed: crash.call, crashes: vec![crash], ..Self::undisturbed(scenario) }
+    pub(crate) fn with_crash(scenario: &'a Scenario, crash: Crash) -> Self {
+        Self { seed: crash.call, crashes: vec![crash], ..Self::without_faults(scenario) }
     }
 
-    pub(crate) fn disturbed(scenario: &'a Scenario, seed: u64, calls: u64) -> Self {
+    pub(crate) fn with_faults(scenario: &'a Scenario, seed: u64, calls: u64) -> Self {
         let mut random = Random::new(seed.wrapping_mul(0x1234_5678_9abc_def1));
         let faults = Faults {
             errors: random.below(12),
@@ -118,10 +118,10 @@ impl<'a> Run<'a> {
         let crashes = (0..random.below(4))
             .map(|_| Crash { call: random.below(calls.max(1)), side: side(random.below(2)) })
             .collect();
-        Self { seed, faults, crashes, ..Self::undisturbed(scenario) }
+        Self { seed, faults, crashes, ..Self::without_faults(scenario) }
     }
 
-    pub(crate) fn go(&self, start: &Snapshot) -> Outcome {
+    pub(crate) fn execute(&self, start: &Snapshot) -> Outcome {
         let runtime =
             tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build().unwrap();
         runtime.block_on(self.run(start))
@@ -151,13 +151,13 @@ impl<'a> Run<'a> {
                 match (scenario.done)(&world) {
                     Ok(()) => {
                         let since = *well_since.get_or_insert_with(Instant::now);
-                        if since.elapsed() >= STABLE {
+                        if since.elapsed() >= STABLE_DURATION {
                             return Ok(since.duration_since(struck));
                         }
                     }
                     Err(why) => {
                         well_since = None;
-                        if began.elapsed() > PATIENCE {
+                        if began.elapsed() > CONVERGENCE_TIMEOUT {
                             let object = world.get("monclusters", NAMESPACE, CLUSTER).unwrap_or_default();
                             let (annotations, status) =
                                 (&object["metadata"]["annotations"], &object["status"]);
@@ -171,13 +171,13 @@ impl<'a> Run<'a> {
         let mut is_dead = self.resumed;
         loop {
             let crash = crashes.next().copied();
-            let faults = if began.elapsed() < TROUBLE { self.faults } else { Faults::default() };
+            let faults = if began.elapsed() < FAULT_DURATION { self.faults } else { Faults::default() };
             let mut proxy = world.proxy(random.draw(), faults, crash);
             if self.records {
                 proxy = proxy.recording();
             }
             let heal = async {
-                sleep(TROUBLE.saturating_sub(began.elapsed())).await;
+                sleep(FAULT_DURATION.saturating_sub(began.elapsed())).await;
                 proxy.heal();
                 std::future::pending::<()>().await;
             };
@@ -191,7 +191,7 @@ impl<'a> Run<'a> {
                     break;
                 }
                 () = proxy.died() => {}
-                () = operate(&world, &proxy) => {}
+                () = run_operator(&world, &proxy) => {}
                 () = heal => {}
             }
             calls += proxy.calls();
@@ -215,7 +215,7 @@ impl<'a> Run<'a> {
             violations: world.violations(),
             log: world.calls(),
             rights: world.rights_used(),
-            moments,
+            snapshots: moments,
             acted: acted.get().copied(),
         }
     }
@@ -237,7 +237,7 @@ impl Outcome {
 }
 
 /// Runs one operator until it crashes or loses its lease.
-async fn operate(world: &World, proxy: &FaultProxy) {
+async fn run_operator(world: &World, proxy: &FaultProxy) {
     let clock = Clock::simulated(world.now());
     let monitors = Arc::new(Simulated { world: world.clone(), proxy: proxy.clone() });
     let config = Config {
@@ -257,15 +257,15 @@ struct Simulated {
 }
 
 impl Monitors for Simulated {
-    fn ask<'a>(&'a self, at: &'a Endpoint, request: &'a Request) -> Asked<'a> {
+    fn send_request<'a>(&'a self, at: &'a Endpoint, request: &'a Request) -> ResponseFuture<'a> {
         Box::pin(async move {
             let body = request.body.clone().unwrap_or(Value::Null);
             let ip = at.ip.to_string();
             let answer =
                 self.world.ask_monitor(&self.proxy, &ip, request.method.as_str(), &request.path, &body).await;
             match answer {
-                Ok((status, body)) if self.world.listens(&ip, at.port) => Ok(Answer { status, body }),
-                Ok(_) | Err(_) => Err(AskError::Failed("connection refused".into())),
+                Ok((status, body)) if self.world.listens(&ip, at.port) => Ok(Response { status, body }),
+                Ok(_) | Err(_) => Err(RequestError::Failed("connection refused".into())),
             }
         })
     }
@@ -275,22 +275,22 @@ impl Monitors for Simulated {
 pub(crate) fn start(from: Origin) -> Arc<Snapshot> {
     static MADE: OnceLock<Mutex<BTreeMap<Origin, Arc<Snapshot>>>> = OnceLock::new();
     let mut made = MADE.get_or_init(Mutex::default).lock().unwrap_or_else(std::sync::PoisonError::into_inner);
-    made.entry(from).or_insert_with(|| Arc::new(make(from))).clone()
+    made.entry(from).or_insert_with(|| Arc::new(build_snapshot(from))).clone()
 }
 
-fn make(from: Origin) -> Snapshot {
+fn build_snapshot(from: Origin) -> Snapshot {
     let runtime =
         tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build().unwrap();
     runtime.block_on(async {
         let world = World::new();
-        world.grant(role::of_the_chart());
+        world.grant(role::chart_permissions());
         for number in 1..=6 {
             world.add_node(&format!("node-{number}"));
         }
         let replicas = match from {
-            Origin::Nothing => return world.snapshot(),
+            Origin::Empty => return world.snapshot(),
             Origin::One => 1,
-            Origin::Three | Origin::Kept => 3,
+            Origin::Three | Origin::Retained => 3,
             Origin::Five => 5,
         };
         world.put("monclusters", NAMESPACE, CLUSTER, cluster(replicas));
@@ -303,28 +303,28 @@ fn make(from: Origin) -> Snapshot {
                 match is_settled(&world, replicas) {
                     Ok(()) => break,
                     Err(why) => assert!(
-                        began.elapsed() < PATIENCE,
+                        began.elapsed() < CONVERGENCE_TIMEOUT,
                         "no start with {replicas}: {why}\n{:#?}\n{:#}",
                         world.calls(),
                         world.get("monclusters", NAMESPACE, CLUSTER).unwrap_or_default()["status"]
                     ),
                 }
             }
-            sleep(STABLE).await;
-            if from == Origin::Kept {
+            sleep(STABLE_DURATION).await;
+            if from == Origin::Retained {
                 world.delete("monclusters", NAMESPACE, CLUSTER);
                 while world.get("monclusters", NAMESPACE, CLUSTER).is_some()
                     || !world.list("pods", NAMESPACE).is_empty()
                 {
                     sleep(Duration::from_secs(1)).await;
-                    assert!(began.elapsed() < PATIENCE, "not deleted");
+                    assert!(began.elapsed() < CONVERGENCE_TIMEOUT, "not deleted");
                 }
             }
         };
         tokio::select! {
             biased;
             () = settled => {}
-            () = operate(&world, &proxy) => panic!("the operator exited"),
+            () = run_operator(&world, &proxy) => panic!("the operator exited"),
         }
         simulation.abort();
         assert_eq!(world.violations(), Vec::<String>::new());

@@ -7,12 +7,12 @@ use tokio::time::sleep;
 
 use crate::lab::{CLUSTER, NAMESPACE, Origin, cluster};
 use crate::scenario::*;
-use crate::waiting::{said, settled};
+use crate::waiting::{wait_for_message, wait_until_settled};
 
 pub(crate) const NEIGHBOURS: &[Scenario] = &[
     Scenario {
         name: "a_quota_is_told_of_and_lifted",
-        from: Origin::Nothing,
+        from: Origin::Empty,
         act: |world| {
             Box::pin(async move {
                 for kind in ["networkpolicies", "persistentvolumeclaims", "pods"] {
@@ -21,8 +21,8 @@ pub(crate) const NEIGHBOURS: &[Scenario] = &[
                     if world.get("monclusters", NAMESPACE, CLUSTER).is_none() {
                         world.put("monclusters", NAMESPACE, CLUSTER, cluster(3));
                     }
-                    said(&world, "Ready", &why).await;
-                    said(&world, "ObjectsApplied", &why).await;
+                    wait_for_message(&world, "Ready", &why).await;
+                    wait_for_message(&world, "ObjectsApplied", &why).await;
                     world.refuse(kind, None);
                 }
             })
@@ -31,7 +31,7 @@ pub(crate) const NEIGHBOURS: &[Scenario] = &[
     },
     Scenario {
         name: "objects_of_others_stay_as_they_are",
-        from: Origin::Nothing,
+        from: Origin::Empty,
         act: |world| {
             Box::pin(async move {
                 let spec = json!({"clusterIP": "10.96.250.1", "selector": {"app": "other"}, "ports": [{"port": 80}]});
@@ -51,7 +51,7 @@ pub(crate) const NEIGHBOURS: &[Scenario] = &[
                     ("configmaps", "test-client"),
                 ] {
                     let theirs = world.get(kind, NAMESPACE, name);
-                    said(&world, "ObjectsApplied", &format!("{name} exists and does not belong to"))
+                    wait_for_message(&world, "ObjectsApplied", &format!("{name} exists and does not belong to"))
                         .await;
                     assert_eq!(condition(&world, "ObjectsApplied")["reason"], "NameTaken");
                     assert_eq!(world.get(kind, NAMESPACE, name), theirs, "{kind} {name} was changed");
@@ -63,7 +63,7 @@ pub(crate) const NEIGHBOURS: &[Scenario] = &[
     },
     Scenario {
         name: "a_claim_of_others_is_not_used",
-        from: Origin::Nothing,
+        from: Origin::Empty,
         act: |world| {
             now(|| {
                 world.put("persistentvolumeclaims", NAMESPACE, "test-mon-a-data", json!({"spec": {}}));
@@ -195,7 +195,7 @@ pub(crate) const NEIGHBOURS: &[Scenario] = &[
     },
     Scenario {
         name: "a_node_comes_back_whose_only_disk_is_kept_for_another",
-        from: Origin::Nothing,
+        from: Origin::Empty,
         act: |world| {
             Box::pin(async move {
                 let class = json!({"provisioner": "kubernetes.io/no-provisioner"});
@@ -220,11 +220,11 @@ pub(crate) const NEIGHBOURS: &[Scenario] = &[
                 let mut wanted = cluster(3);
                 wanted["spec"]["storage"] = json!({"volumeClaimTemplate": {"storageClassName": "local"}});
                 world.put("monclusters", NAMESPACE, CLUSTER, wanted);
-                settled(&world).await;
+                wait_until_settled(&world).await;
                 let node = node_of(&world, &peon(&world));
                 delete_node_of(&world, &peon(&world));
                 sleep(Duration::from_secs(5)).await;
-                settled(&world).await;
+                wait_until_settled(&world).await;
                 world.add_node(&node);
                 sleep(Duration::from_secs(30)).await;
                 delete_node_of(&world, &peon(&world));

@@ -5,8 +5,8 @@ use serde_json::{Value, json};
 
 use crate::lab::{CLUSTER, NAMESPACE, Origin};
 use crate::scenario::*;
-use crate::typos::is_settled_with_the_first;
-use crate::waiting::{said, until};
+use crate::typos::is_settled_with_original_members;
+use crate::waiting::{wait_for_message, wait_until};
 
 pub(crate) const PROTOCOLS: &[Scenario] = &[
     Scenario {
@@ -14,9 +14,9 @@ pub(crate) const PROTOCOLS: &[Scenario] = &[
         from: Origin::Three,
         act: |world| {
             Box::pin(async move {
-                spec(&world, json!({"network": {"msgr1": false}}));
-                until("msgr1 is off", 900, || has_msgr1(&world, false).is_ok()).await;
-                spec(&world, json!({"network": {"msgr1": true}}));
+                patch_spec(&world, json!({"network": {"msgr1": false}}));
+                wait_until("msgr1 is off", 900, || has_msgr1(&world, false).is_ok()).await;
+                patch_spec(&world, json!({"network": {"msgr1": true}}));
             })
         },
         done: |world| has_msgr1(world, true),
@@ -26,13 +26,13 @@ pub(crate) const PROTOCOLS: &[Scenario] = &[
         from: Origin::Three,
         act: |world| {
             Box::pin(async move {
-                spec(&world, json!({"release": "reef"}));
-                said(&world, "Ready", "cannot be downgraded").await;
+                patch_spec(&world, json!({"release": "reef"}));
+                wait_for_message(&world, "Ready", "cannot be downgraded").await;
                 assert!(!json!(world.list("configmaps", NAMESPACE)).to_string().contains("mon release"));
-                spec(&world, json!({"release": null}));
+                patch_spec(&world, json!({"release": null}));
             })
         },
-        done: is_settled_with_the_first,
+        done: is_settled_with_original_members,
     },
     Scenario {
         name: "the_admin_key_is_rotated",
@@ -40,13 +40,13 @@ pub(crate) const PROTOCOLS: &[Scenario] = &[
         act: |world| {
             Box::pin(async move {
                 let before = admin_key(&world);
-                spec(&world, json!({"auth": {"adminKeyGeneration": 1}}));
-                until("the rotation is done", 600, || status(&world)["auth"]["adminKeyGeneration"] == 1)
+                patch_spec(&world, json!({"auth": {"adminKeyGeneration": 1}}));
+                wait_until("the rotation is done", 600, || status(&world)["auth"]["adminKeyGeneration"] == 1)
                     .await;
                 assert_ne!(admin_key(&world), before);
             })
         },
-        done: is_settled_with_the_first,
+        done: is_settled_with_original_members,
     },
 ];
 
@@ -59,7 +59,7 @@ fn admin_key(world: &World) -> Value {
 }
 
 fn has_msgr1(world: &World, wanted: bool) -> Result<(), String> {
-    is_settled_with_the_first(world)?;
+    is_settled_with_original_members(world)?;
     let config = world.get("configmaps", NAMESPACE, "test-client");
     let objects =
         world.list("services", NAMESPACE).into_iter().chain(world.list("networkpolicies", NAMESPACE));

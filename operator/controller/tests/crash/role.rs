@@ -10,7 +10,7 @@ use serde_json::Value;
 const CHART: &str = include_str!("../../../../charts/moncluster/testdata/golden-default.yaml");
 
 /// Returns the permissions of all roles that are bound to the operator.
-pub(crate) fn of_the_chart() -> BTreeSet<Right> {
+pub(crate) fn chart_permissions() -> BTreeSet<Right> {
     let objects: Vec<Value> =
         serde_yaml::Deserializer::from_str(CHART).map(|object| Value::deserialize(object).unwrap()).collect();
     let bound: Vec<_> = objects.iter().map(|object| &object["roleRef"]["name"]).collect();

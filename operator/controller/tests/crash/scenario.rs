@@ -28,45 +28,45 @@ pub(crate) fn now(act: impl FnOnce()) -> Act {
     Box::pin(std::future::ready(()))
 }
 
-pub(crate) fn spec(world: &World, change: Value) {
+pub(crate) fn patch_spec(world: &World, change: Value) {
     world.put("monclusters", NAMESPACE, CLUSTER, json!({"spec": change}));
 }
 
 pub(crate) const SCENARIOS: &[Scenario] = &[
     Scenario {
         name: "a_new_cluster",
-        from: Origin::Nothing,
+        from: Origin::Empty,
         act: |world| now(|| world.put("monclusters", NAMESPACE, CLUSTER, cluster(3))),
         done: |world| is_settled(world, 3),
     },
     Scenario {
         name: "one_becomes_three",
         from: Origin::One,
-        act: |world| now(|| spec(&world, json!({"replicas": 3}))),
+        act: |world| now(|| patch_spec(&world, json!({"replicas": 3}))),
         done: |world| is_settled(world, 3),
     },
     Scenario {
         name: "three_become_five",
         from: Origin::Three,
-        act: |world| now(|| spec(&world, json!({"replicas": 5}))),
+        act: |world| now(|| patch_spec(&world, json!({"replicas": 5}))),
         done: |world| is_settled(world, 5),
     },
     Scenario {
         name: "five_become_three",
         from: Origin::Five,
-        act: |world| now(|| spec(&world, json!({"replicas": 3}))),
+        act: |world| now(|| patch_spec(&world, json!({"replicas": 3}))),
         done: |world| is_settled(world, 3),
     },
     Scenario {
         name: "three_become_one",
         from: Origin::Three,
-        act: |world| now(|| spec(&world, json!({"replicas": 1, "allowSingle": true}))),
+        act: |world| now(|| patch_spec(&world, json!({"replicas": 1, "allowSingle": true}))),
         done: |world| is_settled(world, 1),
     },
     Scenario {
         name: "an_even_number_is_refused",
         from: Origin::Three,
-        act: |world| now(|| spec(&world, json!({"replicas": 2}))),
+        act: |world| now(|| patch_spec(&world, json!({"replicas": 2}))),
         done: |world| {
             let ready = condition(world, "Ready");
             ensure(ready["reason"] == "InvalidSpec", || format!("Ready is {ready}"))?;
@@ -76,7 +76,7 @@ pub(crate) const SCENARIOS: &[Scenario] = &[
     Scenario {
         name: "another_image",
         from: Origin::Three,
-        act: |world| now(|| spec(&world, json!({"image": {"repository": "moncluster", "tag": "next"}}))),
+        act: |world| now(|| patch_spec(&world, json!({"image": {"repository": "moncluster", "tag": "next"}}))),
         done: |world| {
             is_settled(world, 3)?;
             let images = every_pod(world, "/spec/containers/0/image");
@@ -86,7 +86,7 @@ pub(crate) const SCENARIOS: &[Scenario] = &[
     Scenario {
         name: "another_option",
         from: Origin::Three,
-        act: |world| now(|| spec(&world, json!({"config": {"mon_lease": "3"}}))),
+        act: |world| now(|| patch_spec(&world, json!({"config": {"mon_lease": "3"}}))),
         done: |world| {
             is_settled(world, 3)?;
             let conf = world.get("configmaps", NAMESPACE, "test-mon-config").unwrap_or_default();
@@ -98,7 +98,7 @@ pub(crate) const SCENARIOS: &[Scenario] = &[
     Scenario {
         name: "the_disruption_budget_is_not_wanted",
         from: Origin::Three,
-        act: |world| now(|| spec(&world, json!({"disruption": {"pdb": "Disabled"}}))),
+        act: |world| now(|| patch_spec(&world, json!({"disruption": {"pdb": "Disabled"}}))),
         done: |world| {
             is_settled(world, 3)?;
             let left = world.list("poddisruptionbudgets", NAMESPACE).len();
@@ -160,23 +160,23 @@ pub(crate) const SCENARIOS: &[Scenario] = &[
     },
     Scenario {
         name: "a_wrong_image_is_corrected",
-        from: Origin::Nothing,
+        from: Origin::Empty,
         act: |world| {
             Box::pin(async move {
                 world.put("monclusters", NAMESPACE, CLUSTER, cluster(1));
-                spec(&world, json!({"image": {"repository": "moncluster", "tag": "missing"}}));
+                patch_spec(&world, json!({"image": {"repository": "moncluster", "tag": "missing"}}));
                 sleep(Duration::from_secs(60)).await;
                 // The first monitor can start now, and the second cannot.
-                spec(&world, json!({"image": {"tag": "next"}}));
+                patch_spec(&world, json!({"image": {"tag": "next"}}));
                 for _ in 0..600 {
                     if !world.in_quorum().is_empty() {
                         break;
                     }
                     sleep(Duration::from_secs(1)).await;
                 }
-                spec(&world, json!({"replicas": 3, "image": {"tag": "missing"}}));
+                patch_spec(&world, json!({"replicas": 3, "image": {"tag": "missing"}}));
                 sleep(Duration::from_secs(60)).await;
-                spec(&world, json!({"image": {"tag": "next"}}));
+                patch_spec(&world, json!({"image": {"tag": "next"}}));
             })
         },
         done: |world| is_settled(world, 3),
@@ -274,7 +274,7 @@ pub(crate) const SCENARIOS: &[Scenario] = &[
         },
         done: |world| {
             // Six nodes, of which three are dead.
-            spread_over(world, 3)?;
+            is_recovered(world, 3)?;
             let recovery = world.get("monrecoveries", NAMESPACE, "lost").unwrap_or_default();
             ensure(recovery["status"]["phase"] == "Succeeded", || format!("{}", recovery["status"]))
         },
@@ -298,7 +298,7 @@ pub(crate) const SCENARIOS: &[Scenario] = &[
         from: Origin::Three,
         act: |world| {
             now(|| {
-                spec(&world, json!({"deletionPolicy": "Delete"}));
+                patch_spec(&world, json!({"deletionPolicy": "Delete"}));
                 world.delete("monclusters", NAMESPACE, CLUSTER);
             })
         },
@@ -313,7 +313,7 @@ pub(crate) const SCENARIOS: &[Scenario] = &[
     },
     Scenario {
         name: "a_kept_cluster_is_adopted",
-        from: Origin::Kept,
+        from: Origin::Retained,
         act: |world| now(|| world.put("monclusters", NAMESPACE, CLUSTER, cluster(3))),
         done: |world| {
             is_settled(world, 3)?;
@@ -322,7 +322,7 @@ pub(crate) const SCENARIOS: &[Scenario] = &[
     },
     Scenario {
         name: "volumes_come_to_another_kubernetes",
-        from: Origin::Kept,
+        from: Origin::Retained,
         act: |world| {
             Box::pin(async move {
                 for name in ["a", "b", "c"] {
@@ -380,7 +380,7 @@ pub(crate) fn recovery(lost: &[&str]) -> Value {
 }
 
 /// Checks that `count` voters are in quorum, and that only objects stuck on dead nodes remain of the lost members.
-fn spread_over(world: &World, count: usize) -> Result<(), String> {
+fn is_recovered(world: &World, count: usize) -> Result<(), String> {
     let voters: BTreeSet<String> = world.voters().into_iter().collect();
     ensure(voters.len() == count && world.in_quorum().len() == count, || format!("voters {voters:?}"))?;
     for kind in ["statefulsets", "services"] {

@@ -8,7 +8,7 @@ use tokio::time::sleep;
 
 use crate::lab::{CLUSTER, NAMESPACE, Origin, cluster};
 use crate::scenario::*;
-use crate::waiting::{said, settled, until, until_keeping};
+use crate::waiting::{wait_for_message, wait_until_settled, wait_until, wait_with_min_running};
 
 macro_rules! typo {
     ($name:literal, $check:ident, $typo:tt, $correction:tt) => {
@@ -78,13 +78,13 @@ pub(crate) const CHANGES: &[Scenario] = &[
         from: Origin::Three,
         act: |world| {
             Box::pin(async move {
-                spec(&world, json!({"image": {"repository": "moncluster", "tag": "missing"}}));
-                until("a member is out", 600, || world.in_quorum().len() == 2).await;
+                patch_spec(&world, json!({"image": {"repository": "moncluster", "tag": "missing"}}));
+                wait_until("a member is out", 600, || world.in_quorum().len() == 2).await;
                 sleep(Duration::from_secs(5)).await;
-                spec(&world, json!({"image": null}));
+                patch_spec(&world, json!({"image": null}));
             })
         },
-        done: is_settled_with_the_first,
+        done: is_settled_with_original_members,
     },
     Scenario {
         name: "a_rollback_is_retried",
@@ -92,14 +92,14 @@ pub(crate) const CHANGES: &[Scenario] = &[
         act: |world| {
             Box::pin(async move {
                 world.refuse("pods", Some("the webhook is down"));
-                spec(&world, json!({"logLevel": "Debug"}));
-                said(&world, "UpToDate", "is rolled back").await;
+                patch_spec(&world, json!({"logLevel": "Debug"}));
+                wait_for_message(&world, "UpToDate", "is rolled back").await;
                 world.refuse("pods", None);
-                said(&world, "Ready", "kubectl moncluster retry").await;
+                wait_for_message(&world, "Ready", "kubectl moncluster retry").await;
                 request(&world, "retry");
             })
         },
-        done: is_settled_with_the_first,
+        done: is_settled_with_original_members,
     },
     Scenario {
         name: "a_node_selector_moves_members_make_before_break",
@@ -111,8 +111,8 @@ pub(crate) const CHANGES: &[Scenario] = &[
                 {
                     world.set("nodes", "", &node, &["metadata", "labels", "disk"], json!("ssd"));
                 }
-                spec(&world, json!({"placement": {"nodeSelector": {"disk": "ssd"}}}));
-                until_keeping(&world, 3, "all have moved", || has_none_of_the_first(&world)).await;
+                patch_spec(&world, json!({"placement": {"nodeSelector": {"disk": "ssd"}}}));
+                wait_with_min_running(&world, 3, "all have moved", || has_no_original_members(&world)).await;
             })
         },
         done: |world| is_settled(world, 3),
@@ -123,8 +123,8 @@ pub(crate) const CHANGES: &[Scenario] = &[
         act: |world| {
             Box::pin(async move {
                 world.put("storageclasses", "", "fast", json!({"provisioner": "example.org/csi"}));
-                spec(&world, class("fast"));
-                until_keeping(&world, 3, "all have moved", || has_none_of_the_first(&world)).await;
+                patch_spec(&world, class("fast"));
+                wait_with_min_running(&world, 3, "all have moved", || has_no_original_members(&world)).await;
             })
         },
         done: |world| is_settled(world, 3),
@@ -138,7 +138,7 @@ pub(crate) const CHANGES: &[Scenario] = &[
                 // tainted later.
                 world.put("storageclasses", "", "fast", json!({"provisioner": "example.org/csi"}));
                 world.set("monclusters", NAMESPACE, CLUSTER, &["status", "rollout"], json!({}));
-                spec(&world, class("fast"));
+                patch_spec(&world, class("fast"));
                 let taints = json!([{"key": "dedicated", "effect": "NoSchedule"}]);
                 world.set("nodes", "", &node_of(&world, "b"), &["spec", "taints"], taints);
                 let pods = every_pod(&world, "/metadata/uid");
@@ -147,19 +147,19 @@ pub(crate) const CHANGES: &[Scenario] = &[
                 assert_eq!(condition(&world, "StorageHealthy")["reason"], "OtherClass");
             })
         },
-        done: is_settled_with_the_first,
+        done: is_settled_with_original_members,
     },
     Scenario {
         name: "healing_uses_the_spec_when_the_last_good_class_is_broken",
-        from: Origin::Nothing,
+        from: Origin::Empty,
         act: |world| {
             Box::pin(async move {
                 begin_with_class(&world, json!({"provisioner": "example.org/csi"})).await;
                 world.put("storageclasses", "", "new", json!({"provisioner": "example.org/csi"}));
                 world.delete("storageclasses", "", "first");
                 delete_node_of(&world, "b");
-                spec(&world, class("new"));
-                until("all have moved", 1200, || has_none_of_the_first(&world)).await;
+                patch_spec(&world, class("new"));
+                wait_until("all have moved", 1200, || has_no_original_members(&world)).await;
             })
         },
         done: |world| is_settled(world, 3),
@@ -167,60 +167,60 @@ pub(crate) const CHANGES: &[Scenario] = &[
     Scenario {
         name: "the_admin_port_changes",
         from: Origin::Three,
-        act: |world| now(|| spec(&world, json!({"admin": {"port": 7481}}))),
-        done: is_settled_with_the_first,
+        act: |world| now(|| patch_spec(&world, json!({"admin": {"port": 7481}}))),
+        done: is_settled_with_original_members,
     },
     Scenario {
         name: "deleted_pods_follow_the_spec_with_on_delete",
         from: Origin::Three,
         act: |world| {
             Box::pin(async move {
-                spec(&world, json!({"update": {"strategy": "OnDelete"}, "logLevel": "Debug"}));
+                patch_spec(&world, json!({"update": {"strategy": "OnDelete"}, "logLevel": "Debug"}));
                 sleep(Duration::from_secs(180)).await;
-                said(&world, "UpToDate", "0 of 3").await;
+                wait_for_message(&world, "UpToDate", "0 of 3").await;
                 for name in ["a", "b", "c"] {
                     world.delete("pods", NAMESPACE, &pod_of(name));
                     sleep(Duration::from_secs(20)).await;
                 }
             })
         },
-        done: is_settled_with_the_first,
+        done: is_settled_with_original_members,
     },
     Scenario {
         name: "a_new_cluster_has_a_typo_in_its_storage_class",
-        from: Origin::Nothing,
+        from: Origin::Empty,
         act: |world| {
             Box::pin(async move {
                 world.put("storageclasses", "", "fast", json!({"provisioner": "example.org/csi"}));
                 world.put("monclusters", NAMESPACE, CLUSTER, cluster(3));
-                spec(&world, class("fsat"));
-                until("the first pod exists", 600, || !world.list("pods", NAMESPACE).is_empty()).await;
-                spec(&world, class("fast"));
+                patch_spec(&world, class("fsat"));
+                wait_until("the first pod exists", 600, || !world.list("pods", NAMESPACE).is_empty()).await;
+                patch_spec(&world, class("fast"));
             })
         },
         done: |world| is_settled(world, 3),
     },
     Scenario {
         name: "an_impossible_size_reaches_one_volume",
-        from: Origin::Nothing,
+        from: Origin::Empty,
         act: |world| {
             Box::pin(async move {
                 begin_with_class(&world, expandable()).await;
-                spec(&world, size("20Ti"));
-                said(&world, "StorageHealthy", "is being expanded to 20Ti").await;
+                patch_spec(&world, size("20Ti"));
+                wait_for_message(&world, "StorageHealthy", "is being expanded to 20Ti").await;
                 sleep(Duration::from_secs(60)).await;
                 let claims = world.list("persistentvolumeclaims", NAMESPACE);
                 let is_untouched =
                     |claim: &&Value| claim["spec"]["resources"]["requests"]["storage"] == "10Gi";
                 assert_eq!(claims.iter().filter(is_untouched).count(), 2);
-                spec(&world, size("20Gi"));
+                patch_spec(&world, size("20Gi"));
             })
         },
-        done: is_settled_with_the_first,
+        done: is_settled_with_original_members,
     },
     Scenario {
         name: "full_disks_are_named_and_expanded_without_a_quorum",
-        from: Origin::Nothing,
+        from: Origin::Empty,
         act: |world| {
             Box::pin(async move {
                 begin_with_class(&world, expandable()).await;
@@ -228,46 +228,46 @@ pub(crate) const CHANGES: &[Scenario] = &[
                     world.fill_claim(NAMESPACE, &format!("{}-data", object_of(name)));
                 }
                 let node = node_of(&world, "b");
-                said(
+                wait_for_message(
                     &world,
                     "StorageHealthy",
                     &format!("no space left on PVC test-mon-b-data of mon.b on node {node}"),
                 )
                 .await;
-                spec(&world, size("20Gi"));
+                patch_spec(&world, size("20Gi"));
             })
         },
-        done: is_settled_with_the_first,
+        done: is_settled_with_original_members,
     },
 ];
 
 /// Checks that one member is out until the operator rolls back, and that the typo has no further effect.
 async fn is_rolled_back(world: World, typo: Value, correction: Value) {
-    spec(&world, typo);
-    until_keeping(&world, 2, "the rollback", || condition(&world, "Ready")["reason"] == "RolledBack").await;
-    stands_and_is_corrected(&world, correction).await;
+    patch_spec(&world, typo);
+    wait_with_min_running(&world, 2, "the rollback", || condition(&world, "Ready")["reason"] == "RolledBack").await;
+    lose_member_then_correct(&world, correction).await;
 }
 
 async fn costs_nothing(world: World, typo: Value, correction: Value) {
-    spec(&world, typo);
-    stands_and_is_corrected(&world, correction).await;
+    patch_spec(&world, typo);
+    lose_member_then_correct(&world, correction).await;
 }
 
-async fn stands_and_is_corrected(world: &World, correction: Value) {
+async fn lose_member_then_correct(world: &World, correction: Value) {
     let end = world.now() + Duration::from_secs(150);
-    until_keeping(world, 3, "time has passed", || world.now() > end).await;
+    wait_with_min_running(world, 3, "time has passed", || world.now() > end).await;
     assert_eq!(world.voters(), ["a", "b", "c"]);
     assert_eq!(condition(world, "Ready")["status"], "False", "the typo is not reported");
     delete_node_of(world, "c");
-    until("mon.c is replaced", 60, || is_healed(world).is_ok() && world.in_quorum().len() == 3).await;
-    spec(world, correction);
+    wait_until("mon.c is replaced", 60, || is_healed(world).is_ok() && world.in_quorum().len() == 3).await;
+    patch_spec(world, correction);
 }
 
 async fn begin_with_class(world: &World, first: Value) {
     world.put("storageclasses", "", "first", first);
     world.put("monclusters", NAMESPACE, CLUSTER, cluster(3));
-    spec(world, class("first"));
-    settled(world).await;
+    patch_spec(world, class("first"));
+    wait_until_settled(world).await;
     sleep(Duration::from_secs(15)).await;
 }
 
@@ -283,11 +283,11 @@ fn size(size: &str) -> Value {
     json!({"storage": {"volumeClaimTemplate": {"resources": {"requests": {"storage": size}}}}})
 }
 
-fn has_none_of_the_first(world: &World) -> bool {
+fn has_no_original_members(world: &World) -> bool {
     world.voters().iter().all(|name| !["a", "b", "c"].contains(&name.as_str()))
 }
 
-pub(crate) fn is_settled_with_the_first(world: &World) -> Result<(), String> {
+pub(crate) fn is_settled_with_original_members(world: &World) -> Result<(), String> {
     is_settled(world, 3)?;
     ensure(world.voters() == ["a", "b", "c"], || format!("voters {:?}", world.voters()))
 }

@@ -10,7 +10,7 @@ use crate::lab::NAMESPACE;
 use crate::scenario::{condition, is_settled, pod_of};
 
 /// Waits until a condition is False with a message that contains `why`.
-pub(crate) async fn said(world: &World, kind: &str, why: &str) {
+pub(crate) async fn wait_for_message(world: &World, kind: &str, why: &str) {
     let mut last = json!(null);
     for _ in 0..300 {
         last = condition(world, kind);
@@ -23,7 +23,7 @@ pub(crate) async fn said(world: &World, kind: &str, why: &str) {
 }
 
 /// Waits until the cluster has converged with three members.
-pub(crate) async fn settled(world: &World) {
+pub(crate) async fn wait_until_settled(world: &World) {
     for _ in 0..1200 {
         if is_settled(world, 3).is_ok() {
             return;
@@ -34,7 +34,7 @@ pub(crate) async fn settled(world: &World) {
 }
 
 /// Waits up to `seconds` for a predicate.
-pub(crate) async fn until(what: &str, seconds: u32, holds: impl Fn() -> bool) {
+pub(crate) async fn wait_until(what: &str, seconds: u32, holds: impl Fn() -> bool) {
     for _ in 0..seconds {
         if holds() {
             return;
@@ -45,14 +45,14 @@ pub(crate) async fn until(what: &str, seconds: u32, holds: impl Fn() -> bool) {
 }
 
 /// Waits for a predicate, and asserts meanwhile that at least `running` voters run.
-pub(crate) async fn until_keeping(world: &World, running: usize, what: &str, holds: impl Fn() -> bool) {
+pub(crate) async fn wait_with_min_running(world: &World, running: usize, what: &str, holds: impl Fn() -> bool) {
     let runs = |name: &&String| {
         let pod = world.get("pods", NAMESPACE, &pod_of(name)).unwrap_or_default();
         // The kubelet may report a start only after the monitor has joined.
         pod["status"]["containerStatuses"][0]["state"]["running"].is_object()
             || world.in_quorum().contains(name)
     };
-    until(what, 600, || {
+    wait_until(what, 600, || {
         let count = world.voters().iter().filter(runs).count();
         assert!(count >= running, "{count} voters run before {what}: {}", condition(world, "Progressing"));
         holds()

@@ -13,25 +13,25 @@ use moncluster_plan::{ClaimFact, ClaimPhase, NodeFact};
 use tokio::time::{Duration, Instant};
 
 use super::node::nodes_of_volume;
-use super::objects::bytes;
+use super::objects::parse_quantity;
 use crate::error::{Error, api_error};
 use crate::worker::Worker;
 
 /// Cache lifetime of a StorageClass.
-const CLASS_KEPT: Duration = Duration::from_secs(300);
+const CLASS_CACHE_TTL: Duration = Duration::from_secs(300);
 /// Cache lifetime of a missing StorageClass, which may be created at any moment.
-const MISSING_CLASS_KEPT: Duration = Duration::from_secs(10);
+const MISSING_CLASS_CACHE_TTL: Duration = Duration::from_secs(10);
 const NO_PROVISIONER: &str = "kubernetes.io/no-provisioner";
 
 impl Worker {
     /// Marks the nodes that have no free volume.
-    pub(super) async fn look_for_volumes(
+    pub(super) async fn mark_nodes_without_volume(
         &mut self,
         cluster: &ValidatedCluster,
         claims: &BTreeMap<MemberName, ClaimFact>,
         nodes: &mut BTreeMap<String, NodeFact>,
     ) -> Result<(), Error> {
-        let Some(name) = self.class_of_newcomers(cluster, claims) else { return Ok(()) };
+        let Some(name) = self.class_for_new_members(cluster, claims) else { return Ok(()) };
         let is_named = cluster.spec().storage.volume_claim_template.storage_class_name.is_some();
         // A class that does not exist has no provisioner, but PersistentVolumes may still name it.
         let is_static =
@@ -39,9 +39,9 @@ impl Worker {
         if !is_static {
             return Ok(());
         }
-        let known = self.tools.watches.nodes.filter(|_| true);
+        let known = self.context.watches.nodes.filter(|_| true);
         let free =
-            self.tools.watches.volumes.filter(|volume| is_free(volume, &name, cluster.storage_bytes()));
+            self.context.watches.volumes.filter(|volume| is_free(volume, &name, cluster.storage_bytes()));
         for (name, node) in nodes {
             node.no_volume = !free.iter().any(|volume| is_on(volume, name, &known));
         }
@@ -49,7 +49,7 @@ impl Worker {
     }
 
     /// Returns the class in the spec, or else the default class that the newest PVC was assigned.
-    fn class_of_newcomers(
+    fn class_for_new_members(
         &self,
         cluster: &ValidatedCluster,
         claims: &BTreeMap<MemberName, ClaimFact>,
@@ -59,21 +59,21 @@ impl Worker {
             let in_use =
                 claims.iter().filter(|(_, it)| it.phase == ClaimPhase::Bound && it.retired_until.is_none());
             let (newest, _) = in_use.max_by_key(|(name, _)| name.index())?;
-            let claim = self.tools.watches.claims.get(self.namespace(), &self.names().claim(newest))?;
+            let claim = self.context.watches.claims.get(self.namespace(), &self.names().claim(newest))?;
             claim.spec.as_ref()?.storage_class_name.clone().filter(|class| !class.is_empty())
         })
     }
 
     pub(super) async fn storage_class(&mut self, name: &str) -> Result<Option<StorageClass>, Error> {
-        if let Some((at, known)) = self.memory.classes.get(name)
-            && at.elapsed() < if known.is_some() { CLASS_KEPT } else { MISSING_CLASS_KEPT }
+        if let Some((at, known)) = self.state.classes.get(name)
+            && at.elapsed() < if known.is_some() { CLASS_CACHE_TTL } else { MISSING_CLASS_CACHE_TTL }
         {
             return Ok(known.clone());
         }
-        let api: Api<StorageClass> = Api::all(self.tools.client.clone());
+        let api: Api<StorageClass> = Api::all(self.context.client.clone());
         let found =
             api.get_opt(name).await.map_err(api_error(format!("cannot read storage class {name}")))?;
-        self.memory.classes.insert(name.to_owned(), (Instant::now(), found.clone()));
+        self.state.classes.insert(name.to_owned(), (Instant::now(), found.clone()));
         Ok(found)
     }
 }
@@ -81,7 +81,7 @@ impl Worker {
 fn is_free(volume: &PersistentVolume, class: &str, wanted: u64) -> bool {
     let phase = volume.status.as_ref().and_then(|status| status.phase.as_deref());
     let spec = volume.spec.as_ref();
-    let size = spec.and_then(|spec| bytes(&spec.capacity.as_ref()?.get("storage")?.0)).unwrap_or(0);
+    let size = spec.and_then(|spec| parse_quantity(&spec.capacity.as_ref()?.get("storage")?.0)).unwrap_or(0);
     phase == Some("Available")
         && spec
             .is_some_and(|spec| spec.claim_ref.is_none() && spec.storage_class_name.as_deref() == Some(class))

@@ -14,16 +14,16 @@ use crate::worker::Worker;
 
 /// State of a missing pod.
 #[derive(Debug)]
-pub(crate) struct Podless {
+pub(crate) struct MissingPod {
     since: Instant,
-    asked: Option<Instant>,
+    last_checked: Option<Instant>,
     why: Option<String>,
 }
 
 /// Time within which a pod is created, unless it is rejected.
-const PATIENCE: Duration = Duration::from_secs(5);
+const POD_CREATION_TIMEOUT: Duration = Duration::from_secs(5);
 /// Interval between reads of the StatefulSet's events.
-const AGAIN: Duration = Duration::from_secs(15);
+const EVENT_POLL_INTERVAL: Duration = Duration::from_secs(15);
 
 impl Worker {
     /// Returns the reasons for pods that the API server rejects.
@@ -35,23 +35,23 @@ impl Worker {
         let lacks = |name: &MemberName, set: &StatefulSetFact| {
             !pods.contains_key(name) && !set.deleting && set.replicas > 0
         };
-        self.memory.podless.retain(|name, _| sets.get(name).is_some_and(|set| lacks(name, set)));
+        self.state.missing_pods.retain(|name, _| sets.get(name).is_some_and(|set| lacks(name, set)));
         for (name, set) in sets.iter().filter(|(name, set)| lacks(name, set)) {
-            let new = Podless { since: Instant::now(), asked: None, why: None };
-            let known = self.memory.podless.entry(name.clone()).or_insert(new);
-            let is_due = known.asked.is_none_or(|at| at.elapsed() >= AGAIN);
-            if known.since.elapsed() < PATIENCE || !is_due {
+            let new = MissingPod { since: Instant::now(), last_checked: None, why: None };
+            let known = self.state.missing_pods.entry(name.clone()).or_insert(new);
+            let is_due = known.last_checked.is_none_or(|at| at.elapsed() >= EVENT_POLL_INTERVAL);
+            if known.since.elapsed() < POD_CREATION_TIMEOUT || !is_due {
                 continue;
             }
-            known.asked = Some(Instant::now());
+            known.last_checked = Some(Instant::now());
             let why = self.failure_to_create(name, &set.uid).await;
             // The reason is only informational, so the observation continues without it.
             let why = why.inspect_err(|error| tracing::warn!(%error, "cannot determine why a pod is missing"));
-            if let Some(known) = self.memory.podless.get_mut(name) {
+            if let Some(known) = self.state.missing_pods.get_mut(name) {
                 known.why = why.ok().flatten();
             }
         }
-        let messages = self.memory.podless.values().filter_map(|known| known.why.clone());
+        let messages = self.state.missing_pods.values().filter_map(|known| known.why.clone());
         messages.map(|message| Refusal { taken: false, message }).collect()
     }
 

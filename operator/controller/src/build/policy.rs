@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use moncluster_api::{MSGR1_PORT, MemberName, PdbMode, label};
 use serde_json::{Value, json};
 
-use super::{Scene, labels};
+use super::{BuildContext, labels};
 
 /// Builds the PodDisruptionBudget, or returns `None` if the spec disables it. It protects the quorum even while the
 /// operator is down.
@@ -18,7 +18,7 @@ use super::{Scene, labels};
 /// through the selector. Removing a label from the pod would not work: a pod that no PDB selects does not trigger a
 /// recount.
 pub fn disruption_budget(
-    scene: &Scene<'_>,
+    scene: &BuildContext<'_>,
     leftovers: &BTreeSet<MemberName>,
     dead_but_ready: u32,
 ) -> Option<Value> {
@@ -46,7 +46,7 @@ pub fn disruption_budget(
     Some(json!({
         "apiVersion": "policy/v1",
         "kind": "PodDisruptionBudget",
-        "metadata": labels::head(scene, &scene.cluster.names().budget(), None, true),
+        "metadata": labels::metadata(scene, &scene.cluster.names().budget(), None, true),
         "spec": {
             "maxUnavailable": budget.saturating_sub(dead_but_ready + external_down),
             // A member that is out may be evicted while the others hold the quorum. During a brief loss of quorum
@@ -60,7 +60,7 @@ pub fn disruption_budget(
 /// Builds the NetworkPolicy. The Ceph ports are open to all, because cephx protects them. The HTTP endpoint is open
 /// to the operator, members and Prometheus; kubelets are always allowed. `admin_ports` are the ports that pods
 /// still listen on.
-pub fn network_policy(scene: &Scene<'_>, mut admin_ports: BTreeSet<u16>) -> Value {
+pub fn network_policy(scene: &BuildContext<'_>, mut admin_ports: BTreeSet<u16>) -> Value {
     admin_ports.insert(scene.cluster.spec().admin.port);
     let admin_ports: Vec<_> =
         admin_ports.iter().map(|port| json!({"port": port, "protocol": "TCP"})).collect();
@@ -72,7 +72,7 @@ pub fn network_policy(scene: &Scene<'_>, mut admin_ports: BTreeSet<u16>) -> Valu
     json!({
         "apiVersion": "networking.k8s.io/v1",
         "kind": "NetworkPolicy",
-        "metadata": labels::head(scene, &scene.cluster.names().network_policy(), None, true),
+        "metadata": labels::metadata(scene, &scene.cluster.names().network_policy(), None, true),
         "spec": {
             "podSelector": {"matchLabels": labels::match_labels(scene, None)},
             "policyTypes": ["Ingress"],
