@@ -63,7 +63,7 @@ pub(crate) enum Command {
         /// The member's name, without `mon.`.
         member: String,
         #[command(flatten)]
-        ask: Ask,
+        ask: RequestOptions,
     },
     /// Make the leader step down in favour of another member.
     #[command(after_help = "Examples:\n  \
@@ -71,7 +71,7 @@ pub(crate) enum Command {
         kubectl moncluster step-down --dry-run    check whether it would be accepted")]
     StepDown {
         #[command(flatten)]
-        ask: Ask,
+        ask: RequestOptions,
     },
     /// Retry the rollout of a spec that the operator has rolled back.
     ///
@@ -81,7 +81,7 @@ pub(crate) enum Command {
         kubectl moncluster retry --dry-run    check whether it would be accepted")]
     Retry {
         #[command(flatten)]
-        ask: Ask,
+        ask: RequestOptions,
     },
     /// Restore quorum after a majority of the members, or all of their addresses, are permanently lost.
     ///
@@ -100,7 +100,7 @@ pub(crate) enum Command {
         #[arg(long)]
         new_addresses: bool,
         #[command(flatten)]
-        ask: Ask,
+        ask: RequestOptions,
     },
     /// Pause reconciliation: the operator keeps reporting status but changes nothing.
     #[command(
@@ -181,7 +181,7 @@ pub(crate) enum Command {
 
 /// Options of commands that send a request to the operator.
 #[derive(Debug, Clone, Copy, Args)]
-pub(crate) struct Ask {
+pub(crate) struct RequestOptions {
     /// Print the request and whether it would be accepted, without sending it.
     #[arg(long)]
     pub(crate) dry_run: bool,

@@ -12,28 +12,28 @@ use moncluster_api::{
 use serde_json::json;
 
 use crate::Next;
-use crate::args::Ask;
-use crate::cluster::Access;
-use crate::timeout::limited;
+use crate::args::RequestOptions;
+use crate::cluster::ClusterClient;
+use crate::timeout::with_api_timeout;
 
-const POLL: Duration = Duration::from_millis(500);
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// Timeout for the operator to pick up a request.
-const TAKEN_UP_WITHIN: Duration = Duration::from_secs(60);
+const PICKUP_TIMEOUT: Duration = Duration::from_secs(60);
 /// A running operator refreshes the status more often than this.
 const OPERATOR_TIMEOUT: Duration = Duration::from_secs(90);
 
-pub(crate) enum Wish {
+pub(crate) enum RequestKind {
     Replace(String),
     StepDown,
     Retry,
 }
 
 /// Sends the request.
-pub(crate) async fn ask(access: &Access, kind: Wish, options: Ask) -> Result<Next> {
+pub(crate) async fn send_request(access: &ClusterClient, kind: RequestKind, options: RequestOptions) -> Result<Next> {
     let cluster = access.cluster().await?;
     let now = Moment::from(Timestamp::now());
-    let request = request(&cluster, &kind, now)?;
-    let doubts = doubts(&cluster, &request, now);
+    let request = build_request(&cluster, &kind, now)?;
+    let doubts = rejection_reasons(&cluster, &request, now);
     let patch = json!({"metadata": {
         "resourceVersion": cluster.metadata.resource_version,
         "annotations": {label::REQUEST: request.to_string()},
@@ -62,12 +62,12 @@ pub(crate) async fn ask(access: &Access, kind: Wish, options: Ask) -> Result<Nex
 }
 
 /// Builds the request, with a timestamp later than that of the previous one.
-fn request(cluster: &MonCluster, kind: &Wish, now: Moment) -> Result<Request> {
+fn build_request(cluster: &MonCluster, kind: &RequestKind, now: Moment) -> Result<Request> {
     let status = cluster.status.clone().unwrap_or_default();
     let verb = match kind {
-        Wish::StepDown => Verb::StepDown,
-        Wish::Retry => Verb::Retry,
-        Wish::Replace(name) => {
+        RequestKind::StepDown => Verb::StepDown,
+        RequestKind::Retry => Verb::Retry,
+        RequestKind::Replace(name) => {
             let name = name.strip_prefix("mon.").unwrap_or(name);
             let known = status.members.iter().find(|member| member.name.as_str() == name);
             let Some(known) = known else {
@@ -82,9 +82,9 @@ fn request(cluster: &MonCluster, kind: &Wish, now: Moment) -> Result<Request> {
 }
 
 /// Returns the reasons why the operator would reject the request now, as far as the status shows.
-fn doubts(cluster: &MonCluster, request: &Request, now: Moment) -> Vec<String> {
+fn rejection_reasons(cluster: &MonCluster, request: &Request, now: Moment) -> Vec<String> {
     let status = cluster.status.clone().unwrap_or_default();
-    let mut doubts = stopped(cluster, now);
+    let mut doubts = inactivity_reasons(cluster, now);
     if let Some(operation) = &status.operation {
         doubts.push(format!("{} is in progress: the request is handled afterwards", operation.summary));
     }
@@ -115,7 +115,7 @@ fn doubts(cluster: &MonCluster, request: &Request, now: Moment) -> Vec<String> {
 }
 
 /// Returns the reasons why the operator would not act on this cluster at all.
-pub(crate) fn stopped(cluster: &MonCluster, now: Moment) -> Vec<String> {
+pub(crate) fn inactivity_reasons(cluster: &MonCluster, now: Moment) -> Vec<String> {
     let observed = cluster.status.as_ref().and_then(|status| status.quorum.observed_time);
     let reasons = [
         (cluster.metadata.deletion_timestamp.is_some(), "the MonCluster is being deleted"),
@@ -130,11 +130,11 @@ pub(crate) fn stopped(cluster: &MonCluster, now: Moment) -> Vec<String> {
 }
 
 /// Waits until a request has finished.
-pub(crate) async fn follow(access: &Access, request: &Request) -> Result<ExitCode> {
+pub(crate) async fn follow(access: &ClusterClient, request: &Request) -> Result<ExitCode> {
     let started = tokio::time::Instant::now();
     let mut last = String::new();
     loop {
-        let status = limited(access.cluster()).await?.status.unwrap_or_default();
+        let status = with_api_timeout(access.cluster()).await?.status.unwrap_or_default();
         let handled = status.request.as_ref().filter(|taken| taken.asked >= request.requested_at);
         match handled.map(|taken| (taken.result, taken.message.clone())) {
             Some((RequestResult::Done, message)) => {
@@ -154,17 +154,17 @@ pub(crate) async fn follow(access: &Access, request: &Request) -> Result<ExitCod
                     last = now;
                 }
             }
-            None if started.elapsed() > TAKEN_UP_WITHIN => {
+            None if started.elapsed() > PICKUP_TIMEOUT => {
                 bail!("the operator has not picked up the request: check that it is running, and run kubectl moncluster doctor")
             }
             None => {}
         }
-        tokio::time::sleep(POLL).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
 }
 
 /// Sets or clears `spec.paused`.
-pub(crate) async fn pause(access: &Access, paused: bool, dry_run: bool) -> Result<()> {
+pub(crate) async fn pause(access: &ClusterClient, paused: bool, dry_run: bool) -> Result<()> {
     let patch = json!({"spec": {"paused": paused}});
     let params = PatchParams { dry_run, ..PatchParams::default() };
     access.clusters().patch(&access.name, &params, &Patch::Merge(&patch)).await?;
@@ -175,7 +175,7 @@ pub(crate) async fn pause(access: &Access, paused: bool, dry_run: bool) -> Resul
 }
 
 /// Sets or clears `spec.hibernate`.
-pub(crate) async fn hibernate(access: &Access, hibernate: bool, dry_run: bool) -> Result<()> {
+pub(crate) async fn hibernate(access: &ClusterClient, hibernate: bool, dry_run: bool) -> Result<()> {
     let patch = json!({"spec": {"hibernate": hibernate}});
     let params = PatchParams { dry_run, ..PatchParams::default() };
     let cluster = access.clusters().patch(&access.name, &params, &Patch::Merge(&patch)).await?;
@@ -186,18 +186,18 @@ pub(crate) async fn hibernate(access: &Access, hibernate: bool, dry_run: bool) -
     let will = if dry_run { "would" } else { "will" };
     let what = if hibernate { "stopped" } else { "started" };
     println!("the monitors of {}/{} {will} be {what}", access.namespace, access.name);
-    for reason in stopped(&cluster, Timestamp::now().into()) {
+    for reason in inactivity_reasons(&cluster, Timestamp::now().into()) {
         eprintln!("warning: {reason}");
     }
     Ok(())
 }
 
 /// Removes the operator's finalizer.
-pub(crate) async fn release(access: &Access, dry_run: bool) -> Result<()> {
+pub(crate) async fn release(access: &ClusterClient, dry_run: bool) -> Result<()> {
     let cluster = access.cluster().await?;
     let patch = json!({"metadata": {
         "resourceVersion": cluster.metadata.resource_version,
-        "finalizers": released(&cluster)?,
+        "finalizers": remaining_finalizers(&cluster)?,
     }});
     let params = PatchParams { dry_run, ..PatchParams::default() };
     access.clusters().patch(&access.name, &params, &Patch::Merge(&patch)).await?;
@@ -207,7 +207,7 @@ pub(crate) async fn release(access: &Access, dry_run: bool) -> Result<()> {
 }
 
 /// Returns the finalizers without the operator's. Fails if the deletion policy is `Delete`.
-fn released(cluster: &MonCluster) -> Result<Vec<String>> {
+fn remaining_finalizers(cluster: &MonCluster) -> Result<Vec<String>> {
     if cluster.spec.deletion_policy == DeletionPolicy::Delete {
         bail!(
             "its deletionPolicy is Delete, and the operator would delete its volumes first: start the operator, or change the \
@@ -242,10 +242,10 @@ mod tests {
     fn only_members_can_be_replaced_and_timestamps_increase() {
         let mut cluster = cluster();
         let now = Moment::from_unix_seconds(1_800_000_000);
-        let made = request(&cluster, &Wish::Replace("mon.b".into()), now).unwrap();
+        let made = build_request(&cluster, &RequestKind::Replace("mon.b".into()), now).unwrap();
         assert_eq!(made.to_string(), format!("replace:b:{now}"));
         assert!(
-            request(&cluster, &Wish::Replace("x".into()), now).unwrap_err().to_string().contains("a, b, c")
+            build_request(&cluster, &RequestKind::Replace("x".into()), now).unwrap_err().to_string().contains("a, b, c")
         );
         let last = RequestStatus {
             asked: now,
@@ -254,33 +254,33 @@ mod tests {
             message: String::new(),
         };
         cluster.status.as_mut().unwrap().request = Some(last);
-        assert!(request(&cluster, &Wish::StepDown, now).unwrap().requested_at > now);
+        assert!(build_request(&cluster, &RequestKind::StepDown, now).unwrap().requested_at > now);
     }
 
     #[test]
     fn release_requires_the_retain_policy() {
         let mut cluster = cluster();
         cluster.metadata.finalizers = Some(vec!["other".into(), label::FINALIZER.into()]);
-        assert_eq!(released(&cluster).unwrap(), ["other"]);
+        assert_eq!(remaining_finalizers(&cluster).unwrap(), ["other"]);
         cluster.spec.deletion_policy = DeletionPolicy::Delete;
-        assert!(released(&cluster).is_err());
+        assert!(remaining_finalizers(&cluster).is_err());
     }
 
     #[test]
     fn rejection_reasons_match_the_operator() {
         let mut cluster = cluster();
         let now = Moment::from_unix_seconds(1_800_000_000);
-        let replace = request(&cluster, &Wish::Replace("b".into()), now).unwrap();
-        assert!(doubts(&cluster, &replace, now).is_empty());
-        assert_eq!(doubts(&cluster, &replace, now.after(OPERATOR_TIMEOUT)).len(), 1);
-        assert_eq!(doubts(&cluster, &request(&cluster, &Wish::Retry, now).unwrap(), now).len(), 1);
+        let replace = build_request(&cluster, &RequestKind::Replace("b".into()), now).unwrap();
+        assert!(rejection_reasons(&cluster, &replace, now).is_empty());
+        assert_eq!(rejection_reasons(&cluster, &replace, now.after(OPERATOR_TIMEOUT)).len(), 1);
+        assert_eq!(rejection_reasons(&cluster, &build_request(&cluster, &RequestKind::Retry, now).unwrap(), now).len(), 1);
         cluster.spec.paused = true;
         let status = cluster.status.as_mut().unwrap();
         status.quorum.state = QuorumState::AtRisk;
         status.quorum.in_quorum.pop();
-        assert_eq!(doubts(&cluster, &replace, now).len(), 2);
+        assert_eq!(rejection_reasons(&cluster, &replace, now).len(), 2);
         cluster.spec.healing.mode = HealingMode::ObserveOnly;
         cluster.status.as_mut().unwrap().healing.no_spare_node = Some("add a node".into());
-        assert_eq!(doubts(&cluster, &replace, now).len(), 4);
+        assert_eq!(rejection_reasons(&cluster, &replace, now).len(), 4);
     }
 }

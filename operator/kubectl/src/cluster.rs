@@ -16,7 +16,7 @@ use crate::screen::{PodLine, Screen};
 use crate::timeout::MONITOR_TIMEOUT;
 
 /// API client for one MonCluster.
-pub(crate) struct Access {
+pub(crate) struct ClusterClient {
     client: Client,
     pub(crate) namespace: String,
     pub(crate) name: String,
@@ -34,11 +34,11 @@ pub(crate) async fn connect(arguments: &Arguments) -> Result<(Client, String)> {
     Ok((Client::try_from(config).context("cannot create a client for the API server")?, namespace))
 }
 
-impl Access {
+impl ClusterClient {
     pub(crate) async fn new(client: Client, namespace: String, name: Option<String>) -> Result<Self> {
         let name = match name {
             Some(name) => name,
-            None => only_one(&client, &namespace).await?,
+            None => find_only_cluster(&client, &namespace).await?,
         };
         Ok(Self { client, namespace, name })
     }
@@ -113,7 +113,7 @@ impl Access {
     }
 }
 
-async fn only_one(client: &Client, namespace: &str) -> Result<String> {
+async fn find_only_cluster(client: &Client, namespace: &str) -> Result<String> {
     let clusters: Api<MonCluster> = Api::namespaced(client.clone(), namespace);
     let list = clusters.list(&ListParams::default()).await.context("MonClusters cannot be listed")?;
     let names: Vec<_> = list.items.into_iter().filter_map(|cluster| cluster.metadata.name).collect();

@@ -10,25 +10,25 @@ use crate::screen::Screen;
 /// The result of one check.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Finding {
-    pub(crate) grade: Grade,
+    pub(crate) grade: Severity,
     pub(crate) what: String,
     /// The suggested fix; empty if there is none.
     pub(crate) advice: String,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Grade {
-    Good,
-    Look,
-    Bad,
+pub(crate) enum Severity {
+    Ok,
+    Warning,
+    Critical,
 }
 
 /// Runs all checks. `readiness` holds each monitor's `/readyz` response, by name.
-pub(crate) fn examine(screen: &Screen, readiness: &BTreeMap<String, String>) -> Vec<Finding> {
+pub(crate) fn diagnose(screen: &Screen, readiness: &BTreeMap<String, String>) -> Vec<Finding> {
     if let Some(since) = screen.status.hibernated_since {
         let what = format!("hibernated for {}", screen.ago(since));
         let advice = "kubectl moncluster wake starts the monitors".into();
-        return vec![Finding { grade: Grade::Look, what, advice }, operator(screen)];
+        return vec![Finding { grade: Severity::Warning, what, advice }, operator(screen)];
     }
     let mut findings = vec![quorum(screen), operator(screen)];
     findings.extend(screen.status.members.iter().filter_map(|member| {
@@ -36,31 +36,31 @@ pub(crate) fn examine(screen: &Screen, readiness: &BTreeMap<String, String>) -> 
         let name = &member.name;
         let own = readiness.get(name.as_str()).map_or_else(String::new, |text| format!("; it reports: {text}"));
         Some(Finding {
-            grade: Grade::Look,
+            grade: Severity::Warning,
             what: format!("mon.{name} is out of quorum: {cause}{own}"),
             advice: advice(cause).into(),
         })
     }));
     if let Some(operation) = screen.status.operation.as_ref().filter(|one| one.deadline_time < screen.now) {
         findings.push(Finding {
-            grade: Grade::Look,
+            grade: Severity::Warning,
             what: format!("{} is past its deadline: {}", operation.summary, operation.message),
             advice: "check the pods of the members that it names, and the operator's log".into(),
         });
     }
     let covered = ["the operator has not", "Available", "Degraded", "FaultTolerant", "UpToDate"];
     for alert in alerts(screen).into_iter().filter(|alert| !covered.iter().any(|it| alert.starts_with(it))) {
-        findings.push(Finding { grade: Grade::Look, what: alert, advice: String::new() });
+        findings.push(Finding { grade: Severity::Warning, what: alert, advice: String::new() });
     }
     // The other reasons for Ready=False have their own findings.
     let unready = ["RolledBack", "InvalidSpec", "KeyLost", "ReferenceUnusable", "ExternalMemberMissing"];
     if let Some(ready) = screen.status.condition("Ready").filter(|it| unready.contains(&it.reason.as_str())) {
         let what = format!("Ready {}: {}, {}", ready.status, ready.reason, ready.message);
-        findings.push(Finding { grade: Grade::Look, what, advice: String::new() });
+        findings.push(Finding { grade: Severity::Warning, what, advice: String::new() });
     }
     if screen.disruptions_allowed.is_none() && screen.replicas >= 3 {
         findings.push(Finding {
-            grade: Grade::Look,
+            grade: Severity::Warning,
             what: "there is no PodDisruptionBudget: a drain may evict several members at once".into(),
             advice: "set spec.disruption.pdb to Auto".into(),
         });
@@ -73,22 +73,22 @@ fn quorum(screen: &Screen) -> Finding {
     let what = format!("quorum {}: {}", quorum.state, quorum.summary);
     let (grade, advice) = match quorum.state {
         QuorumState::Full if quorum.fault_tolerance == 0 && screen.replicas >= 3 => {
-            (Grade::Look, "too few monitors vote yet: check what the operator is waiting for")
+            (Severity::Warning, "too few monitors vote yet: check what the operator is waiting for")
         }
-        QuorumState::Full => (Grade::Good, ""),
-        QuorumState::Degraded => (Grade::Look, "the operator heals what it can: see the members below"),
+        QuorumState::Full => (Severity::Ok, ""),
+        QuorumState::Degraded => (Severity::Warning, "the operator heals what it can: see the members below"),
         QuorumState::AtRisk => {
-            (Grade::Bad, "one more failure loses the quorum: do not disrupt the other members")
+            (Severity::Critical, "one more failure loses the quorum: do not disrupt the other members")
         }
         QuorumState::Lost => (
-            Grade::Bad,
+            Severity::Critical,
             "bring back nodes or volumes of members; if they are gone: kubectl moncluster recover",
         ),
         QuorumState::Unknown if !screen.status.bootstrapped => {
-            (Grade::Look, "the first monitor is being created: check the operation and its pod")
+            (Severity::Warning, "the first monitor is being created: check the operation and its pod")
         }
         QuorumState::Unknown => {
-            (Grade::Bad, "too few monitors answer the operator: check pods, nodes and network policies")
+            (Severity::Critical, "too few monitors answer the operator: check pods, nodes and network policies")
         }
     };
     Finding { grade, what, advice: advice.into() }
@@ -97,15 +97,15 @@ fn quorum(screen: &Screen) -> Finding {
 fn operator(screen: &Screen) -> Finding {
     match screen.status.quorum.observed_time {
         Some(at) if screen.now.since(at).as_secs() < 90 => {
-            Finding { grade: Grade::Good, what: "the operator is updating the status".into(), advice: String::new() }
+            Finding { grade: Severity::Ok, what: "the operator is updating the status".into(), advice: String::new() }
         }
         Some(at) => Finding {
-            grade: Grade::Bad,
+            grade: Severity::Critical,
             what: format!("the operator has not updated the status for {}", screen.ago(at)),
             advice: "check its Deployment: the monitors keep running without it, but nothing is healed".into(),
         },
         None => Finding {
-            grade: Grade::Bad,
+            grade: Severity::Critical,
             what: "the operator has never reconciled this MonCluster".into(),
             advice: "is it installed, and does it watch this namespace?".into(),
         },
@@ -138,9 +138,9 @@ pub(crate) fn report(findings: &[Finding]) -> String {
     let mut text = String::new();
     for Finding { grade, what, advice } in findings {
         let mark = match grade {
-            Grade::Good => "ok  ",
-            Grade::Look => "look",
-            Grade::Bad => "BAD ",
+            Severity::Ok => "ok  ",
+            Severity::Warning => "look",
+            Severity::Critical => "BAD ",
         };
         text.push_str(&format!("{mark}  {what}\n"));
         if !advice.is_empty() {
@@ -153,9 +153,9 @@ pub(crate) fn report(findings: &[Finding]) -> String {
 /// Returns exit code 0, 2 or 3. Code 1 means that the check itself failed.
 pub(crate) fn exit_code(findings: &[Finding]) -> u8 {
     match findings.iter().map(|finding| finding.grade).max() {
-        None | Some(Grade::Good) => 0,
-        Some(Grade::Look) => 2,
-        Some(Grade::Bad) => 3,
+        None | Some(Severity::Ok) => 0,
+        Some(Severity::Warning) => 2,
+        Some(Severity::Critical) => 3,
     }
 }
 
@@ -171,7 +171,7 @@ mod tests {
     #[test]
     fn exit_code_reflects_severity() {
         for (name, code) in [("full", 0), ("replacing", 2), ("lost", 3), ("new", 2)] {
-            let findings = examine(&screen(name), &BTreeMap::new());
+            let findings = diagnose(&screen(name), &BTreeMap::new());
             assert_eq!(exit_code(&findings), code, "{name}: {findings:#?}");
         }
     }
@@ -180,7 +180,7 @@ mod tests {
     fn stale_status_is_critical_even_with_full_quorum() {
         let mut screen = screen("full");
         screen.now = screen.now.after(std::time::Duration::from_secs(600));
-        let findings = examine(&screen, &BTreeMap::new());
+        let findings = diagnose(&screen, &BTreeMap::new());
         assert_eq!(exit_code(&findings), 3);
         assert!(report(&findings).contains("not updated the status for 10m"));
     }
@@ -188,6 +188,6 @@ mod tests {
     #[test]
     fn readiness_response_is_reported() {
         let readiness = BTreeMap::from([("b".to_owned(), "electing, not in quorum".to_owned())]);
-        assert!(report(&examine(&screen("replacing"), &readiness)).contains("it reports: electing, not in quorum"));
+        assert!(report(&diagnose(&screen("replacing"), &readiness)).contains("it reports: electing, not in quorum"));
     }
 }

@@ -9,7 +9,7 @@ use k8s_openapi::api::core::v1::{ConfigMap, Secret};
 use moncluster_api::ObjectNames;
 use serde_json::{Value, json};
 
-use crate::cluster::Access;
+use crate::cluster::ClusterClient;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Consumer {
@@ -20,7 +20,7 @@ pub(crate) enum Consumer {
 }
 
 /// Returns the manifests for a namespace as YAML.
-pub(crate) async fn export(access: &Access, consumer: Consumer, namespace: &str) -> Result<String> {
+pub(crate) async fn export(access: &ClusterClient, consumer: Consumer, namespace: &str) -> Result<String> {
     let names = ObjectNames { cluster: &access.name };
     let missing = "the client ConfigMap and Secret exist only once the first monitor leads: see kubectl moncluster status";
     let config: ConfigMap = access.object(&names.client_config()).await?.context(missing)?;
@@ -41,11 +41,11 @@ fn manifests(consumer: Consumer, namespace: &str, config: &ConfigMap, secret: &S
     };
     let from_config = |key: &'static str| {
         let value = config.data.as_ref().and_then(|data| data.get(key));
-        value.map(|value| (key, json!(value))).with_context(|| old(key))
+        value.map(|value| (key, json!(value))).with_context(|| missing_key_message(key))
     };
     let from_secret = |key: &'static str| {
         let value = secret.data.as_ref().and_then(|data| data.get(key));
-        value.map(|value| (key, json!(value))).with_context(|| old(key))
+        value.map(|value| (key, json!(value))).with_context(|| missing_key_message(key))
     };
     Ok(match consumer {
         Consumer::Rook => {
@@ -68,7 +68,7 @@ fn manifests(consumer: Consumer, namespace: &str, config: &ConfigMap, secret: &S
     })
 }
 
-fn old(key: &str) -> String {
+fn missing_key_message(key: &str) -> String {
     format!("the cluster's objects have no {key}: an older operator created them, upgrade it")
 }
 

@@ -23,12 +23,12 @@ use jiff::Timestamp;
 use moncluster_api::Request;
 
 use crate::args::{Arguments, Command, Output};
-use crate::cluster::Access;
+use crate::cluster::ClusterClient;
 use crate::screen::Screen;
-use crate::timeout::limited;
+use crate::timeout::with_api_timeout;
 
 /// Redraw interval of `--watch`. Redrawing without a change keeps ages current and needs no watch.
-const REDRAW: Duration = Duration::from_secs(1);
+const REDRAW_INTERVAL: Duration = Duration::from_secs(1);
 
 fn main() -> ExitCode {
     let arguments = Arguments::parse();
@@ -63,9 +63,9 @@ enum Next {
 async fn run(arguments: Arguments) -> Result<ExitCode> {
     // Not under the timeout: a credential plugin may wait for the user to log in.
     let (client, namespace) = cluster::connect(&arguments).await?;
-    let (access, next) = limited(async {
-        let access = Access::new(client, namespace, arguments.cluster).await?;
-        let next = answer(&access, arguments.command).await?;
+    let (access, next) = with_api_timeout(async {
+        let access = ClusterClient::new(client, namespace, arguments.cluster).await?;
+        let next = run_command(&access, arguments.command).await?;
         Ok((access, next))
     })
     .await?;
@@ -77,7 +77,7 @@ async fn run(arguments: Arguments) -> Result<ExitCode> {
     }
 }
 
-async fn answer(access: &Access, command: Command) -> Result<Next> {
+async fn run_command(access: &ClusterClient, command: Command) -> Result<Next> {
     match command {
         Command::Status { watch: true, output } => return Ok(Next::Watch(output)),
         Command::Status { watch: false, output } => {
@@ -97,15 +97,15 @@ async fn answer(access: &Access, command: Command) -> Result<Next> {
         Command::Doctor => {
             let screen = access.screen().await?;
             let readiness = access.readiness(&screen).await;
-            let findings = doctor::examine(&screen, &readiness);
+            let findings = doctor::diagnose(&screen, &readiness);
             print!("{}", doctor::report(&findings));
             return Ok(Next::Exit(ExitCode::from(doctor::exit_code(&findings))));
         }
         Command::Replace { member, ask } => {
-            return change::ask(access, change::Wish::Replace(member), ask).await;
+            return change::send_request(access, change::RequestKind::Replace(member), ask).await;
         }
-        Command::StepDown { ask } => return change::ask(access, change::Wish::StepDown, ask).await,
-        Command::Retry { ask } => return change::ask(access, change::Wish::Retry, ask).await,
+        Command::StepDown { ask } => return change::send_request(access, change::RequestKind::StepDown, ask).await,
+        Command::Retry { ask } => return change::send_request(access, change::RequestKind::Retry, ask).await,
         Command::Recover { lost, new_addresses, ask } => {
             return recover::recover(access, &lost, new_addresses, ask).await;
         }
@@ -122,7 +122,7 @@ async fn answer(access: &Access, command: Command) -> Result<Next> {
     Ok(Next::Exit(ExitCode::SUCCESS))
 }
 
-async fn watch(access: &Access, output: Output) -> Result<ExitCode> {
+async fn watch(access: &ClusterClient, output: Output) -> Result<ExitCode> {
     let show = |screen: &Screen| -> Result<String> {
         Ok(match output {
             Output::Text => render::status(screen),
@@ -131,7 +131,7 @@ async fn watch(access: &Access, output: Output) -> Result<ExitCode> {
     };
     let mut last = String::new();
     loop {
-        let text = match limited(access.screen()).await {
+        let text = match with_api_timeout(access.screen()).await {
             Ok(screen) => show(&screen)?,
             // During an outage the last screen must stay visible.
             Err(error) => format!("{} {error:#}; retrying\n", Timestamp::now().strftime("%H:%M:%S")),
@@ -149,6 +149,6 @@ async fn watch(access: &Access, output: Output) -> Result<ExitCode> {
             out.flush()?;
             last = text;
         }
-        tokio::time::sleep(REDRAW).await;
+        tokio::time::sleep(REDRAW_INTERVAL).await;
     }
 }

@@ -11,30 +11,30 @@ use moncluster_api::{
     MemberName, MemberState, MonCluster, MonRecovery, MonRecoverySpec, MonRecoveryStatus, RecoveryPhase,
 };
 
-use crate::args::Ask;
-use crate::cluster::Access;
-use crate::timeout::limited;
+use crate::args::RequestOptions;
+use crate::cluster::ClusterClient;
+use crate::timeout::with_api_timeout;
 use crate::{Next, change};
 
-const POLL: Duration = Duration::from_millis(500);
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// Timeout for the operator to pick up the MonRecovery. It observes every cluster more often than this.
-const TAKEN_UP_WITHIN: Duration = Duration::from_secs(90);
+const PICKUP_TIMEOUT: Duration = Duration::from_secs(90);
 
 /// Creates a MonRecovery. Without `lost` or `new_addresses`, only prints the recovery options.
-pub(crate) async fn recover(access: &Access, lost: &[String], new_addresses: bool, options: Ask) -> Result<Next> {
+pub(crate) async fn recover(access: &ClusterClient, lost: &[String], new_addresses: bool, options: RequestOptions) -> Result<Next> {
     let cluster = access.cluster().await?;
     if lost.is_empty() && !new_addresses {
-        print!("{}", prospects(&cluster));
+        print!("{}", describe_options(&cluster));
         return Ok(Next::Exit(ExitCode::SUCCESS));
     }
     let name = format!("{}-{}", access.name, Timestamp::now().strftime("%Y%m%d-%H%M%S"));
-    let recovery = MonRecovery::new(&name, confirmed(&cluster, &access.name, lost, new_addresses)?);
+    let recovery = MonRecovery::new(&name, recovery_spec(&cluster, &access.name, lost, new_addresses)?);
     let params = PostParams { dry_run: options.dry_run, ..PostParams::default() };
     let created = access.recoveries().create(&params, &recovery).await;
     created.context("cannot create the MonRecovery: check that its CRD is installed and that you may create one")?;
     if options.dry_run {
         println!("monrecovery/{name} would be created");
-        let mut doubts = change::stopped(&cluster, Timestamp::now().into());
+        let mut doubts = change::inactivity_reasons(&cluster, Timestamp::now().into());
         if cluster.status.as_ref().is_some_and(|status| status.quorum.state.has_quorum()) {
             doubts.push("there is a quorum".into());
         }
@@ -54,7 +54,7 @@ pub(crate) async fn recover(access: &Access, lost: &[String], new_addresses: boo
 }
 
 /// Builds the MonRecovery's spec. Fails if a name is not a member.
-fn confirmed(
+fn recovery_spec(
     cluster: &MonCluster,
     name: &str,
     lost: &[String],
@@ -77,7 +77,7 @@ fn confirmed(
 }
 
 /// Describes the members' state and the recovery options for the administrator.
-fn prospects(cluster: &MonCluster) -> String {
+fn describe_options(cluster: &MonCluster) -> String {
     let status = cluster.status.clone().unwrap_or_default();
     if status.quorum.state.has_quorum() {
         return format!("there is a quorum ({}): nothing to recover\n", status.quorum.summary);
@@ -127,11 +127,11 @@ fn prospects(cluster: &MonCluster) -> String {
 }
 
 /// Waits until a recovery has finished.
-pub(crate) async fn follow(access: &Access, name: &str) -> Result<ExitCode> {
+pub(crate) async fn follow(access: &ClusterClient, name: &str) -> Result<ExitCode> {
     let started = tokio::time::Instant::now();
     let mut last = None;
     loop {
-        let found = limited(async { Ok(access.recoveries().get_opt(name).await?) }).await?;
+        let found = with_api_timeout(async { Ok(access.recoveries().get_opt(name).await?) }).await?;
         let Some(recovery) = found else { bail!("monrecovery/{name} was deleted") };
         if recovery.status != last
             && let Some(MonRecoveryStatus { phase, message, .. }) = &recovery.status
@@ -141,13 +141,13 @@ pub(crate) async fn follow(access: &Access, name: &str) -> Result<ExitCode> {
         match recovery.status.as_ref().map(|status| status.phase) {
             Some(RecoveryPhase::Succeeded) => return Ok(ExitCode::SUCCESS),
             Some(RecoveryPhase::Failed) => return Ok(ExitCode::FAILURE),
-            None if started.elapsed() > TAKEN_UP_WITHIN => {
+            None if started.elapsed() > PICKUP_TIMEOUT => {
                 bail!("the operator has not picked up the MonRecovery: check that it is running, and run kubectl moncluster doctor")
             }
             Some(RecoveryPhase::Waiting | RecoveryPhase::Running) | None => {}
         }
         last = recovery.status;
-        tokio::time::sleep(POLL).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
 }
 
@@ -176,18 +176,18 @@ mod tests {
     #[test]
     fn options_list_survivors_and_the_command() {
         let mut cluster = cluster();
-        let text = prospects(&cluster);
+        let text = describe_options(&cluster);
         assert!(text.contains("mon.a can continue") && text.contains("--lost b,c"), "{text}");
         cluster.status.as_mut().unwrap().quorum.state = QuorumState::Degraded;
-        assert!(prospects(&cluster).contains("nothing to recover"));
+        assert!(describe_options(&cluster).contains("nothing to recover"));
     }
 
     #[test]
     fn only_members_can_be_named_as_lost() {
-        let made = confirmed(&cluster(), "sample", &["mon.b".into(), "c".into()], false).unwrap();
+        let made = recovery_spec(&cluster(), "sample", &["mon.b".into(), "c".into()], false).unwrap();
         assert_eq!((made.cluster.as_str(), made.lost.len()), ("sample", 2));
         assert!(
-            confirmed(&cluster(), "sample", &["x".into()], false)
+            recovery_spec(&cluster(), "sample", &["x".into()], false)
                 .unwrap_err()
                 .to_string()
                 .contains("a, b, c")

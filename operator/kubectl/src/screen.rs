@@ -54,15 +54,15 @@ impl PodLine {
 impl Screen {
     /// Formats the time since `then`, in the largest unit that is precise enough.
     pub(crate) fn ago(&self, then: Moment) -> String {
-        length(self.now.since(then).as_secs())
+        format_duration(self.now.since(then).as_secs())
     }
 
     pub(crate) fn until(&self, then: Moment) -> String {
-        length(then.since(self.now).as_secs())
+        format_duration(then.since(self.now).as_secs())
     }
 }
 
-fn length(seconds: u64) -> String {
+fn format_duration(seconds: u64) -> String {
     match seconds {
         0..120 => format!("{seconds}s"),
         120..7_200 => format!("{}m", seconds / 60),

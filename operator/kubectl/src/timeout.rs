@@ -10,7 +10,7 @@ const API_TIMEOUT: Duration = Duration::from_secs(8);
 pub(crate) const MONITOR_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Runs requests to the API server under `API_TIMEOUT`.
-pub(crate) async fn limited<T>(requests: impl Future<Output = Result<T>>) -> Result<T> {
+pub(crate) async fn with_api_timeout<T>(requests: impl Future<Output = Result<T>>) -> Result<T> {
     tokio::time::timeout(API_TIMEOUT, requests).await.ok().with_context(|| {
         format!(
             "the Kubernetes API server did not answer within {} s: check it with kubectl cluster-info; a change may \

@@ -12,7 +12,7 @@ pub(super) fn short(screen: &Screen) -> String {
         table.row([
             format!("mon.{}", member.name),
             member.state.to_string(),
-            standing(screen, member),
+            quorum_cell(screen, member),
             or_dash(member.node_name.as_ref()),
             pod(screen, member),
             or_dash(member.version.as_ref()),
@@ -33,7 +33,7 @@ pub(crate) fn members(screen: &Screen) -> String {
             format!("mon.{}", member.name),
             member.rank.map_or_else(|| "-".into(), |rank| rank.to_string()),
             member.state.to_string(),
-            standing(screen, member),
+            quorum_cell(screen, member),
             or_dash(member.address.as_ref()),
             or_dash(member.node_name.as_ref()),
             or_dash(member.topology.as_ref()),
@@ -47,7 +47,7 @@ pub(crate) fn members(screen: &Screen) -> String {
     table.text()
 }
 
-fn standing(screen: &Screen, member: &MemberStatus) -> String {
+fn quorum_cell(screen: &Screen, member: &MemberStatus) -> String {
     if member.fenced {
         return "fenced".into();
     }
