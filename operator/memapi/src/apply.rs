@@ -37,7 +37,7 @@ fn merge(field: &str, live: &mut Value, before: Option<&Value>, config: &Value) 
         (Value::Object(live), Value::Object(config)) => {
             if let Some(before) = before.and_then(Value::as_object) {
                 for (key, value) in before.iter().filter(|(key, _)| !config.contains_key(*key)) {
-                    withdraw(live, key, value);
+                    remove_owned_fields(live, key, value);
                 }
             }
             for (key, value) in config {
@@ -64,11 +64,11 @@ fn merge(field: &str, live: &mut Value, before: Option<&Value>, config: &Value) 
 }
 
 /// Removes the fields that a manager no longer applies, and keeps those of other managers.
-fn withdraw(live: &mut Map<String, Value>, key: &str, before: &Value) {
+fn remove_owned_fields(live: &mut Map<String, Value>, key: &str, before: &Value) {
     match (live.get_mut(key), before) {
         (Some(Value::Object(inner)), Value::Object(before)) => {
             for (key, value) in before {
-                withdraw(inner, key, value);
+                remove_owned_fields(inner, key, value);
             }
             if inner.is_empty() {
                 live.shift_remove(key);

@@ -24,7 +24,7 @@ pub(crate) fn step(state: &mut State) {
     volumes::step(state);
     load_balancers::step(state);
     kubelet::step(state);
-    server::show_budget(state);
+    server::update_pdb_status(state);
 }
 
 /// Deletes objects whose owners no longer exist.

@@ -46,14 +46,14 @@ pub struct Crash {
 pub struct FaultProxy {
     inner: Arc<Mutex<Inner>>,
     dead: watch::Sender<bool>,
-    moments: Option<Moments>,
+    snapshots: Option<Snapshots>,
 }
 
 /// Snapshots of the cluster before each call.
 #[derive(Clone, Default)]
-struct Moments(Arc<Mutex<Vec<Snapshot>>>);
+struct Snapshots(Arc<Mutex<Vec<Snapshot>>>);
 
-impl std::fmt::Debug for Moments {
+impl std::fmt::Debug for Snapshots {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_tuple("Snapshots").field(&self.0.lock().unwrap().len()).finish()
     }
@@ -69,7 +69,7 @@ struct Inner {
 
 /// The injected outcome of a call.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Fate {
+pub(crate) enum CallOutcome {
     Done,
     /// Rejected with this HTTP status.
     Refused(u16),
@@ -88,26 +88,26 @@ pub(crate) enum Delivery {
 }
 
 impl FaultProxy {
-    pub(crate) fn open() -> Self {
+    pub(crate) fn without_faults() -> Self {
         Self::new(0, Faults::default(), None)
     }
 
     pub(crate) fn new(seed: u64, faults: Faults, crash: Option<Crash>) -> Self {
         let inner = Inner { calls: 0, faults, crash, random: Random::new(seed) };
-        Self { inner: Arc::new(Mutex::new(inner)), dead: watch::Sender::new(false), moments: None }
+        Self { inner: Arc::new(Mutex::new(inner)), dead: watch::Sender::new(false), snapshots: None }
     }
 
     /// Takes a snapshot of the cluster before each call, so that a test can resume from a crash at that point
     /// without starting over.
     #[must_use]
     pub fn recording(self) -> Self {
-        Self { moments: Some(Moments::default()), ..self }
+        Self { snapshots: Some(Snapshots::default()), ..self }
     }
 
     /// Returns the recorded snapshots, indexed by call number.
     #[must_use]
-    pub fn take_moments(&self) -> Vec<Snapshot> {
-        self.moments
+    pub fn take_snapshots(&self) -> Vec<Snapshot> {
+        self.snapshots
             .as_ref()
             .map(|moments| std::mem::take(&mut *moments.0.lock().unwrap()))
             .unwrap_or_default()
@@ -142,24 +142,24 @@ impl FaultProxy {
     }
 
     fn record(&self, world: &World) {
-        if let Some(moments) = &self.moments {
+        if let Some(moments) = &self.snapshots {
             moments.0.lock().unwrap().push(world.snapshot());
         }
     }
 
-    pub(crate) fn api_call(&self, world: &World) -> Fate {
+    pub(crate) fn api_call(&self, world: &World) -> CallOutcome {
         self.record(world);
         let mut inner = self.inner.lock().unwrap();
         let faults = inner.faults;
-        inner.fate(faults.errors, faults.lost_answers)
+        inner.next_outcome(faults.errors, faults.lost_answers)
     }
 
-    pub(crate) fn monitor_call(&self, world: &World) -> Fate {
+    pub(crate) fn monitor_call(&self, world: &World) -> CallOutcome {
         self.record(world);
         let mut inner = self.inner.lock().unwrap();
         let errors = inner.faults.monitor_errors;
-        match inner.fate(errors / 2, errors / 2) {
-            Fate::Refused(_) => Fate::Refused(503),
+        match inner.next_outcome(errors / 2, errors / 2) {
+            CallOutcome::Refused(_) => CallOutcome::Refused(503),
             fate => fate,
         }
     }
@@ -190,23 +190,23 @@ impl FaultProxy {
 }
 
 impl Inner {
-    fn fate(&mut self, errors: u64, lost: u64) -> Fate {
+    fn next_outcome(&mut self, errors: u64, lost: u64) -> CallOutcome {
         let call = self.calls;
         self.calls += 1;
         match self.crash {
-            Some(Crash { call: at, side: Side::Before }) if at == call => return Fate::DiesBefore,
-            Some(Crash { call: at, side: Side::After }) if at == call => return Fate::DiesAfter,
+            Some(Crash { call: at, side: Side::Before }) if at == call => return CallOutcome::DiesBefore,
+            Some(Crash { call: at, side: Side::After }) if at == call => return CallOutcome::DiesAfter,
             _ => {}
         }
         match self.random.below(100) {
             number if number < errors => match self.random.below(4) {
-                0 => Fate::Refused(409),
-                1 => Fate::Refused(429),
-                2 => Fate::Refused(500),
-                _ => Fate::NotSent,
+                0 => CallOutcome::Refused(409),
+                1 => CallOutcome::Refused(429),
+                2 => CallOutcome::Refused(500),
+                _ => CallOutcome::NotSent,
             },
-            number if number < errors + lost => Fate::AnswerLost,
-            _ => Fate::Done,
+            number if number < errors + lost => CallOutcome::AnswerLost,
+            _ => CallOutcome::Done,
         }
     }
 }

@@ -35,7 +35,7 @@ mod watch;
 mod world;
 
 pub use faults::{Crash, FaultProxy, Faults, Side};
-pub use monitor::{MonitorAnswer, Unreachable};
+pub use monitor::{MonitorResponse, Unreachable};
 pub use random::Random;
-pub use role::Right;
+pub use role::Permission;
 pub use world::{Snapshot, World};

@@ -3,13 +3,13 @@
 use serde_json::{Value, json};
 
 use crate::World;
-use crate::faults::{Fate, FaultProxy};
+use crate::faults::{CallOutcome, FaultProxy};
 use crate::object::text;
 use crate::quorum::{Quorum, socket};
 use crate::world::State;
 
 /// An HTTP status and a body.
-pub type MonitorAnswer = (u16, Value);
+pub type MonitorResponse = (u16, Value);
 
 /// The monitor did not respond.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -20,22 +20,22 @@ impl World {
     ///
     /// # Errors
     /// If no monitor runs there, or the network fails.
-    pub async fn ask_monitor(
+    pub async fn call_monitor(
         &self,
         proxy: &FaultProxy,
         pod_ip: &str,
         method: &str,
         path: &str,
         body: &Value,
-    ) -> Result<MonitorAnswer, Unreachable> {
+    ) -> Result<MonitorResponse, Unreachable> {
         if proxy.is_dead() {
             proxy.die().await;
         }
         let fate = proxy.monitor_call(self);
         match fate {
-            Fate::DiesBefore => proxy.die().await,
-            Fate::NotSent | Fate::Refused(_) => return Err(Unreachable),
-            Fate::Done | Fate::AnswerLost | Fate::DiesAfter => {}
+            CallOutcome::DiesBefore => proxy.die().await,
+            CallOutcome::NotSent | CallOutcome::Refused(_) => return Err(Unreachable),
+            CallOutcome::Done | CallOutcome::AnswerLost | CallOutcome::DiesAfter => {}
         }
         let shown = format!("{method} monitor {path}");
         let method = if text(body, "/command/format") == "json" { "GET" } else { method };
@@ -50,9 +50,9 @@ impl World {
             _ => self.change_as_operator(&shown, carry_out),
         };
         match fate {
-            Fate::DiesAfter => proxy.die().await,
-            Fate::AnswerLost => Err(Unreachable),
-            Fate::Done | Fate::NotSent | Fate::Refused(_) | Fate::DiesBefore => answer,
+            CallOutcome::DiesAfter => proxy.die().await,
+            CallOutcome::AnswerLost => Err(Unreachable),
+            CallOutcome::Done | CallOutcome::NotSent | CallOutcome::Refused(_) | CallOutcome::DiesBefore => answer,
         }
     }
 }
@@ -63,7 +63,7 @@ fn answer(
     method: &str,
     path: &str,
     body: &Value,
-) -> Result<MonitorAnswer, Unreachable> {
+) -> Result<MonitorResponse, Unreachable> {
     let quorum = &state.quorum;
     let found = quorum.processes.iter().find(|(_, process)| process.address == pod_ip);
     let (pod, process) = found.ok_or(Unreachable)?;
@@ -107,7 +107,7 @@ fn answer(
 }
 
 /// `POST /v1/command`. The key of client.admin is not that of the keyring, as if it had been rotated.
-fn command(quorum: &mut Quorum, body: &Value) -> MonitorAnswer {
+fn command(quorum: &mut Quorum, body: &Value) -> MonitorResponse {
     let key = quorum.admin_key.as_deref().unwrap_or("AQAAAAAAAAAAABAAAAAAAAAAAAAAAAAAAAAAAA==");
     let output = match text(body, "/command/prefix") {
         "auth get-key" => json!({ "key": key }).to_string(),
@@ -117,7 +117,7 @@ fn command(quorum: &mut Quorum, body: &Value) -> MonitorAnswer {
             String::new()
         }
         "mon set-addrs" => {
-            quorum.note_msgr1(text(body, "/command/name"), text(body, "/command/addrs"));
+            quorum.record_msgr1(text(body, "/command/name"), text(body, "/command/addrs"));
             quorum.epoch += 1;
             String::new()
         }
@@ -127,7 +127,7 @@ fn command(quorum: &mut Quorum, body: &Value) -> MonitorAnswer {
 }
 
 /// Applies a membership change, with the monitor's epoch guard and operation ID deduplication.
-fn change(quorum: &mut Quorum, method: &str, parts: &[&str], arguments: &Value) -> MonitorAnswer {
+fn change(quorum: &mut Quorum, method: &str, parts: &[&str], arguments: &Value) -> MonitorResponse {
     let id = text(arguments, "/operation_id").to_owned();
     let mut request = arguments.clone();
     if let Some(request) = request.as_object_mut() {
@@ -167,7 +167,7 @@ fn change(quorum: &mut Quorum, method: &str, parts: &[&str], arguments: &Value) 
     answer
 }
 
-fn add(quorum: &mut Quorum, arguments: &Value) -> MonitorAnswer {
+fn add(quorum: &mut Quorum, arguments: &Value) -> MonitorResponse {
     let (name, address) = (text(arguments, "/name"), socket(text(arguments, "/addr")));
     if let Some((_, known)) = quorum.voters.iter().find(|(voter, _)| voter == name) {
         return if *known == address { done("exists already") } else { problem(409, "exists elsewhere") };
@@ -177,13 +177,13 @@ fn add(quorum: &mut Quorum, arguments: &Value) -> MonitorAnswer {
     }
     quorum.learners.remove(name);
     quorum.voters.push((name.into(), address));
-    quorum.note_msgr1(name, text(arguments, "/addr"));
+    quorum.record_msgr1(name, text(arguments, "/addr"));
     quorum.ever_voted.insert(name.into());
     quorum.epoch += 1;
     done("added")
 }
 
-fn remove(quorum: &mut Quorum, name: &str) -> MonitorAnswer {
+fn remove(quorum: &mut Quorum, name: &str) -> MonitorResponse {
     if !quorum.is_voter(name) {
         return done("does not exist or has already been removed");
     }
@@ -196,7 +196,7 @@ fn remove(quorum: &mut Quorum, name: &str) -> MonitorAnswer {
     done("removed")
 }
 
-fn replace(quorum: &mut Quorum, voter: &str, learner: &str) -> MonitorAnswer {
+fn replace(quorum: &mut Quorum, voter: &str, learner: &str) -> MonitorResponse {
     if !quorum.is_voter(voter) {
         return if quorum.is_voter(learner) {
             done("replaced already")
@@ -207,7 +207,7 @@ fn replace(quorum: &mut Quorum, voter: &str, learner: &str) -> MonitorAnswer {
     let Some(address) = quorum.learners.get(learner).cloned() else {
         return problem(404, "there is no such learner: add it and let it sync first");
     };
-    match quorum.lacks(learner) {
+    match quorum.learner_lag(learner) {
         None => return problem(409, "it does not follow the quorum yet"),
         Some(lacks) if lacks > 10 => return problem(409, "it lacks committed values"),
         Some(_) => {}
@@ -232,7 +232,7 @@ fn leave(quorum: &mut Quorum, name: &str) {
     }
 }
 
-fn add_learner(quorum: &mut Quorum, arguments: &Value) -> MonitorAnswer {
+fn add_learner(quorum: &mut Quorum, arguments: &Value) -> MonitorResponse {
     let (name, address) = (text(arguments, "/name"), socket(text(arguments, "/addr")));
     if quorum.is_voter(name) {
         return problem(409, "a voter already");
@@ -241,15 +241,15 @@ fn add_learner(quorum: &mut Quorum, arguments: &Value) -> MonitorAnswer {
         return problem(409, "that address is another's");
     }
     quorum.learners.insert(name.into(), address);
-    quorum.note_msgr1(name, text(arguments, "/addr"));
+    quorum.record_msgr1(name, text(arguments, "/addr"));
     done("added")
 }
 
-fn done(message: &str) -> MonitorAnswer {
+fn done(message: &str) -> MonitorResponse {
     (200, json!({"message": message}))
 }
 
-fn problem(status: u16, detail: &str) -> MonitorAnswer {
+fn problem(status: u16, detail: &str) -> MonitorResponse {
     (status, json!({"status": status, "title": "problem", "detail": detail}))
 }
 
@@ -287,7 +287,7 @@ fn status(quorum: &Quorum, pod: &str, name: &str) -> Value {
     let leads = is_in && view.is_some_and(|view| view.leader == name);
     let follows = view.is_some()
         && quorum.learners.contains_key(name)
-        && quorum.lacks(name).is_some_and(|lacks| lacks <= 1);
+        && quorum.learner_lag(name).is_some_and(|lacks| lacks <= 1);
     let state = match view {
         _ if leads => "leader",
         Some(_) if is_in => "peon",
@@ -309,7 +309,7 @@ fn status(quorum: &Quorum, pod: &str, name: &str) -> Value {
         })
         .chain(quorum.learners.iter().map(|(learner, address)| {
             let mut view = json!({"name": learner, "addrs": format!("v2:{address}/0"), "in_quorum": false});
-            if let Some(lacks) = quorum.lacks(learner).filter(|_| leads) {
+            if let Some(lacks) = quorum.learner_lag(learner).filter(|_| leads) {
                 crate::object::set(&mut view, &["behind"], lacks);
             }
             view

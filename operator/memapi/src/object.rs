@@ -13,12 +13,12 @@ pub(crate) struct Key {
 
 /// Looks up a path of plain keys and indices, such as `/a/b/0`. Unlike `Value::pointer`, it allocates no string per
 /// key.
-pub(crate) trait Look {
-    fn look(&self, path: &str) -> Option<&Value>;
+pub(crate) trait Lookup {
+    fn lookup(&self, path: &str) -> Option<&Value>;
 }
 
-impl Look for Value {
-    fn look(&self, path: &str) -> Option<&Value> {
+impl Lookup for Value {
+    fn lookup(&self, path: &str) -> Option<&Value> {
         path.split('/').skip(1).try_fold(self, |inner, key| match inner {
             Self::Object(map) => map.get(key),
             Self::Array(list) => list.get(key.parse::<usize>().ok()?),
@@ -28,7 +28,7 @@ impl Look for Value {
 }
 
 pub(crate) fn text<'a>(object: &'a Value, pointer: &str) -> &'a str {
-    object.look(pointer).and_then(Value::as_str).unwrap_or_default()
+    object.lookup(pointer).and_then(Value::as_str).unwrap_or_default()
 }
 
 pub(crate) fn uid(object: &Value) -> &str {
@@ -41,18 +41,18 @@ pub(crate) fn namespace(object: &Value) -> &str {
 
 pub(crate) fn label<'a>(object: &'a Value, label: &str) -> &'a str {
     object
-        .look("/metadata/labels")
+        .lookup("/metadata/labels")
         .and_then(|labels| labels.get(label))
         .and_then(Value::as_str)
         .unwrap_or_default()
 }
 
 pub(crate) fn is_deleted(object: &Value) -> bool {
-    object.look("/metadata/deletionTimestamp").is_some()
+    object.lookup("/metadata/deletionTimestamp").is_some()
 }
 
 pub(crate) fn array<'a>(object: &'a Value, pointer: &str) -> &'a [Value] {
-    object.look(pointer).and_then(Value::as_array).map_or(&[], Vec::as_slice)
+    object.lookup(pointer).and_then(Value::as_array).map_or(&[], Vec::as_slice)
 }
 
 pub(crate) fn finalizers(object: &Value) -> Vec<&str> {

@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::object::Look;
+use crate::object::Lookup;
 use serde_json::Value;
 
 /// The monitors of one cluster.
@@ -43,12 +43,12 @@ pub(crate) struct Disk {
     pub(crate) fsid: String,
     pub(crate) version: u64,
     /// An edit of its monmap that the other remaining stores do not have yet.
-    pub(crate) left: Option<Left>,
+    pub(crate) monmap_edit: Option<MonmapEdit>,
 }
 
 /// An offline edit of the monmap in a store.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(crate) struct Left {
+pub(crate) struct MonmapEdit {
     /// The members that remain.
     pub(crate) keep: Vec<String>,
     /// Names and new addresses of the members that move.
@@ -78,7 +78,7 @@ pub(crate) struct View {
 #[derive(Debug)]
 pub(crate) enum Started {
     Runs(Vec<String>),
-    Ends(u8),
+    Exits(u8),
 }
 
 /// Placeholder for the pod, PVC and node of a monitor that runs outside Kubernetes.
@@ -129,14 +129,14 @@ impl Quorum {
         let (name, fsid) = (option("name"), option("fsid"));
         let mut violations = Vec::new();
         if name.is_empty() {
-            return Started::Ends(2);
+            return Started::Exits(2);
         }
         if !self.disks.contains_key(claim) {
             if option("mon_mkfs_if_empty") != "true" {
-                return Started::Ends(20);
+                return Started::Exits(20);
             }
             if fsid.is_empty() {
-                return Started::Ends(10);
+                return Started::Exits(10);
             }
             if self.ever_voted.contains(&name) {
                 violations.push(format!("mon.{name} has voted, and was given an empty store"));
@@ -150,12 +150,12 @@ impl Quorum {
         }
         let disk = &self.disks[claim];
         if disk.fsid != fsid {
-            return Started::Ends(23);
+            return Started::Exits(23);
         }
         if disk.name != name {
             violations.push(format!("mon.{name} was started on the store of mon.{}", disk.name));
         }
-        if disk.left.is_some() {
+        if disk.monmap_edit.is_some() {
             violations.push(format!("mon.{name} started with an edited monmap before all others had it"));
         }
         let process = Process {
@@ -171,7 +171,7 @@ impl Quorum {
     }
 
     /// Records whether the addresses of a monitor include a v1 address.
-    pub(crate) fn note_msgr1(&mut self, name: &str, addrs: &str) {
+    pub(crate) fn record_msgr1(&mut self, name: &str, addrs: &str) {
         match addrs.contains("v1:") {
             true => self.msgr1.insert(name.into()),
             false => self.msgr1.remove(name),
@@ -184,7 +184,7 @@ impl Quorum {
         }
         self.fsid = fsid.into();
         self.epoch = 1;
-        self.note_msgr1(name, address);
+        self.record_msgr1(name, address);
         self.voters.push((name.into(), socket(address)));
         self.ever_voted.insert(name.into());
         Vec::new()
@@ -192,21 +192,21 @@ impl Quorum {
 
     /// Runs `mon shrink-monmap` on a store. Once it has run on all remaining stores, they form the cluster, and
     /// values that only the removed monitors had are lost.
-    pub(crate) fn shrink(&mut self, claim: &str, left: Left) -> Started {
+    pub(crate) fn shrink(&mut self, claim: &str, left: MonmapEdit) -> Started {
         let keep = left.keep.clone();
         let is_used = self.processes.values().any(|process| process.claim == claim);
-        let Some(disk) = self.disks.get_mut(claim) else { return Started::Ends(20) };
+        let Some(disk) = self.disks.get_mut(claim) else { return Started::Exits(20) };
         // The store is locked while a monitor runs on it.
         if is_used || !keep.contains(&disk.name) {
-            return Started::Ends(1);
+            return Started::Exits(1);
         }
         let is_done = self.voters.len() <= keep.len() && left.moved.iter().all(|it| self.voters.contains(it));
         if is_done {
-            return Started::Ends(0);
+            return Started::Exits(0);
         }
-        disk.left = Some(left.clone());
-        if self.has_left(&left) {
-            self.disks.values_mut().for_each(|disk| disk.left = None);
+        disk.monmap_edit = Some(left.clone());
+        if self.all_have_edit(&left) {
+            self.disks.values_mut().for_each(|disk| disk.monmap_edit = None);
             self.voters.retain(|(name, _)| keep.contains(name));
             for (name, address) in &mut self.voters {
                 if let Some((_, moved)) = left.moved.iter().find(|(moved, _)| moved == name) {
@@ -218,13 +218,13 @@ impl Quorum {
             let known = self.disks.values().filter(|disk| keep.contains(&disk.name));
             self.committed = known.map(|disk| disk.version).max().unwrap_or(0);
         }
-        Started::Ends(0)
+        Started::Exits(0)
     }
 
     /// Returns whether all remaining members have the same monmap edit.
-    fn has_left(&self, left: &Left) -> bool {
+    fn all_have_edit(&self, left: &MonmapEdit) -> bool {
         let has = |name: &String| {
-            self.disks.values().any(|disk| disk.name == *name && disk.left.as_ref() == Some(left))
+            self.disks.values().any(|disk| disk.name == *name && disk.monmap_edit.as_ref() == Some(left))
         };
         left.keep.iter().all(has)
     }
@@ -274,7 +274,7 @@ impl Quorum {
             self.electing_since = None;
             lost.extend(self.elect(&up));
         }
-        self.go_on(&up, now_ms);
+        self.advance(&up, now_ms);
         lost
     }
 
@@ -293,7 +293,7 @@ impl Quorum {
     }
 
     /// Advances a quorum: returning monitors join, a value is committed, and learners follow.
-    fn go_on(&mut self, up: &BTreeMap<String, (String, Process)>, now_ms: u64) {
+    fn advance(&mut self, up: &BTreeMap<String, (String, Process)>, now_ms: u64) {
         let Some(view) = &mut self.view else { return };
         let caught_up = |process: &Process| now_ms >= process.since_ms + CATCH_UP_MS;
         let was = view.members.clone();
@@ -315,7 +315,7 @@ impl Quorum {
     }
 
     /// Returns how many committed values a learner lacks, or `None` if it is not running or is isolated.
-    pub(crate) fn lacks(&self, name: &str) -> Option<u64> {
+    pub(crate) fn learner_lag(&self, name: &str) -> Option<u64> {
         let process = self.processes.values().find(|process| process.name == name)?;
         let disk = self.disks.get(&process.claim)?;
         let lacks = self.committed - disk.version.min(self.committed);
@@ -358,7 +358,7 @@ pub(crate) fn socket(address: &str) -> String {
 fn option(config: &Value, name: &str) -> String {
     let short = name.strip_prefix("mon_").unwrap_or(name);
     let pointers = [format!("/{name}"), format!("/mon/{short}")];
-    let found = pointers.iter().find_map(|pointer| config.look(pointer));
+    let found = pointers.iter().find_map(|pointer| config.lookup(pointer));
     match found {
         None | Some(Value::Null) => String::new(),
         Some(Value::String(text)) => text.clone(),

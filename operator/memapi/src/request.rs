@@ -21,7 +21,7 @@ pub(crate) struct Request {
 
 impl Request {
     /// Parses a request. Returns `None` if the path names no known resource.
-    pub(crate) fn read(
+    pub(crate) fn parse(
         method: &str,
         path: &str,
         query: &str,
@@ -79,7 +79,7 @@ impl Request {
     }
 
     /// Formats the request for logs and failure messages.
-    pub(crate) fn shown(&self) -> String {
+    pub(crate) fn describe(&self) -> String {
         let Self { method, kind, name, subresource, .. } = self;
         let verb = if self.is_watch() { "WATCH" } else { method };
         format!("{verb} {}/{name}/{subresource}", kind.plural)

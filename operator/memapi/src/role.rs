@@ -10,7 +10,7 @@ use crate::request::Request;
 
 /// A verb on a resource.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Right {
+pub struct Permission {
     /// The API group; empty for the core group.
     pub group: String,
     /// The resource's plural name, followed by `/` and the subresource if there is one.
@@ -19,7 +19,7 @@ pub struct Right {
     pub verb: String,
 }
 
-impl fmt::Display for Right {
+impl fmt::Display for Permission {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { group, resource, verb } = self;
         write!(f, "{verb} {resource}{}{group}", if group.is_empty() { "" } else { "." })
@@ -30,14 +30,14 @@ impl fmt::Display for Right {
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Role {
     /// `None` grants everything.
-    pub(crate) granted: Option<BTreeSet<Right>>,
-    pub(crate) used: BTreeSet<Right>,
+    pub(crate) granted: Option<BTreeSet<Permission>>,
+    pub(crate) used: BTreeSet<Permission>,
 }
 
 impl Role {
     /// Records the permissions that a request needs, and returns one that the role lacks.
-    pub(crate) fn lacks(&mut self, request: &Request, is_new: bool) -> Option<Right> {
-        let needed = needed(request, is_new);
+    pub(crate) fn missing_permission(&mut self, request: &Request, is_new: bool) -> Option<Permission> {
+        let needed = required_permissions(request, is_new);
         let granted = self.granted.as_ref()?;
         let lacking = needed.iter().find(|right| !granted.contains(*right)).cloned();
         self.used.extend(needed);
@@ -46,12 +46,12 @@ impl Role {
 }
 
 /// Returns the permissions that the API server's authorizer would check.
-fn needed(request: &Request, is_new: bool) -> Vec<Right> {
+fn required_permissions(request: &Request, is_new: bool) -> Vec<Permission> {
     let resource = match request.subresource.as_str() {
         "" => request.kind.plural.to_owned(),
         subresource => format!("{}/{subresource}", request.kind.plural),
     };
-    let right = |verb: &str| Right {
+    let right = |verb: &str| Permission {
         group: request.kind.group.into(),
         resource: resource.clone(),
         verb: verb.into(),
@@ -76,7 +76,7 @@ fn needed(request: &Request, is_new: bool) -> Vec<Right> {
     all.extend(held_up.filter_map(|owner| {
         let kind = KINDS.iter().find(|kind| kind.kind == text(owner, "/kind"))?;
         let resource = format!("{}/finalizers", kind.plural);
-        Some(Right { group: kind.group.into(), resource, verb: "update".into() })
+        Some(Permission { group: kind.group.into(), resource, verb: "update".into() })
     }));
     all
 }

@@ -9,7 +9,7 @@ use crate::world::State;
 
 /// The state of the quorum, assuming that nothing else happens.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Standing {
+pub(crate) struct QuorumState {
     voters: Vec<String>,
     epoch: u64,
     /// Voters that keep running and are in quorum or could join at once.
@@ -21,10 +21,10 @@ pub(crate) struct Standing {
     /// Monitors that an administrator has declared lost.
     lost: Vec<String>,
     /// Whether the cluster is being deleted, is gone, or hibernates.
-    ends: bool,
+    is_stopping: bool,
 }
 
-impl Standing {
+impl QuorumState {
     pub(crate) fn of(state: &State) -> Self {
         let quorum = &state.quorum;
         let pod_stays = |pod_uid: &str| {
@@ -34,7 +34,7 @@ impl Standing {
                 !is_deleted(pod) && state.store.list(STATEFUL_SETS).any(|(_, set)| uid(set) == owner)
             })
         };
-        let misplaced = state.misplaced();
+        let misplaced = state.unreachable_voters();
         let live = quorum
             .processes
             .iter()
@@ -77,7 +77,7 @@ impl Standing {
                 .flat_map(|(_, recovery)| array(recovery, "/spec/lost"))
                 .filter_map(|name| name.as_str().map(str::to_owned))
                 .collect(),
-            ends: state.store.list(CLUSTERS).all(|(_, cluster)| {
+            is_stopping: state.store.list(CLUSTERS).all(|(_, cluster)| {
                 is_deleted(cluster) || !text(cluster, "/status/hibernatedSince").is_empty()
             }),
         }
@@ -89,12 +89,12 @@ impl Standing {
 }
 
 /// Returns the invariants that one call of the operator violated.
-pub(crate) fn judge(before: &Standing, after: &Standing, call: &str) -> Vec<String> {
+pub(crate) fn check_invariants(before: &QuorumState, after: &QuorumState, call: &str) -> Vec<String> {
     let mut broken = Vec::new();
     let had = before.live.len() >= before.majority() && !before.voters.is_empty();
     // A single monitor cannot be restarted without an interruption.
     let was_alone = before.voters.len() == 1;
-    if had && after.live.len() < after.majority() && !was_alone && !before.ends {
+    if had && after.live.len() < after.majority() && !was_alone && !before.is_stopping {
         broken.push(format!(
             "{call}: the call lost the quorum: {:?} of {:?} live before, {:?} of {:?} after",
             before.live, before.voters, after.live, after.voters
@@ -103,7 +103,7 @@ pub(crate) fn judge(before: &Standing, after: &Standing, call: &str) -> Vec<Stri
     if after.epoch > before.epoch + 1 {
         broken.push(format!("{call}: two epochs in one step"));
     }
-    if !before.ends {
+    if !before.is_stopping {
         for (claim, name) in &before.claims {
             if !after.claims.contains_key(claim) && after.voters.contains(name) {
                 broken.push(format!("{call}: the PVC of voter mon.{name} was deleted"));

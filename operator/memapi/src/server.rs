@@ -5,17 +5,17 @@ use std::collections::BTreeSet;
 use serde_json::{Value, json};
 
 use crate::kind::{PDBS, PODS, SERVICES, STATEFUL_SETS};
-use crate::object::{self, Look, set, text};
+use crate::object::{self, Lookup, set, text};
 use crate::request::Request;
 use crate::selector::{fields_match, labels_match};
-use crate::store::{Part, Refused, Store};
+use crate::store::{Part, ApiError, Store};
 use crate::world::State;
 
-type Answer = Result<(u16, Value), Refused>;
+type Answer = Result<(u16, Value), ApiError>;
 
 /// Handles a request.
-pub(crate) fn answer(state: &mut State, request: &Request) -> Answer {
-    permit(state, request)?;
+pub(crate) fn handle(state: &mut State, request: &Request) -> Answer {
+    authorize(state, request)?;
     match (request.method.as_str(), request.subresource.as_str()) {
         ("GET", "") if request.name.is_empty() => Ok((200, list(state, request))),
         ("GET", "" | "status") => {
@@ -24,7 +24,7 @@ pub(crate) fn answer(state: &mut State, request: &Request) -> Answer {
                 .store
                 .get(&key)
                 .map(|object| (200, (**object).clone()))
-                .ok_or_else(|| Refused::not_found(&key))
+                .ok_or_else(|| ApiError::not_found(&key))
         }
         ("POST", "") => create(state, request),
         ("POST", "eviction") => evict(state, &request.namespace, &request.name, &request.body),
@@ -41,7 +41,7 @@ pub(crate) fn answer(state: &mut State, request: &Request) -> Answer {
                 None => (200, json!({"kind": "Status", "apiVersion": "v1", "status": "Success"})),
             })
         }
-        (method, subresource) => Err(Refused::new(
+        (method, subresource) => Err(ApiError::new(
             405,
             "MethodNotAllowed",
             format!("{method} of '{subresource}' is not simulated"),
@@ -51,14 +51,14 @@ pub(crate) fn answer(state: &mut State, request: &Request) -> Answer {
 
 /// Rejects a request that the operator's role does not allow, and records a violation: it is a bug in the operator
 /// or the chart.
-pub(crate) fn permit(state: &mut State, request: &Request) -> Result<(), Refused> {
+pub(crate) fn authorize(state: &mut State, request: &Request) -> Result<(), ApiError> {
     let is_new = state.store.get(&Store::key(request.kind, &request.namespace, &request.name)).is_none();
-    let Some(right) = state.role.lacks(request, is_new) else { return Ok(()) };
+    let Some(right) = state.role.missing_permission(request, is_new) else { return Ok(()) };
     let text = format!("the operator's role does not allow it to {right}");
     if !state.violations.contains(&text) {
         state.violations.push(text.clone());
     }
-    Err(Refused::new(403, "Forbidden", text))
+    Err(ApiError::new(403, "Forbidden", text))
 }
 
 fn list(state: &State, request: &Request) -> Value {
@@ -96,19 +96,19 @@ fn create(state: &mut State, request: &Request) -> Answer {
 }
 
 /// Admission: enforces quotas and policies, and that each Service has a unique, valid cluster IP.
-fn admit(state: &State, request: &Request) -> Result<(), Refused> {
+fn admit(state: &State, request: &Request) -> Result<(), ApiError> {
     if let Some(why) = state.refused.get(request.kind.plural) {
-        return Err(Refused::new(403, "Forbidden", why.as_str()));
+        return Err(ApiError::new(403, "Forbidden", why.as_str()));
     }
     let address = text(&request.body, "/spec/clusterIP");
     let is_taken = |service: &Value| text(service, "/spec/clusterIP") == address;
     let is_one = request.kind == SERVICES && !address.is_empty() && address != "None";
     if is_one && !address.starts_with(&state.range) {
         let text = format!("{address}: the provided IP is not in the valid range");
-        return Err(Refused::new(422, "Invalid", text));
+        return Err(ApiError::new(422, "Invalid", text));
     }
     if is_one && state.store.list(SERVICES).any(|(_, service)| is_taken(service)) {
-        return Err(Refused::new(422, "Invalid", format!("{address}: provided IP is already allocated")));
+        return Err(ApiError::new(422, "Invalid", format!("{address}: provided IP is already allocated")));
     }
     Ok(())
 }
@@ -116,7 +116,7 @@ fn admit(state: &State, request: &Request) -> Result<(), Refused> {
 /// Fills in the fields that the server defaults.
 fn default_fields(state: &mut State, request: &Request, object: &mut Value) {
     if request.kind == SERVICES && text(object, "/spec/clusterIP").is_empty() {
-        let address = state.address(&state.range.clone());
+        let address = state.allocate_address(&state.range.clone());
         set(object, &["spec", "clusterIP"], address.as_str());
         set(object, &["spec", "clusterIPs"], json!([address]));
     }
@@ -154,15 +154,15 @@ fn patch(state: &mut State, request: &Request, part: Part) -> Answer {
 fn scale(state: &mut State, request: &Request) -> Answer {
     let key = Store::key(request.kind, &request.namespace, &request.name);
     if request.method != "GET" {
-        let replicas = request.body.look("/spec/replicas").cloned().unwrap_or_default();
+        let replicas = request.body.lookup("/spec/replicas").cloned().unwrap_or_default();
         state.store.merge(request.kind, &key, Part::Main, &json!({"spec": {"replicas": replicas}}))?;
     }
-    let object = state.store.get(&key).ok_or_else(|| Refused::not_found(&key))?;
+    let object = state.store.get(&key).ok_or_else(|| ApiError::not_found(&key))?;
     let scale = json!({
         "kind": "Scale", "apiVersion": "autoscaling/v1",
         "metadata": object.get("metadata"),
-        "spec": {"replicas": object.look("/spec/replicas")},
-        "status": {"replicas": object.look("/status/replicas").cloned().unwrap_or_else(|| json!(0))},
+        "spec": {"replicas": object.lookup("/spec/replicas")},
+        "status": {"replicas": object.lookup("/status/replicas").cloned().unwrap_or_else(|| json!(0))},
     });
     Ok((200, scale))
 }
@@ -170,7 +170,7 @@ fn scale(state: &mut State, request: &Request) -> Answer {
 /// Deletes a pod if its disruption budget allows it.
 pub(crate) fn evict(state: &mut State, namespace: &str, name: &str, body: &Value) -> Answer {
     let key = Store::key(PODS, namespace, name);
-    let pod = state.store.get(&key).ok_or_else(|| Refused::not_found(&key))?.clone();
+    let pod = state.store.get(&key).ok_or_else(|| ApiError::not_found(&key))?.clone();
     let guards = state
         .store
         .list(PDBS)
@@ -183,7 +183,7 @@ pub(crate) fn evict(state: &mut State, namespace: &str, name: &str, body: &Value
     };
     if guards.into_iter().any(|(_, budget)| forbids(budget)) {
         let text = "Cannot evict pod as it would violate the pod's disruption budget.";
-        return Err(Refused::new(429, "TooManyRequests", text));
+        return Err(ApiError::new(429, "TooManyRequests", text));
     }
     let options = body.get("deleteOptions").cloned().unwrap_or_default();
     state.store.delete(PODS, &key, &options)?;
@@ -192,7 +192,7 @@ pub(crate) fn evict(state: &mut State, namespace: &str, name: &str, body: &Value
 
 /// Returns whether a PodDisruptionBudget selects a pod. `NotIn` is the only supported expression.
 fn selects(budget: &Value, pod: &Value) -> bool {
-    let labels = budget.look("/spec/selector/matchLabels").and_then(Value::as_object);
+    let labels = budget.lookup("/spec/selector/matchLabels").and_then(Value::as_object);
     let not_in = object::array(budget, "/spec/selector/matchExpressions").iter().all(|term| {
         assert_eq!(text(term, "/operator"), "NotIn", "not simulated");
         let label = object::label(pod, text(term, "/key"));
@@ -224,13 +224,13 @@ fn health(state: &State, budget: &Value) -> Option<(u64, u64)> {
         pods.iter().map(|pod| text(pod, "/metadata/ownerReferences/0/uid")).collect();
     let scale = |owner: &str| {
         let (_, set) = state.store.list(STATEFUL_SETS).find(|(_, set)| object::uid(set) == owner)?;
-        set.look("/spec/replicas").and_then(Value::as_u64)
+        set.lookup("/spec/replicas").and_then(Value::as_u64)
     };
     let expected = owners.into_iter().map(scale).sum::<Option<u64>>()?;
     let healthy =
         pods.iter().filter(|pod| object::condition(pod, "Ready") == "True" && !object::is_deleted(pod));
     let healthy = healthy.count() as u64;
-    let wanted = match (budget.look("/spec/minAvailable"), budget.look("/spec/maxUnavailable")) {
+    let wanted = match (budget.lookup("/spec/minAvailable"), budget.lookup("/spec/maxUnavailable")) {
         (Some(min), _) => min.as_u64().unwrap_or(0),
         (None, Some(max)) => expected.saturating_sub(max.as_u64().unwrap_or(0)),
         (None, None) => expected,
@@ -239,13 +239,13 @@ fn health(state: &State, budget: &Value) -> Option<(u64, u64)> {
 }
 
 /// Updates the status of each PodDisruptionBudget.
-pub(crate) fn show_budget(state: &mut State) {
+pub(crate) fn update_pdb_status(state: &mut State) {
     let budgets: Vec<_> = state.store.list(PDBS).map(|(key, budget)| (key.clone(), budget.clone())).collect();
     for (key, budget) in budgets {
         let allowed = disruptions_allowed(state, &budget);
-        let generation = budget.look("/metadata/generation").cloned().unwrap_or_default();
-        let known = budget.look("/status/disruptionsAllowed").and_then(Value::as_u64);
-        if known == Some(allowed) && budget.look("/status/observedGeneration") == Some(&generation) {
+        let generation = budget.lookup("/metadata/generation").cloned().unwrap_or_default();
+        let known = budget.lookup("/status/disruptionsAllowed").and_then(Value::as_u64);
+        if known == Some(allowed) && budget.lookup("/status/observedGeneration") == Some(&generation) {
             continue;
         }
         state.store.update(PDBS, &key, |object| {

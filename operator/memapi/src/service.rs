@@ -13,10 +13,10 @@ use kube::client::Body;
 use serde_json::{Value, json};
 
 use crate::World;
-use crate::faults::{Fate, FaultProxy};
+use crate::faults::{CallOutcome, FaultProxy};
 use crate::request;
 use crate::server;
-use crate::store::Refused;
+use crate::store::ApiError;
 use crate::watch;
 use crate::world::State;
 
@@ -29,31 +29,31 @@ pub(crate) struct ApiServer {
 
 /// A request or its response was lost.
 #[derive(Debug)]
-pub(crate) struct Broken;
+pub(crate) struct ConnectionReset;
 
-impl std::fmt::Display for Broken {
+impl std::fmt::Display for ConnectionReset {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str("connection reset by peer")
     }
 }
 
-impl std::error::Error for Broken {}
+impl std::error::Error for ConnectionReset {}
 
-type Answer = Response<UnsyncBoxBody<Bytes, Broken>>;
+type Answer = Response<UnsyncBoxBody<Bytes, ConnectionReset>>;
 
 impl ApiServer {
     pub(crate) fn new(world: World, proxy: FaultProxy) -> Self {
         Self { world, proxy }
     }
 
-    async fn answer(self, request: Request<Body>) -> Result<Answer, Broken> {
+    async fn answer(self, request: Request<Body>) -> Result<Answer, ConnectionReset> {
         if self.proxy.is_dead() {
             self.proxy.die().await;
         }
         let (head, body) = request.into_parts();
         let content_type = head.headers.get(http::header::CONTENT_TYPE).and_then(|value| value.to_str().ok());
-        let body = body.collect().await.map_err(|_| Broken)?.to_bytes();
-        let read = request::Request::read(
+        let body = body.collect().await.map_err(|_| ConnectionReset)?.to_bytes();
+        let read = request::Request::parse(
             head.method.as_str(),
             head.uri.path(),
             head.uri.query().unwrap_or_default(),
@@ -62,38 +62,38 @@ impl ApiServer {
         );
         let Some(request) = read else {
             let text = "the server could not find the requested resource";
-            return Ok(refused(&Refused::new(404, "NotFound", text)));
+            return Ok(error_response(&ApiError::new(404, "NotFound", text)));
         };
         if request.is_watch() {
-            let permitted = self.world.change(|state| server::permit(state, &request));
-            return Ok(permitted.map_or_else(|error| refused(&error), |()| self.watch(request)));
+            let permitted = self.world.change(|state| server::authorize(state, &request));
+            return Ok(permitted.map_or_else(|error| error_response(&error), |()| self.watch(request)));
         }
         let fate = self.proxy.api_call(&self.world);
         match fate {
-            Fate::DiesBefore => self.proxy.die().await,
-            Fate::NotSent => return Err(Broken),
-            Fate::Refused(code) => return Ok(refused(&refusal(code))),
-            Fate::Done | Fate::AnswerLost | Fate::DiesAfter => {}
+            CallOutcome::DiesBefore => self.proxy.die().await,
+            CallOutcome::NotSent => return Err(ConnectionReset),
+            CallOutcome::Refused(code) => return Ok(error_response(&injected_error(code))),
+            CallOutcome::Done | CallOutcome::AnswerLost | CallOutcome::DiesAfter => {}
         }
-        let shown = request.shown();
+        let shown = request.describe();
         let carry_out = |state: &mut State| {
             if request.is_write() {
                 state.calls.push(shown.clone());
             }
-            server::answer(state, &request)
+            server::handle(state, &request)
         };
         let result = match request.is_write() && request.can_harm() {
             true => self.world.change_as_operator(&shown, carry_out),
             false => self.world.change(carry_out),
         };
         match fate {
-            Fate::DiesAfter => self.proxy.die().await,
-            Fate::AnswerLost => return Err(Broken),
-            Fate::Done | Fate::Refused(_) | Fate::NotSent | Fate::DiesBefore => {}
+            CallOutcome::DiesAfter => self.proxy.die().await,
+            CallOutcome::AnswerLost => return Err(ConnectionReset),
+            CallOutcome::Done | CallOutcome::Refused(_) | CallOutcome::NotSent | CallOutcome::DiesBefore => {}
         }
         Ok(match result {
-            Ok((code, object)) => json_answer(code, &object),
-            Err(error) => refused(&error),
+            Ok((code, object)) => json_response(code, &object),
+            Err(error) => error_response(&error),
         })
     }
 
@@ -102,7 +102,7 @@ impl ApiServer {
         let frames = events.map(|event| {
             let mut line = event.to_string();
             line.push('\n');
-            Ok::<_, Broken>(http_body::Frame::data(Bytes::from(line)))
+            Ok::<_, ConnectionReset>(http_body::Frame::data(Bytes::from(line)))
         });
         Response::new(StreamBody::new(frames.boxed()).boxed_unsync())
     }
@@ -110,10 +110,10 @@ impl ApiServer {
 
 impl tower::Service<Request<Body>> for ApiServer {
     type Response = Answer;
-    type Error = Broken;
-    type Future = Pin<Box<dyn Future<Output = Result<Answer, Broken>> + Send>>;
+    type Error = ConnectionReset;
+    type Future = Pin<Box<dyn Future<Output = Result<Answer, ConnectionReset>> + Send>>;
 
-    fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), Broken>> {
+    fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), ConnectionReset>> {
         Poll::Ready(Ok(()))
     }
 
@@ -122,24 +122,24 @@ impl tower::Service<Request<Body>> for ApiServer {
     }
 }
 
-fn refusal(code: u16) -> Refused {
+fn injected_error(code: u16) -> ApiError {
     match code {
-        409 => Refused::new(409, "Conflict", "the object has been modified; please try again"),
-        429 => Refused::new(429, "TooManyRequests", "the server has asked for the client to slow down"),
-        code => Refused::new(code, "InternalError", "an error on the server"),
+        409 => ApiError::new(409, "Conflict", "the object has been modified; please try again"),
+        429 => ApiError::new(429, "TooManyRequests", "the server has asked for the client to slow down"),
+        code => ApiError::new(code, "InternalError", "an error on the server"),
     }
 }
 
-fn refused(error: &Refused) -> Answer {
-    let Refused { code, reason, message } = error;
+fn error_response(error: &ApiError) -> Answer {
+    let ApiError { code, reason, message } = error;
     let status = json!({
         "kind": "Status", "apiVersion": "v1", "status": "Failure",
         "code": code, "reason": reason, "message": message,
     });
-    json_answer(*code, &status)
+    json_response(*code, &status)
 }
 
-fn json_answer(code: u16, object: &Value) -> Answer {
+fn json_response(code: u16, object: &Value) -> Answer {
     let body = Full::new(Bytes::from(object.to_string())).map_err(|never| match never {});
     let mut answer = Response::new(body.boxed_unsync());
     *answer.status_mut() = http::StatusCode::from_u16(code).unwrap();

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use crate::apply;
 use crate::kind::{Kind, PODS, STATEFUL_SETS};
-use crate::object::{Key, Look, finalizers, is_deleted, set, text, uid};
+use crate::object::{Key, Lookup, finalizers, is_deleted, set, text, uid};
 
 /// A change of an object.
 #[derive(Debug, Clone)]
@@ -15,7 +15,7 @@ pub(crate) struct Change {
     pub(crate) version: u64,
     /// Time of the change, in simulated milliseconds.
     pub(crate) at: u64,
-    pub(crate) what: What,
+    pub(crate) what: ChangeKind,
     pub(crate) key: Key,
     pub(crate) object: Arc<Value>,
     /// The previous object, so that a watch whose selector no longer matches gets a delete event.
@@ -23,7 +23,7 @@ pub(crate) struct Change {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum What {
+pub(crate) enum ChangeKind {
     Added,
     Modified,
     Deleted,
@@ -46,13 +46,13 @@ pub(crate) struct Store {
 
 /// The error status of a rejected request.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Refused {
+pub(crate) struct ApiError {
     pub(crate) code: u16,
     pub(crate) reason: &'static str,
     pub(crate) message: String,
 }
 
-impl Refused {
+impl ApiError {
     pub(crate) fn new(code: u16, reason: &'static str, message: impl Into<String>) -> Self {
         Self { code, reason, message: message.into() }
     }
@@ -99,10 +99,10 @@ impl Store {
         Key { group: kind.group, plural: kind.plural, namespace: namespace.into(), name: name.into() }
     }
 
-    pub(crate) fn create(&mut self, kind: Kind, key: &Key, mut object: Value) -> Result<Arc<Value>, Refused> {
+    pub(crate) fn create(&mut self, kind: Kind, key: &Key, mut object: Value) -> Result<Arc<Value>, ApiError> {
         if self.objects.contains_key(key) {
             let text = format!("{} \"{}\" already exists", key.plural, key.name);
-            return Err(Refused::new(409, "AlreadyExists", text));
+            return Err(ApiError::new(409, "AlreadyExists", text));
         }
         self.uids += 1;
         set(&mut object, &["apiVersion"], kind.api_version());
@@ -118,7 +118,7 @@ impl Store {
             set(&mut object, &["metadata", "finalizers"], json!(["kubernetes.io/pvc-protection"]));
             set(&mut object, &["status", "phase"], "Pending");
         }
-        Ok(self.put(kind, key, object, What::Added))
+        Ok(self.put(kind, key, object, ChangeKind::Added))
     }
 
     /// Replaces an object. Its `resourceVersion`, if set, must be the current one.
@@ -128,11 +128,11 @@ impl Store {
         key: &Key,
         part: Part,
         object: Value,
-    ) -> Result<Arc<Value>, Refused> {
-        let present = self.get(key).ok_or_else(|| Refused::not_found(key))?.clone();
+    ) -> Result<Arc<Value>, ApiError> {
+        let present = self.get(key).ok_or_else(|| ApiError::not_found(key))?.clone();
         let named = text(&object, "/metadata/resourceVersion");
         if !named.is_empty() && named != text(&present, "/metadata/resourceVersion") {
-            return Err(Refused::conflict(key));
+            return Err(ApiError::conflict(key));
         }
         self.write(kind, key, part, &present, object)
     }
@@ -152,8 +152,8 @@ impl Store {
         key: &Key,
         part: Part,
         patch: &Value,
-    ) -> Result<Arc<Value>, Refused> {
-        let present = self.get(key).ok_or_else(|| Refused::not_found(key))?.clone();
+    ) -> Result<Arc<Value>, ApiError> {
+        let present = self.get(key).ok_or_else(|| ApiError::not_found(key))?.clone();
         check_version(key, &present, patch)?;
         let mut object = (*present).clone();
         apply::merge_patch(&mut object, patch);
@@ -168,7 +168,7 @@ impl Store {
         part: Part,
         manager: &str,
         config: &Value,
-    ) -> Result<Arc<Value>, Refused> {
+    ) -> Result<Arc<Value>, ApiError> {
         let owner = (key.clone(), format!("{manager}/{part:?}"));
         let mut config = config.clone();
         if let Some(metadata) = config.get_mut("metadata").and_then(Value::as_object_mut) {
@@ -179,14 +179,14 @@ impl Store {
                 check_version(key, &present, &config)?;
                 let wanted_uid = text(&config, "/metadata/uid");
                 if !wanted_uid.is_empty() && wanted_uid != uid(&present) {
-                    return Err(Refused::conflict(key));
+                    return Err(ApiError::conflict(key));
                 }
                 let mut object = (*present).clone();
                 apply::apply(&mut object, self.applied.get(&owner), &without_identity(&config));
                 self.write(kind, key, part, &present, object)?
             }
             None if part == Part::Status || !text(&config, "/metadata/uid").is_empty() => {
-                return Err(Refused::not_found(key));
+                return Err(ApiError::not_found(key));
             }
             None => self.create(kind, key, without_identity(&config))?,
         };
@@ -204,14 +204,14 @@ impl Store {
     }
 
     /// Deletes an object, or sets its `deletionTimestamp`.
-    pub(crate) fn delete(&mut self, kind: Kind, key: &Key, options: &Value) -> Result<Arc<Value>, Refused> {
-        let present = self.get(key).ok_or_else(|| Refused::not_found(key))?.clone();
+    pub(crate) fn delete(&mut self, kind: Kind, key: &Key, options: &Value) -> Result<Arc<Value>, ApiError> {
+        let present = self.get(key).ok_or_else(|| ApiError::not_found(key))?.clone();
         for (field, actual) in
             [("uid", uid(&present)), ("resourceVersion", text(&present, "/metadata/resourceVersion"))]
         {
-            let wanted = options.look("/preconditions").map_or("", |it| text(it, &format!("/{field}")));
+            let wanted = options.lookup("/preconditions").map_or("", |it| text(it, &format!("/{field}")));
             if !wanted.is_empty() && wanted != actual {
-                return Err(Refused::conflict(key));
+                return Err(ApiError::conflict(key));
             }
         }
         if options.get("propagationPolicy").and_then(Value::as_str) == Some("Orphan") {
@@ -233,7 +233,7 @@ impl Store {
     pub(crate) fn remove(&mut self, kind: Kind, key: &Key) -> Arc<Value> {
         self.applied.retain(|(of, _), _| of != key);
         let object = self.objects.get(key).map(|(_, object)| (**object).clone()).unwrap_or_default();
-        let object = self.put(kind, key, object, What::Deleted);
+        let object = self.put(kind, key, object, ChangeKind::Deleted);
         self.objects.remove(key);
         object
     }
@@ -267,7 +267,7 @@ impl Store {
         part: Part,
         present: &Value,
         mut object: Value,
-    ) -> Result<Arc<Value>, Refused> {
+    ) -> Result<Arc<Value>, ApiError> {
         // Keep the immutable fields, and those of the other part (main or status).
         for field in ["uid", "creationTimestamp", "deletionTimestamp", "name", "namespace", "generation"] {
             keep(&mut object, present, &["metadata", field]);
@@ -295,17 +295,17 @@ impl Store {
             return self.objects[key].1.clone();
         }
         if object.get("spec") != present.get("spec") {
-            let generation = present.look("/metadata/generation").and_then(Value::as_u64).unwrap_or(1);
+            let generation = present.lookup("/metadata/generation").and_then(Value::as_u64).unwrap_or(1);
             set(&mut object, &["metadata", "generation"], generation + 1);
         }
-        let object = self.put(kind, key, object, What::Modified);
+        let object = self.put(kind, key, object, ChangeKind::Modified);
         if is_deleted(&object) && finalizers(&object).is_empty() && kind != PODS {
             return self.remove(kind, key);
         }
         object
     }
 
-    fn put(&mut self, kind: Kind, key: &Key, mut object: Value, what: What) -> Arc<Value> {
+    fn put(&mut self, kind: Kind, key: &Key, mut object: Value, what: ChangeKind) -> Arc<Value> {
         self.version += 1;
         set(&mut object, &["metadata", "resourceVersion"], self.version.to_string());
         let object = Arc::new(object);
@@ -322,12 +322,12 @@ impl Store {
     }
 }
 
-fn check_version(key: &Key, present: &Value, config: &Value) -> Result<(), Refused> {
+fn check_version(key: &Key, present: &Value, config: &Value) -> Result<(), ApiError> {
     let named = text(config, "/metadata/resourceVersion");
     if named.is_empty() || named == text(present, "/metadata/resourceVersion") {
         Ok(())
     } else {
-        Err(Refused::conflict(key))
+        Err(ApiError::conflict(key))
     }
 }
 
@@ -343,19 +343,19 @@ fn without_identity(config: &Value) -> Value {
 
 fn keep(object: &mut Value, present: &Value, path: &[&str]) {
     let pointer = format!("/{}", path.join("/"));
-    match present.look(&pointer) {
+    match present.lookup(&pointer) {
         Some(value) => set(object, path, value.clone()),
         None => crate::object::unset(object, path),
     }
 }
 
 /// Rejects changes of a StatefulSet's immutable fields.
-fn check_stateful_set(key: &Key, present: &Value, object: &Value) -> Result<(), Refused> {
+fn check_stateful_set(key: &Key, present: &Value, object: &Value) -> Result<(), ApiError> {
     for field in ["selector", "serviceName", "volumeClaimTemplates", "podManagementPolicy"] {
         let pointer = format!("/spec/{field}");
-        if present.look(&pointer) != object.look(&pointer) {
+        if present.lookup(&pointer) != object.lookup(&pointer) {
             let text = format!("StatefulSet \"{}\" is invalid: spec.{field}: Forbidden", key.name);
-            return Err(Refused::new(422, "Invalid", text));
+            return Err(ApiError::new(422, "Invalid", text));
         }
     }
     Ok(())

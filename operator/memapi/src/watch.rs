@@ -13,7 +13,7 @@ use crate::faults::{Delivery, FaultProxy};
 use crate::object::Key;
 use crate::request::Request;
 use crate::selector::{fields_match, labels_match};
-use crate::store::{Change, What};
+use crate::store::{Change, ChangeKind};
 
 struct Watch {
     world: World,
@@ -65,8 +65,8 @@ impl Watch {
                 return None;
             }
             changed.borrow_and_update();
-            match self.look() {
-                Next::Look => {}
+            match self.poll_history() {
+                Next::Poll => {}
                 Next::Wait(until) => tokio::time::sleep_until(until.min(self.ends)).await,
                 Next::Changes => {
                     tokio::select! {
@@ -84,12 +84,12 @@ impl Watch {
     }
 
     /// Queues the events that are due.
-    fn look(&mut self) -> Next {
+    fn poll_history(&mut self) -> Next {
         let world = self.world.clone();
         let state = world.lock();
         if self.after < state.store.compacted {
             self.expired();
-            return Next::Look;
+            return Next::Poll;
         }
         let history = &state.store.history;
         let from = history.partition_point(|change| change.version <= self.after);
@@ -100,10 +100,10 @@ impl Watch {
             if late_by > 0 && self.queue.is_empty() {
                 return Next::Wait(Instant::now() + Duration::from_millis(late_by as u64));
             } else if late_by > 0 {
-                return Next::Look;
+                return Next::Poll;
             }
             self.after = change.version;
-            let Some(event) = seen(&self.request, change) else { continue };
+            let Some(event) = to_event(&self.request, change) else { continue };
             match self.proxy.delivery() {
                 Delivery::Once => self.queue.push_back(event),
                 Delivery::Twice => self.queue.extend([event.clone(), event]),
@@ -114,7 +114,7 @@ impl Watch {
                 }
             }
         }
-        if self.queue.is_empty() { Next::Changes } else { Next::Look }
+        if self.queue.is_empty() { Next::Changes } else { Next::Poll }
     }
 
     fn expired(&mut self) {
@@ -135,7 +135,7 @@ impl Watch {
 }
 
 enum Next {
-    Look,
+    Poll,
     Wait(Instant),
     Changes,
 }
@@ -143,7 +143,7 @@ enum Next {
 /// 2026-01-01T00:00:00Z, when simulated time begins.
 const EPOCH_MS: i64 = 1_767_225_600_000;
 
-fn seen(request: &Request, change: &Change) -> Option<Value> {
+fn to_event(request: &Request, change: &Change) -> Option<Value> {
     let Key { group, plural, namespace, .. } = &change.key;
     let in_scope = *group == request.kind.group
         && *plural == request.kind.plural
@@ -155,7 +155,7 @@ fn seen(request: &Request, change: &Change) -> Option<Value> {
         labels_match(object, request.parameter("labelSelector"))
             && fields_match(object, request.parameter("fieldSelector"))
     };
-    let now = change.what != What::Deleted && fits(&change.object);
+    let now = change.what != ChangeKind::Deleted && fits(&change.object);
     let before = change.before.as_ref().is_some_and(|object| fits(object));
     let event = match (before, now) {
         (false, true) => "ADDED",

@@ -12,8 +12,8 @@ use crate::faults::FaultProxy;
 use crate::kind::{KINDS, Kind, NODES, PVCS, SERVICES};
 use crate::object::{self, Key, set, uid};
 use crate::quorum::{Disk, EXTERNAL, Process, Quorum, View};
-use crate::role::{Right, Role};
-use crate::rules::{self, Standing};
+use crate::role::{Permission, Role};
+use crate::rules::{self, QuorumState};
 use crate::store::Store;
 use crate::{Crash, Faults};
 
@@ -54,7 +54,7 @@ pub(crate) struct State {
     /// The first two octets of Service addresses.
     pub(crate) range: String,
     /// The store version and quorum that the controllers last saw, and the number of idle steps since.
-    looked: (u64, Option<View>, u32),
+    last_seen: (u64, Option<View>, u32),
     pub(crate) role: Role,
     /// Kinds for which creation is rejected, by plural name, with the error message.
     pub(crate) refused: BTreeMap<String, String>,
@@ -90,7 +90,7 @@ impl World {
 
     fn with(mut state: State) -> Self {
         let offset_ms = state.store.now_ms;
-        state.store.now = shown(offset_ms);
+        state.store.now = format_time(offset_ms);
         Self {
             state: Arc::new(Mutex::new(state)),
             began: Instant::now(),
@@ -110,7 +110,7 @@ impl World {
 
     /// Returns an API client without fault injection.
     pub fn client(&self) -> kube::Client {
-        self.faulty_client(&FaultProxy::open())
+        self.faulty_client(&FaultProxy::without_faults())
     }
 
     /// Creates a fault-injecting proxy between an operator and this cluster.
@@ -136,9 +136,9 @@ impl World {
     /// Runs one step of the controllers and the quorum.
     pub fn step(&self) {
         self.change(|state| {
-            state.control();
+            state.run_controllers();
             let now_ms = state.store.now_ms;
-            let misplaced = state.misplaced();
+            let misplaced = state.unreachable_voters();
             let lost = state.quorum.step(now_ms, &state.cut_off, &state.dead, &misplaced);
             state.violations.extend(lost);
         });
@@ -158,7 +158,7 @@ impl World {
     pub(crate) fn change<T>(&self, work: impl FnOnce(&mut State) -> T) -> T {
         let mut state = self.lock();
         state.store.now_ms = self.now_ms();
-        state.store.now = shown(state.store.now_ms);
+        state.store.now = format_time(state.store.now_ms);
         let before = state.store.version;
         let result = work(&mut state);
         let after = state.store.version;
@@ -172,10 +172,10 @@ impl World {
     /// Like `change`, for a call of the operator: checks the invariants before and after it.
     pub(crate) fn change_as_operator<T>(&self, what: &str, work: impl FnOnce(&mut State) -> T) -> T {
         self.change(|state| {
-            let before = Standing::of(state);
+            let before = QuorumState::of(state);
             let result = work(state);
-            let after = Standing::of(state);
-            let broken = rules::judge(&before, &after, what);
+            let after = QuorumState::of(state);
+            let broken = rules::check_invariants(&before, &after, what);
             state.violations.extend(broken);
             result
         })
@@ -198,13 +198,13 @@ impl World {
     }
 
     /// Restricts the operator to these permissions. A request that needs any other is a violation.
-    pub fn grant(&self, rights: BTreeSet<Right>) {
+    pub fn grant(&self, rights: BTreeSet<Permission>) {
         self.lock().role.granted = Some(rights);
     }
 
     /// Returns the permissions that the operator has used since they were granted.
     #[must_use]
-    pub fn rights_used(&self) -> BTreeSet<Right> {
+    pub fn permissions_used(&self) -> BTreeSet<Permission> {
         self.lock().role.used.clone()
     }
 
@@ -259,7 +259,7 @@ impl World {
         self.change(|state| {
             let quorum = &mut state.quorum;
             let disk =
-                Disk { name: name.into(), fsid: quorum.fsid.clone(), version: quorum.committed, left: None };
+                Disk { name: name.into(), fsid: quorum.fsid.clone(), version: quorum.committed, monmap_edit: None };
             quorum.disks.insert(EXTERNAL.into(), disk);
             let process = Process {
                 name: name.into(),
@@ -310,7 +310,7 @@ impl World {
     }
 
     /// Rejects the creation of objects of a kind, as a quota or policy does. `None` allows it again.
-    pub fn refuse(&self, plural: &str, why: Option<&str>) {
+    pub fn reject_creation(&self, plural: &str, why: Option<&str>) {
         self.change(|state| match why {
             Some(why) => drop(state.refused.insert(plural.into(), why.into())),
             None => drop(state.refused.remove(plural)),
@@ -420,7 +420,7 @@ fn timestamp(ms: u64) -> jiff::Timestamp {
     jiff::Timestamp::from_millisecond(BEGAN_S * 1000 + ms as i64).unwrap()
 }
 
-fn shown(ms: u64) -> String {
+fn format_time(ms: u64) -> String {
     jiff::Timestamp::from_second(timestamp(ms).as_second()).unwrap().to_string()
 }
 
@@ -431,24 +431,24 @@ pub(crate) fn millis(text: &str) -> u64 {
 
 impl State {
     /// Runs the controllers if something has changed, or enough idle steps have passed.
-    fn control(&mut self) {
-        let (version, view, rounds) = &self.looked;
+    fn run_controllers(&mut self) {
+        let (version, view, rounds) = &self.last_seen;
         if *version == self.store.version && *view == self.quorum.view && *rounds < ROUNDS_IDLE_MAX {
-            self.looked.2 += 1;
+            self.last_seen.2 += 1;
             return;
         }
         controllers::step(self);
-        self.looked = (self.store.version, self.quorum.view.clone(), 0);
+        self.last_seen = (self.store.version, self.quorum.view.clone(), 0);
     }
 
-    pub(crate) fn address(&mut self, prefix: &str) -> String {
+    pub(crate) fn allocate_address(&mut self, prefix: &str) -> String {
         self.addresses += 1;
         format!("{prefix}.{}.{}", self.addresses / 250, self.addresses % 250 + 1)
     }
 
     /// Returns the unreachable voters: their Service's address differs from the monmap's, or is outside the Service
     /// range.
-    pub(crate) fn misplaced(&self) -> BTreeSet<String> {
+    pub(crate) fn unreachable_voters(&self) -> BTreeSet<String> {
         let leads = |address: &str| !address.starts_with("10.9") || address.starts_with(&self.range);
         let lost =
             self.quorum.voters.iter().filter(|(_, address)| !leads(address)).map(|(name, _)| name.clone());

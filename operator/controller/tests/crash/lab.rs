@@ -11,7 +11,7 @@ use moncluster_controller::defaults::Defaults;
 use moncluster_controller::metrics::Metrics;
 use moncluster_controller::monitors::{Response, RequestError, ResponseFuture, Endpoint, Monitors, Request};
 use moncluster_controller::operator::{self, Config};
-use moncluster_memapi::{Crash, FaultProxy, Faults, Random, Right, Side, Snapshot, World};
+use moncluster_memapi::{Crash, FaultProxy, Faults, Random, Permission, Side, Snapshot, World};
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 
@@ -55,7 +55,7 @@ pub(crate) struct Outcome {
     violations: Vec<String>,
     pub(crate) log: Vec<String>,
     /// RBAC permissions that the operator has used since the cluster was created.
-    pub(crate) rights: BTreeSet<Right>,
+    pub(crate) rights: BTreeSet<Permission>,
     /// Snapshots before each call, if recorded; and the time at which the scenario's actions ended.
     snapshots: Vec<Snapshot>,
     acted: Option<Timestamp>,
@@ -186,7 +186,7 @@ impl<'a> Run<'a> {
                 () = std::future::ready(()), if std::mem::take(&mut is_dead) => {}
                 result = &mut user => {
                     calls += proxy.calls();
-                    moments.extend(proxy.take_moments());
+                    moments.extend(proxy.take_snapshots());
                     ended = result;
                     break;
                 }
@@ -195,7 +195,7 @@ impl<'a> Run<'a> {
                 () = heal => {}
             }
             calls += proxy.calls();
-            moments.extend(proxy.take_moments());
+            moments.extend(proxy.take_snapshots());
             let pause = sleep(Duration::from_millis(random.below(8000)));
             tokio::select! {
                 biased;
@@ -214,7 +214,7 @@ impl<'a> Run<'a> {
             failure: ended.err(),
             violations: world.violations(),
             log: world.calls(),
-            rights: world.rights_used(),
+            rights: world.permissions_used(),
             snapshots: moments,
             acted: acted.get().copied(),
         }
@@ -262,7 +262,7 @@ impl Monitors for Simulated {
             let body = request.body.clone().unwrap_or(Value::Null);
             let ip = at.ip.to_string();
             let answer =
-                self.world.ask_monitor(&self.proxy, &ip, request.method.as_str(), &request.path, &body).await;
+                self.world.call_monitor(&self.proxy, &ip, request.method.as_str(), &request.path, &body).await;
             match answer {
                 Ok((status, body)) if self.world.listens(&ip, at.port) => Ok(Response { status, body }),
                 Ok(_) | Err(_) => Err(RequestError::Failed("connection refused".into())),

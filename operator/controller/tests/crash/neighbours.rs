@@ -17,13 +17,13 @@ pub(crate) const NEIGHBOURS: &[Scenario] = &[
             Box::pin(async move {
                 for kind in ["networkpolicies", "persistentvolumeclaims", "pods"] {
                     let why = format!("exceeded quota: small, requested: {kind}=1");
-                    world.refuse(kind, Some(&why));
+                    world.reject_creation(kind, Some(&why));
                     if world.get("monclusters", NAMESPACE, CLUSTER).is_none() {
                         world.put("monclusters", NAMESPACE, CLUSTER, cluster(3));
                     }
                     wait_for_message(&world, "Ready", &why).await;
                     wait_for_message(&world, "ObjectsApplied", &why).await;
-                    world.refuse(kind, None);
+                    world.reject_creation(kind, None);
                 }
             })
         },
@@ -142,7 +142,7 @@ pub(crate) const NEIGHBOURS: &[Scenario] = &[
                 for name in ["test-mon-config", "test-client"] {
                     world.put("configmaps", NAMESPACE, name, json!({"data": {"adminID": "them"}}));
                 }
-                world.refuse("networkpolicies", Some("policies are not wanted here"));
+                world.reject_creation("networkpolicies", Some("policies are not wanted here"));
                 world.destroy("networkpolicies", NAMESPACE, "test-mon");
                 sleep(Duration::from_secs(5)).await;
                 let before = world.calls().len();
@@ -162,7 +162,7 @@ pub(crate) const NEIGHBOURS: &[Scenario] = &[
                 let config = world.get("configmaps", NAMESPACE, "test-client").unwrap();
                 assert!(config["data"]["data"].as_str().unwrap().contains("d="), "{config}");
                 assert_eq!(config["data"]["adminID"], "them");
-                world.refuse("networkpolicies", None);
+                world.reject_creation("networkpolicies", None);
             })
         },
         done: |world| is_settled(world, 3),

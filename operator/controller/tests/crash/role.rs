@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use moncluster_memapi::Right;
+use moncluster_memapi::Permission;
 use serde::Deserialize;
 use serde_json::Value;
 
@@ -10,7 +10,7 @@ use serde_json::Value;
 const CHART: &str = include_str!("../../../../charts/moncluster/testdata/golden-default.yaml");
 
 /// Returns the permissions of all roles that are bound to the operator.
-pub(crate) fn chart_permissions() -> BTreeSet<Right> {
+pub(crate) fn chart_permissions() -> BTreeSet<Permission> {
     let objects: Vec<Value> =
         serde_yaml::Deserializer::from_str(CHART).map(|object| Value::deserialize(object).unwrap()).collect();
     let bound: Vec<_> = objects.iter().map(|object| &object["roleRef"]["name"]).collect();
@@ -19,13 +19,13 @@ pub(crate) fn chart_permissions() -> BTreeSet<Right> {
     roles.flat_map(|role| list(&role["rules"])).flat_map(rights).collect()
 }
 
-fn rights(rule: &Value) -> Vec<Right> {
+fn rights(rule: &Value) -> Vec<Permission> {
     let mut rights = Vec::new();
     for group in list(&rule["apiGroups"]) {
         for resource in list(&rule["resources"]) {
             for verb in list(&rule["verbs"]) {
                 let [group, resource, verb] = [group, resource, verb].map(|it| it.as_str().unwrap().into());
-                rights.push(Right { group, resource, verb });
+                rights.push(Permission { group, resource, verb });
             }
         }
     }

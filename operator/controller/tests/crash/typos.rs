@@ -91,10 +91,10 @@ pub(crate) const CHANGES: &[Scenario] = &[
         from: Origin::Three,
         act: |world| {
             Box::pin(async move {
-                world.refuse("pods", Some("the webhook is down"));
+                world.reject_creation("pods", Some("the webhook is down"));
                 patch_spec(&world, json!({"logLevel": "Debug"}));
                 wait_for_message(&world, "UpToDate", "is rolled back").await;
-                world.refuse("pods", None);
+                world.reject_creation("pods", None);
                 wait_for_message(&world, "Ready", "kubectl moncluster retry").await;
                 request(&world, "retry");
             })

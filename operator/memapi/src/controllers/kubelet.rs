@@ -3,8 +3,8 @@
 use serde_json::{Value, json};
 
 use crate::kind::{CONFIG_MAPS, PODS, PVCS, SECRETS};
-use crate::object::{Key, Look, array, is_deleted, set, set_condition, text, uid};
-use crate::quorum::{EXTERNAL, Left, Started};
+use crate::object::{Key, Lookup, array, is_deleted, set, set_condition, text, uid};
+use crate::quorum::{EXTERNAL, MonmapEdit, Started};
 use crate::store::Store;
 use crate::world::{State, millis};
 
@@ -48,8 +48,8 @@ fn run(state: &mut State, key: &Key, pod: &Value) {
         state.store.update(PODS, key, |pod| {
             set(pod, &["status", "phase"], "Running");
             set_condition(pod, "Ready", if ready { "True" } else { "False" }, &now);
-            let count = pod.look("/status/containerStatuses/0/restartCount").cloned().unwrap_or_else(|| json!(0));
-            let last = pod.look("/status/containerStatuses/0/lastState").cloned().unwrap_or_else(|| json!({}));
+            let count = pod.lookup("/status/containerStatuses/0/restartCount").cloned().unwrap_or_else(|| json!(0));
+            let last = pod.lookup("/status/containerStatuses/0/lastState").cloned().unwrap_or_else(|| json!({}));
             set(pod, &["status", "containerStatuses"], json!([{
                 "name": "mon", "ready": ready, "started": true, "restartCount": count, "image": "", "imageID": "",
                 "state": {"running": {"startedAt": now}}, "lastState": last,
@@ -62,7 +62,7 @@ fn run(state: &mut State, key: &Key, pod: &Value) {
         return;
     }
     if text(pod, "/status/podIP").is_empty() {
-        let address = state.address("10.244");
+        let address = state.allocate_address("10.244");
         state.store.update(PODS, key, |pod| {
             set(pod, &["status", "podIP"], address.as_str());
             set(pod, &["status", "podIPs"], json!([{"ip": address}]));
@@ -90,18 +90,18 @@ fn run(state: &mut State, key: &Key, pod: &Value) {
     let address = text(pod, "/status/podIP").to_owned();
     let node = text(pod, "/spec/nodeName").to_owned();
     let now_ms = state.store.now_ms;
-    let started = match left(pod) {
+    let started = match monmap_edit(pod) {
         Some(left) => state.quorum.shrink(&claim, left),
-        None if has_invalid_option(state, pod) => Started::Ends(10),
-        None if is_disk_full(state, pod) => Started::Ends(25),
+        None if has_invalid_option(state, pod) => Started::Exits(10),
+        None if is_disk_full(state, pod) => Started::Exits(25),
         None => state.quorum.start(&pod_uid, &config, &claim, &address, &node, now_ms),
     };
     match started {
         Started::Runs(violations) => state.violations.extend(violations),
-        Started::Ends(code) => state.store.update(PODS, key, |pod| {
+        Started::Exits(code) => state.store.update(PODS, key, |pod| {
             set(pod, &["status", "phase"], "Running");
             set_condition(pod, "Ready", "False", &now);
-            let count = pod.look("/status/containerStatuses/0/restartCount").and_then(Value::as_u64).unwrap_or(0);
+            let count = pod.lookup("/status/containerStatuses/0/restartCount").and_then(Value::as_u64).unwrap_or(0);
             set(pod, &["status", "containerStatuses"], json!([{
                 "name": "mon", "ready": false, "started": false, "restartCount": count + 1, "image": "", "imageID": "",
                 "state": {"waiting": {"reason": "CrashLoopBackOff", "message": ""}},
@@ -133,7 +133,7 @@ fn is_disk_full(state: &State, pod: &Value) -> bool {
 }
 
 /// Returns the monmap edit if the pod runs `shrink-monmap` instead of a monitor.
-fn left(pod: &Value) -> Option<Left> {
+fn monmap_edit(pod: &Value) -> Option<MonmapEdit> {
     let arguments = array(pod, "/spec/containers/0/args");
     let of = |flag: &str| {
         let values = arguments.iter().filter_map(Value::as_str).find_map(|it| it.strip_prefix(flag));
@@ -142,7 +142,7 @@ fn left(pod: &Value) -> Option<Left> {
     let moved = of("--moved=");
     let moved = moved.iter().filter_map(|it| it.split_once('=')).map(|(name, at)| (name.into(), at.into()));
     (text(pod, "/spec/containers/0/args/0") == "shrink-monmap")
-        .then(|| Left { keep: of("--keep="), moved: moved.collect() })
+        .then(|| MonmapEdit { keep: of("--keep="), moved: moved.collect() })
 }
 
 /// Returns the monitor's configuration and the UID of its PVC, or `None` while a volume is missing.

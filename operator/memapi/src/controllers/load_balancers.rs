@@ -24,7 +24,7 @@ pub(super) fn step(state: &mut State) {
             continue;
         }
         let ip = match text(&service, "/spec/loadBalancerIP") {
-            "" => state.address("198.18"),
+            "" => state.allocate_address("198.18"),
             asked => asked.to_owned(),
         };
         if taken.insert(ip.clone()) {

@@ -4,7 +4,7 @@ use serde_json::Value;
 
 use super::volumes;
 use crate::kind::{NODES, PODS, PVCS, PVS};
-use crate::object::{Look, array, is_deleted, label, set, text};
+use crate::object::{Lookup, array, is_deleted, label, set, text};
 use crate::store::Store;
 use crate::world::State;
 
@@ -45,7 +45,7 @@ fn choose(state: &State, pod: &Value) -> Option<String> {
     if text(pod, "/spec/containers/0/resources/requests/memory").ends_with("Ti") {
         return None;
     }
-    let home = match home_of_volumes(state, pod) {
+    let home = match volume_node(state, pod) {
         Volumes::Missing => return None,
         Volumes::Anywhere => None,
         Volumes::On(node) => Some(node),
@@ -54,15 +54,15 @@ fn choose(state: &State, pod: &Value) -> Option<String> {
         .store
         .list(NODES)
         .filter(|(key, node)| {
-            let closed = node.look("/spec/unschedulable").and_then(Value::as_bool) == Some(true);
+            let closed = node.lookup("/spec/unschedulable").and_then(Value::as_bool) == Some(true);
             let tainted =
                 array(node, "/spec/taints").iter().any(|taint| text(taint, "/effect").starts_with("No"));
             let home_fits = home.as_ref().is_none_or(|home| *home == key.name);
-            !closed && !tainted && home_fits && selected(pod, node) && has_volumes(state, pod, &key.name)
+            !closed && !tainted && home_fits && matches_node_selector(pod, node) && has_volumes(state, pod, &key.name)
         })
         .map(|(key, _)| (neighbours(state, pod, &key.name), key.name.clone()))
         .collect();
-    if is_exclusive(pod) {
+    if has_required_anti_affinity(pod) {
         fitting.retain(|(count, _)| *count == 0);
     }
     fitting.sort();
@@ -75,7 +75,7 @@ enum Volumes {
     On(String),
 }
 
-fn home_of_volumes(state: &State, pod: &Value) -> Volumes {
+fn volume_node(state: &State, pod: &Value) -> Volumes {
     let mut home = Volumes::Anywhere;
     for volume in array(pod, "/spec/volumes") {
         let claim = text(volume, "/persistentVolumeClaim/claimName");
@@ -103,15 +103,15 @@ fn has_volumes(state: &State, pod: &Value, node: &str) -> bool {
     });
     let mut waiting = claims
         .filter(|claim| text(claim, "/spec/volumeName").is_empty() && !volumes::can_provision(state, claim));
-    waiting.all(|claim| volumes::free(state, claim, node).is_some())
+    waiting.all(|claim| volumes::find_available(state, claim, node).is_some())
 }
 
-fn selected(pod: &Value, node: &Value) -> bool {
-    let wanted = pod.look("/spec/nodeSelector").and_then(Value::as_object);
+fn matches_node_selector(pod: &Value, node: &Value) -> bool {
+    let wanted = pod.lookup("/spec/nodeSelector").and_then(Value::as_object);
     wanted.is_none_or(|wanted| wanted.iter().all(|(key, value)| value.as_str() == Some(label(node, key))))
 }
 
-fn is_exclusive(pod: &Value) -> bool {
+fn has_required_anti_affinity(pod: &Value) -> bool {
     !array(pod, "/spec/affinity/podAntiAffinity/requiredDuringSchedulingIgnoredDuringExecution").is_empty()
 }
 

@@ -5,7 +5,7 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use serde_json::{Value, json};
 
 use crate::kind::{EVENTS, PODS, STATEFUL_SETS};
-use crate::object::{Key, Look, condition, is_deleted, label, set, text, uid};
+use crate::object::{Key, Lookup, condition, is_deleted, label, set, text, uid};
 use crate::store::Store;
 use crate::world::State;
 
@@ -16,12 +16,12 @@ pub(super) fn step(state: &mut State) {
             continue;
         }
         let pod_key = Store::key(PODS, &key.namespace, &format!("{}-0", key.name));
-        let replicas = owner.look("/spec/replicas").and_then(Value::as_u64).unwrap_or(1);
+        let replicas = owner.lookup("/spec/replicas").and_then(Value::as_u64).unwrap_or(1);
         match state.store.get(&pod_key) {
             None if replicas > 0 => {
                 match state.refused.get(PODS.plural).cloned().or_else(|| missing_reference(&owner)) {
-                    Some(why) => complain(state, &owner, &why),
-                    None => make_pod(state, &owner, &pod_key),
+                    Some(why) => record_failed_create(state, &owner, &why),
+                    None => create_pod(state, &owner, &pod_key),
                 }
             }
             Some(pod) if replicas == 0 && !is_deleted(pod) => {
@@ -30,7 +30,7 @@ pub(super) fn step(state: &mut State) {
             }
             Some(_) | None => {}
         }
-        show(state, &key, &pod_key);
+        update_status(state, &key, &pod_key);
     }
 }
 
@@ -44,7 +44,7 @@ fn missing_reference(owner: &Value) -> Option<String> {
 }
 
 /// Records a `FailedCreate` event, once.
-fn complain(state: &mut State, owner: &Value, why: &str) {
+fn record_failed_create(state: &mut State, owner: &Value, why: &str) {
     let (name, namespace) = (text(owner, "/metadata/name"), text(owner, "/metadata/namespace"));
     let key = Store::key(EVENTS, namespace, &format!("{name}.{}", uid(owner)));
     let event = json!({
@@ -55,8 +55,8 @@ fn complain(state: &mut State, owner: &Value, why: &str) {
     let _ = state.store.create(EVENTS, &key, event);
 }
 
-fn make_pod(state: &mut State, owner: &Value, key: &Key) {
-    let template = owner.look("/spec/template").cloned().unwrap_or_default();
+fn create_pod(state: &mut State, owner: &Value, key: &Key) {
+    let template = owner.lookup("/spec/template").cloned().unwrap_or_default();
     let mut pod = json!({"metadata": template.get("metadata"), "spec": template.get("spec")});
     set(&mut pod, &["metadata", "labels", "controller-revision-hash"], revision(owner));
     set(&mut pod, &["metadata", "labels", "statefulset.kubernetes.io/pod-name"], key.name.as_str());
@@ -69,12 +69,12 @@ fn make_pod(state: &mut State, owner: &Value, key: &Key) {
     state.store.create(PODS, key, pod).unwrap();
 }
 
-fn show(state: &mut State, key: &Key, pod_key: &Key) {
+fn update_status(state: &mut State, key: &Key, pod_key: &Key) {
     let (Some(owner), pod) = (state.store.get(key).cloned(), state.store.get(pod_key).cloned()) else {
         return;
     };
-    let generation = owner.look("/metadata/generation").cloned().unwrap_or_default();
-    let is_known = owner.look("/status/observedGeneration") == Some(&generation);
+    let generation = owner.lookup("/metadata/generation").cloned().unwrap_or_default();
+    let is_known = owner.lookup("/status/observedGeneration") == Some(&generation);
     let newest = if is_known { text(&owner, "/status/updateRevision").to_owned() } else { revision(&owner) };
     let ready = pod.as_ref().is_some_and(|pod| condition(pod, "Ready") == "True");
     let is_new = pod.as_ref().is_some_and(|pod| label(pod, "controller-revision-hash") == newest);
@@ -96,6 +96,6 @@ fn show(state: &mut State, key: &Key, pod_key: &Key) {
 
 fn revision(owner: &Value) -> String {
     let mut hasher = DefaultHasher::new();
-    owner.look("/spec/template").map(Value::to_string).hash(&mut hasher);
+    owner.lookup("/spec/template").map(Value::to_string).hash(&mut hasher);
     format!("{}-{:010x}", text(owner, "/metadata/name"), hasher.finish() & 0xff_ffff_ffff)
 }

@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use crate::kind::{CLASSES, PODS, PVCS, PVS};
-use crate::object::{Key, Look, array, finalizers, is_deleted, label, set, text, uid, unset};
+use crate::object::{Key, Lookup, array, finalizers, is_deleted, label, set, text, uid, unset};
 use crate::store::Store;
 use crate::world::State;
 
@@ -39,8 +39,8 @@ fn bind(state: &mut State) {
             continue;
         };
         if is_static(state, &claim) {
-            if let Some(volume) = free(state, &claim, &node) {
-                take(state, &key, &claim, &volume);
+            if let Some(volume) = find_available(state, &claim, &node) {
+                bind_static(state, &key, &claim, &volume);
             }
             continue;
         }
@@ -61,7 +61,7 @@ fn bind(state: &mut State) {
         state.store.update(PVCS, &key, |claim| {
             set(claim, &["spec", "volumeName"], name.as_str());
             set(claim, &["status", "phase"], "Bound");
-            let asked = claim.look("/spec/resources/requests").cloned().unwrap_or_default();
+            let asked = claim.lookup("/spec/resources/requests").cloned().unwrap_or_default();
             set(claim, &["status", "capacity"], asked);
         });
     }
@@ -123,7 +123,7 @@ pub(super) fn is_static(state: &State, claim: &Value) -> bool {
 }
 
 /// Finds an available static PV on `node` that fits the PVC.
-pub(super) fn free(state: &State, claim: &Value, node: &str) -> Option<Key> {
+pub(super) fn find_available(state: &State, claim: &Value, node: &str) -> Option<Key> {
     let class = text(claim, "/spec/storageClassName");
     let mut all = state.store.list(PVS);
     let fits = |volume: &Value| {
@@ -136,7 +136,7 @@ pub(super) fn free(state: &State, claim: &Value, node: &str) -> Option<Key> {
     all.find(|(_, volume)| fits(volume)).map(|(key, _)| key.clone())
 }
 
-fn take(state: &mut State, key: &Key, claim: &Value, volume: &Key) {
+fn bind_static(state: &mut State, key: &Key, claim: &Value, volume: &Key) {
     let owner = json!({"namespace": key.namespace, "name": key.name, "uid": uid(claim)});
     state.store.update(PVS, volume, |volume| {
         set(volume, &["spec", "claimRef"], owner);
