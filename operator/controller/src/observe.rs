@@ -15,7 +15,7 @@ pub(crate) use self::missing_pods::MissingPod;
 use std::collections::{BTreeMap, BTreeSet};
 
 use moncluster_api::{MemberName, Moment, MonCluster, ValidatedCluster, label};
-use moncluster_plan::{Action, Caches, ClusterFacts, Fresh, Observation};
+use moncluster_plan::{Action, Caches, ClusterFacts, RandomIds, Observation};
 use tokio::time::Duration;
 
 use crate::build::{self, BuildContext};
@@ -108,7 +108,7 @@ impl Worker {
         let behind = self.context.watches.lag();
         Ok(Observation {
             now,
-            fresh: Fresh {
+            fresh: RandomIds {
                 fsid: uuid::Uuid::new_v4().to_string(),
                 operation: uuid::Uuid::new_v4().simple().to_string(),
             },

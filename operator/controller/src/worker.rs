@@ -8,7 +8,7 @@ use k8s_openapi::api::storage::v1::StorageClass;
 use kube::api::Api;
 use kube::{Client, Resource};
 use moncluster_api::{CephRelease, MemberName, MonCluster, MonClusterStatus, ObjectNames};
-use moncluster_plan::{Committed, Probe};
+use moncluster_plan::{CommittedMonmap, Probe};
 use tokio::time::{Duration, Instant};
 
 use crate::clock::Clock;
@@ -51,7 +51,7 @@ pub(crate) struct WorkerState {
     pub(crate) secrets: BTreeMap<String, (Instant, Option<Secret>)>,
     /// The last probe of each member, and the time until which a monitor that timed out is skipped.
     pub(crate) probes: BTreeMap<MemberName, (Probe, Option<Instant>)>,
-    pub(crate) committed: Option<Committed>,
+    pub(crate) committed: Option<CommittedMonmap>,
     /// Members whose address the API server rejected, and when.
     pub(crate) rejected_addresses: BTreeMap<MemberName, Instant>,
     /// Members whose PVC name is taken by a foreign PVC.

@@ -16,11 +16,11 @@ pub(crate) fn cause(view: &View<'_>, member: &MemberStatus) -> OutageCause {
     let Some(claim) = view.store(name) else {
         return OutageCause::VolumeLost;
     };
-    if view.seen.addresses_refused.contains(name) {
+    if view.observation.addresses_refused.contains(name) {
         return OutageCause::AddressLost;
     }
-    let pod = view.seen.pods.get(name);
-    if pod.is_some_and(says_store_is_bad) {
+    let pod = view.observation.pods.get(name);
+    if pod.is_some_and(exited_with_bad_store) {
         return OutageCause::StoreCorrupt;
     }
     if let Some(cause) = node_cause(view, pod, claim) {
@@ -28,8 +28,8 @@ pub(crate) fn cause(view: &View<'_>, member: &MemberStatus) -> OutageCause {
     }
     match view.answer(name) {
         Some(answer) if answer.state == MonState::Synchronizing => {
-            let last = member.sync_progress_time.unwrap_or(view.seen.now);
-            match view.seen.now.since(last) >= SYNC_STALLED_AFTER {
+            let last = member.sync_progress_time.unwrap_or(view.observation.now);
+            match view.observation.now.since(last) >= SYNC_STALLED_AFTER {
                 true => OutageCause::SyncStalled,
                 false => OutageCause::Synchronizing,
             }
@@ -49,7 +49,7 @@ fn node_cause(view: &View<'_>, pod: Option<&PodFact>, claim: &ClaimFact) -> Opti
     if names.is_empty() {
         return None;
     }
-    let nodes: Vec<_> = names.iter().filter_map(|name| view.seen.nodes.get(*name)).collect();
+    let nodes: Vec<_> = names.iter().filter_map(|name| view.observation.nodes.get(*name)).collect();
     if nodes.is_empty() {
         return Some(OutageCause::NodeDeleted);
     }
@@ -64,7 +64,7 @@ fn node_cause(view: &View<'_>, pod: Option<&PodFact>, claim: &ClaimFact) -> Opti
 }
 
 /// Returns how long a member may be out for this cause before it is replaced; `None` means never.
-pub(crate) fn patience(view: &View<'_>, name: &MemberName, cause: OutageCause) -> Option<Duration> {
+pub(crate) fn replace_timeout(view: &View<'_>, name: &MemberName, cause: OutageCause) -> Option<Duration> {
     let after = view.cluster.healing().replace_after;
     let or_never = |span: moncluster_api::Span| (!span.is_zero()).then_some(span.0);
     match cause {
@@ -76,7 +76,7 @@ pub(crate) fn patience(view: &View<'_>, name: &MemberName, cause: OutageCause) -
         OutageCause::PodFailing | OutageCause::SyncStalled => or_never(after.pod_failing),
         OutageCause::Drained => or_never(after.drained),
         // The operator itself may be partitioned, so two other members must also report it as out of quorum.
-        OutageCause::Partitioned | OutageCause::Electing => match view.peers_that_miss(name) >= 2 {
+        OutageCause::Partitioned | OutageCause::Electing => match view.peers_reporting_out(name) >= 2 {
             true => or_never(after.node_unreachable),
             false => None,
         },
@@ -85,7 +85,7 @@ pub(crate) fn patience(view: &View<'_>, name: &MemberName, cause: OutageCause) -
 }
 
 /// Returns whether the volume is at fault, so that the same node can be reused.
-pub(crate) const fn is_local(cause: OutageCause) -> bool {
+pub(crate) const fn is_volume_failure(cause: OutageCause) -> bool {
     match cause {
         OutageCause::VolumeLost | OutageCause::StoreCorrupt => true,
         OutageCause::AddressLost
@@ -103,13 +103,13 @@ pub(crate) const fn is_local(cause: OutageCause) -> bool {
 }
 
 /// docs/reference/exit-codes.md: 20 is "no store", 22 is "the store cannot be trusted".
-fn says_store_is_bad(pod: &PodFact) -> bool {
+fn exited_with_bad_store(pod: &PodFact) -> bool {
     pod.container != ContainerState::Running && matches!(pod.exit_code, Some(20 | 22))
 }
 
 /// Returns whether a monitor is down after it exited with code 25, disk full (docs/reference/exit-codes.md).
 pub(crate) fn has_full_disk(view: &View<'_>, name: &MemberName) -> bool {
-    view.answer(name).is_none() && view.seen.pods.get(name).is_some_and(|pod| pod.exit_code == Some(25))
+    view.answer(name).is_none() && view.observation.pods.get(name).is_some_and(|pod| pod.exit_code == Some(25))
 }
 
 /// A sync without progress for this long is stalled.

@@ -32,7 +32,7 @@ mod view;
 pub use action::{Action, MonitorCall, Role, SupportKind, Target, Verb};
 pub use decision::{Decision, Event, EventKind, Reason, Requeue, Row};
 pub use observation::{
-    Answer, Caches, CephFacts, ClaimFact, ClaimPhase, ClusterFacts, Committed, ContainerState, Fresh,
+    Answer, Caches, CephFacts, ClaimFact, ClaimPhase, ClusterFacts, CommittedMonmap, ContainerState, RandomIds,
     MapMember, MonState, NodeFact, Observation, OsdRelease, PodFact, PodPhase, Probe, RecoveryFact, Refusal,
     ServiceFact, StatefulSetFact, SupportFact, SupportState, Voter,
 };

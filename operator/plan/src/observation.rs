@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use moncluster_api::{MemberName, Moment, MonClusterStatus, MonRecoveryStatus};
 use serde::{Deserialize, Serialize};
 
-pub use self::monitors::{Answer, CephFacts, Committed, MapMember, MonState, OsdRelease, Probe, Voter};
+pub use self::monitors::{Answer, CephFacts, CommittedMonmap, MapMember, MonState, OsdRelease, Probe, Voter};
 pub use self::objects::{
     ClaimFact, ClaimPhase, ContainerState, NodeFact, PodFact, PodPhase, Refusal, ServiceFact,
     StatefulSetFact, SupportFact, SupportState,
@@ -22,7 +22,7 @@ pub struct Observation {
     pub now: Moment,
     /// Random values, new in every observation.
     #[serde(default)]
-    pub fresh: Fresh,
+    pub fresh: RandomIds,
     /// Whether this operator holds the Lease.
     #[serde(default)]
     pub lease_held: bool,
@@ -43,7 +43,7 @@ pub struct Observation {
     pub probes: BTreeMap<MemberName, Probe>,
     /// The newest monmap that was read through the quorum.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub committed: Option<Committed>,
+    pub committed: Option<CommittedMonmap>,
     /// Facts read through monitor commands.
     #[serde(default)]
     pub ceph: CephFacts,
@@ -99,7 +99,7 @@ pub struct RecoveryFact {
 /// Random values, which the planner uses only for new IDs.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
-pub struct Fresh {
+pub struct RandomIds {
     /// A UUID, used if the cluster needs an fsid.
     pub fsid: String,
     /// A unique ID, used if an operation starts: at most 40 letters, digits and dashes.

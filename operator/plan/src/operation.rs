@@ -3,8 +3,8 @@
 
 mod add;
 mod bootstrap;
-mod leaver;
-pub(crate) mod newcomer;
+mod removed_member;
+pub(crate) mod new_member;
 mod readdress;
 pub(crate) mod recover;
 mod remove;
@@ -19,7 +19,7 @@ use moncluster_api::{Operation, OperationKind, OperationResult, Step};
 
 use crate::decision::Reason;
 use crate::planner::{Choice, Planner};
-use crate::row::replace::most_dead;
+use crate::row::replace::next_to_replace;
 
 pub(crate) use self::replace::{DRAIN, EXPOSE, MIGRATE, SPREAD, is_voluntary};
 
@@ -30,11 +30,11 @@ pub(crate) fn proceed(p: &mut Planner<'_>) -> Option<Choice> {
         OperationKind::Add => add::next(p, &operation),
         OperationKind::Remove => remove::next(p, &operation),
         OperationKind::Replace => replace::next(p, &operation),
-        OperationKind::Readdress => yield_to_healing::give_way(p, &operation, Reason::AddressChanged)
+        OperationKind::Readdress => yield_to_healing::abort_for_healing(p, &operation, Reason::AddressChanged)
             .unwrap_or_else(|| readdress::next(p, &operation)),
-        OperationKind::Restart => yield_to_healing::give_way(p, &operation, Reason::RestartAborted)
+        OperationKind::Restart => yield_to_healing::abort_for_healing(p, &operation, Reason::RestartAborted)
             .unwrap_or_else(|| restart::next(p, &operation)),
-        OperationKind::StepDown => yield_to_healing::give_way(p, &operation, Reason::StepDown)
+        OperationKind::StepDown => yield_to_healing::abort_for_healing(p, &operation, Reason::StepDown)
             .unwrap_or_else(|| step_down::next(p, &operation)),
         // `Row::Recover` has already run; only reading the monmap remains.
         OperationKind::Recover => p.wait(Step::Confirm, "waiting for the committed monmap"),
@@ -47,9 +47,9 @@ pub(crate) fn proceed(p: &mut Planner<'_>) -> Option<Choice> {
 
 /// Returns whether to stop waiting for confirmation. After the monmap has changed there is no rollback, so the
 /// remaining steps have a timeout, and do not wait at all while a member must be replaced.
-fn confirm_is_late(p: &Planner<'_>, operation: &Operation) -> bool {
+fn confirm_timed_out(p: &Planner<'_>, operation: &Operation) -> bool {
     let since = if operation.step < Step::Confirm { p.now() } else { operation.step_time };
-    p.now().since(since) >= CONFIRM_MAX || most_dead(p).is_some()
+    p.now().since(since) >= CONFIRM_TIMEOUT || next_to_replace(p).is_some()
 }
 
-const CONFIRM_MAX: Duration = Duration::from_secs(60);
+const CONFIRM_TIMEOUT: Duration = Duration::from_secs(60);

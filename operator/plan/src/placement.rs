@@ -20,7 +20,7 @@ pub(crate) fn advice(view: &View<'_>) -> String {
     let size = &template.resources.requests.storage;
     let class =
         template.storage_class_name.as_ref().map_or_else(String::new, |it| format!(" in storage class {it}"));
-    let nodes = || view.seen.nodes.values();
+    let nodes = || view.observation.nodes.values();
     match spare(view).next() {
         Some((name, _)) => format!(
             "node {name} has no free volume of {size}{class}: add one, delete a PVC that is retained there, add another \
@@ -39,20 +39,20 @@ pub(crate) fn advice(view: &View<'_>) -> String {
 
 /// Returns whether a new pod of this member, built from the spec, could be scheduled now.
 pub(crate) fn can_restart(view: &View<'_>, name: &MemberName) -> bool {
-    homes(view, name).any(|node| is_usable(view, node))
+    candidate_nodes(view, name).any(|node| is_usable(view, node))
 }
 
 /// Returns whether the spec excludes all nodes on which this member's volume can be used.
 pub(crate) fn must_move(view: &View<'_>, name: &MemberName) -> bool {
-    !homes(view, name).any(|node| is_allowed(view, node))
+    !candidate_nodes(view, name).any(|node| is_allowed(view, node))
 }
 
 /// Returns the nodes on which a member's volume can be used, except in failure domains that other members occupy.
-fn homes<'v>(view: &'v View<'_>, name: &MemberName) -> impl Iterator<Item = &'v NodeFact> + use<'v> {
+fn candidate_nodes<'v>(view: &'v View<'_>, name: &MemberName) -> impl Iterator<Item = &'v NodeFact> + use<'v> {
     let tied = view.store(name).and_then(|claim| claim.nodes.as_ref());
     let others = view.voters.iter().filter(|other| *other != name && view.cluster.spread_required());
     let taken: BTreeSet<&str> = others.filter_map(|other| domain_of(view, other)).collect();
-    let nodes = view.seen.nodes.iter();
+    let nodes = view.observation.nodes.iter();
     nodes
         .filter(move |(name, node)| {
             tied.is_none_or(|tied| tied.contains(name)) && !taken.contains(domain(name, node))
@@ -61,10 +61,10 @@ fn homes<'v>(view: &'v View<'_>, name: &MemberName) -> impl Iterator<Item = &'v 
 }
 
 /// Returns the former member whose retained PVC holds the only volume of an otherwise spare node.
-pub(crate) fn in_the_way<'a>(view: &View<'a>) -> Option<&'a MemberName> {
+pub(crate) fn blocking_retained_claim<'a>(view: &View<'a>) -> Option<&'a MemberName> {
     let wanted: BTreeSet<&String> = spare(view).map(|(name, _)| name).collect();
     let mut kept = view
-        .seen
+        .observation
         .claims
         .iter()
         .filter(|(name, claim)| claim.retired_until.is_some() && !claim.deleting && !view.is_voter(name));
@@ -78,19 +78,19 @@ pub(crate) fn in_the_way<'a>(view: &View<'a>) -> Option<&'a MemberName> {
 /// outgoing member, whose pod may still exist.
 fn spare<'v>(view: &'v View<'_>) -> impl Iterator<Item = (&'v String, &'v NodeFact)> {
     let taken: BTreeSet<&str> = match view.cluster.spread_required() {
-        true => view.seen.status.members.iter().filter_map(|member| domain_of(view, &member.name)).collect(),
+        true => view.observation.status.members.iter().filter_map(|member| domain_of(view, &member.name)).collect(),
         false => BTreeSet::new(),
     };
-    let nodes = view.seen.nodes.iter();
+    let nodes = view.observation.nodes.iter();
     nodes.filter(move |(name, node)| is_usable(view, node) && !taken.contains(domain(name, node)))
 }
 
 /// Returns a member's current or last failure domain.
 pub(crate) fn domain_of<'a>(view: &View<'a>, name: &MemberName) -> Option<&'a str> {
-    let member = view.seen.status.member(name)?;
-    let pod = view.seen.pods.get(name).and_then(|pod| pod.node.as_ref());
+    let member = view.observation.status.member(name)?;
+    let pod = view.observation.pods.get(name).and_then(|pod| pod.node.as_ref());
     let node = pod.or(member.node_name.as_ref())?;
-    match view.seen.nodes.get(node) {
+    match view.observation.nodes.get(node) {
         Some(fact) => Some(domain(node, fact)),
         None => Some(node),
     }
@@ -98,14 +98,14 @@ pub(crate) fn domain_of<'a>(view: &View<'a>, name: &MemberName) -> Option<&'a st
 
 /// Returns a node's failure domain, or `None` for a deleted node.
 pub(crate) fn domain_of_node<'a>(view: &View<'a>, node: &'a str) -> Option<&'a str> {
-    Some(domain(node, view.seen.nodes.get(node)?))
+    Some(domain(node, view.observation.nodes.get(node)?))
 }
 
 /// Returns whether a member's current or last node can run a monitor.
-pub(crate) fn home_is_usable(view: &View<'_>, name: &MemberName) -> bool {
-    let pod = view.seen.pods.get(name).and_then(|pod| pod.node.as_ref());
-    let node = pod.or_else(|| view.seen.status.member(name)?.node_name.as_ref());
-    node.and_then(|node| view.seen.nodes.get(node))
+pub(crate) fn own_node_is_usable(view: &View<'_>, name: &MemberName) -> bool {
+    let pod = view.observation.pods.get(name).and_then(|pod| pod.node.as_ref());
+    let node = pod.or_else(|| view.observation.status.member(name)?.node_name.as_ref());
+    node.and_then(|node| view.observation.nodes.get(node))
         .is_some_and(|node| is_usable(view, node) && !node.no_volume)
 }
 
@@ -128,7 +128,7 @@ fn domain<'a>(name: &'a str, node: &'a NodeFact) -> &'a str {
 /// share a node. A key that members already run with is accepted as it is.
 fn is_allowed(view: &View<'_>, node: &NodeFact) -> bool {
     let key = &view.cluster.spec().placement.topology_key;
-    let last_good = view.seen.status.rollout.last_good.as_ref();
+    let last_good = view.observation.status.rollout.last_good.as_ref();
     node.fits && (node.topology.is_some() || last_good.is_none_or(|it| it.placement.topology_key == *key))
 }
 

@@ -29,25 +29,25 @@ pub fn plan(cluster: &ValidatedCluster, observation: &Observation) -> Decision {
     let view = View::new(cluster, observation);
     let (status, events) = report::observed(&view);
     let mut p = Planner { view, status, events, blocked: None, recovery: None };
-    let choice = match row::first(&row::FIRST, &mut p) {
+    let choice = match row::first_match(&row::UNPAUSABLE_ROWS, &mut p) {
         Some(choice) => choice,
         None if cluster.spec().paused || cluster.healing().mode != HealingMode::Automatic => {
             let mut would = p.clone();
-            let choice = rest(&mut would);
-            let (paused, choice) = row::hands_off(p, &would, &choice);
+            let choice = evaluate_remaining_rows(&mut would);
+            let (paused, choice) = row::report_only(p, &would, &choice);
             p = paused;
             choice
         }
-        None => rest(&mut p),
+        None => evaluate_remaining_rows(&mut p),
     };
     decide(p, choice)
 }
 
-fn rest(p: &mut Planner<'_>) -> Choice {
-    let choice = row::first(&row::REST, p).unwrap_or_else(|| p.rest(Row::Idle));
+fn evaluate_remaining_rows(p: &mut Planner<'_>) -> Choice {
+    let choice = row::first_match(&row::REMAINING_ROWS, p).unwrap_or_else(|| p.idle(Row::Idle));
     // Support objects can be corrected while an operation waits or the planner is idle.
-    let idle = choice.action.is_none() && choice.requeue != Requeue::Now && row::leaves_room(choice.row);
-    match row::around(p) {
+    let idle = choice.action.is_none() && choice.requeue != Requeue::Now && row::allows_support_updates(choice.row);
+    match row::next_correction(p) {
         Some(action) if idle => {
             p.act(if choice.row == Row::Idle { Row::Prepare } else { choice.row }, action)
         }
@@ -56,9 +56,9 @@ fn rest(p: &mut Planner<'_>) -> Choice {
 }
 
 fn decide(mut p: Planner<'_>, choice: Choice) -> Decision {
-    refusal::tell(&mut p);
+    refusal::report_refusals(&mut p);
     p.status.conditions = conditions(&p.view, &p.status, p.blocked.as_ref());
-    report::storage::tell(&mut p);
+    report::storage::emit_problem_event(&mut p);
     let Choice { row, action, requeue } = choice;
     // Some rows publish a more detailed event themselves.
     let action_event = action.as_ref().and_then(|action| action_event::event(row, action));
@@ -66,6 +66,6 @@ fn decide(mut p: Planner<'_>, choice: Choice) -> Decision {
         p.events.iter().any(|it| it.reason == event.reason && it.member == event.member)
     };
     let action_event = action_event.filter(|event| !is_published(event));
-    let status = suppress_noise(&p.view.seen.status, p.status);
+    let status = suppress_noise(&p.view.observation.status, p.status);
     Decision { row, action, status, events: p.events, action_event, recovery: p.recovery, requeue }
 }

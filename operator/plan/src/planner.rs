@@ -46,39 +46,39 @@ pub(crate) struct Start<'t> {
     pub(crate) replacement: Option<MemberName>,
     pub(crate) reason: &'t str,
     /// Timeout after which the operation is aborted.
-    pub(crate) within: Duration,
+    pub(crate) timeout: Duration,
     pub(crate) pod_uid: Option<String>,
 }
 
 impl Planner<'_> {
     pub(crate) fn now(&self) -> Moment {
-        self.view.seen.now
+        self.view.observation.now
     }
 
-    pub(crate) fn tell(&mut self, reason: Reason, member: Option<&MemberName>, message: String) {
+    pub(crate) fn emit_event(&mut self, reason: Reason, member: Option<&MemberName>, message: String) {
         self.events.push(Event { reason, member: member.cloned(), message });
     }
 
     /// Records why work is blocked. Publishes an event only if the reason is new.
     pub(crate) fn block(&mut self, reason: Reason, member: Option<&MemberName>, message: String) {
-        let known = self.view.seen.status.condition("Healing");
+        let known = self.view.observation.status.condition("Healing");
         if known.is_none_or(|known| known.reason != format!("{reason:?}")) {
-            self.tell(reason, member, message.clone());
+            self.emit_event(reason, member, message.clone());
         }
         self.blocked = Some(Blocked { reason, message });
     }
 
     /// Returns a choice without an action, requeued after the probe interval.
-    pub(crate) fn rest(&self, row: Row) -> Choice {
+    pub(crate) fn idle(&self, row: Row) -> Choice {
         Choice { row, action: None, requeue: Requeue::After(self.view.cluster.healing().probe_interval.0) }
     }
 
     pub(crate) fn act(&self, row: Row, action: Action) -> Choice {
-        Choice { row, action: Some(action), requeue: Requeue::After(SOON) }
+        Choice { row, action: Some(action), requeue: Requeue::After(POLL_INTERVAL) }
     }
 
     /// Adds a member with a new name.
-    pub(crate) fn newcomer(&mut self) -> MemberName {
+    pub(crate) fn allocate_member(&mut self) -> MemberName {
         let external = &self.view.cluster.spec().external_members;
         let mut free = (self.status.next_member_index..=u32::MAX)
             .filter(|index| !external.contains(&MemberName::from_index(*index)));
@@ -91,15 +91,15 @@ impl Planner<'_> {
 
     /// Returns whether there is an ID for the operation and room for another member.
     pub(crate) fn can_begin(&self) -> bool {
-        !self.view.seen.fresh.operation.is_empty() && self.status.members.len() < MEMBERS_MAX
+        !self.view.observation.fresh.operation.is_empty() && self.status.members.len() < MEMBERS_MAX
     }
 
     /// Writes a new operation to the status. Nothing else happens in this decision.
     pub(crate) fn begin(&mut self, row: Row, start: Start<'_>) -> Choice {
         let now = self.now();
-        let Start { kind, target, replacement, reason, within, pod_uid } = start;
+        let Start { kind, target, replacement, reason, timeout: within, pod_uid } = start;
         self.status.operation = Some(Operation {
-            id: self.view.seen.fresh.operation.clone(),
+            id: self.view.observation.fresh.operation.clone(),
             kind,
             target,
             replacement,
@@ -114,7 +114,7 @@ impl Planner<'_> {
             message: String::new(),
             summary: String::new(),
         });
-        self.at(Step::Plan, "planned".into());
+        self.set_step(Step::Plan, "planned".into());
         Choice { row, action: None, requeue: Requeue::Now }
     }
 
@@ -135,7 +135,7 @@ impl Planner<'_> {
     }
 
     /// Records the operation's current step and message.
-    pub(crate) fn at(&mut self, step: Step, message: String) {
+    pub(crate) fn set_step(&mut self, step: Step, message: String) {
         let now = self.now();
         if let Some(operation) = &mut self.status.operation {
             if operation.step != step {
@@ -153,14 +153,14 @@ impl Planner<'_> {
 
     /// Records a step of the operation and returns its action.
     pub(crate) fn step(&mut self, step: Step, message: impl Into<String>, action: Action) -> Choice {
-        self.at(step, message.into());
+        self.set_step(step, message.into());
         self.act(Row::Operation, action)
     }
 
     /// Records what the operation is waiting for.
     pub(crate) fn wait(&mut self, step: Step, message: impl Into<String>) -> Choice {
-        self.at(step, message.into());
-        Choice { row: Row::Operation, action: None, requeue: Requeue::After(SOON) }
+        self.set_step(step, message.into());
+        Choice { row: Row::Operation, action: None, requeue: Requeue::After(POLL_INTERVAL) }
     }
 
     /// Finishes the operation and moves it to the history.
@@ -175,7 +175,7 @@ impl Planner<'_> {
                 };
                 request.message.clone_from(&message);
             }
-            self.tell(reason, Some(&operation.target), message.clone());
+            self.emit_event(reason, Some(&operation.target), message.clone());
             let duration = self.now().since(operation.started_time);
             self.status.history.insert(
                 0,
@@ -197,9 +197,9 @@ impl Planner<'_> {
     }
 
     /// Builds a monitor request, conditional on the current committed monmap. Returns `None` while that is unknown.
-    pub(crate) fn call(&self, operation: &Operation, verb: Verb) -> Option<Action> {
+    pub(crate) fn monitor_call(&self, operation: &Operation, verb: Verb) -> Option<Action> {
         let map = self.view.map?;
-        let (via, _) = self.view.speaker?;
+        let (via, _) = self.view.quorum_source?;
         let id = &operation.id;
         let operation_id = match &verb {
             Verb::AddLearner { .. } => format!("{id}/learner-add"),
@@ -230,7 +230,7 @@ impl Planner<'_> {
         self.status.member(member).is_some_and(|member| member.msgr1)
     }
 
-    pub(crate) fn forget(&mut self, member: &MemberName) {
+    pub(crate) fn remove_from_status(&mut self, member: &MemberName) {
         self.status.members.retain(|known| known.name != *member);
     }
 }
@@ -250,7 +250,7 @@ pub(crate) fn removal_id(what: &str, now: Moment) -> String {
 pub(crate) const REQUESTED: &str = "Requested";
 
 /// Polling interval for state that no watch covers.
-pub(crate) const SOON: Duration = Duration::from_secs(1);
+pub(crate) const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 pub(crate) const HOUR: Duration = Duration::from_secs(3600);
 

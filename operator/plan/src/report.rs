@@ -21,9 +21,9 @@ use crate::view::{View, ip_of};
 
 /// Returns the status updated from the observation, and the events for its changes.
 pub(crate) fn observed(view: &View<'_>) -> (MonClusterStatus, Vec<Event>) {
-    let mut status = view.seen.status.clone();
+    let mut status = view.observation.status.clone();
     status.observed_generation = view.cluster.generation();
-    status.selector.clone_from(&view.seen.cluster.selector);
+    status.selector.clone_from(&view.observation.cluster.selector);
     recover_members(view, &mut status);
     for member in &mut status.members {
         member::update(view, member);
@@ -31,7 +31,7 @@ pub(crate) fn observed(view: &View<'_>) -> (MonClusterStatus, Vec<Event>) {
     quorum(view, &mut status);
     let voters = view.voters.iter();
     status.replicas = view.replicas();
-    status.ready_replicas = view.in_quorum.iter().filter(|name| is_ours(view, name)).count() as u32;
+    status.ready_replicas = view.in_quorum.iter().filter(|name| is_managed(view, name)).count() as u32;
     status.updated_replicas = voters.filter(|name| is_updated(view, name)).count() as u32;
     rollout::update(view, &mut status);
     release::update(view, &mut status);
@@ -43,7 +43,7 @@ pub(crate) fn observed(view: &View<'_>) -> (MonClusterStatus, Vec<Event>) {
     status.healing.no_spare_node = (!placement::has_spare(view)).then(|| placement::advice(view));
     status.version = VersionStatus {
         current: view.answers().map(|(_, answer)| answer.version.clone()).filter(|v| !v.is_empty()).min(),
-        target: Some(view.seen.cluster.image.clone()).filter(|image| !image.is_empty()),
+        target: Some(view.observation.cluster.image.clone()).filter(|image| !image.is_empty()),
     };
     status.endpoints = endpoints(view, &status);
     status.recovery =
@@ -57,21 +57,21 @@ pub(crate) fn observed(view: &View<'_>) -> (MonClusterStatus, Vec<Event>) {
         }
         return (status, Vec::new());
     }
-    let mut events = told(view, &status);
-    events.extend(release::events(&view.seen.status.release, &status.release));
+    let mut events = change_events(view, &status);
+    events.extend(release::events(&view.observation.status.release, &status.release));
     (status, events)
 }
 
 /// Returns whether a voter's pod matches the spec.
 pub(crate) fn is_updated(view: &View<'_>, name: &MemberName) -> bool {
-    let wanted = view.seen.stateful_sets.get(name).map(|set| &set.revision_wanted);
-    let has = view.seen.pods.get(name).map(|pod| &pod.revision);
+    let wanted = view.observation.stateful_sets.get(name).map(|set| &set.revision_wanted);
+    let has = view.observation.pods.get(name).map(|pod| &pod.revision);
     wanted.is_some() && wanted == has
 }
 
 /// Returns whether the operator manages this monitor: it has a status entry or an object of this cluster.
-pub(crate) fn is_ours(view: &View<'_>, name: &MemberName) -> bool {
-    let seen = view.seen;
+pub(crate) fn is_managed(view: &View<'_>, name: &MemberName) -> bool {
+    let seen = view.observation;
     seen.status.member(name).is_some()
         || seen.stateful_sets.contains_key(name)
         || seen.services.contains_key(name)
@@ -83,7 +83,7 @@ fn recover_members(view: &View<'_>, status: &mut MonClusterStatus) {
     if view.map.is_none() {
         return;
     }
-    for name in view.voters.iter().filter(|name| is_ours(view, name)) {
+    for name in view.voters.iter().filter(|name| is_managed(view, name)) {
         if status.member(name).is_none() && status.members.len() < 32 {
             status.members.push(MemberStatus::new(name.clone()));
         }
@@ -99,14 +99,14 @@ fn recover_members(view: &View<'_>, status: &mut MonClusterStatus) {
 }
 
 fn quorum(view: &View<'_>, status: &mut MonClusterStatus) {
-    let now = view.seen.now;
+    let now = view.observation.now;
     let quorum = &mut status.quorum;
     quorum.state = view.state;
     quorum.in_quorum = view.voters.iter().filter(|name| view.in_quorum.contains(name)).cloned().collect();
     quorum.size = view.voters.len() as u32;
     quorum.required = majority(quorum.size);
     quorum.summary = format!("{}/{}", quorum.in_quorum.len(), quorum.size);
-    quorum.fault_tolerance = match view.speaker {
+    quorum.fault_tolerance = match view.quorum_source {
         Some(_) => u32::try_from(view.slack()).unwrap_or(0),
         None => 0,
     };
@@ -114,7 +114,7 @@ fn quorum(view: &View<'_>, status: &mut MonClusterStatus) {
     quorum.observed_time = Some(now);
     let newest = view.answers().map(|(_, answer)| answer.last_committed).max();
     quorum.last_committed = quorum.last_committed.max(newest.unwrap_or(0));
-    match view.speaker {
+    match view.quorum_source {
         Some((_, speaker)) => {
             quorum.election_epoch = speaker.election_epoch;
             quorum.monmap_epoch = speaker.monmap_epoch;
@@ -132,11 +132,11 @@ fn endpoints(view: &View<'_>, status: &MonClusterStatus) -> Endpoints {
     // A member serves msgr1 once it was restarted with the address. Later rollouts do not interrupt that.
     let serves = |it: &MemberStatus| it.msgr1 && (status.endpoints.msgr1 || is_updated(view, &it.name));
     let msgr1 =
-        view.cluster.wants_msgr1(&view.seen.status) && members().next().is_some() && members().all(serves);
+        view.cluster.wants_msgr1(&view.observation.status) && members().next().is_some() && members().all(serves);
     let address = |name: &MemberName| {
         let (address, has_msgr1) = match view.is_external(name) {
             true => {
-                let voter = view.seen.committed.as_ref()?.voters.iter().find(|voter| voter.name == *name)?;
+                let voter = view.observation.committed.as_ref()?.voters.iter().find(|voter| voter.name == *name)?;
                 (&voter.address, voter.msgr1)
             }
             false => (status.member(name)?.address.as_ref()?, true),
@@ -174,7 +174,7 @@ fn recovery(view: &View<'_>, status: &MonClusterStatus) -> Recovery {
         .saturating_sub(candidates.iter().filter(|candidate| candidate.reachable).count() as u32);
     let lost = |name: &&MemberName| view.is_voter(name);
     let lost: Vec<_> = view
-        .seen
+        .observation
         .addresses_refused
         .iter()
         .filter(lost)
@@ -202,8 +202,8 @@ fn recovery(view: &View<'_>, status: &MonClusterStatus) -> Recovery {
 }
 
 /// Returns the events for changes that the operator did not cause.
-fn told(view: &View<'_>, status: &MonClusterStatus) -> Vec<Event> {
-    let before = &view.seen.status;
+fn change_events(view: &View<'_>, status: &MonClusterStatus) -> Vec<Event> {
+    let before = &view.observation.status;
     let mut events = Vec::new();
     let mut emit = |reason, member: Option<&MemberName>, message: String| {
         events.push(Event { reason, member: member.cloned(), message });
@@ -216,7 +216,7 @@ fn told(view: &View<'_>, status: &MonClusterStatus) -> Vec<Event> {
                 emit(Reason::MemberOutOfQuorum, Some(name), format!("mon.{name} is out of quorum: {cause}"));
             }
             (Some(since), None, _) if member.in_quorum => {
-                let seconds = view.seen.now.since(since).as_secs();
+                let seconds = view.observation.now.since(since).as_secs();
                 let text = format!("mon.{name} is back in quorum after {seconds} s");
                 emit(Reason::MemberBackInQuorum, Some(name), text);
             }

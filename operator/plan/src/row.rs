@@ -32,23 +32,23 @@ mod split_brain;
 mod spread;
 mod sweep;
 
-pub(crate) use self::paused::hands_off;
-pub(crate) use self::prepare::around;
+pub(crate) use self::paused::report_only;
+pub(crate) use self::prepare::next_correction;
 
 use crate::decision::Row;
 use crate::operation;
 use crate::planner::{Choice, Planner};
 
-type Try = fn(&mut Planner<'_>) -> Option<Choice>;
+type RowFn = fn(&mut Planner<'_>) -> Option<Choice>;
 
 /// Rows that apply even while the cluster is paused.
-pub(crate) const FIRST: [Try; 3] = [deletion::decide, fence::decide, split_brain::decide];
+pub(crate) const UNPAUSABLE_ROWS: [RowFn; 3] = [deletion::decide, fence::decide, split_brain::decide];
 
 /// The remaining rows.
-pub(crate) const REST: [Try; 28] = [
+pub(crate) const REMAINING_ROWS: [RowFn; 28] = [
     prepare::decide,
     hibernate::decide,
-    bootstrap_under_way,
+    continue_bootstrap,
     adopt::decide,
     bootstrap::decide,
     recover::decide,
@@ -77,17 +77,17 @@ pub(crate) const REST: [Try; 28] = [
 ];
 
 /// Runs the bootstrap operation ahead of the rows that require a quorum.
-fn bootstrap_under_way(p: &mut Planner<'_>) -> Option<Choice> {
+fn continue_bootstrap(p: &mut Planner<'_>) -> Option<Choice> {
     if p.status.bootstrapped { None } else { operation::proceed(p) }
 }
 
 /// Returns the choice of the first row that matches.
-pub(crate) fn first(rows: &[Try], p: &mut Planner<'_>) -> Option<Choice> {
+pub(crate) fn first_match(rows: &[RowFn], p: &mut Planner<'_>) -> Option<Choice> {
     rows.iter().find_map(|row| row(p))
 }
 
 /// Returns whether support objects may be corrected when this row has no action.
-pub(crate) const fn leaves_room(row: Row) -> bool {
+pub(crate) const fn allows_support_updates(row: Row) -> bool {
     match row {
         Row::Deletion | Row::NotInCharge | Row::Fence | Row::SplitBrain | Row::Paused | Row::Prepare => false,
         Row::Bootstrap

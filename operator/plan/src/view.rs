@@ -5,19 +5,19 @@ use std::time::Duration;
 
 use moncluster_api::{MemberName, QuorumState, ValidatedCluster, majority};
 
-use crate::observation::{Answer, ClaimFact, ClaimPhase, Committed, ContainerState, Observation, PodPhase};
+use crate::observation::{Answer, ClaimFact, ClaimPhase, CommittedMonmap, ContainerState, Observation, PodPhase};
 use crate::observation::{MonState, PodFact};
-use crate::report::is_ours;
+use crate::report::is_managed;
 
 /// An observation and the facts derived from it.
 #[derive(Debug, Clone)]
 pub(crate) struct View<'a> {
     pub(crate) cluster: &'a ValidatedCluster,
-    pub(crate) seen: &'a Observation,
+    pub(crate) observation: &'a Observation,
     /// The member whose report describes the quorum: the leader, or a peon if the leader does not respond.
-    pub(crate) speaker: Option<(&'a MemberName, &'a Answer)>,
+    pub(crate) quorum_source: Option<(&'a MemberName, &'a Answer)>,
     /// The committed monmap, only if it is known to be current.
-    pub(crate) map: Option<&'a Committed>,
+    pub(crate) map: Option<&'a CommittedMonmap>,
     /// The known voters, by rank.
     pub(crate) voters: Vec<MemberName>,
     /// The voters that are in quorum.
@@ -29,16 +29,16 @@ impl<'a> View<'a> {
     pub(crate) fn new(cluster: &'a ValidatedCluster, seen: &'a Observation) -> Self {
         let mut view = Self {
             cluster,
-            seen,
-            speaker: None,
+            observation: seen,
+            quorum_source: None,
             map: None,
             voters: Vec::new(),
             in_quorum: BTreeSet::new(),
             state: QuorumState::Unknown,
         };
-        view.speaker = view.find_speaker();
+        view.quorum_source = view.find_quorum_source();
         view.voters = view.find_voters();
-        if let Some((_, speaker)) = view.speaker {
+        if let Some((_, speaker)) = view.quorum_source {
             view.in_quorum =
                 speaker.quorum.iter().filter(|name| view.voters.contains(name)).cloned().collect();
             view.map = seen.committed.as_ref().filter(|map| {
@@ -55,14 +55,14 @@ impl<'a> View<'a> {
     /// Calls `evaluate` as if the alternative settings (the spec or `lastGood`) were in effect.
     pub(crate) fn with_alternative<T>(&self, evaluate: impl FnOnce(&View<'_>) -> T) -> Option<T> {
         let cluster = self.cluster.alternative()?;
-        let seen = Observation { nodes: self.seen.alternative_nodes.clone(), ..self.seen.clone() };
+        let seen = Observation { nodes: self.observation.alternative_nodes.clone(), ..self.observation.clone() };
         Some(evaluate(&View::new(cluster, &seen)))
     }
 
     /// Returns whether a fact from this time is recent enough to use.
     fn is_fresh(&self, at: moncluster_api::Moment) -> bool {
         let limit = (self.cluster.healing().probe_interval.0 * 2).max(FRESH_MIN);
-        self.seen.now.since(at) <= limit && at.since(self.seen.now) <= limit
+        self.observation.now.since(at) <= limit && at.since(self.observation.now) <= limit
     }
 
     /// Returns a monitor's fresh status, if it belongs to this cluster.
@@ -71,7 +71,7 @@ impl<'a> View<'a> {
     }
 
     fn any_answer(&self, name: &MemberName) -> Option<&'a Answer> {
-        self.seen.probes.get(name).filter(|probe| self.is_fresh(probe.at))?.answer.as_ref()
+        self.observation.probes.get(name).filter(|probe| self.is_fresh(probe.at))?.answer.as_ref()
     }
 
     /// Returns whether the monitor under this name belongs to another cluster.
@@ -80,15 +80,15 @@ impl<'a> View<'a> {
     }
 
     fn is_foreign(&self, answer: &Answer) -> bool {
-        self.seen.status.fsid.as_ref().is_some_and(|fsid| *fsid != answer.fsid)
+        self.observation.status.fsid.as_ref().is_some_and(|fsid| *fsid != answer.fsid)
     }
 
     /// Returns the fresh statuses of all monitors of this cluster.
     pub(crate) fn answers(&self) -> impl Iterator<Item = (&'a MemberName, &'a Answer)> {
-        self.seen.probes.keys().filter_map(|name| Some((name, self.answer(name)?)))
+        self.observation.probes.keys().filter_map(|name| Some((name, self.answer(name)?)))
     }
 
-    fn find_speaker(&self) -> Option<(&'a MemberName, &'a Answer)> {
+    fn find_quorum_source(&self) -> Option<(&'a MemberName, &'a Answer)> {
         let serves = |answer: &Answer| {
             let size = answer.members.iter().filter(|member| member.rank.is_some()).count();
             answer.ready && answer.quorum.len() > size / 2 && answer.leader.is_some()
@@ -109,12 +109,12 @@ impl<'a> View<'a> {
             members.sort();
             members.into_iter().map(|(_, name)| name).collect::<Vec<_>>()
         };
-        if let Some((_, speaker)) = self.speaker {
+        if let Some((_, speaker)) = self.quorum_source {
             return of(speaker);
         }
         let newest = self.answers().max_by_key(|(_, answer)| answer.monmap_epoch);
-        let read = self.seen.committed.as_ref();
-        let recorded = self.seen.status.quorum.monmap_epoch;
+        let read = self.observation.committed.as_ref();
+        let recorded = self.observation.status.quorum.monmap_epoch;
         match (newest, read) {
             (Some((_, answer)), _)
                 if answer.monmap_epoch >= read.map_or(recorded, |map| map.epoch.max(recorded)) =>
@@ -126,7 +126,7 @@ impl<'a> View<'a> {
             }
             _ => {
                 let mut ranked: Vec<_> =
-                    self.seen.status.members.iter().filter_map(|m| Some((m.rank?, &m.name))).collect();
+                    self.observation.status.members.iter().filter_map(|m| Some((m.rank?, &m.name))).collect();
                 ranked.sort();
                 ranked.into_iter().map(|(_, name)| name.clone()).collect()
             }
@@ -134,8 +134,8 @@ impl<'a> View<'a> {
     }
 
     fn quorum_state(&self) -> QuorumState {
-        if let Some((_, speaker)) = self.speaker {
-            return match slack(self.in_quorum.len() + self.arriving(speaker), self.voters.len()) {
+        if let Some((_, speaker)) = self.quorum_source {
+            return match slack(self.in_quorum.len() + self.count_joining(speaker), self.voters.len()) {
                 _ if self.in_quorum.len() == self.voters.len() => QuorumState::Full,
                 slack if slack >= 1 => QuorumState::Degraded,
                 _ => QuorumState::AtRisk,
@@ -147,8 +147,8 @@ impl<'a> View<'a> {
             .iter()
             .filter(|name| self.answer(name).is_none() && !self.is_certainly_down(name))
             .count();
-        let since = self.seen.status.quorum.leaderless_since;
-        let long = since.is_some_and(|since| self.seen.now.since(since) >= LEADERLESS_MAX);
+        let since = self.observation.status.quorum.leaderless_since;
+        let long = since.is_some_and(|since| self.observation.now.since(since) >= LEADERLESS_TIMEOUT);
         let possible = elsewhere as u32 >= majority(self.voters.len() as u32);
         match long && !possible && !self.voters.is_empty() {
             true => QuorumState::Lost,
@@ -158,13 +158,13 @@ impl<'a> View<'a> {
 
     /// Returns whether Kubernetes proves that no process of this member runs.
     fn is_certainly_down(&self, name: &MemberName) -> bool {
-        let Some(pod) = self.seen.pods.get(name) else {
+        let Some(pod) = self.observation.pods.get(name) else {
             return !self.is_external(name);
         };
         let Some(node) = pod.node.as_ref() else {
             return true;
         };
-        match self.seen.nodes.get(node) {
+        match self.observation.nodes.get(node) {
             None => true,
             Some(node) if node.out_of_service => true,
             Some(node) => node.ready && !is_running(pod),
@@ -175,12 +175,12 @@ impl<'a> View<'a> {
     /// as soon as another member failed. Such a voter was just added, or its vote arrived after the last election
     /// was won, and another election follows soon. A voter may stand for election under a monmap learned from its
     /// peers before that map's commit reaches it; it then reports the previous epoch.
-    fn arriving(&self, speaker: &Answer) -> usize {
-        let status = &self.seen.status;
+    fn count_joining(&self, speaker: &Answer) -> usize {
+        let status = &self.observation.status;
         let newcomer = status.operation.as_ref().map(|it| it.replacement.as_ref().unwrap_or(&it.target));
         let is_new = |name: &MemberName| {
             let since = status.member(name).and_then(|member| member.out_since);
-            newcomer == Some(name) || since.is_none_or(|since| self.seen.now.since(since) < ARRIVING_MAX)
+            newcomer == Some(name) || since.is_none_or(|since| self.observation.now.since(since) < JOINING_TIMEOUT)
         };
         let arrives = |answer: &Answer| {
             let takes_part = match answer.state {
@@ -194,7 +194,7 @@ impl<'a> View<'a> {
             };
             takes_part
                 && answer.monmap_epoch + 1 >= speaker.monmap_epoch
-                && answer.last_committed + ARRIVING_LAG_MAX >= speaker.last_committed
+                && answer.last_committed + JOINING_LAG_MAX >= speaker.last_committed
         };
         let outside = self.voters.iter().filter(|name| !self.in_quorum.contains(*name) && is_new(name));
         outside.filter(|name| self.answer(name).is_some_and(arrives)).count()
@@ -211,12 +211,12 @@ impl<'a> View<'a> {
 
     /// Returns whether the spec lists this monitor as external. A member of this MonCluster never is.
     pub(crate) fn is_external(&self, name: &MemberName) -> bool {
-        self.cluster.spec().external_members.contains(name) && !is_ours(self, name)
+        self.cluster.spec().external_members.contains(name) && !is_managed(self, name)
     }
 
     /// Counts the voters that `spec.replicas` covers: neither external nor unknown ones.
     pub(crate) fn replicas(&self) -> u32 {
-        self.voters.iter().filter(|name| is_ours(self, name)).count() as u32
+        self.voters.iter().filter(|name| is_managed(self, name)).count() as u32
     }
 
     /// Returns a name in `spec.externalMembers` that is not an external voter: not added yet, or mistyped.
@@ -229,7 +229,7 @@ impl<'a> View<'a> {
     }
 
     pub(crate) fn leader(&self) -> Option<&'a MemberName> {
-        self.speaker.and_then(|(_, speaker)| speaker.leader.as_ref())
+        self.quorum_source.and_then(|(_, speaker)| speaker.leader.as_ref())
     }
 
     /// Returns whether all other voters are in quorum.
@@ -239,8 +239,8 @@ impl<'a> View<'a> {
 
     /// Returns the PVC that holds this member's store, if it is the recorded one and is usable.
     pub(crate) fn store(&self, name: &MemberName) -> Option<&'a ClaimFact> {
-        let recorded = self.seen.status.member(name).and_then(|member| member.pvc_uid.as_ref());
-        self.seen.claims.get(name).filter(|claim| {
+        let recorded = self.observation.status.member(name).and_then(|member| member.pvc_uid.as_ref());
+        self.observation.claims.get(name).filter(|claim| {
             recorded.is_none_or(|uid| *uid == claim.uid)
                 && claim.phase != ClaimPhase::Lost
                 && !claim.volume_missing
@@ -250,11 +250,11 @@ impl<'a> View<'a> {
 
     /// Returns whether a member's external exposure matches the spec.
     pub(crate) fn is_exposed_as_wanted(&self, name: &MemberName) -> bool {
-        self.seen.status.member(name).is_none_or(|member| member.expose == self.cluster.expose())
+        self.observation.status.member(name).is_none_or(|member| member.expose == self.cluster.expose())
     }
 
     /// Counts the other members in quorum that report this one as out of quorum.
-    pub(crate) fn peers_that_miss(&self, name: &MemberName) -> usize {
+    pub(crate) fn peers_reporting_out(&self, name: &MemberName) -> usize {
         let misses = |peer: &&MemberName| {
             *peer != name && self.answer(peer).is_some_and(|answer| !answer.quorum.contains(name))
         };
@@ -263,10 +263,10 @@ impl<'a> View<'a> {
 }
 
 /// A voter that responds but has been out of quorum for longer than this no longer counts as joining.
-const ARRIVING_MAX: Duration = Duration::from_secs(10);
+const JOINING_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Maximum lag of a joining voter, in Paxos versions. Some are committed between two probes.
-const ARRIVING_LAG_MAX: u64 = 1000;
+const JOINING_LAG_MAX: u64 = 1000;
 
 /// Returns the number of live voters beyond a majority of `size`.
 pub(crate) fn slack(live: usize, size: usize) -> i64 {
@@ -297,4 +297,4 @@ const FRESH_MIN: Duration = Duration::from_secs(10);
 
 /// Three election timeouts of ceph-mon (`mon_election_timeout` is 5 s). After this long without a leader, the cause
 /// is not merely a slow election.
-pub(crate) const LEADERLESS_MAX: Duration = Duration::from_secs(15);
+pub(crate) const LEADERLESS_TIMEOUT: Duration = Duration::from_secs(15);

@@ -24,13 +24,13 @@ mod rules;
 mod world;
 
 use edit::Edit;
-use explore::{Explored, explore, settle_down};
+use explore::{Explored, explore, run_to_fixed_point};
 use world::{Fault, World};
 
 /// Runs one scenario and prints the size of the state space. Fails if no fixed point with a full quorum was
 /// reached.
 fn check(name: &str, start: World, faults: &[Fault], faults_max: usize, states_max: usize) {
-    let Explored { states, transitions, rests, full } = explore(start, faults, faults_max, states_max);
+    let Explored { states, transitions, fixed_points: rests, full } = explore(start, faults, faults_max, states_max);
     println!("{name}: {states} states, {transitions} transitions, {rests} fixed points, {full} of them full");
     assert!(rests > 0 && full > 0, "{name}: no fixed point with a full quorum");
 }
@@ -50,7 +50,7 @@ const ALL: [Fault; 7] = [
 ];
 
 fn steady(replicas: u32, nodes: usize) -> World {
-    settle_down(World::new(replicas, nodes))
+    run_to_fixed_point(World::new(replicas, nodes))
 }
 
 #[test]
@@ -83,7 +83,7 @@ fn three_to_five_and_back() {
     let mut grow = steady(3, 7);
     grow.replicas = 5;
     check("3 to 5, 1 fault", grow.clone(), &HARD, 1, 200_000);
-    let mut shrink = settle_down(grow);
+    let mut shrink = run_to_fixed_point(grow);
     shrink.replicas = 3;
     check("5 to 3, 1 fault", shrink, &HARD, 1, 200_000);
 }
@@ -105,7 +105,7 @@ fn a_new_revision_of_three() {
 #[test]
 fn a_request_to_replace() {
     let mut world = steady(3, 5);
-    world.ask("replace:b");
+    world.submit_request("replace:b");
     check("replace b as requested, 1 fault", world, &HARD, 1, 200_000);
 }
 
@@ -150,7 +150,7 @@ fn a_typo_is_corrected_while_a_member_is_replaced() {
     for edit in [Edit::BadImage, Edit::NoNode, Edit::HugeVolume, Edit::BadClass] {
         let mut world = steady(3, 4);
         world.change(edit);
-        let lost = world.strike(Fault::DeleteNode).remove(1);
+        let lost = world.inject(Fault::DeleteNode).remove(1);
         check(&format!("{edit:?} and a lost node"), lost, &[Fault::Revert], 1, 200_000);
     }
 }
@@ -160,7 +160,7 @@ fn a_new_cluster_with_a_typo_is_corrected() {
     for edit in [Edit::BadImage, Edit::NoNode, Edit::HugeVolume, Edit::BadClass] {
         let mut world = World::new(3, 3);
         world.change(edit);
-        let mut stuck = settle_down(world);
+        let mut stuck = run_to_fixed_point(world);
         stuck.change(Edit::None);
         check(&format!("{edit:?} from the start"), stuck, &[], 0, 200_000);
     }
@@ -171,6 +171,6 @@ fn hibernation_begins_and_ends_at_any_moment() {
     let toggle = [Fault::ToggleHibernation];
     check("hibernation of 3", steady(3, 4), &toggle, 2, 200_000);
     let mut world = steady(1, 2);
-    world.ask("replace:a");
+    world.submit_request("replace:a");
     check("hibernation while the only member is replaced", world, &toggle, 2, 200_000);
 }

@@ -227,7 +227,7 @@ fn check(spec: &MonClusterSpec, seen: &Observation) -> Result<Row, TestCaseError
     if after.operation.is_some() && ids(&before.operation) != ids(&after.operation) {
         prop_assert!(before.operation.is_none() && action.is_none(), "{:?}", decision);
     }
-    told(seen, &decision)?;
+    check_events(seen, &decision)?;
     // The observation was made under one set of settings, so nothing is done in a decision that selects the other.
     let falls_back = |status| cluster.effective(status).is_fallback();
     prop_assert!(falls_back(before) == falls_back(after) || action.is_none(), "{:?}", decision);
@@ -245,7 +245,7 @@ fn check(spec: &MonClusterSpec, seen: &Observation) -> Result<Row, TestCaseError
     let names: BTreeSet<_> = after.members.iter().map(|member| &member.name).collect();
     prop_assert_eq!(names.len(), after.members.len());
     if let Some(action) = action {
-        mutation(seen, &decision.row, action, after.operation.as_ref().or(before.operation.as_ref()))?;
+        check_action(seen, &decision.row, action, after.operation.as_ref().or(before.operation.as_ref()))?;
     }
     // I11.
     if matches!(decision.row, Row::Replace | Row::Spread | Row::Drain)
@@ -262,7 +262,7 @@ fn check(spec: &MonClusterSpec, seen: &Observation) -> Result<Row, TestCaseError
 }
 
 /// Checks that there is an event for every operation that starts, and for every action outside an operation.
-fn told(seen: &Observation, decision: &Decision) -> Result<(), TestCaseError> {
+fn check_events(seen: &Observation, decision: &Decision) -> Result<(), TestCaseError> {
     let is_about = |member: Option<&MemberName>| {
         decision.events.iter().any(|event| event.member.as_ref() == member && !event.message.is_empty())
     };
@@ -304,7 +304,7 @@ fn told(seen: &Observation, decision: &Decision) -> Result<(), TestCaseError> {
     Ok(())
 }
 
-fn mutation(
+fn check_action(
     seen: &Observation,
     row: &Row,
     action: &Action,

@@ -134,7 +134,7 @@ fn healing_starts_after_preempting_an_operation() {
         if has_newcomer {
             merge(&mut case.observation, &gone);
         }
-        let (cluster, mut seen) = look(&case);
+        let (cluster, mut seen) = build_inputs(&case);
         if has_newcomer {
             // The operation was aborted, and its objects are deleted.
             seen.status = begun;
@@ -173,11 +173,11 @@ fn late_voter_counts(state: MonState) {
 }
 
 fn decide(case: &Case) -> Decision {
-    let (cluster, seen) = look(case);
+    let (cluster, seen) = build_inputs(case);
     plan(&cluster, &seen)
 }
 
-fn look(case: &Case) -> (ValidatedCluster, Observation) {
+fn build_inputs(case: &Case) -> (ValidatedCluster, Observation) {
     let (mut seen, replicas) = match case.base {
         Base::Empty => (base::empty(), 3),
         Base::Three => (base::steady(3), 3),

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use moncluster_api::{MemberName, ValidatedCluster};
-use moncluster_plan::{Committed, MonState, Probe};
+use moncluster_plan::{CommittedMonmap, MonState, Probe};
 use tokio::time::Instant;
 
 use crate::build;
@@ -98,11 +98,11 @@ impl Worker {
         // A lower epoch is normally a delayed response. After `ANSWERS_LATE_MAX` it is accepted, because a recovery
         // discards epochs that only the lost members had.
         let now = self.now();
-        let is_older = |known: &Committed| {
+        let is_older = |known: &CommittedMonmap| {
             known.fsid == fsid && known.epoch > epoch && now.since(known.at) < RESPONSE_DELAY_MAX
         };
         if !self.state.committed.as_ref().is_some_and(is_older) {
-            self.state.committed = Some(Committed { at: now, via, epoch, fsid, voters, learners, release });
+            self.state.committed = Some(CommittedMonmap { at: now, via, epoch, fsid, voters, learners, release });
         }
     }
 

@@ -106,7 +106,7 @@ pub struct MapMember {
 /// A monmap that was read through the quorum: a leader served it, so a quorum existed then.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
-pub struct Committed {
+pub struct CommittedMonmap {
     /// Time at which the monmap was read.
     pub at: Moment,
     /// The monitor that it was read from.

@@ -169,7 +169,7 @@ pub struct StatefulSetFact {
 
 impl StatefulSetFact {
     /// Returns whether the StatefulSet would create a pod that can start.
-    pub const fn is_whole(&self) -> bool {
+    pub const fn is_intact(&self) -> bool {
         self.replicas == 1 && self.configured
     }
 }

@@ -5,7 +5,7 @@ use std::ops::ControlFlow::{Break, Continue};
 
 use moncluster_api::{MemberName, Operation, OperationResult, Step};
 
-use super::newcomer;
+use super::new_member;
 use crate::action::{Action, Role};
 use crate::decision::Reason;
 use crate::observation::MonState;
@@ -13,18 +13,18 @@ use crate::planner::{Choice, Planner, target};
 use crate::template;
 
 pub(super) fn next(p: &mut Planner<'_>, operation: &Operation) -> Choice {
-    let seen = p.view.seen;
+    let seen = p.view.observation;
     let name = operation.target.clone();
     let is_begun = p.view.is_voter(&name) || seen.stateful_sets.contains_key(&name);
-    if !is_begun && newcomer::is_taken(p, &name) && p.can_begin() {
-        return another_name(p, &name, &format!("the PVC name for mon.{name} is already taken"));
+    if !is_begun && new_member::is_claim_name_taken(p, &name) && p.can_begin() {
+        return retry_with_next_name(p, &name, &format!("the PVC name for mon.{name} is already taken"));
     }
     if !p.view.is_voter(&name)
         && let Some(choice) = abandon_claim(p, &name)
     {
         return choice;
     }
-    let address = match newcomer::find_address(p, &name) {
+    let address = match new_member::find_address(p, &name) {
         Continue(address) => address,
         Break(choice) => return choice,
     };
@@ -35,7 +35,7 @@ pub(super) fn next(p: &mut Planner<'_>, operation: &Operation) -> Choice {
         return p.step(
             Step::Provision,
             "creating the PVC",
-            Action::CreateClaim { expose: newcomer::expose(p, &name), member: name, fsid, address },
+            Action::CreateClaim { expose: new_member::expose(p, &name), member: name, fsid, address },
         );
     }
     if !seen.stateful_sets.contains_key(&name) {
@@ -45,7 +45,7 @@ pub(super) fn next(p: &mut Planner<'_>, operation: &Operation) -> Choice {
         return p.step(Step::Provision, "starting the monitor", action);
     }
     // No other row would apply a corrected spec to it.
-    if let Some(action) = template::renew(p, &name) {
+    if let Some(action) = template::update_if_not_running(p, &name) {
         return p.step(Step::Provision, "starting the monitor with the updated spec", action);
     }
     match p.view.answer(&name) {
@@ -63,12 +63,12 @@ pub(super) fn next(p: &mut Planner<'_>, operation: &Operation) -> Choice {
 /// retired only at the resourceVersion at which it was still pending. So it never held a store, and there is no
 /// second mkfs.
 fn abandon_claim(p: &mut Planner<'_>, name: &MemberName) -> Option<Choice> {
-    let seen = p.view.seen;
+    let seen = p.view.observation;
     let claim = seen.claims.get(name).filter(|_| p.can_begin())?;
     if claim.retired_until.is_some() {
-        return Some(another_name(p, name, &format!("the PVC of mon.{name} had another size or class")));
+        return Some(retry_with_next_name(p, name, &format!("the PVC of mon.{name} had another size or class")));
     }
-    if !newcomer::has_obsolete_claim(p, name) {
+    if !new_member::has_obsolete_claim(p, name) {
         return None;
     }
     let text = format!("the PVC of mon.{name} is pending, and another size or class is wanted now");
@@ -87,13 +87,13 @@ fn abandon_claim(p: &mut Planner<'_>, name: &MemberName) -> Option<Choice> {
 }
 
 /// Starts over with the next name. `Row::Sweep` deletes the objects created so far.
-fn another_name(p: &mut Planner<'_>, taken: &MemberName, why: &str) -> Choice {
-    p.forget(taken);
-    let name = p.newcomer();
+fn retry_with_next_name(p: &mut Planner<'_>, taken: &MemberName, why: &str) -> Choice {
+    p.remove_from_status(taken);
+    let name = p.allocate_member();
     let text = format!("mon.{name} is the first monitor, as {why}");
     if let Some(operation) = &mut p.status.operation {
         operation.target = name.clone();
     }
-    p.tell(Reason::NameTaken, Some(&name), text.clone());
+    p.emit_event(Reason::NameTaken, Some(&name), text.clone());
     p.wait(Step::Provision, text)
 }

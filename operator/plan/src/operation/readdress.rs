@@ -14,13 +14,13 @@ pub(super) fn next(p: &mut Planner<'_>, operation: &Operation) -> Choice {
         let text = format!("the address of mon.{name} is not known");
         return p.finish(OperationResult::Aborted, Reason::AddressChanged, text);
     };
-    let has = p.view.seen.services.get(name);
+    let has = p.view.observation.services.get(name);
     match has {
         Some(service) if service.ip.as_ref() == Some(&wanted) => {
             let text = format!("the Service of mon.{name} has address {wanted} again");
             p.finish(OperationResult::Succeeded, Reason::AddressChanged, text)
         }
-        _ if p.view.seen.addresses_refused.contains(name) || p.now() > operation.deadline_time => {
+        _ if p.view.observation.addresses_refused.contains(name) || p.now() > operation.deadline_time => {
             let text =
                 format!("the Service of mon.{name} cannot have {wanted} again: mon.{name} is replaced");
             p.finish(OperationResult::Aborted, Reason::AddressChanged, text)

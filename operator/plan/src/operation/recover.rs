@@ -30,12 +30,12 @@ pub(crate) fn next(p: &mut Planner<'_>, operation: &Operation) -> Option<Choice>
         }
     }
     // Lost members must have stopped first, to rule out a split brain.
-    if let Some(name) = at_large(p, operation) {
+    if let Some(name) = lost_member_still_running(p, operation) {
         return Some(p.wait(operation.step.max(Step::Fence), format!("waiting for mon.{name} to stop")));
     }
     if operation.step < Step::Commit
         && operation.reason == ADDRESSES_LOST
-        && let Some(choice) = relocate(p, operation)
+        && let Some(choice) = assign_new_addresses(p, operation)
     {
         return Some(choice);
     }
@@ -46,23 +46,23 @@ pub(crate) fn next(p: &mut Planner<'_>, operation: &Operation) -> Option<Choice>
 }
 
 /// Returns whether a recovery treats this member as lost.
-pub(crate) fn gives_up(operation: Option<&Operation>, name: &MemberName) -> bool {
+pub(crate) fn is_declared_lost(operation: Option<&Operation>, name: &MemberName) -> bool {
     operation.is_some_and(|operation| !operation.survivors.is_empty() && !operation.survivors.contains(name))
 }
 
 fn reason_to_abort(p: &Planner<'_>, operation: &Operation) -> Option<String> {
-    if !p.view.seen.recoveries.iter().any(|recovery| recovery.uid == operation.id) {
+    if !p.view.observation.recoveries.iter().any(|recovery| recovery.uid == operation.id) {
         return Some("its MonRecovery was deleted".into());
     }
     let mut answering = p.view.answers().map(|(name, _)| name);
-    let back = answering.find(|name| p.view.is_voter(name) && gives_up(Some(operation), name))?;
+    let back = answering.find(|name| p.view.is_voter(name) && is_declared_lost(Some(operation), name))?;
     Some(format!("mon.{back} answers, so it is not lost"))
 }
 
 /// Aborts the recovery. Only Kubernetes objects were changed, and `Row::QuorumUnknown` and `Row::QuorumLost`
 /// recreate them.
 fn abort(p: &mut Planner<'_>, operation: &Operation, why: &str) -> Choice {
-    for member in p.status.members.iter_mut().filter(|member| gives_up(Some(operation), &member.name)) {
+    for member in p.status.members.iter_mut().filter(|member| is_declared_lost(Some(operation), &member.name)) {
         member.fenced = false;
     }
     p.finish(OperationResult::Aborted, Reason::RecoveryAborted, format!("nothing was changed: {why}"))
@@ -70,8 +70,8 @@ fn abort(p: &mut Planner<'_>, operation: &Operation, why: &str) -> Choice {
 
 /// Deletes the lost members' StatefulSets, so that they cannot start again. `Row::Fence` takes care of the Services.
 fn fence(p: &mut Planner<'_>, operation: &Operation) -> Option<Choice> {
-    let mut sets = p.view.seen.stateful_sets.iter();
-    let (member, set) = sets.find(|(name, set)| gives_up(Some(operation), name) && !set.deleting)?;
+    let mut sets = p.view.observation.stateful_sets.iter();
+    let (member, set) = sets.find(|(name, set)| is_declared_lost(Some(operation), name) && !set.deleting)?;
     let action =
         Action::DeleteStatefulSet { member: member.clone(), target: target(&set.uid, &set.resource_version) };
     Some(p.step(Step::Fence, format!("fencing mon.{member}"), action))
@@ -79,22 +79,22 @@ fn fence(p: &mut Planner<'_>, operation: &Operation) -> Option<Choice> {
 
 /// Returns a lost member that may still run. For a member on an unreachable node, the administrator's confirmation
 /// counts.
-fn at_large(p: &Planner<'_>, operation: &Operation) -> Option<MemberName> {
-    let seen = p.view.seen;
+fn lost_member_still_running(p: &Planner<'_>, operation: &Operation) -> Option<MemberName> {
+    let seen = p.view.observation;
     let node_is_up = |name: &MemberName| {
         let node = seen.pods.get(name).and_then(|pod| seen.nodes.get(pod.node.as_ref()?));
         node.is_some_and(|node| node.ready && !node.out_of_service)
     };
-    let mut lost = seen.pods.keys().filter(|name| gives_up(Some(operation), name));
+    let mut lost = seen.pods.keys().filter(|name| is_declared_lost(Some(operation), name));
     lost.find(|name| node_is_up(name) || p.view.answer(name).is_some()).cloned()
 }
 
 /// Lets every survivor's Service take any address. Once all have one, records them in the status before the first
 /// store is changed, so that all stores get the same addresses.
-fn relocate(p: &mut Planner<'_>, operation: &Operation) -> Option<Choice> {
+fn assign_new_addresses(p: &mut Planner<'_>, operation: &Operation) -> Option<Choice> {
     let mut found = Vec::new();
     for name in &operation.survivors {
-        match p.view.seen.services.get(name) {
+        match p.view.observation.services.get(name) {
             None => {
                 let expose = p.view.cluster.expose();
                 let action = Action::ApplyService { member: name.clone(), ip: None, expose, fenced: false };
@@ -119,16 +119,16 @@ fn relocate(p: &mut Planner<'_>, operation: &Operation) -> Option<Choice> {
 }
 
 /// Returns the revision that identifies the StatefulSets and pods that edit a store.
-fn task(operation: &Operation) -> String {
+fn recovery_revision(operation: &Operation) -> String {
     format!("recover-{}", operation.id).chars().take(63).collect()
 }
 
 /// Removes all but the survivors from the monmap, in every survivor's store.
 fn shrink(p: &mut Planner<'_>, operation: &Operation) -> Choice {
-    let seen = p.view.seen;
-    let revision = task(operation);
+    let seen = p.view.observation;
+    let revision = recovery_revision(operation);
     let has_task = |name: &MemberName| {
-        seen.stateful_sets.get(name).is_some_and(|set| set.revision == revision && set.is_whole())
+        seen.stateful_sets.get(name).is_some_and(|set| set.revision == revision && set.is_intact())
     };
     if let Some(name) = operation.survivors.iter().find(|name| !has_task(name)) {
         let (Some(fsid), Some(address)) = (p.status.fsid.clone(), p.address(name)) else {
@@ -145,7 +145,7 @@ fn shrink(p: &mut Planner<'_>, operation: &Operation) -> Choice {
         let action = Action::ShrinkMonmap { member, keep, moved, revision, fsid, address };
         return p.step(Step::Commit, text, action);
     }
-    if let Some(action) = renew(p, operation, |pod| pod != revision) {
+    if let Some(action) = delete_outdated_pod(p, operation, |pod| pod != revision) {
         return p.step(Step::Commit, "stopping the surviving monitors to edit their monmaps", action);
     }
     for name in &operation.survivors {
@@ -162,14 +162,14 @@ fn shrink(p: &mut Planner<'_>, operation: &Operation) -> Choice {
             None => return p.wait(Step::Commit, format!("waiting for the store of mon.{name}")),
         }
     }
-    p.at(Step::Restore, "all monmaps are updated".into());
+    p.set_step(Step::Restore, "all monmaps are updated".into());
     Choice { row: Row::Operation, action: None, requeue: Requeue::Now }
 }
 
 /// Starts the survivors again.
 fn start(p: &mut Planner<'_>, operation: &Operation) -> Option<Choice> {
-    let seen = p.view.seen;
-    let revision = task(operation);
+    let seen = p.view.observation;
+    let revision = recovery_revision(operation);
     let has_task = |name: &&MemberName| {
         seen.stateful_sets.get(*name).is_some_and(|set| set.revision == revision && !set.deleting)
     };
@@ -177,24 +177,24 @@ fn start(p: &mut Planner<'_>, operation: &Operation) -> Option<Choice> {
         let action = p.stateful_set(name, Role::Voter)?;
         return Some(p.step(Step::Restore, format!("restoring the StatefulSet of mon.{name}"), action));
     }
-    if let Some(action) = renew(p, operation, |pod| pod == revision) {
+    if let Some(action) = delete_outdated_pod(p, operation, |pod| pod == revision) {
         return Some(p.step(Step::Restore, "starting the surviving monitors", action));
     }
-    p.at(Step::Confirm, "waiting for a quorum of the surviving monitors".into());
+    p.set_step(Step::Confirm, "waiting for a quorum of the surviving monitors".into());
     None
 }
 
 /// Deletes a survivor's pod that has an old template.
-fn renew(p: &Planner<'_>, operation: &Operation, is_old: impl Fn(&str) -> bool) -> Option<Action> {
+fn delete_outdated_pod(p: &Planner<'_>, operation: &Operation, is_old: impl Fn(&str) -> bool) -> Option<Action> {
     operation.survivors.iter().find_map(|name| {
-        let pod = p.view.seen.pods.get(name).filter(|pod| is_old(&pod.revision) && !pod.deleting)?;
+        let pod = p.view.observation.pods.get(name).filter(|pod| is_old(&pod.revision) && !pod.deleting)?;
         Some(Action::DeletePod { member: name.clone(), target: target(&pod.uid, &pod.resource_version) })
     })
 }
 
 fn settle(p: &mut Planner<'_>, operation: &Operation) -> Choice {
     let lost: Vec<_> = p.status.members.iter().map(|member| member.name.clone()).collect();
-    lost.iter().filter(|name| gives_up(Some(operation), name)).for_each(|name| p.forget(name));
+    lost.iter().filter(|name| is_declared_lost(Some(operation), name)).for_each(|name| p.remove_from_status(name));
     let names: Vec<_> = operation.survivors.iter().map(|name| format!("mon.{name}")).collect();
     let text = match operation.reason == ADDRESSES_LOST {
         true => format!("{} have a quorum, at new addresses", names.join(", ")),

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use moncluster_api::{Operation, OperationResult, Step, RetentionPolicy};
 
-use super::leaver;
+use super::removed_member;
 use crate::action::Verb;
 use crate::decision::Reason;
 use crate::planner::{Choice, Planner};
@@ -21,25 +21,25 @@ pub(super) fn next(p: &mut Planner<'_>, operation: &Operation) -> Choice {
         return p.wait(Step::Commit, "waiting for the committed monmap");
     }
     let late = p.now() > operation.deadline_time;
-    if late || !is_still_right(p, operation) {
+    if late || !is_still_needed_and_safe(p, operation) {
         // Nothing has to be undone.
         let text = format!("mon.{name} was not removed: the removal is no longer needed or not safe");
         return p.finish(OperationResult::Aborted, Reason::ScaleAborted, text);
     }
     if p.view.leader() == Some(name) && p.view.in_quorum.len() > 1 {
-        return match p.call(operation, Verb::StepDown) {
+        return match p.monitor_call(operation, Verb::StepDown) {
             Some(action) => p.step(Step::StepDown, format!("asking leader mon.{name} to step down"), action),
             None => p.wait(Step::StepDown, "waiting for the committed monmap"),
         };
     }
-    match p.call(operation, Verb::Remove { name: name.clone() }) {
+    match p.monitor_call(operation, Verb::Remove { name: name.clone() }) {
         Some(action) => p.step(Step::Commit, format!("removing mon.{name} from the monmap"), action),
         None => p.wait(Step::Commit, "waiting for the committed monmap"),
     }
 }
 
 /// Returns whether there are still too many voters, and the remaining ones are all in quorum and form a majority.
-fn is_still_right(p: &Planner<'_>, operation: &Operation) -> bool {
+fn is_still_needed_and_safe(p: &Planner<'_>, operation: &Operation) -> bool {
     let view = &p.view;
     let name = &operation.target;
     let size = view.voters.len();
@@ -56,7 +56,7 @@ fn is_still_right(p: &Planner<'_>, operation: &Operation) -> bool {
 fn settle(p: &mut Planner<'_>, operation: &Operation) -> Choice {
     let name = &operation.target;
     let full = p.view.in_quorum.len() == p.view.voters.len();
-    if !full && operation.step <= Step::Confirm && !super::confirm_is_late(p, operation) {
+    if !full && operation.step <= Step::Confirm && !super::confirm_timed_out(p, operation) {
         return p.wait(Step::Confirm, "waiting for the quorum to settle");
     }
     let retention = p.view.cluster.retention();
@@ -64,7 +64,7 @@ fn settle(p: &mut Planner<'_>, operation: &Operation) -> Choice {
         RetentionPolicy::Delete => Duration::ZERO,
         RetentionPolicy::Retain => retention.failed_member.0,
     };
-    if let Break(choice) = leaver::retire(p, name, keep) {
+    if let Break(choice) = removed_member::retire(p, name, keep) {
         return choice;
     }
     let text = format!("mon.{name} was removed: {} members", p.view.voters.len());

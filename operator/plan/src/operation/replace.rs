@@ -11,9 +11,9 @@ use std::ops::ControlFlow::Break;
 
 use moncluster_api::{OutageCause, MemberName, Operation, OperationResult, Step};
 
-use super::{leaver, newcomer, yield_to_healing};
+use super::{removed_member, new_member, yield_to_healing};
 use crate::action::{Action, Role, Verb};
-use crate::cause::{cause, is_local};
+use crate::cause::{cause, is_volume_failure};
 use crate::decision::Reason;
 use crate::planner::{Choice, Planner, REQUESTED, target};
 use crate::row::{backoff, migrate};
@@ -34,7 +34,7 @@ pub(super) fn next(p: &mut Planner<'_>, operation: &Operation) -> Choice {
     if let Some(choice) = vacate(p, operation, &new) {
         return choice;
     }
-    if let Break(choice) = newcomer::bring_up(p, operation, &new) {
+    if let Break(choice) = new_member::provision(p, operation, &new) {
         return choice;
     }
     commit(p, operation, old, &new)
@@ -43,28 +43,28 @@ pub(super) fn next(p: &mut Planner<'_>, operation: &Operation) -> Choice {
 fn reason_to_abort(p: &Planner<'_>, operation: &Operation, new: &MemberName) -> Option<String> {
     let old = &operation.target;
     let view = &p.view;
-    view.speaker?;
+    view.quorum_source?;
     if !view.is_voter(old) {
         return Some(format!("mon.{old} is not in the monmap any more"));
     }
-    if newcomer::is_late(p, operation, new) {
-        return Some(newcomer::why_late(p, new));
+    if new_member::has_timed_out(p, operation, new) {
+        return Some(new_member::timeout_reason(p, new));
     }
-    if newcomer::is_taken(p, new) {
+    if new_member::is_claim_name_taken(p, new) {
         return Some(format!("the PVC name for mon.{new} is already taken"));
     }
-    if let Some(cause) = newcomer::loss(p, new) {
+    if let Some(cause) = new_member::fatal_cause(p, new) {
         return Some(format!("mon.{new} is lost: {cause}"));
     }
     if operation.reason == EXPOSE && view.is_exposed_as_wanted(old) {
         return Some("it is no longer needed".into());
     }
-    if newcomer::has_obsolete_claim(p, new) {
-        return Some(newcomer::OBSOLETE_CLAIM.into());
+    if new_member::has_obsolete_claim(p, new) {
+        return Some(new_member::OBSOLETE_CLAIM.into());
     }
     // A running new member is kept if the old member has failed meanwhile.
     if operation.reason == MIGRATE && (view.in_quorum.contains(old) || view.answer(new).is_none()) {
-        let is_outdated = view.seen.claims.get(new).is_some_and(|claim| claim.outdated);
+        let is_outdated = view.observation.claims.get(new).is_some_and(|claim| claim.outdated);
         if is_outdated || migrate::reason(p, old).is_none() {
             return Some("it is no longer needed".into());
         }
@@ -73,7 +73,7 @@ fn reason_to_abort(p: &Planner<'_>, operation: &Operation, new: &MemberName) -> 
         operation.reason == OutageCause::AddressLost.to_string() && !p.has_its_address(old);
     match view.in_quorum.contains(old) {
         true if is_voluntary(&operation.reason) || is_unreachable => {
-            yield_to_healing::waiting(p, operation).as_ref().map(yield_to_healing::first)
+            yield_to_healing::member_to_replace_first(p, operation).as_ref().map(yield_to_healing::abort_message)
         }
         true => Some(format!("mon.{old} is back in quorum")),
         // This operation is itself a repair.
@@ -88,11 +88,11 @@ pub(crate) fn is_voluntary(reason: &str) -> bool {
 
 fn abort(p: &mut Planner<'_>, operation: &Operation, new: &MemberName, why: String) -> Choice {
     if operation.abort.is_none() {
-        if newcomer::has_failed(p, operation, new) {
-            backoff::failed(p);
+        if new_member::has_failed(p, operation, new) {
+            backoff::record_failure(p);
         } else if is_voluntary(&operation.reason)
-            || newcomer::is_taken(p, new)
-            || newcomer::has_obsolete_claim(p, new)
+            || new_member::is_claim_name_taken(p, new)
+            || new_member::has_obsolete_claim(p, new)
         {
             p.uncount_replacement(operation);
         }
@@ -100,7 +100,7 @@ fn abort(p: &mut Planner<'_>, operation: &Operation, new: &MemberName, why: Stri
     if let Some(operation) = &mut p.status.operation {
         operation.abort = Some(why.clone());
     }
-    if let Break(choice) = newcomer::take_back(p, operation, new) {
+    if let Break(choice) = new_member::roll_back(p, operation, new) {
         return choice;
     }
     let text = format!("mon.{} was not replaced: {why}", operation.target);
@@ -110,10 +110,10 @@ fn abort(p: &mut Planner<'_>, operation: &Operation, new: &MemberName, why: Stri
 /// Frees the old member's node. This is the only case in which a pod is deleted before the monmap changes: its
 /// store is lost, so it cannot vote, and no other node is available.
 fn vacate(p: &mut Planner<'_>, operation: &Operation, new: &MemberName) -> Option<Choice> {
-    let seen = p.view.seen;
+    let seen = p.view.observation;
     let old = &operation.target;
     let stuck = seen.pods.get(new).is_some_and(|pod| pod.unschedulable);
-    let lost = p.status.member(old).is_some_and(|member| is_local(cause(&p.view, member)));
+    let lost = p.status.member(old).is_some_and(|member| is_volume_failure(cause(&p.view, member)));
     let holds = p.view.map.is_some() && !p.view.in_quorum.contains(old);
     let set = seen.stateful_sets.get(old).filter(|set| !set.deleting && stuck && lost && holds)?;
     let action =
@@ -133,12 +133,12 @@ fn commit(p: &mut Planner<'_>, operation: &Operation, old: &MemberName, new: &Me
         return p.wait(Step::Commit, "waiting for the other members to be in quorum");
     }
     if view.leader() == Some(old) && view.in_quorum.len() > 1 {
-        return match p.call(operation, Verb::StepDown) {
+        return match p.monitor_call(operation, Verb::StepDown) {
             Some(action) => p.step(Step::StepDown, format!("asking leader mon.{old} to step down"), action),
             None => p.wait(Step::StepDown, "waiting for the committed monmap"),
         };
     }
-    match p.call(operation, Verb::Replace { voter: old.clone(), learner: new.clone() }) {
+    match p.monitor_call(operation, Verb::Replace { voter: old.clone(), learner: new.clone() }) {
         Some(action) => p.step(Step::Commit, format!("replacing mon.{old} with mon.{new} in the monmap"), action),
         None => p.wait(Step::Commit, "waiting for the committed monmap"),
     }
@@ -148,20 +148,20 @@ fn settle(p: &mut Planner<'_>, operation: &Operation, new: &MemberName) -> Choic
     let old = &operation.target;
     let since = p.status.member(new).and_then(|member| member.in_quorum_since);
     let steady = since.is_some_and(|since| p.now().since(since) >= p.view.cluster.update().min_in_quorum.0);
-    if !steady && operation.step <= Step::Confirm && !super::confirm_is_late(p, operation) {
+    if !steady && operation.step <= Step::Confirm && !super::confirm_timed_out(p, operation) {
         return p.wait(Step::Confirm, format!("waiting for mon.{new} to stay in quorum"));
     }
     // The member votes now, so its next pod must never create a store.
-    if p.view.seen.stateful_sets.get(new).is_some_and(|set| set.role != Role::Voter && !set.deleting)
+    if p.view.observation.stateful_sets.get(new).is_some_and(|set| set.role != Role::Voter && !set.deleting)
         && let Some(action) = p.stateful_set(new, Role::Voter)
     {
         return p.step(Step::Retire, format!("mon.{new} is a voter from now on"), action);
     }
     let keep = p.view.cluster.retention().failed_member.0;
-    if let Break(choice) = leaver::retire(p, old, keep) {
+    if let Break(choice) = removed_member::retire(p, old, keep) {
         return choice;
     }
-    backoff::succeeded(p);
+    backoff::reset(p);
     let seconds = p.now().since(operation.started_time).as_secs();
     let text = format!("mon.{new} has replaced mon.{old} in {seconds} s");
     p.finish(OperationResult::Succeeded, Reason::ReplaceSucceeded, text)

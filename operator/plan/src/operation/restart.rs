@@ -11,7 +11,7 @@ use crate::report::is_updated;
 
 pub(super) fn next(p: &mut Planner<'_>, operation: &Operation) -> Choice {
     let name = &operation.target;
-    let seen = p.view.seen;
+    let seen = p.view.observation;
     if !p.view.is_voter(name) {
         let text = format!("mon.{name} is not in the monmap any more");
         return p.finish(OperationResult::Aborted, Reason::RestartAborted, text);
@@ -31,7 +31,7 @@ pub(super) fn next(p: &mut Planner<'_>, operation: &Operation) -> Choice {
             None => p.wait(Step::Restore, "waiting for the address"),
         };
     };
-    if (set.revision != set.revision_wanted || !set.is_whole())
+    if (set.revision != set.revision_wanted || !set.is_intact())
         && let Some(action) = p.stateful_set(name, Role::Voter)
     {
         return p.step(Step::Restore, format!("updating the pod template of mon.{name}"), action);
@@ -55,7 +55,7 @@ pub(super) fn next(p: &mut Planner<'_>, operation: &Operation) -> Choice {
 /// Returns why a pod that is still in quorum must not be restarted after all.
 fn reason_to_keep_pod(p: &Planner<'_>, operation: &Operation) -> Option<&'static str> {
     let (view, name) = (&p.view, &operation.target);
-    let pod = view.seen.pods.get(name)?;
+    let pod = view.observation.pods.get(name)?;
     if operation.pod_uid.as_ref() != Some(&pod.uid) || pod.deleting || !view.in_quorum.contains(name) {
         return None;
     }
@@ -69,7 +69,7 @@ fn evict(p: &mut Planner<'_>, operation: &Operation, target: crate::action::Targ
     let name = &operation.target;
     let view = &p.view;
     // The new pod reads the options at its start.
-    let config = view.seen.support.iter().find(|fact| fact.kind == SupportKind::MonConfig);
+    let config = view.observation.support.iter().find(|fact| fact.kind == SupportKind::MonConfig);
     if config.is_some_and(|fact| fact.state == SupportState::Differs && !fact.refused) {
         let action = Action::ApplySupport { kind: SupportKind::MonConfig };
         return p.step(Step::Evict, "updating the monitors' options", action);
@@ -82,13 +82,13 @@ fn evict(p: &mut Planner<'_>, operation: &Operation, target: crate::action::Targ
         return p.wait(Step::Evict, "waiting for the other members to be in quorum");
     }
     if view.leader() == Some(name) && view.in_quorum.len() > 1 {
-        return match p.call(operation, Verb::StepDown) {
+        return match p.monitor_call(operation, Verb::StepDown) {
             Some(action) => p.step(Step::StepDown, format!("asking leader mon.{name} to step down"), action),
             None => p.wait(Step::StepDown, "waiting for the committed monmap"),
         };
     }
     // The PDB decides about the eviction, and may still count a removed member.
-    let budget = view.seen.support.iter().find(|fact| fact.kind == SupportKind::DisruptionBudget);
+    let budget = view.observation.support.iter().find(|fact| fact.kind == SupportKind::DisruptionBudget);
     if budget.is_some_and(|fact| fact.state == SupportState::Differs) {
         let action = Action::ApplySupport { kind: SupportKind::DisruptionBudget };
         return p.step(Step::Evict, "updating the PodDisruptionBudget", action);

@@ -16,7 +16,7 @@ pub(super) fn next(p: &mut Planner<'_>, operation: &Operation) -> Choice {
             let text = format!("mon.{} still leads", operation.target);
             p.finish(OperationResult::Aborted, Reason::StepDown, text)
         }
-        Some(_) if p.view.in_quorum.len() > 1 => match p.call(operation, Verb::StepDown) {
+        Some(_) if p.view.in_quorum.len() > 1 => match p.monitor_call(operation, Verb::StepDown) {
             Some(action) => p.step(Step::StepDown, "asking the leader to step down", action),
             None => p.wait(Step::StepDown, "waiting for the committed monmap"),
         },

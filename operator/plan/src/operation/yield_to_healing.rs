@@ -11,14 +11,14 @@ use crate::view::View;
 
 /// Returns the member that must be replaced before this operation continues, if the replacement can start
 /// immediately.
-pub(super) fn waiting(p: &Planner<'_>, operation: &Operation) -> Option<MemberName> {
-    let (name, cause) = replace::most_dead(p)?;
+pub(super) fn member_to_replace_first(p: &Planner<'_>, operation: &Operation) -> Option<MemberName> {
+    let (name, cause) = replace::next_to_replace(p)?;
     // A member whose pod is being recreated may return, unless it has no node or no store.
     if name == operation.target && cause > OutageCause::NodeUnreachable {
         return None;
     }
     let newcomer = operation.replacement.as_ref().unwrap_or(&operation.target);
-    let mut seen = p.view.seen.clone();
+    let mut seen = p.view.observation.clone();
     seen.status = p.status.clone();
     seen.status.operation = None;
     seen.status.members.retain(|member| member.name != *newcomer || p.view.is_voter(newcomer));
@@ -31,11 +31,11 @@ pub(super) fn waiting(p: &Planner<'_>, operation: &Operation) -> Option<MemberNa
 }
 
 /// Aborts an operation that needs no rollback, if a replacement must go first.
-pub(super) fn give_way(p: &mut Planner<'_>, operation: &Operation, reason: Reason) -> Option<Choice> {
-    let name = waiting(p, operation)?;
-    Some(p.finish(OperationResult::Aborted, reason, first(&name)))
+pub(super) fn abort_for_healing(p: &mut Planner<'_>, operation: &Operation, reason: Reason) -> Option<Choice> {
+    let name = member_to_replace_first(p, operation)?;
+    Some(p.finish(OperationResult::Aborted, reason, abort_message(&name)))
 }
 
-pub(super) fn first(name: &MemberName) -> String {
+pub(super) fn abort_message(name: &MemberName) -> String {
     format!("mon.{name} must be replaced first")
 }

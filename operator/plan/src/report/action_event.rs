@@ -32,14 +32,14 @@ pub(crate) fn event(row: Row, action: &Action) -> Option<Event> {
         | Action::EvictPod { .. }
         | Action::DeletePod { .. }
         | Action::Monitor(_) => {
-            let (reason, member, text) = of_member(row, action).filter(|_| row != Row::Operation)?;
+            let (reason, member, text) = member_event(row, action).filter(|_| row != Row::Operation)?;
             (reason, Some(member.clone()), text)
         }
     };
     Some(Event { reason, member, message })
 }
 
-fn of_member(row: Row, action: &Action) -> Option<(Reason, &MemberName, String)> {
+fn member_event(row: Row, action: &Action) -> Option<(Reason, &MemberName, String)> {
     Some(match action {
         Action::ApplyService { member, fenced: false, .. } => {
             (Reason::ObjectApplied, member, "its Service is applied".into())

@@ -11,11 +11,11 @@ use crate::decision::Reason;
 use crate::observation::{SupportFact, SupportState};
 use crate::placement;
 use crate::planner::Blocked;
-use crate::report::{is_ours, pending::pending, refusal, storage};
+use crate::report::{is_managed, pending::pending, refusal, storage};
 use crate::view::View;
 
 /// A condition without its transition time and generation.
-struct Now {
+struct ConditionValue {
     kind: &'static str,
     status: ConditionStatus,
     reason: String,
@@ -29,21 +29,21 @@ pub(crate) fn conditions(
     blocked: Option<&Blocked>,
 ) -> Vec<Condition> {
     let all = status.hibernated_since.map_or_else(|| running(view, status, blocked), |_| hibernated(view));
-    let dated = |now: Now| {
-        let before = view.seen.status.condition(now.kind).filter(|before| before.status == now.status);
+    let dated = |now: ConditionValue| {
+        let before = view.observation.status.condition(now.kind).filter(|before| before.status == now.status);
         Condition {
             kind: now.kind.into(),
             status: now.status,
             observed_generation: view.cluster.generation(),
-            last_transition_time: before.map_or(view.seen.now, |before| before.last_transition_time),
+            last_transition_time: before.map_or(view.observation.now, |before| before.last_transition_time),
             reason: now.reason,
             message: now.message.chars().take(1024).collect(),
         }
     };
-    all.into_iter().map(|now| doubted(now, blocked)).map(dated).collect()
+    all.into_iter().map(|now| mask_on_split_brain(now, blocked)).map(dated).collect()
 }
 
-fn running(view: &View<'_>, status: &MonClusterStatus, blocked: Option<&Blocked>) -> Vec<Now> {
+fn running(view: &View<'_>, status: &MonClusterStatus, blocked: Option<&Blocked>) -> Vec<ConditionValue> {
     vec![
         available(view, status),
         ready(view, status, blocked),
@@ -60,8 +60,8 @@ fn running(view: &View<'_>, status: &MonClusterStatus, blocked: Option<&Blocked>
 }
 
 /// Returns the conditions of a hibernated cluster. The others do not apply to stopped monitors.
-fn hibernated(view: &View<'_>) -> Vec<Now> {
-    let left = view.seen.stateful_sets.keys().chain(view.seen.pods.keys()).next();
+fn hibernated(view: &View<'_>) -> Vec<ConditionValue> {
+    let left = view.observation.stateful_sets.keys().chain(view.observation.pods.keys()).next();
     let (reason, message) = match left {
         None => ("Hibernated", "all monitors are stopped; unset spec.hibernate to start them".to_owned()),
         Some(name) => ("Hibernating", format!("waiting for mon.{name} to stop")),
@@ -69,13 +69,13 @@ fn hibernated(view: &View<'_>) -> Vec<Now> {
     vec![
         condition("Available", ConditionStatus::False, reason, message.clone()),
         condition("Ready", ConditionStatus::False, reason, message.clone()),
-        condition("Hibernated", truth(left.is_none()), reason, message),
+        condition("Hibernated", to_status(left.is_none()), reason, message),
         objects(view),
     ]
 }
 
 /// Sets quorum conditions to Unknown during a split brain: it is unknown which quorum has the clients' data.
-fn doubted(now: Now, blocked: Option<&Blocked>) -> Now {
+fn mask_on_split_brain(now: ConditionValue, blocked: Option<&Blocked>) -> ConditionValue {
     let doubt = blocked.filter(|blocked| blocked.reason == Reason::SplitBrainSuspected);
     match (doubt, now.kind) {
         (Some(doubt), kind @ ("Available" | "Ready" | "Degraded" | "FaultTolerant")) => {
@@ -85,15 +85,15 @@ fn doubted(now: Now, blocked: Option<&Blocked>) -> Now {
     }
 }
 
-fn condition(kind: &'static str, status: ConditionStatus, reason: &str, message: impl Into<String>) -> Now {
-    Now { kind, status, reason: reason.into(), message: message.into() }
+fn condition(kind: &'static str, status: ConditionStatus, reason: &str, message: impl Into<String>) -> ConditionValue {
+    ConditionValue { kind, status, reason: reason.into(), message: message.into() }
 }
 
-fn truth(holds: bool) -> ConditionStatus {
+fn to_status(holds: bool) -> ConditionStatus {
     if holds { ConditionStatus::True } else { ConditionStatus::False }
 }
 
-fn available(view: &View<'_>, status: &MonClusterStatus) -> Now {
+fn available(view: &View<'_>, status: &MonClusterStatus) -> ConditionValue {
     let kind = "Available";
     if !status.bootstrapped {
         return condition(kind, ConditionStatus::False, "Bootstrapping", "there is no monitor yet");
@@ -104,9 +104,9 @@ fn available(view: &View<'_>, status: &MonClusterStatus) -> Now {
             condition(kind, ConditionStatus::True, "QuorumServing", format!("{summary} in quorum"))
         }
         QuorumState::Lost => {
-            let since = status.quorum.leaderless_since.unwrap_or(view.seen.now);
+            let since = status.quorum.leaderless_since.unwrap_or(view.observation.now);
             let advice = status.recovery.as_ref().map_or("", |recovery| recovery.advice.as_str());
-            match view.seen.now.since(since) >= LOST_FOR_SURE_AFTER {
+            match view.observation.now.since(since) >= QUORUM_LOST_GRACE {
                 true => condition(kind, ConditionStatus::False, "QuorumLost", advice),
                 false => condition(kind, ConditionStatus::Unknown, "QuorumLost", advice),
             }
@@ -120,10 +120,10 @@ fn available(view: &View<'_>, status: &MonClusterStatus) -> Now {
     }
 }
 
-fn ready(view: &View<'_>, status: &MonClusterStatus, blocked: Option<&Blocked>) -> Now {
+fn ready(view: &View<'_>, status: &MonClusterStatus, blocked: Option<&Blocked>) -> ConditionValue {
     let kind = "Ready";
     if let Some(SupportState::Unusable(text)) = view
-        .seen
+        .observation
         .support
         .iter()
         .map(|fact| &fact.state)
@@ -132,7 +132,7 @@ fn ready(view: &View<'_>, status: &MonClusterStatus, blocked: Option<&Blocked>) 
         return condition(kind, ConditionStatus::False, "ReferenceUnusable", text.clone());
     }
     let missing = |fact: &SupportFact| fact.kind.is_identity() && fact.state == SupportState::Missing;
-    if status.bootstrapped && view.seen.support.iter().any(missing) {
+    if status.bootstrapped && view.observation.support.iter().any(missing) {
         let text = "the Secret with the key of mon. is gone: restore it before pods restart, see docs/guides/runbook.md";
         return condition(kind, ConditionStatus::False, "KeyLost", text);
     }
@@ -194,7 +194,7 @@ fn ready(view: &View<'_>, status: &MonClusterStatus, blocked: Option<&Blocked>) 
         ),
         QuorumState::Full
             if let Some(name) =
-                view.voters.iter().find(|name| !is_ours(view, name) && !view.is_external(name)) =>
+                view.voters.iter().find(|name| !is_managed(view, name) && !view.is_external(name)) =>
         {
             let text =
                 format!("mon.{name} votes, and is neither a member nor in spec.externalMembers{waits}");
@@ -238,11 +238,11 @@ fn is_moving_volumes(view: &View<'_>, status: &MonClusterStatus) -> bool {
         && view.voters.iter().any(|name| view.store(name).is_some_and(|it| it.outdated))
 }
 
-fn progressing(view: &View<'_>, status: &MonClusterStatus) -> Now {
+fn progressing(view: &View<'_>, status: &MonClusterStatus) -> ConditionValue {
     let kind = "Progressing";
     if let Some(operation) = &status.operation {
         let reason = operation.kind.to_string();
-        let late = if view.seen.now > operation.deadline_time { ", past its deadline" } else { "" };
+        let late = if view.observation.now > operation.deadline_time { ", past its deadline" } else { "" };
         let message = format!("{}{late}: {}", operation.summary, operation.message);
         return condition(kind, ConditionStatus::True, &reason, message);
     }
@@ -258,7 +258,7 @@ fn progressing(view: &View<'_>, status: &MonClusterStatus) -> Now {
     }
 }
 
-fn degraded(status: &MonClusterStatus) -> Now {
+fn degraded(status: &MonClusterStatus) -> ConditionValue {
     let kind = "Degraded";
     match status.quorum.state {
         QuorumState::Unknown => condition(kind, ConditionStatus::Unknown, "QuorumUnknown", ""),
@@ -269,7 +269,7 @@ fn degraded(status: &MonClusterStatus) -> Now {
     }
 }
 
-fn fault_tolerant(status: &MonClusterStatus) -> Now {
+fn fault_tolerant(status: &MonClusterStatus) -> ConditionValue {
     let kind = "FaultTolerant";
     match (status.quorum.state, status.quorum.fault_tolerance) {
         (QuorumState::Unknown, _) => condition(kind, ConditionStatus::Unknown, "QuorumUnknown", ""),
@@ -278,7 +278,7 @@ fn fault_tolerant(status: &MonClusterStatus) -> Now {
     }
 }
 
-fn healing(view: &View<'_>, blocked: Option<&Blocked>) -> Now {
+fn healing(view: &View<'_>, blocked: Option<&Blocked>) -> ConditionValue {
     let kind = "Healing";
     if view.cluster.spec().paused {
         return condition(kind, ConditionStatus::False, "Paused", planned(blocked, "spec.paused is set"));
@@ -299,7 +299,7 @@ fn healing(view: &View<'_>, blocked: Option<&Blocked>) -> Now {
         Some(blocked) => {
             condition(kind, ConditionStatus::False, &format!("{:?}", blocked.reason), blocked.message.clone())
         }
-        None if view.seen.status.bootstrapped && !view.state.has_quorum() => {
+        None if view.observation.status.bootstrapped && !view.state.has_quorum() => {
             condition(kind, ConditionStatus::False, "NoQuorum", "membership changes require a quorum")
         }
         None => condition(kind, ConditionStatus::True, "Allowed", ""),
@@ -310,7 +310,7 @@ fn planned(blocked: Option<&Blocked>, otherwise: &str) -> String {
     blocked.map_or_else(|| otherwise.into(), |blocked| blocked.message.clone())
 }
 
-fn up_to_date(view: &View<'_>, status: &MonClusterStatus) -> Now {
+fn up_to_date(view: &View<'_>, status: &MonClusterStatus) -> ConditionValue {
     let kind = "UpToDate";
     if let Some((reason, text)) = held(status) {
         return condition(kind, ConditionStatus::False, reason, text);
@@ -323,10 +323,10 @@ fn up_to_date(view: &View<'_>, status: &MonClusterStatus) -> Now {
         UpdateStrategy::QuorumAware => "Updating",
         UpdateStrategy::OnDelete => "WaitingForDeletion",
     };
-    condition(kind, truth(updated == size), reason, message)
+    condition(kind, to_status(updated == size), reason, message)
 }
 
-fn topology(view: &View<'_>) -> Now {
+fn topology(view: &View<'_>) -> ConditionValue {
     let kind = "TopologySatisfied";
     match placement::crowded(view) {
         None => condition(kind, ConditionStatus::True, "Spread", ""),
@@ -337,9 +337,9 @@ fn topology(view: &View<'_>) -> Now {
     }
 }
 
-fn clocks(view: &View<'_>) -> Now {
+fn clocks(view: &View<'_>) -> ConditionValue {
     let kind = "ClockSynchronized";
-    if view.speaker.is_none() {
+    if view.quorum_source.is_none() {
         return condition(kind, ConditionStatus::Unknown, "QuorumUnknown", "");
     }
     match view.answers().find_map(|(_, answer)| answer.health_checks.get("MON_CLOCK_SKEW")) {
@@ -348,7 +348,7 @@ fn clocks(view: &View<'_>) -> Now {
     }
 }
 
-fn storage(view: &View<'_>, status: &MonClusterStatus) -> Now {
+fn storage(view: &View<'_>, status: &MonClusterStatus) -> ConditionValue {
     if let Some((reason, message)) = storage::problem(view, status) {
         return condition(storage::CONDITION, ConditionStatus::False, reason, message);
     }
@@ -369,7 +369,7 @@ fn held(status: &MonClusterStatus) -> Option<(&'static str, String)> {
     })
 }
 
-fn objects(view: &View<'_>) -> Now {
+fn objects(view: &View<'_>) -> ConditionValue {
     match refusal::summary(view) {
         None => condition(refusal::CONDITION, ConditionStatus::True, "Applied", ""),
         Some((reason, text)) => condition(refusal::CONDITION, ConditionStatus::False, reason, text),
@@ -377,4 +377,4 @@ fn objects(view: &View<'_>) -> Now {
 }
 
 /// Time without a leader before Available becomes False. A quorum may still return within it.
-const LOST_FOR_SURE_AFTER: Duration = Duration::from_secs(120);
+const QUORUM_LOST_GRACE: Duration = Duration::from_secs(120);

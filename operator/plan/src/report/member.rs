@@ -10,7 +10,7 @@ use crate::view::{View, endpoint};
 /// are wrong.
 pub(super) fn update(view: &View<'_>, member: &mut MemberStatus) {
     let name = member.name.clone();
-    let seen = view.seen;
+    let seen = view.observation;
     let names = view.cluster.names();
     let in_map = view.map.and_then(|map| map.voters.iter().chain(&map.learners).find(|v| v.name == name));
     let service = seen.services.get(&name);
@@ -41,17 +41,17 @@ pub(super) fn update(view: &View<'_>, member: &mut MemberStatus) {
     member.rank =
         view.voters.iter().position(|voter| *voter == name).and_then(|rank| u32::try_from(rank).ok());
     match view.answer(&name) {
-        Some(answer) => said(view, member, answer),
+        Some(answer) => apply_probe(view, member, answer),
         None => {
             member.state = MemberState::Unreachable;
             member.sync_bytes = None;
             member.sync_progress_time = None;
         }
     }
-    standing(view, member);
+    update_quorum_state(view, member);
 }
 
-fn said(view: &View<'_>, member: &mut MemberStatus, answer: &Answer) {
+fn apply_probe(view: &View<'_>, member: &mut MemberStatus, answer: &Answer) {
     member.state = match answer.state {
         MonState::Leader => MemberState::Leader,
         MonState::Peon => MemberState::Peon,
@@ -72,11 +72,11 @@ fn said(view: &View<'_>, member: &mut MemberStatus, answer: &Answer) {
             Some(percent.min(100) as u8)
         }
     };
-    member.last_seen_time = Some(view.seen.now);
+    member.last_seen_time = Some(view.observation.now);
     match answer.sync_bytes {
         Some(bytes) if member.sync_bytes != Some(bytes) => {
             member.sync_bytes = Some(bytes);
-            member.sync_progress_time = Some(view.seen.now);
+            member.sync_progress_time = Some(view.observation.now);
         }
         Some(_) => {}
         None => {
@@ -88,8 +88,8 @@ fn said(view: &View<'_>, member: &mut MemberStatus, answer: &Answer) {
 
 /// Updates the member's quorum state and timestamps. Without a quorum, members that were out stay out, and no
 /// others are marked as out.
-fn standing(view: &View<'_>, member: &mut MemberStatus) {
-    let now = view.seen.now;
+fn update_quorum_state(view: &View<'_>, member: &mut MemberStatus) {
+    let now = view.observation.now;
     member.in_quorum = view.in_quorum.contains(&member.name);
     if member.in_quorum {
         member.in_quorum_since = member.in_quorum_since.or(Some(now));
@@ -101,7 +101,7 @@ fn standing(view: &View<'_>, member: &mut MemberStatus) {
     if !view.is_voter(&member.name) {
         member.out_since = None;
         member.out_cause = None;
-    } else if view.speaker.is_some() || member.out_since.is_some() {
+    } else if view.quorum_source.is_some() || member.out_since.is_some() {
         member.out_since = member.out_since.or(Some(now));
         member.out_cause = Some(cause(view, member));
     }

@@ -8,7 +8,7 @@ use crate::view::View;
 
 /// Returns the reason and message for `Ready=False`, if a change is pending.
 pub(super) fn pending(view: &View<'_>, status: &MonClusterStatus) -> Option<(&'static str, String)> {
-    let (spec, seen) = (view.cluster.spec(), view.seen);
+    let (spec, seen) = (view.cluster.spec(), view.observation);
     if let Some(why) = &status.release.refused {
         return Some(("ReleaseRefused", format!("spec.release is rejected: {why}")));
     }

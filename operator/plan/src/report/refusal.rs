@@ -13,14 +13,14 @@ pub(crate) const CONDITION: &str = "ObjectsApplied";
 
 /// Returns the reason and message for the rejections, or `None` if there are none.
 pub(crate) fn summary(view: &View<'_>) -> Option<(&'static str, String)> {
-    let refusals = &view.seen.refusals;
+    let refusals = &view.observation.refusals;
     let texts: Vec<_> = refusals.iter().map(|refusal| refusal.message.as_str()).collect();
     let reason = if refusals.iter().any(|refusal| refusal.taken) { "NameTaken" } else { "Refused" };
     (!texts.is_empty()).then(|| (reason, texts.join("; ")))
 }
 
 /// Appends the rejections to the operation's message, and publishes an event if they are new.
-pub(crate) fn tell(p: &mut Planner<'_>) {
+pub(crate) fn report_refusals(p: &mut Planner<'_>) {
     let refused = summary(&p.view);
     if let Some(operation) = &mut p.status.operation {
         let waits_for = operation.message.split(REFUSED).next().unwrap_or_default();
@@ -31,7 +31,7 @@ pub(crate) fn tell(p: &mut Planner<'_>) {
         operation.message = message.chars().take(512).collect();
     }
     let Some((_, text)) = refused else { return };
-    if p.view.seen.status.condition(CONDITION).is_none_or(|known| known.message != text) {
-        p.tell(Reason::ObjectRefused, None, text);
+    if p.view.observation.status.condition(CONDITION).is_none_or(|known| known.message != text) {
+        p.emit_event(Reason::ObjectRefused, None, text);
     }
 }

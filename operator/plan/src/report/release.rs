@@ -6,7 +6,7 @@ use crate::decision::{Event, Reason};
 use crate::view::View;
 
 pub(super) fn update(view: &View<'_>, status: &mut MonClusterStatus) {
-    let has_volumes = view.seen.claims.values().any(|claim| claim.retired_until.is_none());
+    let has_volumes = view.observation.claims.values().any(|claim| claim.retired_until.is_none());
     let is_new = !status.bootstrapped && (status.operation.is_some() || !has_volumes);
     let release = &mut status.release;
     release.current = view.map.and_then(|map| map.release).or(release.current);
@@ -41,8 +41,8 @@ fn refusal(view: &View<'_>, current: CephRelease, wanted: CephRelease) -> Option
     if wanted > furthest {
         return Some(format!("the cluster is at {current}: upgrade to {furthest} before {wanted}"));
     }
-    let Some(osds) = &view.seen.ceph.osds else {
-        let why = if view.seen.ceph.no_commands { ": update the monitors' image" } else { "" };
+    let Some(osds) = &view.observation.ceph.osds else {
+        let why = if view.observation.ceph.no_commands { ": update the monitors' image" } else { "" };
         return Some(format!("the OSD map cannot be read to check the upgrade to {wanted}{why}"));
     };
     let fits = osds.count == 0 || osds.required.is_some_and(|required| wanted <= required.furthest_upgrade());

@@ -5,12 +5,12 @@ use std::time::Duration;
 
 use moncluster_api::{MemberName, MemberSpec, MonClusterStatus, OperationKind, QuorumState};
 
-use super::{is_ours, is_updated};
+use super::{is_managed, is_updated};
 use crate::view::View;
 
 pub(super) fn update(view: &View<'_>, status: &mut MonClusterStatus) {
     let generation = view.cluster.generation();
-    if view.seen.status.observed_generation != generation {
+    if view.observation.status.observed_generation != generation {
         // The change may be the correction of what failed.
         status.healing.backoff_until = None;
         status.rollout.failing_since = None;
@@ -35,7 +35,7 @@ pub(super) fn update(view: &View<'_>, status: &mut MonClusterStatus) {
 }
 
 fn members<'v>(view: &'v View<'_>) -> impl Iterator<Item = &'v MemberName> {
-    view.voters.iter().filter(|name| is_ours(view, name))
+    view.voters.iter().filter(|name| is_managed(view, name))
 }
 
 /// Returns whether every member has stayed in quorum with a pod, Service and storage class that match the spec.
@@ -45,7 +45,7 @@ fn is_proven(view: &View<'_>, status: &MonClusterStatus) -> bool {
         status.rollout.last_good.as_ref().map_or(Duration::ZERO, |_| view.cluster.update().min_in_quorum.0);
     let follows_spec = |name: &MemberName| {
         let since = status.member(name).and_then(|member| member.in_quorum_since);
-        since.is_some_and(|since| view.seen.now.since(since) >= steady)
+        since.is_some_and(|since| view.observation.now.since(since) >= steady)
             && is_updated(view, name)
             && view.is_exposed_as_wanted(name)
             && view.store(name).is_some_and(|claim| !(claim.outdated && status.rollout.moving_volumes))

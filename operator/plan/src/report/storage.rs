@@ -39,11 +39,11 @@ pub(crate) fn remark(view: &View<'_>, status: &MonClusterStatus) -> Option<(&'st
 }
 
 /// Publishes an event when a disk is full or a size cannot be applied.
-pub(crate) fn tell(p: &mut Planner<'_>) {
-    let before = p.view.seen.status.condition(CONDITION).map(|condition| &condition.reason);
+pub(crate) fn emit_problem_event(p: &mut Planner<'_>) {
+    let before = p.view.observation.status.condition(CONDITION).map(|condition| &condition.reason);
     let now = p.status.condition(CONDITION).filter(|now| Some(&now.reason) != before);
     if let Some(now) = now.filter(|now| [DISK_FULL, NOT_EXPANDABLE].contains(&now.reason.as_str())) {
-        p.tell(Reason::StorageUnhealthy, None, now.message.clone());
+        p.emit_event(Reason::StorageUnhealthy, None, now.message.clone());
     }
 }
 
@@ -104,7 +104,7 @@ fn claims<'v>(view: &'v View<'_>) -> impl Iterator<Item = (&'v MemberName, &'v C
 }
 
 fn volume(view: &View<'_>, name: &MemberName) -> String {
-    let node = view.seen.pods.get(name).and_then(|pod| pod.node.as_ref());
+    let node = view.observation.pods.get(name).and_then(|pod| pod.node.as_ref());
     let node = node.map_or_else(String::new, |node| format!(" on node {node}"));
     format!("PVC {} of mon.{name}{node}", view.cluster.names().claim(name))
 }

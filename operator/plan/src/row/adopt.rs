@@ -11,7 +11,7 @@ use crate::observation::ClaimFact;
 use crate::planner::{Choice, Planner};
 
 pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
-    let seen = p.view.seen;
+    let seen = p.view.observation;
     if p.status.bootstrapped || p.status.operation.is_some() {
         return None;
     }
@@ -26,11 +26,11 @@ pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
             let text = "there are volumes of more than one cluster, or without an fsid: keep those that belong \
                         together and remove the label moncluster.io/cluster from the others";
             p.block(Reason::HealingSuspended, None, text.into());
-            return Some(p.rest(Row::Adopt));
+            return Some(p.idle(Row::Adopt));
         }
     };
     if !p.can_begin() {
-        return Some(p.rest(Row::Adopt));
+        return Some(p.idle(Row::Adopt));
     }
     let target = (*first).clone();
     let names: Vec<_> = claims.iter().map(|(name, _)| name.to_string()).collect();
@@ -42,7 +42,7 @@ pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
     p.status.fsid = Some(fsid.clone());
     p.status.bootstrapped = true;
     let message = format!("adopted mon.{} of cluster {fsid}", names.join(", mon."));
-    p.tell(Reason::Adopted, None, message.clone());
+    p.emit_event(Reason::Adopted, None, message.clone());
     p.status.history.insert(
         0,
         FinishedOperation {
@@ -64,7 +64,7 @@ pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
 /// All members count as voters until a monitor reports otherwise.
 fn entry(p: &Planner<'_>, name: &MemberName, claim: &ClaimFact) -> MemberStatus {
     let mut member = MemberStatus::new(name.clone());
-    let service = p.view.seen.services.get(name);
+    let service = p.view.observation.services.get(name);
     let ip = service.and_then(|service| service.ip.as_ref());
     let given = ip.map(|ip| crate::view::endpoint(ip, p.view.cluster.network().msgr2_port));
     member.expose = match claim.address {

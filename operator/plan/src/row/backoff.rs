@@ -8,17 +8,17 @@ use crate::operation::is_voluntary;
 use crate::planner::{HOUR, Planner};
 
 /// Returns why no replacement may start now.
-pub(crate) fn why_not(p: &Planner<'_>) -> Option<String> {
-    over_limit(p).or_else(|| waits(p))
+pub(crate) fn replacement_blocker(p: &Planner<'_>) -> Option<String> {
+    over_limit(p).or_else(|| active_backoff(p))
 }
 
 /// Returns why a lost member may not be replaced now. The backoff after a failed spec change does not delay
 /// healing.
-pub(crate) fn why_not_heal(p: &Planner<'_>) -> Option<String> {
+pub(crate) fn healing_blocker(p: &Planner<'_>) -> Option<String> {
     let last =
         p.status.history.iter().find(|it| matches!(it.kind, OperationKind::Add | OperationKind::Replace));
     let was_healing = last.is_none_or(|it| it.kind == OperationKind::Replace && !is_voluntary(&it.reason));
-    over_limit(p).or_else(|| waits(p).filter(|_| was_healing))
+    over_limit(p).or_else(|| active_backoff(p).filter(|_| was_healing))
 }
 
 fn over_limit(p: &Planner<'_>) -> Option<String> {
@@ -31,12 +31,12 @@ fn over_limit(p: &Planner<'_>) -> Option<String> {
 }
 
 /// Returns a message if the backoff forbids creating a member now.
-pub(crate) fn waits(p: &Planner<'_>) -> Option<String> {
+pub(crate) fn active_backoff(p: &Planner<'_>) -> Option<String> {
     let until = p.status.healing.backoff_until.filter(|until| p.now() < *until)?;
     Some(format!("the last attempt failed: the next one is not before {until}"))
 }
 
-pub(crate) fn failed(p: &mut Planner<'_>) {
+pub(crate) fn record_failure(p: &mut Planner<'_>) {
     let now = p.now();
     let healing = &mut p.status.healing;
     healing.failures = healing.failures.saturating_add(1);
@@ -45,7 +45,7 @@ pub(crate) fn failed(p: &mut Planner<'_>) {
     healing.backoff_until = Some(now.after(pause));
 }
 
-pub(crate) fn succeeded(p: &mut Planner<'_>) {
+pub(crate) fn reset(p: &mut Planner<'_>) {
     p.status.healing.failures = 0;
     p.status.healing.backoff_until = None;
 }

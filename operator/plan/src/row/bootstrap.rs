@@ -12,23 +12,23 @@ pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
     if p.status.bootstrapped || p.status.operation.is_some() {
         return None;
     }
-    let fsid = p.view.seen.fresh.fsid.clone();
+    let fsid = p.view.observation.fresh.fsid.clone();
     if fsid.is_empty() || !p.can_begin() {
-        return Some(p.rest(Row::Bootstrap));
+        return Some(p.idle(Row::Bootstrap));
     }
     p.status.fsid.get_or_insert(fsid);
-    let name = p.newcomer();
-    p.tell(Reason::BootstrapStarted, Some(&name), format!("creating mon.{name}, the first monitor"));
+    let name = p.allocate_member();
+    p.emit_event(Reason::BootstrapStarted, Some(&name), format!("creating mon.{name}, the first monitor"));
     let start = Start {
         kind: OperationKind::Bootstrap,
         target: name,
         replacement: None,
         reason: "NewCluster",
-        within: BOOTSTRAP_MAX,
+        timeout: BOOTSTRAP_TIMEOUT,
         pod_uid: None,
     };
     Some(p.begin(Row::Bootstrap, start))
 }
 
 /// After this time the bootstrap is reported as late. It is never aborted.
-const BOOTSTRAP_MAX: Duration = Duration::from_secs(600);
+const BOOTSTRAP_TIMEOUT: Duration = Duration::from_secs(600);

@@ -8,25 +8,25 @@ use crate::observation::SupportState;
 use crate::planner::{Choice, Planner, target};
 
 pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
-    let seen = p.view.seen;
+    let seen = p.view.observation;
     if !seen.cluster.deleting {
         return None;
     }
     if !seen.cluster.finalizer {
-        return Some(p.rest(Row::Deletion));
+        return Some(p.idle(Row::Deletion));
     }
     if !p.view.cluster.deletes_data() {
         return Some(p.act(Row::Deletion, Action::RemoveFinalizer));
     }
-    Some(match next_of_the_data(p) {
+    Some(match next_deletion(p) {
         Some(action) => p.act(Row::Deletion, action),
         None if everything_is_gone(p) => p.act(Row::Deletion, Action::RemoveFinalizer),
-        None => p.rest(Row::Deletion),
+        None => p.idle(Row::Deletion),
     })
 }
 
-fn next_of_the_data(p: &Planner<'_>) -> Option<Action> {
-    let seen = p.view.seen;
+fn next_deletion(p: &Planner<'_>) -> Option<Action> {
+    let seen = p.view.observation;
     if let Some((member, set)) = seen.stateful_sets.iter().find(|(_, set)| !set.deleting) {
         let target = target(&set.uid, &set.resource_version);
         return Some(Action::DeleteStatefulSet { member: member.clone(), target });
@@ -47,6 +47,6 @@ fn next_of_the_data(p: &Planner<'_>) -> Option<Action> {
 }
 
 fn everything_is_gone(p: &Planner<'_>) -> bool {
-    let seen = p.view.seen;
+    let seen = p.view.observation;
     seen.stateful_sets.is_empty() && seen.services.is_empty() && seen.claims.is_empty()
 }

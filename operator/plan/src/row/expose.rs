@@ -4,7 +4,7 @@
 use moncluster_api::{MemberName, OperationKind, QuorumState};
 
 use super::backoff;
-use super::replace::REPLACE_MAX;
+use super::replace::NEW_MEMBER_TIMEOUT;
 use crate::decision::{Reason, Row};
 use crate::operation::EXPOSE;
 use crate::placement;
@@ -17,7 +17,7 @@ pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
     }
     let name = next(p)?;
     // The administrator requested these replacements, so they do not count against the hourly limit.
-    if backoff::waits(p).is_some() || !p.can_begin() {
+    if backoff::active_backoff(p).is_some() || !p.can_begin() {
         return None;
     }
     if !placement::has_spare(&p.view) {
@@ -26,15 +26,15 @@ pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
         p.block(Reason::NoSpareNode, Some(&name), text);
         return None;
     }
-    let newcomer = p.newcomer();
+    let newcomer = p.allocate_member();
     let text = format!("replacing mon.{name} with mon.{newcomer}: network.expose has changed");
-    p.tell(Reason::ReplaceStarted, Some(&name), text);
+    p.emit_event(Reason::ReplaceStarted, Some(&name), text);
     let start = Start {
         kind: OperationKind::Replace,
         target: name,
         replacement: Some(newcomer),
         reason: EXPOSE,
-        within: REPLACE_MAX,
+        timeout: NEW_MEMBER_TIMEOUT,
         pod_uid: None,
     };
     Some(p.begin(Row::Expose, start))

@@ -6,7 +6,7 @@ use moncluster_api::MemberName;
 
 use crate::action::Action;
 use crate::decision::{Reason, Row};
-use crate::operation::recover::gives_up;
+use crate::operation::recover::is_declared_lost;
 use crate::planner::{Choice, Planner};
 use crate::view::ip_of;
 
@@ -15,7 +15,7 @@ pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
     for name in &names {
         let foreign = p.view.answers_foreign(name);
         // Without a response nothing changes, and members declared lost stay fenced.
-        if !foreign && p.view.answer(name).is_none() || gives_up(p.status.operation.as_ref(), name) {
+        if !foreign && p.view.answer(name).is_none() || is_declared_lost(p.status.operation.as_ref(), name) {
             continue;
         }
         let was = p.status.member(name).is_some_and(|member| member.fenced);
@@ -24,12 +24,12 @@ pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
         }
         if foreign && !was {
             let text = format!("mon.{name} reports that it belongs to another cluster: check its volume");
-            p.tell(Reason::StaleMemberFenced, Some(name), text);
+            p.emit_event(Reason::StaleMemberFenced, Some(name), text);
         }
     }
     for name in &names {
         let member = p.status.member(name)?;
-        let service = p.view.seen.services.get(name);
+        let service = p.view.observation.services.get(name);
         if let Some(service) = service.filter(|service| service.fenced != member.fenced && !service.deleting)
         {
             let action = Action::ApplyService {

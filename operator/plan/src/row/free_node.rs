@@ -13,8 +13,8 @@ pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
     if !p.status.bootstrapped || !p.view.cluster.spread_required() {
         return None;
     }
-    let (member, newcomer) = p.view.voters.iter().find_map(|name| Some((name.clone(), blocks(p, name)?)))?;
-    let set = p.view.seen.stateful_sets.get(&newcomer).filter(|set| !set.deleting)?;
+    let (member, newcomer) = p.view.voters.iter().find_map(|name| Some((name.clone(), blocking_member(p, name)?)))?;
+    let set = p.view.observation.stateful_sets.get(&newcomer).filter(|set| !set.deleting)?;
     let action = Action::DeleteStatefulSet {
         member: newcomer.clone(),
         target: target(&set.uid, &set.resource_version),
@@ -28,8 +28,8 @@ pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
 }
 
 /// Returns the new member whose pod is in the failure domain that this member's volume is bound to.
-fn blocks(p: &Planner<'_>, name: &MemberName) -> Option<MemberName> {
-    let seen = p.view.seen;
+fn blocking_member(p: &Planner<'_>, name: &MemberName) -> Option<MemberName> {
+    let seen = p.view.observation;
     seen.pods.get(name).filter(|pod| pod.unschedulable)?;
     let tied = p.view.store(name)?.nodes.as_ref()?;
     let homes: Vec<_> = tied.iter().filter_map(|node| placement::domain_of_node(&p.view, node)).collect();

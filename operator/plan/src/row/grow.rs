@@ -3,7 +3,7 @@
 use moncluster_api::{OperationKind, QuorumState};
 
 use super::backoff;
-use super::replace::REPLACE_MAX;
+use super::replace::NEW_MEMBER_TIMEOUT;
 use crate::decision::{Reason, Row};
 use crate::placement;
 use crate::planner::{Choice, Planner, Start};
@@ -14,7 +14,7 @@ pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
     if p.view.state != QuorumState::Full || p.view.replicas() >= wanted {
         return None;
     }
-    if let Some(why) = backoff::waits(p) {
+    if let Some(why) = backoff::active_backoff(p) {
         p.block(Reason::HealingSuspended, None, format!("one more monitor is wanted, and {why}"));
         return None;
     }
@@ -24,17 +24,17 @@ pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
         return None;
     }
     if !p.can_begin() {
-        return Some(p.rest(Row::Grow));
+        return Some(p.idle(Row::Grow));
     }
-    let name = p.newcomer();
+    let name = p.allocate_member();
     let text = format!("adding mon.{name}: {} members, {wanted} wanted", p.view.replicas());
-    p.tell(Reason::ScaleStarted, Some(&name), text);
+    p.emit_event(Reason::ScaleStarted, Some(&name), text);
     let start = Start {
         kind: OperationKind::Add,
         target: name,
         replacement: None,
         reason: "Scale",
-        within: REPLACE_MAX,
+        timeout: NEW_MEMBER_TIMEOUT,
         pod_uid: None,
     };
     Some(p.begin(Row::Grow, start))

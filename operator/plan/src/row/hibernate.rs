@@ -8,7 +8,7 @@ use crate::action::Action;
 use crate::decision::{Reason, Requeue, Row};
 use crate::planner::{Choice, Planner, target};
 
-const AGAIN: Choice = Choice { row: Row::Hibernate, action: None, requeue: Requeue::Now };
+const REQUEUE_NOW: Choice = Choice { row: Row::Hibernate, action: None, requeue: Requeue::Now };
 
 pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
     match (p.view.cluster.spec().hibernate, p.status.hibernated_since) {
@@ -27,19 +27,19 @@ fn begin(p: &mut Planner<'_>) -> Option<Choice> {
         return None;
     }
     p.status.hibernated_since = Some(p.now());
-    p.tell(Reason::HibernationStarted, None, "stopping all monitors: spec.hibernate is set".into());
-    Some(AGAIN)
+    p.emit_event(Reason::HibernationStarted, None, "stopping all monitors: spec.hibernate is set".into());
+    Some(REQUEUE_NOW)
 }
 
 fn stop(p: &mut Planner<'_>) -> Choice {
     recover::hold(p, "nothing is done while spec.hibernate is set");
-    let sets = p.view.seen.stateful_sets.iter().filter(|(_, set)| !set.deleting);
+    let sets = p.view.observation.stateful_sets.iter().filter(|(_, set)| !set.deleting);
     match sets.min_by_key(|(name, _)| p.view.leader() == Some(*name)) {
         Some((member, set)) => {
             let target = target(&set.uid, &set.resource_version);
             p.act(Row::Hibernate, Action::DeleteStatefulSet { member: member.clone(), target })
         }
-        None => p.rest(Row::Hibernate),
+        None => p.idle(Row::Hibernate),
     }
 }
 
@@ -47,10 +47,10 @@ fn stop(p: &mut Planner<'_>) -> Choice {
 /// meanwhile.
 fn wake(p: &mut Planner<'_>) -> Choice {
     p.status.hibernated_since = None;
-    p.tell(Reason::HibernationEnded, None, "starting the monitors: spec.hibernate is no longer set".into());
+    p.emit_event(Reason::HibernationEnded, None, "starting the monitors: spec.hibernate is no longer set".into());
     if p.view.cluster.alternative().is_some() {
         let message = "members start with the last good settings, and the spec is rolled out afterwards";
         rollback::write_hold(p, HoldReason::HealingWithLastGood, message.into());
     }
-    AGAIN
+    REQUEUE_NOW
 }

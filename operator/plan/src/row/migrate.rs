@@ -4,7 +4,7 @@
 use moncluster_api::{MemberName, OperationKind, QuorumState, UpdateStrategy};
 
 use super::backoff;
-use super::replace::REPLACE_MAX;
+use super::replace::NEW_MEMBER_TIMEOUT;
 use crate::decision::{Reason, Row};
 use crate::operation::MIGRATE;
 use crate::placement;
@@ -19,7 +19,7 @@ pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
     let due = p.view.voters.iter().filter_map(|name| Some((name.clone(), reason(p, name)?)));
     let (name, why) = due.min_by_key(|(name, _)| p.view.leader() == Some(name))?;
     // The administrator asked for these replacements, so they do not count against the hourly limit.
-    if backoff::waits(p).is_some() || !p.can_begin() {
+    if backoff::active_backoff(p).is_some() || !p.can_begin() {
         return None;
     }
     if !placement::has_spare(&p.view) {
@@ -28,14 +28,14 @@ pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
         p.block(Reason::NoSpareNode, Some(&name), text);
         return None;
     }
-    let newcomer = p.newcomer();
-    p.tell(Reason::ReplaceStarted, Some(&name), format!("replacing mon.{name} with mon.{newcomer}: {why}"));
+    let newcomer = p.allocate_member();
+    p.emit_event(Reason::ReplaceStarted, Some(&name), format!("replacing mon.{name} with mon.{newcomer}: {why}"));
     let start = Start {
         kind: OperationKind::Replace,
         target: name,
         replacement: Some(newcomer),
         reason: MIGRATE,
-        within: REPLACE_MAX,
+        timeout: NEW_MEMBER_TIMEOUT,
         pod_uid: None,
     };
     Some(p.begin(Row::Migrate, start))
@@ -51,7 +51,7 @@ pub(crate) fn reason(p: &Planner<'_>, name: &MemberName) -> Option<&'static str>
     if view.store(name)?.outdated && p.status.rollout.moving_volumes {
         return Some("its PVC has another storage class or access mode than the spec says");
     }
-    let is_outdated = view.seen.stateful_sets.contains_key(name) && !is_updated(view, name);
+    let is_outdated = view.observation.stateful_sets.contains_key(name) && !is_updated(view, name);
     (is_outdated && placement::must_move(view, name))
         .then_some("spec.placement excludes the node of its volume")
 }

@@ -14,8 +14,8 @@ use crate::report::is_updated;
 
 pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
     let view = &p.view;
-    let (seen, map) = (view.seen, view.map?);
-    let (via, _) = view.speaker?;
+    let (seen, map) = (view.observation, view.map?);
+    let (via, _) = view.quorum_source?;
     if view.state != QuorumState::Full || view.cluster.is_fallback() || seen.ceph.no_commands {
         return None;
     }

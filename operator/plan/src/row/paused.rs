@@ -7,7 +7,7 @@ use crate::decision::{Reason, Row};
 use crate::planner::{Blocked, Choice, Planner};
 
 /// Turns a decision into a report of it. The status keeps the observations, and no operation is recorded.
-pub(crate) fn hands_off<'a>(p: Planner<'a>, would: &Planner<'a>, choice: &Choice) -> (Planner<'a>, Choice) {
+pub(crate) fn report_only<'a>(p: Planner<'a>, would: &Planner<'a>, choice: &Choice) -> (Planner<'a>, Choice) {
     let mut p = p;
     let cluster = p.view.cluster;
     let silent = !cluster.spec().paused && cluster.healing().mode == HealingMode::Disabled;
@@ -20,9 +20,9 @@ pub(crate) fn hands_off<'a>(p: Planner<'a>, would: &Planner<'a>, choice: &Choice
         (None, _) => would.blocked.as_ref().map(|blocked| blocked.message.clone()),
     };
     if let Some(message) = message {
-        let known = p.view.seen.status.condition("Healing");
+        let known = p.view.observation.status.condition("Healing");
         if known.is_none_or(|known| known.message != message) {
-            p.tell(Reason::PlannedAction, None, message.clone());
+            p.emit_event(Reason::PlannedAction, None, message.clone());
         }
         p.blocked = Some(Blocked { reason: Reason::PlannedAction, message });
     }
@@ -32,6 +32,6 @@ pub(crate) fn hands_off<'a>(p: Planner<'a>, would: &Planner<'a>, choice: &Choice
             "nothing is done while the MonCluster is paused or its healing.mode is not Automatic",
         );
     }
-    let rest = p.rest(Row::Paused);
+    let rest = p.idle(Row::Paused);
     (p, rest)
 }

@@ -11,7 +11,7 @@ use crate::planner::{Choice, Planner, target};
 use crate::view::ip_of;
 
 pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
-    if !p.view.seen.cluster.finalizer {
+    if !p.view.observation.cluster.finalizer {
         return Some(p.act(Row::Prepare, Action::AddFinalizer));
     }
     if p.status.bootstrapped {
@@ -30,9 +30,9 @@ pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
         return Some(p.act(Row::Prepare, action));
     }
     if due(p).next().is_some() {
-        return Some(p.rest(Row::Prepare));
+        return Some(p.idle(Row::Prepare));
     }
-    let unusable = p.view.seen.support.iter().find_map(|fact| match &fact.state {
+    let unusable = p.view.observation.support.iter().find_map(|fact| match &fact.state {
         SupportState::Unusable(text) => Some(text.clone()),
         SupportState::Missing if fact.kind.is_identity() => Some(KEY_LOST.into()),
         SupportState::Current
@@ -44,13 +44,13 @@ pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
     });
     unusable.map(|text| {
         p.block(Reason::HealingSuspended, None, text);
-        p.rest(Row::Prepare)
+        p.idle(Row::Prepare)
     })
 }
 
 /// Returns the next correction of a PVC, Service or support object, for when the planner is idle. PVCs go first.
-pub(crate) fn around(p: &Planner<'_>) -> Option<Action> {
-    let seen = p.view.seen;
+pub(crate) fn next_correction(p: &Planner<'_>) -> Option<Action> {
+    let seen = p.view.observation;
     let prunable = seen.claims.iter().find(|(_, claim)| claim.prunable && !claim.deleting);
     if let Some((member, claim)) = prunable {
         let target = target(&claim.uid, &claim.resource_version);
@@ -94,8 +94,8 @@ fn support(p: &Planner<'_>) -> Option<Action> {
 fn due<'a>(p: &Planner<'a>) -> impl Iterator<Item = &'a SupportFact> + use<'a> {
     // Once there is data, a new key would lock all clients out of it.
     let has_data =
-        p.status.fsid.is_some() || p.view.seen.claims.values().any(|claim| claim.retired_until.is_none());
-    p.view.seen.support.iter().filter(move |fact| match &fact.state {
+        p.status.fsid.is_some() || p.view.observation.claims.values().any(|claim| claim.retired_until.is_none());
+    p.view.observation.support.iter().filter(move |fact| match &fact.state {
         SupportState::Missing => !(fact.kind.is_identity() && has_data),
         SupportState::Differs | SupportState::Unwanted => !fact.kind.is_identity(),
         SupportState::Prunable => true,

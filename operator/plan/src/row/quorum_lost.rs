@@ -17,17 +17,17 @@ pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
         QuorumState::Unknown => Row::QuorumUnknown,
         QuorumState::Lost => Row::QuorumLost,
     };
-    let action = recreate::misplaced(p)
+    let action = recreate::delete_misaddressed_service(p)
         .or_else(|| recreate::missing(p))
-        .or_else(|| (row == Row::QuorumLost).then(|| mend(p)).flatten());
+        .or_else(|| (row == Row::QuorumLost).then(|| recreate_outdated_pod(p)).flatten());
     Some(match action {
         Some(action) => p.act(row, action),
-        None => p.rest(row),
+        None => p.idle(row),
     })
 }
 
-fn mend(p: &Planner<'_>) -> Option<Action> {
+fn recreate_outdated_pod(p: &Planner<'_>) -> Option<Action> {
     let members = p.status.members.iter().map(|member| &member.name);
-    let mut mine = members.filter(|name| recreate::stays(p, name) && p.view.store(name).is_some());
-    mine.find_map(|name| template::renew(p, name))
+    let mut mine = members.filter(|name| recreate::is_remaining_voter(p, name) && p.view.store(name).is_some());
+    mine.find_map(|name| template::update_if_not_running(p, name))
 }

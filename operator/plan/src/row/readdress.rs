@@ -13,23 +13,23 @@ pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
     p.view.map?;
     // Such a member stays in quorum through its outgoing connections, but no client reaches it.
     let is_lost =
-        |name: &&MemberName| p.view.seen.addresses_refused.contains(name) && !p.has_its_address(name);
+        |name: &&MemberName| p.view.observation.addresses_refused.contains(name) && !p.has_its_address(name);
     if p.view.state == QuorumState::Full
         && let Some(name) = p.view.voters.iter().find(is_lost).cloned()
     {
         return super::replace::begin(p, name, OutageCause::AddressLost);
     }
     let name = drifted(p)?;
-    if !p.view.others_in_quorum(&name) || p.view.seen.addresses_refused.contains(&name) || !p.can_begin() {
+    if !p.view.others_in_quorum(&name) || p.view.observation.addresses_refused.contains(&name) || !p.can_begin() {
         return None;
     }
-    p.tell(Reason::AddressChanged, Some(&name), format!("the Service of mon.{name} has another address"));
+    p.emit_event(Reason::AddressChanged, Some(&name), format!("the Service of mon.{name} has another address"));
     let start = Start {
         kind: OperationKind::Readdress,
         target: name,
         replacement: None,
         reason: "AddressDrift",
-        within: READDRESS_MAX,
+        timeout: READDRESS_TIMEOUT,
         pod_uid: None,
     };
     Some(p.begin(Row::Readdress, start))
@@ -40,7 +40,7 @@ impl Planner<'_> {
     pub(crate) fn has_its_address(&self, name: &MemberName) -> bool {
         let recorded = self.address(name).as_deref().and_then(ip_of);
         self.view
-            .seen
+            .observation
             .services
             .get(name)
             .is_some_and(|service| service.ip.is_some() && service.ip == recorded)
@@ -49,7 +49,7 @@ impl Planner<'_> {
 
 fn drifted(p: &Planner<'_>) -> Option<MemberName> {
     let differs = |name: &&MemberName| {
-        let has = p.view.seen.services.get(*name).filter(|service| !service.deleting);
+        let has = p.view.observation.services.get(*name).filter(|service| !service.deleting);
         let has = has.and_then(|service| service.ip.clone());
         let recorded = p.address(name).as_deref().and_then(ip_of);
         has.is_some() && recorded.is_some() && has != recorded
@@ -57,4 +57,4 @@ fn drifted(p: &Planner<'_>) -> Option<MemberName> {
     p.view.voters.iter().find(differs).cloned()
 }
 
-const READDRESS_MAX: Duration = Duration::from_secs(120);
+const READDRESS_TIMEOUT: Duration = Duration::from_secs(120);

@@ -14,7 +14,7 @@ use crate::observation::RecoveryFact;
 use crate::operation::recover;
 use crate::planner::{Choice, Planner, Start};
 use crate::report::candidates;
-use crate::view::LEADERLESS_MAX;
+use crate::view::LEADERLESS_TIMEOUT;
 
 pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
     let request = newest(p).cloned();
@@ -29,7 +29,7 @@ pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
                 OperationResult::Aborted => RecoveryPhase::Failed,
             };
             let message = ended.message.clone();
-            say(p, request, phase, message);
+            set_recovery_status(p, request, phase, message);
         } else {
             match survivors(p, request) {
                 Ok(_) if operation.is_some() => {
@@ -37,17 +37,17 @@ pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
                     return Some(p.finish(OperationResult::Aborted, Reason::RecoveryStarted, text));
                 }
                 Ok(survivors) => return Some(begin(p, request, survivors)),
-                Err(Not::Yet(why)) => say(p, request, RecoveryPhase::Waiting, why),
-                Err(Not::Ever(why)) => {
-                    p.tell(Reason::RecoveryAborted, None, format!("MonRecovery {}: {why}", request.name));
-                    say(p, request, RecoveryPhase::Failed, why);
+                Err(CannotStart::Waiting(why)) => set_recovery_status(p, request, RecoveryPhase::Waiting, why),
+                Err(CannotStart::Failed(why)) => {
+                    p.emit_event(Reason::RecoveryAborted, None, format!("MonRecovery {}: {why}", request.name));
+                    set_recovery_status(p, request, RecoveryPhase::Failed, why);
                 }
             }
         }
     }
     let operation = under_way?;
     let choice = recover::next(p, operation);
-    if let Some(own) = p.view.seen.recoveries.iter().find(|it| it.uid == operation.id) {
+    if let Some(own) = p.view.observation.recoveries.iter().find(|it| it.uid == operation.id) {
         let ended = p.status.history.first().filter(|ended| ended.id == operation.id);
         let (phase, message) = match (&p.status.operation, ended) {
             (Some(now), _) => (RecoveryPhase::Running, now.message.clone()),
@@ -59,7 +59,7 @@ pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
             }
         };
         if p.recovery.is_none() {
-            say(p, own, phase, message);
+            set_recovery_status(p, own, phase, message);
         }
     }
     choice
@@ -67,17 +67,17 @@ pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
 
 /// Returns the newest unfinished MonRecovery. A later one names members that were found to be lost meanwhile.
 fn newest<'a>(p: &Planner<'a>) -> Option<&'a RecoveryFact> {
-    p.view.seen.recoveries.iter().rev().find(|it| !it.status.phase.is_final())
+    p.view.observation.recoveries.iter().rev().find(|it| !it.status.phase.is_final())
 }
 
 /// Sets the newest MonRecovery to Waiting, with this reason.
 pub(super) fn hold(p: &mut Planner<'_>, why: &str) {
     if let Some(request) = newest(p) {
-        say(p, request, RecoveryPhase::Waiting, why.to_owned());
+        set_recovery_status(p, request, RecoveryPhase::Waiting, why.to_owned());
     }
 }
 
-fn say(p: &mut Planner<'_>, about: &RecoveryFact, phase: RecoveryPhase, message: String) {
+fn set_recovery_status(p: &mut Planner<'_>, about: &RecoveryFact, phase: RecoveryPhase, message: String) {
     let message = message.chars().take(512).collect();
     let mut survivors = about.status.survivors.clone();
     if survivors.is_empty()
@@ -92,42 +92,42 @@ fn say(p: &mut Planner<'_>, about: &RecoveryFact, phase: RecoveryPhase, message:
 }
 
 /// The reason why a recovery does not start.
-enum Not {
+enum CannotStart {
     /// The recovery may start later.
-    Yet(String),
-    Ever(String),
+    Waiting(String),
+    Failed(String),
 }
 
 /// Validates a MonRecovery and returns the surviving members.
-fn survivors(p: &Planner<'_>, request: &RecoveryFact) -> Result<Vec<MemberName>, Not> {
+fn survivors(p: &Planner<'_>, request: &RecoveryFact) -> Result<Vec<MemberName>, CannotStart> {
     let view = &p.view;
     let list =
         |names: &[MemberName]| names.iter().map(|name| format!("mon.{name}")).collect::<Vec<_>>().join(", ");
     if !p.status.bootstrapped {
-        return Err(Not::Ever("the cluster has never had a quorum: nothing can be lost".into()));
+        return Err(CannotStart::Failed("the cluster has never had a quorum: nothing can be lost".into()));
     }
-    if view.speaker.is_some() {
-        return Err(Not::Ever("there is a quorum: the operator replaces lost members automatically".into()));
+    if view.quorum_source.is_some() {
+        return Err(CannotStart::Failed("there is a quorum: the operator replaces lost members automatically".into()));
     }
     if !request.new_addresses && !request.lost.iter().any(|name| view.is_voter(name)) {
         let text = format!("none of {} is a member: members are {}", list(&request.lost), list(&view.voters));
-        return Err(Not::Ever(text));
+        return Err(CannotStart::Failed(text));
     }
     let (lost, left): (Vec<_>, Vec<_>) =
         view.voters.iter().cloned().partition(|name| request.lost.contains(name));
     if left.is_empty() {
-        return Err(Not::Ever(
+        return Err(CannotStart::Failed(
             "no member would be left: a cluster without any store cannot be recovered".into(),
         ));
     }
     if request.new_addresses {
-        let refused = &view.seen.addresses_refused;
+        let refused = &view.observation.addresses_refused;
         let has_its_own = |name: &MemberName| p.has_its_address(name);
         if left.iter().all(has_its_own) {
-            return Err(Not::Ever("all members have their addresses: none needs a new one".into()));
+            return Err(CannotStart::Failed("all members have their addresses: none needs a new one".into()));
         }
         if !left.iter().any(|name| refused.contains(name)) {
-            return Err(Not::Yet(
+            return Err(CannotStart::Waiting(
                 "waiting to see whether Kubernetes restores the members' addresses".into(),
             ));
         }
@@ -136,29 +136,29 @@ fn survivors(p: &Planner<'_>, request: &RecoveryFact) -> Result<Vec<MemberName>,
             "{} are enough for a quorum: bring them back, or name the lost ones, too, in another MonRecovery",
             list(&left)
         );
-        return Err(Not::Ever(text));
+        return Err(CannotStart::Failed(text));
     }
     if let Some(name) = lost.iter().find(|name| view.answer(name).is_some()) {
-        return Err(Not::Yet(format!(
+        return Err(CannotStart::Waiting(format!(
             "mon.{name} answers, so it is not lost: stop it permanently, or leave it out"
         )));
     }
     for name in &left {
-        if let Some(why) = unfit(p, name) {
-            return Err(Not::Yet(format!(
+        if let Some(why) = cannot_survive_reason(p, name) {
+            return Err(CannotStart::Waiting(format!(
                 "mon.{name} cannot continue, as {why}: fix that, or name it as lost, too, in another MonRecovery"
             )));
         }
     }
     let since = p.status.quorum.leaderless_since.unwrap_or_else(|| p.now());
-    match p.now().since(since) < LEADERLESS_MAX {
-        true => Err(Not::Yet("waiting until it is certain that there is no quorum".into())),
+    match p.now().since(since) < LEADERLESS_TIMEOUT {
+        true => Err(CannotStart::Waiting("waiting until it is certain that there is no quorum".into())),
         false => Ok(ranked(p, &left).into_iter().map(|candidate| candidate.name).collect()),
     }
 }
 
 /// Returns why a member cannot be a survivor.
-fn unfit(p: &Planner<'_>, name: &MemberName) -> Option<&'static str> {
+fn cannot_survive_reason(p: &Planner<'_>, name: &MemberName) -> Option<&'static str> {
     if p.view.is_external(name) {
         return Some("it is external and the operator cannot change its store");
     }
@@ -185,7 +185,7 @@ fn ranked(p: &Planner<'_>, names: &[MemberName]) -> Vec<Candidate> {
 
 fn begin(p: &mut Planner<'_>, request: &RecoveryFact, survivors: Vec<MemberName>) -> Choice {
     // Ranking omits no suitable member, so there is at least one.
-    let Some(best) = survivors.first().cloned() else { return p.rest(Row::Recover) };
+    let Some(best) = survivors.first().cloned() else { return p.idle(Row::Recover) };
     let names: Vec<_> = survivors.iter().map(|name| format!("mon.{name}")).collect();
     let has = p.status.member(&best).and_then(|member| member.paxos).map_or(0, |paxos| paxos.last_committed);
     let lacks = match p.status.quorum.last_committed.saturating_sub(has) {
@@ -194,7 +194,7 @@ fn begin(p: &mut Planner<'_>, request: &RecoveryFact, survivors: Vec<MemberName>
     };
     let how = if request.new_addresses { "at new addresses" } else { "alone" };
     let text = format!("{} continue {how}, by MonRecovery {}{lacks}", names.join(", "), request.name);
-    p.tell(Reason::RecoveryStarted, Some(&best), text);
+    p.emit_event(Reason::RecoveryStarted, Some(&best), text);
     for member in p.status.members.iter_mut().filter(|member| !survivors.contains(&member.name)) {
         member.fenced = true;
     }
@@ -203,7 +203,7 @@ fn begin(p: &mut Planner<'_>, request: &RecoveryFact, survivors: Vec<MemberName>
         target: best,
         replacement: None,
         reason: if request.new_addresses { recover::ADDRESSES_LOST } else { "MajorityLost" },
-        within: RECOVER_MAX,
+        timeout: RECOVER_TIMEOUT,
         pod_uid: None,
     };
     let choice = p.begin(Row::Recover, start);
@@ -212,9 +212,9 @@ fn begin(p: &mut Planner<'_>, request: &RecoveryFact, survivors: Vec<MemberName>
         operation.id.clone_from(&request.uid);
         operation.survivors = survivors;
     }
-    say(p, request, RecoveryPhase::Running, "planned".into());
+    set_recovery_status(p, request, RecoveryPhase::Running, "planned".into());
     choice
 }
 
 /// After this time the recovery is reported as late. It is never aborted for being late.
-const RECOVER_MAX: Duration = Duration::from_secs(600);
+const RECOVER_TIMEOUT: Duration = Duration::from_secs(600);

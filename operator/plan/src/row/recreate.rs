@@ -6,7 +6,7 @@ use moncluster_api::MemberName;
 
 use crate::action::{Action, Role};
 use crate::decision::Row;
-use crate::operation::recover::gives_up;
+use crate::operation::recover::is_declared_lost;
 use crate::planner::{Choice, Planner, target};
 use crate::view::ip_of;
 
@@ -17,9 +17,9 @@ pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
 /// Deletes a voter's Service that has the wrong address, when there is no quorum for a Readdress operation.
 /// Restoring a backup creates Services with new addresses. All are deleted before any is created, because one may
 /// hold another's address.
-pub(super) fn misplaced(p: &Planner<'_>) -> Option<Action> {
-    let seen = p.view.seen;
-    let mut voters = p.status.members.iter().filter(|member| stays(p, &member.name));
+pub(super) fn delete_misaddressed_service(p: &Planner<'_>) -> Option<Action> {
+    let seen = p.view.observation;
+    let mut voters = p.status.members.iter().filter(|member| is_remaining_voter(p, &member.name));
     voters.find_map(|member| {
         let name = &member.name;
         let recorded = member.address.as_deref().and_then(ip_of)?;
@@ -34,16 +34,16 @@ pub(super) fn misplaced(p: &Planner<'_>) -> Option<Action> {
 /// Returns the action that recreates a voter's next missing object.
 pub(super) fn missing(p: &Planner<'_>) -> Option<Action> {
     let members = p.status.members.iter().map(|member| &member.name);
-    members.filter(|name| stays(p, name)).find_map(|name| of_member(p, name))
+    members.filter(|name| is_remaining_voter(p, name)).find_map(|name| missing_object_of(p, name))
 }
 
 /// Returns whether a member votes and no recovery has declared it lost.
-pub(super) fn stays(p: &Planner<'_>, name: &MemberName) -> bool {
-    p.view.is_voter(name) && !gives_up(p.status.operation.as_ref(), name)
+pub(super) fn is_remaining_voter(p: &Planner<'_>, name: &MemberName) -> bool {
+    p.view.is_voter(name) && !is_declared_lost(p.status.operation.as_ref(), name)
 }
 
-fn of_member(p: &Planner<'_>, name: &MemberName) -> Option<Action> {
-    let seen = p.view.seen;
+fn missing_object_of(p: &Planner<'_>, name: &MemberName) -> Option<Action> {
+    let seen = p.view.observation;
     let member = p.status.member(name)?;
     // Without its store the member would start with an empty one, under an identity that has voted.
     p.view.store(name)?;
@@ -55,7 +55,7 @@ fn of_member(p: &Planner<'_>, name: &MemberName) -> Option<Action> {
     match seen.stateful_sets.get(name) {
         None => p.stateful_set(name, Role::Voter),
         // The StatefulSet still has a new member's role although the member votes, or its next pod would not start.
-        Some(set) if (set.role != Role::Voter || !set.is_whole()) && !set.deleting => {
+        Some(set) if (set.role != Role::Voter || !set.is_intact()) && !set.deleting => {
             p.stateful_set(name, Role::Voter)
         }
         Some(_) => None,

@@ -6,7 +6,7 @@ use moncluster_api::{OutageCause, OperationKind};
 use crate::decision::Row;
 use crate::placement;
 use crate::planner::{Choice, Planner};
-use crate::template::{renew, scheduling_failure, start_failure};
+use crate::template::{update_if_not_running, scheduling_failure, start_failure};
 
 pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
     if p.status.operation.as_ref().is_some_and(|operation| operation.kind == OperationKind::Recover) {
@@ -21,6 +21,6 @@ pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
         .map(|member| &member.name)
         .filter(|name| start_failure(view, name).is_some() || scheduling_failure(view, name).is_some())
         .filter(|name| !placement::must_move(view, name))
-        .find_map(|name| renew(p, name))?;
+        .find_map(|name| update_if_not_running(p, name))?;
     Some(p.act(Row::Repair, action))
 }

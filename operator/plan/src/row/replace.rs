@@ -6,7 +6,7 @@ use std::time::Duration;
 use moncluster_api::{OutageCause, MemberName, OperationKind};
 
 use super::backoff;
-use crate::cause::{is_local, patience};
+use crate::cause::{is_volume_failure, replace_timeout};
 use crate::decision::{Reason, Row};
 use crate::placement;
 use crate::planner::{Choice, Planner, Start};
@@ -14,13 +14,13 @@ use crate::view::View;
 
 pub(crate) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
     p.view.map?;
-    let (name, cause) = most_dead(p)?;
+    let (name, cause) = next_to_replace(p)?;
     begin(p, name, cause)
 }
 
 /// Starts a replacement, or reports what blocks it.
 pub(super) fn begin(p: &mut Planner<'_>, name: MemberName, cause: OutageCause) -> Option<Choice> {
-    if let Some(why) = backoff::why_not_heal(p) {
+    if let Some(why) = backoff::healing_blocker(p) {
         let text = format!("mon.{name} is due for replacement ({cause}), and {why}");
         p.block(Reason::CircuitOpen, Some(&name), text);
         return None;
@@ -32,22 +32,22 @@ pub(super) fn begin(p: &mut Planner<'_>, name: MemberName, cause: OutageCause) -
         // A monitor that runs and does not join may only need the corrected spec.
         let runs = matches!(cause, OutageCause::Partitioned | OutageCause::Electing);
         let restart = runs.then(|| super::restart::decide(p)).flatten();
-        return restart.or_else(|| Some(p.rest(Row::NoSpareNode)));
+        return restart.or_else(|| Some(p.idle(Row::NoSpareNode)));
     }
     if !p.can_begin() {
-        return Some(p.rest(Row::Replace));
+        return Some(p.idle(Row::Replace));
     }
     let reason = cause.to_string();
     p.count_replacement(&name, &reason);
-    let newcomer = p.newcomer();
+    let newcomer = p.allocate_member();
     let text = format!("replacing mon.{name} with mon.{newcomer}: {cause}");
-    p.tell(Reason::ReplaceStarted, Some(&name), text);
+    p.emit_event(Reason::ReplaceStarted, Some(&name), text);
     let start = Start {
         kind: OperationKind::Replace,
         target: name,
         replacement: Some(newcomer),
         reason: &reason,
-        within: REPLACE_MAX,
+        timeout: NEW_MEMBER_TIMEOUT,
         pod_uid: None,
     };
     Some(p.begin(Row::Replace, start))
@@ -55,18 +55,18 @@ pub(super) fn begin(p: &mut Planner<'_>, name: MemberName, cause: OutageCause) -
 
 /// Returns whether a node could host the replacement: a spare one, or the member's own if only its volume is lost.
 pub(super) fn has_place(view: &View<'_>, name: &MemberName, cause: OutageCause) -> bool {
-    placement::has_spare(view) || is_local(cause) && placement::home_is_usable(view, name)
+    placement::has_spare(view) || is_volume_failure(cause) && placement::own_node_is_usable(view, name)
 }
 
 /// Returns the member whose timeout has expired. Among several: the most certain failure, then the longest outage.
-pub(crate) fn most_dead(p: &Planner<'_>) -> Option<(MemberName, OutageCause)> {
+pub(crate) fn next_to_replace(p: &Planner<'_>) -> Option<(MemberName, OutageCause)> {
     let due = p.status.members.iter().filter_map(|member| {
         let (since, cause) = (member.out_since?, member.out_cause?);
-        let timeout = patience(&p.view, &member.name, cause)?;
+        let timeout = replace_timeout(&p.view, &member.name, cause)?;
         (p.now().since(since) >= timeout).then_some((cause, since, member.name.clone()))
     });
     due.min().map(|(cause, _, name)| (name, cause))
 }
 
 /// Timeout for a new member to catch up. It is extended while the store sync makes progress.
-pub(super) const REPLACE_MAX: Duration = Duration::from_secs(900);
+pub(super) const NEW_MEMBER_TIMEOUT: Duration = Duration::from_secs(900);

@@ -10,10 +10,10 @@ use crate::decision::{Reason, Requeue, Row};
 use crate::placement;
 use crate::planner::{Choice, Planner, REQUESTED, Start};
 use crate::row::backoff;
-use crate::row::replace::REPLACE_MAX;
+use crate::row::replace::NEW_MEMBER_TIMEOUT;
 
 pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
-    let text: String = p.view.seen.cluster.request.as_ref()?.chars().take(128).collect();
+    let text: String = p.view.observation.cluster.request.as_ref()?.chars().take(128).collect();
     let last = p.status.request.as_ref();
     if last.is_some_and(|last| last.request == text) {
         return None;
@@ -23,12 +23,12 @@ pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
         Ok(request) => request,
         Err(error) => {
             let asked = last.map_or_else(|| p.now(), |last| last.asked);
-            return Some(refuse(p, asked, text, error.to_string()));
+            return Some(reject(p, asked, text, error.to_string()));
         }
     };
     let asked = request.requested_at;
     if p.now().since(asked) > Request::AGE_MAX || asked.since(p.now()) > Request::AGE_MAX {
-        return Some(refuse(p, asked, text, "its timestamp is too old or in the future: send it again".into()));
+        return Some(reject(p, asked, text, "its timestamp is too old or in the future: send it again".into()));
     }
     let start = match &request.verb {
         Verb::Replace(name) => replace(p, name),
@@ -36,9 +36,9 @@ pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
         Verb::Retry => return Some(retry(p, asked, text)),
     };
     Some(match start {
-        Err(Refusal::NotKnown(_)) if p.now().since(asked) < NOT_KNOWN_MAX => return None,
-        Err(Refusal::NotKnown(why)) => refuse(p, asked, text, why.into()),
-        Err(Refusal::NotPossible(why)) => refuse(p, asked, text, why),
+        Err(Refusal::NotKnown(_)) if p.now().since(asked) < MISSING_FACTS_TIMEOUT => return None,
+        Err(Refusal::NotKnown(why)) => reject(p, asked, text, why.into()),
+        Err(Refusal::NotPossible(why)) => reject(p, asked, text, why),
         Ok(start) => {
             p.status.request = Some(RequestStatus {
                 asked,
@@ -80,8 +80,8 @@ fn replace(p: &mut Planner<'_>, name: &MemberName) -> Result<Start<'static>, Ref
         return Err(format!("there is no spare node for a new member: {}", placement::advice(view)).into());
     }
     p.count_replacement(name, REQUESTED);
-    let newcomer = p.newcomer();
-    p.tell(
+    let newcomer = p.allocate_member();
+    p.emit_event(
         Reason::ReplaceStarted,
         Some(name),
         format!("replacing mon.{name} with mon.{newcomer}, as requested"),
@@ -91,7 +91,7 @@ fn replace(p: &mut Planner<'_>, name: &MemberName) -> Result<Start<'static>, Ref
         target: name.clone(),
         replacement: Some(newcomer),
         reason: REQUESTED,
-        within: REPLACE_MAX,
+        timeout: NEW_MEMBER_TIMEOUT,
         pod_uid: None,
     })
 }
@@ -102,35 +102,35 @@ fn step_down(p: &mut Planner<'_>) -> Result<Start<'static>, Refusal> {
     if p.view.in_quorum.len() < 2 {
         return Err(Refusal::NotPossible("no other member is in quorum to take over".into()));
     }
-    p.tell(Reason::StepDown, Some(leader), format!("asking mon.{leader} to step down, as requested"));
+    p.emit_event(Reason::StepDown, Some(leader), format!("asking mon.{leader} to step down, as requested"));
     Ok(Start {
         kind: OperationKind::StepDown,
         target: leader.clone(),
         replacement: None,
         reason: REQUESTED,
-        within: STEP_DOWN_MAX,
+        timeout: STEP_DOWN_TIMEOUT,
         pod_uid: None,
     })
 }
 
 fn retry(p: &mut Planner<'_>, asked: moncluster_api::Moment, request: String) -> Choice {
     if p.status.rollout.hold.take_if(|hold| hold.reason == HoldReason::Failed).is_none() {
-        return refuse(p, asked, request, "the spec is not rolled back".into());
+        return reject(p, asked, request, "the spec is not rolled back".into());
     }
-    backoff::succeeded(p);
+    backoff::reset(p);
     let message = "the spec is rolled out again".to_owned();
-    p.tell(Reason::RolloutResumed, None, message.clone());
+    p.emit_event(Reason::RolloutResumed, None, message.clone());
     p.status.request = Some(RequestStatus { asked, request, result: RequestResult::Done, message });
     Choice { row: Row::Request, action: None, requeue: Requeue::Now }
 }
 
-fn refuse(p: &mut Planner<'_>, asked: moncluster_api::Moment, request: String, why: String) -> Choice {
-    p.tell(Reason::RequestRefused, None, format!("{request}: {why}"));
+fn reject(p: &mut Planner<'_>, asked: moncluster_api::Moment, request: String, why: String) -> Choice {
+    p.emit_event(Reason::RequestRefused, None, format!("{request}: {why}"));
     let message = why.chars().take(512).collect();
     p.status.request = Some(RequestStatus { asked, request, result: RequestResult::Refused, message });
     Choice { row: Row::Request, action: None, requeue: Requeue::Now }
 }
 
 /// Time for which a request is retried while facts are missing. One late response of a monitor must not fail it.
-const NOT_KNOWN_MAX: Duration = Duration::from_secs(60);
-const STEP_DOWN_MAX: Duration = Duration::from_secs(30);
+const MISSING_FACTS_TIMEOUT: Duration = Duration::from_secs(60);
+const STEP_DOWN_TIMEOUT: Duration = Duration::from_secs(30);

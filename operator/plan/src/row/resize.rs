@@ -21,7 +21,7 @@ pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
 /// A monitor that is down with a full disk needs the space to return, so this does not wait for a quorum.
 pub(super) fn expand_full_volume(p: &mut Planner<'_>) -> Option<Choice> {
     // A quota that rejects the size must not keep the member from being replaced.
-    if !p.view.seen.refusals.is_empty() {
+    if !p.view.observation.refusals.is_empty() {
         return None;
     }
     p.view.voters.iter().filter(|name| has_full_disk(&p.view, name)).find_map(|name| expand(p, name))

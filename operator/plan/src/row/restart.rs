@@ -30,14 +30,14 @@ pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
     if !others_steady || !p.can_begin() {
         return None;
     }
-    let pod_uid = p.view.seen.pods.get(&name).map(|pod| pod.uid.clone());
-    p.tell(Reason::RestartStarted, Some(&name), format!("restarting mon.{name} to apply the spec"));
+    let pod_uid = p.view.observation.pods.get(&name).map(|pod| pod.uid.clone());
+    p.emit_event(Reason::RestartStarted, Some(&name), format!("restarting mon.{name} to apply the spec"));
     let start = Start {
         kind: OperationKind::Restart,
         target: name,
         replacement: None,
         reason: "Outdated",
-        within: update.stall_timeout.0,
+        timeout: update.stall_timeout.0,
         pod_uid,
     };
     Some(p.begin(Row::Restart, start))
@@ -50,7 +50,7 @@ fn update_template(p: &Planner<'_>) -> Option<Action> {
     let on_delete = view.cluster.update().strategy == UpdateStrategy::OnDelete && !view.cluster.is_fallback();
     view.voters.iter().find_map(|name| {
         view.store(name)?;
-        view.seen
+        view.observation
             .stateful_sets
             .get(name)
             .filter(|set| set.revision != set.revision_wanted && !set.deleting)?;
@@ -65,7 +65,7 @@ fn pick(p: &Planner<'_>) -> Option<MemberName> {
         .voters
         .iter()
         .filter(|name| p.status.member(name).is_some() && view.store(name).is_some())
-        .filter(|name| view.seen.stateful_sets.get(*name).is_some_and(|set| !set.deleting))
+        .filter(|name| view.observation.stateful_sets.get(*name).is_some_and(|set| !set.deleting))
         .filter(|name| !is_updated(view, name) && placement::can_restart(view, name))
         .collect();
     let broken = outdated.iter().find(|name| !view.in_quorum.contains(**name) && view.others_in_quorum(name));

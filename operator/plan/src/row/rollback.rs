@@ -12,11 +12,11 @@ use moncluster_api::{
     QuorumState,
 };
 
-use super::replace::{has_place, most_dead};
+use super::replace::{has_place, next_to_replace};
 use crate::cause::{cause, has_full_disk};
 use crate::decision::{Reason, Requeue, Row};
 use crate::observation::ClaimPhase;
-use crate::operation::{is_voluntary, newcomer};
+use crate::operation::{is_voluntary, new_member};
 use crate::planner::{Choice, Planner};
 use crate::template::{is_current, scheduling_failure, start_failure};
 
@@ -46,7 +46,7 @@ pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
     if let Some(choice) = choose_for_healing(p, hold, operation.as_ref()) {
         return Some(choice);
     }
-    let failure = failing_voter(p).or_else(|| failing_newcomer(p, hold, operation.as_ref()?));
+    let failure = failing_voter(p).or_else(|| failing_new_member(p, hold, operation.as_ref()?));
     if let Some(Failure { member, evidence, timeout, then }) = failure {
         let since = failing_since.unwrap_or_else(|| p.now());
         if p.now().since(since) >= timeout {
@@ -54,10 +54,10 @@ pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
         }
         p.status.rollout.failing_since = Some(since);
     }
-    let is_healed = p.view.state == QuorumState::Full && p.view.seen.addresses_refused.is_empty();
+    let is_healed = p.view.state == QuorumState::Full && p.view.observation.addresses_refused.is_empty();
     (hold.is_some() && operation.is_none() && is_healed).then(|| {
         p.status.rollout.hold = None;
-        p.tell(Reason::RolloutResumed, None, "all members are in quorum: the spec is in effect again".into());
+        p.emit_event(Reason::RolloutResumed, None, "all members are in quorum: the spec is in effect again".into());
         Choice { row: Row::Rollback, action: None, requeue: Requeue::Now }
     })
 }
@@ -69,7 +69,7 @@ fn choose_for_healing(
     operation: Option<&Operation>,
 ) -> Option<Choice> {
     p.view.map?;
-    let (name, cause) = most_dead(p)?;
+    let (name, cause) = next_to_replace(p)?;
     if let Some(operation) = operation {
         let is_about_it = operation.target == name;
         let is_restarting =
@@ -130,7 +130,7 @@ fn failing_voter(p: &Planner<'_>) -> Option<Failure> {
     })
 }
 
-fn failing_newcomer(p: &Planner<'_>, hold: Option<HoldReason>, operation: &Operation) -> Option<Failure> {
+fn failing_new_member(p: &Planner<'_>, hold: Option<HoldReason>, operation: &Operation) -> Option<Failure> {
     let view = &p.view;
     let added = (operation.kind == OperationKind::Add).then_some(&operation.target);
     let name = operation.replacement.as_ref().or(added)?;
@@ -145,8 +145,8 @@ fn failing_newcomer(p: &Planner<'_>, hold: Option<HoldReason>, operation: &Opera
         Some(_) => return None,
     };
     let failure = |evidence, timeout| Some(Failure { member: name.clone(), evidence, timeout, then });
-    if newcomer::is_late(p, operation, name) {
-        return failure(newcomer::why_late(p, name), Duration::ZERO);
+    if new_member::has_timed_out(p, operation, name) {
+        return failure(new_member::timeout_reason(p, name), Duration::ZERO);
     }
     // The last good settings have failed already. Switching back and forth must not use up names and volumes.
     if hold == Some(HoldReason::HealingWithSpec) {
@@ -155,8 +155,8 @@ fn failing_newcomer(p: &Planner<'_>, hold: Option<HoldReason>, operation: &Opera
     if let Some(evidence) = start_failure(view, name).filter(|_| is_current(view, name)) {
         return failure(evidence, FAILURE_TIMEOUT);
     }
-    let is_placed = view.seen.pods.get(name).is_some_and(|pod| pod.node.is_some())
-        && view.seen.claims.get(name).is_some_and(|claim| claim.phase == ClaimPhase::Bound);
+    let is_placed = view.observation.pods.get(name).is_some_and(|pod| pod.node.is_some())
+        && view.observation.claims.get(name).is_some_and(|claim| claim.phase == ClaimPhase::Bound);
     if heals && !is_placed {
         let evidence = scheduling_failure(view, name).unwrap_or("it got no address, volume or node");
         return failure(evidence.into(), PROVISION_TIMEOUT);
@@ -181,7 +181,7 @@ fn set_hold(p: &mut Planner<'_>, reason: HoldReason, member: &MemberName, why: &
         HoldReason::HealingWithSpec => (Reason::RolloutHeld, "healing uses the spec".into()),
     };
     let message: String = format!("{what}: {why}").chars().take(512).collect();
-    p.tell(event, Some(member), message.clone());
+    p.emit_event(event, Some(member), message.clone());
     write_hold(p, reason, message);
     Choice { row: Row::Rollback, action: None, requeue: Requeue::Now }
 }

@@ -9,12 +9,12 @@ use crate::observation::SupportState;
 use crate::planner::{Choice, Planner};
 
 pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
-    let seen = p.view.seen;
+    let seen = p.view.observation;
     let wanted = p.view.cluster.spec().auth.admin_key_generation.unwrap_or(0);
     if wanted <= p.status.auth.admin_key_generation {
         return None;
     }
-    let (via, _) = p.view.speaker?;
+    let (via, _) = p.view.quorum_source?;
     let key = seen.ceph.admin_key.as_ref()?;
     let secret = seen.support.iter().find(|fact| fact.kind == SupportKind::ClientKeyring);
     // A key that cannot be published would lock out the clients.
@@ -30,7 +30,7 @@ pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
             p.status.auth.admin_key_generation = wanted;
             let name = p.view.cluster.names().client_keyring();
             let text = format!("Secret {name} has generation {wanted} of the key of client.admin");
-            p.tell(Reason::AdminKeyRotation, None, text);
+            p.emit_event(Reason::AdminKeyRotation, None, text);
         }
         None => p.status.auth.replacing_admin_key = Some(key.clone()),
     }

@@ -8,7 +8,7 @@ use moncluster_api::{MemberName, OperationKind};
 use crate::decision::{Reason, Row};
 use crate::placement;
 use crate::planner::{Choice, Planner, Start};
-use crate::report::is_ours;
+use crate::report::is_managed;
 use crate::view::slack;
 
 pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
@@ -18,7 +18,7 @@ pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
         return None;
     }
     // `Row::UnknownMember` removes unmanaged monitors first, as soon as that is safe.
-    if p.view.voters.iter().any(|name| !is_ours(&p.view, name) && !p.view.is_external(name)) {
+    if p.view.voters.iter().any(|name| !is_managed(&p.view, name) && !p.view.is_external(name)) {
         return None;
     }
     let name = pick(p)?;
@@ -29,13 +29,13 @@ pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
     }
     let text =
         format!("removing mon.{name}: {} members, {} wanted", p.view.replicas(), p.view.cluster.replicas());
-    p.tell(Reason::ScaleStarted, Some(&name), text);
+    p.emit_event(Reason::ScaleStarted, Some(&name), text);
     let start = Start {
         kind: OperationKind::Remove,
         target: name,
         replacement: None,
         reason: "Scale",
-        within: REMOVE_MAX,
+        timeout: REMOVE_TIMEOUT,
         pod_uid: None,
     };
     Some(p.begin(Row::Shrink, start))
@@ -55,4 +55,4 @@ fn pick(p: &Planner<'_>) -> Option<MemberName> {
     own().max_by_key(young).cloned()
 }
 
-const REMOVE_MAX: Duration = Duration::from_secs(120);
+const REMOVE_TIMEOUT: Duration = Duration::from_secs(120);

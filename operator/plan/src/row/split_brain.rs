@@ -20,7 +20,7 @@ pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
                      see docs/guides/runbook.md, \"Two leaders\""
                 );
                 p.block(Reason::SplitBrainSuspected, None, text);
-                return Some(p.rest(Row::SplitBrain));
+                return Some(p.idle(Row::SplitBrain));
             }
         }
     }

@@ -4,7 +4,7 @@
 use moncluster_api::{OperationKind, QuorumState};
 
 use super::backoff;
-use super::replace::REPLACE_MAX;
+use super::replace::NEW_MEMBER_TIMEOUT;
 use crate::decision::{Reason, Row};
 use crate::operation::SPREAD;
 use crate::placement;
@@ -19,19 +19,19 @@ pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
     let now = p.now();
     let mut replacements = p.status.healing.replacements.iter();
     let lately = replacements.any(|done| done.reason == SPREAD && now.since(done.time) < HOUR);
-    if lately || backoff::why_not(p).is_some() || !placement::has_spare(&p.view) || !p.can_begin() {
+    if lately || backoff::replacement_blocker(p).is_some() || !placement::has_spare(&p.view) || !p.can_begin() {
         return None;
     }
     p.count_replacement(&name, SPREAD);
-    let newcomer = p.newcomer();
+    let newcomer = p.allocate_member();
     let text = format!("replacing mon.{name} with mon.{newcomer}: it shares a failure domain");
-    p.tell(Reason::ReplaceStarted, Some(&name), text);
+    p.emit_event(Reason::ReplaceStarted, Some(&name), text);
     let start = Start {
         kind: OperationKind::Replace,
         target: name,
         replacement: Some(newcomer),
         reason: SPREAD,
-        within: REPLACE_MAX,
+        timeout: NEW_MEMBER_TIMEOUT,
         pod_uid: None,
     };
     Some(p.begin(Row::Spread, start))

@@ -19,7 +19,7 @@ pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
     let gone: Vec<MemberName> =
         p.status.members.iter().map(|m| m.name.clone()).filter(|name| !p.view.is_voter(name)).collect();
     if !gone.is_empty() {
-        gone.iter().for_each(|name| p.forget(name));
+        gone.iter().for_each(|name| p.remove_from_status(name));
         return Some(Choice { row: Row::Sweep, action: None, requeue: Requeue::Now });
     }
     if let Some(learner) = map
@@ -27,7 +27,7 @@ pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
         .iter()
         .find(|learner| learner.name.index().is_some() && !p.view.is_external(&learner.name))
     {
-        let (via, _) = p.view.speaker?;
+        let (via, _) = p.view.quorum_source?;
         let action = Action::Monitor(MonitorCall {
             via: via.clone(),
             verb: Verb::RemoveLearner { name: learner.name.clone() },
@@ -40,7 +40,7 @@ pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
 }
 
 fn objects(p: &Planner<'_>) -> Option<Choice> {
-    let seen = p.view.seen;
+    let seen = p.view.observation;
     let sets = seen.stateful_sets.iter().filter(|(name, set)| !set.deleting && !p.view.is_voter(name));
     if let Some((member, set)) = sets.into_iter().next() {
         let target = target(&set.uid, &set.resource_version);
@@ -55,13 +55,13 @@ fn objects(p: &Planner<'_>) -> Option<Choice> {
 }
 
 fn claims(p: &mut Planner<'_>) -> Option<Choice> {
-    let seen = p.view.seen;
+    let seen = p.view.observation;
     let keep = p.view.cluster.retention().failed_member.0;
     let mut orphans = seen.claims.iter().filter(|(name, claim)| !claim.deleting && !p.view.is_voter(name));
     let due = |until: Option<Moment>| until.is_none_or(|until| until <= p.now());
     // All members have all data, so a former member's volume matters less than being able to replace the next
     // failed member.
-    let blocking = in_the_way(&p.view);
+    let blocking = blocking_retained_claim(&p.view);
     let (member, claim) =
         orphans.find(|(name, claim)| due(claim.retired_until) || blocking.as_ref() == Some(*name))?;
     let (member, target) = (member.clone(), target(&claim.uid, &claim.resource_version));
@@ -70,7 +70,7 @@ fn claims(p: &mut Planner<'_>) -> Option<Choice> {
         Some(_) => {
             let early = if due(claim.retired_until) { "" } else { ": no other node has one for a new member" };
             let text = format!("deleting the volume of former member mon.{member}{early}");
-            p.tell(Reason::VolumeDeleted, Some(&member), text);
+            p.emit_event(Reason::VolumeDeleted, Some(&member), text);
             Action::DeleteClaim { member, target }
         }
     };
@@ -79,10 +79,10 @@ fn claims(p: &mut Planner<'_>) -> Option<Choice> {
 
 /// Returns the member whose retained PVC holds the only volume for a new member. A size or class that no member has
 /// yet may be a mistake, and does not justify a deletion.
-fn in_the_way(view: &View<'_>) -> Option<MemberName> {
-    let find = |view: &View<'_>| placement::in_the_way(view).filter(|_| !placement::has_spare(view)).cloned();
+fn blocking_retained_claim(view: &View<'_>) -> Option<MemberName> {
+    let find = |view: &View<'_>| placement::blocking_retained_claim(view).filter(|_| !placement::has_spare(view)).cloned();
     let template = &view.cluster.spec().storage.volume_claim_template;
-    match view.seen.status.rollout.last_good.as_ref().is_some_and(|it| it.volume_claim_template != *template)
+    match view.observation.status.rollout.last_good.as_ref().is_some_and(|it| it.volume_claim_template != *template)
     {
         true => view.with_alternative(find).flatten(),
         false => find(view),

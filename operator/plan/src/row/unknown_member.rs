@@ -7,13 +7,13 @@ use moncluster_api::OperationKind;
 
 use crate::decision::{Reason, Row};
 use crate::planner::{Choice, Planner, Start};
-use crate::report::is_ours;
+use crate::report::is_managed;
 use crate::view::slack;
 
 pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
     p.view.map?;
     let name =
-        p.view.voters.iter().find(|name| !is_ours(&p.view, name) && !p.view.is_external(name))?.clone();
+        p.view.voters.iter().find(|name| !is_managed(&p.view, name) && !p.view.is_external(name))?.clone();
     // A typo in the list must not cost a vote: the operator could not add the monitor again.
     if let Some(listed) = p.view.missing_external() {
         let text = format!(
@@ -31,7 +31,7 @@ pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
         p.block(Reason::UnknownMember, Some(&name), text);
         return None;
     }
-    p.tell(
+    p.emit_event(
         Reason::UnknownMember,
         Some(&name),
         format!("mon.{name} votes but does not belong to this MonCluster: removing it"),
@@ -41,7 +41,7 @@ pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
         target: name,
         replacement: None,
         reason: UNKNOWN,
-        within: REMOVE_MAX,
+        timeout: REMOVE_TIMEOUT,
         pod_uid: None,
     };
     Some(p.begin(Row::UnknownMember, start))
@@ -50,4 +50,4 @@ pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
 /// The reason of operations that remove an unknown member.
 pub(crate) const UNKNOWN: &str = "UnknownMember";
 
-const REMOVE_MAX: Duration = Duration::from_secs(120);
+const REMOVE_TIMEOUT: Duration = Duration::from_secs(120);

@@ -6,7 +6,7 @@ use moncluster_api::{
     MemberName, MemberStatus, MonCluster, MonClusterSpec, MonClusterStatus, ValidatedCluster,
 };
 use moncluster_plan::{
-    Answer, Caches, CephFacts, ClaimFact, ClaimPhase, ClusterFacts, Committed, ContainerState, Fresh,
+    Answer, Caches, CephFacts, ClaimFact, ClaimPhase, ClusterFacts, CommittedMonmap, ContainerState, RandomIds,
     MapMember, MonState, NodeFact, Observation, PodFact, PodPhase, Probe, Role, ServiceFact, StatefulSetFact,
     SupportFact, SupportKind, SupportState, Voter, plan,
 };
@@ -24,7 +24,7 @@ pub(crate) fn cluster(spec: MonClusterSpec) -> ValidatedCluster {
 pub(crate) fn empty() -> Observation {
     Observation {
         now: "2026-01-01T12:00:00Z".parse().unwrap(),
-        fresh: Fresh { fsid: FSID.into(), operation: "op".into() },
+        fresh: RandomIds { fsid: FSID.into(), operation: "op".into() },
         lease_held: true,
         caches: Caches { synced_at: "2026-01-01T12:00:00Z".parse().ok(), errors: Vec::new() },
         cluster: ClusterFacts {
@@ -142,7 +142,7 @@ pub(crate) fn steady(size: usize) -> Observation {
         address: address(i),
         msgr1: false,
     });
-    seen.committed = Some(Committed {
+    seen.committed = Some(CommittedMonmap {
         at: seen.now,
         via: names[0].clone(),
         epoch: 3,

@@ -14,7 +14,7 @@ use crate::world::{Fault, World};
 pub(crate) struct Explored {
     pub(crate) states: usize,
     pub(crate) transitions: usize,
-    pub(crate) rests: usize,
+    pub(crate) fixed_points: usize,
     pub(crate) full: usize,
 }
 
@@ -22,7 +22,7 @@ pub(crate) struct Explored {
 pub(crate) fn explore(start: World, faults: &[Fault], faults_max: usize, states_max: usize) -> Explored {
     let mut seen = BTreeSet::from([key(&start, 0)]);
     let mut queue = vec![(start, 0)];
-    let mut explored = Explored { states: 0, transitions: 0, rests: 0, full: 0 };
+    let mut explored = Explored { states: 0, transitions: 0, fixed_points: 0, full: 0 };
     while let Some((world, struck)) = queue.pop() {
         explored.states += 1;
         assert!(explored.states <= states_max, "more than {states_max} states: last {world:#?}");
@@ -39,16 +39,16 @@ pub(crate) fn explore(start: World, faults: &[Fault], faults_max: usize, states_
             // Nothing changes until time passes, so no member may be waiting for an immediate replacement.
             assert_eq!(rules::neglected(&world), None, "kept waiting: {world:#?}");
             assert_eq!(rules::stranded(&world), None, "left down by the spec: {world:#?}");
-            match later(&world) {
+            match advance_time(&world) {
                 Some(after) => next.push((after, struck)),
                 None => {
-                    explored.rests += 1;
-                    explored.full += usize::from(at_rest(&world));
+                    explored.fixed_points += 1;
+                    explored.full += usize::from(check_fixed_point(&world));
                 }
             }
         }
         if struck < faults_max {
-            let struck_worlds = faults.iter().flat_map(|fault| world.strike(*fault));
+            let struck_worlds = faults.iter().flat_map(|fault| world.inject(*fault));
             next.extend(struck_worlds.map(|after| (after, struck + 1)));
         }
         for (after, struck) in next {
@@ -62,13 +62,13 @@ pub(crate) fn explore(start: World, faults: &[Fault], faults_max: usize, states_
 }
 
 /// Runs without faults to the fixed point.
-pub(crate) fn settle_down(mut world: World) -> World {
+pub(crate) fn run_to_fixed_point(mut world: World) -> World {
     for _ in 0..2000 {
         while world.settle() {}
         let decision = plan(&cluster(&world), &observe(&world));
         match operator(&world, &decision).pop() {
             Some(after) => world = after,
-            None => match later(&world) {
+            None => match advance_time(&world) {
                 Some(after) => world = after,
                 None => return world,
             },
@@ -83,7 +83,7 @@ fn operator(world: &World, decision: &Decision) -> Vec<World> {
     let mut written = world.clone();
     written.status = decision.status.clone();
     written.counter += 1;
-    if what_matters(&written.status) != what_matters(&world.status) {
+    if essential_status(&written.status) != essential_status(&world.status) {
         worlds.push(written.clone());
     }
     if let Some(action) = &decision.action {
@@ -96,13 +96,13 @@ fn operator(world: &World, decision: &Decision) -> Vec<World> {
 }
 
 /// Advances time to the next moment at which the planner has work.
-fn later(world: &World) -> Option<World> {
+fn advance_time(world: &World) -> Option<World> {
     [1, 11, 16, 31, 61, 121, 301, 601, 901, 1201, 3601, 86_401].iter().find_map(|seconds| {
         let mut after = world.clone();
         after.now = world.now.after(Duration::from_secs(*seconds));
         let decision = plan(&cluster(&after), &observe(&after));
         let busy = decision.action.is_some()
-            || what_matters(&decision.status) != what_matters(&after.status)
+            || essential_status(&decision.status) != essential_status(&after.status)
             || decision.status.quorum.state != after.status.quorum.state;
         busy.then(|| {
             // Writes the changes caused by time alone, so that they are not found again.
@@ -113,7 +113,7 @@ fn later(world: &World) -> Option<World> {
 }
 
 /// Checks a fixed point, and returns whether the cluster is full. It must be, wherever the world allows it.
-fn at_rest(world: &World) -> bool {
+fn check_fixed_point(world: &World) -> bool {
     if world.hibernate {
         assert!(world.pods.is_empty() && world.sets.is_empty(), "not hibernated: {world:#?}");
         return false;
@@ -131,7 +131,7 @@ fn at_rest(world: &World) -> bool {
 }
 
 /// Returns the status without its purely informational fields.
-fn what_matters(status: &MonClusterStatus) -> MonClusterStatus {
+fn essential_status(status: &MonClusterStatus) -> MonClusterStatus {
     let mut status = status.clone();
     status.quorum = Default::default();
     status.quorum.leaderless_since = None;
@@ -170,7 +170,7 @@ fn key(world: &World, struck: usize) -> u128 {
     let mut world = world.clone();
     let now = world.now;
     let leaderless = world.status.quorum.leaderless_since.map(|since| age(now, since, 20));
-    world.status = what_matters(&world.status);
+    world.status = essential_status(&world.status);
     // Whether the last finished operation was aborted, such as a failed restart.
     let stalled = world.status.history.first().is_some_and(|last| last.result == OperationResult::Aborted);
     world.status.history.clear();

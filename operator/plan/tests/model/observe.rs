@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use moncluster_api::{MemberName, MonCluster, MonClusterSpec, ValidatedCluster};
 use moncluster_plan::{
-    Answer, Caches, ClaimFact, ClaimPhase, ClusterFacts, Committed, ContainerState, Fresh, MapMember,
+    Answer, Caches, ClaimFact, ClaimPhase, ClusterFacts, CommittedMonmap, ContainerState, RandomIds, MapMember,
     MonState, NodeFact, Observation, PodFact, PodPhase, Probe, ServiceFact, StatefulSetFact, Voter,
 };
 
@@ -42,7 +42,7 @@ pub(crate) fn observe(world: &World) -> Observation {
     let edit = Edit::of(cluster.spec());
     Observation {
         now: world.now,
-        fresh: Fresh {
+        fresh: RandomIds {
             fsid: "11111111-2222-3333-4444-555555555555".into(),
             operation: format!("op-{}", world.counter),
         },
@@ -131,14 +131,14 @@ fn pod_fact(world: &World, name: &MemberName) -> PodFact {
     }
 }
 
-fn committed(world: &World, map: &Map) -> Committed {
+fn committed(world: &World, map: &Map) -> CommittedMonmap {
     let all = |members: &BTreeMap<MemberName, String>| {
         members
             .iter()
             .map(|(name, at)| Voter { name: name.clone(), address: at.clone(), msgr1: false })
             .collect()
     };
-    Committed {
+    CommittedMonmap {
         at: world.now,
         via: world.leader().unwrap(),
         epoch: map.epoch,

@@ -25,7 +25,7 @@ pub(crate) struct World {
     pub(crate) sets: BTreeMap<MemberName, Set>,
     pub(crate) pods: BTreeMap<MemberName, Pod>,
     pub(crate) map: Option<Map>,
-    pub(crate) favourite: Option<MemberName>,
+    pub(crate) preferred_leader: Option<MemberName>,
     /// Names that ever had a PVC.
     pub(crate) used: BTreeSet<MemberName>,
     /// How many pods each member has had, for their UIDs.
@@ -111,14 +111,14 @@ impl World {
             sets: BTreeMap::new(),
             pods: BTreeMap::new(),
             map: None,
-            favourite: None,
+            preferred_leader: None,
             used: BTreeSet::new(),
             pods_made: BTreeMap::new(),
             counter: 0,
         }
     }
 
-    pub(crate) fn ask(&mut self, verb: &str) {
+    pub(crate) fn submit_request(&mut self, verb: &str) {
         self.request = Some(format!("{verb}:{}", self.now));
     }
 
@@ -147,7 +147,7 @@ impl World {
 
     pub(crate) fn leader(&self) -> Option<MemberName> {
         let live = self.live();
-        self.favourite.as_ref().filter(|name| live.contains(*name)).or(live.first()).cloned()
+        self.preferred_leader.as_ref().filter(|name| live.contains(*name)).or(live.first()).cloned()
     }
 
     /// Returns whether the desired number of monitors vote and are in quorum.
@@ -302,7 +302,7 @@ impl World {
     }
 
     /// Returns every state that this fault can lead to.
-    pub(crate) fn strike(&self, fault: Fault) -> Vec<Self> {
+    pub(crate) fn inject(&self, fault: Fault) -> Vec<Self> {
         let mut worlds = Vec::new();
         let mut each = |strike: &dyn Fn(&mut Self)| {
             let mut world = self.clone();
@@ -480,7 +480,7 @@ impl World {
                 }
             }
             Verb::StepDown => {
-                self.favourite = live.iter().find(|name| Some(*name) != leader.as_ref()).cloned()
+                self.preferred_leader = live.iter().find(|name| Some(*name) != leader.as_ref()).cloned()
             }
         }
     }

@@ -6,15 +6,15 @@ use std::time::Duration;
 use moncluster_api::{OutageCause, ExposeType, MemberName, Moment, Operation, Step};
 
 use crate::action::{Action, Role, Verb};
-use crate::cause::{cause, is_local};
+use crate::cause::{cause, is_volume_failure};
 use crate::observation::{ClaimPhase, MonState, ServiceFact};
 use crate::planner::{Choice, Planner, target};
-use crate::report::is_ours;
+use crate::report::is_managed;
 use crate::template;
 
 /// Creates the Service, the PVC, the learner entry and the StatefulSet. Then waits until the member has caught up.
-pub(super) fn bring_up(p: &mut Planner<'_>, operation: &Operation, name: &MemberName) -> ControlFlow<Choice> {
-    let seen = p.view.seen;
+pub(super) fn provision(p: &mut Planner<'_>, operation: &Operation, name: &MemberName) -> ControlFlow<Choice> {
+    let seen = p.view.observation;
     let address = match find_address(p, name) {
         Continue(address) => address,
         Break(choice) => return Break(choice),
@@ -31,7 +31,7 @@ pub(super) fn bring_up(p: &mut Planner<'_>, operation: &Operation, name: &Member
     };
     if !map.learners.iter().any(|learner| learner.name == *name) {
         let verb = Verb::AddLearner { name: name.clone(), address, msgr1: p.has_msgr1(name) };
-        return Break(match p.call(operation, verb) {
+        return Break(match p.monitor_call(operation, verb) {
             Some(action) => p.step(Step::Provision, format!("registering mon.{name} as a learner"), action),
             None => p.wait(Step::Provision, "waiting for the committed monmap"),
         });
@@ -41,20 +41,20 @@ pub(super) fn bring_up(p: &mut Planner<'_>, operation: &Operation, name: &Member
         return Break(p.step(Step::Provision, format!("starting mon.{name}"), action));
     }
     // The spec may have been corrected since the member was created.
-    if let Some(action) = template::renew(p, name) {
+    if let Some(action) = template::update_if_not_running(p, name) {
         return Break(p.step(Step::Provision, format!("starting mon.{name} with the updated spec"), action));
     }
-    match lacks(p, name) {
+    match learner_lag(p, name) {
         Some(behind) if behind <= BEHIND_MAX => Continue(()),
         Some(behind) => Break(p.wait(Step::Sync, format!("mon.{name} is {behind} Paxos versions behind"))),
-        None => Break(p.wait(Step::Sync, waits_for(p, name))),
+        None => Break(p.wait(Step::Sync, waiting_message(p, name))),
     }
 }
 
 /// Creates a new member's Service, and waits until it has an address.
 pub(super) fn find_address(p: &mut Planner<'_>, name: &MemberName) -> ControlFlow<Choice, String> {
     let expose = p.view.cluster.expose();
-    let service = p.view.seen.services.get(name);
+    let service = p.view.observation.services.get(name);
     // A Service without an address follows spec changes, because it might otherwise never get one.
     let differs = |service: &ServiceFact| service.expose != expose || service.outdated;
     if service.is_none_or(|service| service.ip.is_none() && differs(service) && !service.deleting) {
@@ -78,7 +78,7 @@ pub(super) fn expose(p: &Planner<'_>, name: &MemberName) -> Option<ExposeType> {
 
 /// Returns why an externally exposed member has no address.
 fn no_address(p: &Planner<'_>, name: &MemberName) -> Option<String> {
-    let service = p.view.seen.services.get(name).filter(|service| service.ip.is_none())?;
+    let service = p.view.observation.services.get(name).filter(|service| service.ip.is_none())?;
     service.expose?;
     Some(match service.only_named {
         true => format!(
@@ -89,7 +89,7 @@ fn no_address(p: &Planner<'_>, name: &MemberName) -> Option<String> {
     })
 }
 
-fn waits_for(p: &Planner<'_>, name: &MemberName) -> String {
+fn waiting_message(p: &Planner<'_>, name: &MemberName) -> String {
     match template::scheduling_failure(&p.view, name) {
         Some(why) => format!("cannot schedule mon.{name}: {why}"),
         None => format!("waiting for mon.{name} to follow the quorum"),
@@ -97,7 +97,7 @@ fn waits_for(p: &Planner<'_>, name: &MemberName) -> String {
 }
 
 /// Returns the reason for a timeout.
-pub(crate) fn why_late(p: &Planner<'_>, name: &MemberName) -> String {
+pub(crate) fn timeout_reason(p: &Planner<'_>, name: &MemberName) -> String {
     match (no_address(p, name), template::scheduling_failure(&p.view, name)) {
         (Some(why), _) => why,
         (None, Some(why)) => format!("could not schedule mon.{name}: {why}"),
@@ -106,18 +106,18 @@ pub(crate) fn why_late(p: &Planner<'_>, name: &MemberName) -> String {
 }
 
 /// Returns a learner's lag in Paxos versions, if both the leader and the learner report that it follows.
-fn lacks(p: &Planner<'_>, name: &MemberName) -> Option<u64> {
+fn learner_lag(p: &Planner<'_>, name: &MemberName) -> Option<u64> {
     let itself = p.view.answer(name)?;
-    let (_, speaker) = p.view.speaker?;
+    let (_, speaker) = p.view.quorum_source?;
     let known = speaker.members.iter().find(|member| member.name == *name && member.rank.is_none())?;
     // Only the leader reports the lag, and only members of this MonCluster are probed.
-    let is_led_externally = p.view.leader().is_some_and(|leader| !is_ours(&p.view, leader));
+    let is_led_externally = p.view.leader().is_some_and(|leader| !is_managed(&p.view, leader));
     let estimate = is_led_externally.then(|| speaker.last_committed.saturating_sub(itself.last_committed));
     known.behind.or(estimate).filter(|_| itself.state == MonState::Learner)
 }
 
 /// Returns whether the operation has timed out. The timeout does not apply while the store sync makes progress.
-pub(crate) fn is_late(p: &Planner<'_>, operation: &Operation, name: &MemberName) -> bool {
+pub(crate) fn has_timed_out(p: &Planner<'_>, operation: &Operation, name: &MemberName) -> bool {
     let progress = p.status.member(name).and_then(|member| member.sync_progress_time);
     let extended = progress.map_or(operation.deadline_time, |at: Moment| at.after(SYNC_STALLED_AFTER));
     p.now() > operation.deadline_time.max(extended)
@@ -125,12 +125,12 @@ pub(crate) fn is_late(p: &Planner<'_>, operation: &Operation, name: &MemberName)
 
 /// Returns why the new member can never start: its volume, its node or its volume's node is lost. It holds no
 /// unique data, so nothing waits for its return.
-pub(super) fn loss(p: &Planner<'_>, name: &MemberName) -> Option<OutageCause> {
+pub(super) fn fatal_cause(p: &Planner<'_>, name: &MemberName) -> Option<OutageCause> {
     let member = p.status.member(name)?;
     // Before its PVC exists there is nothing to lose.
     member.pvc_uid.as_ref()?;
     let silent = p.view.answer(name).is_none();
-    let placed = p.view.seen.pods.get(name).is_some_and(|pod| pod.node.is_some());
+    let placed = p.view.observation.pods.get(name).is_some_and(|pod| pod.node.is_some());
     let cause = cause(&p.view, member);
     let lost = match cause {
         OutageCause::VolumeLost
@@ -151,14 +151,14 @@ pub(super) fn loss(p: &Planner<'_>, name: &MemberName) -> Option<OutageCause> {
 }
 
 /// Returns whether a foreign PVC has the member's PVC name. The next new member gets another name.
-pub(super) fn is_taken(p: &Planner<'_>, name: &MemberName) -> bool {
-    p.view.seen.claims_taken.contains(name) && !p.view.seen.claims.contains_key(name)
+pub(super) fn is_claim_name_taken(p: &Planner<'_>, name: &MemberName) -> bool {
+    p.view.observation.claims_taken.contains(name) && !p.view.observation.claims.contains_key(name)
 }
 
 /// Returns whether the member's PVC is pending for a volume that the spec no longer requests. A PVC cannot be
 /// corrected, so the next new member gets a new one.
 pub(super) fn has_obsolete_claim(p: &Planner<'_>, name: &MemberName) -> bool {
-    p.view.seen.claims.get(name).is_some_and(|claim| {
+    p.view.observation.claims.get(name).is_some_and(|claim| {
         claim.phase == ClaimPhase::Pending && (claim.outdated || claim.bytes > p.view.cluster.storage_bytes())
     })
 }
@@ -169,22 +169,22 @@ pub(super) const OBSOLETE_CLAIM: &str =
 
 /// Returns whether the next attempt may fail in the same way, and so needs a backoff.
 pub(super) fn has_failed(p: &Planner<'_>, operation: &Operation, name: &MemberName) -> bool {
-    is_late(p, operation, name) || loss(p, name).is_some_and(is_local)
+    has_timed_out(p, operation, name) || fatal_cause(p, name).is_some_and(is_volume_failure)
 }
 
 /// Deletes the new member's learner entry, and then its objects. `Row::Sweep` deletes the PVC later.
-pub(super) fn take_back(
+pub(super) fn roll_back(
     p: &mut Planner<'_>,
     operation: &Operation,
     name: &MemberName,
 ) -> ControlFlow<Choice> {
-    let seen = p.view.seen;
+    let seen = p.view.observation;
     let Some(map) = p.view.map else {
         return Break(p.wait(Step::Abort, "waiting for the committed monmap"));
     };
     if map.learners.iter().any(|learner| learner.name == *name) {
         let verb = Verb::RemoveLearner { name: name.clone() };
-        return Break(match p.call(operation, verb) {
+        return Break(match p.monitor_call(operation, verb) {
             Some(action) => p.step(Step::Abort, format!("removing learner mon.{name}"), action),
             None => p.wait(Step::Abort, "waiting for the committed monmap"),
         });
@@ -211,7 +211,7 @@ pub(super) fn take_back(
         };
         return Break(p.step(Step::Abort, format!("retiring the PVC of mon.{name}"), action));
     }
-    p.forget(name);
+    p.remove_from_status(name);
     Continue(())
 }
 

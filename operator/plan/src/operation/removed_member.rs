@@ -12,7 +12,7 @@ use crate::planner::{Choice, Planner, target};
 /// Deletes the StatefulSet and the Service, and marks the PVC as retired. Does not wait for a pod on a dead node,
 /// because nothing depends on it.
 pub(super) fn retire(p: &mut Planner<'_>, name: &MemberName, keep: Duration) -> ControlFlow<Choice> {
-    let seen = p.view.seen;
+    let seen = p.view.observation;
     // I7: the member has left the map before its pod is deleted. The map was read through the quorum in this
     // observation.
     let gone = p.view.map.is_some_and(|map| !map.voters.iter().any(|voter| voter.name == *name));
@@ -36,7 +36,7 @@ pub(super) fn retire(p: &mut Planner<'_>, name: &MemberName, keep: Duration) -> 
     if let Some(claim) = seen.claims.get(name).filter(|claim| claim.retired_until.is_none()) {
         let until = p.now().after(keep);
         if !keep.is_zero() {
-            p.tell(
+            p.emit_event(
                 Reason::VolumeRetained,
                 Some(name),
                 format!("the volume of mon.{name} is kept until {until}"),
@@ -49,6 +49,6 @@ pub(super) fn retire(p: &mut Planner<'_>, name: &MemberName, keep: Duration) -> 
         };
         return Break(p.step(Step::Retire, format!("retiring the PVC of mon.{name}"), action));
     }
-    p.forget(name);
+    p.remove_from_status(name);
     Continue(())
 }
