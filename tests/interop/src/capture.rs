@@ -11,11 +11,11 @@ use std::path::Path;
 use anyhow::{Context, Result, anyhow};
 use rustix::process::Signal;
 
-use crate::case::{STOCK, plan};
+use crate::case::{CEPH_MON_TRIO, plan};
 use crate::cluster::{Cluster, Plan};
 use crate::daemons::{Daemons, SETTINGS, active_ranks, rados, wait_for};
 use crate::port;
-use crate::stock::Stock;
+use crate::ceph_root::CephRoot;
 use proxy::Recorder;
 
 const MONS: [&str; 3] = ["a", "b", "c"];
@@ -26,10 +26,10 @@ const RECORDABLE: &str = "ms mon cluster mode = crc\nms mon service mode = crc\n
 
 /// Runs three ceph-mons of `release`, each behind a recording proxy, and updates the files under `workspace`.
 pub(crate) fn run(roots: &Path, release: u8, workspace: &Path) -> Result<()> {
-    let stock = Stock::find(roots, release).map_err(|reason| anyhow!(reason))?;
+    let stock = CephRoot::find(roots, release).map_err(|reason| anyhow!(reason))?;
     let settings = format!("{SETTINGS}{RECORDABLE}");
-    let plan = Plan { settings: &settings, ..plan(STOCK, &stock) };
-    let mut cluster = Cluster::make(Path::new("stock"), &stock, std::env::var_os("KEEP").is_some(), plan)?;
+    let plan = Plan { settings: &settings, ..plan(CEPH_MON_TRIO, &stock) };
+    let mut cluster = Cluster::create(Path::new("stock"), &stock, std::env::var_os("KEEP").is_some(), plan)?;
     let recorder = Recorder::default();
     let mut bind = String::new();
     for name in MONS {
@@ -61,7 +61,7 @@ fn exercise(cluster: &Cluster) -> Result<Daemons> {
     let mut daemons = Daemons::default();
     daemons.new_manager(cluster, "x")?;
     daemons.new_osd(cluster, 0)?;
-    daemons.new_metadata_server(cluster, "a")?;
+    daemons.new_mds(cluster, "a")?;
     for command in
         ["osd pool create meta", "osd pool create data", "fs new vol meta data", "tell mon.b version"]
     {

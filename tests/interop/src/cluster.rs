@@ -18,20 +18,20 @@ use tempfile::TempDir;
 
 use crate::port;
 use crate::runner::note;
-use crate::said::Said;
-use crate::stock::{Stock, release_name};
+use crate::outcome::RunOutcome;
+use crate::ceph_root::{CephRoot, release_name};
 
 /// Timeout for a quorum to form. ceph-mon needs 5 s for an election that not all answer, twice at worst.
-const QUORUM: Duration = Duration::from_secs(60);
+const QUORUM_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Timeout for a monitor to exit.
-const END: Duration = Duration::from_secs(60);
+const EXIT_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Timeout in seconds for a list of commands. On a busy machine the parser alone needs a minute.
-const COMMANDS_S: u32 = 300;
+const COMMANDS_TIMEOUT_S: u32 = 300;
 
 /// Result code, message and output of a command.
-pub(crate) type Answer = (i32, String, String);
+pub(crate) type CommandReply = (i32, String, String);
 
 /// The program that a monitor runs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -74,7 +74,7 @@ impl Mon {
 #[derive(Debug)]
 pub(crate) struct Cluster {
     /// The Ceph root whose command line tools are used.
-    pub(crate) stock: Stock,
+    pub(crate) ceph_root: CephRoot,
     /// The monitors, in the order of their names.
     pub(crate) mons: Vec<Mon>,
     /// The cluster's ID.
@@ -87,17 +87,17 @@ pub(crate) struct Cluster {
 
 impl Cluster {
     /// Creates keys, a monmap and data directories, without starting anything.
-    pub(crate) fn make(binary: &Path, stock: &Stock, keep: bool, plan: Plan<'_>) -> Result<Self> {
+    pub(crate) fn create(binary: &Path, stock: &CephRoot, keep: bool, plan: Plan<'_>) -> Result<Self> {
         let folder = stock.scratch(keep)?;
         let fsid = fs::read_to_string("/proc/sys/kernel/random/uuid")?.trim().to_owned();
         let mons = plan.mons.iter().map(|(name, kind)| Mon {
             name: (*name).to_owned(),
-            kind: actual(*kind, binary),
+            kind: effective_kind(*kind, binary),
             port: port::free(),
             child: None,
         });
         let cluster = Self {
-            stock: stock.clone(),
+            ceph_root: stock.clone(),
             mons: mons.collect(),
             fsid,
             binary: binary.to_owned(),
@@ -105,22 +105,22 @@ impl Cluster {
             folder,
         };
         cluster.write_configuration()?;
-        cluster.make_keys(plan.key_type)?;
-        cluster.make_monmap(plan.key_type)?;
+        cluster.create_keys(plan.key_type)?;
+        cluster.create_monmap(plan.key_type)?;
         cluster.mons.iter().try_for_each(|mon| cluster.mkfs(mon))?;
         Ok(cluster)
     }
 
     /// Creates and starts the cluster.
-    pub(crate) fn begin(binary: &Path, stock: &Stock, keep: bool, plan: Plan<'_>) -> Result<Self> {
-        let mut cluster = Self::make(binary, stock, keep, plan)?;
+    pub(crate) fn launch(binary: &Path, stock: &CephRoot, keep: bool, plan: Plan<'_>) -> Result<Self> {
+        let mut cluster = Self::create(binary, stock, keep, plan)?;
         plan.mons.iter().try_for_each(|(name, _)| cluster.start(name))?;
         Ok(cluster)
     }
 
     /// Creates and starts the cluster, and waits until all monitors are in quorum.
-    pub(crate) fn up(binary: &Path, stock: &Stock, keep: bool, plan: Plan<'_>) -> Result<Self> {
-        let cluster = Self::begin(binary, stock, keep, plan)?;
+    pub(crate) fn up(binary: &Path, stock: &CephRoot, keep: bool, plan: Plan<'_>) -> Result<Self> {
+        let cluster = Self::launch(binary, stock, keep, plan)?;
         cluster.wait_for_quorum(&plan.mons.iter().map(|(name, _)| *name).collect::<Vec<_>>())?;
         Ok(cluster)
     }
@@ -131,8 +131,8 @@ impl Cluster {
     }
 
     /// Returns a path in the cluster's directory, as seen from inside the chroot.
-    pub(crate) fn inside(&self, name: &str) -> PathBuf {
-        self.stock.inside(&self.path(name))
+    pub(crate) fn chroot_path(&self, name: &str) -> PathBuf {
+        self.ceph_root.chroot_path(&self.path(name))
     }
 
     /// Returns the program under test.
@@ -152,9 +152,9 @@ impl Cluster {
 
     /// Writes both configuration files from the current list of monitors.
     pub(crate) fn write_configuration(&self) -> Result<()> {
-        fs::write(self.path("ceph.conf"), self.configuration(&self.stock.inside(self.folder.path())))?;
+        fs::write(self.path("ceph.conf"), self.configuration(&self.ceph_root.chroot_path(self.folder.path())))?;
         // moncluster presents the same release as the root's ceph-mon.
-        let release = release_name(self.stock.release);
+        let release = release_name(self.ceph_root.release);
         let conf = format!("{}mon release = {release}\n", self.configuration(self.folder.path()));
         fs::write(self.path("ours.conf"), conf)?;
         Ok(())
@@ -192,31 +192,31 @@ impl Cluster {
         )
     }
 
-    fn make_keys(&self, key_type: &str) -> Result<()> {
+    fn create_keys(&self, key_type: &str) -> Result<()> {
         let admin = ["mon", "osd", "mds", "mgr"]
             .map(|who| ["--cap".to_owned(), who.to_owned(), "allow *".to_owned()]);
         let mon = ["--cap", "mon", "allow *"].map(str::to_owned);
         for (entity, file, caps) in
             [("mon.", "mon.keyring", mon.to_vec()), ("client.admin", "admin.keyring", admin.concat())]
         {
-            let mut tool = self.stock.tool("ceph-authtool");
-            tool.args(["--create-keyring", "--gen-key", "-n", entity]).args(caps).arg(self.inside(file));
+            let mut tool = self.ceph_root.tool("ceph-authtool");
+            tool.args(["--create-keyring", "--gen-key", "-n", entity]).args(caps).arg(self.chroot_path(file));
             // Only releases that support more than one key type have the option.
-            if self.stock.release >= 20 {
+            if self.ceph_root.release >= 20 {
                 tool.args(["--key-type", key_type]);
             }
-            Said::run(&mut tool, "")?.ok()?;
+            RunOutcome::run(&mut tool, "")?.ok()?;
         }
-        let mut import = self.stock.tool("ceph-authtool");
-        import.arg(self.inside("mon.keyring")).arg("--import-keyring").arg(self.inside("admin.keyring"));
-        Said::run(&mut import, "")?.ok().map(drop)
+        let mut import = self.ceph_root.tool("ceph-authtool");
+        import.arg(self.chroot_path("mon.keyring")).arg("--import-keyring").arg(self.chroot_path("admin.keyring"));
+        RunOutcome::run(&mut import, "")?.ok().map(drop)
     }
 
-    fn make_monmap(&self, key_type: &str) -> Result<()> {
-        let mut tool = self.stock.tool("monmaptool");
+    fn create_monmap(&self, key_type: &str) -> Result<()> {
+        let mut tool = self.ceph_root.tool("monmaptool");
         tool.args(["--create", "--clobber", "--fsid", &self.fsid]);
-        tool.args(["--set-min-mon-release", &self.stock.release.to_string(), "--enable-all-features"]);
-        if self.stock.release >= 20 && key_type == "aes" {
+        tool.args(["--set-min-mon-release", &self.ceph_root.release.to_string(), "--enable-all-features"]);
+        if self.ceph_root.release >= 20 && key_type == "aes" {
             // By default, monmaptool 20 creates a map that allows only the new key type.
             tool.args(["--auth-service-cipher=aes", "--auth-allowed-ciphers=aes,aes256k"]);
             tool.arg("--auth-preferred-cipher=aes");
@@ -224,7 +224,7 @@ impl Cluster {
         for mon in &self.mons {
             tool.args(["--addv", &mon.name, &format!("[v2:127.0.0.1:{}]", mon.port)]);
         }
-        Said::run(tool.arg(self.inside("monmap")), "")?.ok().map(drop)
+        RunOutcome::run(tool.arg(self.chroot_path("monmap")), "")?.ok().map(drop)
     }
 
     /// Creates a monitor's data directory with its own program.
@@ -233,15 +233,15 @@ impl Cluster {
         let mut command = self.program(mon, false);
         command.arg("--mkfs");
         for (option, name) in [("--monmap", "monmap"), ("--keyring", "mon.keyring")] {
-            command.arg(option).arg(self.seen_by(mon, name));
+            command.arg(option).arg(self.path_for(mon, name));
         }
-        Said::run(&mut command, "")?.ok().map(drop)
+        RunOutcome::run(&mut command, "")?.ok().map(drop)
     }
 
-    fn seen_by(&self, mon: &Mon, name: &str) -> PathBuf {
+    fn path_for(&self, mon: &Mon, name: &str) -> PathBuf {
         match mon.kind {
             Kind::Ours => self.path(name),
-            Kind::Stock => self.inside(name),
+            Kind::Stock => self.chroot_path(name),
         }
     }
 
@@ -258,11 +258,11 @@ impl Cluster {
                 command.arg("ceph-mon");
                 (command, "ours.conf")
             }
-            (Kind::Stock, true) => (self.stock.daemon("ceph-mon"), "ceph.conf"),
-            (Kind::Stock, false) => (self.stock.tool("ceph-mon"), "ceph.conf"),
+            (Kind::Stock, true) => (self.ceph_root.daemon("ceph-mon"), "ceph.conf"),
+            (Kind::Stock, false) => (self.ceph_root.tool("ceph-mon"), "ceph.conf"),
         };
-        command.args(["-i", &mon.name, "-c"]).arg(self.seen_by(mon, conf));
-        command.arg("--mon-data").arg(self.seen_by(mon, &format!("mon.{}", mon.name)));
+        command.args(["-i", &mon.name, "-c"]).arg(self.path_for(mon, conf));
+        command.arg("--mon-data").arg(self.path_for(mon, &format!("mon.{}", mon.name)));
         command
     }
 
@@ -289,7 +289,7 @@ impl Cluster {
     /// Adds a monitor to the list (not to the monmap).
     pub(crate) fn add(&mut self, name: &str, kind: Kind) -> u16 {
         let port = port::free();
-        let kind = actual(kind, &self.binary);
+        let kind = effective_kind(kind, &self.binary);
         self.mons.push(Mon { name: name.to_owned(), kind, port, child: None });
         port
     }
@@ -297,13 +297,13 @@ impl Cluster {
     /// Gives a stopped monitor an empty store, created from the cluster's current monmap.
     pub(crate) fn wipe(&self, name: &str) -> Result<()> {
         fs::remove_dir_all(self.data(name))?;
-        self.ceph(&["mon", "getmap", "-o", &self.inside("monmap").display().to_string()])?.ok()?;
+        self.ceph(&["mon", "getmap", "-o", &self.chroot_path("monmap").display().to_string()])?.ok()?;
         self.mkfs(self.mon(name)?)
     }
 
     /// Changes the program that a monitor runs from its next start on.
-    pub(crate) fn change(&mut self, name: &str, kind: Kind) -> Result<()> {
-        self.mon_mut(name)?.kind = actual(kind, &self.binary);
+    pub(crate) fn set_kind(&mut self, name: &str, kind: Kind) -> Result<()> {
+        self.mon_mut(name)?.kind = effective_kind(kind, &self.binary);
         Ok(())
     }
 
@@ -323,7 +323,7 @@ impl Cluster {
     pub(crate) fn reap(&mut self, name: &str) -> Result<Option<i32>> {
         let mut child =
             self.mon_mut(name)?.child.take().with_context(|| format!("mon.{name} does not run"))?;
-        let ended = wait::until("a monitor to exit", END, || Ok(child.try_wait()?));
+        let ended = wait::until("a monitor to exit", EXIT_TIMEOUT, || Ok(child.try_wait()?));
         if ended.is_err() {
             child.kill()?;
             child.wait()?;
@@ -332,7 +332,7 @@ impl Cluster {
     }
 
     /// Returns whether a monitor's process is running.
-    pub(crate) fn runs(&mut self, name: &str) -> Result<bool> {
+    pub(crate) fn is_running(&mut self, name: &str) -> Result<bool> {
         match &mut self.mon_mut(name)?.child {
             Some(child) => Ok(child.try_wait()?.is_none()),
             None => Ok(false),
@@ -340,34 +340,34 @@ impl Cluster {
     }
 
     /// Runs the `ceph` command as client.admin.
-    pub(crate) fn ceph(&self, arguments: &[&str]) -> Result<Said> {
+    pub(crate) fn ceph(&self, arguments: &[&str]) -> Result<RunOutcome> {
         self.ceph_with(&[], arguments)
     }
 
     /// Runs the `ceph` command with options before the arguments (`-n`, `-k`, `--ms-client-mode` ...).
-    pub(crate) fn ceph_with(&self, options: &[&str], arguments: &[&str]) -> Result<Said> {
-        Said::run(self.ceph_command(options).args(arguments), "")
+    pub(crate) fn ceph_with(&self, options: &[&str], arguments: &[&str]) -> Result<RunOutcome> {
+        RunOutcome::run(self.ceph_command(options).args(arguments), "")
     }
 
     fn ceph_command(&self, options: &[&str]) -> Command {
-        let mut command = self.stock.tool("ceph");
-        command.arg("-c").arg(self.inside("ceph.conf")).args(["--connect-timeout", "60"]).args(options);
+        let mut command = self.ceph_root.tool("ceph");
+        command.arg("-c").arg(self.chroot_path("ceph.conf")).args(["--connect-timeout", "60"]).args(options);
         command
     }
 
     /// Builds a `ceph` command for the caller to start and stop.
     pub(crate) fn ceph_running(&self) -> Command {
-        let mut command = self.stock.daemon("ceph");
-        command.arg("-c").arg(self.inside("ceph.conf"));
+        let mut command = self.ceph_root.daemon("ceph");
+        command.arg("-c").arg(self.chroot_path("ceph.conf"));
         command
     }
 
     /// Runs commands through Python's `rados` in one process. Returns the result code, message and output of each.
-    pub(crate) fn rados(&self, commands: &[Value]) -> Result<Vec<Answer>> {
+    pub(crate) fn rados(&self, commands: &[Value]) -> Result<Vec<CommandReply>> {
         fs::write(self.path("commands.py"), include_str!("commands.py"))?;
-        let mut python = self.stock.tool_within(COMMANDS_S, "python3");
-        python.arg(self.inside("commands.py")).arg(self.inside("ceph.conf"));
-        let replies = Said::run(&mut python, &Value::from(commands.to_vec()).to_string())?.json()?;
+        let mut python = self.ceph_root.tool_within(COMMANDS_TIMEOUT_S, "python3");
+        python.arg(self.chroot_path("commands.py")).arg(self.chroot_path("ceph.conf"));
+        let replies = RunOutcome::run(&mut python, &Value::from(commands.to_vec()).to_string())?.json()?;
         let replies = replies.as_array().context("not a list")?;
         ensure!(replies.len() == commands.len(), "{} replies to {} commands", replies.len(), commands.len());
         Ok(replies
@@ -386,7 +386,7 @@ impl Cluster {
         let what = format!("a quorum of {}", names.join(", "));
         let mut last = String::new();
         let start = Instant::now();
-        let result = wait::until(&what, QUORUM, || {
+        let result = wait::until(&what, QUORUM_TIMEOUT, || {
             let said = self.ceph_with(&["--connect-timeout", "5"], &["quorum_status", "-f", "json"])?;
             if said.code != 0 {
                 last = said.err;
@@ -405,14 +405,14 @@ impl Cluster {
                 note(format!("{what} after {:.1} s, led by {leader}", start.elapsed().as_secs_f64()));
                 Ok(leader)
             }
-            Err(error) => bail!("{error}; last seen: {last}\n{}", self.tails()),
+            Err(error) => bail!("{error}; last seen: {last}\n{}", self.log_tails()),
         }
     }
 
     /// Waits until a monitor itself reports that it is in quorum. The others may still list it after it was killed.
     pub(crate) fn wait_until_in_quorum(&self, name: &str) -> Result<()> {
-        let socket = self.inside(&format!("{name}.asok")).display().to_string();
-        wait::until(&format!("mon.{name} to be in quorum"), QUORUM, || {
+        let socket = self.chroot_path(&format!("{name}.asok")).display().to_string();
+        wait::until(&format!("mon.{name} to be in quorum"), QUORUM_TIMEOUT, || {
             let said = self.ceph(&["daemon", &socket, "mon_status"])?;
             if said.code != 0 {
                 return Ok(None);
@@ -423,7 +423,7 @@ impl Cluster {
     }
 
     /// Returns the last lines of all logs, for a failure report.
-    pub(crate) fn tails(&self) -> String {
+    pub(crate) fn log_tails(&self) -> String {
         let mut text = String::new();
         for mon in &self.mons {
             for ending in ["out", "log"] {
@@ -447,7 +447,7 @@ impl Cluster {
 }
 
 /// With `--mon stock` the tests run ceph-mon against itself, which shows whether their expectations are right.
-fn actual(kind: Kind, binary: &Path) -> Kind {
+fn effective_kind(kind: Kind, binary: &Path) -> Kind {
     if binary == Path::new("stock") { Kind::Stock } else { kind }
 }
 

@@ -15,9 +15,9 @@ use moncluster_wait as wait;
 use rustix::process::{Pid, Signal, kill_process};
 
 use crate::cluster::{Cluster, Kind, Plan};
-use crate::daemons::PATIENCE;
+use crate::daemons::DAEMON_TIMEOUT;
 use crate::runner::World;
-use crate::said::Said;
+use crate::outcome::RunOutcome;
 
 pub(crate) struct Containers {
     running: BTreeMap<String, Child>,
@@ -28,9 +28,9 @@ pub(crate) struct Containers {
 impl Containers {
     /// Creates keys and the drop-in image.
     pub(crate) fn new(world: &World) -> Result<Self> {
-        let key_type = if world.stock.release >= 20 { "aes256k" } else { "aes" };
+        let key_type = if world.ceph_root.release >= 20 { "aes256k" } else { "aes" };
         let plan = Plan { mons: &[], key_type, settings: "" };
-        let cluster = Cluster::make(&world.binary, &world.stock, world.keep, plan)?;
+        let cluster = Cluster::create(&world.binary, &world.ceph_root, world.keep, plan)?;
         if world.binary != Path::new("stock") {
             let image = cluster.path("image");
             fs::create_dir(&image)?;
@@ -38,7 +38,7 @@ impl Containers {
                 fs::copy(&world.binary, image.join("mon"))?;
             }
             symlink("mon", image.join("ceph-mon"))?;
-            let stock = world.stock.tool("ceph-mon");
+            let stock = world.ceph_root.tool("ceph-mon");
             let words: Vec<_> = stock.get_args().map(|word| format!("'{}'", word.display())).collect();
             let script =
                 format!("#!/bin/sh\nexec {} {} \"$@\"\n", stock.get_program().display(), words.join(" "));
@@ -65,7 +65,7 @@ impl Containers {
     /// directory.
     fn command(&self, name: &str, arguments: &str) -> Result<Command> {
         let (mut command, directory) = match self.cluster.mon(name)?.kind {
-            Kind::Stock => (self.cluster.stock.daemon("ceph-mon"), self.cluster.inside("")),
+            Kind::Stock => (self.cluster.ceph_root.daemon("ceph-mon"), self.cluster.chroot_path("")),
             Kind::Ours => {
                 let mut command = Command::new("setpriv");
                 command.args(["--pdeathsig", "KILL"]).arg(self.cluster.path("image/ceph-mon"));
@@ -83,7 +83,7 @@ impl Containers {
 
     /// Runs a container that must succeed, and returns its output.
     pub(crate) fn run(&self, name: &str, arguments: &str) -> Result<String> {
-        Said::run(&mut self.command(name, arguments)?, "")?.ok()
+        RunOutcome::run(&mut self.command(name, arguments)?, "")?.ok()
     }
 
     pub(crate) fn start(&mut self, name: &str, arguments: &str) -> Result<()> {
@@ -98,7 +98,7 @@ impl Containers {
     pub(crate) fn stop(&mut self, name: &str, signal: Signal) -> Result<()> {
         let child = self.running.get_mut(name).with_context(|| format!("mon.{name} does not run"))?;
         kill_process(Pid::from_child(child), signal)?;
-        wait::until(&format!("mon.{name} to exit"), PATIENCE, || Ok(child.try_wait()?))?;
+        wait::until(&format!("mon.{name} to exit"), DAEMON_TIMEOUT, || Ok(child.try_wait()?))?;
         self.running.remove(name);
         Ok(())
     }

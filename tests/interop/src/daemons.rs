@@ -10,10 +10,10 @@ use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 
 use crate::cluster::Cluster;
-use crate::said::Said;
+use crate::outcome::RunOutcome;
 
 /// Timeout for waits on daemons. It is long, because they share the machine with all other tests.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(120);
+pub(crate) const DAEMON_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// Settings for OSDs that keep their data in memory, use only loopback, and recover without throttling.
 pub(crate) const SETTINGS: &str = "osd objectstore = memstore\n\
@@ -43,7 +43,7 @@ impl Drop for Daemons {
 
 impl Daemons {
     /// Starts a manager and three OSDs, and waits until the OSDs are up.
-    pub(crate) fn begin(cluster: &Cluster) -> Result<Self> {
+    pub(crate) fn start_mgr_and_osds(cluster: &Cluster) -> Result<Self> {
         let mut daemons = Self::default();
         daemons.new_manager(cluster, "x")?;
         (0..3).try_for_each(|id| daemons.new_osd(cluster, id))?;
@@ -67,7 +67,7 @@ impl Daemons {
     }
 
     /// Starts an MDS.
-    pub(crate) fn new_metadata_server(&mut self, cluster: &Cluster, id: &str) -> Result<()> {
+    pub(crate) fn new_mds(&mut self, cluster: &Cluster, id: &str) -> Result<()> {
         let name = format!("mds.{id}");
         Self::prepare(cluster, &name, &["mon", "allow profile mds", "osd", "allow rwx", "mds", "allow *"])?;
         self.start(cluster, "ceph-mds", &name)
@@ -76,10 +76,10 @@ impl Daemons {
     /// Starts a daemon whose directory already exists.
     pub(crate) fn start(&mut self, cluster: &Cluster, program: &str, name: &str) -> Result<()> {
         let (kind, id) = name.split_once('.').context("a daemon's name has a dot")?;
-        let folder = cluster.inside(name);
+        let folder = cluster.chroot_path(name);
         let output = File::options().create(true).append(true).open(cluster.path(&format!("{name}.out")))?;
-        let mut command = cluster.stock.daemon(program);
-        command.args(["-f", "-i", id, "-c"]).arg(cluster.inside("ceph.conf"));
+        let mut command = cluster.ceph_root.daemon(program);
+        command.args(["-f", "-i", id, "-c"]).arg(cluster.chroot_path("ceph.conf"));
         command.arg(format!("--{kind}-data")).arg(&folder).arg("--keyring").arg(folder.join("keyring"));
         command.arg("--admin-socket").arg(folder.join("asok"));
         command.arg("--log-file").arg(folder.join("log"));
@@ -97,17 +97,17 @@ impl Daemons {
             &name,
             &["mon", "allow profile osd", "mgr", "allow profile osd", "osd", "allow *"],
         )?;
-        let folder = cluster.inside(&name);
-        let mut mkfs = cluster.stock.tool("ceph-osd");
+        let folder = cluster.chroot_path(&name);
+        let mut mkfs = cluster.ceph_root.tool("ceph-osd");
         mkfs.args(["--mkfs", "-i", &id.to_string(), "--osd-uuid", &uuid, "-c"]);
-        mkfs.arg(cluster.inside("ceph.conf")).arg("--osd-data").arg(&folder);
+        mkfs.arg(cluster.chroot_path("ceph.conf")).arg("--osd-data").arg(&folder);
         mkfs.arg("--keyring").arg(folder.join("keyring"));
-        Said::run(&mut mkfs, "")?.ok()?;
+        RunOutcome::run(&mut mkfs, "")?.ok()?;
         self.start(cluster, "ceph-osd", &name)
     }
 
     /// Returns whether a daemon was started and not stopped since.
-    pub(crate) fn runs(&self, name: &str) -> bool {
+    pub(crate) fn is_running(&self, name: &str) -> bool {
         self.running.iter().any(|(running, _)| running == name)
     }
 
@@ -126,7 +126,7 @@ impl Daemons {
         let daemon = self.running.iter_mut().find(|(running, _)| running == name);
         let (_, daemon) = daemon.with_context(|| format!("{name} does not run"))?;
         kill_process(Pid::from_child(daemon), Signal::TERM)?;
-        wait::until(&format!("{name} to exit"), PATIENCE, || Ok(daemon.try_wait()?))?;
+        wait::until(&format!("{name} to exit"), DAEMON_TIMEOUT, || Ok(daemon.try_wait()?))?;
         self.running.retain(|(running, _)| running != name);
         Ok(())
     }
@@ -142,7 +142,7 @@ impl Daemons {
 
 /// Waits until `holds` is true of the output of `ceph -s`.
 pub(crate) fn wait_for(cluster: &Cluster, what: &str, holds: impl Fn(&Value) -> bool) -> Result<()> {
-    let result = wait::until(what, PATIENCE, || {
+    let result = wait::until(what, DAEMON_TIMEOUT, || {
         let status = cluster.ceph(&["status", "-f", "json"])?.json()?;
         Ok(holds(&status).then_some(()))
     });
@@ -157,9 +157,9 @@ pub(crate) fn wait_for(cluster: &Cluster, what: &str, holds: impl Fn(&Value) -> 
 
 /// Runs `rados` on the pool `data`.
 pub(crate) fn rados(cluster: &Cluster, arguments: &[&str], input: &str) -> Result<String> {
-    let mut tool = cluster.stock.tool("rados");
-    tool.arg("-c").arg(cluster.inside("ceph.conf")).args(["-p", "data"]).args(arguments);
-    Said::run(&mut tool, input)?.ok()
+    let mut tool = cluster.ceph_root.tool("rados");
+    tool.arg("-c").arg(cluster.chroot_path("ceph.conf")).args(["-p", "data"]).args(arguments);
+    RunOutcome::run(&mut tool, input)?.ok()
 }
 
 /// Returns whether a manager has reported all PGs as clean.

@@ -11,17 +11,17 @@ use crate::case;
 use crate::cluster::{Cluster, Kind, Plan};
 use crate::daemons::{Daemons, SETTINGS, active_ranks, is_clean, rados, wait_for};
 use crate::mount::Mount;
-use crate::stock::Stock;
+use crate::ceph_root::CephRoot;
 use crate::writer::{Writer, Writes};
 
 /// Runs the demo. With KEEP set, the cluster stays up at the end until Enter is pressed.
 pub(crate) fn demo(binary: &Path, stock: &Path, release: u8) -> Result<()> {
-    let stock = Stock::find(stock, release).map_err(anyhow::Error::msg)?;
+    let stock = CephRoot::find(stock, release).map_err(anyhow::Error::msg)?;
     let keep = std::env::var_os("KEEP").is_some();
 
-    say("Three monitors are created and started");
-    let plan = Plan { settings: SETTINGS, ..case::plan(case::OURS, &stock) };
-    let mut cluster = Cluster::make(binary, &stock, keep, plan)?;
+    print_heading("Three monitors are created and started");
+    let plan = Plan { settings: SETTINGS, ..case::plan(case::MONCLUSTER_TRIO, &stock) };
+    let mut cluster = Cluster::create(binary, &stock, keep, plan)?;
     let start = Instant::now();
     for name in ["a", "b", "c"] {
         cluster.start(name)?;
@@ -32,14 +32,14 @@ pub(crate) fn demo(binary: &Path, stock: &Path, release: u8) -> Result<()> {
         start.elapsed().as_secs_f64()
     );
 
-    say(&format!("The unmodified ceph command of release {release} works against them"));
+    print_heading(&format!("The unmodified ceph command of release {release} works against them"));
     show(&cluster, &["-s"])?;
     show(&cluster, &["config-key", "set", "demo/greeting", "hello"])?;
     show(&cluster, &["config-key", "get", "demo/greeting"])?;
     show(&cluster, &["auth", "get-or-create", "client.demo", "mon", "allow r"])?;
     show(&cluster, &["health", "detail"])?;
 
-    say("The leader is killed (SIGKILL) while a client writes without pause");
+    print_heading("The leader is killed (SIGKILL) while a client writes without pause");
     let writer = Writer::start(&cluster, Writes::Keys)?;
     let leader = cluster.wait_for_quorum(&["a", "b", "c"])?;
     cluster.stop(&leader, Signal::KILL)?;
@@ -50,22 +50,22 @@ pub(crate) fn demo(binary: &Path, stock: &Path, release: u8) -> Result<()> {
         "    mon.{leader} died, mon.{next} leads; {writes} writes, all acknowledged; longest gap {gap} ms"
     );
 
-    say(&format!("mon.{leader} comes back and catches up"));
+    print_heading(&format!("mon.{leader} comes back and catches up"));
     cluster.start(&leader)?;
     cluster.wait_for_quorum(&["a", "b", "c"])?;
 
-    let mut daemons = data(&mut cluster)?;
-    files(&cluster, &mut daemons)?;
+    let mut daemons = show_osds(&mut cluster)?;
+    show_cephfs(&cluster, &mut daemons)?;
 
-    say("A fourth monitor is added");
+    print_heading("A fourth monitor is added");
     join(&mut cluster, "d", &["mon", "add"], &[])?;
     cluster.wait_for_quorum(&["a", "b", "c", "d"])?;
     show(&cluster, &["mon", "stat"])?;
 
-    say("One is replaced in a single step: mon.e follows as a learner, then takes mon.d's vote");
+    print_heading("One is replaced in a single step: mon.e follows as a learner, then takes mon.d's vote");
     join(&mut cluster, "e", &["mon", "learner", "add"], &["--mon-learner=true"])?;
     wait::until("the learner to follow", Duration::from_secs(30), || {
-        let socket = cluster.inside("e.asok").display().to_string();
+        let socket = cluster.chroot_path("e.asok").display().to_string();
         let said = cluster.ceph(&["daemon", &socket, "mon_status"])?;
         Ok((said.code == 0 && said.json()?["state"] == "learner").then_some(()))
     })?;
@@ -80,7 +80,7 @@ pub(crate) fn demo(binary: &Path, stock: &Path, release: u8) -> Result<()> {
     cluster.wait_for_quorum(&["a", "b", "c", "e"])?;
     cluster.reap("d")?;
 
-    say("It is removed again");
+    print_heading("It is removed again");
     show(&cluster, &["mon", "rm", "e"])?;
     cluster.wait_for_quorum(&["a", "b", "c"])?;
     // It was started as a learner, so it would keep following after its removal from the monmap.
@@ -91,13 +91,13 @@ pub(crate) fn demo(binary: &Path, stock: &Path, release: u8) -> Result<()> {
         println!("\nThe cluster stays up; its folder is {}", cluster.path("").display());
         println!(
             "  ceph -c {} -s     (inside the Ceph root)",
-            cluster.inside("ceph.conf").display()
+            cluster.chroot_path("ceph.conf").display()
         );
         println!("Press Enter to stop it.");
         std::io::stdin().read_line(&mut String::new())?;
     }
     drop(daemons);
-    say("All three shut down cleanly (SIGTERM)");
+    print_heading("All three shut down cleanly (SIGTERM)");
     for name in ["a", "b", "c"] {
         let code = cluster.stop(name, Signal::TERM)?;
         ensure!(code == Some(0), "mon.{name} exited with {code:?}");
@@ -107,15 +107,15 @@ pub(crate) fn demo(binary: &Path, stock: &Path, release: u8) -> Result<()> {
 }
 
 /// Shows Ceph's OSDs and manager on the monitors, and that their clients do not notice when the leader dies.
-fn data(cluster: &mut Cluster) -> Result<Daemons> {
-    say("Three unmodified OSDs and a manager start, and a pool is created");
-    let daemons = Daemons::begin(cluster)?;
+fn show_osds(cluster: &mut Cluster) -> Result<Daemons> {
+    print_heading("Three unmodified OSDs and a manager start, and a pool is created");
+    let daemons = Daemons::start_mgr_and_osds(cluster)?;
     show(cluster, &["osd", "pool", "create", "data", "32"])?;
     show(cluster, &["osd", "pool", "application", "enable", "data", "rados"])?;
     wait_for(cluster, "clean PGs", is_clean)?;
     show(cluster, &["osd", "tree"])?;
 
-    say("The leader is killed in the middle of `rados bench`");
+    print_heading("The leader is killed in the middle of `rados bench`");
     // The OSDs are small, and a full one blocks writers. However fast the machine, this stays under half of their
     // capacity.
     let bench = ["bench", "10", "write", "-b", "4096", "-t", "8", "--max-objects", "50000"];
@@ -142,15 +142,15 @@ fn data(cluster: &mut Cluster) -> Result<Daemons> {
 }
 
 /// Shows CephFS with Ceph's MDS.
-fn files(cluster: &Cluster, daemons: &mut Daemons) -> Result<()> {
+fn show_cephfs(cluster: &Cluster, daemons: &mut Daemons) -> Result<()> {
     const TEXT: &str = "hello from CephFS";
-    say("An unmodified MDS starts, and a file system is created");
-    daemons.new_metadata_server(cluster, "m")?;
+    print_heading("An unmodified MDS starts, and a file system is created");
+    daemons.new_mds(cluster, "m")?;
     show(cluster, &["fs", "volume", "create", "files"])?;
     wait_for(cluster, "an active MDS", |status| !active_ranks(status).is_empty())?;
     show(cluster, &["mds", "stat"])?;
 
-    say("One client mounts it and writes a file, another reads it back");
+    print_heading("One client mounts it and writes a file, another reads it back");
     let (mut writer, mut reader) = (Mount::new(cluster)?, Mount::new(cluster)?);
     writer.run(&format!("put /greeting {TEXT}"))?;
     writer.unmount()?;
@@ -160,7 +160,7 @@ fn files(cluster: &Cluster, daemons: &mut Daemons) -> Result<()> {
     reader.unmount()
 }
 
-fn say(text: &str) {
+fn print_heading(text: &str) {
     println!("\n--> {text}");
 }
 
@@ -182,7 +182,7 @@ fn show(cluster: &Cluster, words: &[&str]) -> Result<()> {
 fn join(cluster: &mut Cluster, name: &str, words: &[&str], options: &[&str]) -> Result<()> {
     let port = cluster.add(name, Kind::Ours);
     show(cluster, &[words, &[name, &format!("127.0.0.1:{port}")]].concat())?;
-    let map = cluster.inside("monmap").display().to_string();
+    let map = cluster.chroot_path("monmap").display().to_string();
     cluster.ceph(&["mon", "getmap", "-o", &map])?.ok()?;
     cluster.mkfs(cluster.mon(name)?)?;
     let address = format!("--public-addrv=[v2:127.0.0.1:{port}]");

@@ -24,7 +24,7 @@ use self::generator::Generator;
 use self::pair::{Difference, Outcome, Pair, Setup};
 use self::step::Step;
 use crate::runner::{World, note};
-use crate::stock::Stock;
+use crate::ceph_root::CephRoot;
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Options {
@@ -56,8 +56,8 @@ pub(crate) struct Options {
 
 /// Runs the tester and prints the differences. Returns `true` if there were none.
 pub(crate) fn run(binary: &Path, roots: &Path, options: &Options) -> Result<bool> {
-    let stock = Stock::find(roots, options.release).map_err(|why| anyhow!(why))?;
-    let setup = Setup { binary, stock: &stock, is_live: options.live };
+    let stock = CephRoot::find(roots, options.release).map_err(|why| anyhow!(why))?;
+    let setup = Setup { binary, ceph_root: &stock, is_live: options.live };
     if let Some(file) = &options.replay {
         let text =
             std::fs::read_to_string(file).with_context(|| format!("cannot read {}", file.display()))?;
@@ -118,7 +118,7 @@ fn explore(
                 run.differences.push((at, difference));
                 break;
             }
-            Outcome::StockCrashed => {
+            Outcome::CephMonCrashed => {
                 run.remark = format!(", then ceph-mon crashed on {}", run.steps[at]);
                 break;
             }
@@ -129,11 +129,11 @@ fn explore(
 
 /// Runs the gate's sample of generated steps. The seeds are fixed, so that a run of the gate can be repeated.
 pub(crate) fn sample(world: &World) -> Result<()> {
-    let setup = Setup { binary: &world.binary, stock: &world.stock, is_live: false };
+    let setup = Setup { binary: &world.binary, ceph_root: &world.ceph_root, is_live: false };
     let mut coverage = Coverage::default();
     for seed in 1..=2 {
         if let Some((_, difference)) = explore(setup, seed, 500, &[], &mut coverage)?.differences.first() {
-            bail!("cargo xtask differ --release {} --seed {seed}\n{difference}", world.stock.release);
+            bail!("cargo xtask differ --release {} --seed {seed}\n{difference}", world.ceph_root.release);
         }
     }
     note(format!("{} steps", coverage.steps()));
@@ -151,6 +151,6 @@ pub(crate) fn live_regressions(world: &World) -> Result<()> {
 }
 
 fn replay(world: &World, steps: &str, is_live: bool) -> Result<()> {
-    let setup = Setup { binary: &world.binary, stock: &world.stock, is_live };
+    let setup = Setup { binary: &world.binary, ceph_root: &world.ceph_root, is_live };
     Pair::replay(setup, &step::parse(steps)?)?.map_or(Ok(()), |difference| bail!("{difference}"))
 }

@@ -14,9 +14,9 @@ mod mount;
 mod port;
 mod program;
 mod runner;
-mod said;
+mod outcome;
 mod shape;
-mod stock;
+mod ceph_root;
 mod writer;
 
 use std::path::PathBuf;
@@ -90,7 +90,7 @@ fn main() -> ExitCode {
         Command::Test { places, rados_client, rotation, filter } => {
             let run = runner::Run {
                 binary: &places.mon,
-                stock: &places.stock,
+                ceph_roots: &places.stock,
                 rados_client: rados_client.as_deref(),
                 rotation,
                 filter: &filter,

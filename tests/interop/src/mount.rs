@@ -9,8 +9,8 @@ use crate::cluster::Cluster;
 
 pub(crate) struct Mount {
     process: Child,
-    orders: ChildStdin,
-    answers: BufReader<ChildStdout>,
+    requests: ChildStdin,
+    replies: BufReader<ChildStdout>,
 }
 
 /// A directory of files whose writes were acknowledged.
@@ -25,19 +25,19 @@ pub(crate) struct Filled {
 impl Mount {
     pub(crate) fn new(cluster: &Cluster) -> Result<Self> {
         std::fs::write(cluster.path("files.py"), include_str!("files.py"))?;
-        let mut python = cluster.stock.tool_within(600, "python3");
-        python.arg(cluster.inside("files.py")).arg(cluster.inside("ceph.conf"));
+        let mut python = cluster.ceph_root.tool_within(600, "python3");
+        python.arg(cluster.chroot_path("files.py")).arg(cluster.chroot_path("ceph.conf"));
         let mut process = python.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn()?;
         let orders = process.stdin.take().context("no input")?;
         let answers = BufReader::new(process.stdout.take().context("no output")?);
-        Ok(Self { process, orders, answers })
+        Ok(Self { process, requests: orders, replies: answers })
     }
 
     /// Runs `put PATH TEXT`, `get PATH`, `mkdir PATH` or `pin FOLDER RANK`.
     pub(crate) fn run(&mut self, request: &str) -> Result<String> {
-        writeln!(self.orders, "{request}")?;
+        writeln!(self.requests, "{request}")?;
         let mut line = String::new();
-        ensure!(self.answers.read_line(&mut line)? > 0, "the CephFS client exited at '{request}'");
+        ensure!(self.replies.read_line(&mut line)? > 0, "the CephFS client exited at '{request}'");
         Ok(line.trim_end().to_owned())
     }
 
@@ -62,7 +62,7 @@ impl Mount {
     }
 
     pub(crate) fn unmount(mut self) -> Result<()> {
-        drop(self.orders);
+        drop(self.requests);
         let end = self.process.wait()?;
         ensure!(end.success(), "the CephFS client exited with {end}");
         Ok(())

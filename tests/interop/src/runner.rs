@@ -10,7 +10,7 @@ use std::time::Instant;
 
 use anyhow::Result;
 
-use crate::stock::Stock;
+use crate::ceph_root::CephRoot;
 
 /// The environment of a case.
 #[derive(Debug)]
@@ -18,7 +18,7 @@ pub(crate) struct World {
     /// The program under test.
     pub(crate) binary: PathBuf,
     /// The Ceph release for this run of the case.
-    pub(crate) stock: Stock,
+    pub(crate) ceph_root: CephRoot,
     /// The test program for the independent Rust client, if it was built.
     pub(crate) rados_client: Option<PathBuf>,
     /// Whether to keep the cluster directories for inspection.
@@ -71,7 +71,7 @@ pub(crate) struct Run<'a> {
     /// The program under test.
     pub(crate) binary: &'a Path,
     /// The directory of the Ceph roots.
-    pub(crate) stock: &'a Path,
+    pub(crate) ceph_roots: &'a Path,
     /// The test program for the independent Rust client, if it was built.
     pub(crate) rados_client: Option<&'a Path>,
     /// Selects the one release that each case runs against. `None` runs all releases.
@@ -99,7 +99,7 @@ pub(crate) fn run(cases: &[Case], run: &Run<'_>) -> bool {
                         // run.
                         let next = queue.lock().ok().and_then(|mut queue| queue.next());
                         let Some((case, release)) = next else { break };
-                        if let Some(failure) = one(case, *release, run)
+                        if let Some(failure) = run_case(case, *release, run)
                             && let Ok(mut failures) = failures.lock()
                         {
                             failures.push(failure);
@@ -131,12 +131,12 @@ fn name(case: &Case, release: u8) -> String {
 }
 
 /// Runs one case against one release. Returns the report if it fails.
-fn one(case: &Case, release: u8, run: &Run<'_>) -> Option<String> {
+fn run_case(case: &Case, release: u8, run: &Run<'_>) -> Option<String> {
     let name = name(case, release);
-    let world = match Stock::find(run.stock, release) {
+    let world = match CephRoot::find(run.ceph_roots, release) {
         Ok(stock) => World {
             binary: run.binary.to_owned(),
-            stock,
+            ceph_root: stock,
             rados_client: run.rados_client.map(Into::into),
             keep: std::env::var_os("KEEP").is_some(),
             is_rotated: run.rotation.is_some(),

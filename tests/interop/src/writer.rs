@@ -29,8 +29,8 @@ impl Writer {
             Writes::Objects => ("objects.py", include_str!("objects.py")),
         };
         fs::write(cluster.path(name), text)?;
-        let mut command = cluster.stock.daemon("python3");
-        command.arg(cluster.inside(name)).arg(cluster.inside("ceph.conf"));
+        let mut command = cluster.ceph_root.daemon("python3");
+        command.arg(cluster.chroot_path(name)).arg(cluster.chroot_path("ceph.conf"));
         let mut child =
             command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn()?;
         // Its first line reports that writes are being acknowledged.

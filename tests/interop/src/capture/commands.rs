@@ -11,7 +11,7 @@ use super::messages::{ELECTION, VICTORY, op};
 use super::proxy::{Message, number};
 use super::update;
 use crate::cluster::Cluster;
-use crate::said::Said;
+use crate::outcome::RunOutcome;
 
 const FLAG_MGR: u64 = 8;
 
@@ -27,7 +27,7 @@ pub(super) fn record(cluster: &Cluster, messages: &[Message], workspace: &Path) 
     let mut verbatim =
         signatures(&victory.segments[0]).context("cannot parse the leader's command table")?.into_iter();
 
-    let version = Said::run(cluster.stock.tool("ceph-mon").arg("--version"), "")?.ok()?;
+    let version = RunOutcome::run(cluster.ceph_root.tool("ceph-mon").arg("--version"), "")?.ok()?;
     let version = version.split(' ').nth(2).context("ceph-mon prints no version")?;
     let mut table = format!(
         "# Command signatures of Ceph {version}: module, permissions, flags, signature. See command/table.rs.\n"
@@ -56,7 +56,7 @@ pub(super) fn record(cluster: &Cluster, messages: &[Message], workspace: &Path) 
         );
     }
     ensure!(verbatim.next().is_none(), "the leader's table is longer than the descriptions");
-    let (core, release) = (workspace.join("monitor/core"), cluster.stock.release);
+    let (core, release) = (workspace.join("monitor/core"), cluster.ceph_root.release);
     update(&core.join(format!("data/commands-{release}.txt")), &table)?;
     update(
         &core.join(format!("testdata/descriptions-{release}.json")),

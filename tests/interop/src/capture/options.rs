@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 
 use super::update;
 use crate::cluster::Cluster;
-use crate::said::Said;
+use crate::outcome::RunOutcome;
 
 /// By option and release, the cells of its line after the releases.
 type Table = BTreeMap<String, BTreeMap<u8, String>>;
@@ -27,12 +27,12 @@ pub(super) fn record(cluster: &Cluster, workspace: &Path) -> Result<()> {
     let mut table = parse_table(&table_text)?;
     let mut orders = parse_orders(&order_text, &table)?;
 
-    let release = cluster.stock.release;
+    let release = cluster.ceph_root.release;
     let listed: Vec<String> =
         cluster.rados(&[json!({"prefix": "config ls"})])?[0].2.lines().map(Into::into).collect();
     // The log levels are options too, but not listed.
     let shown =
-        Said::run(cluster.stock.tool("ceph-conf").args(["-c", "/dev/null", "--show-config"]), "")?.ok()?;
+        RunOutcome::run(cluster.ceph_root.tool("ceph-conf").args(["-c", "/dev/null", "--show-config"]), "")?.ok()?;
     let levels =
         shown.lines().filter_map(|line| line.split(' ').next()).filter(|name| name.starts_with("debug_"));
     let names: BTreeSet<&str> = listed.iter().map(String::as_str).chain(levels).collect();

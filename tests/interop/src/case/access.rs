@@ -17,29 +17,29 @@ pub(crate) fn caps_are_enforced(world: &World) -> Result<()> {
         let entity = format!("client.{name}");
         let keyring = cluster.ceph(&[&["auth", "get-or-create", &entity], caps].concat())?.ok()?;
         fs::write(cluster.path(&format!("{name}.keyring")), keyring)?;
-        let path = cluster.inside(&format!("{name}.keyring")).display().to_string();
+        let path = cluster.chroot_path(&format!("{name}.keyring")).display().to_string();
         Ok(vec!["-n".into(), entity, "-k".into(), path])
     };
     let reader = create_client("reader", &["mon", "allow r"])?;
     let reader: Vec<&str> = reader.iter().map(String::as_str).collect();
     cluster.ceph_with(&reader, &["-s"])?.ok()?;
-    cluster.ceph_with(&reader, &["config-key", "set", "a", "b"])?.refused(EACCES)?;
-    cluster.ceph_with(&reader, &["config-key", "get", "a"])?.refused(EACCES)?;
-    cluster.ceph_with(&reader, &["auth", "ls"])?.refused(EACCES)?;
-    cluster.ceph_with(&reader, &["mon", "rm", "c"])?.refused(EACCES)?;
+    cluster.ceph_with(&reader, &["config-key", "set", "a", "b"])?.fails_with(EACCES)?;
+    cluster.ceph_with(&reader, &["config-key", "get", "a"])?.fails_with(EACCES)?;
+    cluster.ceph_with(&reader, &["auth", "ls"])?.fails_with(EACCES)?;
+    cluster.ceph_with(&reader, &["mon", "rm", "c"])?.fails_with(EACCES)?;
     let keys = create_client("keys", &["mon", "allow command \"config-key get\" with key prefix mine/"])?;
     let keys: Vec<&str> = keys.iter().map(String::as_str).collect();
     cluster.ceph(&["config-key", "set", "mine/a", "1"])?.ok()?;
     cluster.ceph(&["config-key", "set", "other/a", "2"])?.ok()?;
     // The CLI first lists the commands, which every session may do.
-    cluster.ceph_with(&keys, &["config-key", "get", "mine/a"])?.says("1")?.ok()?;
-    cluster.ceph_with(&keys, &["config-key", "get", "other/a"])?.refused(EACCES)?;
+    cluster.ceph_with(&keys, &["config-key", "get", "mine/a"])?.prints("1")?.ok()?;
+    cluster.ceph_with(&keys, &["config-key", "get", "other/a"])?.fails_with(EACCES)?;
     let none = create_client("none", &["osd", "allow r"])?;
     let none: Vec<&str> = none.iter().map(String::as_str).collect();
     let said = cluster.ceph_with(&none, &["-s"])?;
     ensure!(said.code != 0, "without mon caps nothing is served: {said}");
     // None of the rejected commands took effect.
-    cluster.ceph(&["config-key", "exists", "a"])?.refused(2)?;
+    cluster.ceph(&["config-key", "exists", "a"])?.fails_with(2)?;
     Ok(())
 }
 
@@ -47,9 +47,9 @@ pub(crate) fn caps_are_enforced(world: &World) -> Result<()> {
 pub(crate) fn caps_match_stock(world: &World) -> Result<()> {
     let allowed = |cluster: &Cluster| {
         fs::write(cluster.path("caps.py"), include_str!("../caps.py"))?;
-        let mut python = cluster.stock.tool_within(300, "python3");
-        python.arg(cluster.inside("caps.py")).arg(cluster.inside("ceph.conf"));
-        crate::said::Said::run(&mut python, "")?.json()
+        let mut python = cluster.ceph_root.tool_within(300, "python3");
+        python.arg(cluster.chroot_path("caps.py")).arg(cluster.chroot_path("ceph.conf"));
+        crate::outcome::RunOutcome::run(&mut python, "")?.json()
     };
     let (moncluster, ceph_mon) = both_trios(world)?;
     let (moncluster, ceph_mon) = (allowed(&moncluster)?, allowed(&ceph_mon)?);
@@ -61,10 +61,10 @@ pub(crate) fn caps_match_stock(world: &World) -> Result<()> {
 /// cluster's.
 pub(crate) fn wrong_key_and_fsid(world: &World) -> Result<()> {
     let cluster = trio(world)?;
-    let path = cluster.inside("wrong.keyring").display().to_string();
-    let mut tool = cluster.stock.tool("ceph-authtool");
+    let path = cluster.chroot_path("wrong.keyring").display().to_string();
+    let mut tool = cluster.ceph_root.tool("ceph-authtool");
     tool.args(["--create-keyring", "--gen-key", "-n", "client.admin"]).arg(&path);
-    crate::said::Said::run(&mut tool, "")?.ok()?;
+    crate::outcome::RunOutcome::run(&mut tool, "")?.ok()?;
     let said = cluster.ceph_with(&["-k", &path], &["-s"])?;
     ensure!(said.code != 0, "a wrong key must be rejected: {said}");
     let text = format!("{}{}", said.out, said.err).to_lowercase();
@@ -74,10 +74,10 @@ pub(crate) fn wrong_key_and_fsid(world: &World) -> Result<()> {
     let conf = fs::read_to_string(cluster.path("ceph.conf"))?
         .replace(&cluster.fsid, "00000000-0000-4000-8000-000000000001");
     fs::write(cluster.path("other.conf"), conf)?;
-    let other = cluster.inside("other.conf").display().to_string();
-    let mut ceph = cluster.stock.tool("ceph");
+    let other = cluster.chroot_path("other.conf").display().to_string();
+    let mut ceph = cluster.ceph_root.tool("ceph");
     ceph.args(["-c", &other, "--connect-timeout", "60", "fsid"]);
-    let said = crate::said::Said::run(&mut ceph, "")?.ok()?;
+    let said = crate::outcome::RunOutcome::run(&mut ceph, "")?.ok()?;
     ensure!(said.trim() == cluster.fsid, "of cluster {}: {said}", cluster.fsid);
     Ok(())
 }

@@ -8,14 +8,14 @@ use moncluster_wait as wait;
 use rustix::process::Signal;
 use serde_json::{Value, json};
 
-use crate::case::{OURS, plan};
+use crate::case::{MONCLUSTER_TRIO, plan};
 use crate::cluster::{Cluster, Kind, Plan};
-use crate::daemons::{Daemons, PATIENCE, SETTINGS, active_ranks, is_clean, rados, wait_for};
+use crate::daemons::{Daemons, DAEMON_TIMEOUT, SETTINGS, active_ranks, is_clean, rados, wait_for};
 use crate::mount::Mount;
 use crate::port;
 use crate::program::Program;
 use crate::runner::{World, note};
-use crate::said::Said;
+use crate::outcome::RunOutcome;
 
 const OSDS: [&str; 3] = ["osd.0", "osd.1", "osd.2"];
 const OBJECTS: usize = 8;
@@ -28,10 +28,10 @@ pub(crate) fn restores_with_osds(world: &World) -> Result<()> {
     let settings = SETTINGS.replace("= memstore", "= bluestore")
         + HTTP
         + "bluestore block size = 2147483648\nosd mclock skip benchmark = true\nosd pool default pg num = 8\n";
-    let plan = Plan { settings: &settings, ..plan(OURS, &world.stock) };
-    let mut cluster = Cluster::up(&world.binary, &world.stock, world.keep, plan)?;
-    let mut daemons = Daemons::begin(&cluster)?;
-    daemons.new_metadata_server(&cluster, "m")?;
+    let plan = Plan { settings: &settings, ..plan(MONCLUSTER_TRIO, &world.ceph_root) };
+    let mut cluster = Cluster::up(&world.binary, &world.ceph_root, world.keep, plan)?;
+    let mut daemons = Daemons::start_mgr_and_osds(&cluster)?;
+    daemons.new_mds(&cluster, "m")?;
     let create = |pool: &str| json!({"prefix": "osd pool create", "pool": pool, "pg_num": 8});
     run_all(&cluster, &[create("data"), create("meta"), create("files")])?;
     run_all(&cluster, &[json!({"prefix": "fs new", "fs_name": "vol", "metadata": "meta", "data": "files"})])?;
@@ -48,13 +48,13 @@ pub(crate) fn restores_with_osds(world: &World) -> Result<()> {
     let toggle = |n| json!({"prefix": if n % 2 == 0 { "osd set" } else { "osd unset" }, "key": "noscrub"});
     run_all(&cluster, &(0..50).map(toggle).collect::<Vec<_>>())?;
     write(&cluster, "later", "after")?;
-    OURS.iter().try_for_each(|(name, _)| cluster.stop(name, Signal::KILL).map(drop))?;
+    MONCLUSTER_TRIO.iter().try_for_each(|(name, _)| cluster.stop(name, Signal::KILL).map(drop))?;
     ["mgr.x", "mds.m"].iter().chain(&OSDS).try_for_each(|name| daemons.kill(name))?;
 
     restore_elsewhere(&mut cluster, backup["path"].as_str().context("no path")?)?;
     // OSDs that start too early must not cause the monitors to commit a new epoch.
     OSDS.iter().try_for_each(|name| daemons.start(&cluster, "ceph-osd", name))?;
-    wait::until("all OSDs to report newer maps", PATIENCE, || {
+    wait::until("all OSDs to report newer maps", DAEMON_TIMEOUT, || {
         let status = cluster.ceph(&["osd", "restore", "status", "-f", "json"])?.json()?;
         ensure!(status["epoch"] == backup_epoch && status["paused"] == true, "{status}");
         let is_ahead = |osd: &Value| osd["epoch"].as_u64() > Some(backup_epoch + 50);
@@ -63,14 +63,14 @@ pub(crate) fn restores_with_osds(world: &World) -> Result<()> {
             .filter(|all| all.len() == 3 && all.iter().all(is_ahead))
             .map(drop))
     })?;
-    note(cluster.ceph(&["health", "detail"])?.says("OSDMAP_RESTORE_PAUSED")?.out);
-    cluster.ceph(&["osd", "set", "noout"])?.refused(16)?;
+    note(cluster.ceph(&["health", "detail"])?.prints("OSDMAP_RESTORE_PAUSED")?.out);
+    cluster.ceph(&["osd", "set", "noout"])?.fails_with(16)?;
     fs::create_dir(cluster.path("maps"))?;
     for name in OSDS {
         daemons.kill(name)?;
-        let mut tool = cluster.stock.tool("ceph-objectstore-tool");
-        tool.args(["--no-mon-config", "--op", "update-mon-db", "--data-path"]).arg(cluster.inside(name));
-        Said::run(tool.arg("--mon-store-path").arg(cluster.inside("maps")), "")?.ok()?;
+        let mut tool = cluster.ceph_root.tool("ceph-objectstore-tool");
+        tool.args(["--no-mon-config", "--op", "update-mon-db", "--data-path"]).arg(cluster.chroot_path(name));
+        RunOutcome::run(tool.arg("--mon-store-path").arg(cluster.chroot_path("maps")), "")?.ok()?;
     }
     note(mon(&cluster, &["restore-maps", &text(&cluster, "maps")])?.ok()?);
     OSDS.iter().try_for_each(|name| daemons.start(&cluster, "ceph-osd", name))?;
@@ -83,7 +83,7 @@ pub(crate) fn restores_with_osds(world: &World) -> Result<()> {
     write(&cluster, "later", "restored")?;
     check(&cluster, "later", "restored")?;
     wait_for(&cluster, "clean PGs", is_clean)?;
-    cluster.ceph(&["config", "get", "osd", "osd_max_scrubs"])?.says("7")?;
+    cluster.ceph(&["config", "get", "osd", "osd_max_scrubs"])?.prints("7")?;
     for name in OSDS {
         let log = fs::read_to_string(cluster.path(name).join("log"))?;
         ensure!(!log.contains("failed to encode map"), "{name} got a map that does not follow from its own");
@@ -95,8 +95,8 @@ pub(crate) fn restores_with_osds(world: &World) -> Result<()> {
 /// automatically.
 pub(crate) fn resumes_when_no_osd_is_ahead(world: &World) -> Result<()> {
     let settings = format!("{SETTINGS}{HTTP}osd pool default size = 1\nosd fast shutdown = false\n");
-    let plan = Plan { settings: &settings, ..plan(&[("a", Kind::Ours)], &world.stock) };
-    let mut cluster = Cluster::up(&world.binary, &world.stock, world.keep, plan)?;
+    let plan = Plan { settings: &settings, ..plan(&[("a", Kind::Ours)], &world.ceph_root) };
+    let mut cluster = Cluster::up(&world.binary, &world.ceph_root, world.keep, plan)?;
     let mut daemons = Daemons::default();
     daemons.new_osd(&cluster, 0)?;
     cluster.ceph(&["osd", "pool", "create", "data", "1"])?.ok()?;
@@ -107,7 +107,7 @@ pub(crate) fn resumes_when_no_osd_is_ahead(world: &World) -> Result<()> {
     fs::remove_dir_all(cluster.data("a"))?;
     restore(&cluster, "a", &[backup["path"].as_str().context("no path")?])?.ok()?;
     cluster.start("a")?;
-    cluster.ceph(&["osd", "restore", "status"])?.says("osd.0 has not reported")?;
+    cluster.ceph(&["osd", "restore", "status"])?.prints("osd.0 has not reported")?;
     daemons.start(&cluster, "ceph-osd", "osd.0")?;
     ensure!(rados(&cluster, &["get", "greeting", "-"], "")?.contains("hello"), "the object is lost");
     Ok(())
@@ -115,8 +115,8 @@ pub(crate) fn resumes_when_no_osd_is_ahead(world: &World) -> Result<()> {
 
 /// Encrypted multipart backups are uploaded to SeaweedFS, expire there, and are restored from there.
 pub(crate) fn to_s3(world: &World) -> Result<()> {
-    let plan = Plan { settings: HTTP, ..plan(&[("a", Kind::Ours)], &world.stock) };
-    let mut cluster = Cluster::make(&world.binary, &world.stock, world.keep, plan)?;
+    let plan = Plan { settings: HTTP, ..plan(&[("a", Kind::Ours)], &world.ceph_root) };
+    let mut cluster = Cluster::create(&world.binary, &world.ceph_root, world.keep, plan)?;
     let _server = start_s3(&cluster)?;
     let (key, config, wrong) =
         (text(&cluster, "key"), text(&cluster, "s3.conf"), text(&cluster, "wrong.conf"));
@@ -183,7 +183,7 @@ fn start_s3(cluster: &Cluster) -> Result<Program> {
         .stdout(Stdio::null())
         .stderr(fs::File::create(cluster.path("s3.log"))?);
     let server = Program(command.spawn()?);
-    wait::until("the S3 server", PATIENCE, || Ok((!port::is_free(s3)).then_some(())))?;
+    wait::until("the S3 server", DAEMON_TIMEOUT, || Ok((!port::is_free(s3)).then_some(())))?;
     let agent: ureq::Agent = ureq::Agent::config_builder().proxy(None).build().into();
     agent.post(format!("http://127.0.0.1:{filer}/buckets/ceph/")).send_empty()?;
     let config = format!(
@@ -200,7 +200,7 @@ fn restore_elsewhere(cluster: &mut Cluster, backup: &str) -> Result<()> {
     let members: Vec<_> =
         cluster.mons.iter().map(|it| format!("--member={}=v2:127.0.0.1:{}", it.name, it.port)).collect();
     let arguments: Vec<&str> = members.iter().map(String::as_str).chain([backup]).collect();
-    for (name, _) in OURS {
+    for (name, _) in MONCLUSTER_TRIO {
         fs::remove_dir_all(cluster.data(name))?;
         restore(cluster, name, &arguments)?.ok()?;
         cluster.start(name)?;
@@ -208,15 +208,15 @@ fn restore_elsewhere(cluster: &mut Cluster, backup: &str) -> Result<()> {
     cluster.wait_for_quorum(&["a", "b", "c"]).map(drop)
 }
 
-fn restore(cluster: &Cluster, name: &str, arguments: &[&str]) -> Result<Said> {
+fn restore(cluster: &Cluster, name: &str, arguments: &[&str]) -> Result<RunOutcome> {
     let mut command = Command::new(cluster.binary());
     command.args(["restore", "--name", name, "--ceph-conf"]).arg(cluster.path("ours.conf"));
-    Said::run(command.args(arguments), "")
+    RunOutcome::run(command.args(arguments), "")
 }
 
 /// Runs a client command of `mon` against mon.a.
-fn mon(cluster: &Cluster, arguments: &[&str]) -> Result<Said> {
-    Said::run(Command::new(cluster.binary()).args(arguments).arg("--url").arg(http_url(cluster, "a")?), "")
+fn mon(cluster: &Cluster, arguments: &[&str]) -> Result<RunOutcome> {
+    RunOutcome::run(Command::new(cluster.binary()).args(arguments).arg("--url").arg(http_url(cluster, "a")?), "")
 }
 
 pub(super) fn http_url(cluster: &Cluster, name: &str) -> Result<String> {

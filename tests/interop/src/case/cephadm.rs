@@ -11,9 +11,9 @@ use serde_json::json;
 use crate::case::mixed::QUICK;
 use crate::cluster::{Cluster, Kind};
 use crate::containers::Containers;
-use crate::daemons::{Daemons, PATIENCE, wait_for};
+use crate::daemons::{Daemons, DAEMON_TIMEOUT, wait_for};
 use crate::runner::World;
-use crate::said::Said;
+use crate::outcome::RunOutcome;
 
 /// The options of every ceph-mon container.
 const COMMON: &str = "--setuser root --setgroup root --default-log-to-file=false --default-log-to-journald=true \
@@ -33,7 +33,7 @@ pub(crate) fn there_and_back(world: &World) -> Result<()> {
     add_monitor(&mut containers)?;
     check_manager_commands(&containers.cluster)?;
     // cephadm restarts the monitors of such a small cluster without checking `ok-to-stop`.
-    containers.cluster.ceph(&["mon", "ok-to-stop", "host2"])?.refused(16)?;
+    containers.cluster.ceph(&["mon", "ok-to-stop", "host2"])?.fails_with(16)?;
     for name in ["host2", "host1"] {
         upgrade(&mut containers, name, Kind::Stock, &["host1", "host2"])?;
     }
@@ -47,12 +47,12 @@ fn bootstrap(containers: &mut Containers) -> Result<()> {
         "[global]\nfsid = {}\nmon host = {addrs}\n{QUICK}\nmon data avail crit = 1\n\
          [client]\nkeyring = {}\n[mgr]\npublic addr = 127.0.0.1\n",
         cluster.fsid,
-        cluster.inside("admin.keyring").display(),
+        cluster.chroot_path("admin.keyring").display(),
     );
     fs::write(cluster.path("ceph.conf"), conf)?;
-    let mut monmaptool = cluster.stock.tool("monmaptool");
+    let mut monmaptool = cluster.ceph_root.tool("monmaptool");
     monmaptool.args(["--create", "--clobber", "--fsid", &cluster.fsid, "--addv", "host1", &addrs]);
-    Said::run(monmaptool.arg(cluster.inside("monmap")), "")?.ok()?;
+    RunOutcome::run(monmaptool.arg(cluster.chroot_path("monmap")), "")?.ok()?;
     let mkfs = format!("--mkfs -i host1 --fsid {} --monmap @/monmap --keyring @/mon.keyring", cluster.fsid);
     containers.run("host1", &format!("{mkfs} {COMMON}"))?;
     start(containers, "host1", "", &["host1"])
@@ -79,14 +79,14 @@ fn start(containers: &mut Containers, name: &str, more: &str, quorum: &[&str]) -
 
 fn upgrade(containers: &mut Containers, name: &str, image: Kind, quorum: &[&str]) -> Result<()> {
     containers.stop(name, Signal::TERM)?;
-    containers.cluster.change(name, image)?;
+    containers.cluster.set_kind(name, image)?;
     start(containers, name, "", quorum)
 }
 
 /// The cluster log goes to journald's socket. The daemon's log goes to stderr, which the unit passes to the journal.
 fn check_logs(cluster: &Cluster, journal: &UnixDatagram) -> Result<()> {
     cluster.ceph(&["log", "a line for the journal"])?.ok()?;
-    journal.set_read_timeout(Some(PATIENCE))?;
+    journal.set_read_timeout(Some(DAEMON_TIMEOUT))?;
     let mut record = vec![0; 1 << 17];
     loop {
         let length = journal.recv(&mut record)?;
@@ -95,7 +95,7 @@ fn check_logs(cluster: &Cluster, journal: &UnixDatagram) -> Result<()> {
             break;
         }
     }
-    ensure!(cluster.log("host1").contains("starting"), "the daemon logs nothing:\n{}", cluster.tails());
+    ensure!(cluster.log("host1").contains("starting"), "the daemon logs nothing:\n{}", cluster.log_tails());
     Ok(())
 }
 
@@ -105,7 +105,7 @@ fn check_manager_commands(cluster: &Cluster) -> Result<()> {
     daemons.new_manager(cluster, "x")?;
     wait_for(cluster, "an active manager", |status| status["mgrmap"]["available"] == true)?;
     let of_manager = [json!({"prefix": "osd df", "format": "json"})];
-    wait::until("the monitors to forward commands", PATIENCE, || {
+    wait::until("the monitors to forward commands", DAEMON_TIMEOUT, || {
         Ok(cluster.rados(&of_manager)?.iter().all(|reply| reply.0 == 0).then_some(()))
     })?;
     let commands = [

@@ -8,10 +8,10 @@ use moncluster_wait as wait;
 use rustix::process::Signal;
 use serde_json::Value;
 
-use crate::case::{ask_both, both_trios, trio};
-use crate::cluster::{Answer, Cluster, Kind};
+use crate::case::{run_on_both, both_trios, trio};
+use crate::cluster::{CommandReply, Cluster, Kind};
 use crate::runner::{World, note};
-use crate::said::{KILLED, Said};
+use crate::outcome::{KILLED, RunOutcome};
 
 /// The command lines. `~` is a space inside a word, and `-i` is followed by the input's content.
 const STEPS: &[&str] = &[
@@ -118,19 +118,19 @@ pub(crate) fn exit_codes(world: &World) -> Result<()> {
         .collect();
     for _ in 0..TRIES {
         let (moncluster, ceph_mon) = both_trios(world)?;
-        let (moncluster, ceph_mon) = ask_both(&moncluster, &ceph_mon, &lines)?;
+        let (moncluster, ceph_mon) = run_on_both(&moncluster, &ceph_mon, &lines)?;
         let found = differences(&moncluster, &ceph_mon);
         if found.is_empty() {
             return Ok(());
         }
         let text = format!("{} steps differ from ceph-mon:\n{}", found.len(), found.join("\n"));
-        ensure!(!(was_whole(&moncluster)? && was_whole(&ceph_mon)?), "{text}");
+        ensure!(!(quorum_was_stable(&moncluster)? && quorum_was_stable(&ceph_mon)?), "{text}");
         note(format!("retrying, because a quorum was incomplete: {text}"));
     }
     bail!("no quorum stayed complete in {TRIES} tries")
 }
 
-fn differences(moncluster: &[Answer], ceph_mon: &[Answer]) -> Vec<String> {
+fn differences(moncluster: &[CommandReply], ceph_mon: &[CommandReply]) -> Vec<String> {
     let mut found = Vec::new();
     for (step, (moncluster, ceph_mon)) in STEPS.iter().zip(moncluster.iter().zip(ceph_mon)) {
         let (message, ceph_message) = (&moncluster.1, &ceph_mon.1);
@@ -144,7 +144,7 @@ fn differences(moncluster: &[Answer], ceph_mon: &[Answer]) -> Vec<String> {
 }
 
 /// Returns whether all three monitors were in quorum, with no election, from the first `quorum_status` to the last.
-fn was_whole(answers: &[Answer]) -> Result<bool> {
+fn quorum_was_stable(answers: &[CommandReply]) -> Result<bool> {
     let mut seen = Vec::new();
     for (_, answer) in STEPS.iter().zip(answers).filter(|(step, _)| **step == "quorum_status") {
         let Ok(status) = serde_json::from_str::<Value>(&answer.2) else { return Ok(false) };
@@ -157,24 +157,24 @@ fn was_whole(answers: &[Answer]) -> Result<bool> {
 /// Checks the output of the `ceph` command itself.
 pub(crate) fn the_command(world: &World) -> Result<()> {
     let cluster = trio(world)?;
-    let folder = cluster.inside("").display().to_string();
+    let folder = cluster.chroot_path("").display().to_string();
     fs::write(cluster.path("input"), "from a file")?;
-    cluster.ceph(&["-s"])?.says("mon: 3 daemons, quorum a,b,c")?.says(&cluster.fsid)?.ok()?;
+    cluster.ceph(&["-s"])?.prints("mon: 3 daemons, quorum a,b,c")?.prints(&cluster.fsid)?.ok()?;
     cluster.ceph(&["status", "-f", "json-pretty"])?.json()?;
-    cluster.ceph(&["health", "detail"])?.says("HEALTH_")?.ok()?;
-    cluster.ceph(&["fsid"])?.says(&cluster.fsid)?.ok()?;
-    cluster.ceph(&["version"])?.says("ceph version")?.ok()?;
+    cluster.ceph(&["health", "detail"])?.prints("HEALTH_")?.ok()?;
+    cluster.ceph(&["fsid"])?.prints(&cluster.fsid)?.ok()?;
+    cluster.ceph(&["version"])?.prints("ceph version")?.ok()?;
     cluster.ceph(&["config-key", "set", "typed", "-i", &format!("{folder}/input")])?.ok()?;
-    cluster.ceph(&["config-key", "get", "typed"])?.says("from a file")?.ok()?;
-    cluster.ceph(&["config-key", "get", "nothing"])?.says("ENOENT")?.refused(2)?;
+    cluster.ceph(&["config-key", "get", "typed"])?.prints("from a file")?.ok()?;
+    cluster.ceph(&["config-key", "get", "nothing"])?.prints("ENOENT")?.fails_with(2)?;
     cluster.ceph(&["mon", "getmap", "-o", &format!("{folder}/got")])?.ok()?;
-    let mut print = cluster.stock.tool("monmaptool");
-    print.arg("--print").arg(cluster.inside("got"));
-    Said::run(&mut print, "")?.says(&cluster.fsid)?.says("mon.c")?.ok()?;
+    let mut print = cluster.ceph_root.tool("monmaptool");
+    print.arg("--print").arg(cluster.chroot_path("got"));
+    RunOutcome::run(&mut print, "")?.prints(&cluster.fsid)?.prints("mon.c")?.ok()?;
     cluster.ceph(&["auth", "get", "client.admin", "-o", &format!("{folder}/admin2.keyring")])?.ok()?;
     let keyring = format!("{folder}/admin2.keyring");
-    cluster.ceph_with(&["-k", &keyring], &["mon", "stat"])?.says("quorum 0,1,2 a,b,c")?.ok()?;
-    cluster.ceph(&["--help"])?.says("config-key")?.ok()?;
+    cluster.ceph_with(&["-k", &keyring], &["mon", "stat"])?.prints("quorum 0,1,2 a,b,c")?.ok()?;
+    cluster.ceph(&["--help"])?.prints("config-key")?.ok()?;
     Ok(())
 }
 
@@ -183,7 +183,7 @@ pub(crate) fn membership(world: &World) -> Result<()> {
     let mut cluster = trio(world)?;
     let port = cluster.add("d", Kind::Ours);
     cluster.ceph(&["mon", "add", "d", &format!("127.0.0.1:{port}")])?.ok()?;
-    cluster.ceph(&["mon", "getmap", "-o", &cluster.inside("monmap").display().to_string()])?.ok()?;
+    cluster.ceph(&["mon", "getmap", "-o", &cluster.chroot_path("monmap").display().to_string()])?.ok()?;
     cluster.mkfs(cluster.mon("d")?)?;
     cluster.start("d")?;
     cluster.wait_for_quorum(&["a", "b", "c", "d"])?;
@@ -195,7 +195,7 @@ pub(crate) fn membership(world: &World) -> Result<()> {
     // The address of an absent member can be changed.
     cluster.ceph(&["mon", "add", "e", "127.0.0.1:5"])?.ok()?;
     cluster.ceph(&["mon", "set-addrs", "e", "v2:127.0.0.1:6"])?.ok()?;
-    cluster.ceph(&["mon", "dump"])?.says("127.0.0.1:6/0")?;
+    cluster.ceph(&["mon", "dump"])?.prints("127.0.0.1:6/0")?;
     cluster.ceph(&["mon", "rm", "e"])?.ok()?;
     cluster.stop("a", Signal::TERM)?;
     cluster.wait_for_quorum(&["b", "c"])?;
@@ -207,12 +207,12 @@ pub(crate) fn tell_ping_daemon(world: &World) -> Result<()> {
     let cluster = trio(world)?;
     for mon in ["a", "b", "c"] {
         let target = format!("mon.{mon}");
-        cluster.ceph(&["tell", &target, "version"])?.says("\"version\"")?.ok()?;
+        cluster.ceph(&["tell", &target, "version"])?.prints("\"version\"")?.ok()?;
         let status = cluster.ceph(&["tell", &target, "mon_status"])?.json()?;
         ensure!(status["name"] == mon, "{target} reports its name as {}", status["name"]);
         let pong = ping(&cluster, &target)?;
         ensure!(pong["mon_status"]["name"] == mon, "ping {target}: {pong}");
-        let socket = cluster.inside(&format!("{mon}.asok")).display().to_string();
+        let socket = cluster.chroot_path(&format!("{mon}.asok")).display().to_string();
         for words in [
             &["mon_status"][..],
             &["version"],
@@ -224,8 +224,8 @@ pub(crate) fn tell_ping_daemon(world: &World) -> Result<()> {
         ] {
             cluster.ceph(&[&["daemon", &socket], words].concat())?.ok()?;
         }
-        cluster.ceph(&["tell", &target, "compact"])?.says("compacted rocksdb in ")?.ok()?;
-        cluster.ceph(&["daemon", &socket, "compact"])?.says("compacted rocksdb in ")?.ok()?;
+        cluster.ceph(&["tell", &target, "compact"])?.prints("compacted rocksdb in ")?.ok()?;
+        cluster.ceph(&["daemon", &socket, "compact"])?.prints("compacted rocksdb in ")?.ok()?;
     }
     let leader = cluster.wait_for_quorum(&["a", "b", "c"])?;
     cluster.ceph(&["config-key", "set", "remembered", "no matter what"])?.ok()?;
@@ -234,7 +234,7 @@ pub(crate) fn tell_ping_daemon(world: &World) -> Result<()> {
     let ops = history["ops"].as_array().context("no list of operations")?;
     // The fields that ceph-mon of these releases shows.
     let mut expected = vec!["age", "description", "duration", "initiated_at", "type_data"];
-    if cluster.stock.release >= 20 {
+    if cluster.ceph_root.release >= 20 {
         expected.insert(1, "continuous");
     }
     for op in ops {
@@ -253,6 +253,6 @@ pub(crate) fn tell_ping_daemon(world: &World) -> Result<()> {
 fn ping(cluster: &Cluster, target: &str) -> Result<Value> {
     wait::until("ceph ping to exit normally", Duration::from_secs(20), || {
         let said = cluster.ceph(&["ping", target])?;
-        if said.code == KILLED && cluster.stock.release == 16 { Ok(None) } else { said.json().map(Some) }
+        if said.code == KILLED && cluster.ceph_root.release == 16 { Ok(None) } else { said.json().map(Some) }
     })
 }

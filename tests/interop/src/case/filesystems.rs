@@ -4,9 +4,9 @@ use anyhow::{Context, Result, bail, ensure};
 use moncluster_wait as wait;
 use rustix::process::Signal;
 
-use crate::case::{OURS, STOCK, plan};
+use crate::case::{MONCLUSTER_TRIO, CEPH_MON_TRIO, plan};
 use crate::cluster::{Cluster, Kind, Plan};
-use crate::daemons::{Daemons, PATIENCE, SETTINGS, active_ranks, wait_for};
+use crate::daemons::{Daemons, DAEMON_TIMEOUT, SETTINGS, active_ranks, wait_for};
 use crate::mount::{Filled, Mount};
 use crate::runner::{Skip, World, note};
 
@@ -18,9 +18,9 @@ const TIMES: &str = "mds beacon grace = 8\nmds beacon interval = 1\nmds beacon m
 /// The life cycle of a file system: it is created, survives the death of its MDS and of the leader, gets a snapshot
 /// and a second rank, shrinks to one rank, and is removed.
 pub(crate) fn keep_files(world: &World) -> Result<()> {
-    let mut volume = Volume::create(world, OURS)?;
+    let mut volume = Volume::create(world, MONCLUSTER_TRIO)?;
     let mut mount = Mount::new(&volume.cluster)?;
-    let mut filled = volume.outlive_deaths(&mut mount)?;
+    let mut filled = volume.survive_failures(&mut mount)?;
 
     for order in ["mkdir /book", "put /book/page first", "mkdir /book/.snap/draft", "put /book/page second"] {
         mount.run(order)?;
@@ -42,17 +42,17 @@ pub(crate) fn keep_files(world: &World) -> Result<()> {
 /// Runs the same failures on ceph-mon, to compare the I/O stalls. Then moncluster takes over with the file system
 /// mounted: first as a peon, then as the leader of a ceph-mon.
 pub(crate) fn come_from_stock(world: &World) -> Result<()> {
-    let mut volume = Volume::create(world, STOCK)?;
+    let mut volume = Volume::create(world, CEPH_MON_TRIO)?;
     let mut mount = Mount::new(&volume.cluster)?;
-    let mut filled = volume.outlive_deaths(&mut mount)?;
+    let mut filled = volume.survive_failures(&mut mount)?;
     filled.push(mount.fill_while("/takeover", || {
         for name in ["c", "a"] {
             volume.cluster.stop(name, Signal::TERM)?;
-            volume.cluster.change(name, Kind::Ours)?;
+            volume.cluster.set_kind(name, Kind::Ours)?;
             volume.cluster.start(name)?;
             volume.cluster.wait_until_in_quorum(name)?;
         }
-        volume.kill_metadata_server()
+        volume.kill_mds()
     })?);
     mount.unmount()?;
     let mut other = Mount::new(&volume.cluster)?;
@@ -70,33 +70,33 @@ struct Volume {
 
 impl Volume {
     fn create(world: &World, mons: &[(&str, Kind)]) -> Result<Self> {
-        if !world.stock.has("ceph-mds") {
+        if !world.ceph_root.has("ceph-mds") {
             bail!(Skip("no ceph-mds in the Ceph root: rebuild it (cargo xtask stock)".into()));
         }
         let settings = format!("{SETTINGS}{TIMES}");
-        let plan = Plan { settings: &settings, ..plan(mons, &world.stock) };
-        let cluster = Cluster::up(&world.binary, &world.stock, world.keep, plan)?;
-        let mut daemons = Daemons::begin(&cluster)?;
-        ["m", "n"].iter().try_for_each(|id| daemons.new_metadata_server(&cluster, id))?;
+        let plan = Plan { settings: &settings, ..plan(mons, &world.ceph_root) };
+        let cluster = Cluster::up(&world.binary, &world.ceph_root, world.keep, plan)?;
+        let mut daemons = Daemons::start_mgr_and_osds(&cluster)?;
+        ["m", "n"].iter().try_for_each(|id| daemons.new_mds(&cluster, id))?;
         wait_for(&cluster, "a manager that serves its commands", |status| {
             status["mgrmap"]["available"] == true
         })?;
         cluster.ceph(&["fs", "volume", "create", "vol"])?.ok()?;
         let volume = Self { daemons, cluster };
-        volume.holder(0)?;
+        volume.active_mds(0)?;
         Ok(volume)
     }
 
     /// Waits until a rank is active, and returns the name of its MDS.
-    fn holder(&self, rank: usize) -> Result<String> {
-        wait::until(&format!("rank {rank} to be active"), PATIENCE, || {
+    fn active_mds(&self, rank: usize) -> Result<String> {
+        wait::until(&format!("rank {rank} to be active"), DAEMON_TIMEOUT, || {
             let status = self.cluster.ceph(&["status", "-f", "json"])?.json()?;
             Ok(active_ranks(&status).get(rank).map(|name| (*name).to_owned()))
         })
     }
 
-    fn outlive_deaths(&mut self, mount: &mut Mount) -> Result<Vec<Filled>> {
-        let mds = mount.fill_while("/mds", || self.kill_metadata_server())?;
+    fn survive_failures(&mut self, mount: &mut Mount) -> Result<Vec<Filled>> {
+        let mds = mount.fill_while("/mds", || self.kill_mds())?;
         let leader = mount.fill_while("/leader", || self.kill_leader())?;
         let (kind, mds_ms, leader_ms) = (self.cluster.mon("a")?.kind, mds.gap_ms, leader.gap_ms);
         note(format!(
@@ -106,8 +106,8 @@ impl Volume {
     }
 
     /// Kills the active MDS, and restarts it once the standby has taken over.
-    fn kill_metadata_server(&mut self) -> Result<()> {
-        let first = self.holder(0)?;
+    fn kill_mds(&mut self) -> Result<()> {
+        let first = self.active_mds(0)?;
         self.daemons.kill(&format!("mds.{first}"))?;
         wait_for(&self.cluster, "the standby MDS to take over", |status| {
             active_ranks(status).iter().any(|name| *name != first)
@@ -133,7 +133,7 @@ impl Volume {
         wait_for(&self.cluster, "the ranks", |status| {
             status["fsmap"]["in"] == count && active_ranks(status).len() == count
         })?;
-        wait::until("the manager to show them", PATIENCE, || {
+        wait::until("the manager to show them", DAEMON_TIMEOUT, || {
             // This fails until the manager has fetched the metadata of a new daemon.
             let Ok(status) = self.cluster.ceph(&["fs", "status", "-f", "json"])?.json() else {
                 return Ok(None);
@@ -144,8 +144,8 @@ impl Volume {
     }
 
     fn wait_until_second_rank_has(&self, folder: &str) -> Result<()> {
-        wait::until("the second rank to serve a folder", PATIENCE, || {
-            let socket = self.cluster.inside(&format!("mds.{}/asok", self.holder(1)?)).display().to_string();
+        wait::until("the second rank to serve a folder", DAEMON_TIMEOUT, || {
+            let socket = self.cluster.chroot_path(&format!("mds.{}/asok", self.active_mds(1)?)).display().to_string();
             let subtrees = self.cluster.ceph(&["daemon", &socket, "get", "subtrees"])?.json()?;
             let mut subtrees = subtrees.as_array().into_iter().flatten();
             Ok(subtrees.any(|tree| tree["dir"]["path"] == folder && tree["is_auth"] == true).then_some(()))
@@ -155,7 +155,7 @@ impl Volume {
     fn remove(&self) -> Result<()> {
         self.cluster.ceph(&["config", "set", "mon", "mon_allow_pool_delete", "true"])?.ok()?;
         self.cluster.ceph(&["fs", "volume", "rm", "vol", "--yes-i-really-mean-it"])?.ok()?;
-        self.cluster.ceph(&["fs", "ls"])?.says("No filesystems enabled")?;
+        self.cluster.ceph(&["fs", "ls"])?.prints("No filesystems enabled")?;
         let pools = self.cluster.ceph(&["osd", "pool", "ls"])?.ok()?;
         ensure!(!pools.contains("cephfs.vol"), "its pools are left: {pools}");
         Ok(())

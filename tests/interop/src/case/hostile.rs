@@ -23,7 +23,7 @@ fn memory_kb(cluster: &Cluster, name: &str) -> Result<u64> {
 /// Checks that the quorum is unchanged and still serves commands.
 fn check_undisturbed(cluster: &mut Cluster, epoch: u64, memory: u64) -> Result<()> {
     for name in ["a", "b", "c"] {
-        ensure!(cluster.runs(name)?, "mon.{name} died:\n{}", cluster.tails());
+        ensure!(cluster.is_running(name)?, "mon.{name} died:\n{}", cluster.log_tails());
     }
     ensure!(election_epoch(cluster)? == epoch, "the quorum was disturbed");
     cluster.ceph(&["config-key", "set", "still", "serving"])?.ok()?;
@@ -31,7 +31,7 @@ fn check_undisturbed(cluster: &mut Cluster, epoch: u64, memory: u64) -> Result<(
     note(format!("memory {memory} kB before, {now} kB after"));
     ensure!(now < memory + 50_000, "memory grew from {memory} to {now} kB");
     let log = cluster.log("a");
-    ensure!(!log.contains("panicked"), "a panic:\n{}", cluster.tails());
+    ensure!(!log.contains("panicked"), "a panic:\n{}", cluster.log_tails());
     Ok(())
 }
 

@@ -3,12 +3,12 @@
 use anyhow::{Context, Result, ensure};
 use rustix::process::Signal;
 
-use crate::case::{OURS, msgr1, plan};
+use crate::case::{MONCLUSTER_TRIO, msgr1, plan};
 use crate::cluster::{Cluster, Plan};
 use crate::daemons::{Daemons, SETTINGS, active_ranks, wait_for};
 use crate::guest::Guest;
 use crate::runner::World;
-use crate::said::Said;
+use crate::outcome::RunOutcome;
 
 const ALL: [&str; 3] = ["a", "b", "c"];
 /// Values of `ms_mode`. Without one the kernel speaks msgr1.
@@ -21,14 +21,14 @@ const UNMAP: &str = "echo 0 force >/sys/bus/rbd/remove_single_major";
 
 /// Maps an image and mounts a file system over msgr1. Without a rotation, also with each mode of msgr2.
 pub(crate) fn maps_and_mounts(world: &World) -> Result<()> {
-    let mut guest = Guest::boot(&world.stock.kernel())?;
+    let mut guest = Guest::boot(&world.ceph_root.kernel())?;
     let settings = format!("{SETTINGS}osd pool default size = 1\nosd pool default pg num = 2\n");
     // The kernel supports no other key type.
-    let plan = Plan { settings: &settings, key_type: "aes", ..plan(OURS, &world.stock) };
+    let plan = Plan { settings: &settings, key_type: "aes", ..plan(MONCLUSTER_TRIO, &world.ceph_root) };
     let (mut cluster, v1_ports) = msgr1::cluster(world, plan)?;
     let mut daemons = Daemons::default();
     daemons.new_osd(&cluster, 0)?;
-    daemons.new_metadata_server(&cluster, "a")?;
+    daemons.new_mds(&cluster, "a")?;
     for pool in ["rbd", "meta", "data"] {
         cluster.ceph(&["osd", "pool", "create", pool])?.ok()?;
     }
@@ -55,9 +55,9 @@ fn use_cluster(
     options: &str,
     image: &str,
 ) -> Result<()> {
-    let mut rbd = cluster.stock.tool("rbd");
-    rbd.arg("-c").arg(cluster.inside("ceph.conf"));
-    Said::run(rbd.args(["create", "--size=16M", "--image-feature=layering,exclusive-lock", image]), "")?
+    let mut rbd = cluster.ceph_root.tool("rbd");
+    rbd.arg("-c").arg(cluster.chroot_path("ceph.conf"));
+    RunOutcome::run(rbd.args(["create", "--size=16M", "--image-feature=layering,exclusive-lock", image]), "")?
         .ok()?;
     let map = format!("echo '{mons} {options} rbd {image} -' >/sys/bus/rbd/add_single_major");
     guest.run(&map)?;

@@ -5,15 +5,15 @@ use std::time::Instant;
 use anyhow::{Result, ensure};
 use rustix::process::Signal;
 
-use crate::case::mixed::{QUICK, check_logs, check_quiet, check_stores, form, paxos_counter, through};
+use crate::case::mixed::{QUICK, check_logs, check_quiet, check_stores, form_quorum, paxos_counter, ceph_via};
 use crate::cluster::{Cluster, Kind};
 use crate::runner::{World, note};
 
 /// moncluster has the lowest rank, so it leads whenever it is up.
-const OURS_AND_PAIR: &[(&str, Kind)] = &[("a", Kind::Ours), ("b", Kind::Stock), ("c", Kind::Stock)];
+const MONCLUSTER_LEADER: &[(&str, Kind)] = &[("a", Kind::Ours), ("b", Kind::Stock), ("c", Kind::Stock)];
 
-fn ours_and_pair(world: &World, settings: &str) -> Result<Cluster> {
-    let cluster = form(world, OURS_AND_PAIR, &["b", "c"], settings)?;
+fn start_mixed_cluster(world: &World, settings: &str) -> Result<Cluster> {
+    let cluster = form_quorum(world, MONCLUSTER_LEADER, &["b", "c"], settings)?;
     check_leads(&cluster)?;
     Ok(cluster)
 }
@@ -28,20 +28,20 @@ fn check_leads(cluster: &Cluster) -> Result<()> {
 /// election occurs.
 pub(crate) fn serves_stock_peons(world: &World) -> Result<()> {
     // With this setting, the last chunk of the scrub is empty for any number of keys.
-    let cluster = ours_and_pair(world, "mon scrub max keys = 1")?;
+    let cluster = start_mixed_cluster(world, "mon scrub max keys = 1")?;
     for peon in ["b", "c"] {
         let key = format!("via/{peon}");
         let client = format!("client.via-{peon}");
-        through(&cluster, peon, &["config-key", "set", &key, "forwarded"])?.ok()?;
-        through(&cluster, peon, &["config-key", "get", &key])?.says("forwarded")?.ok()?;
-        through(&cluster, "a", &["config-key", "get", &key])?.says("forwarded")?.ok()?;
-        through(&cluster, peon, &["auth", "get-or-create", &client, "mon", "allow r"])?.ok()?;
-        through(&cluster, peon, &["auth", "get", &client])?.says("allow r")?.ok()?;
-        through(&cluster, peon, &["log", "through", peon])?.ok()?;
-        through(&cluster, peon, &["config-key", "get", "not/there"])?.refused(2)?;
-        through(&cluster, peon, &["-s"])?.says("quorum a,b,c")?.ok()?;
+        ceph_via(&cluster, peon, &["config-key", "set", &key, "forwarded"])?.ok()?;
+        ceph_via(&cluster, peon, &["config-key", "get", &key])?.prints("forwarded")?.ok()?;
+        ceph_via(&cluster, "a", &["config-key", "get", &key])?.prints("forwarded")?.ok()?;
+        ceph_via(&cluster, peon, &["auth", "get-or-create", &client, "mon", "allow r"])?.ok()?;
+        ceph_via(&cluster, peon, &["auth", "get", &client])?.prints("allow r")?.ok()?;
+        ceph_via(&cluster, peon, &["log", "through", peon])?.ok()?;
+        ceph_via(&cluster, peon, &["config-key", "get", "not/there"])?.fails_with(2)?;
+        ceph_via(&cluster, peon, &["-s"])?.prints("quorum a,b,c")?.ok()?;
     }
-    cluster.ceph(&["log", "last", "20"])?.says("through b")?.says("through c")?;
+    cluster.ceph(&["log", "last", "20"])?.prints("through b")?.prints("through c")?;
     check_stores(&cluster)?;
     let counters = |name| paxos_counter(&cluster, name, "lease_timeout");
     let before = [counters("b")?, counters("c")?];
@@ -49,7 +49,7 @@ pub(crate) fn serves_stock_peons(world: &World) -> Result<()> {
     // Long after the last commit, a ceph-mon peon can serve reads only under an extended lease. A peon whose lease
     // times out counts that, and calls an election.
     for peon in ["b", "c"] {
-        through(&cluster, peon, &["config-key", "get", "via/b"])?.says("forwarded")?.ok()?;
+        ceph_via(&cluster, peon, &["config-key", "get", "via/b"])?.prints("forwarded")?.ok()?;
     }
     ensure!(before == [counters("b")?, counters("c")?], "moncluster's lease was not extended in time");
     check_logs(&cluster)
@@ -58,24 +58,24 @@ pub(crate) fn serves_stock_peons(world: &World) -> Result<()> {
 /// The leader is killed, the other two continue, and it returns, catches up and leads. Then a peon is killed and
 /// returns.
 pub(crate) fn dies_and_returns(world: &World) -> Result<()> {
-    let mut cluster = ours_and_pair(world, "")?;
+    let mut cluster = start_mixed_cluster(world, "")?;
     cluster.ceph(&["config-key", "set", "before", "death"])?.ok()?;
     cluster.stop("a", Signal::KILL)?;
     let leader = cluster.wait_for_quorum(&["b", "c"])?;
     ensure!(leader == "b", "mon.{leader} leads the pair");
-    cluster.ceph(&["config-key", "get", "before"])?.says("death")?.ok()?;
+    cluster.ceph(&["config-key", "get", "before"])?.prints("death")?.ok()?;
     cluster.ceph(&["config-key", "set", "after", "death"])?.ok()?;
     cluster.start("a")?;
     cluster.wait_until_in_quorum("a")?;
     check_leads(&cluster)?;
-    through(&cluster, "a", &["config-key", "get", "after"])?.says("death")?.ok()?;
+    ceph_via(&cluster, "a", &["config-key", "get", "after"])?.prints("death")?.ok()?;
     cluster.stop("c", Signal::KILL)?;
     cluster.wait_for_quorum(&["a", "b"])?;
     cluster.ceph(&["config-key", "set", "without", "c"])?.ok()?;
     cluster.start("c")?;
     cluster.wait_until_in_quorum("c")?;
     check_leads(&cluster)?;
-    through(&cluster, "c", &["config-key", "get", "without"])?.says("c")?.ok()?;
+    ceph_via(&cluster, "c", &["config-key", "get", "without"])?.prints("c")?.ok()?;
     check_logs(&cluster)
 }
 
@@ -83,7 +83,7 @@ pub(crate) fn dies_and_returns(world: &World) -> Result<()> {
 /// that lease has expired, which is longer than the other peon's lease timeout. That peon must still stay in the
 /// quorum, and the first write must succeed.
 pub(crate) fn waits_for_old_leases(world: &World) -> Result<()> {
-    let cluster = ours_and_pair(world, "")?;
+    let cluster = start_mixed_cluster(world, "")?;
     let lease_timeouts = || paxos_counter(&cluster, "b", "lease_timeout");
     let before = lease_timeouts()?;
     let start = Instant::now();
@@ -97,26 +97,26 @@ pub(crate) fn waits_for_old_leases(world: &World) -> Result<()> {
     );
     cluster.signal("c", Signal::CONT)?;
     check_leads(&cluster)?;
-    through(&cluster, "c", &["config-key", "get", "during"])?.says("pause")?.ok()?;
+    ceph_via(&cluster, "c", &["config-key", "get", "during"])?.prints("pause")?.ok()?;
     check_logs(&cluster)
 }
 
 /// Monitors are added and removed while moncluster leads: with `mon add`, and by their own join request.
 pub(crate) fn changes_membership(world: &World) -> Result<()> {
-    let mut cluster = ours_and_pair(world, QUICK)?;
+    let mut cluster = start_mixed_cluster(world, QUICK)?;
     for (name, kind) in [("d", Kind::Stock), ("e", Kind::Ours)] {
         let port = cluster.add(name, kind);
         // A monitor that was not added sends a join request.
         if kind == Kind::Ours {
             cluster.ceph(&["mon", "add", name, &format!("127.0.0.1:{port}")])?.ok()?;
         }
-        cluster.ceph(&["mon", "getmap", "-o", &cluster.inside("monmap").display().to_string()])?.ok()?;
+        cluster.ceph(&["mon", "getmap", "-o", &cluster.chroot_path("monmap").display().to_string()])?.ok()?;
         cluster.mkfs(cluster.mon(name)?)?;
         let own = format!("--public-addrv=[v2:127.0.0.1:{port}]");
         cluster.start_with(name, &[&own])?;
         cluster.wait_for_quorum(&["a", "b", "c", name])?;
-        through(&cluster, name, &["config-key", "set", "through", name])?.ok()?;
-        cluster.ceph(&["config-key", "get", "through"])?.says(name)?.ok()?;
+        ceph_via(&cluster, name, &["config-key", "set", "through", name])?.ok()?;
+        cluster.ceph(&["config-key", "get", "through"])?.prints(name)?.ok()?;
         check_logs(&cluster)?;
         // A ceph-mon that is removed while it runs may still ping others, which crashes each ceph-mon that has the
         // new monmap (Ceph's issue 71259). moncluster stops pinging in time.
@@ -139,7 +139,7 @@ pub(crate) fn changes_membership(world: &World) -> Result<()> {
     }
     cluster.ceph(&["mon", "add", "f", "127.0.0.1:5"])?.ok()?;
     cluster.ceph(&["mon", "set-addrs", "f", "v2:127.0.0.1:6"])?.ok()?;
-    through(&cluster, "c", &["mon", "dump"])?.says("127.0.0.1:6/0")?;
+    ceph_via(&cluster, "c", &["mon", "dump"])?.prints("127.0.0.1:6/0")?;
     cluster.ceph(&["mon", "rm", "f"])?.ok()?;
     check_leads(&cluster)?;
     check_logs(&cluster)

@@ -7,9 +7,9 @@ use moncluster_wait as wait;
 use rustix::process::Signal;
 use serde_json::{Value, json};
 
-use crate::case::{OURS, plan};
+use crate::case::{MONCLUSTER_TRIO, plan};
 use crate::cluster::{Cluster, Plan};
-use crate::daemons::{Daemons, PATIENCE, SETTINGS, is_clean, wait_for};
+use crate::daemons::{Daemons, DAEMON_TIMEOUT, SETTINGS, is_clean, wait_for};
 use crate::port;
 use crate::runner::{World, note};
 
@@ -17,8 +17,8 @@ const ALL: [&str; 3] = ["a", "b", "c"];
 
 /// The autoscaler and the balancer change a pool, and a standby takes over from a manager that is fenced.
 pub(crate) fn scale_and_balance(world: &World) -> Result<()> {
-    let plan = Plan { settings: SETTINGS, ..plan(OURS, &world.stock) };
-    let cluster = Cluster::up(&world.binary, &world.stock, world.keep, plan)?;
+    let plan = Plan { settings: SETTINGS, ..plan(MONCLUSTER_TRIO, &world.ceph_root) };
+    let cluster = Cluster::up(&world.binary, &world.ceph_root, world.keep, plan)?;
     configure(
         &cluster,
         &[
@@ -28,7 +28,7 @@ pub(crate) fn scale_and_balance(world: &World) -> Result<()> {
             ("mgr/balancer/upmap_max_deviation", "1"),
         ],
     )?;
-    let mut daemons = Daemons::begin(&cluster)?;
+    let mut daemons = Daemons::start_mgr_and_osds(&cluster)?;
     daemons.new_manager(&cluster, "y")?;
     cluster.ceph(&["osd", "pool", "create", "data", "4", "--size", "2", "--autoscale-mode", "on"])?.ok()?;
     wait_for_map(&cluster, "the autoscaler to create 32 PGs", |map| {
@@ -43,7 +43,7 @@ pub(crate) fn scale_and_balance(world: &World) -> Result<()> {
     wait_for(&cluster, "a standby", |status| status["mgrmap"]["num_standbys"] == 1)?;
     let before = cluster.ceph(&["mgr", "dump"])?.json()?;
     cluster.ceph(&["mgr", "fail"])?.ok()?;
-    cluster.ceph(&["osd", "blocklist", "ls"])?.says(before["active_addr"].as_str().context("no address")?)?;
+    cluster.ceph(&["osd", "blocklist", "ls"])?.prints(before["active_addr"].as_str().context("no address")?)?;
     wait_for(&cluster, "the next manager to see clean PGs", is_clean)?;
     let after = cluster.ceph(&["mgr", "dump"])?.json()?;
     ensure!(after["active_name"] != before["active_name"], "the standby did not take over");
@@ -55,8 +55,8 @@ pub(crate) fn scale_and_balance(world: &World) -> Result<()> {
 pub(crate) fn stay_active(world: &World) -> Result<()> {
     let minutes = std::env::var("MANAGER_MINUTES").map_or(Ok(0), |text| text.parse());
     let minutes = minutes.context("MANAGER_MINUTES is not a number")?;
-    let plan = Plan { settings: SETTINGS, ..plan(OURS, &world.stock) };
-    let mut cluster = Cluster::up(&world.binary, &world.stock, world.keep, plan)?;
+    let plan = Plan { settings: SETTINGS, ..plan(MONCLUSTER_TRIO, &world.ceph_root) };
+    let mut cluster = Cluster::up(&world.binary, &world.ceph_root, world.keep, plan)?;
     let port = port::free();
     configure(
         &cluster,
@@ -96,7 +96,7 @@ pub(crate) fn stay_active(world: &World) -> Result<()> {
 fn serves_through_monitors(cluster: &Cluster) -> Result<()> {
     let mut commands = vec![json!({"prefix": "osd pool stats"}), json!({"prefix": "crash ls"})];
     commands.extend(ALL.map(|name| json!({"prefix": "config show", "who": format!("mon.{name}")})));
-    wait::until("the manager's replies to mon_command", PATIENCE, || {
+    wait::until("the manager's replies to mon_command", DAEMON_TIMEOUT, || {
         let replies = cluster.rados(&commands)?;
         let has_options = replies[2..].iter().all(|(_, _, output)| output.contains("mon_data"));
         Ok((has_options && replies.iter().all(|(code, ..)| *code == 0)).then_some(()))
@@ -112,7 +112,7 @@ fn configure(cluster: &Cluster, options: &[(&str, &str)]) -> Result<()> {
 }
 
 fn wait_for_map(cluster: &Cluster, what: &str, holds: impl Fn(&Value) -> bool) -> Result<()> {
-    wait::until(what, PATIENCE, || {
+    wait::until(what, DAEMON_TIMEOUT, || {
         Ok(holds(&cluster.ceph(&["osd", "dump", "-f", "json"])?.json()?).then_some(()))
     })
 }
@@ -124,9 +124,9 @@ fn active_gid(cluster: &Cluster) -> Result<u64> {
 }
 
 fn shows_quorum(port: u16, without: Option<&str>) -> Result<()> {
-    wait::until("the quorum in the manager's metrics", PATIENCE, || {
+    wait::until("the quorum in the manager's metrics", DAEMON_TIMEOUT, || {
         let request = ureq::get(format!("http://127.0.0.1:{port}/metrics")).config();
-        let request = request.proxy(None).timeout_global(Some(PATIENCE / 4)).build();
+        let request = request.proxy(None).timeout_global(Some(DAEMON_TIMEOUT / 4)).build();
         let Ok(mut answer) = request.call() else { return Ok(None) };
         let metrics = answer.body_mut().read_to_string()?;
         let shows = |name: &str| {

@@ -4,7 +4,7 @@ use anyhow::{Result, ensure};
 use rustix::process::Signal;
 use serde_json::{Value, json};
 
-use crate::case::mixed::{QUICK, check_logs, form, through};
+use crate::case::mixed::{QUICK, check_logs, form_quorum, ceph_via};
 use crate::case::plan;
 use crate::cluster::{Cluster, Kind, Plan};
 use crate::runner::World;
@@ -13,11 +13,11 @@ use crate::runner::World;
 /// reads.
 pub(crate) fn groups_in_a_queue(world: &World) -> Result<()> {
     let mons = [("a", Kind::Stock), ("b", Kind::Stock), ("c", Kind::Ours)];
-    let mut cluster = form(world, &mons, &["a", "b"], &format!("{QUICK}\nmon osd max creating pgs = 4"))?;
+    let mut cluster = form_quorum(world, &mons, &["a", "b"], &format!("{QUICK}\nmon osd max creating pgs = 4"))?;
     cluster.ceph(&["osd", "pool", "create", "large", "16"])?.ok()?;
     cluster.ceph(&["osd", "set", "noout"])?.ok()?;
-    ensure!(cluster.runs("c")?, "moncluster has exited:\n{}", cluster.tails());
-    through(&cluster, "c", &["osd", "pool", "ls"])?.says("large")?.ok()?;
+    ensure!(cluster.is_running("c")?, "moncluster has exited:\n{}", cluster.log_tails());
+    ceph_via(&cluster, "c", &["osd", "pool", "ls"])?.prints("large")?.ok()?;
     check_logs(&cluster)
 }
 
@@ -26,15 +26,15 @@ pub(crate) fn groups_in_a_queue(world: &World) -> Result<()> {
 pub(crate) fn pruned_and_trimmed(world: &World) -> Result<()> {
     let settings = "mon min osdmap epochs = 10\nmon osdmap full prune min = 10\nmon osdmap full prune interval = 4\n\
         mon allow pool delete = true\npaxos propose interval = 0.01\npaxos min wait = 0.01";
-    let plan = Plan { settings, ..plan(&[("a", Kind::Stock)], &world.stock) };
-    let mut cluster = Cluster::up(&world.binary, &world.stock, world.keep, plan)?;
+    let plan = Plan { settings, ..plan(&[("a", Kind::Stock)], &world.ceph_root) };
+    let mut cluster = Cluster::up(&world.binary, &world.ceph_root, world.keep, plan)?;
     // Without OSDs, the pool's PG is never created.
     cluster.ceph(&["osd", "pool", "create", "unclean", "1"])?.ok()?;
     let by_ceph_mon = pinned_after(&cluster, 40)?;
     let old_map = cluster.ceph(&["osd", "dump", "7"])?.ok()?;
 
     hand_over(&mut cluster, Kind::Ours)?;
-    cluster.ceph(&["osd", "dump", "7"])?.says(old_map.lines().next().unwrap_or("no map"))?.ok()?;
+    cluster.ceph(&["osd", "dump", "7"])?.prints(old_map.lines().next().unwrap_or("no map"))?.ok()?;
     let by_moncluster = pinned_after(&cluster, 500)?;
     ensure!(
         by_ceph_mon.len() > 2 && by_moncluster.starts_with(&by_ceph_mon) && by_moncluster.len() > 100,
@@ -45,7 +45,7 @@ pub(crate) fn pruned_and_trimmed(world: &World) -> Result<()> {
     ensure!(trimmed.first() == Some(&501), "pinned after trimming: {trimmed:?}");
 
     hand_over(&mut cluster, Kind::Stock)?;
-    cluster.ceph(&["osd", "dump", "503"])?.says("epoch 503")?.ok()?;
+    cluster.ceph(&["osd", "dump", "503"])?.prints("epoch 503")?.ok()?;
     let again = pinned_after(&cluster, 20)?;
     ensure!(
         again.starts_with(&trimmed) && again.len() > trimmed.len(),
@@ -56,7 +56,7 @@ pub(crate) fn pruned_and_trimmed(world: &World) -> Result<()> {
 
 fn hand_over(cluster: &mut Cluster, to: Kind) -> Result<()> {
     cluster.stop("a", Signal::TERM)?;
-    cluster.change("a", to)?;
+    cluster.set_kind("a", to)?;
     cluster.start("a")?;
     cluster.wait_for_quorum(&["a"]).map(drop)
 }

@@ -6,7 +6,7 @@ use anyhow::{Result, bail, ensure};
 use rustix::process::Signal;
 
 use crate::case::mixed::{QUICK, check_stores};
-use crate::case::{STOCK, plan};
+use crate::case::{CEPH_MON_TRIO, plan};
 use crate::cluster::{Cluster, Kind, Plan};
 use crate::daemons::{Daemons, SETTINGS, is_clean, up, wait_for};
 use crate::runner::{World, note};
@@ -19,9 +19,9 @@ const OSDS: usize = 3;
 pub(crate) fn there_and_back(world: &World) -> Result<()> {
     // At this log level an OSD logs why it requests a full map.
     let settings = format!("{SETTINGS}debug osd = 2\n{QUICK}");
-    let plan = Plan { settings: &settings, ..plan(STOCK, &world.stock) };
-    let mut cluster = Cluster::up(&world.binary, &world.stock, world.keep, plan)?;
-    let _daemons = Daemons::begin(&cluster)?;
+    let plan = Plan { settings: &settings, ..plan(CEPH_MON_TRIO, &world.ceph_root) };
+    let mut cluster = Cluster::up(&world.binary, &world.ceph_root, world.keep, plan)?;
+    let _daemons = Daemons::start_mgr_and_osds(&cluster)?;
     cluster.ceph(&["osd", "pool", "create", "data", "8"])?.ok()?;
     wait_for(&cluster, "a manager that has seen clean PGs", is_clean)?;
 
@@ -53,7 +53,7 @@ pub(crate) fn there_and_back(world: &World) -> Result<()> {
 
 fn replace(cluster: &mut Cluster, name: &str, kind: Kind) -> Result<()> {
     cluster.stop(name, Signal::TERM)?;
-    cluster.change(name, kind)?;
+    cluster.set_kind(name, kind)?;
     cluster.start(name)?;
     cluster.wait_for_quorum(&ALL)?;
     change_maps(cluster, 6)

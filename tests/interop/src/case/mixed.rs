@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use crate::case::plan;
 use crate::cluster::{Cluster, Kind, Plan};
 use crate::runner::World;
-use crate::said::Said;
+use crate::outcome::RunOutcome;
 
 /// Short timeouts for ceph-mon, for cases that are not about its timing.
 pub(super) const QUICK: &str =
@@ -17,9 +17,9 @@ pub(super) const QUICK: &str =
 
 /// Forms a quorum of `first`, then starts the other monitors. An initial quorum may have only one release, and
 /// moncluster counts as a different one.
-pub(super) fn form(world: &World, mons: &[(&str, Kind)], first: &[&str], settings: &str) -> Result<Cluster> {
-    let plan = Plan { settings, ..plan(mons, &world.stock) };
-    let mut cluster = Cluster::make(&world.binary, &world.stock, world.keep, plan)?;
+pub(super) fn form_quorum(world: &World, mons: &[(&str, Kind)], first: &[&str], settings: &str) -> Result<Cluster> {
+    let plan = Plan { settings, ..plan(mons, &world.ceph_root) };
+    let mut cluster = Cluster::create(&world.binary, &world.ceph_root, world.keep, plan)?;
     first.iter().try_for_each(|name| cluster.start(name))?;
     cluster.wait_for_quorum(first)?;
     let all: Vec<_> = mons.iter().map(|(name, _)| *name).collect();
@@ -29,7 +29,7 @@ pub(super) fn form(world: &World, mons: &[(&str, Kind)], first: &[&str], setting
 }
 
 /// Sends a command to one specific monitor.
-pub(super) fn through(cluster: &Cluster, name: &str, words: &[&str]) -> Result<Said> {
+pub(super) fn ceph_via(cluster: &Cluster, name: &str, words: &[&str]) -> Result<RunOutcome> {
     let address = format!("v2:127.0.0.1:{}", cluster.mon(name)?.port);
     cluster.ceph_with(&["-m", &address], words)
 }
@@ -88,7 +88,7 @@ fn election_epoch(cluster: &Cluster) -> Result<u64> {
 
 /// Returns a Paxos perf counter of a ceph-mon.
 pub(super) fn paxos_counter(cluster: &Cluster, name: &str, counter: &str) -> Result<u64> {
-    let socket = cluster.inside(&format!("{name}.asok")).display().to_string();
+    let socket = cluster.chroot_path(&format!("{name}.asok")).display().to_string();
     let counters: Value = cluster.ceph(&["daemon", &socket, "perf", "dump", "paxos"])?.json()?;
     counters["paxos"][counter].as_u64().with_context(|| format!("no counter {counter} in {counters}"))
 }

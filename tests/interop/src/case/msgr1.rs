@@ -8,18 +8,18 @@ use crate::case::plan;
 use crate::cluster::{Cluster, Kind, Plan};
 use crate::port;
 use crate::runner::World;
-use crate::said::Said;
+use crate::outcome::RunOutcome;
 
 const EACCES: i32 = 13;
 
 /// Starts a cluster whose monitors also have a msgr1 address, and returns it with the msgr1 ports.
 pub(super) fn cluster(world: &World, plan: Plan<'_>) -> Result<(Cluster, Vec<u16>)> {
-    let mut cluster = Cluster::make(&world.binary, &world.stock, world.keep, plan)?;
+    let mut cluster = Cluster::create(&world.binary, &world.ceph_root, world.keep, plan)?;
     let ports: Vec<u16> = cluster.mons.iter().map(|_| port::free()).collect();
     for (mon, v1_port) in cluster.mons.iter().zip(&ports) {
         let addrs = format!("[v2:127.0.0.1:{},v1:127.0.0.1:{v1_port}]", mon.port);
         for change in [&["--rm", &mon.name][..], &["--addv", &mon.name, &addrs]] {
-            Said::run(cluster.stock.tool("monmaptool").args(change).arg(cluster.inside("monmap")), "")?
+            RunOutcome::run(cluster.ceph_root.tool("monmaptool").args(change).arg(cluster.chroot_path("monmap")), "")?
                 .ok()?;
         }
     }
@@ -34,23 +34,23 @@ pub(super) fn cluster(world: &World, plan: Plan<'_>) -> Result<(Cluster, Vec<u16
 }
 
 pub(crate) fn serves_librados(world: &World) -> Result<()> {
-    let (mut cluster, ports) = cluster(world, plan(&[("a", Kind::Ours)], &world.stock))?;
+    let (mut cluster, ports) = cluster(world, plan(&[("a", Kind::Ours)], &world.ceph_root))?;
     let v1 = format!("v1:127.0.0.1:{}", ports[0]);
     cluster.ceph_with(&["-m", &v1], &["config-key", "set", "by", "msgr1"])?.ok()?;
-    let said = cluster.ceph_with(&["-m", &v1], &["config-key", "get", "by"])?.says("msgr1")?;
+    let said = cluster.ceph_with(&["-m", &v1], &["config-key", "get", "by"])?.prints("msgr1")?;
     ensure!(!said.err.contains("v1:"), "librados complains about the connection: {said}");
     cluster
         .ceph_with(
             &["-m", &v1, "-n", "client.nobody", "--key", "AQAAAAAAAAAAABAAAAAAAAAAAAAAAAAAAAAAAA=="],
             &["fsid"],
         )?
-        .refused(EACCES)?;
+        .fails_with(EACCES)?;
 
     cluster.stop("a", Signal::TERM)?;
     cluster.start_with("a", &["--ms-mon-service-mode", "secure"])?;
     cluster.wait_for_quorum(&["a"])?;
     let said = cluster.ceph_with(&["-m", &v1, "--connect-timeout", "3"], &["fsid"])?;
     ensure!(said.code != 0, "msgr1 is served although only secure is allowed: {said}");
-    ensure!(cluster.log("a").contains("ms_mon_service_mode allows only secure"), "{}", cluster.tails());
+    ensure!(cluster.log("a").contains("ms_mon_service_mode allows only secure"), "{}", cluster.log_tails());
     Ok(())
 }

@@ -18,8 +18,8 @@ const SET: [&str; 5] =
     ["mon_session_timeout", "mon_lease", "mon_data_size_warn", "debug_mon", "mon_allow_pool_delete"];
 
 pub(crate) fn survive_a_takeover(world: &World) -> Result<()> {
-    let plan = Plan { settings: QUICK, ..plan(&[("a", Kind::Stock)], &world.stock) };
-    let mut cluster = Cluster::make(&world.binary, &world.stock, world.keep, plan)?;
+    let plan = Plan { settings: QUICK, ..plan(&[("a", Kind::Stock)], &world.ceph_root) };
+    let mut cluster = Cluster::create(&world.binary, &world.ceph_root, world.keep, plan)?;
     for file in ["ceph.conf", "ours.conf"].map(|name| cluster.path(name)) {
         fs::write(
             &file,
@@ -28,12 +28,12 @@ pub(crate) fn survive_a_takeover(world: &World) -> Result<()> {
     }
     let of_ceph_mon = run(&mut cluster)?;
     cluster.stop("a", Signal::TERM)?;
-    cluster.change("a", Kind::Ours)?;
+    cluster.set_kind("a", Kind::Ours)?;
     let of_moncluster = run(&mut cluster)?;
     ensure!(of_ceph_mon == of_moncluster, "ceph-mon: {of_ceph_mon:?}\nmoncluster: {of_moncluster:?}");
 
-    cluster.ceph(&["config", "set", "mon", "mon_memory_target", "4G"])?.says("has no effect")?.ok()?;
-    cluster.ceph(&["tell", "mon.a", "config", "get", RECLAIM])?.says("true")?.ok().map(drop)
+    cluster.ceph(&["config", "set", "mon", "mon_memory_target", "4G"])?.prints("has no effect")?.ok()?;
+    cluster.ceph(&["tell", "mon.a", "config", "get", RECLAIM])?.prints("true")?.ok().map(drop)
 }
 
 /// Starts the monitor, sets options, and returns their values and sources.

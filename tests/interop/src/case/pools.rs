@@ -8,32 +8,32 @@ use moncluster_wait as wait;
 use rustix::process::Signal;
 use serde_json::Value;
 
-use crate::case::{EACH, OURS, plan};
+use crate::case::{ALL_RELEASES, MONCLUSTER_TRIO, plan};
 use crate::cluster::{Cluster, Kind, Plan};
 use crate::daemons::{Daemons, SETTINGS, is_clean, rados, up, wait_for};
 use crate::runner::{World, note};
-use crate::said::Said;
-use crate::stock::Stock;
+use crate::outcome::RunOutcome;
+use crate::ceph_root::CephRoot;
 use crate::writer::{Writer, Writes};
 
 const ALL: [&str; 3] = ["a", "b", "c"];
 
 /// PGs are split and merged, data moves to other OSDs, and the leader changes in three ways. No write fails.
 pub(crate) fn change_under_load(world: &World) -> Result<()> {
-    let plan = Plan { settings: SETTINGS, ..plan(OURS, &world.stock) };
-    let mut cluster = Cluster::up(&world.binary, &world.stock, world.keep, plan)?;
-    let mut daemons = Daemons::begin(&cluster)?;
+    let plan = Plan { settings: SETTINGS, ..plan(MONCLUSTER_TRIO, &world.ceph_root) };
+    let mut cluster = Cluster::up(&world.binary, &world.ceph_root, world.keep, plan)?;
+    let mut daemons = Daemons::start_mgr_and_osds(&cluster)?;
     // Otherwise the manager would proceed in steps of 5% of the data.
     cluster.ceph(&["config", "set", "mgr", "target_max_misplaced_ratio", "1"])?.ok()?;
     cluster.ceph(&["osd", "pool", "create", "data", "8"])?.ok()?;
     cluster.ceph(&["osd", "pool", "application", "enable", "data", "rbd"])?.ok()?;
     wait_for(&cluster, "a manager that has seen clean PGs", is_clean)?;
     let cluster = &mut cluster;
-    under_writes(cluster, "leader changes", leaders_go)?;
-    under_writes(cluster, "PG split", |cluster| set_groups(cluster, 16))?;
+    under_writes(cluster, "leader changes", change_leaders)?;
+    under_writes(cluster, "PG split", |cluster| set_pg_num(cluster, 16))?;
     under_writes(cluster, "move to other OSDs", move_data)?;
-    under_writes(cluster, "PG merge", |cluster| set_groups(cluster, 8))?;
-    under_writes(cluster, "a dead OSD", |cluster| osd_goes(cluster, &mut daemons))
+    under_writes(cluster, "PG merge", |cluster| set_pg_num(cluster, 8))?;
+    under_writes(cluster, "a dead OSD", |cluster| kill_and_recover_osd(cluster, &mut daemons))
 }
 
 fn under_writes(
@@ -49,7 +49,7 @@ fn under_writes(
 }
 
 /// One leader is killed and restarted, one is paused and resumed, and one steps down.
-fn leaders_go(cluster: &mut Cluster) -> Result<()> {
+fn change_leaders(cluster: &mut Cluster) -> Result<()> {
     let others = |leader: &str| ALL.into_iter().filter(|name| *name != leader).collect::<Vec<_>>();
     let leader = cluster.wait_for_quorum(&ALL)?;
     cluster.stop(&leader, Signal::KILL)?;
@@ -80,7 +80,7 @@ fn move_data(cluster: &mut Cluster) -> Result<()> {
     wait_for(cluster, "clean PGs", is_clean)
 }
 
-fn osd_goes(cluster: &mut Cluster, daemons: &mut Daemons) -> Result<()> {
+fn kill_and_recover_osd(cluster: &mut Cluster, daemons: &mut Daemons) -> Result<()> {
     daemons.kill("osd.2")?;
     wait_for(cluster, "a dead OSD to be down", up(2))?;
     cluster.ceph(&["osd", "out", "2"])?.ok()?;
@@ -90,7 +90,7 @@ fn osd_goes(cluster: &mut Cluster, daemons: &mut Daemons) -> Result<()> {
     wait_for(cluster, "recovered PGs", is_clean)
 }
 
-fn set_groups(cluster: &Cluster, count: u64) -> Result<()> {
+fn set_pg_num(cluster: &Cluster, count: u64) -> Result<()> {
     cluster.ceph(&["osd", "pool", "set", "data", "pg_num", &count.to_string()])?.ok()?;
     wait::until(&format!("{count} PGs"), Duration::from_secs(120), || {
         let pools = cluster.ceph(&["osd", "pool", "ls", "detail", "-f", "json"])?.json()?;
@@ -104,9 +104,9 @@ fn set_groups(cluster: &Cluster, count: u64) -> Result<()> {
 /// An erasure-coded pool, snapshots, and an image of librbd, which is read by the programs of all releases.
 pub(crate) fn hold_images(world: &World) -> Result<()> {
     // A key type that all releases support.
-    let plan = Plan { settings: SETTINGS, key_type: "aes", ..plan(OURS, &world.stock) };
-    let cluster = Cluster::up(&world.binary, &world.stock, world.keep, plan)?;
-    let _daemons = Daemons::begin(&cluster)?;
+    let plan = Plan { settings: SETTINGS, key_type: "aes", ..plan(MONCLUSTER_TRIO, &world.ceph_root) };
+    let cluster = Cluster::up(&world.binary, &world.ceph_root, world.keep, plan)?;
+    let _daemons = Daemons::start_mgr_and_osds(&cluster)?;
     for words in [
         &["osd", "pool", "create", "data", "8"][..],
         &["osd", "pool", "application", "enable", "data", "rbd"],
@@ -148,16 +148,16 @@ pub(crate) fn hold_images(world: &World) -> Result<()> {
     cluster.ceph(&["osd", "pool", "create", "images", "8"])?.ok()?;
     cluster.ceph(&["osd", "pool", "application", "enable", "images", "rbd"])?.ok()?;
     let content = "a line of the image\n".repeat(10_000);
-    let conf = cluster.inside("ceph.conf").display().to_string();
+    let conf = cluster.chroot_path("ceph.conf").display().to_string();
     let rbd = |words: &[&str], input: &str| {
-        Said::run(cluster.stock.tool("rbd").args(["-c", &conf]).args(words), input)?.ok()
+        RunOutcome::run(cluster.ceph_root.tool("rbd").args(["-c", &conf]).args(words), input)?.ok()
     };
     rbd(&["import", "--no-progress", "--data-pool", "coded", "-", "images/disk"], &content)?;
     rbd(&["snap", "create", "images/disk@safe"], "")?;
     rbd(&["bench", "--io-type", "write", "--io-size", "4096", "--io-total", "40960", "images/disk"], "")?;
 
-    for release in EACH {
-        let Some(other) = world.stock.beside(*release) else { continue };
+    for release in ALL_RELEASES {
+        let Some(other) = world.ceph_root.other_release(*release) else { continue };
         let read = read_from(&cluster, &other).with_context(|| format!("through release {release}"))?;
         ensure!(read.starts_with(&content), "release {release} reads {} other bytes", read.len());
     }
@@ -165,12 +165,12 @@ pub(crate) fn hold_images(world: &World) -> Result<()> {
 }
 
 /// Reads the image's snapshot with the `rbd` of another release's root, which has its own configuration.
-fn read_from(cluster: &Cluster, other: &Stock) -> Result<String> {
+fn read_from(cluster: &Cluster, other: &CephRoot) -> Result<String> {
     let folder = other.scratch(false)?;
     let keyring = folder.path().join("keyring");
     fs::copy(cluster.path("admin.keyring"), &keyring)?;
     let hosts: Vec<_> = cluster.mons.iter().map(|mon| format!("v2:127.0.0.1:{}", mon.port)).collect();
     let mut rbd = other.tool("rbd");
-    rbd.args(["-c", "/dev/null", "-m", &hosts.join(","), "-k"]).arg(other.inside(&keyring));
-    Said::run(rbd.args(["export", "--no-progress", "images/disk@safe", "-"]), "")?.ok()
+    rbd.args(["-c", "/dev/null", "-m", &hosts.join(","), "-k"]).arg(other.chroot_path(&keyring));
+    RunOutcome::run(rbd.args(["export", "--no-progress", "images/disk@safe", "-"]), "")?.ok()
 }

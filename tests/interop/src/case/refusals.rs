@@ -15,7 +15,7 @@ use crate::case::plan;
 use crate::cluster::{Cluster, Kind};
 use crate::port;
 use crate::runner::World;
-use crate::said::Said;
+use crate::outcome::RunOutcome;
 
 const ONE: &[(&str, Kind)] = &[("a", Kind::Ours)];
 
@@ -30,21 +30,21 @@ const ADDRESS_IN_USE: i32 = 30;
 
 /// Returns a cluster whose only monitor has run, has data, and is stopped.
 fn stopped(world: &World) -> Result<Cluster> {
-    let mut cluster = Cluster::up(&world.binary, &world.stock, world.keep, plan(ONE, &world.stock))?;
+    let mut cluster = Cluster::up(&world.binary, &world.ceph_root, world.keep, plan(ONE, &world.ceph_root))?;
     cluster.ceph(&["config-key", "set", "kept", "here"])?.ok()?;
     cluster.stop("a", Signal::TERM)?;
     Ok(cluster)
 }
 
 /// Starts the monitor with another configuration file and waits for it to exit.
-fn start(cluster: &Cluster, conf: &Path) -> Result<Said> {
+fn start(cluster: &Cluster, conf: &Path) -> Result<RunOutcome> {
     let mut command = Command::new("timeout");
     command.args(["-k", "5", "20"]).arg(cluster.binary()).args(["ceph-mon", "-i", "a", "-f", "-c"]).arg(conf);
-    Said::run(&mut command, "")
+    RunOutcome::run(&mut command, "")
 }
 
 /// Checks the exit code, and that the message contains `word`.
-fn expect(said: Said, code: i32, word: &str) -> Result<()> {
+fn expect(said: RunOutcome, code: i32, word: &str) -> Result<()> {
     ensure!(said.code == code, "must exit with {code}: {said}");
     let text = format!("{}{}", said.out, said.err).to_lowercase();
     ensure!(text.contains(&word.to_lowercase()), "must mention '{word}': {said}");
@@ -65,7 +65,7 @@ pub(crate) fn configuration(world: &World) -> Result<()> {
     fs::write(&yaml, "mon_data: [unclosed")?;
     let mut run = Command::new("timeout");
     run.args(["-k", "5", "20"]).arg(cluster.binary()).args(["run", "-n", "a", "-c"]).arg(&yaml);
-    expect(Said::run(&mut run, "")?, CONFIGURATION, "bad.yaml")?;
+    expect(RunOutcome::run(&mut run, "")?, CONFIGURATION, "bad.yaml")?;
     let port = cluster.mon("a")?.port;
     {
         let _taken = TcpListener::bind(("127.0.0.1", port))?;
@@ -77,20 +77,20 @@ pub(crate) fn configuration(world: &World) -> Result<()> {
     cluster.wait_for_quorum(&["a"])?;
     expect(start(&cluster, &cluster.path("ours.conf"))?, STORE_LOCKED, "mon.a")?;
     // The running monitor was not disturbed.
-    cluster.ceph(&["config-key", "get", "kept"])?.says("here")?.ok().map(drop)
+    cluster.ceph(&["config-key", "get", "kept"])?.prints("here")?.ok().map(drop)
 }
 
 /// A monitor with this cluster's keys and addresses but another fsid, as from a copied configuration, is rejected.
 /// The reason is logged once.
 pub(crate) fn monitor_of_another_cluster(world: &World) -> Result<()> {
-    let cluster = Cluster::up(&world.binary, &world.stock, world.keep, plan(ONE, &world.stock))?;
+    let cluster = Cluster::up(&world.binary, &world.ceph_root, world.keep, plan(ONE, &world.ceph_root))?;
     let address = format!("[v2:127.0.0.1:{}]", cluster.mon("a")?.port);
     for kind in [Kind::Ours, Kind::Stock] {
         let mons = [("x", kind)];
-        let mut other = Cluster::make(&world.binary, &world.stock, world.keep, plan(&mons, &world.stock))?;
+        let mut other = Cluster::create(&world.binary, &world.ceph_root, world.keep, plan(&mons, &world.ceph_root))?;
         fs::copy(cluster.path("mon.keyring"), other.path("mon.keyring"))?;
-        let mut tool = other.stock.tool("monmaptool");
-        Said::run(tool.args(["--addv", "a", &address]).arg(other.inside("monmap")), "")?.ok()?;
+        let mut tool = other.ceph_root.tool("monmaptool");
+        RunOutcome::run(tool.args(["--addv", "a", &address]).arg(other.chroot_path("monmap")), "")?.ok()?;
         // Otherwise it would form the initial quorum alone.
         for conf in ["ceph.conf", "ours.conf"].map(|name| other.path(name)) {
             let text = fs::read_to_string(&conf)?;
@@ -107,8 +107,8 @@ pub(crate) fn monitor_of_another_cluster(world: &World) -> Result<()> {
             cluster.ceph(&["config-key", "set", "still", &number.to_string()])?.ok()?;
         }
         let count = cluster.log("a").matches(&message).count();
-        ensure!(count == 1, "logged {count} times for {kind:?}:\n{}", cluster.tails());
-        let socket = other.inside("x.asok").display().to_string();
+        ensure!(count == 1, "logged {count} times for {kind:?}:\n{}", cluster.log_tails());
+        let socket = other.chroot_path("x.asok").display().to_string();
         let status = other.ceph(&["daemon", &socket, "mon_status"])?.json()?;
         ensure!(status["state"] == "probing", "{kind:?}: {status}");
         let map = cluster.ceph(&["mon", "dump", "-f", "json"])?.json()?;
@@ -156,7 +156,7 @@ pub(crate) fn disk(world: &World) -> Result<()> {
         command
     };
     let read_only = format!("mount --bind '{data}' '{data}'\nmount -o remount,bind,ro '{data}'");
-    expect(Said::run(&mut script(&read_only), "")?, READ_ONLY, "mon.a")?;
+    expect(RunOutcome::run(&mut script(&read_only), "")?, READ_ONLY, "mon.a")?;
     let full = format!(
         "mkdir -p '{data}.full'\n\
          mount -t tmpfs -o size=24m tmpfs '{data}.full'\n\
@@ -164,5 +164,5 @@ pub(crate) fn disk(world: &World) -> Result<()> {
          mount --bind '{data}.full' '{data}'\n\
          dd if=/dev/zero of='{data}/filler' bs=64k >/dev/null 2>&1 || true"
     );
-    expect(Said::run(&mut script(&full), "")?, NO_SPACE, "space").map(drop)
+    expect(RunOutcome::run(&mut script(&full), "")?, NO_SPACE, "space").map(drop)
 }

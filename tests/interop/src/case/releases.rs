@@ -8,22 +8,22 @@ use crate::case::plan;
 use crate::cluster::{Cluster, Kind, Plan};
 use crate::daemons::{Daemons, SETTINGS, active_ranks, rados, wait_for};
 use crate::runner::World;
-use crate::said::Said;
-use crate::stock::release_name;
+use crate::outcome::RunOutcome;
+use crate::ceph_root::release_name;
 
 /// moncluster presents the release before the root's. It encodes the OSD map as the root's ceph-mon does for that
 /// release, the root's OSD and MDS run against it, and that ceph-mon upgrades its store.
 pub(crate) fn one_older(world: &World) -> Result<()> {
-    let (newer, older) = (release_name(world.stock.release), release_name(world.stock.release - 1));
+    let (newer, older) = (release_name(world.ceph_root.release), release_name(world.ceph_root.release - 1));
     let settings = format!(
         "{SETTINGS}osd pool default size = 1\nosd pool default pg num = 2\ndebug osd = 2\npaxos propose interval = 0.05\n\
          osd pool default erasure code profile = plugin=jerasure technique=reed_sol_van k=2 m=2\n"
     );
     let held = format!("{settings}mon debug no require {newer} = true\n");
-    let ceph_mon = Plan { settings: &held, ..plan(&[("a", Kind::Stock)], &world.stock) };
-    let ceph_mon = Cluster::begin(&world.binary, &world.stock, world.keep, ceph_mon)?;
-    let moncluster = Plan { settings: &settings, key_type: "aes", ..plan(&[("a", Kind::Ours)], &world.stock) };
-    let mut moncluster = Cluster::make(&world.binary, &world.stock, world.keep, moncluster)?;
+    let ceph_mon = Plan { settings: &held, ..plan(&[("a", Kind::Stock)], &world.ceph_root) };
+    let ceph_mon = Cluster::launch(&world.binary, &world.ceph_root, world.keep, ceph_mon)?;
+    let moncluster = Plan { settings: &settings, key_type: "aes", ..plan(&[("a", Kind::Ours)], &world.ceph_root) };
+    let mut moncluster = Cluster::create(&world.binary, &world.ceph_root, world.keep, moncluster)?;
     moncluster.create_one_release_older()?;
     moncluster.start("a")?;
 
@@ -34,7 +34,7 @@ pub(crate) fn one_older(world: &World) -> Result<()> {
 
     let mut daemons = Daemons::default();
     daemons.new_osd(&moncluster, 0)?;
-    daemons.new_metadata_server(&moncluster, "a")?;
+    daemons.new_mds(&moncluster, "a")?;
     moncluster.ceph(&["fs", "new", "vol", "meta", "files"])?.ok()?;
     rados(&moncluster, &["put", "greeting", "-"], "hello")?;
     wait_for(&moncluster, "an active MDS", |status| {
@@ -42,7 +42,7 @@ pub(crate) fn one_older(world: &World) -> Result<()> {
     })?;
     super::upgrade::check_crcs(&moncluster.path("osd.0/log"))?;
 
-    let mut upgraded = moncluster.successor(&world.binary, &world.stock, world.keep, Kind::Stock)?;
+    let mut upgraded = moncluster.successor(&world.binary, &world.ceph_root, world.keep, Kind::Stock)?;
     moncluster.hand_over("a", &mut upgraded)?;
     wait_for(&upgraded, newer, |status| {
         active_ranks(status).len() == 1 && status["monmap"]["min_mon_release_name"] == newer
@@ -58,9 +58,9 @@ fn osdmap(cluster: &Cluster) -> Result<(u64, Value)> {
     for (code, message, _) in cluster.rados(&commands)? {
         ensure!(code == 0, "{message}");
     }
-    let file = cluster.inside("osdmap").display().to_string();
+    let file = cluster.chroot_path("osdmap").display().to_string();
     cluster.ceph(&["osd", "getmap", "-o", &file])?.ok()?;
-    let mut map = Said::run(cluster.stock.tool("osdmaptool").args([&file, "--dump", "json"]), "")?.json()?;
+    let mut map = RunOutcome::run(cluster.ceph_root.tool("osdmaptool").args([&file, "--dump", "json"]), "")?.json()?;
     for key in ["fsid", "epoch", "created", "modified"] {
         map[key].take();
     }

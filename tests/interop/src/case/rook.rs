@@ -12,7 +12,7 @@ use crate::case::mixed::QUICK;
 use crate::cluster::{Cluster, Kind};
 use crate::containers::Containers;
 use crate::runner::{World, note};
-use crate::said::Said;
+use crate::outcome::RunOutcome;
 use crate::writer::{Writer, Writes};
 
 /// A cluster is created on the drop-in image, fails over, changes to Ceph's image and back, and rotates the key of
@@ -80,7 +80,7 @@ impl Rook {
         self.containers.add(name, Kind::Ours)?;
         self.members.push(name);
         let (cluster, mon_host) = (self.cluster(), self.mon_host()?);
-        let keyring = cluster.inside("admin.keyring");
+        let keyring = cluster.chroot_path("admin.keyring");
         let conf = format!(
             "[global]\nfsid = {}\nmon host = {mon_host}\nkeyring = {}\n",
             cluster.fsid,
@@ -106,7 +106,7 @@ impl Rook {
         self.containers.run(name, &format!("{common} --mkfs"))?;
         let run = format!("--foreground --setuser-match-path=@/mon.{name}/store.db --public-bind-addr={ip}");
         self.containers.start(name, &format!("{common} {run}"))?;
-        self.cluster().wait_until_in_quorum(name).with_context(|| self.cluster().tails())?;
+        self.cluster().wait_until_in_quorum(name).with_context(|| self.cluster().log_tails())?;
         self.cluster().wait_for_quorum(&self.members)
     }
 
@@ -114,7 +114,7 @@ impl Rook {
     fn update(&mut self, name: &str, image: Kind) -> Result<String> {
         self.cluster().ceph(&["mon", "ok-to-stop", name])?.ok()?;
         self.containers.stop(name, Signal::TERM)?;
-        self.containers.cluster.change(name, image)?;
+        self.containers.cluster.set_kind(name, image)?;
         self.start(name)
     }
 
@@ -131,7 +131,7 @@ impl Rook {
     /// Checks that all monitors report one version string. Otherwise Rook treats every reconcile as an upgrade.
     fn check_versions(&self) -> Result<()> {
         let cluster = self.cluster();
-        let image = Said::run(cluster.stock.tool("ceph-mon").arg("--version"), "")?.ok()?;
+        let image = RunOutcome::run(cluster.ceph_root.tool("ceph-mon").arg("--version"), "")?.ok()?;
         let versions = cluster.ceph(&["versions"])?.json()?;
         let expected = json!({image.trim(): self.members.len()});
         ensure!(versions["mon"] == expected && versions["overall"] == expected, "{versions}");

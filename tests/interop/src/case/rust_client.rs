@@ -6,7 +6,7 @@ use anyhow::Result;
 
 use crate::case::trio;
 use crate::runner::{Skip, World};
-use crate::said::Said;
+use crate::outcome::RunOutcome;
 
 /// Checks that client's own implementation of connecting, authentication, the monmap and commands.
 pub(crate) fn commands(world: &World) -> Result<()> {
@@ -17,5 +17,5 @@ pub(crate) fn commands(world: &World) -> Result<()> {
     let mut client = Command::new("timeout");
     client.args(["-k", "5", "60"]).arg(program).arg(cluster.path("admin.keyring")).arg(&cluster.fsid);
     client.args(cluster.mons.iter().map(|mon| format!("v2:127.0.0.1:{}", mon.port)));
-    Said::run(&mut client, "")?.says("ok")?.ok().map(drop)
+    RunOutcome::run(&mut client, "")?.prints("ok")?.ok().map(drop)
 }

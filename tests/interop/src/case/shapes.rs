@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use anyhow::{Result, ensure};
 use serde_json::{Value, json};
 
-use crate::case::{ask_both, both_trios};
+use crate::case::{run_on_both, both_trios};
 use crate::cluster::Cluster;
 use crate::runner::World;
 use crate::shape::Shape;
@@ -22,7 +22,7 @@ fn preparation() -> Vec<Value> {
 }
 
 /// Returns the commands whose output is compared.
-fn questions() -> Vec<Value> {
+fn queries() -> Vec<Value> {
     let mut all: Vec<Value> = [
         "status",
         "health",
@@ -83,13 +83,13 @@ fn is_map(path: &str) -> bool {
 }
 
 /// Commands that may fail with EOPNOTSUPP as long as the file system service does not implement them.
-const LATER: [&str; 1] = ["fs dump"];
+const MAY_BE_UNSUPPORTED: [&str; 1] = ["fs dump"];
 
 /// Compares all shapes and result codes.
 pub(crate) fn json(world: &World) -> Result<()> {
     let (moncluster, ceph_mon) = both_trios(world)?;
-    let commands = [preparation(), in_format(questions(), "json")].concat();
-    let (moncluster, ceph_mon) = ask_both(&moncluster, &ceph_mon, &commands)?;
+    let commands = [preparation(), in_format(queries(), "json")].concat();
+    let (moncluster, ceph_mon) = run_on_both(&moncluster, &ceph_mon, &commands)?;
     let mut found = Vec::new();
     for (command, (moncluster, ceph_mon)) in commands.iter().zip(moncluster.iter().zip(&ceph_mon)) {
         let what = command.to_string();
@@ -97,7 +97,7 @@ pub(crate) fn json(world: &World) -> Result<()> {
         if std::env::var_os("INTEROP_SHOW").is_some() {
             println!("{what}: {}\n  moncluster: {}\n  ceph-mon: {}", ceph_mon.0, moncluster.2, ceph_mon.2);
         }
-        if LATER.contains(&prefix) && moncluster.0 == -libc_eopnotsupp() {
+        if MAY_BE_UNSUPPORTED.contains(&prefix) && moncluster.0 == -libc_eopnotsupp() {
             continue;
         }
         if moncluster.0 != ceph_mon.0 {
@@ -115,7 +115,7 @@ pub(crate) fn json(world: &World) -> Result<()> {
         found.is_empty(),
         "{} differences from ceph-mon {}:\n{}",
         found.len(),
-        world.stock.release,
+        world.ceph_root.release,
         found.join("\n")
     );
     Ok(())
@@ -139,7 +139,7 @@ pub(crate) fn of_one_monitor(world: &World) -> Result<()> {
         let what = words.join(" ");
         for way in ["tell", "daemon"] {
             let ask = |cluster: &Cluster| {
-                let socket = cluster.inside("a.asok").display().to_string();
+                let socket = cluster.chroot_path("a.asok").display().to_string();
                 let target = if way == "tell" { "mon.a" } else { &socket };
                 // Require JSON here: `compare` would accept anything else as plain text.
                 let said = cluster.ceph(&[&["-f", "json", way, target], words].concat())?.json()?;
@@ -150,7 +150,7 @@ pub(crate) fn of_one_monitor(world: &World) -> Result<()> {
             }
         }
     }
-    ensure!(found.is_empty(), "differences from ceph-mon {}:\n{}", world.stock.release, found.join("\n"));
+    ensure!(found.is_empty(), "differences from ceph-mon {}:\n{}", world.ceph_root.release, found.join("\n"));
     Ok(())
 }
 
@@ -158,13 +158,13 @@ pub(crate) fn of_one_monitor(world: &World) -> Result<()> {
 pub(crate) fn xml(world: &World) -> Result<()> {
     let (moncluster, ceph_mon) = both_trios(world)?;
     let texts = ["yaml", "nonsense"].map(|format| json!({"prefix": "mon stat", "format": format}));
-    let pretty = in_format(questions(), "xml-pretty");
+    let pretty = in_format(queries(), "xml-pretty");
     let commands = [preparation(), pretty, texts.to_vec()].concat();
-    let (moncluster, ceph_mon) = ask_both(&moncluster, &ceph_mon, &commands)?;
+    let (moncluster, ceph_mon) = run_on_both(&moncluster, &ceph_mon, &commands)?;
     let mut found = Vec::new();
     for (command, (moncluster, ceph_mon)) in commands.iter().zip(moncluster.iter().zip(&ceph_mon)) {
         let prefix = command["prefix"].as_str().unwrap_or_default();
-        if LATER.contains(&prefix) && moncluster.0 == -libc_eopnotsupp() {
+        if MAY_BE_UNSUPPORTED.contains(&prefix) && moncluster.0 == -libc_eopnotsupp() {
             continue;
         }
         let [moncluster, ceph_mon] = [moncluster, ceph_mon].map(|answer| (answer.0, elements(&answer.2)));

@@ -7,10 +7,10 @@ use serde_json::{Value, json};
 use crate::case::plan;
 use crate::cluster::{Cluster, Kind};
 use crate::runner::World;
-use crate::said::Said;
+use crate::outcome::RunOutcome;
 
-const ONE_OURS: &[(&str, Kind)] = &[("a", Kind::Ours)];
-const ONE_STOCK: &[(&str, Kind)] = &[("a", Kind::Stock)];
+const ONE_MONCLUSTER: &[(&str, Kind)] = &[("a", Kind::Ours)];
+const ONE_CEPH_MON: &[(&str, Kind)] = &[("a", Kind::Stock)];
 
 /// Writes config keys, an auth entity and a log line. Returns the entity's key.
 fn fill(cluster: &Cluster) -> Result<String> {
@@ -53,42 +53,42 @@ fn check(cluster: &Cluster, key: &str) -> Result<()> {
 
 /// `ceph-kvstore-tool` and `ceph-monstore-tool` read what moncluster wrote.
 pub(crate) fn tools_read_ours(world: &World) -> Result<()> {
-    let mut cluster = Cluster::up(&world.binary, &world.stock, world.keep, plan(ONE_OURS, &world.stock))?;
+    let mut cluster = Cluster::up(&world.binary, &world.ceph_root, world.keep, plan(ONE_MONCLUSTER, &world.ceph_root))?;
     fill(&cluster)?;
     cluster.stop("a", Signal::TERM)?;
-    let data = cluster.inside("mon.a");
-    let mut list = cluster.stock.tool("ceph-kvstore-tool");
+    let data = cluster.chroot_path("mon.a");
+    let mut list = cluster.ceph_root.tool("ceph-kvstore-tool");
     list.arg("rocksdb").arg(data.join("store.db")).args(["list", "mon_config_key"]);
-    Said::run(&mut list, "")?.says("kept/7")?.ok()?;
-    let mut show = cluster.stock.tool("ceph-monstore-tool");
-    show.arg(&data).arg("get").arg("monmap").arg("--").arg("--out").arg(cluster.inside("got"));
-    Said::run(&mut show, "")?.ok()?;
-    let mut print = cluster.stock.tool("monmaptool");
-    print.arg("--print").arg(cluster.inside("got"));
-    Said::run(&mut print, "")?.says(&cluster.fsid)?.says("mon.a")?.ok()?;
-    let mut keys = cluster.stock.tool("ceph-monstore-tool");
+    RunOutcome::run(&mut list, "")?.prints("kept/7")?.ok()?;
+    let mut show = cluster.ceph_root.tool("ceph-monstore-tool");
+    show.arg(&data).arg("get").arg("monmap").arg("--").arg("--out").arg(cluster.chroot_path("got"));
+    RunOutcome::run(&mut show, "")?.ok()?;
+    let mut print = cluster.ceph_root.tool("monmaptool");
+    print.arg("--print").arg(cluster.chroot_path("got"));
+    RunOutcome::run(&mut print, "")?.prints(&cluster.fsid)?.prints("mon.a")?.ok()?;
+    let mut keys = cluster.ceph_root.tool("ceph-monstore-tool");
     keys.arg(&data).arg("dump-keys");
-    Said::run(&mut keys, "")?.says("auth / last_committed")?.ok()?;
-    let mut paxos = cluster.stock.tool("ceph-monstore-tool");
+    RunOutcome::run(&mut keys, "")?.prints("auth / last_committed")?.ok()?;
+    let mut paxos = cluster.ceph_root.tool("ceph-monstore-tool");
     paxos.arg(&data).arg("dump-paxos");
     paxos.args(["--", "--start", "1", "--end", "40"]);
-    Said::run(&mut paxos, "")?.says("mon_config_key")?.ok()?;
+    RunOutcome::run(&mut paxos, "")?.prints("mon_config_key")?.ok()?;
     Ok(())
 }
 
 /// moncluster starts on a directory that `ceph-mon --mkfs` created, and on one that ceph-mon has run on.
 pub(crate) fn stock_mkfs_runs_under_ours(world: &World) -> Result<()> {
-    let mut fresh = Cluster::make(&world.binary, &world.stock, world.keep, plan(ONE_STOCK, &world.stock))?;
-    fresh.change("a", Kind::Ours)?;
+    let mut fresh = Cluster::create(&world.binary, &world.ceph_root, world.keep, plan(ONE_CEPH_MON, &world.ceph_root))?;
+    fresh.set_kind("a", Kind::Ours)?;
     fresh.start("a")?;
     fresh.wait_for_quorum(&["a"])?;
     let key = fill(&fresh)?;
     check(&fresh, &key)?;
     drop(fresh);
-    let mut used = Cluster::up(&world.binary, &world.stock, world.keep, plan(ONE_STOCK, &world.stock))?;
+    let mut used = Cluster::up(&world.binary, &world.ceph_root, world.keep, plan(ONE_CEPH_MON, &world.ceph_root))?;
     let key = fill(&used)?;
     used.stop("a", Signal::TERM)?;
-    used.change("a", Kind::Ours)?;
+    used.set_kind("a", Kind::Ours)?;
     used.start("a")?;
     used.wait_for_quorum(&["a"])?;
     check(&used, &key)
@@ -96,11 +96,11 @@ pub(crate) fn stock_mkfs_runs_under_ours(world: &World) -> Result<()> {
 
 /// ceph-mon takes over a directory that moncluster has run on, and moncluster takes it back.
 pub(crate) fn stock_takes_over_ours(world: &World) -> Result<()> {
-    let mut cluster = Cluster::up(&world.binary, &world.stock, world.keep, plan(ONE_OURS, &world.stock))?;
+    let mut cluster = Cluster::up(&world.binary, &world.ceph_root, world.keep, plan(ONE_MONCLUSTER, &world.ceph_root))?;
     let key = fill(&cluster)?;
     for kind in [Kind::Stock, Kind::Ours] {
         cluster.stop("a", Signal::TERM)?;
-        cluster.change("a", kind)?;
+        cluster.set_kind("a", kind)?;
         cluster.start("a")?;
         cluster.wait_for_quorum(&["a"])?;
         check(&cluster, &key)?;

@@ -6,11 +6,11 @@
 use anyhow::{Result, ensure};
 use rustix::process::Signal;
 
-use crate::case::mixed::{QUICK, check_logs, form, through, write_many};
-use crate::case::peon::PAIR_AND_OURS;
+use crate::case::mixed::{QUICK, check_logs, form_quorum, ceph_via, write_many};
+use crate::case::peon::MONCLUSTER_PEON;
 use crate::cluster::{Cluster, Kind};
 use crate::runner::World;
-use crate::said::Said;
+use crate::outcome::RunOutcome;
 
 /// At debug level 10, ceph-mon logs which kind of sync it starts.
 const FEW_VALUES: &str = "paxos min = 20\npaxos trim min = 5\npaxos trim max = 100\n\
@@ -23,14 +23,14 @@ const SOME: usize = 5;
 
 /// moncluster syncs from two ceph-mon daemons.
 pub(crate) fn ours_from_stock(world: &World) -> Result<()> {
-    let cluster = form(world, PAIR_AND_OURS, &["a", "b"], &[FEW_VALUES, QUICK].concat())?;
+    let cluster = form_quorum(world, MONCLUSTER_PEON, &["a", "b"], &[FEW_VALUES, QUICK].concat())?;
     both_kinds(cluster, [["Full sync", "from"], ["Recent sync", "from"]])
 }
 
 /// A ceph-mon syncs from two moncluster monitors.
 pub(crate) fn stock_from_ours(world: &World) -> Result<()> {
     let mons = &[("a", Kind::Ours), ("b", Kind::Ours), ("c", Kind::Stock)];
-    let cluster = form(world, mons, &["a", "b"], &[FEW_VALUES, QUICK].concat())?;
+    let cluster = form_quorum(world, mons, &["a", "b"], &[FEW_VALUES, QUICK].concat())?;
     both_kinds(cluster, [["sync_start", "full"], ["sync_start", "recent"]])
 }
 
@@ -50,9 +50,9 @@ fn both_kinds(mut cluster: Cluster, marks: [[&str; 2]; 2]) -> Result<()> {
         cluster.start("c")?;
         cluster.wait_until_in_quorum("c")?;
         cluster.wait_for_quorum(&["a", "b", "c"])?;
-        ensure!(begun(&cluster, mark) > before, "mon.c never logged {mark:?}:\n{}", cluster.tails());
+        ensure!(begun(&cluster, mark) > before, "mon.c never logged {mark:?}:\n{}", cluster.log_tails());
         for number in [0, count - 1] {
-            through(&cluster, "c", &["config-key", "get", &format!("{key}/{number}")])?.says("x")?.ok()?;
+            ceph_via(&cluster, "c", &["config-key", "get", &format!("{key}/{number}")])?.prints("x")?.ok()?;
         }
     }
     check_logs(&cluster)?;
@@ -64,7 +64,7 @@ fn check_stores(cluster: &mut Cluster) -> Result<()> {
     // Once all have seen a last write, everything committed before it is in every store.
     cluster.ceph(&["config-key", "set", "last", "of all"])?.ok()?;
     for name in ["a", "b", "c"] {
-        through(cluster, name, &["config-key", "get", "last"])?.says("of all")?.ok()?;
+        ceph_via(cluster, name, &["config-key", "get", "last"])?.prints("of all")?.ok()?;
     }
     // Kill all at once, so that no survivor holds an election and logs it.
     ["a", "b", "c"].iter().try_for_each(|name| cluster.signal(name, Signal::KILL))?;
@@ -73,9 +73,9 @@ fn check_stores(cluster: &mut Cluster) -> Result<()> {
     }
     for prefix in ["mon_config_key", "auth", "monmap"] {
         let sums = ["a", "b", "c"].map(|name| {
-            let mut tool = cluster.stock.tool("ceph-kvstore-tool");
-            tool.arg("rocksdb").arg(cluster.inside(&format!("mon.{name}")).join("store.db"));
-            Said::run(tool.args(["list-crc", prefix]), "")?.ok()
+            let mut tool = cluster.ceph_root.tool("ceph-kvstore-tool");
+            tool.arg("rocksdb").arg(cluster.chroot_path(&format!("mon.{name}")).join("store.db"));
+            RunOutcome::run(tool.args(["list-crc", prefix]), "")?.ok()
         });
         let [a, b, c] = sums;
         let (a, b, c) = (a?, b?, c?);

@@ -10,11 +10,11 @@ use crate::case::mixed::QUICK;
 use crate::case::plan;
 use crate::cluster::{Cluster, Kind, Plan};
 use crate::runner::World;
-use crate::said::Said;
+use crate::outcome::RunOutcome;
 
 pub(crate) fn is_checked(world: &World) -> Result<()> {
-    let plan = Plan { settings: QUICK, ..plan(&[("a", Kind::Stock)], &world.stock) };
-    let cluster = Cluster::up(&world.binary, &world.stock, world.keep, plan)?;
+    let plan = Plan { settings: QUICK, ..plan(&[("a", Kind::Stock)], &world.ceph_root) };
+    let cluster = Cluster::up(&world.binary, &world.ceph_root, world.keep, plan)?;
     let keyring = cluster.ceph(&["auth", "get-or-create", "client.check", "mon", "allow r"])?.ok()?;
     fs::write(cluster.path("check.keyring"), keyring)?;
     let conf =
@@ -23,13 +23,13 @@ pub(crate) fn is_checked(world: &World) -> Result<()> {
     let check = |more: &[&str]| {
         let mut command = Command::new(&world.binary);
         command.args(["check-takeover", "--name", "client.check", "--conf"]).arg(cluster.path("check.conf"));
-        Said::run(command.args(more), "")
+        RunOutcome::run(command.args(more), "")
     };
-    check(&[])?.says("ready")?.ok()?;
+    check(&[])?.prints("ready")?.ok()?;
 
     let set =
         |who: &str| json!({"prefix": "config set", "who": who, "name": "mon_memory_target", "value": "4G"});
     cluster.rados(&[set("mon")])?;
-    check(&[])?.says("mon_memory_target")?.refused(1)?;
+    check(&[])?.prints("mon_memory_target")?.fails_with(1)?;
     check(&["--ignore-option", "mon_memory_target"])?.ok().map(drop)
 }

@@ -11,11 +11,11 @@ use serde_json::json;
 
 use crate::browser::Browser;
 use crate::case::backup::{HTTP, http_url};
-use crate::case::{OURS, plan};
+use crate::case::{MONCLUSTER_TRIO, plan};
 use crate::cluster::{Cluster, Plan};
-use crate::daemons::{Daemons, PATIENCE, SETTINGS};
+use crate::daemons::{Daemons, DAEMON_TIMEOUT, SETTINGS};
 use crate::runner::{World, note};
-use crate::said::Said;
+use crate::outcome::RunOutcome;
 
 const READ_TOKEN: &str = "read-0123456789abcdef";
 const MARKUP: &str = "<b id=injected>markup stays text</b>";
@@ -23,8 +23,8 @@ const MARKUP: &str = "<b id=injected>markup stays text</b>";
 /// The page requires the token, shows a new leader within two seconds, and keeps working without a quorum.
 pub(crate) fn follows_the_leader(world: &World) -> Result<()> {
     let settings = format!("{SETTINGS}{HTTP}");
-    let plan = Plan { settings: &settings, ..plan(OURS, &world.stock) };
-    let mut cluster = Cluster::make(&world.binary, &world.stock, world.keep, plan)?;
+    let plan = Plan { settings: &settings, ..plan(MONCLUSTER_TRIO, &world.ceph_root) };
+    let mut cluster = Cluster::create(&world.binary, &world.ceph_root, world.keep, plan)?;
     let mut browser = Browser::start(&cluster.path("browser"))?;
     fs::write(cluster.path("token"), "admin-0123456789abcdef")?;
     fs::write(cluster.path("read-token"), READ_TOKEN)?;
@@ -32,17 +32,17 @@ pub(crate) fn follows_the_leader(world: &World) -> Result<()> {
         [("http-token-file", "token"), ("http-read-token-file", "read-token"), ("backup-path", "backups")];
     let [admin, read, backups] =
         files.map(|(option, name)| format!("--mon-{option}={}", cluster.path(name).display()));
-    for (name, _) in OURS {
+    for (name, _) in MONCLUSTER_TRIO {
         cluster.start_with(
             name,
             &[&admin, &read, &backups, "--mon-backup-interval=3600", "--mon-backup-min-avail=0"],
         )?;
     }
     let leader = cluster.wait_for_quorum(&["a", "b", "c"])?;
-    let peons: Vec<&str> = OURS.iter().map(|(name, _)| *name).filter(|name| *name != leader).collect();
+    let peons: Vec<&str> = MONCLUSTER_TRIO.iter().map(|(name, _)| *name).filter(|name| *name != leader).collect();
     // In Debian's packages this module fails to load, which would fill the screenshot.
     cluster.ceph(&["mgr", "module", "disable", "restful"])?.ok()?;
-    let _daemons = Daemons::begin(&cluster)?;
+    let _daemons = Daemons::start_mgr_and_osds(&cluster)?;
     cluster.ceph(&["osd", "pool", "create", "data", "8"])?.ok()?;
     cluster.ceph(&["osd", "pool", "application", "enable", "data", "rbd"])?.ok()?;
 
@@ -61,7 +61,7 @@ pub(crate) fn follows_the_leader(world: &World) -> Result<()> {
 
     let killed = Instant::now();
     cluster.stop(&leader, Signal::KILL)?;
-    wait::until("the page to show a new leader", PATIENCE, || {
+    wait::until("the page to show a new leader", DAEMON_TIMEOUT, || {
         let shown = browser.text("leader")?;
         Ok(peons.iter().any(|name| shown == format!("mon.{name}")).then_some(()))
     })?;
@@ -85,7 +85,7 @@ pub(crate) fn follows_the_leader(world: &World) -> Result<()> {
 }
 
 fn shows(browser: &mut Browser, id: &str, text: &str) -> Result<()> {
-    let shown = wait::until(&format!("'{text}' in #{id}"), PATIENCE, || {
+    let shown = wait::until(&format!("'{text}' in #{id}"), DAEMON_TIMEOUT, || {
         Ok(browser.text(id)?.contains(text).then_some(()))
     });
     shown.with_context(|| format!("the page has: {:?}", browser.evaluate("document.body.innerText")))
@@ -104,5 +104,5 @@ fn screenshot(browser: &mut Browser, cluster: &Cluster, scheme: &str, width: u32
     let png = browser.call("Page.captureScreenshot", json!({"captureBeyondViewport": true}))?;
     let mut decode = Command::new("sh");
     decode.args(["-c", r#"base64 -d > "$0""#]).arg(cluster.path(&format!("{scheme}.png")));
-    Said::run(&mut decode, png["data"].as_str().context("no screenshot")?)?.ok().map(drop)
+    RunOutcome::run(&mut decode, png["data"].as_str().context("no screenshot")?)?.ok().map(drop)
 }

@@ -9,11 +9,11 @@ use moncluster_wait as wait;
 use serde_json::{Value, json};
 
 use crate::case::mixed::{QUICK, check_stores};
-use crate::case::{OURS, plan};
+use crate::case::{MONCLUSTER_TRIO, plan};
 use crate::cluster::{Cluster, Kind, Plan};
-use crate::daemons::{Daemons, PATIENCE, SETTINGS, is_clean, up, wait_for};
+use crate::daemons::{Daemons, DAEMON_TIMEOUT, SETTINGS, is_clean, up, wait_for};
 use crate::runner::{Skip, World, note};
-use crate::stock::release_name;
+use crate::ceph_root::release_name;
 use crate::writer::{Writer, Writes};
 
 const MONS: [&str; 3] = ["a", "b", "c"];
@@ -22,7 +22,7 @@ const MONS: [&str; 3] = ["a", "b", "c"];
 /// at 16.
 pub(crate) fn across_releases(world: &World) -> Result<()> {
     let root =
-        |release| world.stock.beside(release).ok_or_else(|| Skip(format!("no Ceph {release} here")));
+        |release| world.ceph_root.other_release(release).ok_or_else(|| Skip(format!("no Ceph {release} here")));
     let (root_18, root_20) = (root(18)?, root(20)?);
     let (mut pacific, mut daemons) = begin(world, &world.binary)?;
     daemons.new_manager(&pacific, "x")?;
@@ -43,11 +43,11 @@ pub(crate) fn across_releases(world: &World) -> Result<()> {
     check_stores(&ceph_mon)?;
     // The health checks in the store are moncluster's until ceph-mon has counted the keys itself.
     ceph_mon.ceph(&["auth", "get-or-create", "client.probe", "mon", "allow r"])?.ok()?;
-    wait::until("ceph-mon to count a new key", PATIENCE, || {
+    wait::until("ceph-mon to count a new key", DAEMON_TIMEOUT, || {
         Ok((insecure_auth(&ceph_mon)? != moncluster).then_some(()))
     })?;
     ceph_mon.ceph(&["auth", "rm", "client.probe"])?.ok()?;
-    if wait::until("equal health", PATIENCE, || Ok((insecure_auth(&ceph_mon)? == moncluster).then_some(()))).is_err() {
+    if wait::until("equal health", DAEMON_TIMEOUT, || Ok((insecure_auth(&ceph_mon)? == moncluster).then_some(()))).is_err() {
         bail!("health after the upgrade:\nmoncluster {moncluster:?}\nceph-mon   {:?}", insecure_auth(&ceph_mon)?);
     }
     note(format!("moncluster and ceph-mon raise {:?}", moncluster.keys()));
@@ -76,7 +76,7 @@ pub(crate) fn from_previous_version(world: &World) -> Result<()> {
     let writers = [Writer::start(&old, Writes::Objects)?, Writer::start(&old, Writes::Keys)?];
     let before = state(&old)?;
 
-    let mut new = old.successor(&world.binary, &world.stock, world.keep, Kind::Ours)?;
+    let mut new = old.successor(&world.binary, &world.ceph_root, world.keep, Kind::Ours)?;
     for name in ["b", "a", "c"] {
         old.hand_over(name, &mut new)?;
         new.wait_for_quorum(&MONS)?;
@@ -102,8 +102,8 @@ fn begin(world: &World, binary: &Path) -> Result<(Cluster, Daemons)> {
         "{SETTINGS}debug osd = 2\nosd pool default size = 2\nosd mclock skip benchmark = true\n\
          osd fast shutdown = false\nosd map dedup = false\n{QUICK}"
     );
-    let plan = Plan { settings: &settings, ..plan(OURS, &world.stock) };
-    let cluster = Cluster::up(binary, &world.stock, world.keep, plan)?;
+    let plan = Plan { settings: &settings, ..plan(MONCLUSTER_TRIO, &world.ceph_root) };
+    let cluster = Cluster::up(binary, &world.ceph_root, world.keep, plan)?;
     let mut daemons = Daemons::default();
     (0..2).try_for_each(|id| daemons.new_osd(&cluster, id))?;
     wait_for(&cluster, "two OSDs", up(2))?;
@@ -113,7 +113,7 @@ fn begin(world: &World, binary: &Path) -> Result<(Cluster, Daemons)> {
 
 /// Upgrades the monitors, the manager and `osds` OSDs, raises `require_osd_release`, and adds one more OSD.
 fn upgrade(old: &mut Cluster, new: &mut Cluster, daemons: &mut Daemons, osds: usize) -> Result<()> {
-    let [before, after] = [&*old, &*new].map(|cluster| release_name(cluster.stock.release));
+    let [before, after] = [&*old, &*new].map(|cluster| release_name(cluster.ceph_root.release));
     let is_at = |release| move |status: &Value| status["monmap"]["min_mon_release_name"] == release;
     for name in ["c", "a", "b"] {
         wait_for(old, "the old release while a monitor presents it", is_at(before))?;
@@ -130,7 +130,7 @@ fn upgrade(old: &mut Cluster, new: &mut Cluster, daemons: &mut Daemons, osds: us
     restart("ceph-mgr", "mgr.x")?;
     for id in 0..osds {
         restart("ceph-osd", &format!("osd.{id}"))?;
-        wait::until(&format!("osd.{id} to boot with {after}"), PATIENCE, || {
+        wait::until(&format!("osd.{id} to boot with {after}"), DAEMON_TIMEOUT, || {
             let metadata = new.ceph(&["osd", "metadata", &id.to_string()])?.json()?;
             Ok((metadata["ceph_release"] == after).then_some(()))
         })?;

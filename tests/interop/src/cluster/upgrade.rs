@@ -7,17 +7,17 @@ use anyhow::Result;
 use rustix::process::Signal;
 
 use super::{Cluster, Kind, Mon};
-use crate::said::Said;
-use crate::stock::{Stock, release_name};
+use crate::outcome::RunOutcome;
+use crate::ceph_root::{CephRoot, release_name};
 
 impl Cluster {
     /// Returns the same cluster in a new directory, for another Ceph root and another build of moncluster. It runs
     /// no monitor until one is handed over.
-    pub(crate) fn successor(&self, binary: &Path, stock: &Stock, keep: bool, kind: Kind) -> Result<Self> {
+    pub(crate) fn successor(&self, binary: &Path, stock: &CephRoot, keep: bool, kind: Kind) -> Result<Self> {
         let mons =
             self.mons.iter().map(|mon| Mon { name: mon.name.clone(), kind, port: mon.port, child: None });
         let next = Self {
-            stock: stock.clone(),
+            ceph_root: stock.clone(),
             mons: mons.collect(),
             fsid: self.fsid.clone(),
             binary: binary.to_owned(),
@@ -39,11 +39,11 @@ impl Cluster {
 
     /// Recreates the moncluster monitors at the release before the root's. None of them may have run yet.
     pub(crate) fn create_one_release_older(&self) -> Result<()> {
-        let release = self.stock.release - 1;
+        let release = self.ceph_root.release - 1;
         let conf = fs::read_to_string(self.path("ours.conf"))?;
         fs::write(
             self.path("ours.conf"),
-            conf.replace(release_name(self.stock.release), release_name(release)),
+            conf.replace(release_name(self.ceph_root.release), release_name(release)),
         )?;
         // Without the monmap: monmaptool 20 cannot create one of an older release.
         for mon in &self.mons {
@@ -51,7 +51,7 @@ impl Cluster {
             fs::create_dir(self.data(&mon.name))?;
             let mut mkfs = self.program(mon, false);
             mkfs.args(["--mkfs", "--public-addrv", &format!("[v2:127.0.0.1:{}]", mon.port)]);
-            Said::run(mkfs.arg("--keyring").arg(self.path("mon.keyring")), "")?.ok()?;
+            RunOutcome::run(mkfs.arg("--keyring").arg(self.path("mon.keyring")), "")?.ok()?;
         }
         Ok(())
     }

@@ -28,8 +28,8 @@ pub(super) struct Client {
 impl Client {
     pub(super) fn start(cluster: &Cluster) -> Result<Self> {
         std::fs::write(cluster.path("client.py"), include_str!("client.py"))?;
-        let mut python = cluster.stock.daemon("python3");
-        python.arg(cluster.inside("client.py")).arg(cluster.inside("ceph.conf"));
+        let mut python = cluster.ceph_root.daemon("python3");
+        python.arg(cluster.chroot_path("client.py")).arg(cluster.chroot_path("ceph.conf"));
         python.stderr(std::fs::File::create(cluster.path("client.out"))?);
         let mut process = python.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn()?;
         let steps = process.stdin.take().context("the client has no input")?;

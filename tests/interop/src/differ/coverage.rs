@@ -34,7 +34,7 @@ impl Coverage {
             Outcome::Same { code } if *code >= 0 => seen.succeeded = true,
             Outcome::Same { .. } => seen.failed = true,
             Outcome::Explained => self.explained += 1,
-            Outcome::RepliesDiffer(_) | Outcome::Diverged(_) | Outcome::StockCrashed => {}
+            Outcome::RepliesDiffer(_) | Outcome::Diverged(_) | Outcome::CephMonCrashed => {}
         }
     }
 

@@ -41,7 +41,7 @@ impl Generator {
         let (mut rng, is_live) = (ChaCha8Rng::seed_from_u64(seed.into()), setup.is_live);
         let described = descriptions.as_object().context("the command table is not an object")?.values();
         let is_wanted = |prefix: &str| {
-            explained::is_generated(prefix, setup.stock.release)
+            explained::is_generated(prefix, setup.ceph_root.release)
                 && (only.is_empty() || only.iter().any(|start| prefix.starts_with(start)))
         };
         let mut signatures: Vec<Signature> =

@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 use super::pair::Pair;
 use super::side::Side;
 use super::step::{Event, Step};
-use crate::daemons::{self, PATIENCE, active_ranks};
+use crate::daemons::{self, DAEMON_TIMEOUT, active_ranks};
 
 const OSDS: usize = 3;
 
@@ -33,28 +33,28 @@ pub(super) fn deploy(mut sides: [&mut Side; 2], release: u8) -> Result<()> {
         for (name, value) in
             [("mgr/balancer/active", "false"), ("mgr/devicehealth/enable_monitoring", "false")]
         {
-            side.ask(
+            side.command(
                 json!({"prefix": "config set", "who": "mgr", "name": name, "value": value, "force": true}),
             )?;
         }
         for pool in ["p0", "meta", "data"] {
-            side.ask(json!({"prefix": "osd pool create", "pool": pool}))?;
+            side.command(json!({"prefix": "osd pool create", "pool": pool}))?;
         }
-        side.ask(json!({"prefix": "fs new", "fs_name": "f0", "metadata": "meta", "data": "data"}))?;
+        side.command(json!({"prefix": "fs new", "fs_name": "f0", "metadata": "meta", "data": "data"}))?;
         side.daemons.new_manager(&side.cluster, "x")?;
         // One at a time, so that both CRUSH maps list them in the same order.
         for id in 0..OSDS {
             side.daemons.new_osd(&side.cluster, id)?;
-            wait::until("an OSD to boot", PATIENCE, || {
+            wait::until("an OSD to boot", DAEMON_TIMEOUT, || {
                 Ok(daemons::up(id as u64 + 1)(&status(side)?).then_some(()))
             })?;
         }
-        side.daemons.new_metadata_server(&side.cluster, "m")?;
+        side.daemons.new_mds(&side.cluster, "m")?;
     }
     // The manager creates a pool of its own once there are enough OSDs; Ceph 16 only with device monitoring on.
     let pools = if release > 16 { 4 } else { 3 };
     for side in sides {
-        wait::until("the manager's pool", PATIENCE, || {
+        wait::until("the manager's pool", DAEMON_TIMEOUT, || {
             Ok((status(side)?["pgmap"]["num_pools"] == pools).then_some(()))
         })?;
     }
@@ -62,7 +62,7 @@ pub(super) fn deploy(mut sides: [&mut Side; 2], release: u8) -> Result<()> {
 }
 
 fn status(side: &mut Side) -> Result<Value> {
-    Ok(serde_json::from_str(&side.ask(json!({"prefix": "status", "format": "json"}))?)?)
+    Ok(serde_json::from_str(&side.command(json!({"prefix": "status", "format": "json"}))?)?)
 }
 
 /// Returns what a cluster is still busy with, as of its last observation, or `None` if it is idle.
@@ -71,7 +71,7 @@ pub(super) fn activity(side: &mut Side) -> Result<Option<String>> {
     let map = side.state.of("osd dump");
     let list = |name: &str| map[name].as_array().into_iter().flatten();
     if let Some(osd) =
-        list("osds").find(|osd| (osd["up"] == 1) != side.daemons.runs(&format!("osd.{}", osd["osd"])))
+        list("osds").find(|osd| (osd["up"] == 1) != side.daemons.is_running(&format!("osd.{}", osd["osd"])))
     {
         return Ok(Some(format!("osd.{} has up = {}", osd["osd"], osd["up"])));
     }

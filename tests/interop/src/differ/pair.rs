@@ -14,8 +14,8 @@ use super::state::{self, Mismatch, State};
 use super::step::Step;
 use super::{explained, live};
 use crate::cluster::Kind;
-use crate::daemons::PATIENCE;
-use crate::stock::Stock;
+use crate::daemons::DAEMON_TIMEOUT;
+use crate::ceph_root::CephRoot;
 
 /// Without daemons, only ceph-mon's health checks may lag behind a reply.
 const SETTLE_TIMEOUT: Duration = Duration::from_secs(8);
@@ -26,7 +26,7 @@ const SHOWN_MAX: usize = 700;
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Setup<'a> {
     pub(super) binary: &'a Path,
-    pub(super) stock: &'a Stock,
+    pub(super) ceph_root: &'a CephRoot,
     pub(super) is_live: bool,
 }
 
@@ -40,7 +40,7 @@ pub(super) enum Outcome {
     RepliesDiffer(Difference),
     Diverged(Difference),
     /// ceph-mon or one of its daemons crashed or hung, and moncluster did not.
-    StockCrashed,
+    CephMonCrashed,
 }
 
 #[derive(Debug)]
@@ -78,7 +78,7 @@ impl Pair {
         let (ceph_mon, moncluster) = (Side::start(setup, Kind::Stock)?, Side::start(setup, Kind::Ours)?);
         let mut pair = Self { moncluster, ceph_mon, is_live: setup.is_live };
         if setup.is_live {
-            live::deploy([&mut pair.ceph_mon, &mut pair.moncluster], setup.stock.release)?;
+            live::deploy([&mut pair.ceph_mon, &mut pair.moncluster], setup.ceph_root.release)?;
         }
         match pair.settle()? {
             None => Ok(pair),
@@ -95,7 +95,7 @@ impl Pair {
             match pair.run(step).with_context(|| step.to_string())? {
                 Outcome::Same { .. } | Outcome::Explained => {}
                 Outcome::RepliesDiffer(found) | Outcome::Diverged(found) => return Ok(Some(found)),
-                Outcome::StockCrashed => bail!("the cluster on ceph-mon crashed or hung at {step}"),
+                Outcome::CephMonCrashed => bail!("the cluster on ceph-mon crashed or hung at {step}"),
             }
         }
         Ok(None)
@@ -108,12 +108,12 @@ impl Pair {
 
     /// Returns ceph-mon's command table.
     pub(super) fn command_descriptions(&mut self) -> Result<Value> {
-        Ok(serde_json::from_str(&self.ceph_mon.ask(json!({"prefix": "get_command_descriptions"}))?)?)
+        Ok(serde_json::from_str(&self.ceph_mon.command(json!({"prefix": "get_command_descriptions"}))?)?)
     }
 
     /// Returns the encoded CRUSH map.
     pub(super) fn crush_map(&mut self) -> Result<String> {
-        self.ceph_mon.ask(json!({"prefix": "osd getcrushmap"}))
+        self.ceph_mon.command(json!({"prefix": "osd getcrushmap"}))
     }
 
     pub(super) fn run(&mut self, step: &Step) -> Result<Outcome> {
@@ -141,7 +141,7 @@ impl Pair {
         let ceph_mon = match ceph_mon {
             Ok(reply) if is_rejected(&reply) => return Ok(Outcome::Same { code: reply.code }),
             Ok(reply) => reply,
-            Err(error) if error.is::<Failed>() => return Ok(Outcome::StockCrashed),
+            Err(error) if error.is::<Failed>() => return Ok(Outcome::CephMonCrashed),
             Err(error) => return Err(error),
         };
         let replies = compare(step, &moncluster, &ceph_mon);
@@ -169,9 +169,9 @@ impl Pair {
         if !self.is_live && !mismatch.as_ref().is_some_and(may_lag) {
             return Ok(mismatch);
         }
-        let (mut failure, timeout) = (None, if self.is_live { PATIENCE } else { SETTLE_TIMEOUT });
+        let (mut failure, timeout) = (None, if self.is_live { DAEMON_TIMEOUT } else { SETTLE_TIMEOUT });
         let settled = wait::until("equal states", timeout, || {
-            match self.look() {
+            match self.find_mismatch() {
                 Ok(found) => mismatch = found,
                 Err(error) => failure = Some(error),
             }
@@ -181,7 +181,7 @@ impl Pair {
     }
 
     /// Returns what differs now, or what a live cluster is still busy with.
-    fn look(&mut self) -> Result<Option<Mismatch>> {
+    fn find_mismatch(&mut self) -> Result<Option<Mismatch>> {
         // Not a `Failed`, which would be blamed on moncluster.
         self.ceph_mon.observe().or_else(|error| bail!("the cluster on ceph-mon: {error:#}"))?;
         self.moncluster.observe()?;

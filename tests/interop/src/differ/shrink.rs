@@ -16,13 +16,13 @@ pub(super) fn shrink(
     let mut kept = minimise(before.to_vec(), budget, |before| {
         let mut pair = Pair::start(setup)?;
         for step in before {
-            if matches!(pair.run(step)?, Outcome::Diverged(_) | Outcome::StockCrashed) {
+            if matches!(pair.run(step)?, Outcome::Diverged(_) | Outcome::CephMonCrashed) {
                 return Ok(false);
             }
         }
         Ok(match pair.run(last)? {
             Outcome::RepliesDiffer(again) | Outcome::Diverged(again) => again.kind() == found.kind(),
-            Outcome::Same { .. } | Outcome::Explained | Outcome::StockCrashed => false,
+            Outcome::Same { .. } | Outcome::Explained | Outcome::CephMonCrashed => false,
         })
     })?;
     kept.push(last.clone());

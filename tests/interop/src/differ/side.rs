@@ -14,7 +14,7 @@ use super::state::State;
 use super::step::{Event, Step, USERS};
 use crate::case::plan;
 use crate::cluster::{Cluster, Kind, Plan};
-use crate::daemons::{Daemons, PATIENCE};
+use crate::daemons::{Daemons, DAEMON_TIMEOUT};
 
 /// Settings with which ceph-mon commits at once instead of once a second, and pools can be deleted.
 const SETTINGS: &str = "paxos propose interval = 0.001\npaxos min wait = 0.001\nmon allow pool delete = true\n\
@@ -48,13 +48,13 @@ impl Side {
     pub(super) fn start(setup: Setup<'_>, kind: Kind) -> Result<Self> {
         let settings = format!("{SETTINGS}{}", if setup.is_live { live::settings() } else { String::new() });
         let mons = [("a", kind)];
-        let plan = Plan { settings: &settings, ..plan(&mons, setup.stock) };
-        let cluster = Cluster::begin(setup.binary, setup.stock, std::env::var_os("KEEP").is_some(), plan)?;
+        let plan = Plan { settings: &settings, ..plan(&mons, setup.ceph_root) };
+        let cluster = Cluster::launch(setup.binary, setup.ceph_root, std::env::var_os("KEEP").is_some(), plan)?;
         let client = Client::start(&cluster)?;
         let mut side = Self { client, daemons: Daemons::default(), cluster, state: State::default() };
         for (user, mon, osd) in USERS {
             let entity = format!("client.{user}");
-            side.ask(
+            side.command(
                 json!({"prefix": "auth get-or-create", "entity": entity, "caps": ["mon", mon, "osd", osd]}),
             )?;
         }
@@ -63,14 +63,14 @@ impl Side {
 
     pub(super) fn run(&mut self, step: &Step) -> Result<Reply> {
         if let Step::Event { event, daemon } = step {
-            return self.happen(*event, daemon).map(|()| Reply::default());
+            return self.apply_event(*event, daemon).map(|()| Reply::default());
         }
         self.client.send(step)?;
         self.receive()
     }
 
     /// Runs a command that must succeed, and returns its output.
-    pub(super) fn ask(&mut self, command: Value) -> Result<String> {
+    pub(super) fn command(&mut self, command: Value) -> Result<String> {
         let step = Step::command(command);
         let reply = self.run(&step)?;
         ensure!(reply.code == 0, "{step}: {} {}", reply.code, reply.message);
@@ -81,7 +81,7 @@ impl Side {
     pub(super) fn observe(&mut self) -> Result<()> {
         self.check_alive()?;
         for prefix in State::COMMANDS {
-            let output = self.ask(json!({"prefix": prefix, "format": "json"}))?;
+            let output = self.command(json!({"prefix": prefix, "format": "json"}))?;
             self.state.update(prefix, output)?;
         }
         Ok(())
@@ -89,24 +89,24 @@ impl Side {
 
     fn receive(&mut self) -> Result<Reply> {
         let start = Instant::now();
-        while start.elapsed() < PATIENCE {
+        while start.elapsed() < DAEMON_TIMEOUT {
             let output = || std::fs::read_to_string(self.cluster.path("client.out")).unwrap_or_default();
             if let Some(reply) = self.client.receive(LIVENESS_INTERVAL).with_context(output)? {
                 return Ok(reply);
             }
             self.check_alive()?;
         }
-        Err(Failed(format!("no reply within {PATIENCE:?}")).into())
+        Err(Failed(format!("no reply within {DAEMON_TIMEOUT:?}")).into())
     }
 
     fn check_alive(&mut self) -> Result<()> {
-        if !self.cluster.runs("a")? {
-            return Err(Failed(format!("mon.a has exited\n{}", self.cluster.tails())).into());
+        if !self.cluster.is_running("a")? {
+            return Err(Failed(format!("mon.a has exited\n{}", self.cluster.log_tails())).into());
         }
         self.daemons.exited()?.map_or(Ok(()), |name| Err(Failed(format!("{name} has exited")).into()))
     }
 
-    fn happen(&mut self, event: Event, daemon: &str) -> Result<()> {
+    fn apply_event(&mut self, event: Event, daemon: &str) -> Result<()> {
         let (kind, id) = daemon.split_once('.').with_context(|| format!("not a daemon's name: {daemon}"))?;
         if kind == "mon" {
             ensure!(event == Event::Restart, "the only monitor can only be restarted");
@@ -114,7 +114,7 @@ impl Side {
             return self.cluster.start(id);
         }
         // Shrinking may have dropped the step that stopped or started it.
-        match (event, self.daemons.runs(daemon)) {
+        match (event, self.daemons.is_running(daemon)) {
             (Event::Stop, true) => return self.daemons.stop(daemon),
             (Event::Stop, false) | (Event::Start, true) => return Ok(()),
             (Event::Restart, true) => self.daemons.kill(daemon)?,

@@ -8,7 +8,7 @@ use anyhow::{Context, Result};
 use tempfile::TempDir;
 
 /// Timeout in seconds for a tool in the root.
-const PATIENCE_S: u32 = 120;
+const TOOL_TIMEOUT_S: u32 = 120;
 
 /// Returns the name of a release from 16 on. Later releases get the newest known name.
 pub(crate) fn release_name(release: u8) -> &'static str {
@@ -23,13 +23,13 @@ pub(crate) fn release_name(release: u8) -> &'static str {
 
 /// A Ceph root.
 #[derive(Debug, Clone)]
-pub(crate) struct Stock {
+pub(crate) struct CephRoot {
     /// 16, 18 or 20.
     pub(crate) release: u8,
     root: PathBuf,
 }
 
-impl Stock {
+impl CephRoot {
     /// Finds the root of a release under `folder`, or returns why it cannot be used.
     pub(crate) fn find(folder: &Path, release: u8) -> Result<Self, String> {
         let root = folder.join(release.to_string());
@@ -43,7 +43,7 @@ impl Stock {
     }
 
     /// Returns the root of another release, if it is installed.
-    pub(crate) fn beside(&self, release: u8) -> Option<Self> {
+    pub(crate) fn other_release(&self, release: u8) -> Option<Self> {
         Self::find(self.root.parent()?, release).ok()
     }
 
@@ -65,13 +65,13 @@ impl Stock {
     }
 
     /// Converts a host path to the path inside the chroot.
-    pub(crate) fn inside(&self, path: &Path) -> PathBuf {
+    pub(crate) fn chroot_path(&self, path: &Path) -> PathBuf {
         path.strip_prefix(&self.root).map_or_else(|_| path.to_owned(), |rest| Path::new("/").join(rest))
     }
 
     /// Builds the command for a short-running program of the root.
     pub(crate) fn tool(&self, program: impl AsRef<OsStr>) -> Command {
-        self.tool_within(PATIENCE_S, program)
+        self.tool_within(TOOL_TIMEOUT_S, program)
     }
 
     /// Builds the command for a program of the root that must exit within `seconds`.

@@ -10,7 +10,7 @@ pub(crate) const KILLED: i32 = -1;
 
 /// The result of a finished program.
 #[derive(Debug)]
-pub(crate) struct Said {
+pub(crate) struct RunOutcome {
     /// The command line, for messages.
     pub(crate) what: String,
     /// Exit code, or [`KILLED`].
@@ -21,7 +21,7 @@ pub(crate) struct Said {
     pub(crate) err: String,
 }
 
-impl Said {
+impl RunOutcome {
     /// Runs a program to completion, with `input` on its standard input.
     pub(crate) fn run(command: &mut Command, input: &str) -> Result<Self> {
         let what = describe(command);
@@ -59,7 +59,7 @@ impl Said {
     }
 
     /// Checks that the command failed with this errno (the CLI exits with it).
-    pub(crate) fn refused(self, errno: i32) -> Result<Self> {
+    pub(crate) fn fails_with(self, errno: i32) -> Result<Self> {
         if self.code != errno {
             bail!("must fail with {errno}: {self}");
         }
@@ -67,15 +67,15 @@ impl Said {
     }
 
     /// Checks that standard output or standard error contains `text`.
-    pub(crate) fn says(self, text: &str) -> Result<Self> {
+    pub(crate) fn prints(self, text: &str) -> Result<Self> {
         ensure!(self.out.contains(text) || self.err.contains(text), "must print '{text}': {self}");
         Ok(self)
     }
 }
 
-impl std::fmt::Display for Said {
+impl std::fmt::Display for RunOutcome {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "{} -> {}\n  out: {}\n  err: {}", self.what, self.code, end(&self.out), end(&self.err))
+        write!(f, "{} -> {}\n  out: {}\n  err: {}", self.what, self.code, tail(&self.out), tail(&self.err))
     }
 }
 
@@ -85,7 +85,7 @@ fn describe(command: &Command) -> String {
 }
 
 /// Returns the last lines of a long text, which hold the reason.
-fn end(text: &str) -> String {
+fn tail(text: &str) -> String {
     let lines: Vec<_> = text.trim_end().lines().collect();
     let start = lines.len().saturating_sub(12);
     format!("{}{}", if start > 0 { "... " } else { "" }, lines[start..].join("\n    "))
