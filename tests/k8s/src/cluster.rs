@@ -25,7 +25,7 @@ pub(crate) struct Cluster {
 pub(crate) struct Member {
     pub(crate) name: String,
     pub(crate) pod: String,
-    pub(crate) claim: String,
+    pub(crate) pvc: String,
     /// The node that it runs on.
     pub(crate) node: String,
 }
@@ -43,7 +43,7 @@ impl Cluster {
             "metadata": {"name": self.name, "namespace": self.namespace},
             "spec": spec,
         });
-        kube::feed(self.kubectl().args(["apply", "-f", "-"]), object.to_string().as_bytes()).map(drop)
+        kube::run_with_input(self.kubectl().args(["apply", "-f", "-"]), object.to_string().as_bytes()).map(drop)
     }
 
     /// Patches the spec.
@@ -91,18 +91,18 @@ impl Cluster {
         let full = wait::until(&format!("{size} members in quorum"), timeout, || {
             Ok(self.is_full(size)?.then_some(()))
         });
-        full.map_err(|error| self.explained(&error))?;
+        full.map_err(|error| self.with_diagnostics(&error))?;
         Ok(start.elapsed())
     }
 
     /// Waits until the cluster is Ready with `size` members and no operation is running. A scenario that began
     /// during an operation would mistake its effects for its own.
-    pub(crate) fn wait_at_rest(&self, size: usize, timeout: Duration) -> Result<()> {
+    pub(crate) fn wait_idle(&self, size: usize, timeout: Duration) -> Result<()> {
         wait::until(&format!("{size} members in quorum, and no operation"), timeout, || {
             let is_idle = self.status()?["operation"].is_null();
             Ok((is_idle && self.is_full(size)?).then_some(()))
         })
-        .map_err(|error| self.explained(&error))
+        .map_err(|error| self.with_diagnostics(&error))
     }
 
     /// Waits until `check` returns a value for the status.
@@ -112,7 +112,7 @@ impl Cluster {
         timeout: Duration,
         mut check: impl FnMut(&Value) -> Option<T>,
     ) -> Result<T> {
-        wait::until(what, timeout, || Ok(check(&self.status()?))).map_err(|error| self.explained(&error))
+        wait::until(what, timeout, || Ok(check(&self.status()?))).map_err(|error| self.with_diagnostics(&error))
     }
 
     /// Returns the voting members.
@@ -125,7 +125,7 @@ impl Cluster {
             .map(|member| Member {
                 name: text(&member["name"]),
                 pod: text(&member["podName"]),
-                claim: text(&member["pvcName"]),
+                pvc: text(&member["pvcName"]),
                 node: text(&member["nodeName"]),
             })
             .collect())
@@ -197,7 +197,7 @@ impl Cluster {
         let secret = status["endpoints"]["keyringSecretName"].as_str().context("status names no keyring")?;
         let path = "jsonpath={.data.keyring}";
         let encoded = kube::ok(self.kubectl().args(["get", "secret", secret, "-o", path]))?;
-        let decoded = kube::feed(Command::new("base64").arg("-d"), encoded.as_bytes())?;
+        let decoded = kube::run_with_input(Command::new("base64").arg("-d"), encoded.as_bytes())?;
         Ok(decoded)
     }
 
@@ -217,19 +217,19 @@ impl Cluster {
     }
 
     /// Returns the last minute of the logs of the monitor pods that still exist.
-    pub(crate) fn said_lately(&self) -> String {
+    pub(crate) fn recent_logs(&self) -> String {
         let all = ["logs", "--selector=moncluster.io/member", "--prefix", "--since=60s", "--tail=-1"];
         let output = self.kubectl().args(all).output();
         output.map(|output| String::from_utf8_lossy(&output.stdout).into_owned()).unwrap_or_default()
     }
 
     /// Appends the diagnostics to an error. Summaries show only its first line.
-    pub(crate) fn explained(&self, error: &anyhow::Error) -> anyhow::Error {
-        anyhow::anyhow!("{error:#}\n{}", self.story())
+    pub(crate) fn with_diagnostics(&self, error: &anyhow::Error) -> anyhow::Error {
+        anyhow::anyhow!("{error:#}\n{}", self.diagnostics())
     }
 
     /// Returns diagnostics for a failure: objects, status and events.
-    pub(crate) fn story(&self) -> String {
+    pub(crate) fn diagnostics(&self) -> String {
         let mut text = String::from("the cluster:\n");
         let show = |words: &[&str]| {
             let output = self.kubectl().args(words).output();

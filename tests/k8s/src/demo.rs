@@ -11,50 +11,50 @@ use serde_json::Value;
 use crate::cluster::Cluster;
 use crate::kube::{self, Kube};
 use crate::lab;
-use crate::world::{CHART, OPERATORS};
+use crate::world::{CHART, OPERATOR_NAMESPACE};
 
 /// Timeout for steps that may have to pull images first.
-const PATIENCE: Duration = Duration::from_secs(300);
+const TIMEOUT: Duration = Duration::from_secs(300);
 
 /// Runs the demo, on a running lab or on the cluster that `KUBECONFIG` names.
 pub(crate) fn demo(kube: &Kube) -> Result<()> {
-    say("A Kubernetes cluster");
+    print_heading("A Kubernetes cluster");
     show(kube.kubectl().args(["get", "nodes"]))?;
 
-    say("helm install: the operator, two replicas");
+    print_heading("helm install: the operator, two replicas");
     let mut install = kube.helm();
-    install.args(["upgrade", "--install", "moncluster", CHART, "-n", OPERATORS, "--create-namespace"]);
+    install.args(["upgrade", "--install", "moncluster", CHART, "-n", OPERATOR_NAMESPACE, "--create-namespace"]);
     install.args(["--wait", "--timeout", "5m"]);
     if let Some(repository) = std::env::var_os("IMAGE_REPOSITORY") {
         install.arg("--set").arg(format!("image.repository={}", repository.display()));
     }
     kube::ok(&mut install)?;
-    show(kube.kubectl().args(["-n", OPERATORS, "get", "pods", "-o", "wide"]))?;
+    show(kube.kubectl().args(["-n", OPERATOR_NAMESPACE, "get", "pods", "-o", "wide"]))?;
 
-    say("kubectl apply of the sample: three monitors");
+    print_heading("kubectl apply of the sample: three monitors");
     let cluster = Cluster::new(kube, "default", "ceph");
     show(cluster.kubectl().args(["apply", "-f", &format!("{CHART}/samples/moncluster.yaml")]))?;
     let mut watcher = Watcher::start(kube, &cluster)?;
-    timed("Ready", || cluster.wait_full(3, PATIENCE).map(drop))?;
+    timed("Ready", || cluster.wait_full(3, TIMEOUT).map(drop))?;
     show(cluster.kubectl().args(["get", "moncluster,pods", "-o", "wide"]))?;
 
     let nodes = schedulable(kube)?;
     if nodes >= 5 {
-        say("kubectl scale moncluster/ceph --replicas=5, and back");
+        print_heading("kubectl scale moncluster/ceph --replicas=5, and back");
         for size in [5, 3] {
             cluster.scale(size)?;
-            timed(&format!("{size} members in quorum"), || cluster.wait_full(size, PATIENCE).map(drop))?;
+            timed(&format!("{size} members in quorum"), || cluster.wait_full(size, TIMEOUT).map(drop))?;
         }
     }
 
-    say("The leader's pod is deleted");
+    print_heading("The leader's pod is deleted");
     let leader = cluster.leading_member()?;
     timed("in quorum again", || crate::scenario::delete_and_wait(&cluster, &leader))?;
 
     match kube.lab() {
         Some(own) if nodes >= 4 => {
             let victim = cluster.leading_member()?;
-            say(&format!(
+            print_heading(&format!(
                 "Node {} dies with the leader mon.{}, and its Node object is deleted",
                 victim.node, victim.name
             ));
@@ -62,7 +62,7 @@ pub(crate) fn demo(kube: &Kube) -> Result<()> {
             own.kill_node(number)?;
             kube::ok(kube.kubectl().args(["delete", "node", &victim.node]))?;
             timed("replaced on a spare node", || {
-                wait::until("the replacement", PATIENCE, || {
+                wait::until("the replacement", TIMEOUT, || {
                     let gone = cluster.members()?.iter().all(|member| member.name != victim.name);
                     Ok((gone && cluster.is_full(3)?).then_some(()))
                 })
@@ -71,10 +71,10 @@ pub(crate) fn demo(kube: &Kube) -> Result<()> {
         _ => println!("    (skipped: nodes are killed only in the lab)"),
     }
     show(cluster.kubectl().args(["get", "moncluster,pods", "-o", "wide"]))?;
-    wait::until("the operation to end", PATIENCE, || {
+    wait::until("the operation to end", TIMEOUT, || {
         Ok(cluster.status()?["operation"].is_null().then_some(()))
     })?;
-    watcher.end()?;
+    watcher.stop()?;
     history(&cluster)?;
     println!(
         "\nTo look around:  cargo xtask k8s kubectl moncluster status   (KEEP=1 make demo-k8s leaves it up)"
@@ -102,7 +102,7 @@ impl Watcher {
     }
 
     /// Stops the plugin. Fails if it has already exited.
-    fn end(&mut self) -> Result<()> {
+    fn stop(&mut self) -> Result<()> {
         ensure!(self.0.try_wait()?.is_none(), "kubectl moncluster status -w exited unexpectedly");
         self.0.kill().context("cannot stop kubectl moncluster")
     }
@@ -117,7 +117,7 @@ impl Drop for Watcher {
 }
 
 fn history(cluster: &Cluster) -> Result<()> {
-    say("What the operator did, newest first");
+    print_heading("What the operator did, newest first");
     let status = cluster.status()?;
     for finished in status["history"].as_array().into_iter().flatten() {
         let text = |name: &str| finished[name].as_str().unwrap_or_default().to_owned();
@@ -139,7 +139,7 @@ fn timed(what: &str, work: impl FnOnce() -> Result<()>) -> Result<()> {
     Ok(())
 }
 
-fn say(text: &str) {
+fn print_heading(text: &str) {
     println!("\n--> {text}");
 }
 

@@ -20,7 +20,7 @@ pub(crate) struct Kube {
 
 impl Kube {
     /// Selects the cluster according to `KUBECONFIG`.
-    pub(crate) fn of(places: &Places) -> Result<Self> {
+    pub(crate) fn from_env(places: &Places) -> Result<Self> {
         let existing = std::env::var_os("KUBECONFIG").is_some_and(|path| !path.is_empty());
         let lab = (!existing).then(|| Lab::new(&places.programs));
         Ok(Self { lab, places: places.clone() })
@@ -90,7 +90,7 @@ impl Kube {
 }
 
 /// Runs a command with `input`, and returns its output.
-pub(crate) fn feed(command: &mut Command, input: &[u8]) -> Result<String> {
+pub(crate) fn run_with_input(command: &mut Command, input: &[u8]) -> Result<String> {
     let mut child = command
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())
@@ -108,5 +108,5 @@ pub(crate) fn feed(command: &mut Command, input: &[u8]) -> Result<String> {
 
 /// Runs a command that must succeed, and returns its output.
 pub(crate) fn ok(command: &mut Command) -> Result<String> {
-    feed(command, &[])
+    run_with_input(command, &[])
 }

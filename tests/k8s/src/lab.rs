@@ -56,7 +56,7 @@ impl Lab {
     }
 
     /// Returns the reason why no lab can run here, or `None` if one can.
-    pub(crate) fn obstacle(&self) -> Option<String> {
+    pub(crate) fn unavailable_reason(&self) -> Option<String> {
         if !rustix::process::geteuid().is_root() {
             return Some("network namespaces and containers need root".to_owned());
         }
@@ -72,7 +72,7 @@ impl Lab {
         if !Path::new("/usr/lib/cni/bridge").exists() {
             return Some("the CNI plugins are not installed (cargo xtask k8s programs)".to_owned());
         }
-        network::obstacle().or_else(cgroup::obstacle)
+        network::unavailable_reason().or_else(cgroup::unavailable_reason)
     }
 
     /// Locks the lab against other commands until the returned file is dropped.
@@ -87,7 +87,7 @@ impl Lab {
     pub(crate) fn up(&self, nodes: usize, images: &[PathBuf]) -> Result<()> {
         ensure!((1..=9).contains(&nodes), "a lab has 1 to 9 nodes");
         let Err(error) = self.start(nodes, images) else { return Ok(()) };
-        println!("the Kubernetes cluster did not come up: {error:#}\n{}\nretrying from scratch", self.story(nodes));
+        println!("the Kubernetes cluster did not come up: {error:#}\n{}\nretrying from scratch", self.diagnostics(nodes));
         self.start(nodes, images)
     }
 
@@ -95,8 +95,8 @@ impl Lab {
         self.down()?;
         fs::create_dir_all(self.path("log"))?;
         fs::write(self.path("nodes"), nodes.to_string())?;
-        network::make(nodes)?;
-        pki::make(&self.path("pki"), nodes)?;
+        network::create(nodes)?;
+        pki::create(&self.path("pki"), nodes)?;
         control_plane::start(self)?;
         for number in 1..=nodes {
             node::prepare(self, number)?;
@@ -109,7 +109,7 @@ impl Lab {
                 .into_iter()
                 .try_for_each(|import| import.join().unwrap_or_else(|_| bail!("a node's thread panicked")))
         })?;
-        disk::make(self, nodes)?;
+        disk::create(self, nodes)?;
         control_plane::route_services(self)?;
         self.wait_for_nodes(nodes)
     }
@@ -127,32 +127,32 @@ impl Lab {
 
     /// Kills a node: disconnects it and kills all its processes. The Node object stays.
     pub(crate) fn kill_node(&self, number: usize) -> Result<()> {
-        network::cut(number)?;
+        network::disconnect(number)?;
         node::kill(self, number)
     }
 
     /// Restarts a dead node with its old disks.
-    pub(crate) fn return_node(&self, number: usize) -> Result<()> {
+    pub(crate) fn restart_node(&self, number: usize) -> Result<()> {
         node::kill(self, number)?;
         node::clear_memory(self, number)?;
-        network::mend(number)?;
+        network::reconnect(number)?;
         node::start_runtime(self, number)?;
         node::join(self, number, &[])
     }
 
     /// Returns whether a node's kubelet is running.
-    pub(crate) fn node_runs(&self, number: usize) -> bool {
+    pub(crate) fn is_node_running(&self, number: usize) -> bool {
         process::is_running(&self.folder, &format!("n{number}.kubelet"))
     }
 
     /// Disconnects a node from the network. Its processes keep running.
-    pub(crate) fn cut(&self, number: usize) -> Result<()> {
-        network::cut(number)
+    pub(crate) fn disconnect(&self, number: usize) -> Result<()> {
+        network::disconnect(number)
     }
 
     /// Reconnects a node.
-    pub(crate) fn mend(&self, number: usize) -> Result<()> {
-        network::mend(number)
+    pub(crate) fn reconnect(&self, number: usize) -> Result<()> {
+        network::reconnect(number)
     }
 
     /// Adds a tag to an image on all nodes.
@@ -183,7 +183,7 @@ impl Lab {
 
     /// Returns the network namespace path of a machine outside the cluster. It reaches only the load balancers.
     pub(crate) fn outside(&self) -> Result<PathBuf> {
-        Ok(Path::new("/run/netns").join(network::make_outside()?))
+        Ok(Path::new("/run/netns").join(network::create_outside()?))
     }
 
     /// Returns the directory behind a local volume.
@@ -193,7 +193,7 @@ impl Lab {
 
     /// Recreates the PVs that a scenario has deleted.
     pub(crate) fn restore_disks(&self) -> Result<()> {
-        disk::make(self, self.nodes().context("the lab is down")?)
+        disk::create(self, self.nodes().context("the lab is down")?)
     }
 
     /// Wipes released PVs and makes them available again.
@@ -242,7 +242,7 @@ impl Lab {
     }
 
     /// Returns diagnostics for a failed start: the nodes, and the last lines of their logs.
-    fn story(&self, nodes: usize) -> String {
+    fn diagnostics(&self, nodes: usize) -> String {
         let result = self.kubectl().args(["get", "nodes"]).output();
         let mut text =
             result.map(|result| String::from_utf8_lossy(&result.stdout).into_owned()).unwrap_or_default();

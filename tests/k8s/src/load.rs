@@ -25,7 +25,7 @@ const PAUSE: Duration = Duration::from_millis(20);
 /// Keepalive interval and timeout. They are shorter than usual, because a dead node sends no reset.
 const KEEPALIVE: (Duration, Duration) = (Duration::from_millis(300), Duration::from_millis(1000));
 /// Timeout for the last operations, once the cluster is healthy again.
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The running clients.
 #[derive(Debug)]
@@ -93,7 +93,7 @@ impl Load {
             runtime.block_on(clients(target, theirs, stopped))
         });
         let mut load = Self { stop, shared, thread: Some(thread) };
-        moncluster_wait::until("the first write", PATIENCE, || {
+        moncluster_wait::until("the first write", TIMEOUT, || {
             if load.thread.as_ref().is_some_and(JoinHandle::is_finished) {
                 load.join()?;
                 bail!("the clients exited before they wrote anything");
@@ -164,7 +164,7 @@ impl Load {
             ),
             Err((key, found)) => bail!(
                 "the history of register {key:?} is not linearizable: {found:?}\n{}",
-                before(&seen.history, &found.stuck)
+                format_context(&seen.history, &found.stuck)
             ),
         }
         ensure!(seen.errors.is_empty(), "monitors answered with errors: {:?}", seen.errors);
@@ -192,7 +192,7 @@ async fn clients(target: Target, shared: Arc<Shared>, stopped: watch::Receiver<b
         ended??;
     }
     for key in 0..WRITERS {
-        let looked = tokio::time::timeout(PATIENCE, look(&reader, key, &shared)).await;
+        let looked = tokio::time::timeout(TIMEOUT, read_register(&reader, key, &shared)).await;
         looked.context("the last read is not answered")??;
     }
     Ok(())
@@ -216,7 +216,7 @@ async fn write(client: Client, key: u64, shared: Arc<Shared>, stopped: watch::Re
         let command = json!({"prefix": "config-key set", "key": shared.name(key), "val": value.to_string()});
         let invoked = shared.start.elapsed();
         let reply =
-            tokio::time::timeout(PATIENCE * 4, client.command(command.to_string(), Bytes::new())).await;
+            tokio::time::timeout(TIMEOUT * 4, client.command(command.to_string(), Bytes::new())).await;
         let returned = shared.start.elapsed();
         let mut seen = shared.seen();
         let outcome = match reply.context("a write was not answered for minutes")? {
@@ -252,12 +252,12 @@ async fn read(client: Client, shared: Arc<Shared>, stopped: watch::Receiver<bool
             break;
         }
         pace.tick().await;
-        look(&client, key, &shared).await?;
+        read_register(&client, key, &shared).await?;
     }
     Ok(())
 }
 
-async fn look(client: &Client, key: u64, shared: &Shared) -> Result<()> {
+async fn read_register(client: &Client, key: u64, shared: &Shared) -> Result<()> {
     const MISSING: i32 = -2;
     let command = json!({"prefix": "config-key get", "key": shared.name(key)});
     let (invoked, reply) = loop {
@@ -289,7 +289,7 @@ async fn look(client: &Client, key: u64, shared: &Shared) -> Result<()> {
 
 /// Formats the operations on a register in the seconds before `stuck` returned, and the write of the value that it
 /// read.
-fn before(history: &[Operation], stuck: &Operation) -> String {
+fn format_context(history: &[Operation], stuck: &Operation) -> String {
     const RECENT: Duration = Duration::from_secs(2);
     let wrote_value = |operation: &Operation| match (operation.action, stuck.outcome) {
         (Action::Write(value), Outcome::Held(Some(held))) => value == held,

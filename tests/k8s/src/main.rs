@@ -21,7 +21,7 @@ use clap::{Parser, Subcommand};
 
 use crate::kube::Kube;
 use crate::lab::Lab;
-use crate::runner::Choice;
+use crate::runner::Selection;
 use crate::scenario::Part;
 use crate::timings::Timings;
 use crate::world::World;
@@ -157,11 +157,11 @@ fn main() -> ExitCode {
 }
 
 fn run(places: &Places, command: Command) -> Result<ExitCode> {
-    let kube = Kube::of(places)?;
+    let kube = Kube::from_env(places)?;
     match command {
         Command::Up { nodes } => {
-            let lab = own(&kube)?;
-            if let Some(obstacle) = lab.obstacle() {
+            let lab = require_lab(&kube)?;
+            if let Some(obstacle) = lab.unavailable_reason() {
                 bail!("cannot run Kubernetes here: {obstacle}");
             }
             let _lock = lab.lock()?;
@@ -173,31 +173,31 @@ fn run(places: &Places, command: Command) -> Result<ExitCode> {
             );
         }
         Command::Down => {
-            let lab = own(&kube)?;
+            let lab = require_lab(&kube)?;
             let _lock = lab.lock()?;
             lab.down()?;
         }
         Command::Status => status(&kube)?,
-        Command::NodeKill { node } => own(&kube)?.kill_node(lab::node_number(&node)?)?,
-        Command::NodeReturn { node } => own(&kube)?.return_node(lab::node_number(&node)?)?,
-        Command::Partition { node } => own(&kube)?.cut(lab::node_number(&node)?)?,
-        Command::Heal { node } => own(&kube)?.mend(lab::node_number(&node)?)?,
-        Command::Test { filter, part } => return test(&kube, places, &Choice { filter, part }),
-        Command::Demo => show(&kube)?,
-        Command::Kubectl { arguments } => return passed_on(kube.kubectl().args(arguments)),
-        Command::Helm { arguments } => return passed_on(kube.helm().args(arguments)),
+        Command::NodeKill { node } => require_lab(&kube)?.kill_node(lab::node_number(&node)?)?,
+        Command::NodeReturn { node } => require_lab(&kube)?.restart_node(lab::node_number(&node)?)?,
+        Command::Partition { node } => require_lab(&kube)?.disconnect(lab::node_number(&node)?)?,
+        Command::Heal { node } => require_lab(&kube)?.reconnect(lab::node_number(&node)?)?,
+        Command::Test { filter, part } => return test(&kube, places, &Selection { filter, part }),
+        Command::Demo => run_demo(&kube)?,
+        Command::Kubectl { arguments } => return run_and_forward_exit_code(kube.kubectl().args(arguments)),
+        Command::Helm { arguments } => return run_and_forward_exit_code(kube.helm().args(arguments)),
     }
     Ok(ExitCode::SUCCESS)
 }
 
 /// Runs scenarios in a new lab or, with `KEEP`, in the running one.
-fn test(kube: &Kube, places: &Places, choice: &Choice) -> Result<ExitCode> {
+fn test(kube: &Kube, places: &Places, choice: &Selection) -> Result<ExitCode> {
     let keep = std::env::var_os("KEEP").is_some();
-    let world = World { kube: kube.clone(), timings: Timings::default(), stock: places.stock.clone() };
+    let world = World { kube: kube.clone(), timings: Timings::default(), ceph_root: places.stock.clone() };
     let Some(lab) = kube.lab() else {
         return Ok(if runner::run(&world, choice) { ExitCode::SUCCESS } else { ExitCode::FAILURE });
     };
-    if let Some(obstacle) = lab.obstacle() {
+    if let Some(obstacle) = lab.unavailable_reason() {
         runner::skip_all(&obstacle, choice);
         return Ok(ExitCode::SUCCESS);
     }
@@ -216,9 +216,9 @@ fn test(kube: &Kube, places: &Places, choice: &Choice) -> Result<ExitCode> {
     Ok(if ok { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
-fn show(kube: &Kube) -> Result<()> {
+fn run_demo(kube: &Kube) -> Result<()> {
     let Some(lab) = kube.lab() else { return demo::demo(kube) };
-    if let Some(obstacle) = lab.obstacle() {
+    if let Some(obstacle) = lab.unavailable_reason() {
         bail!("cannot run Kubernetes here: {obstacle}; set KUBECONFIG to use an existing cluster");
     }
     let _lock = lab.lock()?;
@@ -230,7 +230,7 @@ fn show(kube: &Kube) -> Result<()> {
     shown
 }
 
-fn own(kube: &Kube) -> Result<&Lab> {
+fn require_lab(kube: &Kube) -> Result<&Lab> {
     kube.lab().context("this command changes only the local lab: unset KUBECONFIG")
 }
 
@@ -241,7 +241,7 @@ fn status(kube: &Kube) -> Result<()> {
     Ok(())
 }
 
-fn passed_on(command: &mut std::process::Command) -> Result<ExitCode> {
+fn run_and_forward_exit_code(command: &mut std::process::Command) -> Result<ExitCode> {
     let status = command.status()?;
     Ok(ExitCode::from(u8::try_from(status.code().unwrap_or(1)).unwrap_or(1)))
 }

@@ -9,7 +9,7 @@ use crate::world::World;
 
 /// The selection of scenarios to run.
 #[derive(Debug, Clone)]
-pub(crate) struct Choice {
+pub(crate) struct Selection {
     /// Comma-separated words, one of which must be in the name.
     pub(crate) filter: String,
     /// `None` selects all.
@@ -21,10 +21,10 @@ pub(crate) struct Choice {
 const FAILURES_IN_A_ROW_MAX: usize = 3;
 
 /// Runs the selected scenarios. Returns `true` if none failed.
-pub(crate) fn run(world: &World, choice: &Choice) -> bool {
+pub(crate) fn run(world: &World, choice: &Selection) -> bool {
     let (mut failures, mut in_a_row) = (Vec::new(), 0);
     for scenario in choice.scenarios() {
-        if let Some(reason) = obstacle(world, scenario) {
+        if let Some(reason) = skip_reason(world, scenario) {
             println!("test {} ... skipped: {reason}", scenario.name);
             continue;
         }
@@ -52,7 +52,7 @@ pub(crate) fn run(world: &World, choice: &Choice) -> bool {
     failures.is_empty()
 }
 
-impl Choice {
+impl Selection {
     fn scenarios(&self) -> impl Iterator<Item = &'static Scenario> {
         let is_named = |name: &str| self.filter.split(',').any(|word| name.contains(word));
         scenario::ALL.iter().filter(move |scenario| {
@@ -62,19 +62,19 @@ impl Choice {
 }
 
 /// Returns the reason why a scenario cannot run here, if any.
-fn obstacle(world: &World, scenario: &Scenario) -> Option<String> {
+fn skip_reason(world: &World, scenario: &Scenario) -> Option<String> {
     if world.kube.lab().is_none() && scenario.needs_nodes {
         return Some("it needs the local lab's nodes: unset KUBECONFIG".to_owned());
     }
     if scenario.needs_dual_stack && !crate::lab::is_dual_stack() {
         return Some("it needs IPv6: set DUAL_STACK=1".to_owned());
     }
-    let ceph = world.stock.join("usr/bin/ceph");
-    (scenario.needs_stock && !ceph.exists()).then(|| "no Ceph root here (cargo xtask stock 18)".to_owned())
+    let ceph = world.ceph_root.join("usr/bin/ceph");
+    (scenario.needs_ceph_cli && !ceph.exists()).then(|| "no Ceph root here (cargo xtask stock 18)".to_owned())
 }
 
 /// Reports all selected scenarios as skipped, in lines that the caller counts.
-pub(crate) fn skip_all(reason: &str, choice: &Choice) {
+pub(crate) fn skip_all(reason: &str, choice: &Selection) {
     for scenario in choice.scenarios() {
         println!("test {} ... skipped: {reason}", scenario.name);
     }

@@ -33,7 +33,7 @@ pub(crate) struct Scenario {
     /// Whether it kills, partitions or drains nodes.
     pub(crate) needs_nodes: bool,
     /// Whether it runs the `ceph` CLI.
-    pub(crate) needs_stock: bool,
+    pub(crate) needs_ceph_cli: bool,
     /// Whether it needs IPv6 beside IPv4.
     pub(crate) needs_dual_stack: bool,
     /// Whether the gate runs it. The others largely repeat these, or the operator's crash point tests.
@@ -41,7 +41,7 @@ pub(crate) struct Scenario {
 }
 
 const fn on_nodes(name: &'static str, run: Run) -> Scenario {
-    Scenario { name, run, needs_nodes: true, needs_stock: false, needs_dual_stack: false, gate: false }
+    Scenario { name, run, needs_nodes: true, needs_ceph_cli: false, needs_dual_stack: false, gate: false }
 }
 
 const fn in_gate(name: &'static str, run: Run) -> Scenario {
@@ -72,7 +72,7 @@ pub(crate) const ALL: &[Scenario] = &[
         name: "install::chart_sample_and_ceph_s",
         run: install::chart_sample_and_ceph_s,
         needs_nodes: true,
-        needs_stock: true,
+        needs_ceph_cli: true,
         needs_dual_stack: false,
         gate: true,
     },
@@ -100,13 +100,13 @@ pub(crate) const ALL: &[Scenario] = &[
     on_nodes("killed::during_a_change", killed::a_change),
     in_gate("lost::two_of_three", lost::two_of_three),
     in_gate("lost::two_for_good", lost::two_for_good),
-    Scenario { needs_stock: true, ..on_nodes("lost::the_addresses", lost::the_addresses) },
+    Scenario { needs_ceph_cli: true, ..on_nodes("lost::the_addresses", lost::the_addresses) },
     on_nodes("neighbours::names_are_taken", neighbours::names_are_taken),
     on_nodes("neighbours::nothing_is_pruned", neighbours::nothing_is_pruned),
     on_nodes("neighbours::services_come_back_elsewhere", neighbours::services_come_back_elsewhere),
-    Scenario { needs_stock: true, ..on_nodes("outside::load_balancers", outside::load_balancers) },
+    Scenario { needs_ceph_cli: true, ..on_nodes("outside::load_balancers", outside::load_balancers) },
     Scenario {
-        needs_stock: true,
+        needs_ceph_cli: true,
         ..on_nodes("upgrade::msgr1_release_and_key", upgrade::msgr1_release_and_key)
     },
     on_nodes("mistakes::service_deleted", mistakes::service_deleted),

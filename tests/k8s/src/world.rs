@@ -16,12 +16,12 @@ use crate::load::Load;
 use crate::timings::Timings;
 
 /// The operator's namespace.
-pub(crate) const OPERATORS: &str = "moncluster";
+pub(crate) const OPERATOR_NAMESPACE: &str = "moncluster";
 /// The namespace of the scenarios' monitors.
-pub(crate) const MONS: &str = "mons";
+pub(crate) const MON_NAMESPACE: &str = "mons";
 pub(crate) const CHART: &str = "charts/moncluster";
 /// Timeout for a healthy cluster to form on a busy machine.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(180);
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(180);
 
 #[derive(Debug)]
 pub(crate) struct World {
@@ -30,7 +30,7 @@ pub(crate) struct World {
     /// The measurements so far.
     pub(crate) timings: Timings,
     /// Path of the Ceph root.
-    pub(crate) stock: PathBuf,
+    pub(crate) ceph_root: PathBuf,
 }
 
 impl World {
@@ -41,22 +41,22 @@ impl World {
 
     /// Returns the healthy cluster that most scenarios use: three members on three of five nodes.
     pub(crate) fn baseline(&self) -> Result<Cluster> {
-        self.mend_nodes()?;
+        self.restore_nodes()?;
         self.install()?;
-        let cluster = Cluster::new(&self.kube, MONS, "ceph");
+        let cluster = Cluster::new(&self.kube, MON_NAMESPACE, "ceph");
         let spec = json!({"replicas": 3, "healing": {
             "replaceAfter": {"nodeUnreachable": "60s"},
             "maxReplacementsPerHour": 10,
         }});
         cluster.apply(spec)?;
-        if cluster.wait_at_rest(3, PATIENCE).is_err() {
+        if cluster.wait_idle(3, TIMEOUT).is_err() {
             // A scenario that failed may have left it in any state.
-            self.forget(&cluster)?;
+            self.delete_cluster(&cluster)?;
             cluster.apply(json!({"replicas": 3, "healing": {
                 "replaceAfter": {"nodeUnreachable": "60s"},
                 "maxReplacementsPerHour": 10,
             }}))?;
-            cluster.wait_at_rest(3, PATIENCE)?;
+            cluster.wait_idle(3, TIMEOUT)?;
         }
         Ok(cluster)
     }
@@ -67,16 +67,16 @@ impl World {
         spec: Value,
         run: impl FnOnce(&Cluster) -> Result<()>,
     ) -> Result<()> {
-        self.mend_nodes()?;
+        self.restore_nodes()?;
         self.install()?;
-        let cluster = Cluster::new(&self.kube, MONS, "ceph");
-        self.forget(&cluster)?;
+        let cluster = Cluster::new(&self.kube, MON_NAMESPACE, "ceph");
+        self.delete_cluster(&cluster)?;
         let size = usize::try_from(spec["replicas"].as_u64().context("no replicas")?)?;
         cluster.apply(spec)?;
-        cluster.wait_at_rest(size, PATIENCE)?;
+        cluster.wait_idle(size, TIMEOUT)?;
         let result = run(&cluster);
-        self.mend_nodes()?;
-        self.forget(&cluster)?;
+        self.restore_nodes()?;
+        self.delete_cluster(&cluster)?;
         result
     }
 
@@ -86,13 +86,13 @@ impl World {
             let replicas = format!("--replicas={count}");
             kube::ok(self.kube.kubectl().args([
                 "-n",
-                OPERATORS,
+                OPERATOR_NAMESPACE,
                 "scale",
                 "deployment",
                 "moncluster-operator",
                 &replicas,
             ]))?;
-            wait::until("the operators to be scaled", PATIENCE, || {
+            wait::until("the operators to be scaled", TIMEOUT, || {
                 Ok((self.operators()?.len() == count).then_some(()))
             })
         };
@@ -101,19 +101,19 @@ impl World {
     }
 
     /// Creates the namespaces. Both enforce the `restricted` pod security level.
-    pub(crate) fn namespaces(&self) -> Result<()> {
-        for name in [OPERATORS, MONS] {
+    pub(crate) fn create_namespaces(&self) -> Result<()> {
+        for name in [OPERATOR_NAMESPACE, MON_NAMESPACE] {
             let namespace = json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name, "labels": {
                 "pod-security.kubernetes.io/enforce": "restricted",
             }}});
-            kube::feed(self.kube.kubectl().args(["apply", "-f", "-"]), namespace.to_string().as_bytes())?;
+            kube::run_with_input(self.kube.kubectl().args(["apply", "-f", "-"]), namespace.to_string().as_bytes())?;
         }
         Ok(())
     }
 
     /// Installs the operator, or upgrades it to the tests' values.
     pub(crate) fn install(&self) -> Result<()> {
-        self.namespaces()?;
+        self.create_namespaces()?;
         let mut helm = self.kube.helm();
         helm.args([
             "upgrade",
@@ -121,7 +121,7 @@ impl World {
             "moncluster",
             CHART,
             "-n",
-            OPERATORS,
+            OPERATOR_NAMESPACE,
             "--wait",
             "--timeout",
             "3m",
@@ -131,15 +131,15 @@ impl World {
     }
 
     /// Restores all nodes: running, connected, schedulable, and registered with the API server.
-    pub(crate) fn mend_nodes(&self) -> Result<()> {
+    pub(crate) fn restore_nodes(&self) -> Result<()> {
         let lab = self.lab()?;
         let nodes = lab.nodes().context("the lab is down")?;
         for number in 1..=nodes {
-            lab.mend(number)?;
+            lab.reconnect(number)?;
             let name = lab::node_name(number);
             let known = self.kube.find(&format!("/api/v1/nodes/{name}"))?.is_some();
-            if !known || !lab.node_runs(number) {
-                lab.return_node(number)?;
+            if !known || !lab.is_node_running(number) {
+                lab.restart_node(number)?;
             }
         }
         wait::until("all nodes to be ready", Duration::from_secs(90), || {
@@ -157,7 +157,7 @@ impl World {
     }
 
     /// Deletes a MonCluster and all its objects.
-    pub(crate) fn forget(&self, cluster: &Cluster) -> Result<()> {
+    pub(crate) fn delete_cluster(&self, cluster: &Cluster) -> Result<()> {
         let _ = cluster.patch(json!({"deletionPolicy": "Delete"}));
         kube::ok(cluster.kubectl().args([
             "delete",
@@ -196,7 +196,7 @@ impl World {
     /// Returns the operator's pods, the active one first.
     pub(crate) fn operators(&self) -> Result<Vec<Value>> {
         let path = format!(
-            "/api/v1/namespaces/{OPERATORS}/pods?labelSelector=app.kubernetes.io%2Fcomponent%3Doperator"
+            "/api/v1/namespaces/{OPERATOR_NAMESPACE}/pods?labelSelector=app.kubernetes.io%2Fcomponent%3Doperator"
         );
         let mut pods = self.kube.get(&path)?["items"].as_array().cloned().unwrap_or_default();
         let holder = self.lease_holder()?;
@@ -222,7 +222,7 @@ impl World {
         let before = pod["status"]["containerStatuses"][0]["restartCount"].as_u64().unwrap_or_default();
         self.kill_container(pod)?;
         if before > 0 {
-            let delete = ["-n", OPERATORS, "delete", "pod", &holder, "--wait=false"];
+            let delete = ["-n", OPERATOR_NAMESPACE, "delete", "pod", &holder, "--wait=false"];
             kube::ok(self.kube.kubectl().args(delete))?;
         }
         Ok(true)
@@ -230,7 +230,7 @@ impl World {
 
     /// Returns the pod that holds the operator's Lease, or an empty string.
     fn lease_holder(&self) -> Result<String> {
-        let lease = format!("/apis/coordination.k8s.io/v1/namespaces/{OPERATORS}/leases/moncluster-operator");
+        let lease = format!("/apis/coordination.k8s.io/v1/namespaces/{OPERATOR_NAMESPACE}/leases/moncluster-operator");
         let lease = self.kube.find(&lease)?.unwrap_or_default();
         Ok(lease["spec"]["holderIdentity"].as_str().unwrap_or_default().to_owned())
     }

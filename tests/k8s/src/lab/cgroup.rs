@@ -17,13 +17,13 @@ pub(super) fn name(number: usize) -> String {
 }
 
 /// Returns the reason why cgroups cannot be used here, if any.
-pub(super) fn obstacle() -> Option<String> {
-    let made = make(0).and_then(|()| remove(0));
+pub(super) fn unavailable_reason() -> Option<String> {
+    let made = create(0).and_then(|()| remove(0));
     made.err().map(|error| format!("cannot create cgroups: {error:#}"))
 }
 
 /// Creates a node's cgroup in every hierarchy.
-pub(super) fn make(number: usize) -> Result<()> {
+pub(super) fn create(number: usize) -> Result<()> {
     if is_unified() {
         let root = Path::new(MOUNT);
         let controllers = fs::read_to_string(root.join("cgroup.controllers"))?;

@@ -81,7 +81,7 @@ pub(super) fn route_services(lab: &Lab) -> Result<()> {
         "spec": {"unschedulable": true},
         "status": {"addresses": [{"type": "InternalIP", "address": SERVER}]},
     });
-    kube::feed(lab.kubectl().args(["create", "-f", "-"]), node.to_string().as_bytes())?;
+    kube::run_with_input(lab.kubectl().args(["create", "-f", "-"]), node.to_string().as_bytes())?;
     let mut proxy = proxy(lab, "ctl");
     process::start(&lab.folder, CONTROL, "ctl.proxy", &mut proxy)?;
     let routed = wait::until("services to be reachable", Duration::from_secs(45), || {

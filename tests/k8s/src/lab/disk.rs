@@ -13,7 +13,7 @@ use crate::kube;
 const PER_NODE: usize = 8;
 
 /// Creates the storage class and all PVs.
-pub(super) fn make(lab: &Lab, nodes: usize) -> Result<()> {
+pub(super) fn create(lab: &Lab, nodes: usize) -> Result<()> {
     let mut objects = vec![json!({
         "apiVersion": "storage.k8s.io/v1", "kind": "StorageClass",
         "metadata": {"name": "local", "annotations": {"storageclass.kubernetes.io/is-default-class": "true"}},
@@ -86,5 +86,5 @@ fn volume(lab: &Lab, number: usize, index: usize) -> Result<Value> {
 
 fn apply(lab: &Lab, objects: &[Value]) -> Result<()> {
     let list = json!({"apiVersion": "v1", "kind": "List", "items": objects});
-    kube::feed(lab.kubectl().args(["apply", "-f", "-"]), list.to_string().as_bytes()).map(drop)
+    kube::run_with_input(lab.kubectl().args(["apply", "-f", "-"]), list.to_string().as_bytes()).map(drop)
 }

@@ -48,11 +48,11 @@ pub(super) fn pod_ranges(number: usize) -> Vec<String> {
 }
 
 /// The address range of load balancers. No interface has these addresses; the nodes route them.
-pub(super) const BALANCED: &str = "10.99.0.0/24";
+pub(super) const LOAD_BALANCER_RANGE: &str = "10.99.0.0/24";
 
 /// Creates a namespace outside the cluster. It is linked to the first node, and has a route only for the load
 /// balancers, not for pods or Services.
-pub(super) fn make_outside() -> Result<String> {
+pub(super) fn create_outside() -> Result<String> {
     let (outside, node) = ("mcl-out", namespace(1));
     let there = output(ip().args(["netns", "list"]))?;
     if !there.lines().any(|line| line.split(' ').next() == Some(outside)) {
@@ -60,18 +60,18 @@ pub(super) fn make_outside() -> Result<String> {
         run(ip()
             .args(["link", "add", "out", "netns", &node, "type", "veth"])
             .args(["peer", "name", "eth0", "netns", outside]))?;
-        within(&node, "addr add 10.78.0.1/24 dev out")?;
-        within(&node, "link set out up")?;
-        within(outside, "link set lo up")?;
-        within(outside, "addr add 10.78.0.2/24 dev eth0")?;
-        within(outside, "link set eth0 up")?;
-        within(outside, &format!("route add {BALANCED} via 10.78.0.1"))?;
+        run_ip(&node, "addr add 10.78.0.1/24 dev out")?;
+        run_ip(&node, "link set out up")?;
+        run_ip(outside, "link set lo up")?;
+        run_ip(outside, "addr add 10.78.0.2/24 dev eth0")?;
+        run_ip(outside, "link set eth0 up")?;
+        run_ip(outside, &format!("route add {LOAD_BALANCER_RANGE} via 10.78.0.1"))?;
     }
     Ok(outside.to_owned())
 }
 
 /// Returns the reason why network namespaces cannot be used here, if any.
-pub(super) fn obstacle() -> Option<String> {
+pub(super) fn unavailable_reason() -> Option<String> {
     let probe = "mcl-probe";
     let made = run(ip().args(["netns", "add", probe]));
     let _ = ip().args(["netns", "del", probe]).output();
@@ -79,58 +79,58 @@ pub(super) fn obstacle() -> Option<String> {
 }
 
 /// Creates the whole network.
-pub(super) fn make(nodes: usize) -> Result<()> {
+pub(super) fn create(nodes: usize) -> Result<()> {
     run(ip().args(["netns", "add", CONTROL]))?;
-    within(CONTROL, "link set lo up")?;
-    within(CONTROL, "link add br0 type bridge")?;
-    within(CONTROL, &format!("addr add {SERVER}/24 dev br0"))?;
-    within(CONTROL, "link set br0 up")?;
+    run_ip(CONTROL, "link set lo up")?;
+    run_ip(CONTROL, "link add br0 type bridge")?;
+    run_ip(CONTROL, &format!("addr add {SERVER}/24 dev br0"))?;
+    run_ip(CONTROL, "link set br0 up")?;
     // The kernel looks up a route before Service addresses are translated to pod addresses.
-    within(CONTROL, "route add 10.96.0.0/16 dev br0")?;
-    within(CONTROL, &format!("route add {BALANCED} dev br0"))?;
+    run_ip(CONTROL, "route add 10.96.0.0/16 dev br0")?;
+    run_ip(CONTROL, &format!("route add {LOAD_BALANCER_RANGE} dev br0"))?;
     for number in 1..=nodes {
-        let (node, cable) = (namespace(number), cable(number));
+        let (node, cable) = (namespace(number), veth_name(number));
         run(ip().args(["netns", "add", &node]))?;
-        within(&node, "link set lo up")?;
+        run_ip(&node, "link set lo up")?;
         run(ip()
             .args(["link", "add", &cable, "netns", CONTROL, "type", "veth"])
             .args(["peer", "name", "eth0", "netns", &node]))?;
-        within(CONTROL, &format!("link set {cable} master br0 up"))?;
-        within(&node, &format!("addr add {}/24 dev eth0", address(number)))?;
-        within(&node, "link set eth0 up")?;
-        within(&node, &format!("route add default via {SERVER}"))?;
-        within(CONTROL, &format!("route add {} via {}", pods(number), address(number)))?;
+        run_ip(CONTROL, &format!("link set {cable} master br0 up"))?;
+        run_ip(&node, &format!("addr add {}/24 dev eth0", address(number)))?;
+        run_ip(&node, "link set eth0 up")?;
+        run_ip(&node, &format!("route add default via {SERVER}"))?;
+        run_ip(CONTROL, &format!("route add {} via {}", pods(number), address(number)))?;
         run(enter(&node).args(["sysctl", "-qw", "net.ipv4.ip_forward=1"]))?;
         for other in (1..=nodes).filter(|other| *other != number) {
-            within(&node, &format!("route add {} via {}", pods(other), address(other)))?;
+            run_ip(&node, &format!("route add {} via {}", pods(other), address(other)))?;
         }
     }
     if is_dual_stack() { add_ipv6(nodes) } else { Ok(()) }
 }
 
 fn add_ipv6(nodes: usize) -> Result<()> {
-    within(CONTROL, "addr add fd77::1/64 dev br0 nodad")?;
-    within(CONTROL, "route add fd96::/112 dev br0")?;
+    run_ip(CONTROL, "addr add fd77::1/64 dev br0 nodad")?;
+    run_ip(CONTROL, "route add fd96::/112 dev br0")?;
     let route_to = |node| format!("route add fd88:{node}::/64 via fd77::1{node}");
     for number in 1..=nodes {
         let node = namespace(number);
-        within(&node, &format!("addr add fd77::1{number}/64 dev eth0 nodad"))?;
-        within(&node, "route add default via fd77::1")?;
-        within(CONTROL, &route_to(number))?;
+        run_ip(&node, &format!("addr add fd77::1{number}/64 dev eth0 nodad"))?;
+        run_ip(&node, "route add default via fd77::1")?;
+        run_ip(CONTROL, &route_to(number))?;
         run(enter(&node).args(["sysctl", "-qw", "net.ipv6.conf.all.forwarding=1"]))?;
-        (1..=nodes).filter(|other| *other != number).try_for_each(|other| within(&node, &route_to(other)))?;
+        (1..=nodes).filter(|other| *other != number).try_for_each(|other| run_ip(&node, &route_to(other)))?;
     }
     Ok(())
 }
 
 /// Disconnects a node.
-pub(super) fn cut(number: usize) -> Result<()> {
-    within(CONTROL, &format!("link set {} down", cable(number)))
+pub(super) fn disconnect(number: usize) -> Result<()> {
+    run_ip(CONTROL, &format!("link set {} down", veth_name(number)))
 }
 
 /// Reconnects a node.
-pub(super) fn mend(number: usize) -> Result<()> {
-    within(CONTROL, &format!("link set {} up", cable(number)))
+pub(super) fn reconnect(number: usize) -> Result<()> {
+    run_ip(CONTROL, &format!("link set {} up", veth_name(number)))
 }
 
 /// Removes all of the lab's namespaces.
@@ -150,11 +150,11 @@ pub(super) fn services_are_routed() -> bool {
     })
 }
 
-fn cable(number: usize) -> String {
+fn veth_name(number: usize) -> String {
     format!("c{number}")
 }
 
-fn within(namespace: &str, words: &str) -> Result<()> {
+fn run_ip(namespace: &str, words: &str) -> Result<()> {
     run(ip().args(["-n", namespace]).args(words.split(' ')))
 }
 

@@ -22,7 +22,7 @@ pub(super) fn prepare(lab: &Lab, number: usize) -> Result<()> {
     for name in ["cni", "kubelet", "run", "disks", "log"] {
         fs::create_dir_all(folder.join(name))?;
     }
-    cgroup::make(number)?;
+    cgroup::create(number)?;
     let ranges: Vec<_> = network::pod_ranges(number).iter().map(|range| json!([{"subnet": range}])).collect();
     let cni = json!({
         "cniVersion": "1.0.0", "name": "lab",

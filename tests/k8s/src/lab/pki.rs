@@ -16,7 +16,7 @@ use super::node_name;
 
 /// Writes `ca.crt`; `NAME.crt`, `NAME.key` and `NAME.kubeconfig` for each program; and the key that signs service
 /// account tokens.
-pub(super) fn make(folder: &Path, nodes: usize) -> Result<()> {
+pub(super) fn create(folder: &Path, nodes: usize) -> Result<()> {
     fs::create_dir_all(folder)?;
     let authority = Authority::new(folder)?;
     authority.issue(

@@ -24,7 +24,7 @@ pub(super) fn start(folder: &Path, namespace: &str, name: &str, program: &mut Co
         .process_group(0)
         .spawn()
         .with_context(|| format!("cannot start {name}"))?;
-    let birth = birth(child.id()).with_context(|| format!("{name} exited immediately"))?;
+    let birth = start_time(child.id()).with_context(|| format!("{name} exited immediately"))?;
     fs::write(folder.join(format!("{name}.pid")), format!("{} {birth}", child.id()))?;
     Ok(())
 }
@@ -68,11 +68,11 @@ fn pid(file: &Path) -> Option<Pid> {
     let text = fs::read_to_string(file).ok()?;
     let (number, recorded) = text.split_once(' ')?;
     let number: u32 = number.parse().ok()?;
-    (birth(number)? == recorded).then(|| Pid::from_raw(i32::try_from(number).ok()?)).flatten()
+    (start_time(number)? == recorded).then(|| Pid::from_raw(i32::try_from(number).ok()?)).flatten()
 }
 
 /// Returns the start time of a process in kernel ticks, or `None` if it is gone or a zombie.
-fn birth(number: u32) -> Option<String> {
+fn start_time(number: u32) -> Option<String> {
     let stat = fs::read_to_string(format!("/proc/{number}/stat")).ok()?;
     // The name, in parentheses, may hold anything. The state and 18 more fields come before the start time.
     let mut fields = stat.rsplit_once(") ")?.1.split(' ');
@@ -91,7 +91,7 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let file = folder.path().join("a.pid");
         let us = std::process::id();
-        fs::write(&file, format!("{us} {}", birth(us).unwrap())).unwrap();
+        fs::write(&file, format!("{us} {}", start_time(us).unwrap())).unwrap();
         assert!(is_running(folder.path(), "a"));
         fs::write(&file, format!("{us} 1")).unwrap();
         assert!(!is_running(folder.path(), "a"));

@@ -8,7 +8,7 @@ use anyhow::{Context, Result, ensure};
 
 use crate::cluster::condition;
 use crate::kube;
-use crate::world::{MONS, OPERATORS, World};
+use crate::world::{MON_NAMESPACE, OPERATOR_NAMESPACE, World};
 
 /// Directory of the test objects. Its README describes the file format.
 const CORPUS: &str = "operator/api/testdata";
@@ -20,14 +20,14 @@ pub(super) fn good_and_bad_objects(world: &World) -> Result<()> {
     let definition = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions/monclusters.moncluster.io";
     let installed = world.kube.find(definition)?.is_some();
     if installed {
-        operators(world, 0)?;
+        scale_operator(world, 0)?;
     } else {
         kube::ok(world.kube.kubectl().args(["apply", "--server-side", "-f", DEFINITION]))?;
     }
     let outcome =
-        established(world, definition).and_then(|()| world.namespaces()).and_then(|()| corpus(world));
+        wait_established(world, definition).and_then(|()| world.create_namespaces()).and_then(|()| corpus(world));
     if installed {
-        operators(world, 2)?;
+        scale_operator(world, 2)?;
     } else {
         // The chart installs its own CRD.
         kube::ok(world.kube.kubectl().args(["delete", "-f", DEFINITION]))?;
@@ -36,7 +36,7 @@ pub(super) fn good_and_bad_objects(world: &World) -> Result<()> {
 }
 
 /// Waits until the CRD is established. `kubectl wait` fails if it checks before there are any conditions.
-fn established(world: &World, definition: &str) -> Result<()> {
+fn wait_established(world: &World, definition: &str) -> Result<()> {
     moncluster_wait::until("the CRD to be established", Duration::from_secs(30), || {
         let object = world.kube.find(definition)?.unwrap_or_default();
         Ok((condition(&object["status"], "Established")["status"] == "True").then_some(()))
@@ -47,7 +47,7 @@ fn corpus(world: &World) -> Result<()> {
     let good = files("good")?;
     for file in &good {
         let refused =
-            refusal(world, &fs::read_to_string(file)?).with_context(|| file.display().to_string())?;
+            rejection(world, &fs::read_to_string(file)?).with_context(|| file.display().to_string())?;
         ensure!(refused.is_none(), "{} was rejected: {}", file.display(), refused.unwrap_or_default());
     }
     let bad = files("bad")?;
@@ -56,7 +56,7 @@ fn corpus(world: &World) -> Result<()> {
         let wanted = text.lines().next().and_then(|line| line.strip_prefix("# expect: "));
         let wanted =
             wanted.with_context(|| format!("{}: no '# expect: ' in its first line", file.display()))?;
-        let refused = refusal(world, &text).with_context(|| file.display().to_string())?;
+        let refused = rejection(world, &text).with_context(|| file.display().to_string())?;
         let message = refused.with_context(|| format!("{} was accepted", file.display()))?;
         ensure!(message.contains(wanted), "{}: rejected, but without '{wanted}':\n{message}", file.display());
     }
@@ -67,7 +67,7 @@ fn corpus(world: &World) -> Result<()> {
 
 /// Applies the earlier documents, then returns the API server's error for the last one, or `None` if it is
 /// accepted.
-fn refusal(world: &World, text: &str) -> Result<Option<String>> {
+fn rejection(world: &World, text: &str) -> Result<Option<String>> {
     let documents: Vec<&str> = text.split("\n---\n").collect();
     let (last, before) = documents.split_last().context("no document")?;
     for document in before {
@@ -76,24 +76,24 @@ fn refusal(world: &World, text: &str) -> Result<Option<String>> {
     let outcome = apply(world, last, true);
     for document in before {
         let mut delete = world.kube.kubectl();
-        kube::feed(delete.args(["delete", "-n", MONS, "--wait=true", "-f", "-"]), document.as_bytes())?;
+        kube::run_with_input(delete.args(["delete", "-n", MON_NAMESPACE, "--wait=true", "-f", "-"]), document.as_bytes())?;
     }
     Ok(outcome.err().map(|error| format!("{error:#}")))
 }
 
-fn operators(world: &World, count: usize) -> Result<()> {
+fn scale_operator(world: &World, count: usize) -> Result<()> {
     let count = format!("--replicas={count}");
-    let deployment = ["-n", OPERATORS, "scale", "deployment", "moncluster-operator", "--timeout=60s", &count];
+    let deployment = ["-n", OPERATOR_NAMESPACE, "scale", "deployment", "moncluster-operator", "--timeout=60s", &count];
     kube::ok(world.kube.kubectl().args(deployment)).map(drop)
 }
 
 fn apply(world: &World, text: &str, dry: bool) -> Result<()> {
     let mut command = world.kube.kubectl();
-    command.args(["apply", "-n", MONS, "-f", "-"]);
+    command.args(["apply", "-n", MON_NAMESPACE, "-f", "-"]);
     if dry {
         command.arg("--dry-run=server");
     }
-    kube::feed(&mut command, text.as_bytes()).map(drop)
+    kube::run_with_input(&mut command, text.as_bytes()).map(drop)
 }
 
 fn files(kind: &str) -> Result<Vec<PathBuf>> {

@@ -7,7 +7,7 @@ use moncluster_wait as wait;
 use serde_json::{Value, json};
 
 use crate::cluster::Cluster;
-use crate::world::{PATIENCE, World};
+use crate::world::{TIMEOUT, World};
 
 /// Another repository name for the same image, so that switching to it is a spec change.
 const OTHER: &str = "localhost/moncluster-next";
@@ -69,7 +69,7 @@ pub(super) struct Rolled {
 pub(super) fn wait_rolled(cluster: &Cluster, image: &str) -> Result<Rolled> {
     let (mut order, mut leaders): (Vec<String>, Vec<String>) = Default::default();
     let mut led_in_the_end = None;
-    wait::until("every member to be restarted", PATIENCE + PATIENCE, || {
+    wait::until("every member to be restarted", TIMEOUT + TIMEOUT, || {
         let members = cluster.members()?;
         let leader = cluster.status()?["quorum"]["leader"].as_str().map(str::to_owned);
         if order.len() + 1 == members.len() {
@@ -86,7 +86,7 @@ pub(super) fn wait_rolled(cluster: &Cluster, image: &str) -> Result<Rolled> {
         }
         Ok((order.len() == members.len() && cluster.is_full(members.len())?).then_some(()))
     })
-    .map_err(|error| cluster.explained(&error))?;
+    .map_err(|error| cluster.with_diagnostics(&error))?;
     Ok(Rolled { order, leaders, led_in_the_end })
 }
 

@@ -6,7 +6,7 @@ use anyhow::{Result, ensure};
 
 use crate::cluster::Member;
 use crate::kube;
-use crate::world::{PATIENCE, World};
+use crate::world::{TIMEOUT, World};
 
 /// Every node is drained in turn while clients write. No member is replaced, no manual step is needed, and writes
 /// continue.
@@ -17,14 +17,14 @@ pub(super) fn every_node(world: &World) -> Result<()> {
     let (mark, start) = (load.now(), Instant::now());
     let nodes = each_node(world)?;
     let drained = start.elapsed();
-    cluster.wait_full(3, PATIENCE)?;
+    cluster.wait_full(3, TIMEOUT)?;
     println!("    {nodes} nodes drained in {:.0} s", drained.as_secs_f64());
     let gaps = load.gaps(mark, Duration::from_millis(500));
     for gap in &gaps {
         println!("    no write for {gap}");
     }
     if !gaps.is_empty() {
-        println!("{}", cluster.said_lately());
+        println!("{}", cluster.recent_logs());
     }
     world.timings.time(
         "drain of all nodes: longest write gap",

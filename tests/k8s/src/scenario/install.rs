@@ -8,20 +8,20 @@ use anyhow::{Result, ensure};
 
 use crate::cluster::Cluster;
 use crate::kube;
-use crate::world::{CHART, MONS, OPERATORS, PATIENCE, World};
+use crate::world::{CHART, MON_NAMESPACE, OPERATOR_NAMESPACE, TIMEOUT, World};
 
 /// Runs `helm install`, `kubectl apply`, `kubectl wait` and `helm test`. Checks for three members on three nodes,
 /// and runs the `ceph` CLI from inside a pod's network.
 pub(super) fn chart_sample_and_ceph_s(world: &World) -> Result<()> {
-    world.mend_nodes()?;
+    world.restore_nodes()?;
     world.install()?;
-    println!("{}", indented(&kube::ok(world.kube.helm().args(["test", "moncluster", "-n", OPERATORS]))?, 4));
+    println!("{}", indented(&kube::ok(world.kube.helm().args(["test", "moncluster", "-n", OPERATOR_NAMESPACE]))?, 4));
 
-    let cluster = Cluster::new(&world.kube, MONS, "ceph");
+    let cluster = Cluster::new(&world.kube, MON_NAMESPACE, "ceph");
     let start = Instant::now();
     let sample = format!("{CHART}/samples/moncluster.yaml");
     kube::ok(cluster.kubectl().args(["apply", "-f", &sample]))?;
-    cluster.wait_full(3, PATIENCE)?;
+    cluster.wait_full(3, TIMEOUT)?;
     println!("    applied -> Ready: {:.1} s", start.elapsed().as_secs_f64());
     kube::ok(cluster.kubectl().args(["wait", "--for=condition=Ready", "moncluster/ceph", "--timeout=60s"]))?;
     let mut nodes: Vec<_> = cluster.members()?.into_iter().map(|member| member.node).collect();
@@ -29,18 +29,18 @@ pub(super) fn chart_sample_and_ceph_s(world: &World) -> Result<()> {
     nodes.dedup();
     ensure!(nodes.len() == 3, "three members run on {nodes:?}");
 
-    let status = stock_ceph(world, &cluster, &["-s"])?;
+    let status = ceph_cli(world, &cluster, &["-s"])?;
     println!("{}", indented(&status, 4));
     ensure!(status.contains("mon: 3 daemons, quorum"), "ceph -s says:\n{status}");
-    let health = stock_ceph(world, &cluster, &["health"])?;
+    let health = ceph_cli(world, &cluster, &["health"])?;
     ensure!(!health.contains("HEALTH_ERR"), "ceph health says: {health}");
     super::upgrade::serves_msgr1(world, &cluster)?;
     // The Service of all members, ceph-mons, resolves to pod addresses, while monitors have the addresses of their
     // own Services.
     let pod = cluster.pod(&cluster.peon()?.pod)?.unwrap_or_default();
     let called = format!("{}:3300", pod["status"]["podIP"].as_str().unwrap_or_default());
-    stock_ceph(world, &cluster, &["-m", &called, "config-key", "set", "greeting", "hello"])?;
-    ensure!(stock_ceph(world, &cluster, &["config-key", "get", "greeting"])?.trim() == "hello");
+    ceph_cli(world, &cluster, &["-m", &called, "config-key", "set", "greeting", "hello"])?;
+    ensure!(ceph_cli(world, &cluster, &["config-key", "get", "greeting"])?.trim() == "hello");
 
     let load = world.load(&cluster)?;
     moncluster_wait::until("some writes", Duration::from_secs(30), || {
@@ -62,16 +62,16 @@ pub(super) fn upgrade_and_uninstall(world: &World) -> Result<()> {
     };
     let before = pods(&cluster)?;
     let mut upgrade = world.kube.helm();
-    upgrade.args(["upgrade", "moncluster", CHART, "-n", OPERATORS, "--wait", "--timeout", "3m"]);
+    upgrade.args(["upgrade", "moncluster", CHART, "-n", OPERATOR_NAMESPACE, "--wait", "--timeout", "3m"]);
     kube::ok(upgrade.args(["--set", "log.format=json", "--set", "podAnnotations.example=changed"]))?;
-    cluster.wait_full(3, PATIENCE)?;
-    ensure!(pods(&cluster)? == before, "the upgrade of the operator restarted monitors: {}", cluster.story());
+    cluster.wait_full(3, TIMEOUT)?;
+    ensure!(pods(&cluster)? == before, "the upgrade of the operator restarted monitors: {}", cluster.diagnostics());
 
     kube::ok(world.kube.helm().args([
         "uninstall",
         "moncluster",
         "-n",
-        OPERATORS,
+        OPERATOR_NAMESPACE,
         "--wait",
         "--timeout",
         "3m",
@@ -85,8 +85,8 @@ pub(super) fn upgrade_and_uninstall(world: &World) -> Result<()> {
     ensure!(load.longest_gap(mark) < Duration::from_secs(2), "no writes after the chart was uninstalled");
 
     world.install()?;
-    cluster.wait_full(3, PATIENCE)?;
-    ensure!(pods(&cluster)? == before, "the operator that came back restarted monitors: {}", cluster.story());
+    cluster.wait_full(3, TIMEOUT)?;
+    ensure!(pods(&cluster)? == before, "the operator that came back restarted monitors: {}", cluster.diagnostics());
     world.finish(load)
 }
 
@@ -95,7 +95,7 @@ pub(super) fn twice(world: &World) -> Result<()> {
     world.install()?;
     let notes = |release| {
         let mut helm = world.kube.helm();
-        helm.args(["upgrade", "--install", release, CHART, "-n", OPERATORS, "--dry-run=server"]);
+        helm.args(["upgrade", "--install", release, CHART, "-n", OPERATOR_NAMESPACE, "--dry-run=server"]);
         kube::ok(helm.args(["--set", "crds.install=false"]))
     };
     ensure!(notes("second")?.contains("WARNING: the operator moncluster/moncluster-operator"), "no warning");
@@ -104,25 +104,25 @@ pub(super) fn twice(world: &World) -> Result<()> {
 }
 
 /// Runs the `ceph` CLI from inside the network of a member's pod.
-pub(super) fn stock_ceph(world: &World, cluster: &Cluster, words: &[&str]) -> Result<String> {
+pub(super) fn ceph_cli(world: &World, cluster: &Cluster, words: &[&str]) -> Result<String> {
     let member = cluster.peon()?;
     let pod = cluster.pod(&member.pod)?.unwrap_or_default();
     let process = world.container_process(&pod)?.as_raw_nonzero();
-    stock_ceph_from(world, cluster, Path::new(&format!("/proc/{process}/ns/net")), words)
+    ceph_cli_from(world, cluster, Path::new(&format!("/proc/{process}/ns/net")), words)
 }
 
 /// Runs the `ceph` CLI from inside a network namespace.
-pub(super) fn stock_ceph_from(
+pub(super) fn ceph_cli_from(
     world: &World,
     cluster: &Cluster,
     network: &Path,
     words: &[&str],
 ) -> Result<String> {
-    let folder = tempfile::Builder::new().prefix("mk-").tempdir_in(world.stock.join("tmp"))?;
+    let folder = tempfile::Builder::new().prefix("mk-").tempdir_in(world.ceph_root.join("tmp"))?;
     let inside = Path::new("/tmp").join(folder.path().file_name().unwrap_or_default());
     cluster.write_configuration(folder.path(), &inside)?;
     let mut ceph = Command::new("nsenter");
-    ceph.arg(format!("--net={}", network.display())).args(["timeout", "60", "chroot"]).arg(&world.stock);
+    ceph.arg(format!("--net={}", network.display())).args(["timeout", "60", "chroot"]).arg(&world.ceph_root);
     ceph.arg("ceph").arg("-c").arg(inside.join("ceph.conf")).args(words);
     kube::ok(&mut ceph)
 }

@@ -7,7 +7,7 @@ use anyhow::{Context, Result, bail, ensure};
 
 use super::{change, drain, node, partition, pod};
 use crate::cluster::{Cluster, Member};
-use crate::world::{PATIENCE, World};
+use crate::world::{TIMEOUT, World};
 use crate::{kube, lab};
 
 /// Interval between attempts to kill the operator: long enough for it to start an action.
@@ -15,10 +15,10 @@ const PERIOD: Duration = Duration::from_secs(6);
 
 /// Scales 3 -> 5 -> 3.
 pub(super) fn scaling(world: &World) -> Result<()> {
-    during(world, |cluster| {
+    while_killing_operator(world, |cluster| {
         for size in [5, 3] {
             cluster.scale(size)?;
-            cluster.wait_full(size, PATIENCE * 2)?;
+            cluster.wait_full(size, TIMEOUT * 2)?;
         }
         Ok(())
     })
@@ -26,57 +26,57 @@ pub(super) fn scaling(world: &World) -> Result<()> {
 
 /// The pod of a peon and that of the leader are deleted, and the leader's container is killed.
 pub(super) fn deaths_of_pods(world: &World) -> Result<()> {
-    during(world, |cluster| {
+    while_killing_operator(world, |cluster| {
         for member in [cluster.peon()?, cluster.leading_member()?] {
             pod::delete_and_wait(cluster, &member)?;
-            pod::same_members(cluster, &member)?;
+            pod::check_not_replaced(cluster, &member)?;
         }
         let leader = cluster.leading_member()?;
         pod::kill_and_wait(world, cluster, &leader)?;
-        pod::same_members(cluster, &leader)
+        pod::check_not_replaced(cluster, &leader)
     })
 }
 
 /// A node dies with its member, and its Node object is deleted.
 pub(super) fn a_replacement(world: &World) -> Result<()> {
-    during(world, |cluster| {
+    while_killing_operator(world, |cluster| {
         let victim = away_from_the_operator(world, cluster)?;
         world.lab()?.kill_node(lab::node_number(&victim.node)?)?;
         kube::ok(world.kube.kubectl().args(["delete", "node", &victim.node]))?;
-        node::wait_replaced(cluster, &victim, PATIENCE * 2)
+        node::wait_replaced(cluster, &victim, TIMEOUT * 2)
     })?;
-    world.mend_nodes()
+    world.restore_nodes()
 }
 
 /// A node dies with its member, and its Node object stays.
 pub(super) fn the_death_of_a_node(world: &World) -> Result<()> {
-    during(world, |cluster| {
+    while_killing_operator(world, |cluster| {
         let victim = away_from_the_operator(world, cluster)?;
         world.lab()?.kill_node(lab::node_number(&victim.node)?)?;
-        node::wait_replaced(cluster, &victim, PATIENCE * 2)
+        node::wait_replaced(cluster, &victim, TIMEOUT * 2)
     })?;
-    world.mend_nodes()
+    world.restore_nodes()
 }
 
 /// A member's disk is wiped.
 pub(super) fn the_loss_of_a_disk(world: &World) -> Result<()> {
-    during(world, |cluster| {
+    while_killing_operator(world, |cluster| {
         let victim = cluster.peon()?;
         node::wipe(world, cluster, &victim)?;
-        node::wait_replaced(cluster, &victim, PATIENCE * 2)
+        node::wait_replaced(cluster, &victim, TIMEOUT * 2)
     })
 }
 
 /// A member's node is partitioned for less than the replacement timeout.
 pub(super) fn a_partition(world: &World) -> Result<()> {
-    during(world, |cluster| {
+    while_killing_operator(world, |cluster| {
         let victim = away_from_the_operator(world, cluster)?;
         let number = lab::node_number(&victim.node)?;
-        world.lab()?.cut(number)?;
-        let over = partition::last(partition::CUT);
-        world.lab()?.mend(number)?;
+        world.lab()?.disconnect(number)?;
+        let over = partition::hold(partition::PARTITION_TIME);
+        world.lab()?.reconnect(number)?;
         over?;
-        cluster.wait_full(3, PATIENCE)?;
+        cluster.wait_full(3, TIMEOUT)?;
         ensure!(cluster.member(&victim.name).is_ok(), "mon.{} was replaced too early", victim.name);
         Ok(())
     })
@@ -84,15 +84,15 @@ pub(super) fn a_partition(world: &World) -> Result<()> {
 
 /// Every node is drained in turn.
 pub(super) fn a_drain(world: &World) -> Result<()> {
-    during(world, |cluster| {
+    while_killing_operator(world, |cluster| {
         drain::each_node(world)?;
-        cluster.wait_full(3, PATIENCE * 2).map(drop)
+        cluster.wait_full(3, TIMEOUT * 2).map(drop)
     })
 }
 
 /// A rolling change.
 pub(super) fn a_change(world: &World) -> Result<()> {
-    during(world, |cluster| {
+    while_killing_operator(world, |cluster| {
         let image = change::change_image(world, cluster)?;
         change::wait_rolled(cluster, &image).map(drop)
     })
@@ -107,7 +107,7 @@ fn away_from_the_operator(world: &World, cluster: &Cluster) -> Result<Member> {
 }
 
 /// Runs `work` while clients write and the active operator is killed every few seconds.
-fn during(world: &World, work: impl FnOnce(&Cluster) -> Result<()>) -> Result<()> {
+fn while_killing_operator(world: &World, work: impl FnOnce(&Cluster) -> Result<()>) -> Result<()> {
     let cluster = world.baseline()?;
     let load = world.load(&cluster)?;
     let ended = AtomicBool::new(false);

@@ -6,11 +6,11 @@ use anyhow::{Context, Result, ensure};
 use moncluster_wait as wait;
 use serde_json::{Value, json};
 
-use super::install::stock_ceph;
+use super::install::ceph_cli;
 use crate::cluster::{Cluster, Member, condition};
 use crate::kube;
 use crate::lab;
-use crate::world::{MONS, PATIENCE, World};
+use crate::world::{MON_NAMESPACE, TIMEOUT, World};
 
 /// The operator changes nothing, the status names the problem and the recovery candidates, and the return of one
 /// node restores the quorum.
@@ -27,7 +27,7 @@ pub(super) fn two_of_three(world: &World) -> Result<()> {
     // As far as the operator can see, two unreachable nodes may have a quorum among themselves. A node whose Node
     // object is deleted is known to be down.
     kube::ok(world.kube.kubectl().args(["delete", "node", &victims[1].node]))?;
-    let status = cluster.wait_status("the loss to be reported", PATIENCE + PATIENCE, |status| {
+    let status = cluster.wait_status("the loss to be reported", TIMEOUT + TIMEOUT, |status| {
         let available = condition(status, "Available");
         (status["quorum"]["state"] == "Lost" && available["reason"] == "QuorumLost").then(|| status.clone())
     })?;
@@ -46,7 +46,7 @@ pub(super) fn two_of_three(world: &World) -> Result<()> {
     );
     // For a while, the operator must do nothing.
     let start = Instant::now();
-    wait::until("some time without a change", PATIENCE, || {
+    wait::until("some time without a change", TIMEOUT, || {
         let now = cluster.status()?;
         ensure!(now["operation"].is_null(), "an operation was started without a quorum: {}", now["operation"]);
         Ok((start.elapsed() > Duration::from_secs(20)).then_some(()))
@@ -55,12 +55,12 @@ pub(super) fn two_of_three(world: &World) -> Result<()> {
     ensure!(now == claims, "volumes were created or deleted without a quorum");
     ensure!(cluster.status()?["quorum"]["monmapEpoch"] == epoch, "the monmap changed without a quorum");
 
-    world.lab()?.return_node(lab::node_number(&victims[0].node)?)?;
+    world.lab()?.restart_node(lab::node_number(&victims[0].node)?)?;
     let mark = load.now();
-    wait::until("writes again", PATIENCE, || Ok(load.writes_after(mark).map(drop)))?;
+    wait::until("writes again", TIMEOUT, || Ok(load.writes_after(mark).map(drop)))?;
     println!("    node back -> writes: {:.1} s", load.writes_after(mark).unwrap_or_default().as_secs_f64());
-    world.mend_nodes()?;
-    cluster.wait_full(3, PATIENCE + PATIENCE)?;
+    world.restore_nodes()?;
+    cluster.wait_full(3, TIMEOUT + TIMEOUT)?;
     world.finish(load)
 }
 
@@ -68,9 +68,9 @@ pub(super) fn two_of_three(world: &World) -> Result<()> {
 /// with its data, and the cluster soon has three again.
 pub(super) fn two_for_good(world: &World) -> Result<()> {
     let cluster = world.baseline()?;
-    let has_ceph_cli = world.stock.join("usr/bin/ceph").exists();
+    let has_ceph_cli = world.ceph_root.join("usr/bin/ceph").exists();
     if has_ceph_cli {
-        stock_ceph(world, &cluster, &["config-key", "set", "survives", "yes"])?;
+        ceph_cli(world, &cluster, &["config-key", "set", "survives", "yes"])?;
     }
     let load = world.load(&cluster)?;
     world.finish_short(load)?;
@@ -82,7 +82,7 @@ pub(super) fn two_for_good(world: &World) -> Result<()> {
             "apiVersion": "moncluster.io/v1alpha1", "kind": "MonRecovery", "metadata": {"name": name},
             "spec": {"cluster": cluster.name, "lost": names},
         });
-        kube::feed(cluster.kubectl().args(["apply", "-f", "-"]), recovery.to_string().as_bytes())
+        kube::run_with_input(cluster.kubectl().args(["apply", "-f", "-"]), recovery.to_string().as_bytes())
     };
     kube::ok(cluster.kubectl().args(["delete", "monrecoveries", "--all"]))?;
     // With a quorum there is nothing to confirm.
@@ -91,14 +91,14 @@ pub(super) fn two_for_good(world: &World) -> Result<()> {
     for victim in &victims {
         world.lab()?.kill_node(lab::node_number(&victim.node)?)?;
     }
-    cluster.wait_status("the loss of the quorum to be reported", PATIENCE, |status| {
+    cluster.wait_status("the loss of the quorum to be reported", TIMEOUT, |status| {
         (status["quorum"]["state"] == "Unknown" || status["quorum"]["state"] == "Lost").then_some(())
     })?;
     let start = Instant::now();
     lost(&cluster, "for-good")?;
     wait_phase(world, &cluster, "for-good", "Succeeded")?;
     world.timings.time("a majority given up -> quorum", start.elapsed(), Duration::from_secs(60));
-    cluster.wait_full(3, PATIENCE * 2)?;
+    cluster.wait_full(3, TIMEOUT * 2)?;
     world.timings.time("a majority given up -> three again", start.elapsed(), Duration::from_secs(120));
     let after: Vec<_> = cluster.members()?.into_iter().map(|member| member.name).collect();
     let left = members.iter().find(|member| !names.contains(&member.name)).context("no member is left")?;
@@ -107,29 +107,29 @@ pub(super) fn two_for_good(world: &World) -> Result<()> {
         "members {after:?}"
     );
     if has_ceph_cli {
-        ensure!(stock_ceph(world, &cluster, &["config-key", "get", "survives"])?.trim() == "yes");
+        ensure!(ceph_cli(world, &cluster, &["config-key", "get", "survives"])?.trim() == "yes");
     }
     let load = world.load(&cluster)?;
     // The nodes return with their old data, and no lost member restarts there.
-    world.mend_nodes()?;
-    wait::until("the pods of the lost members to be gone", PATIENCE, || {
+    world.restore_nodes()?;
+    wait::until("the pods of the lost members to be gone", TIMEOUT, || {
         let gone = |victim: &Member| Ok::<_, anyhow::Error>(cluster.pod(&victim.pod)?.is_none());
         Ok((gone(&victims[0])? && gone(&victims[1])?).then_some(()))
     })?;
-    cluster.wait_full(3, PATIENCE)?;
+    cluster.wait_full(3, TIMEOUT)?;
     world.finish(load)
 }
 
 /// A retained cluster is recreated where its members cannot get their old addresses, here because other Services
 /// have them. Once the administrator confirms, the members continue at new addresses, with their data.
 pub(super) fn the_addresses(world: &World) -> Result<()> {
-    world.mend_nodes()?;
+    world.restore_nodes()?;
     world.install()?;
-    let cluster = Cluster::new(&world.kube, MONS, "moved");
-    world.forget(&cluster)?;
+    let cluster = Cluster::new(&world.kube, MON_NAMESPACE, "moved");
+    world.delete_cluster(&cluster)?;
     cluster.apply(json!({"replicas": 3}))?;
-    cluster.wait_at_rest(3, PATIENCE)?;
-    stock_ceph(world, &cluster, &["config-key", "set", "kept", "yes"])?;
+    cluster.wait_idle(3, TIMEOUT)?;
+    ceph_cli(world, &cluster, &["config-key", "set", "kept", "yes"])?;
     let names: Vec<_> = cluster.members()?.into_iter().map(|member| member.name).collect();
     kube::ok(cluster.kubectl().args(["delete", "moncluster", &cluster.name, "--timeout=120s"]))?;
     for name in &names {
@@ -146,30 +146,30 @@ pub(super) fn the_addresses(world: &World) -> Result<()> {
             "apiVersion": "v1", "kind": "Service", "metadata": {"name": format!("taken-{name}")},
             "spec": {"clusterIP": ip, "ports": [{"port": 80}]},
         });
-        kube::feed(cluster.kubectl().args(["create", "-f", "-"]), taken.to_string().as_bytes())?;
+        kube::run_with_input(cluster.kubectl().args(["create", "-f", "-"]), taken.to_string().as_bytes())?;
     }
     cluster.apply(json!({"replicas": 3}))?;
-    cluster.wait_status("the lost addresses to be reported", PATIENCE, |status| {
+    cluster.wait_status("the lost addresses to be reported", TIMEOUT, |status| {
         status["recovery"]["advice"].as_str()?.contains("--new-addresses").then_some(())
     })?;
     // kubectl takes no flags before a plugin's name.
-    let recover = ["moncluster", "recover", "-n", MONS, "-c", &cluster.name, "--new-addresses", "--wait"];
+    let recover = ["moncluster", "recover", "-n", MON_NAMESPACE, "-c", &cluster.name, "--new-addresses", "--wait"];
     println!("    {}", kube::ok(world.kube.kubectl().args(recover))?.trim().replace('\n', "\n    "));
-    cluster.wait_full(3, PATIENCE)?;
+    cluster.wait_full(3, TIMEOUT)?;
     let after: Vec<_> = cluster.members()?.into_iter().map(|member| member.name).collect();
     ensure!(names == after, "other members: {names:?} -> {after:?}");
-    ensure!(stock_ceph(world, &cluster, &["config-key", "get", "kept"])?.trim() == "yes", "the data is lost");
+    ensure!(ceph_cli(world, &cluster, &["config-key", "get", "kept"])?.trim() == "yes", "the data is lost");
     for name in &names {
         kube::ok(cluster.kubectl().args(["delete", "service", &format!("taken-{name}")]))?;
     }
-    world.forget(&cluster)
+    world.delete_cluster(&cluster)
 }
 
 /// Waits until a MonRecovery reaches `phase`. Fails if it ends in the other final phase.
 fn wait_phase(world: &World, cluster: &Cluster, name: &str, phase: &str) -> Result<()> {
     let path = format!("/apis/moncluster.io/v1alpha1/namespaces/{}/monrecoveries/{name}", cluster.namespace);
     let mut printed = Value::Null;
-    wait::until(&format!("the MonRecovery to be {phase}"), PATIENCE, || {
+    wait::until(&format!("the MonRecovery to be {phase}"), TIMEOUT, || {
         let status = world.kube.get(&path)?["status"].clone();
         if status != printed {
             println!("    {name}: {} {}", status["phase"], status["message"]);
@@ -179,7 +179,7 @@ fn wait_phase(world: &World, cluster: &Cluster, name: &str, phase: &str) -> Resu
         ensure!(!ended || status["phase"] == phase, "the MonRecovery ended in another phase: {status}");
         Ok(ended.then_some(()))
     })
-    .map_err(|error| cluster.explained(&error))
+    .map_err(|error| cluster.with_diagnostics(&error))
 }
 
 /// Returns two members that are not on the active operator's node. The operator must survive to report the loss.

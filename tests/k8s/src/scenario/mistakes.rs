@@ -7,7 +7,7 @@ use serde_json::json;
 use super::neighbours::{get, put};
 use super::node::wait_replaced;
 use crate::cluster::Cluster;
-use crate::world::{PATIENCE, World};
+use crate::world::{TIMEOUT, World};
 
 /// A member's deleted Service is recreated with its address. If another Service has taken that meanwhile, the
 /// member is replaced.
@@ -18,8 +18,8 @@ pub(super) fn service_deleted(world: &World) -> Result<()> {
             || get(cluster, "service", "ceph-mon-b").unwrap_or_default()["spec"]["clusterIP"].clone();
         let before = address();
         cluster.run(&["delete", "service", "ceph-mon-b"])?;
-        wait::until("the address to be back", PATIENCE, || Ok((address() == before).then_some(())))?;
-        cluster.wait_at_rest(3, PATIENCE)?;
+        wait::until("the address to be back", TIMEOUT, || Ok((address() == before).then_some(())))?;
+        cluster.wait_idle(3, TIMEOUT)?;
         ensure!(cluster.names()? == ["a", "b", "c"], "a member was replaced for a Service");
         world.without_operator(|| {
             cluster.run(&["delete", "service", "ceph-mon-b"])?;
@@ -30,7 +30,7 @@ pub(super) fn service_deleted(world: &World) -> Result<()> {
                 json!({"spec": {"clusterIP": before, "ports": [{"port": 80}]}}),
             )
         })?;
-        let replaced = wait_replaced(cluster, &member, PATIENCE);
+        let replaced = wait_replaced(cluster, &member, TIMEOUT);
         cluster.run(&["delete", "service", "squatter"])?;
         replaced.and_then(|()| world.finish(load))
     })
@@ -43,13 +43,13 @@ pub(super) fn claims_deleted(world: &World) -> Result<()> {
         let load = world.load(cluster)?;
         cluster.run(&["patch", "configmap", "ceph-client", "-p", r#"{"data": {"theirs": "yes"}}"#])?;
         for member in cluster.members()? {
-            cluster.run(&["delete", "pvc", &member.claim, "--wait=false"])?;
+            cluster.run(&["delete", "pvc", &member.pvc, "--wait=false"])?;
             cluster.delete_pod(&member.pod)?;
-            wait_replaced(cluster, &member, PATIENCE)?;
-            cluster.wait_at_rest(3, PATIENCE)?;
+            wait_replaced(cluster, &member, TIMEOUT)?;
+            cluster.wait_idle(3, TIMEOUT)?;
         }
         ensure!(cluster.names()? == ["d", "e", "f"], "members {:?}", cluster.names());
-        wait::until("the new addresses for clients", PATIENCE, || {
+        wait::until("the new addresses for clients", TIMEOUT, || {
             let data = get(cluster, "configmap", "ceph-client")?["data"].take();
             ensure!(data["theirs"] == "yes", "the foreign key is gone");
             let members = data["data"].as_str().context("no endpoints")?.split(',');
@@ -65,12 +65,12 @@ pub(super) fn label_removed(world: &World) -> Result<()> {
     world.with_own_cluster(json!({"replicas": 3}), |cluster| {
         let (fsid, member) = (cluster.status()?["fsid"].clone(), cluster.member("b")?);
         cluster.run(&["delete", "moncluster", &cluster.name, "--cascade=foreground", "--timeout=120s"])?;
-        cluster.run(&["label", "pvc", &member.claim, "moncluster.io/cluster-"])?;
-        let before = get(cluster, "pvc", &member.claim)?;
+        cluster.run(&["label", "pvc", &member.pvc, "moncluster.io/cluster-"])?;
+        let before = get(cluster, "pvc", &member.pvc)?;
         cluster.apply(json!({"replicas": 3}))?;
-        let healed = cluster.wait_at_rest(3, PATIENCE);
-        let after = get(cluster, "pvc", &member.claim)?;
-        cluster.run(&["delete", "pvc", &member.claim, "--wait=false"])?;
+        let healed = cluster.wait_idle(3, TIMEOUT);
+        let after = get(cluster, "pvc", &member.pvc)?;
+        cluster.run(&["delete", "pvc", &member.pvc, "--wait=false"])?;
         healed?;
         ensure!(cluster.status()?["fsid"] == fsid, "another cluster was created in its place");
         ensure!(before == after, "the PVC was changed: {after}");
@@ -80,20 +80,20 @@ pub(super) fn label_removed(world: &World) -> Result<()> {
 
 /// A namespace that is deleted after the operator is removed once its MonCluster is released.
 pub(super) fn operator_deleted_first(world: &World) -> Result<()> {
-    world.mend_nodes()?;
+    world.restore_nodes()?;
     world.install()?;
     let cluster = Cluster::new(&world.kube, "brief", "ceph");
     cluster.run(&["create", "namespace", "brief"])?;
     cluster.apply(json!({"replicas": 1}))?;
-    cluster.wait_at_rest(1, PATIENCE)?;
+    cluster.wait_idle(1, TIMEOUT)?;
     world.without_operator(|| {
         cluster.run(&["delete", "namespace", "brief", "--wait=false"])?;
-        wait::until("the MonCluster to wait for an operator", PATIENCE, || {
+        wait::until("the MonCluster to wait for an operator", TIMEOUT, || {
             let object = cluster.object()?.context("the MonCluster was removed without an operator")?;
             Ok(object["metadata"]["deletionTimestamp"].is_string().then_some(()))
         })?;
         crate::kube::ok(world.kube.kubectl().args(["moncluster", "release", "-n", "brief"]))?;
-        wait::until("the namespace to be removed", PATIENCE, || {
+        wait::until("the namespace to be removed", TIMEOUT, || {
             Ok(world.kube.find("/api/v1/namespaces/brief")?.is_none().then_some(()))
         })
     })

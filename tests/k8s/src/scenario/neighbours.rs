@@ -8,15 +8,15 @@ use serde_json::{Value, json};
 
 use crate::cluster::{Cluster, condition};
 use crate::kube;
-use crate::world::{MONS, PATIENCE, World};
+use crate::world::{MON_NAMESPACE, TIMEOUT, World};
 
 /// Foreign objects have the names that the operator needs. The Service and the Secret are left unchanged, and the
 /// PVC is not used.
 pub(super) fn names_are_taken(world: &World) -> Result<()> {
-    world.mend_nodes()?;
+    world.restore_nodes()?;
     world.install()?;
-    let cluster = Cluster::new(&world.kube, MONS, "guest");
-    world.forget(&cluster)?;
+    let cluster = Cluster::new(&world.kube, MON_NAMESPACE, "guest");
+    world.delete_cluster(&cluster)?;
     let service = json!({"selector": {"app": "other"}, "ports": [{"port": 80}]});
     let claim = json!({"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}});
     put(&cluster, "Secret", "guest-admin-keyring", json!({"stringData": {"theirs": "yes"}}))?;
@@ -25,7 +25,7 @@ pub(super) fn names_are_taken(world: &World) -> Result<()> {
     cluster.apply(json!({"replicas": 1}))?;
     for (kind, name) in [("secret", "guest-admin-keyring"), ("service", "guest-mon-a")] {
         let before = get(&cluster, kind, name)?;
-        cluster.wait_status(&format!("{name} to be in the way"), PATIENCE, |status| {
+        cluster.wait_status(&format!("{name} to be in the way"), TIMEOUT, |status| {
             let applied = condition(status, "ObjectsApplied");
             let is_named = applied["message"].as_str().is_some_and(|text| text.contains(name));
             (applied["reason"] == "NameTaken" && is_named).then_some(())
@@ -33,13 +33,13 @@ pub(super) fn names_are_taken(world: &World) -> Result<()> {
         ensure!(get(&cluster, kind, name)? == before, "{kind} {name} was changed");
         kube::ok(cluster.kubectl().args(["delete", kind, name]))?;
     }
-    cluster.wait_full(1, PATIENCE)?;
+    cluster.wait_full(1, TIMEOUT)?;
     let names: Vec<_> = cluster.members()?.into_iter().map(|member| member.name).collect();
     ensure!(names == ["b"], "members {names:?}, beside a foreign PVC for mon.a");
     let theirs = get(&cluster, "pvc", "guest-mon-a-data")?;
     ensure!(theirs["metadata"]["labels"].is_null(), "the foreign PVC was changed: {theirs}");
     kube::ok(cluster.kubectl().args(["delete", "pvc", "guest-mon-a-data"]))?;
-    world.forget(&cluster)
+    world.delete_cluster(&cluster)
 }
 
 /// The label by which Argo CD prunes, which older operators set, is removed. No object without an owner has it.
@@ -49,14 +49,14 @@ pub(super) fn nothing_is_pruned(world: &World) -> Result<()> {
     let selector = format!("moncluster.io/cluster={}", cluster.name);
     let label = format!("app.kubernetes.io/instance={}", cluster.name);
     kube::ok(cluster.kubectl().args(["label", kinds, "-l", &selector, &label]))?;
-    wait::until("the label to be gone", PATIENCE, || {
+    wait::until("the label to be gone", TIMEOUT, || {
         let listed = kube::ok(cluster.kubectl().args(["get", kinds, "-l", &label, "-o", "json"]))?;
         let found: Value = serde_json::from_str(&listed)?;
         let mut left = found["items"].as_array().into_iter().flatten();
         Ok(left.all(|object| !object["metadata"]["ownerReferences"].is_null()).then_some(()))
     })
-    .map_err(|error| cluster.explained(&error))?;
-    cluster.wait_full(3, PATIENCE).map(drop)
+    .map_err(|error| cluster.with_diagnostics(&error))?;
+    cluster.wait_full(3, TIMEOUT).map(drop)
 }
 
 /// A restore from backup recreates the members' Services, each with a new address.
@@ -75,11 +75,11 @@ pub(super) fn services_come_back_elsewhere(world: &World) -> Result<()> {
                 service["metadata"][field] = Value::Null;
             }
             kube::ok(cluster.kubectl().args(["delete", "service", &name]))?;
-            kube::feed(cluster.kubectl().args(["create", "-f", "-"]), service.to_string().as_bytes())
+            kube::run_with_input(cluster.kubectl().args(["create", "-f", "-"]), service.to_string().as_bytes())
                 .map(drop)
         })
     })?;
-    wait::until("the Services to have their addresses again", PATIENCE, || {
+    wait::until("the Services to have their addresses again", TIMEOUT, || {
         let hosts = cluster.status()?["endpoints"]["monHost"].as_str().unwrap_or_default().to_owned();
         for member in &names {
             let service = get(&cluster, "service", &format!("{}-mon-{member}", cluster.name));
@@ -91,8 +91,8 @@ pub(super) fn services_come_back_elsewhere(world: &World) -> Result<()> {
         }
         Ok(Some(()))
     })
-    .map_err(|error| cluster.explained(&error))?;
-    cluster.wait_full(3, PATIENCE)?;
+    .map_err(|error| cluster.with_diagnostics(&error))?;
+    cluster.wait_full(3, TIMEOUT)?;
     let after: Vec<_> = cluster.members()?.into_iter().map(|member| member.name).collect();
     ensure!(after == names, "members were replaced: {names:?} -> {after:?}");
     let load = world.load(&cluster)?;
@@ -104,7 +104,7 @@ pub(super) fn put(cluster: &Cluster, kind: &str, name: &str, mut object: Value) 
     object["apiVersion"] = "v1".into();
     object["kind"] = kind.into();
     object["metadata"] = json!({ "name": name });
-    kube::feed(cluster.kubectl().args(["create", "-f", "-"]), object.to_string().as_bytes()).map(drop)
+    kube::run_with_input(cluster.kubectl().args(["create", "-f", "-"]), object.to_string().as_bytes()).map(drop)
 }
 
 pub(super) fn get(cluster: &Cluster, kind: &str, name: &str) -> Result<Value> {

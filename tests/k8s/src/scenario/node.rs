@@ -11,15 +11,15 @@ use super::drain;
 use crate::cluster::{Cluster, Member};
 use crate::kube;
 use crate::lab;
-use crate::world::{PATIENCE, World};
+use crate::world::{TIMEOUT, World};
 
 /// Tests the lab itself: Kubernetes notices the death of a node, and its return.
 pub(super) fn dies_and_returns(world: &World) -> Result<()> {
-    world.mend_nodes()?;
+    world.restore_nodes()?;
     let lab = world.lab()?;
     let start = Instant::now();
     lab.kill_node(1)?;
-    ensure!(!lab.node_runs(1), "n1 is still running");
+    ensure!(!lab.is_node_running(1), "n1 is still running");
     wait::until("n1 to become NotReady", Duration::from_secs(90), || {
         let node = world.kube.get("/api/v1/nodes/n1")?;
         let conditions = node["status"]["conditions"].as_array();
@@ -30,8 +30,8 @@ pub(super) fn dies_and_returns(world: &World) -> Result<()> {
             .then_some(()))
     })?;
     println!("    dead -> NotReady: {:.1} s", start.elapsed().as_secs_f64());
-    lab.return_node(1)?;
-    world.mend_nodes()
+    lab.restart_node(1)?;
+    world.restore_nodes()
 }
 
 /// A member's node dies and its Node object is deleted. The member is replaced at once, on a spare node.
@@ -42,11 +42,11 @@ pub(super) fn deleted(world: &World) -> Result<()> {
     let (mark, start) = (load.now(), Instant::now());
     world.lab()?.kill_node(lab::node_number(&victim.node)?)?;
     kube::ok(world.kube.kubectl().args(["delete", "node", &victim.node]))?;
-    wait_replaced(&cluster, &victim, PATIENCE)?;
+    wait_replaced(&cluster, &victim, TIMEOUT)?;
     world.timings.time("node object gone -> replaced", start.elapsed(), Duration::from_secs(45));
     world.timings.time("node object gone: longest write gap", load.longest_gap(mark), Duration::from_secs(2));
     world.finish(load)?;
-    world.mend_nodes()
+    world.restore_nodes()
 }
 
 /// The leader's node dies and its Node object stays. The member is replaced after `nodeUnreachable`.
@@ -56,7 +56,7 @@ pub(super) fn dead(world: &World) -> Result<()> {
     let victim = cluster.leading_member()?;
     let (mark, start) = (load.now(), Instant::now());
     world.lab()?.kill_node(lab::node_number(&victim.node)?)?;
-    wait_replaced(&cluster, &victim, PATIENCE + Duration::from_secs(60))?;
+    wait_replaced(&cluster, &victim, TIMEOUT + Duration::from_secs(60))?;
     world.timings.time(
         "node dead -> replaced (nodeUnreachable 60s)",
         start.elapsed(),
@@ -69,13 +69,13 @@ pub(super) fn dead(world: &World) -> Result<()> {
     );
     // The old member's pod is stuck on the dead node. It must not block draining other nodes.
     drain::one_member(world, &cluster.peon()?)?;
-    cluster.wait_full(3, PATIENCE)?;
+    cluster.wait_full(3, TIMEOUT)?;
     // A replaced member must not return with its node.
-    world.mend_nodes()?;
-    wait::until("the old member's pod to be gone", PATIENCE, || {
+    world.restore_nodes()?;
+    wait::until("the old member's pod to be gone", TIMEOUT, || {
         Ok(cluster.pod(&victim.pod)?.is_none().then_some(()))
     })?;
-    cluster.wait_full(3, PATIENCE)?;
+    cluster.wait_full(3, TIMEOUT)?;
     ensure!(cluster.member(&victim.name).is_err(), "mon.{} came back with its node", victim.name);
     world.finish(load)
 }
@@ -88,7 +88,7 @@ pub(super) fn disk_wiped(world: &World) -> Result<()> {
     let victim = cluster.peon()?;
     let start = Instant::now();
     wipe(world, &cluster, &victim)?;
-    wait_replaced(&cluster, &victim, PATIENCE)?;
+    wait_replaced(&cluster, &victim, TIMEOUT)?;
     world.timings.time("disk wiped -> replaced", start.elapsed(), Duration::from_secs(60));
     world.finish(load)
 }
@@ -104,7 +104,7 @@ pub(super) fn wipe(world: &World, cluster: &Cluster, victim: &Member) -> Result<
 
 /// Returns the directory behind a member's volume.
 pub(super) fn disk_of(world: &World, cluster: &Cluster, member: &Member) -> Result<PathBuf> {
-    world.lab()?.disk(&cluster.run(&["get", "pvc", &member.claim, "-o", "jsonpath={.spec.volumeName}"])?)
+    world.lab()?.disk(&cluster.run(&["get", "pvc", &member.pvc, "-o", "jsonpath={.spec.volumeName}"])?)
 }
 
 /// Waits until the cluster is complete without the victim, and checks that a single Replace operation did that.
@@ -113,7 +113,7 @@ pub(super) fn wait_replaced(cluster: &Cluster, victim: &Member, timeout: Duratio
         let gone = cluster.members()?.iter().all(|member| member.name != victim.name);
         Ok((gone && cluster.is_full(3)?).then_some(()))
     })
-    .map_err(|error| cluster.explained(&error))?;
+    .map_err(|error| cluster.with_diagnostics(&error))?;
     // The operation continues briefly after that, to clean up the old member's objects.
     cluster.wait_status("the replacement in the history", timeout, |status| {
         let replaced = |finished: &Value| finished["type"] == "Replace" && finished["result"] == "Succeeded";

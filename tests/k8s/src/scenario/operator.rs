@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, ensure};
 use moncluster_wait as wait;
 
-use crate::world::{PATIENCE, World};
+use crate::world::{TIMEOUT, World};
 
 /// Measures the memory and CPU time of the idle active operator, and checks that it starts no child processes.
 pub(super) fn footprint(world: &World) -> Result<()> {
@@ -28,7 +28,7 @@ pub(super) fn footprint(world: &World) -> Result<()> {
     let (before, start) = (ticks()?, Instant::now());
     wait::until(
         "30 idle seconds",
-        PATIENCE,
+        TIMEOUT,
         || Ok((start.elapsed().as_secs() >= 30).then_some(())),
     )?;
     // A tick is a hundredth of a second on all known Linux systems.
@@ -40,7 +40,7 @@ pub(super) fn footprint(world: &World) -> Result<()> {
     world.timings.number("operator: share of a core when idle", share, 1.0, "%");
     let children = fs::read_to_string(format!("/proc/{process}/task/{process}/children")).unwrap_or_default();
     ensure!(children.trim().is_empty(), "the operator runs other programs: {children}");
-    cluster.wait_full(3, PATIENCE).map(drop)
+    cluster.wait_full(3, TIMEOUT).map(drop)
 }
 
 /// A pod that is deleted while no operator runs still comes back.
@@ -52,7 +52,7 @@ pub(super) fn down_for_a_healing(world: &World) -> Result<()> {
     world.without_operator(|| {
         let (mark, start) = (load.now(), Instant::now());
         cluster.delete_pod(&peon.pod)?;
-        wait::until("the pod to be in quorum again", PATIENCE, || {
+        wait::until("the pod to be in quorum again", TIMEOUT, || {
             let Some(pod) = cluster.pod(&peon.pod)? else { return Ok(None) };
             let conditions = pod["status"]["conditions"].as_array();
             let ready =
@@ -67,6 +67,6 @@ pub(super) fn down_for_a_healing(world: &World) -> Result<()> {
         ensure!(load.longest_gap(mark) < Duration::from_secs(5), "writes stopped");
         Ok(())
     })?;
-    cluster.wait_full(3, PATIENCE)?;
+    cluster.wait_full(3, TIMEOUT)?;
     world.finish(load)
 }

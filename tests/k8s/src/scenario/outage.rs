@@ -7,7 +7,7 @@ use serde_json::json;
 use super::node::{wait_replaced, wipe};
 use crate::cluster::condition;
 use crate::lab;
-use crate::world::{PATIENCE, World};
+use crate::world::{TIMEOUT, World};
 
 /// Two pods are deleted, then all three, then all nodes lose power. The same members return, without an operator.
 pub(super) fn everything_returns(world: &World) -> Result<()> {
@@ -15,7 +15,7 @@ pub(super) fn everything_returns(world: &World) -> Result<()> {
         let (load, lab, members) = (world.load(cluster)?, world.lab()?, cluster.members()?);
         let writes_again = || {
             let since = load.now();
-            wait::until("writes again", PATIENCE, || Ok(load.writes_after(since).map(drop)))
+            wait::until("writes again", TIMEOUT, || Ok(load.writes_after(since).map(drop)))
         };
         world.without_operator(|| {
             for count in [2, 3] {
@@ -26,10 +26,10 @@ pub(super) fn everything_returns(world: &World) -> Result<()> {
                 writes_again()?;
             }
             (1..=lab.nodes().context("the lab is down")?).try_for_each(|node| lab.kill_node(node))?;
-            world.mend_nodes()?;
+            world.restore_nodes()?;
             writes_again()
         })?;
-        cluster.wait_at_rest(3, PATIENCE)?;
+        cluster.wait_idle(3, TIMEOUT)?;
         ensure!(cluster.names()? == ["a", "b", "c"], "members were replaced: {:?}", cluster.names());
         world.finish(load)
     })
@@ -42,7 +42,7 @@ pub(super) fn every_store_lost(world: &World) -> Result<()> {
         world.without_operator(|| {
             cluster.members()?.iter().try_for_each(|member| wipe(world, cluster, member))
         })?;
-        let status = cluster.wait_status("the loss to be reported", PATIENCE, |status| {
+        let status = cluster.wait_status("the loss to be reported", TIMEOUT, |status| {
             (condition(status, "Available")["reason"] == "QuorumLost").then(|| status.clone())
         })?;
         println!("    {}", status["recovery"]["advice"]);
@@ -61,7 +61,7 @@ pub(super) fn drain_beside_a_dead_node(world: &World) -> Result<()> {
         spare.iter().try_for_each(|node| cluster.run(&["cordon", node]).map(drop))?;
         world.lab()?.kill_node(lab::node_number(&dead.node)?)?;
         cluster.run(&["delete", "node", &dead.node])?;
-        cluster.wait_status("the lack of a node to be reported", PATIENCE, |status| {
+        cluster.wait_status("the lack of a node to be reported", TIMEOUT, |status| {
             (condition(status, "Healing")["reason"] == "NoSpareNode").then_some(())
         })?;
         ensure!(cluster.names()? == ["a", "b", "c"], "members {:?}", cluster.names());
@@ -75,11 +75,11 @@ pub(super) fn drain_beside_a_dead_node(world: &World) -> Result<()> {
         cluster.run(&["uncordon", &spare[0]])?;
         drain("--timeout=180s")?;
         let since = load.now();
-        wait::until("writes without the drained member", PATIENCE, || {
+        wait::until("writes without the drained member", TIMEOUT, || {
             Ok(load.writes_after(since).map(drop))
         })?;
         cluster.run(&["uncordon", &other.node])?;
-        wait_replaced(cluster, &dead, PATIENCE)?;
+        wait_replaced(cluster, &dead, TIMEOUT)?;
         world.finish(load)
     })
 }

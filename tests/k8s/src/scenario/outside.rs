@@ -4,47 +4,47 @@ use anyhow::{Context, Result, ensure};
 use moncluster_wait as wait;
 use serde_json::{Value, json};
 
-use super::install::stock_ceph_from;
+use super::install::ceph_cli_from;
 use crate::cluster::Cluster;
 use crate::kube;
-use crate::world::{MONS, PATIENCE, World};
+use crate::world::{MON_NAMESPACE, TIMEOUT, World};
 
 /// A running cluster gets load balancers. Its members are replaced while clients write, and the `ceph` CLI works
 /// from a machine outside the cluster, with the addresses that the members themselves use.
 pub(super) fn load_balancers(world: &World) -> Result<()> {
-    world.mend_nodes()?;
+    world.restore_nodes()?;
     world.install()?;
     let outside = world.lab()?.outside()?;
-    let cluster = Cluster::new(&world.kube, MONS, "open");
-    world.forget(&cluster)?;
+    let cluster = Cluster::new(&world.kube, MON_NAMESPACE, "open");
+    world.delete_cluster(&cluster)?;
     cluster.apply(json!({"replicas": 3}))?;
-    cluster.wait_at_rest(3, PATIENCE)?;
+    cluster.wait_idle(3, TIMEOUT)?;
     let load = world.load(&cluster)?;
     cluster.patch(json!({"network": {"expose": {"type": "LoadBalancer"}}}))?;
-    wait::until("three members with load balancers", PATIENCE * 2, || {
-        balance(&cluster)?;
+    wait::until("three members with load balancers", TIMEOUT * 2, || {
+        assign_load_balancer_ip(&cluster)?;
         let status = cluster.status()?;
         let hosts =
             status["endpoints"]["monHost"].as_str().unwrap_or_default().matches("v2:10.99.0.").count();
         Ok((hosts == 3 && status["operation"].is_null() && cluster.is_full(3)?).then_some(()))
     })
-    .map_err(|error| cluster.explained(&error))?;
+    .map_err(|error| cluster.with_diagnostics(&error))?;
     world.finish(load)?;
 
-    let output = stock_ceph_from(world, &cluster, &outside, &["-s"])?;
+    let output = ceph_cli_from(world, &cluster, &outside, &["-s"])?;
     ensure!(output.contains("mon: 3 daemons, quorum"), "ceph -s says:\n{output}");
-    stock_ceph_from(world, &cluster, &outside, &["config-key", "set", "greeting", "hello"])?;
-    let found = stock_ceph_from(world, &cluster, &outside, &["config-key", "get", "greeting"])?;
+    ceph_cli_from(world, &cluster, &outside, &["config-key", "set", "greeting", "hello"])?;
+    let found = ceph_cli_from(world, &cluster, &outside, &["config-key", "get", "greeting"])?;
     ensure!(found.trim() == "hello", "ceph config-key get says {found}");
     // Contact each monitor: after the first connection, clients use the addresses of the monmap.
     for member in cluster.members()? {
-        stock_ceph_from(world, &cluster, &outside, &["tell", &format!("mon.{}", member.name), "version"])?;
+        ceph_cli_from(world, &cluster, &outside, &["tell", &format!("mon.{}", member.name), "version"])?;
     }
-    world.forget(&cluster)
+    world.delete_cluster(&cluster)
 }
 
 /// Acts as the load balancer controller: assigns an address to the next pending Service.
-fn balance(cluster: &Cluster) -> Result<()> {
+fn assign_load_balancer_ip(cluster: &Cluster) -> Result<()> {
     let output = kube::ok(cluster.kubectl().args(["get", "services", "-o", "json"]))?;
     let all: Value = serde_json::from_str(&output)?;
     let wants = |service: &&Value| service["spec"]["type"] == "LoadBalancer";

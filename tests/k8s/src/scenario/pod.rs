@@ -7,7 +7,7 @@ use moncluster_wait as wait;
 use serde_json::Value;
 
 use crate::cluster::{Cluster, Member};
-use crate::world::{PATIENCE, World};
+use crate::world::{TIMEOUT, World};
 
 /// Diagnostics are printed if a pod takes longer than this to return.
 const SLOW: Duration = Duration::from_secs(10);
@@ -21,7 +21,7 @@ pub(super) fn peon_deleted(world: &World) -> Result<()> {
     delete_and_wait(&cluster, &peon)?;
     world.timings.time("peon pod deleted -> Full", start.elapsed(), Duration::from_secs(10));
     world.timings.time("peon pod deleted: longest write gap", load.longest_gap(mark), Duration::from_secs(1));
-    same_members(&cluster, &peon)?;
+    check_not_replaced(&cluster, &peon)?;
     world.finish(load)
 }
 
@@ -38,7 +38,7 @@ pub(super) fn leader_deleted(world: &World) -> Result<()> {
         load.longest_gap(mark),
         Duration::from_secs(1),
     );
-    same_members(&cluster, &leader)?;
+    check_not_replaced(&cluster, &leader)?;
     world.finish(load)
 }
 
@@ -55,7 +55,7 @@ pub(super) fn container_killed(world: &World) -> Result<()> {
         load.longest_gap(mark),
         Duration::from_secs(1),
     );
-    same_members(&cluster, &leader)?;
+    check_not_replaced(&cluster, &leader)?;
     world.finish(load)
 }
 
@@ -65,17 +65,17 @@ pub(crate) fn delete_and_wait(cluster: &Cluster, member: &Member) -> Result<()> 
     let uid = |pod: Option<Value>| pod.map(|pod| pod["metadata"]["uid"].clone());
     let before = uid(cluster.pod(&member.pod)?);
     cluster.delete_pod(&member.pod)?;
-    wait::until("the new pod to be ready", PATIENCE, || {
+    wait::until("the new pod to be ready", TIMEOUT, || {
         let Some(pod) = cluster.pod(&member.pod)? else { return Ok(None) };
         let conditions = pod["status"]["conditions"].as_array();
         let ready = conditions.into_iter().flatten().any(|c| c["type"] == "Ready" && c["status"] == "True");
         Ok((ready && uid(Some(pod)) != before).then_some(()))
     })
-    .map_err(|error| cluster.explained(&error))?;
+    .map_err(|error| cluster.with_diagnostics(&error))?;
     let ready = start.elapsed().as_secs_f64();
-    cluster.wait_full(3, PATIENCE)?;
+    cluster.wait_full(3, TIMEOUT)?;
     if start.elapsed() > SLOW {
-        println!("    its pod was ready after {ready:.1} s; {}", cluster.story());
+        println!("    its pod was ready after {ready:.1} s; {}", cluster.diagnostics());
     }
     Ok(())
 }
@@ -88,19 +88,19 @@ pub(super) fn kill_and_wait(world: &World, cluster: &Cluster, leader: &Member) -
     let restarts = |pod: &Value| pod["status"]["containerStatuses"][0]["restartCount"].as_u64();
     world.kill_container(&pod)?;
     // An interim leader may lead too briefly to appear in the status, so check the election epoch instead.
-    wait::until("the container to run again", PATIENCE, || {
+    wait::until("the container to run again", TIMEOUT, || {
         let now = cluster.pod(&leader.pod)?.unwrap_or_default();
         Ok((restarts(&now) > restarts(&pod)).then_some(()))
     })
-    .map_err(|error| cluster.explained(&error))?;
-    cluster.wait_status("another election", PATIENCE, |status| (epoch(status) > before).then_some(()))?;
-    cluster.wait_full(3, PATIENCE).map(drop)
+    .map_err(|error| cluster.with_diagnostics(&error))?;
+    cluster.wait_status("another election", TIMEOUT, |status| (epoch(status) > before).then_some(()))?;
+    cluster.wait_full(3, TIMEOUT).map(drop)
 }
 
 /// Checks that the member was not replaced.
-pub(super) fn same_members(cluster: &Cluster, member: &Member) -> Result<()> {
+pub(super) fn check_not_replaced(cluster: &Cluster, member: &Member) -> Result<()> {
     let after = cluster.member(&member.name)?;
-    ensure!(after.claim == member.claim, "mon.{} has another volume now", member.name);
+    ensure!(after.pvc == member.pvc, "mon.{} has another volume now", member.name);
     let status = cluster.status()?;
     let first = &status["history"][0]["type"];
     ensure!(first != "Replace", "a pod's death led to a replacement: {}", status["history"]);

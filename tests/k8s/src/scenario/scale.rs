@@ -7,7 +7,7 @@ use serde_json::json;
 
 use crate::cluster::Cluster;
 use crate::kube;
-use crate::world::{MONS, PATIENCE, World};
+use crate::world::{MON_NAMESPACE, TIMEOUT, World};
 
 /// Scales 3 -> 5 -> 3, with at least one member more than a majority in quorum at all times.
 pub(super) fn three_five_three(world: &World) -> Result<()> {
@@ -28,22 +28,22 @@ pub(super) fn three_five_three(world: &World) -> Result<()> {
 
 /// Scales 1 -> 3 -> 5 -> 3.
 pub(super) fn from_one(world: &World) -> Result<()> {
-    world.mend_nodes()?;
+    world.restore_nodes()?;
     world.install()?;
-    let cluster = Cluster::new(&world.kube, MONS, "grown");
-    world.forget(&cluster)?;
+    let cluster = Cluster::new(&world.kube, MON_NAMESPACE, "grown");
+    world.delete_cluster(&cluster)?;
     cluster.apply(json!({"replicas": 1, "deletionPolicy": "Delete"}))?;
-    cluster.wait_full(1, PATIENCE)?;
+    cluster.wait_full(1, TIMEOUT)?;
     let load = world.load(&cluster)?;
     for size in [3, 5, 3] {
         cluster.scale(size)?;
-        cluster.wait_full(size, PATIENCE)?;
+        cluster.wait_full(size, TIMEOUT)?;
     }
     let refused = cluster.scale(1).err().context("scaling down to one was accepted without allowSingle")?;
     ensure!(format!("{refused:#}").contains("allowSingle"), "{refused:#}");
     world.finish(load)?;
     kube::ok(cluster.kubectl().args(["delete", "moncluster", "grown", "--timeout=90s"]))?;
-    world.forget(&cluster)
+    world.delete_cluster(&cluster)
 }
 
 /// Scales 5 -> 3 -> 5 with retained PVCs. The new members get new names, and none of the old stores.
@@ -53,7 +53,7 @@ pub(super) fn beside_kept_claims(world: &World) -> Result<()> {
         let load = world.load(cluster)?;
         for size in [3, 5] {
             cluster.scale(size)?;
-            cluster.wait_full(size, PATIENCE)?;
+            cluster.wait_full(size, TIMEOUT)?;
         }
         let (names, claims) = (cluster.names()?, cluster.run(&["get", "pvc", "-o", "name"])?);
         ensure!(names[3..] == ["f", "g"] && claims.lines().count() == 7, "{names:?} on {claims}");
@@ -64,7 +64,7 @@ pub(super) fn beside_kept_claims(world: &World) -> Result<()> {
 /// Waits for the new size. Fails if at any time the quorum could not tolerate a failure.
 fn never_at_risk(cluster: &Cluster, size: usize) -> Result<Duration> {
     let start = std::time::Instant::now();
-    moncluster_wait::until(&format!("{size} members"), PATIENCE, || {
+    moncluster_wait::until(&format!("{size} members"), TIMEOUT, || {
         let status = cluster.status()?;
         let state = status["quorum"]["state"].as_str().unwrap_or_default();
         ensure!(
@@ -74,6 +74,6 @@ fn never_at_risk(cluster: &Cluster, size: usize) -> Result<Duration> {
         );
         Ok(cluster.is_full(size)?.then_some(()))
     })
-    .map_err(|error| cluster.explained(&error))?;
+    .map_err(|error| cluster.with_diagnostics(&error))?;
     Ok(start.elapsed())
 }

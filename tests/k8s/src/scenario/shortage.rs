@@ -12,7 +12,7 @@ use super::neighbours::put;
 use super::node::{disk_of, wait_replaced, wipe};
 use crate::cluster::{Cluster, Member, condition};
 use crate::lab;
-use crate::world::{PATIENCE, World};
+use crate::world::{TIMEOUT, World};
 
 /// Returns the nodes without a member.
 pub(super) fn spare_nodes(world: &World, cluster: &Cluster) -> Result<Vec<String>> {
@@ -49,9 +49,9 @@ pub(super) fn one_spare_volume(world: &World) -> Result<()> {
         with_one_volume(world, cluster, &spare_nodes(world, cluster)?[0], || {
             for victim in &cluster.members()?[..2] {
                 damage(world, cluster, victim)?;
-                wait_replaced(cluster, victim, PATIENCE)?;
-                cluster.run(&["wait", "--for=delete", "pvc", &victim.claim, "--timeout=120s"])?;
-                wait::until("its volume to be free", PATIENCE, || {
+                wait_replaced(cluster, victim, TIMEOUT)?;
+                cluster.run(&["wait", "--for=delete", "pvc", &victim.pvc, "--timeout=120s"])?;
+                wait::until("its volume to be free", TIMEOUT, || {
                     world.lab()?.recycle_disks()?;
                     Ok(cluster.run(&["get", "pv"])?.contains("Available").then_some(()))
                 })?;
@@ -76,7 +76,7 @@ pub(super) fn volumes_on_one_node(world: &World) -> Result<()> {
     world.with_own_cluster(json!({"replicas": 1}), |cluster| {
         with_one_volume(world, cluster, &cluster.member("a")?.node, || {
             cluster.scale(3)?;
-            let message = cluster.wait_status("the lack of a volume to be reported", PATIENCE, |status| {
+            let message = cluster.wait_status("the lack of a volume to be reported", TIMEOUT, |status| {
                 let mut messages =
                     status["conditions"].as_array()?.iter().filter_map(|it| it["message"].as_str());
                 messages.find(|text| text.contains("volume")).map(str::to_owned)
@@ -84,7 +84,7 @@ pub(super) fn volumes_on_one_node(world: &World) -> Result<()> {
             println!("    {message}");
             Ok(())
         })?;
-        cluster.wait_at_rest(3, PATIENCE)
+        cluster.wait_idle(3, TIMEOUT)
     })
 }
 
@@ -96,11 +96,11 @@ pub(super) fn quota(world: &World) -> Result<()> {
         ensure!(pod["status"]["qosClass"] == "Burstable", "the pod is {}", pod["status"]["qosClass"]);
         put(cluster, "ResourceQuota", "two", json!({"spec": {"hard": {"pods": "2"}}}))?;
         cluster.scale(3)?;
-        let reported = cluster.wait_status("the quota to be reported", PATIENCE, |status| {
+        let reported = cluster.wait_status("the quota to be reported", TIMEOUT, |status| {
             condition(status, "ObjectsApplied")["message"].as_str()?.contains("exceeded quota").then_some(())
         });
         cluster.run(&["delete", "resourcequota", "two"])?;
-        reported.and_then(|()| cluster.wait_at_rest(3, PATIENCE))
+        reported.and_then(|()| cluster.wait_idle(3, TIMEOUT))
     })
 }
 
@@ -125,7 +125,7 @@ pub(super) fn memory(world: &World) -> Result<()> {
             })?;
             let victim = cluster.peon()?;
             wipe(world, cluster, &victim)?;
-            wait_replaced(cluster, &victim, PATIENCE)?;
+            wait_replaced(cluster, &victim, TIMEOUT)?;
             cluster.members()?.iter().try_for_each(|member| {
                 let container =
                     cluster.pod(&member.pod)?.unwrap_or_default()["status"]["containerStatuses"][0].take();
