@@ -14,7 +14,7 @@ use rand_chacha::ChaCha12Rng;
 
 use crate::cluster::{Cluster, Tools};
 use crate::fault::Class;
-use crate::round::{self, Broken, Finals, Outline};
+use crate::round::{self, RoundFailure, Finals, RoundSummary};
 
 /// The parameters of a campaign.
 #[derive(Debug, Clone)]
@@ -36,9 +36,9 @@ const REPEATS: u64 = 10;
 
 /// The result of a campaign.
 #[derive(Debug, Default)]
-pub(crate) struct Account {
+pub(crate) struct Report {
     /// All rounds.
-    pub(crate) outlines: Vec<Outline>,
+    pub(crate) outlines: Vec<RoundSummary>,
     /// The reason why it ended early.
     pub(crate) failure: Option<String>,
     /// Fault classes that are unavailable here, with the reason.
@@ -46,16 +46,16 @@ pub(crate) struct Account {
 }
 
 /// Runs a campaign in a directory, which keeps everything needed to debug a failure.
-pub(crate) fn run(campaign: &Campaign, folder: &Path, tools: &Tools) -> Account {
-    let mut account = Account::default();
+pub(crate) fn run(campaign: &Campaign, folder: &Path, tools: &Tools) -> Report {
+    let mut account = Report::default();
     let mut history = Vec::new();
     // Declared here to outlive a failure: its disks stay mounted until it is dropped.
     let mut cluster = None;
-    if let Err(error) = rounds(campaign, folder, tools, &mut account, &mut history, &mut cluster) {
+    if let Err(error) = run_rounds(campaign, folder, tools, &mut account, &mut history, &mut cluster) {
         if let Some(cluster) = &mut cluster {
             cluster.kill_all();
         }
-        let kept = keep(folder, &history);
+        let kept = save_failure(folder, &history);
         account.failure = Some(format!(
             "cluster of {}, round {}: {error:#}\n{}",
             campaign.size,
@@ -66,22 +66,22 @@ pub(crate) fn run(campaign: &Campaign, folder: &Path, tools: &Tools) -> Account 
     account
 }
 
-fn rounds(
+fn run_rounds(
     campaign: &Campaign,
     folder: &Path,
     tools: &Tools,
-    account: &mut Account,
+    account: &mut Report,
     history: &mut Vec<Operation>,
     cluster: &mut Option<Cluster>,
 ) -> Result<()> {
     let size = campaign.size;
     let cluster = cluster.insert(
-        Cluster::make(folder, campaign.number, size, tools.clone())
+        Cluster::create(folder, campaign.number, size, tools.clone())
             .with_context(|| format!("a cluster of {size}"))?,
     );
     cluster.wait_until_settled()?;
     let mut rng = ChaCha12Rng::seed_from_u64(campaign.seed);
-    let classes = possible(campaign, cluster, account);
+    let classes = available_classes(campaign, cluster, account);
     let mut deck: Vec<Class> = Vec::new();
     let mut finals = Finals::new();
     let (mut counted, mut number) = (0, 0);
@@ -106,7 +106,7 @@ fn rounds(
                 counted += u64::from(outline.fault.is_some());
                 account.outlines.push(outline);
             }
-            Err(Broken { why, history: seen }) => {
+            Err(RoundFailure { why, history: seen }) => {
                 *history = seen;
                 return Err(why.context(format!("fault {class}")));
             }
@@ -118,12 +118,12 @@ fn rounds(
 }
 
 /// Returns the fault classes whose tools are available.
-fn possible(campaign: &Campaign, cluster: &Cluster, account: &mut Account) -> Vec<Class> {
+fn available_classes(campaign: &Campaign, cluster: &Cluster, account: &mut Report) -> Vec<Class> {
     let mut missing: BTreeMap<Class, &str> = BTreeMap::new();
     if cluster.tools.faketime.is_none() {
         missing.insert(Class::Clock, "libfaketime is not installed (apt-get install faketime)");
     }
-    if !cluster.members.iter().all(|member| member.disk.freezes()) {
+    if !cluster.members.iter().all(|member| member.disk.can_freeze()) {
         missing.insert(Class::DiskSlow, "no loop device with ext4 can be mounted");
     }
     let (impossible, possible): (Vec<Class>, Vec<Class>) =
@@ -133,7 +133,7 @@ fn possible(campaign: &Campaign, cluster: &Cluster, account: &mut Account) -> Ve
 }
 
 /// Saves what is needed to debug a failure, and returns a description of the files.
-fn keep(folder: &Path, history: &[Operation]) -> Result<String> {
+fn save_failure(folder: &Path, history: &[Operation]) -> Result<String> {
     let mut text = String::from("client key action invoked_us returned_us outcome\n");
     let mut sorted: Vec<&Operation> = history.iter().collect();
     sorted.sort_by_key(|operation| (operation.key, operation.invoked));
@@ -171,18 +171,18 @@ fn keep(folder: &Path, history: &[Operation]) -> Result<String> {
 }
 
 /// Formats a table with one line per fault class.
-pub(crate) fn table(outlines: &[Outline]) -> String {
+pub(crate) fn table(outlines: &[RoundSummary]) -> String {
     let mut text = format!(
         "{:<10} {:>6} {:>6} {:>9} {:>8} {:>9} {:>9}\n",
         "fault", "rounds", "missed", "answers", "unknown", "gap ms", "heal ms"
     );
     for class in Class::ALL {
-        let of_class: Vec<&Outline> = outlines.iter().filter(|outline| outline.class == class).collect();
+        let of_class: Vec<&RoundSummary> = outlines.iter().filter(|outline| outline.class == class).collect();
         if of_class.is_empty() {
             continue;
         }
         let counted = of_class.iter().filter(|outline| outline.fault.is_some()).count();
-        let longest = |time: fn(&Outline) -> Duration| {
+        let longest = |time: fn(&RoundSummary) -> Duration| {
             of_class.iter().map(|outline| time(outline)).max().unwrap_or_default().as_millis()
         };
         text.push_str(&format!(

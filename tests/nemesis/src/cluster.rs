@@ -50,23 +50,23 @@ pub(crate) struct Cluster {
     pub(crate) tools: Tools,
     fsid: Fsid,
     admin: CryptoKey,
-    ever: usize,
+    members_created: usize,
 }
 
 /// Timeout for all monitors to be back in one quorum.
-const TOGETHER: Duration = Duration::from_secs(60);
+const RECOVERY_TIMEOUT: Duration = Duration::from_secs(60);
 /// Timeout for the test's own commands.
-const COMMAND: Duration = Duration::from_secs(30);
+const COMMAND_TIMEOUT: Duration = Duration::from_secs(30);
 
 impl Cluster {
     /// Creates a cluster and starts it.
-    pub(crate) fn make(folder: &Path, number: u8, size: usize, tools: Tools) -> Result<Self> {
+    pub(crate) fn create(folder: &Path, number: u8, size: usize, tools: Tools) -> Result<Self> {
         ["log", "disk"].iter().try_for_each(|name| fs::create_dir_all(folder.join(name)))?;
-        let network = Network::make(number)?;
+        let network = Network::create(number)?;
         let admin = CryptoKey::aes(now(), rand::random());
         let fsid = Fsid(uuid::Uuid::new_v4());
         let mut cluster =
-            Self { network, members: Vec::new(), folder: folder.to_owned(), tools, fsid, admin, ever: 0 };
+            Self { network, members: Vec::new(), folder: folder.to_owned(), tools, fsid, admin, members_created: 0 };
         for _ in 0..size {
             let member = cluster.next_member()?;
             cluster.members.push(member);
@@ -81,9 +81,9 @@ impl Cluster {
 
     /// Creates a new monitor with a network slot and an empty disk.
     pub(crate) fn next_member(&mut self) -> Result<Member> {
-        self.ever += 1;
+        self.members_created += 1;
         let slot = self.network.add()?;
-        Member::make(&self.folder, format!("m{}", self.ever), slot)
+        Member::create(&self.folder, format!("m{}", self.members_created), slot)
     }
 
     /// Returns a monitor's address.
@@ -204,21 +204,21 @@ impl Cluster {
 
     /// Runs one of the test's own commands on any monitor that responds.
     pub(crate) fn command(&self, command: &Value) -> Result<CommandReply> {
-        let target = Target { open_timeout: COMMAND, ..self.target(0) };
+        let target = Target { open_timeout: COMMAND_TIMEOUT, ..self.target(0) };
         self.tools.runtime.block_on(async {
             let work = async {
                 let client = Client::open(target).await?;
                 client.command(command.to_string(), Bytes::new()).await
             };
-            tokio::time::timeout(COMMAND, work)
+            tokio::time::timeout(COMMAND_TIMEOUT, work)
                 .await
-                .with_context(|| format!("no answer to {command} for {} s", COMMAND.as_secs()))?
+                .with_context(|| format!("no answer to {command} for {} s", COMMAND_TIMEOUT.as_secs()))?
                 .with_context(|| format!("{command}"))
         })
     }
 
     /// Like `command`, for a command that must succeed.
-    pub(crate) fn must(&self, command: &Value) -> Result<Bytes> {
+    pub(crate) fn command_ok(&self, command: &Value) -> Result<Bytes> {
         let reply = self.command(command)?;
         ensure!(reply.code == 0, "{command}: {} {}", reply.code, reply.message);
         Ok(reply.output)
@@ -226,7 +226,7 @@ impl Cluster {
 
     /// Writes the current monmap to the file that `mkfs` reads.
     pub(crate) fn save_monmap(&self) -> Result<()> {
-        let map = self.must(&json!({"prefix": "mon getmap"}))?;
+        let map = self.command_ok(&json!({"prefix": "mon getmap"}))?;
         fs::write(self.folder.join("monmap"), map).context("cannot write the monmap")
     }
 
@@ -241,9 +241,9 @@ impl Cluster {
     /// that version.
     pub(crate) fn wait_until_settled(&mut self) -> Result<u64> {
         let mut last = String::new();
-        let result = wait::until("the cluster to recover", TOGETHER, || {
+        let result = wait::until("the cluster to recover", RECOVERY_TIMEOUT, || {
             for index in 0..self.members.len() {
-                if let Some(ended) = self.members[index].ended()? {
+                if let Some(ended) = self.members[index].exit_status()? {
                     bail!("mon.{} exited unexpectedly: {ended}", self.members[index].name);
                 }
             }

@@ -23,12 +23,12 @@ pub(crate) struct Disk {
 
 const SIZE_MB: u64 = 64;
 /// How long a slow disk is frozen, and how long it runs between freezes.
-const STILL: Duration = Duration::from_millis(250);
-const WORKS: Duration = Duration::from_millis(50);
+const FROZEN_TIME: Duration = Duration::from_millis(250);
+const THAWED_TIME: Duration = Duration::from_millis(50);
 
 impl Disk {
     /// Creates an ext4 file system in a file, or a tmpfs if loop devices are unavailable.
-    pub(crate) fn make(mount: &Path) -> Result<Self> {
+    pub(crate) fn create(mount: &Path) -> Result<Self> {
         fs::create_dir_all(mount)?;
         let image = mount.with_extension("img");
         let file = File::create(&image)?;
@@ -46,7 +46,7 @@ impl Disk {
     }
 
     /// Returns whether the disk can be slowed down.
-    pub(crate) fn freezes(&self) -> bool {
+    pub(crate) fn can_freeze(&self) -> bool {
         self.freezes
     }
 
@@ -86,10 +86,10 @@ impl Disk {
             let mut times = 0;
             while !ended.load(Ordering::Relaxed) {
                 run(Command::new("fsfreeze").arg("-f").arg(&mount))?;
-                wait::hold(STILL);
+                wait::hold(FROZEN_TIME);
                 run(Command::new("fsfreeze").arg("-u").arg(&mount))?;
                 times += 1;
-                wait::hold(WORKS);
+                wait::hold(THAWED_TIME);
             }
             Ok(times)
         });
@@ -97,7 +97,7 @@ impl Disk {
     }
 
     /// Measures the latency of a small synced write.
-    pub(crate) fn write_takes(&self) -> Result<Duration> {
+    pub(crate) fn write_latency(&self) -> Result<Duration> {
         let start = Instant::now();
         let mut file = File::create(self.mount.join("probe"))?;
         file.write_all(b"x")?;

@@ -87,7 +87,7 @@ pub(crate) struct Fault {
     /// A description, with the names of the affected monitors.
     pub(crate) what: String,
     /// Minimum duration.
-    pub(crate) lasts: Duration,
+    pub(crate) duration: Duration,
     /// Whether clients must be served during the fault. If so, it lasts until they are.
     pub(crate) served: bool,
     state: State,
@@ -101,14 +101,14 @@ enum State {
     Cut(BTreeSet<Link>),
     Full(Vec<usize>),
     Slow(Vec<(usize, Slow)>),
-    Off(Vec<(usize, i64)>),
+    ClockSkew(Vec<(usize, i64)>),
     Replaced,
 }
 
 /// A leader that is paused for less than this is not replaced.
-const SHORT: Duration = Duration::from_secs(1);
+const FAILOVER_TIME: Duration = Duration::from_secs(1);
 /// Tolerance in seconds between a clock and the time that it was set to.
-const CLOCK_BLUR_S: i64 = 4;
+const CLOCK_TOLERANCE_S: i64 = 4;
 /// A synced write that takes this long counts as delayed.
 const SLOW_WRITE: Duration = Duration::from_millis(100);
 /// On a slow disk, such a write occurs at least once per period.
@@ -118,7 +118,7 @@ const NO_SPACE: i32 = 25;
 const REMOVED: i32 = 40;
 
 /// Injects a fault. Returns `None` if it did not take effect; then no fault is active.
-pub(crate) fn begin(class: Class, cluster: &mut Cluster, rng: &mut ChaCha12Rng) -> Result<Option<Fault>> {
+pub(crate) fn inject(class: Class, cluster: &mut Cluster, rng: &mut ChaCha12Rng) -> Result<Option<Fault>> {
     match class {
         Class::Kill => {
             let victims = minority(cluster, rng);
@@ -158,7 +158,7 @@ pub(crate) fn begin(class: Class, cluster: &mut Cluster, rng: &mut ChaCha12Rng) 
 
 impl Fault {
     /// Returns whether the fault is observably still active.
-    pub(crate) fn goes_on(&self, cluster: &mut Cluster) -> Result<bool> {
+    pub(crate) fn is_active(&self, cluster: &mut Cluster) -> Result<bool> {
         Ok(match &self.state {
             State::Dead(victims) => victims.iter().all(|index| cluster.members[*index].pid().is_none()),
             State::Stopped(victims) => {
@@ -175,7 +175,7 @@ impl Fault {
             State::Slow(victims) => {
                 for (index, _) in victims {
                     let start = Instant::now();
-                    while cluster.members[*index].disk.write_takes()? < SLOW_WRITE {
+                    while cluster.members[*index].disk.write_latency()? < SLOW_WRITE {
                         if start.elapsed() > SLOW_PERIOD * 3 {
                             return Ok(false);
                         }
@@ -183,7 +183,7 @@ impl Fault {
                 }
                 true
             }
-            State::Off(victims) => victims.iter().all(|(index, offset)| shows(cluster, *index, *offset)),
+            State::ClockSkew(victims) => victims.iter().all(|(index, offset)| has_clock_offset(cluster, *index, *offset)),
             State::Replaced => true,
         })
     }
@@ -204,7 +204,7 @@ impl Fault {
             State::Full(victims) => {
                 for index in victims {
                     cluster.members[index].disk.free()?;
-                    if let Some(ended) = cluster.members[index].ended()? {
+                    if let Some(ended) = cluster.members[index].exit_status()? {
                         let name = &cluster.members[index].name;
                         ensure!(
                             ended.code() == Some(NO_SPACE),
@@ -221,11 +221,11 @@ impl Fault {
                 }
                 Ok(())
             }
-            State::Off(victims) => {
+            State::ClockSkew(victims) => {
                 victims.iter().try_for_each(|(index, _)| cluster.members[*index].set_clock(0))?;
                 for (index, _) in victims {
                     wait::until("a clock to be right again", Duration::from_secs(30), || {
-                        Ok(shows(cluster, index, 0).then_some(()))
+                        Ok(has_clock_offset(cluster, index, 0).then_some(()))
                     })?;
                 }
                 Ok(())
@@ -264,7 +264,7 @@ fn kill(cluster: &mut Cluster, victims: Vec<usize>, lasts_ms: u64) -> Result<Opt
     }
     let served = victims.len() * 2 < cluster.members.len();
     let what = format!("{} died of signal {}", names(cluster, &victims), Signal::KILL.as_raw());
-    Ok(Some(Fault { what, lasts: Duration::from_millis(lasts_ms), served, state: State::Dead(victims) }))
+    Ok(Some(Fault { what, duration: Duration::from_millis(lasts_ms), served, state: State::Dead(victims) }))
 }
 
 fn pause(cluster: &mut Cluster, rng: &mut ChaCha12Rng) -> Result<Option<Fault>> {
@@ -272,8 +272,8 @@ fn pause(cluster: &mut Cluster, rng: &mut ChaCha12Rng) -> Result<Option<Fault>> 
     victims.iter().try_for_each(|index| cluster.members[*index].signal(Signal::STOP))?;
     let lasts = Duration::from_millis(rng.random_range(300..2500));
     let what = format!("{} stopped for {} ms", names(cluster, &victims), lasts.as_millis());
-    let fault = Fault { what, lasts, served: lasts > SHORT, state: State::Stopped(victims) };
-    wait::until("stopped processes", Duration::from_secs(5), || Ok(fault.goes_on(cluster)?.then_some(())))?;
+    let fault = Fault { what, duration: lasts, served: lasts > FAILOVER_TIME, state: State::Stopped(victims) };
+    wait::until("stopped processes", Duration::from_secs(5), || Ok(fault.is_active(cluster)?.then_some(())))?;
     Ok(Some(fault))
 }
 
@@ -297,14 +297,14 @@ fn cut(cluster: &mut Cluster, what: String, apart: impl Fn(usize, usize) -> bool
         cluster.network.block(BTreeSet::new())?;
         return Ok(None);
     }
-    Ok(Some(Fault { what, lasts: Duration::from_millis(1800), served: true, state: State::Cut(links) }))
+    Ok(Some(Fault { what, duration: Duration::from_millis(1800), served: true, state: State::Cut(links) }))
 }
 
 fn fill(cluster: &mut Cluster, rng: &mut ChaCha12Rng) -> Result<Option<Fault>> {
     let victims = minority(cluster, rng);
     let what = format!("disk full at {}", names(cluster, &victims));
-    let fault = Fault { what, lasts: Duration::from_millis(1500), served: true, state: State::Full(victims) };
-    if fault.goes_on(cluster)? {
+    let fault = Fault { what, duration: Duration::from_millis(1500), served: true, state: State::Full(victims) };
+    if fault.is_active(cluster)? {
         return Ok(Some(fault));
     }
     fault.heal(cluster)?;
@@ -315,8 +315,8 @@ fn slow(cluster: &mut Cluster, rng: &mut ChaCha12Rng) -> Result<Option<Fault>> {
     let victims = minority(cluster, rng);
     let what = format!("slow disk at {}", names(cluster, &victims));
     let slow = victims.into_iter().map(|index| (index, cluster.members[index].disk.slow())).collect();
-    let fault = Fault { what, lasts: Duration::from_millis(1000), served: true, state: State::Slow(slow) };
-    if fault.goes_on(cluster)? {
+    let fault = Fault { what, duration: Duration::from_millis(1000), served: true, state: State::Slow(slow) };
+    if fault.is_active(cluster)? {
         return Ok(Some(fault));
     }
     fault.heal(cluster)?;
@@ -324,12 +324,12 @@ fn slow(cluster: &mut Cluster, rng: &mut ChaCha12Rng) -> Result<Option<Fault>> {
 }
 
 /// Returns whether a monitor's clock is off by `offset` seconds.
-fn shows(cluster: &Cluster, index: usize, offset: i64) -> bool {
+fn has_clock_offset(cluster: &Cluster, index: usize, offset: i64) -> bool {
     let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
     let wanted = now.as_secs() as i64 + offset;
     let status = cluster.members[index].status(&cluster.network).ok();
     let shown = status.and_then(|status| status["wall_clock"].as_i64());
-    shown.is_some_and(|shown| (shown - wanted).abs() <= CLOCK_BLUR_S)
+    shown.is_some_and(|shown| (shown - wanted).abs() <= CLOCK_TOLERANCE_S)
 }
 
 fn set_clocks(cluster: &mut Cluster, rng: &mut ChaCha12Rng) -> Result<Option<Fault>> {
@@ -361,13 +361,13 @@ fn set_clocks(cluster: &mut Cluster, rng: &mut ChaCha12Rng) -> Result<Option<Fau
     }
     let fault = Fault {
         what: what.join(", "),
-        lasts: Duration::from_millis(1000),
+        duration: Duration::from_millis(1000),
         served: true,
-        state: State::Off(offsets),
+        state: State::ClockSkew(offsets),
     };
     let start = Instant::now();
     while start.elapsed() < Duration::from_secs(30) {
-        if fault.goes_on(cluster)? {
+        if fault.is_active(cluster)? {
             return Ok(Some(fault));
         }
         wait::hold(Duration::from_millis(50));
@@ -386,13 +386,13 @@ fn replace(cluster: &mut Cluster, rng: &mut ChaCha12Rng) -> Result<Option<Fault>
     }
     let mut new = cluster.next_member()?;
     let address = format!("[v2:{}]", cluster.address(&new));
-    cluster.must(&json!({"prefix": "mon learner add", "name": new.name, "addr": address}))?;
+    cluster.command_ok(&json!({"prefix": "mon learner add", "name": new.name, "addr": address}))?;
     cluster.save_monmap()?;
     cluster.mkfs(&new)?;
     let command = cluster.run_command(&new, &["--mon-learner=true"]);
     new.start(&cluster.network, command)?;
     wait::until("the new member to follow", Duration::from_secs(60), || {
-        if let Some(ended) = new.ended()? {
+        if let Some(ended) = new.exit_status()? {
             bail!("mon.{} exited unexpectedly: {ended}", new.name);
         }
         Ok(new.status(&cluster.network).is_ok_and(|status| status["state"] == "learner").then_some(()))
@@ -414,14 +414,14 @@ fn replace(cluster: &mut Cluster, rng: &mut ChaCha12Rng) -> Result<Option<Fault>
     }
     let what = format!("{old} ({}) replaced by {}", if dead { "dead" } else { "alive" }, new.name);
     let map: Value =
-        serde_json::from_slice(&cluster.must(&json!({"prefix": "mon dump", "format": "json"}))?)?;
+        serde_json::from_slice(&cluster.command_ok(&json!({"prefix": "mon dump", "format": "json"}))?)?;
     let members: Vec<&str> =
         map["mons"].as_array().into_iter().flatten().filter_map(|mon| mon["name"].as_str()).collect();
     let happened = members.contains(&new.name.as_str()) && !members.contains(&old.as_str());
     cluster.members[index] = new;
     Ok(happened.then_some(Fault {
         what,
-        lasts: Duration::from_millis(300),
+        duration: Duration::from_millis(300),
         served: true,
         state: State::Replaced,
     }))

@@ -20,7 +20,7 @@ use tokio::task::JoinHandle;
 /// Number of registers per round.
 pub(crate) const KEYS: u64 = 3;
 /// Timeout for a reply.
-const PATIENCE: Duration = Duration::from_millis(2500);
+const REPLY_TIMEOUT: Duration = Duration::from_millis(2500);
 const ENOENT: i32 = -2;
 const ECANCELED: i32 = -125;
 
@@ -140,7 +140,7 @@ impl Worker {
     async fn read(&mut self, client: &Client, key: Key) -> Next {
         let invoked = self.shared.begun.elapsed();
         let command = json!({"prefix": "config-key get", "key": name(key)});
-        match ask(client, command).await {
+        match send_command(client, command).await {
             Ok(reply) => {
                 if let Some(held) = value_of(&reply) {
                     self.push(key, Action::Read, invoked, Outcome::Held(held));
@@ -155,7 +155,7 @@ impl Worker {
     async fn swap(&mut self, client: &Client, key: Key) -> Next {
         let invoked = self.shared.begun.elapsed();
         let stat = json!({"prefix": "config-key stat", "key": name(key), "format": "json"});
-        let reply = match ask(client, stat).await {
+        let reply = match send_command(client, stat).await {
             Ok(reply) => reply,
             Err(next) => return next,
         };
@@ -180,7 +180,7 @@ impl Worker {
         command: serde_json::Value,
     ) -> Next {
         let invoked = self.shared.begun.elapsed();
-        let (outcome, next) = match ask(client, command).await {
+        let (outcome, next) = match send_command(client, command).await {
             Ok(reply) if reply.code == 0 => (done, Next::Stay),
             // The revision had changed, so nothing was written.
             Ok(reply) if reply.code == ECANCELED => return Next::Stay,
@@ -200,8 +200,8 @@ impl Worker {
     }
 }
 
-async fn ask(client: &Client, command: serde_json::Value) -> Result<CommandReply, Next> {
-    match tokio::time::timeout(PATIENCE, client.command(command.to_string(), Bytes::new())).await {
+async fn send_command(client: &Client, command: serde_json::Value) -> Result<CommandReply, Next> {
+    match tokio::time::timeout(REPLY_TIMEOUT, client.command(command.to_string(), Bytes::new())).await {
         Ok(Ok(reply)) => Ok(reply),
         // The client has a new global ID, and could not resend the request.
         Ok(Err(ClientError::Lost)) => Err(Next::Stay),
@@ -232,7 +232,7 @@ pub(crate) async fn read_all(
     for key in (first_key..first_key + KEYS).map(Key) {
         let invoked = begun.elapsed();
         let command = json!({"prefix": "config-key get", "key": name(key)});
-        let reply = tokio::time::timeout(PATIENCE, client.command(command.to_string(), Bytes::new()))
+        let reply = tokio::time::timeout(REPLY_TIMEOUT, client.command(command.to_string(), Bytes::new()))
             .await
             .context("no answer to a read of a healthy cluster")??;
         let held = value_of(&reply).with_context(|| format!("a read returned {reply:?}"))?;

@@ -16,7 +16,7 @@ use std::process::{Command, ExitCode};
 use anyhow::{Context, Result, ensure};
 use clap::Parser;
 
-use crate::campaign::{Account, Campaign};
+use crate::campaign::{Report, Campaign};
 use crate::cluster::Tools;
 use crate::fault::Class;
 
@@ -94,7 +94,7 @@ fn run(arguments: &Arguments) -> Result<bool> {
             number: number + 1,
         })
         .collect();
-    let accounts: Vec<Account> = std::thread::scope(|scope| {
+    let accounts: Vec<Report> = std::thread::scope(|scope| {
         let threads: Vec<_> = campaigns
             .iter()
             .map(|campaign| {
@@ -105,9 +105,9 @@ fn run(arguments: &Arguments) -> Result<bool> {
         threads
             .into_iter()
             .map(|thread| {
-                thread.join().unwrap_or_else(|_| Account {
+                thread.join().unwrap_or_else(|_| Report {
                     failure: Some("the test itself panicked".into()),
-                    ..Account::default()
+                    ..Report::default()
                 })
             })
             .collect()
@@ -115,7 +115,7 @@ fn run(arguments: &Arguments) -> Result<bool> {
     Ok(report(arguments, &folder, &accounts))
 }
 
-fn report(arguments: &Arguments, folder: &Path, accounts: &[Account]) -> bool {
+fn report(arguments: &Arguments, folder: &Path, accounts: &[Report]) -> bool {
     let outlines: Vec<_> = accounts.iter().flat_map(|account| account.outlines.clone()).collect();
     println!("\n{}", campaign::table(&outlines));
     let counted = outlines.iter().filter(|outline| outline.fault.is_some()).count() as u64;

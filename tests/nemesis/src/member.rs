@@ -32,12 +32,12 @@ pub(crate) struct Member {
 pub(crate) const PORT: u16 = 3300;
 const HTTP_PORT: u16 = 7000;
 /// Timeout for a killed process to exit.
-const DEATH: Duration = Duration::from_secs(20);
+const EXIT_TIMEOUT: Duration = Duration::from_secs(20);
 
 impl Member {
     /// Creates a member and its disk. The monitor's mkfs creates the data directory.
-    pub(crate) fn make(folder: &Path, name: String, slot: usize) -> Result<Self> {
-        let disk = Disk::make(&folder.join("disk").join(&name))?;
+    pub(crate) fn create(folder: &Path, name: String, slot: usize) -> Result<Self> {
+        let disk = Disk::create(&folder.join("disk").join(&name))?;
         let member = Self { name, slot, disk, folder: folder.to_owned(), child: None };
         member.set_clock(0)?;
         Ok(member)
@@ -88,13 +88,13 @@ impl Member {
     /// Waits for its process to exit.
     pub(crate) fn reap(&mut self) -> Result<ExitStatus> {
         let child = self.child.as_mut().with_context(|| format!("mon.{} does not run", self.name))?;
-        let ended = wait::until(&format!("mon.{} to exit", self.name), DEATH, || Ok(child.try_wait()?))?;
+        let ended = wait::until(&format!("mon.{} to exit", self.name), EXIT_TIMEOUT, || Ok(child.try_wait()?))?;
         self.child = None;
         Ok(ended)
     }
 
     /// Returns the exit status if its process has exited.
-    pub(crate) fn ended(&mut self) -> Result<Option<ExitStatus>> {
+    pub(crate) fn exit_status(&mut self) -> Result<Option<ExitStatus>> {
         let Some(child) = self.child.as_mut() else { return Ok(None) };
         let ended = child.try_wait()?;
         if ended.is_some() {
@@ -111,7 +111,7 @@ impl Member {
 
     /// Fetches `/v1/status` from its HTTP endpoint. Fails if there is no prompt response.
     pub(crate) fn status(&self, network: &Network) -> Result<Value> {
-        network.namespace(self.slot).run(fetch)?
+        network.namespace(self.slot).run(fetch_status)?
     }
 }
 
@@ -131,7 +131,7 @@ impl Drop for Member {
 }
 
 /// Fetches the status from the endpoint in the calling thread's network namespace.
-fn fetch() -> Result<Value> {
+fn fetch_status() -> Result<Value> {
     const TIMEOUT: Duration = Duration::from_millis(1000);
     let endpoint = SocketAddr::from((Ipv4Addr::LOCALHOST, HTTP_PORT));
     let mut stream = TcpStream::connect_timeout(&endpoint, TIMEOUT)?;

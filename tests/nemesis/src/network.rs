@@ -46,11 +46,11 @@ pub(crate) struct Namespace {
 /// UDP port for the link probes in each monitor's namespace.
 const PROBE_PORT: u16 = 9;
 /// Timeout for a probe packet. It allows for a busy machine.
-const PROBE_PATIENCE: Duration = Duration::from_millis(500);
+const PROBE_TIMEOUT: Duration = Duration::from_millis(500);
 
 impl Network {
     /// Creates a bridge without any slots. `number` is the second byte of its addresses.
-    pub(crate) fn make(number: u8) -> Result<Self> {
+    pub(crate) fn create(number: u8) -> Result<Self> {
         ip(&format!(
             "link set lo up\n\
              link add br{number} type bridge\n\
@@ -123,7 +123,7 @@ impl Network {
         }
         let start = Instant::now();
         // Wait for the packets that should arrive. Those on blocked links have had the same time.
-        while !silent.is_subset(&self.blocked) && start.elapsed() < PROBE_PATIENCE {
+        while !silent.is_subset(&self.blocked) && start.elapsed() < PROBE_TIMEOUT {
             for to in slots {
                 let mut packet = [0; 16];
                 while let Ok(16) = self.slots[*to].probe.recv(&mut packet) {

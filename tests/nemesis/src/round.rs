@@ -16,7 +16,7 @@ use crate::load::{self, KEYS, Load};
 
 /// The result of a round.
 #[derive(Debug, Clone)]
-pub(crate) struct Outline {
+pub(crate) struct RoundSummary {
     /// The fault's class.
     pub(crate) class: Class,
     /// Description of the fault. `None` if it did not take effect, so that the round does not count.
@@ -33,7 +33,7 @@ pub(crate) struct Outline {
 
 /// A failed round.
 #[derive(Debug)]
-pub(crate) struct Broken {
+pub(crate) struct RoundFailure {
     /// The violation or error.
     pub(crate) why: anyhow::Error,
     /// The clients' history, as far as it was collected.
@@ -44,9 +44,9 @@ pub(crate) struct Broken {
 pub(crate) type Finals = BTreeMap<Key, Option<Value>>;
 
 /// Number of replies required before a fault begins, and after it has ended.
-const SOME: u64 = 20;
+const REPLIES_MIN: u64 = 20;
 /// Timeout for `REPLIES_MIN` replies.
-const SERVES: Duration = Duration::from_secs(40);
+const SERVE_TIMEOUT: Duration = Duration::from_secs(40);
 /// Clients per round.
 const CLIENTS: usize = 5;
 
@@ -57,13 +57,13 @@ pub(crate) fn run(
     number: u64,
     finals: &mut Finals,
     rng: &mut ChaCha12Rng,
-) -> Result<Outline, Broken> {
+) -> Result<RoundSummary, RoundFailure> {
     let runtime = cluster.tools.runtime.clone();
     let first_key = number * KEYS;
     let targets = (0..CLIENTS).map(|client| cluster.target(client)).collect();
     let load = Load::start(&runtime, targets, first_key, rng.random());
-    let result = disturb(cluster, class, &load, rng);
-    let (mut history, begun) = load.finish(&runtime).map_err(|why| Broken { why, history: Vec::new() })?;
+    let result = run_fault(cluster, class, &load, rng);
+    let (mut history, begun) = load.finish(&runtime).map_err(|why| RoundFailure { why, history: Vec::new() })?;
     let checked = result.and_then(|(fault, ended)| {
         cluster.wait_until_settled()?;
         let healed = ended.elapsed();
@@ -80,7 +80,7 @@ pub(crate) fn run(
             }
         }
         check_finals(cluster, finals)?;
-        Ok(Outline {
+        Ok(RoundSummary {
             class,
             fault,
             answered: history.iter().filter(|operation| operation.outcome != Outcome::Unknown).count(),
@@ -89,12 +89,12 @@ pub(crate) fn run(
             healed,
         })
     });
-    checked.map_err(|why| Broken { why, history })
+    checked.map_err(|why| RoundFailure { why, history })
 }
 
 /// Injects and heals the fault, and checks that clients are served before and after. Returns the fault's
 /// description and the time when it ended.
-fn disturb(
+fn run_fault(
     cluster: &mut Cluster,
     class: Class,
     load: &Load,
@@ -102,17 +102,17 @@ fn disturb(
 ) -> Result<(Option<String>, Instant)> {
     let served = |what: &str| {
         let before = load.acknowledged();
-        wait::until(what, SERVES, || Ok((load.acknowledged() >= before + SOME).then_some(())))
+        wait::until(what, SERVE_TIMEOUT, || Ok((load.acknowledged() >= before + REPLIES_MIN).then_some(())))
     };
     served("answers before the fault")?;
-    let fault = fault::begin(class, cluster, rng).with_context(|| format!("fault {class}"))?;
+    let fault = fault::inject(class, cluster, rng).with_context(|| format!("fault {class}"))?;
     let mut what = None;
     if let Some(fault) = fault {
-        wait::hold(fault.lasts);
+        wait::hold(fault.duration);
         if fault.served {
             served("answers from the others").with_context(|| format!("while {}", fault.what))?;
         }
-        if fault.goes_on(cluster)? {
+        if fault.is_active(cluster)? {
             what = Some(fault.what.clone());
         }
         fault.heal(cluster).with_context(|| format!("after fault {class}"))?;
@@ -143,7 +143,7 @@ fn check(history: &[Operation]) -> Result<()> {
 
 /// Checks that the registers of earlier rounds, which are no longer written, still hold their final values.
 fn check_finals(cluster: &Cluster, finals: &Finals) -> Result<()> {
-    let dump = cluster.must(&json!({"prefix": "config-key dump", "key": "nemesis/", "format": "json"}))?;
+    let dump = cluster.command_ok(&json!({"prefix": "config-key dump", "key": "nemesis/", "format": "json"}))?;
     let dump: serde_json::Value = serde_json::from_slice(&dump)?;
     for (key, held) in finals {
         let found = dump[load::name(*key)].as_str().and_then(|text| text.parse().ok()).map(Value);
