@@ -80,7 +80,7 @@ impl Operations {
     }
 
     fn misplaced_osds(&self, cx: &Cx<'_>) -> BTreeSet<OsdId> {
-        osd::osds_elsewhere(&self.state.read(cx).view)
+        osd::osds_in_other_sites(&self.state.read(cx).view)
     }
 
     pub(super) fn close_session(&mut self, cx: &mut Cx<'_>, session: SessionId) {

@@ -64,7 +64,7 @@ impl Operations {
     /// When the store is damaged.
     pub fn computed(&mut self, cx: &mut Cx<'_>, result: Computed) -> Result<(), Halt> {
         match result {
-            Computed::PgIndex(groups) => osd::take_index(&mut self.state.live, groups),
+            Computed::PgIndex(groups) => osd::install_index(&mut self.state.live, groups),
             Computed::ValueRemainder(rest) => self.complete_value(rest?),
             Computed::Reply(reply) => {
                 if let Some(operation) = self.reads.computing.take() {

@@ -109,7 +109,7 @@ fn versions(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
     let mut kinds = vec![
         ("mon", counts(read, "ceph_version")?),
         ("mgr", json!(mgr::count_metadata(read, "ceph_version")?)),
-        ("osd", json!(osd::counts(&read.view, "ceph_version")?)),
+        ("osd", json!(osd::count_by_property(&read.view, "ceph_version")?)),
         ("mds", json!(fs::count_metadata(&read.view, "ceph_version")?)),
     ];
     let services = read.maps.mgrstat.stat.service_map.services.iter();
@@ -149,7 +149,7 @@ fn nodes(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
         hosts.entry(host).or_default().push(name);
     }
     let (mons, mgrs) = (json!(hosts), json!(mgr::by_host(read)?));
-    let (osds, mdss) = (json!(osd::hosts(&read.view)?), json!(fs::by_host(&read.view)?));
+    let (osds, mdss) = (json!(osd::osds_by_host(&read.view)?), json!(fs::by_host(&read.view)?));
     let shown = match call.arguments.text("type").unwrap_or("all") {
         "mon" => mons,
         "mgr" => mgrs,

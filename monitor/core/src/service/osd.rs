@@ -40,7 +40,7 @@ use mon_types::metadata::Metadata;
 use self::daemons::beacon::Beacon;
 use self::daemons::failure::Reports;
 use self::daemons::{beacon, boot, down_out, failure};
-use self::epoch::{load, recent, seal, share, trim};
+use self::epoch::{load, recent, finalize, share, trim};
 use self::pg::creating::Creating;
 use self::pg::last_epoch_clean::LastEpochClean;
 use self::pg::{creating, pg_temp, prime};
@@ -53,13 +53,13 @@ use crate::cx::Cx;
 use crate::effect::Halt;
 use crate::quorum::QuorumView;
 
-pub(crate) use self::commands::blocklist::turn_away;
+pub(crate) use self::commands::blocklist::blocklist_addrs;
 pub(crate) use self::epoch::prune::pinned_epochs;
 pub(crate) use self::epoch::share::{is_catching_up, last_epoch_in, maps_from};
 pub(crate) use self::epoch::trim::clean_epochs;
-pub(crate) use self::pg::prime::take_index;
-pub(crate) use self::query::{all_metadata, counts, hosts, objectstore, summary, summary_json};
-pub(crate) use self::stretch::osds_elsewhere;
+pub(crate) use self::pg::prime::install_index;
+pub(crate) use self::query::{all_metadata, count_by_property, osds_by_host, objectstore, summary, summary_json};
+pub(crate) use self::stretch::osds_in_other_sites;
 
 /// The OSD map service.
 pub(crate) struct Osd;
@@ -73,9 +73,9 @@ pub(crate) struct Committed {
     creating: Arc<Creating>,
     /// The creating PGs by primary OSD, computed on first use.
     creating_by_primary: OnceLock<BTreeMap<OsdId, Vec<PgId>>>,
-    recent: recent::RecentSteps,
+    recent: recent::IncrementalCache,
     /// Cached health findings for this map.
-    found: Arc<health::Found>,
+    health_cache: Arc<health::CheckCache>,
     compiled: OnceLock<Arc<Compiled>>,
     /// Set after a restore, until no OSD has a newer map.
     pause: Option<restore::Pause>,
@@ -97,7 +97,7 @@ pub(crate) struct Changes {
     crush: Option<Arc<CrushMap>>,
     /// Whether a new epoch must be proposed. `inc` alone does not show that: rejected operations may have created
     /// it.
-    pub(super) is_due: bool,
+    pub(super) needs_epoch: bool,
     /// Whether upkeep has run in this round.
     has_upkeep: bool,
     /// Pending OSD metadata. `None` removes the entry.
@@ -122,7 +122,7 @@ pub(crate) struct Live {
     /// The recovery of a failed site in stretch mode, with its start time.
     recovery: Option<stretch::Recovery>,
     /// Whether the in-memory map has been verified against the store since this monitor became leader.
-    is_checked: bool,
+    is_base_verified: bool,
     index: prime::Index,
 }
 
@@ -134,7 +134,7 @@ impl Service for Osd {
         query::TREE,
         query::METADATA,
         query::PLACEMENT,
-        commands::members::COMMANDS,
+        commands::lifecycle::COMMANDS,
         commands::marks::COMMANDS,
         commands::flags::COMMANDS,
         commands::requirements::COMMANDS,
@@ -162,26 +162,26 @@ impl Service for Osd {
         restore::COMMANDS,
     ];
     const MESSAGES: &'static [Handler] = &[
-        handler!(Query, MonGetOsdMap, |read, requester, request| share::ranges(&read.view, requester, request)
+        handler!(Query, MonGetOsdMap, |read, requester, request| share::handle_get_osdmap(&read.view, requester, request)
             .map(Some)),
         handler!(Query, GetPurgedSnaps, |read, requester, request| match requester.may("osd", Access::READ) {
-            true => Ok(Some(snaps::purged(&read.view, request)?.into())),
+            true => Ok(Some(snaps::handle_get_purged_snaps(&read.view, request)?.into())),
             false => Ok(None),
         }),
-        handler!(Update, OsdBoot, |round, from, message| Ok(boot::boot(round, from, message))),
-        handler!(Update, OsdFailure, |round, from, message| Ok(failure::report(round, from, message))),
-        handler!(Update, OsdAlive, |round, from, message| Ok(beacon::alive(round, from, message))),
-        handler!(Update, OsdMarkMeDown, |round, from, message| Ok(failure::mark_me_down(round, from, message))),
-        handler!(Update, OsdMarkMeDead, |round, from, message| Ok(failure::mark_me_dead(round, from, message))),
-        handler!(Update, OsdFull, |round, from, message| Ok(beacon::full(round, from, message))),
-        handler!(Update, OsdBeacon, |round, from, message| Ok(beacon::beacon(round, from, message))),
-        handler!(Update, OsdPgTemp, |round, from, message| Ok(pg_temp::wish(round, from, message))),
-        handler!(Update, OsdPgCreated, |round, from, message| Ok(creating::created(round, from, message))),
-        handler!(Update, OsdPgReadyToMerge, |round, from, message| Ok(pg_temp::ready_to_merge(
+        handler!(Update, OsdBoot, |round, from, message| Ok(boot::handle_boot(round, from, message))),
+        handler!(Update, OsdFailure, |round, from, message| Ok(failure::handle_failure(round, from, message))),
+        handler!(Update, OsdAlive, |round, from, message| Ok(beacon::handle_alive(round, from, message))),
+        handler!(Update, OsdMarkMeDown, |round, from, message| Ok(failure::handle_mark_me_down(round, from, message))),
+        handler!(Update, OsdMarkMeDead, |round, from, message| Ok(failure::handle_mark_me_dead(round, from, message))),
+        handler!(Update, OsdFull, |round, from, message| Ok(beacon::handle_full(round, from, message))),
+        handler!(Update, OsdBeacon, |round, from, message| Ok(beacon::handle_beacon(round, from, message))),
+        handler!(Update, OsdPgTemp, |round, from, message| Ok(pg_temp::handle_pg_temp(round, from, message))),
+        handler!(Update, OsdPgCreated, |round, from, message| Ok(creating::handle_pg_created(round, from, message))),
+        handler!(Update, OsdPgReadyToMerge, |round, from, message| Ok(pg_temp::handle_ready_to_merge(
             round, from, message
         ))),
-        handler!(Update, PoolOp, |round, from, request| pool::operation(round, from, request)),
-        handler!(Update, RemoveSnaps, |round, from, request| snaps::remove(round, from, request)),
+        handler!(Update, PoolOp, |round, from, request| pool::handle_pool_op(round, from, request)),
+        handler!(Update, RemoveSnaps, |round, from, request| snaps::handle_remove_snaps(round, from, request)),
     ];
     const TOPICS: &'static [Topic] = &[share::OSDMAP, creating::TOPIC];
     type Map = Committed;
@@ -215,7 +215,7 @@ impl Service for Osd {
     }
 
     fn tick(here: &mut Here<'_>) {
-        prime::renew_index(here);
+        prime::refresh_index(here);
         if here.we_lead() {
             here.want_upkeep();
         }
@@ -225,8 +225,8 @@ impl Service for Osd {
         round.next.osd.has_upkeep = true;
         beacon::upkeep(round);
         failure::upkeep(round);
-        fullness::quotas(round);
-        snaps::retire(round);
+        fullness::enforce_quotas(round);
+        snaps::prune_purged_snaps(round);
         stretch::upkeep(round);
         Ok(())
     }
@@ -235,7 +235,7 @@ impl Service for Osd {
         if !restore::encode(round, value)? {
             return Ok(());
         }
-        seal::seal(round, value)?;
+        finalize::finalize_epoch(round, value)?;
         trim::trim(round, value)
     }
 
@@ -248,7 +248,7 @@ impl Service for Osd {
 
 /// Returns the fraction of a round that a command uses, from 0 to 1. Pool and CRUSH commands visit every OSD, so a
 /// hundred of them in one round would delay the heartbeats of a large cluster.
-pub(crate) fn share_of_round(map: &OsdMap, command: &str) -> f32 {
+pub(crate) fn command_round_cost(map: &OsdMap, command: &str) -> f32 {
     const OSDS_PER_ROUND: f32 = 20_000.0;
     let visits_all_osds =
         ["osd crush ", "osd pool ", "osd purge"].iter().any(|words| command.starts_with(words));

@@ -96,7 +96,7 @@ impl State {
 
     /// Whether this round creates an OSD map epoch so far.
     pub(crate) fn changes_osdmap(&self) -> bool {
-        self.next.osd.is_due
+        self.next.osd.needs_epoch
     }
 
     /// Whether the cluster has its first maps. The leader creates them in its first value, and prepares no request

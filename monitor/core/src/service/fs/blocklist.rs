@@ -23,5 +23,5 @@ pub(super) fn fail(round: &mut Round<'_>, gid: Gid) -> Option<MdsInfo> {
 fn turn_away(round: &mut Round<'_>, info: &MdsInfo) -> u32 {
     let interval = round.option(opt::MON_MDS_BLOCKLIST_INTERVAL);
     let until = UTime::from_duration(round.now.wall.to_duration().saturating_add(interval));
-    osd::turn_away(round, info.addrs.0.iter().copied(), until).0
+    osd::blocklist_addrs(round, info.addrs.0.iter().copied(), until).0
 }

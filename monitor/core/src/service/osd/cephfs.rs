@@ -6,12 +6,12 @@ use mon_osdmap::pool::{AutoscaleMode, CacheMode, OptionValue, Pool, PoolFlags, P
 use mon_types::release::Release;
 
 use crate::service::Round;
-use crate::service::osd::epoch::pending::announce;
+use crate::service::osd::epoch::pending::request_epoch;
 use crate::service::request::{Errno, Failure};
 
 /// The role of a pool in a file system.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Use {
+pub(crate) enum PoolRole {
     /// Directories, inodes and journals.
     Metadata,
     /// The first data pool: file data, and metadata about the files in all other data pools.
@@ -23,21 +23,21 @@ pub(crate) enum Use {
 const APPLICATION: &str = "cephfs";
 
 /// Looks up a pool by name.
-pub(crate) fn named(round: &mut Round<'_>, name: &str) -> Result<PoolId, Failure> {
+pub(crate) fn lookup_pool(round: &mut Round<'_>, name: &str) -> Result<PoolId, Failure> {
     let id = round.next_osdmap().pool_named(name);
     id.ok_or_else(|| Failure::refused(Errno::ENOENT, format!("pool '{name}' does not exist")))
 }
 
 /// Looks up a pool by name, or else parses the text as a pool ID, whether or not that pool exists.
-pub(crate) fn named_or_numbered(round: &mut Round<'_>, name: &str) -> Result<PoolId, Failure> {
-    named(round, name).or_else(|missing| name.parse().map(PoolId).map_err(|_| missing))
+pub(crate) fn lookup_pool_or_id(round: &mut Round<'_>, name: &str) -> Result<PoolId, Failure> {
+    lookup_pool(round, name).or_else(|missing| name.parse().map(PoolId).map_err(|_| missing))
 }
 
 /// Checks that a pool is suitable for a role. Returns advice for the command reply.
-pub(crate) fn check(
+pub(crate) fn check_pool(
     round: &mut Round<'_>,
     id: PoolId,
-    wanted: Use,
+    wanted: PoolRole,
     force: bool,
     overlay: bool,
 ) -> Result<String, Failure> {
@@ -48,7 +48,7 @@ pub(crate) fn check(
         return Err(Failure::refused(Errno::ENOENT, format!("pool id '{id}' does not exist")));
     };
     let invalid = |text: String| Err(Failure::refused(Errno::EINVAL, text));
-    if let Some(text) = owner(&name, pool).filter(|_| release >= Release::Reef && !force && !overlay) {
+    if let Some(text) = describe_owner(&name, pool).filter(|_| release >= Release::Reef && !force && !overlay) {
         return invalid(text);
     }
     if !pool.snaps.is_empty() {
@@ -57,12 +57,12 @@ pub(crate) fn check(
     }
     if pool.kind == PoolType::Erasure {
         let whose = format!("pool '{name}' (id '{id}') is an erasure-coded pool");
-        if wanted == Use::Metadata {
+        if wanted == PoolRole::Metadata {
             return invalid(format!(
                 "{whose}.  Use of erasure-coded pools for CephFS metadata is not permitted"
             ));
         }
-        if wanted == Use::DefaultData && !force {
+        if wanted == PoolRole::DefaultData && !force {
             return invalid(format!(
                 "{whose}. Use of an EC pool for the default data pool is discouraged; see the online CephFS documentation \
                  for more information. Use --force to override."
@@ -91,16 +91,16 @@ pub(crate) fn check(
     }
     let grows = pool.pg_autoscale_mode == AutoscaleMode::On && !pool.flags.contains(PoolFlags::BULK);
     Ok(match wanted {
-        Use::DefaultData | Use::Data if grows => format!(
+        PoolRole::DefaultData | PoolRole::Data if grows => format!(
             "  Pool '{name}' (id '{id}') has pg autoscale mode 'on' but is not marked as bulk.\n  Consider setting the flag \
              by running\n    # ceph osd pool set {name} bulk true\n"
         ),
-        Use::DefaultData | Use::Data | Use::Metadata => String::new(),
+        PoolRole::DefaultData | PoolRole::Data | PoolRole::Metadata => String::new(),
     })
 }
 
 /// Describes the application or file system that a pool is tagged for, if any.
-fn owner(name: &str, pool: &Pool) -> Option<String> {
+fn describe_owner(name: &str, pool: &Pool) -> Option<String> {
     let applications = &pool.application_metadata;
     let Some(tags) = applications.get(APPLICATION.as_bytes()) else {
         return (!applications.is_empty())
@@ -114,7 +114,7 @@ fn owner(name: &str, pool: &Pool) -> Option<String> {
 }
 
 /// Prepends advice to the message of a rejection.
-pub(crate) fn after(advice: &str, failure: Failure) -> Failure {
+pub(crate) fn prepend_advice(advice: &str, failure: Failure) -> Failure {
     match failure {
         Failure::Refused(errno, text) => Failure::Refused(errno, format!("{advice}{text}")),
         halt @ Failure::Halt(_) => halt,
@@ -122,7 +122,7 @@ pub(crate) fn after(advice: &str, failure: Failure) -> Failure {
 }
 
 /// Tags the metadata and data pools with the name of their file system.
-pub(crate) fn take(round: &mut Round<'_>, fs: &str, metadata: PoolId, data: &[PoolId]) {
+pub(crate) fn tag_pools(round: &mut Round<'_>, fs: &str, metadata: PoolId, data: &[PoolId]) {
     let data = data.iter().map(|id| (*id, "data"));
     let mut is_new = false;
     for (id, what) in data.chain([(metadata, "metadata")]) {
@@ -132,12 +132,12 @@ pub(crate) fn take(round: &mut Round<'_>, fs: &str, metadata: PoolId, data: &[Po
         is_new |= tags.insert(what.into(), fs.into()).is_none_or(|before| before != *fs);
     }
     if is_new {
-        announce(round);
+        request_epoch(round);
     }
 }
 
 /// Sets the options of a metadata pool: a higher recovery priority, and more PGs than its size alone would get.
-pub(crate) fn prepare_metadata(round: &mut Round<'_>, id: PoolId) {
+pub(crate) fn set_metadata_pool_options(round: &mut Round<'_>, id: PoolId) {
     let options = [
         ("recovery_priority", OptionValue::Int(5)),
         ("pg_num_min", OptionValue::Int(16)),
@@ -149,5 +149,5 @@ pub(crate) fn prepare_metadata(round: &mut Round<'_>, id: PoolId) {
             options.into_iter().filter_map(|(name, value)| Some((PoolOption::from_name(name)?, value)));
         pool.options.0.extend(named);
     }
-    announce(round);
+    request_epoch(round);
 }

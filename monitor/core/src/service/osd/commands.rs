@@ -4,7 +4,7 @@
 pub(super) mod blocklist;
 pub(super) mod flags;
 pub(super) mod marks;
-pub(super) mod members;
+pub(super) mod lifecycle;
 pub(super) mod requirements;
 mod secrets;
 pub(super) mod temporary;
@@ -17,7 +17,7 @@ use crate::service::request::{Call, Errno, Failure};
 use crate::service::{Round, View};
 
 /// Parses an OSD ID argument. The OSD need not exist.
-pub(in crate::service::osd) fn osd(call: &Call, name: &str) -> Result<OsdId, Failure> {
+pub(in crate::service::osd) fn osd_arg(call: &Call, name: &str) -> Result<OsdId, Failure> {
     let number = call.arguments.int(name).and_then(|number| i32::try_from(number).ok());
     number
         .map(OsdId)
@@ -26,7 +26,7 @@ pub(in crate::service::osd) fn osd(call: &Call, name: &str) -> Result<OsdId, Fai
 
 /// Parses an OSD ID argument, and rejects it unless the OSD exists.
 pub(super) fn existing_osd(round: &mut Round<'_>, call: &Call, name: &str) -> Result<OsdId, Failure> {
-    let id = osd(call, name)?;
+    let id = osd_arg(call, name)?;
     match round.next_osdmap().exists(id) {
         true => Ok(id),
         false => Err(no_such_osd(id)),
@@ -38,7 +38,7 @@ pub(super) fn no_such_osd(id: OsdId) -> Failure {
 }
 
 /// Rejects a feature of firefly while older clients are allowed.
-fn needs_firefly(round: &mut Round<'_>, feature: &str) -> Result<(), Failure> {
+fn require_firefly(round: &mut Round<'_>, feature: &str) -> Result<(), Failure> {
     let allowed = round.next_osdmap().require_min_compat_client();
     if allowed.0 == 0 || allowed >= ReleaseNumber(6) {
         return Ok(());
@@ -48,7 +48,7 @@ fn needs_firefly(round: &mut Round<'_>, feature: &str) -> Result<(), Failure> {
 }
 
 /// Parses the `pgid` argument, and rejects it unless the PG exists.
-pub(super) fn group(view: &View<'_>, call: &Call) -> Result<PgId, Failure> {
+pub(super) fn existing_pg(view: &View<'_>, call: &Call) -> Result<PgId, Failure> {
     let text = call.arguments.text("pgid").unwrap_or_default();
     let pg: PgId =
         text.parse().map_err(|_| Failure::refused(Errno::EINVAL, format!("invalid pgid '{text}'")))?;
@@ -65,11 +65,11 @@ pub(super) fn group(view: &View<'_>, call: &Call) -> Result<PgId, Failure> {
 }
 
 /// A command's parsed list of OSDs.
-pub(super) enum Named {
+pub(super) enum OsdSelection {
     /// All existing OSDs. The reply omits those that need no change.
     All(Vec<OsdId>),
     /// The listed OSDs, with an error message for each word that is not a valid OSD ID.
-    Single(Vec<Result<OsdId, String>>),
+    Listed(Vec<Result<OsdId, String>>),
 }
 
 /// Whether a list means all OSDs. Only its first word can: `osd out 3 all` is a typo, not a request to empty the cluster.
@@ -78,19 +78,19 @@ pub(in crate::service::osd) fn is_wildcard(words: &[&str]) -> bool {
 }
 
 /// Parses lists such as `3 osd.4`, `all`, `any` or `*`.
-pub(super) fn named(round: &mut Round<'_>, call: &Call) -> Named {
+pub(super) fn parse_osd_list(round: &mut Round<'_>, call: &Call) -> OsdSelection {
     let words = call.arguments.texts("ids");
     if is_wildcard(&words) {
         let map = round.next_osdmap();
         let all = (0..map.max_osd() as i32).map(OsdId);
-        return Named::All(all.filter(|id| map.exists(*id)).collect());
+        return OsdSelection::All(all.filter(|id| map.exists(*id)).collect());
     }
-    Named::Single(words.into_iter().map(parse_osd).collect())
+    OsdSelection::Listed(words.into_iter().map(parse_osd).collect())
 }
 
 /// Parses `3` or `osd.3`. Returns ceph-mon's error message for anything else.
 pub(super) fn parse_osd(word: &str) -> Result<OsdId, String> {
-    match osd_number(word) {
+    match parse_osd_number(word) {
         Ok(number) if number >= 0 => Ok(OsdId(number)),
         Ok(number) => Err(format!("invalid osd id{number}")),
         Err(why) => Err(format!("{why}invalid osd id-1")),
@@ -98,7 +98,7 @@ pub(super) fn parse_osd(word: &str) -> Result<OsdId, String> {
 }
 
 /// Parses the number in `3` or `osd.3`, without a range check.
-pub(in crate::service::osd) fn osd_number(word: &str) -> Result<i32, String> {
+pub(in crate::service::osd) fn parse_osd_number(word: &str) -> Result<i32, String> {
     let number = word.strip_prefix("osd.").unwrap_or(word);
     number.parse().map_err(|_| format!("Expected option value to be integer, got '{number}'"))
 }

@@ -3,20 +3,20 @@
 
 mod classes;
 mod erasure;
-mod places;
+mod items;
 mod query;
 mod rules;
 mod tunables;
 mod weight_sets;
-mod whole;
+mod get_set_map;
 
 pub(super) use self::classes::COMMANDS as CLASSES;
-pub(super) use self::places::COMMANDS as PLACES;
+pub(super) use self::items::COMMANDS as PLACES;
 pub(super) use self::query::COMMANDS as QUERY;
 pub(super) use self::rules::COMMANDS as RULES;
 pub(super) use self::tunables::COMMANDS as TUNABLES;
 pub(super) use self::weight_sets::COMMANDS as WEIGHT_SETS;
-pub(super) use self::whole::COMMANDS as WHOLE;
+pub(super) use self::get_set_map::COMMANDS as WHOLE;
 
 pub(super) use self::erasure::add_rule as add_erasure_rule;
 
@@ -42,7 +42,7 @@ fn always_json(call: &Call, value: &Value) -> Bytes {
 }
 
 /// Applies an edit to the pending CRUSH map atomically.
-fn edit<T>(
+fn edit_crush<T>(
     round: &mut Round<'_>,
     change: impl FnOnce(&mut CrushMap) -> Result<T, EditError>,
 ) -> Result<T, Failure> {
@@ -53,7 +53,7 @@ fn edit<T>(
 }
 
 /// Rejects a map that clients allowed by `require_min_compat_client` would not support.
-fn check_clients(round: &mut Round<'_>, crush: &CrushMap) -> Result<(), Failure> {
+fn check_client_compat(round: &mut Round<'_>, crush: &CrushMap) -> Result<(), Failure> {
     let allowed = round.next_osdmap().require_min_compat_client();
     let mut map = round.osdmap().clone();
     map.crush = Arc::new(crush.clone());

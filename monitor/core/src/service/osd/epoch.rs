@@ -5,6 +5,6 @@ pub(super) mod load;
 pub(super) mod pending;
 pub(super) mod prune;
 pub(super) mod recent;
-pub(super) mod seal;
+pub(super) mod finalize;
 pub(super) mod share;
 pub(super) mod trim;

@@ -22,7 +22,7 @@ use self::profile::Profile;
 use crate::command::format::text_or_json;
 use crate::effect::CommandReply;
 use crate::service::command::{Command, read, write};
-use crate::service::osd::epoch::pending::{announce, changed};
+use crate::service::osd::epoch::pending::{request_epoch, changed};
 use crate::service::request::{Call, Errno, Failure, Prepared};
 use crate::service::{Read, Round, View};
 
@@ -52,12 +52,12 @@ fn invalid(text: impl Into<String>) -> Failure {
     Failure::refused(Errno::EINVAL, text)
 }
 
-fn named(call: &Call) -> &str {
+fn name_arg(call: &Call) -> &str {
     call.arguments.text("name").unwrap_or_default()
 }
 
 fn get(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
-    let name = named(call);
+    let name = name_arg(call);
     let stored = read.maps.osd.map.erasure_code_profiles.get(name.as_bytes());
     let unknown = || Failure::refused(Errno::ENOENT, format!("unknown erasure code profile '{name}'"));
     let Profile(settings) = stored.ok_or_else(unknown)?.into();
@@ -66,7 +66,7 @@ fn get(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
 }
 
 fn remove(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
-    let name = named(call);
+    let name = name_arg(call);
     let map = round.next_osdmap();
     let users: Vec<_> = map
         .pools()
@@ -87,7 +87,7 @@ fn remove(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
 }
 
 fn set(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
-    let (name, words) = (named(call), call.arguments.texts("profile"));
+    let (name, words) = (name_arg(call), call.arguments.texts("profile"));
     let (release, force) = (round.identity.release, call.arguments.switch("force"));
     if name.len() + words.iter().map(|word| word.len() + 1).sum::<usize>() > PROFILE_BYTES_MAX {
         return Err(invalid(format!("erasure-code profile is larger than {PROFILE_BYTES_MAX} bytes")));
@@ -127,17 +127,17 @@ fn store(round: &mut Round<'_>, name: &str, profile: &Profile) {
     let next = round.next_osdmap().next;
     next.old_erasure_code_profiles.retain(|old| *old != *name);
     next.new_erasure_code_profiles.insert(name.into(), profile.into());
-    announce(round);
+    request_epoch(round);
 }
 
-fn configured(view: &View<'_>) -> Result<Profile, Failure> {
+fn configured_default_profile(view: &View<'_>) -> Result<Profile, Failure> {
     Profile::parse(&view.option(opt::OSD_POOL_DEFAULT_ERASURE_CODE_PROFILE))
 }
 
 /// Returns the default profile of a new cluster, or `None` if `osd_pool_default_erasure_code_profile` does not
 /// parse.
 pub(super) fn initial_profile(view: &View<'_>) -> Option<ErasureCodeProfile> {
-    configured(view).ok().map(|profile| (&profile).into())
+    configured_default_profile(view).ok().map(|profile| (&profile).into())
 }
 
 /// Recreates the default profile if it is the one named and was removed, and returns whether it did. Ceph stores it
@@ -146,7 +146,7 @@ pub(super) fn restore_default(round: &mut Round<'_>, name: &str, normalized: boo
     if name != DEFAULT || round.next_osdmap().erasure_code_profile(name).is_some() {
         return Ok(false);
     }
-    let mut profile = configured(&round.view)?;
+    let mut profile = configured_default_profile(&round.view)?;
     if normalized {
         normalize(round.identity.release, &mut profile, true)?;
     }
@@ -155,14 +155,14 @@ pub(super) fn restore_default(round: &mut Round<'_>, name: &str, normalized: boo
 }
 
 /// Loads the erasure code of a profile in the pending map.
-pub(super) fn code(round: &mut Round<'_>, name: &str) -> Result<Code, Failure> {
+pub(super) fn load_code(round: &mut Round<'_>, name: &str) -> Result<Code, Failure> {
     let release = round.identity.release;
-    Code::of(release, round.next_osdmap().erasure_code_profile(name).unwrap_or(&ErasureCodeProfile::new()))
+    Code::from_stored(release, round.next_osdmap().erasure_code_profile(name).unwrap_or(&ErasureCodeProfile::new()))
 }
 
 /// Merges `key=value` words into the configured default profile. Its settings do not apply to another plugin.
 fn with_defaults(view: &View<'_>, words: &[&str]) -> Result<Profile, Failure> {
-    let mut defaults = configured(view)?;
+    let mut defaults = configured_default_profile(view)?;
     let mut given = Profile::default();
     for word in words {
         let (key, value) = word.split_once('=').unwrap_or((word, ""));

@@ -8,16 +8,16 @@ use mon_osdmap::pool::{Pool, PoolFlags};
 use mon_osdmap::{Incremental, OsdId, OsdMap, PoolId};
 use mon_types::log::{CHANNEL_CLUSTER, Priority};
 
-use crate::service::osd::epoch::pending::announce;
+use crate::service::osd::epoch::pending::request_epoch;
 use crate::service::{Round, View, log};
 
 /// The OSD fullness states, worst first, each with the pool flag that it causes.
-const DEGREES: [(OsdState, PoolFlags); 3] = [
+const FULL_LEVELS: [(OsdState, PoolFlags); 3] = [
     (OsdState::FULL, PoolFlags::FULL),
     (OsdState::BACKFILLFULL, PoolFlags::BACKFILLFULL),
     (OsdState::NEARFULL, PoolFlags::NEARFULL),
 ];
-const OF_DEVICES: PoolFlags = PoolFlags::FULL.with(PoolFlags::BACKFILLFULL).with(PoolFlags::NEARFULL);
+const POOL_FULL_FLAGS: PoolFlags = PoolFlags::FULL.with(PoolFlags::BACKFILLFULL).with(PoolFlags::NEARFULL);
 
 /// Reads a ratio from the configuration, where it may be a percentage.
 pub(super) fn configured_ratio(view: &View<'_>, option: Key<f64>) -> f32 {
@@ -41,18 +41,18 @@ pub(super) fn restore_ratios(view: &View<'_>, inc: &mut Incremental) {
 
 /// Flags each pool with the state of the fullest OSD that it may use. OSDs that are down or out take no writes, and
 /// do not count.
-pub(super) fn of_devices(next: &OsdMap, inc: &mut Incremental) {
+pub(super) fn update_pool_full_flags(next: &OsdMap, inc: &mut Incremental) {
     let filling: Vec<(OsdId, OsdState)> = next
         .existing()
         .filter(|(_, osd)| osd.is_up() && osd.is_in())
-        .filter(|(_, osd)| DEGREES.iter().any(|(state, _)| osd.state.contains(*state)))
+        .filter(|(_, osd)| FULL_LEVELS.iter().any(|(state, _)| osd.state.contains(*state)))
         .map(|(id, osd)| (id, osd.state))
         .collect();
     let mut devices_by_rule: BTreeMap<u8, BTreeSet<i32>> = BTreeMap::new();
     for (id, pool) in next.pools.iter() {
         // The quota flag takes precedence.
         if pool.flags.contains(PoolFlags::FULL_QUOTA)
-            || (filling.is_empty() && !pool.flags.intersects(OF_DEVICES))
+            || (filling.is_empty() && !pool.flags.intersects(POOL_FULL_FLAGS))
         {
             continue;
         }
@@ -63,8 +63,8 @@ pub(super) fn of_devices(next: &OsdMap, inc: &mut Incremental) {
         let any_osd_has = |state: OsdState| {
             filling.iter().any(|(osd, has)| has.contains(state) && devices.contains(&osd.0))
         };
-        let worst = DEGREES.into_iter().find(|(state, _)| any_osd_has(*state));
-        let flags = pool.flags.without(OF_DEVICES).with(worst.map(|(_, flag)| flag).unwrap_or_default());
+        let worst = FULL_LEVELS.into_iter().find(|(state, _)| any_osd_has(*state));
+        let flags = pool.flags.without(POOL_FULL_FLAGS).with(worst.map(|(_, flag)| flag).unwrap_or_default());
         if flags != pool.flags {
             inc.new_pools.entry(*id).or_insert_with(|| (**pool).clone()).flags = flags;
         }
@@ -72,14 +72,14 @@ pub(super) fn of_devices(next: &OsdMap, inc: &mut Incremental) {
 }
 
 /// Marks pools full that have reached a quota, and clears the flags when they are below it again.
-pub(super) fn quotas(round: &mut Round<'_>) {
+pub(super) fn enforce_quotas(round: &mut Round<'_>) {
     let map = round.osdmap();
     let changed: Vec<(PoolId, bool, &'static str)> = map
         .pools
         .iter()
         .filter_map(|(id, pool)| {
             // Pools stay unchanged until a manager has reported their usage.
-            let over = reached(round, *id, pool)?;
+            let over = reached_quota(round, *id, pool)?;
             let is_marked_full = pool.flags.contains(PoolFlags::FULL_QUOTA);
             (over.is_some() != is_marked_full).then_some((*id, !is_marked_full, over.unwrap_or_default()))
         })
@@ -88,7 +88,7 @@ pub(super) fn quotas(round: &mut Round<'_>) {
         let name = map.pool_name_or_empty(id);
         let quota = PoolFlags::FULL_QUOTA.with(PoolFlags::FULL);
         if let Some(pool) = round.next_osdmap().pool_mut(id) {
-            let rest = pool.flags.without(OF_DEVICES).without(quota);
+            let rest = pool.flags.without(POOL_FULL_FLAGS).without(quota);
             pool.flags = if marks_full { rest.with(quota) } else { rest };
         }
         let (priority, text) = match marks_full {
@@ -98,13 +98,13 @@ pub(super) fn quotas(round: &mut Round<'_>) {
             }
         };
         log::write(round, priority, CHANNEL_CLUSTER, text);
-        announce(round);
+        request_epoch(round);
     }
 }
 
 /// Returns the quota that a pool has reached, if any. The outer `None` means that no manager has reported its
 /// usage.
-fn reached(round: &Round<'_>, id: PoolId, pool: &Pool) -> Option<Option<&'static str>> {
+fn reached_quota(round: &Round<'_>, id: PoolId, pool: &Pool) -> Option<Option<&'static str>> {
     let sum = &round.maps.mgrstat.stat.digest.pool(id.0)?.stats.sum;
     let is_over = |quota: u64, used: i64| quota > 0 && u64::try_from(used).is_ok_and(|used| used >= quota);
     Some(match () {

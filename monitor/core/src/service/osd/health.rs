@@ -34,7 +34,7 @@ struct Options {
 }
 
 impl Options {
-    fn of(view: &View<'_>) -> Self {
+    fn from_view(view: &View<'_>) -> Self {
         let release = view.identity.release;
         Self {
             release,
@@ -53,16 +53,16 @@ impl Options {
 
 /// The cached checks of a map, with the options that they were computed for.
 #[derive(Debug, Default)]
-pub(super) struct Found(OnceLock<(Options, HealthCheckMap)>);
+pub(super) struct CheckCache(OnceLock<(Options, HealthCheckMap)>);
 
 pub(super) fn checks(view: &View<'_>, of: &Committed) -> HealthCheckMap {
-    let options = Options::of(view);
-    let compute = || (options.clone(), look_at(&of.map, &options));
-    let (by, found) = of.found.0.get_or_init(compute);
-    if *by == options { found.clone() } else { look_at(&of.map, &options) }
+    let options = Options::from_view(view);
+    let compute = || (options.clone(), compute_checks(&of.map, &options));
+    let (by, found) = of.health_cache.0.get_or_init(compute);
+    if *by == options { found.clone() } else { compute_checks(&of.map, &options) }
 }
 
-fn look_at(map: &OsdMap, options: &Options) -> HealthCheckMap {
+fn compute_checks(map: &OsdMap, options: &Options) -> HealthCheckMap {
     let mut checks = HealthCheckMap::default();
     down::checks(&mut checks, map);
     full::checks(&mut checks, map, options);
@@ -72,7 +72,7 @@ fn look_at(map: &OsdMap, options: &Options) -> HealthCheckMap {
 }
 
 /// Adds a check with one detail line per affected item. Adds nothing if `detail` is empty.
-fn add<'a>(
+fn add_check<'a>(
     checks: &'a mut HealthCheckMap,
     code: &str,
     severity: Severity,

@@ -3,7 +3,7 @@
 mod application;
 mod create;
 mod erasure_coded;
-mod groups;
+mod pg_num;
 mod operation;
 mod options;
 mod permission;
@@ -17,7 +17,7 @@ mod variables;
 
 pub(super) use self::application::COMMANDS as APPLICATION;
 pub(super) use self::create::{COMMANDS as CREATE, check_rule, default_rule};
-pub(super) use self::operation::operation;
+pub(super) use self::operation::handle_pool_op;
 pub(super) use self::query::COMMANDS as QUERY;
 pub(super) use self::quota::COMMANDS as QUOTA;
 pub(super) use self::remove::COMMANDS as REMOVE;
@@ -36,16 +36,16 @@ fn refused(errno: Errno, text: impl Into<String>) -> Failure {
     Failure::refused(errno, text)
 }
 
-pub(super) fn unrecognized(name: &str) -> Failure {
+pub(super) fn unrecognized_pool(name: &str) -> Failure {
     refused(Errno::ENOENT, format!("unrecognized pool '{name}'"))
 }
 
 /// Returns the pool that an argument names, with this round's pending changes.
-pub(super) fn named(round: &mut Round<'_>, call: &Call, argument: &str) -> Result<(PoolId, Pool), Failure> {
+pub(super) fn pool_arg(round: &mut Round<'_>, call: &Call, argument: &str) -> Result<(PoolId, Pool), Failure> {
     let name = call.arguments.text(argument).unwrap_or_default();
     let map = round.next_osdmap();
     let found = map.pool_named(name).and_then(|id| Some((id, map.pool(id)?.clone())));
-    found.ok_or_else(|| unrecognized(name))
+    found.ok_or_else(|| unrecognized_pool(name))
 }
 
 /// Stores a changed pool in the pending map.
@@ -54,7 +54,7 @@ fn store(round: &mut Round<'_>, id: PoolId, pool: Pool) {
 }
 
 /// Stores a changed pool, and builds the command's reply.
-fn stored(
+fn store_and_reply(
     round: &mut Round<'_>,
     id: PoolId,
     pool: Pool,
@@ -66,12 +66,12 @@ fn stored(
 
 /// Like `store_and_reply`, but also sets `last_change`, for commands where ceph-mon sets it in the incremental.
 /// Applying the incremental would set it anyway.
-pub(super) fn stored_as_change(
+pub(super) fn store_with_last_change(
     round: &mut Round<'_>,
     id: PoolId,
     mut pool: Pool,
     text: impl Into<String>,
 ) -> Result<Prepared, Failure> {
     pool.last_change = round.next_osdmap().next.epoch;
-    stored(round, id, pool, text)
+    store_and_reply(round, id, pool, text)
 }

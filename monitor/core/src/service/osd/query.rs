@@ -10,9 +10,9 @@ pub(super) use self::maps::COMMANDS as MAPS;
 pub(super) use self::metadata::COMMANDS as METADATA;
 pub(super) use self::overview::COMMANDS as OVERVIEW;
 pub(super) use self::placement::COMMANDS as PLACEMENT;
-pub(super) use self::tree::{COMMANDS as TREE, begin_row, label, weight};
+pub(super) use self::tree::{COMMANDS as TREE, begin_row, label, format_weight};
 
-pub(crate) use self::metadata::{all_metadata, counts, hosts, objectstore};
+pub(crate) use self::metadata::{all_metadata, count_by_property, osds_by_host, objectstore};
 pub(crate) use self::overview::{summary, summary_json};
 
 use mon_osdmap::{OsdId, OsdMap};
@@ -23,7 +23,7 @@ use crate::service::osd::epoch::share;
 use crate::service::request::{Call, Errno, Failure};
 
 /// Returns the map of the `epoch` argument, or the newest map.
-fn map(read: &Read<'_>, call: &Call) -> Result<OsdMap, Failure> {
+fn requested_map(read: &Read<'_>, call: &Call) -> Result<OsdMap, Failure> {
     let Some(epoch) = call.arguments.int("epoch").filter(|epoch| *epoch != 0) else {
         return Ok(read.maps.osd.map.clone());
     };
@@ -35,7 +35,7 @@ fn map(read: &Read<'_>, call: &Call) -> Result<OsdMap, Failure> {
 }
 
 /// Returns the OSD of the `id` argument, if given. Rejects an OSD that does not exist.
-fn osd(read: &Read<'_>, call: &Call, errno: Errno) -> Result<Option<OsdId>, Failure> {
+fn requested_osd(read: &Read<'_>, call: &Call, errno: Errno) -> Result<Option<OsdId>, Failure> {
     let Some(number) = call.arguments.int("id") else { return Ok(None) };
     let id = i32::try_from(number).map(OsdId).unwrap_or(OsdId(-1));
     match read.maps.osd.map.exists(id) {

@@ -23,8 +23,8 @@ use mon_types::log::{CHANNEL_CLUSTER, Priority};
 use mon_types::message::Message;
 use serde_json::json;
 
-use super::daemons::beacon::osd_of;
-use super::epoch::pending::announce;
+use super::daemons::beacon::sender_osd;
+use super::epoch::pending::request_epoch;
 use super::{Committed, Osd};
 use crate::command::format;
 use crate::cx::Cx;
@@ -116,7 +116,7 @@ pub(in crate::service) fn guard<T>(
 ) -> Option<T> {
     let before = is_paused(round).then(|| round.next.clone());
     let result = step(round);
-    match before.filter(|_| is_paused(round) && round.next.osd.is_due) {
+    match before.filter(|_| is_paused(round) && round.next.osd.needs_epoch) {
         Some(before) => {
             *round.next = before;
             None
@@ -149,7 +149,7 @@ pub(in crate::service) fn prepare(
         Message::OsdFull(full) => full.map_epoch,
         _ => return dropped,
     };
-    if let Some(id) = osd_of(requester) {
+    if let Some(id) = sender_osd(requester) {
         let reported = round.next.osd.restore.reported.entry(id).or_default();
         *reported = epoch.max(*reported);
     }
@@ -171,7 +171,7 @@ fn current(round: &Round<'_>) -> Option<Pause> {
 pub(super) fn encode(round: &mut Round<'_>, value: &mut Transaction) -> Result<bool, Halt> {
     let Some(pause) = current(round) else { return Ok(true) };
     let Changes { imported, resumes, .. } = std::mem::take(&mut round.next.osd.restore);
-    if round.next.osd.is_due && !resumes {
+    if round.next.osd.needs_epoch && !resumes {
         return Err(Halt::Invariant("a new osdmap epoch while the map is paused after a restore".into()));
     }
     // An imported epoch may add OSDs to wait for.
@@ -245,7 +245,7 @@ fn resume(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     for id in awaited.into_keys() {
         round.next_osdmap().change_state(id, OsdState::NOUP, OsdState::UP);
     }
-    announce(round);
+    request_epoch(round);
     let text = format!("resumed without OSDs {}, which are down and have noup set", ids.join(" "));
     log::write(round, Priority::WARN, CHANNEL_CLUSTER, text.clone());
     Ok(Prepared::changed(CommandReply::done(text)))

@@ -19,7 +19,7 @@ use mon_types::kv::{StoreError, Transaction};
 use mon_types::message::{MMonGetPurgedSnaps, MMonGetPurgedSnapsReply, MRemoveSnaps};
 
 use crate::effect::Halt;
-use crate::service::osd::epoch::pending::announce;
+use crate::service::osd::epoch::pending::request_epoch;
 use crate::service::request::{Answer, Prepared, Requester};
 use crate::service::{Round, View};
 
@@ -33,7 +33,7 @@ const SNAP_ID_END: u64 = u64::MAX - 2;
 
 /// Queues deleted CephFS snapshots for trimming. The MDS assigns their IDs, and repeats the request until it is
 /// acknowledged.
-pub(super) fn remove(
+pub(super) fn handle_remove_snaps(
     round: &mut Round<'_>,
     requester: &Requester,
     request: &MRemoveSnaps,
@@ -63,7 +63,7 @@ pub(super) fn remove(
     if !has_changed {
         return Ok(Prepared::Unchanged(ack));
     }
-    announce(round);
+    request_epoch(round);
     Ok(Prepared::Changed(ack))
 }
 
@@ -115,7 +115,7 @@ pub(super) fn propagate_to_tiers(map: &OsdMap, inc: &mut Incremental) {
     }
 }
 
-pub(super) fn purged(view: &View<'_>, request: &MMonGetPurgedSnaps) -> Result<MMonGetPurgedSnapsReply, Halt> {
+pub(super) fn handle_get_purged_snaps(view: &View<'_>, request: &MMonGetPurgedSnaps) -> Result<MMonGetPurgedSnapsReply, Halt> {
     let newest = view.maps.osd.map.epoch;
     let mut last = request.last.min(newest);
     let mut purged_snaps = BTreeMap::new();
@@ -137,7 +137,7 @@ pub(super) fn purged(view: &View<'_>, request: &MMonGetPurgedSnaps) -> Result<MM
 }
 
 /// Removes snapshots from the map that the manager reports as purged everywhere.
-pub(super) fn retire(round: &mut Round<'_>) {
+pub(super) fn prune_purged_snaps(round: &mut Round<'_>) {
     let map = round.osdmap();
     let reported = round.maps.mgrstat.stat.digest.purged_snaps.iter();
     let gone: Vec<(PoolId, SnapSet)> = reported
@@ -152,7 +152,7 @@ pub(super) fn retire(round: &mut Round<'_>) {
         .collect();
     if !gone.is_empty() {
         round.next_osdmap().next.new_purged_snaps.extend(gone);
-        announce(round);
+        request_epoch(round);
     }
 }
 

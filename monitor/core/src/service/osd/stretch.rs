@@ -20,9 +20,9 @@ use mon_types::pgmap::PgMapDigest;
 
 pub(super) use self::commands::COMMANDS;
 pub(super) use self::pools::COMMANDS as POOLS;
-pub(crate) use self::sessions::osds_elsewhere;
+pub(crate) use self::sessions::osds_in_other_sites;
 
-use crate::service::osd::epoch::pending::announce;
+use crate::service::osd::epoch::pending::request_epoch;
 use crate::service::request::{Errno, Failure};
 use crate::service::{Round, View, log, monmap};
 
@@ -83,15 +83,15 @@ pub(super) fn upkeep(round: &mut Round<'_>) {
             log::write(round, Priority::WARN, CHANNEL_CLUSTER, text);
             round.next_osdmap().lose_site(site.id);
             monmap::edit(round).stretch_marked_down.extend(gone.mons.iter().cloned());
-            announce(round);
+            request_epoch(round);
         }
     } else if mode.recovering == 0 {
         let is_back = sites.values().all(|site| site.has_mon && site.has_osd);
         if is_back && up_ratio(round) > round.option(opt::MON_STRETCH_CLUSTER_RECOVERY_RATIO) {
-            recover(round);
+            enter_recovery_mode(round);
         }
     } else if has_caught_up(round) {
-        heal(round);
+        enter_healthy_mode(round);
     }
 }
 
@@ -104,14 +104,14 @@ fn up_ratio(round: &Round<'_>) -> f64 {
     f64::from(up) / f64::from(all.max(1))
 }
 
-fn recover(round: &mut Round<'_>) {
+fn enter_recovery_mode(round: &mut Round<'_>) {
     let text = "the failed site is back: entering recovery stretch mode".to_owned();
     log::write(round, Priority::INFO, CHANNEL_CLUSTER, text);
     round.next_osdmap().begin_recovery();
-    announce(round);
+    request_epoch(round);
 }
 
-fn heal(round: &mut Round<'_>) {
+fn enter_healthy_mode(round: &mut Round<'_>) {
     log::write(round, Priority::INFO, CHANNEL_CLUSTER, "entering healthy stretch mode".to_owned());
     let min_size = u8::try_from(round.option(opt::MON_STRETCH_POOL_MIN_SIZE)).unwrap_or(2);
     round.next_osdmap().end_recovery(min_size);
@@ -119,7 +119,7 @@ fn heal(round: &mut Round<'_>) {
         monmap::edit(round).stretch_marked_down.clear();
     }
     round.live.osd.recovery = None;
-    announce(round);
+    request_epoch(round);
 }
 
 /// Whether all PGs are clean according to a manager report from after the site returned. Earlier reports are stale.
@@ -138,7 +138,7 @@ fn is_clean(digest: &PgMapDigest) -> bool {
 }
 
 /// Rejects erasure-coded pools in stretch mode, because they cannot run on one site.
-pub(super) fn check_kind(round: &mut Round<'_>, kind: PoolType) -> Result<(), Failure> {
+pub(super) fn check_pool_type(round: &mut Round<'_>, kind: PoolType) -> Result<(), Failure> {
     match kind == PoolType::Erasure && round.next_osdmap().stretch().enabled {
         true => Err(Failure::refused(Errno::EINVAL, "stretch mode does not support erasure-coded pools")),
         false => Ok(()),
@@ -146,7 +146,7 @@ pub(super) fn check_kind(round: &mut Round<'_>, kind: PoolType) -> Result<(), Fa
 }
 
 /// Applies the stretch mode settings to a new pool.
-pub(super) fn shape(
+pub(super) fn configure_new_pool(
     round: &mut Round<'_>,
     pool: &mut Pool,
     size: Option<i64>,

@@ -72,7 +72,7 @@ fn call_it(round: &mut Round<'_>, id: FsId, name: &str) {
     let Some(fs) = edit_fs(round, id) else { return };
     fs.fs_name = name.into();
     let (metadata, data) = (fs.metadata_pool, fs.data_pools.clone());
-    cephfs::take(round, name, metadata, &data);
+    cephfs::tag_pools(round, name, metadata, &data);
 }
 
 fn swap(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {

@@ -11,7 +11,7 @@ use crate::service::command::{Command, write};
 use crate::service::fs::filter::may_name;
 use crate::service::fs::pending::{current, done, edit};
 use crate::service::fs::upkeep::resize;
-use crate::service::osd::cephfs::{self, Use};
+use crate::service::osd::cephfs::{self, PoolRole};
 use crate::service::request::{Call, Errno, Failure, Prepared};
 
 pub(in crate::service::fs) const COMMANDS: &[Command] =
@@ -21,8 +21,8 @@ fn new(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     let name = text(call, "fs_name");
     let (force, overlay) =
         (call.arguments.switch("force"), call.arguments.switch("allow_dangerous_metadata_overlay"));
-    let metadata = cephfs::named(round, text(call, "metadata"))?;
-    let data = cephfs::named(round, text(call, "data"))?;
+    let metadata = cephfs::lookup_pool(round, text(call, "metadata"))?;
+    let data = cephfs::lookup_pool(round, text(call, "data"))?;
     if data.0 == 0 {
         // In a file layout, 0 means that no pool is set.
         let text =
@@ -66,9 +66,9 @@ fn new(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     }
     let id = number(round, call, force)?;
     let settings = settings(call)?;
-    let advice = cephfs::check(round, data, Use::DefaultData, force, overlay)?;
-    let advised = |failure| cephfs::after(&advice, failure);
-    cephfs::check(round, metadata, Use::Metadata, force, overlay).map_err(advised)?;
+    let advice = cephfs::check_pool(round, data, PoolRole::DefaultData, force, overlay)?;
+    let advised = |failure| cephfs::prepend_advice(&advice, failure);
+    cephfs::check_pool(round, metadata, PoolRole::Metadata, force, overlay).map_err(advised)?;
 
     let recover = call.arguments.switch("recover");
     let mut fs = MdsMap {
@@ -93,8 +93,8 @@ fn new(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
         let set = set_value(release, &mut fs, variable, value, call).map_err(advised)?;
         said += &format!("; {}", set.text);
     }
-    cephfs::take(round, name, metadata, &[data]);
-    cephfs::prepare_metadata(round, metadata);
+    cephfs::tag_pools(round, name, metadata, &[data]);
+    cephfs::set_metadata_pool_options(round, metadata);
     let map = edit(round);
     fs.epoch = map.epoch;
     map.next_filesystem_id = map.next_filesystem_id.max(u64::try_from(id.0).unwrap_or_default()) + 1;

@@ -7,7 +7,7 @@ use crate::effect::CommandReply;
 use crate::service::Round;
 use crate::service::command::{Command, write};
 use crate::service::fs::pending::{done, edit_fs};
-use crate::service::osd::cephfs::{self, Use};
+use crate::service::osd::cephfs::{self, PoolRole};
 use crate::service::request::{Call, Errno, Failure, Prepared};
 
 pub(in crate::service::fs) const COMMANDS: &[Command] = &[
@@ -18,12 +18,12 @@ pub(in crate::service::fs) const COMMANDS: &[Command] = &[
 fn add(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     let (id, fs) = named(round, call, "fs_name")?;
     let (name, data_pools) = (fs.mds_map.fs_name.clone(), fs.mds_map.data_pools.clone());
-    let pool = cephfs::named_or_numbered(round, text(call, "pool"))?;
-    let advice = cephfs::check(round, pool, Use::Data, false, false)?;
+    let pool = cephfs::lookup_pool_or_id(round, text(call, "pool"))?;
+    let advice = cephfs::check_pool(round, pool, PoolRole::Data, false, false)?;
     if data_pools.contains(&pool) {
         return Ok(done(round, format!("{advice}data pool {pool} is already on fs {name}")));
     }
-    cephfs::take(round, &name, PoolId::NONE, &[pool]);
+    cephfs::tag_pools(round, &name, PoolId::NONE, &[pool]);
     if let Some(fs) = edit_fs(round, id) {
         fs.data_pools.push(pool);
     }
@@ -34,7 +34,7 @@ fn remove(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     let wanted = text(call, "pool");
     let (id, fs) = named(round, call, "fs_name")?;
     let default_pool = fs.mds_map.data_pools.first().copied();
-    let pool = cephfs::named_or_numbered(round, wanted)?;
+    let pool = cephfs::lookup_pool_or_id(round, wanted)?;
     if pool.0 < 0 {
         return Err(refused(Errno::EINVAL, format!("invalid pool id '{wanted}'")));
     }

@@ -10,7 +10,7 @@ use crate::command::arguments::Format;
 use crate::command::timestamp;
 use crate::effect::CommandReply;
 use crate::service::command::{Command, Xml, read, write};
-use crate::service::osd::epoch::pending::{announce, changed};
+use crate::service::osd::epoch::pending::{request_epoch, changed};
 use crate::service::request::{Call, Errno, Failure, Prepared};
 use crate::service::{Read, Round};
 
@@ -18,9 +18,9 @@ pub(in crate::service::osd) const COMMANDS: &[Command] = &[
     write(
         "osd blocklist",
         "add or remove a blocklist entry for a client address or, with 'range', a network",
-        change,
+        add_or_remove,
     ),
-    write("osd blacklist", "deprecated alias of osd blocklist", change),
+    write("osd blacklist", "deprecated alias of osd blocklist", add_or_remove),
     read("osd blocklist ls", "list blocklist entries and their expiry times", list).xml(Xml::Plain),
     read("osd blacklist ls", "deprecated alias of osd blocklist ls", list).xml(Xml::Plain),
     write("osd blocklist clear", "remove all blocklist entries", clear),
@@ -28,24 +28,24 @@ pub(in crate::service::osd) const COMMANDS: &[Command] = &[
 ];
 
 /// The target of a command: a client (or with port and nonce 0 a whole host), or a network.
-struct Whom {
+struct BlocklistTarget {
     addr: EntityAddr,
     is_range: bool,
 }
 
-impl std::fmt::Display for Whom {
+impl std::fmt::Display for BlocklistTarget {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str(if self.is_range { "cidr:" } else { "" })?;
         EntityAddr { kind: AddrType::Any, ..self.addr }.fmt(f)
     }
 }
 
-fn whom(call: &Call) -> Result<Whom, Failure> {
+fn parse_target(call: &Call) -> Result<BlocklistTarget, Failure> {
     let refused = |text: String| Failure::refused(Errno::EINVAL, text);
     let text = call.arguments.text("addr").unwrap_or_default();
     match call.arguments.text("range") {
         None | Some("") => {}
-        Some("range") => return network(text),
+        Some("range") => return parse_cidr(text),
         Some(_) => return Err(refused("Did you mean to specify \"osd blocklist range\"?".into())),
     }
     // Without `range`, what follows the slash is a nonce and not a prefix length.
@@ -54,10 +54,10 @@ fn whom(call: &Call) -> Result<Whom, Failure> {
         (Ok(ip), Ok(nonce)) => EntityAddr { kind: AddrType::Any, nonce, socket: Some((ip, 0).into()) },
         _ => text.parse().map_err(|_| refused(format!("unable to parse address {text}")))?,
     };
-    Ok(Whom { addr: BlocklistKey::client(addr).0, is_range: false })
+    Ok(BlocklistTarget { addr: BlocklistKey::client(addr).0, is_range: false })
 }
 
-fn network(text: &str) -> Result<Whom, Failure> {
+fn parse_cidr(text: &str) -> Result<BlocklistTarget, Failure> {
     let refused = |text: String| Failure::refused(Errno::EINVAL, text);
     let not_cidr = || {
         let shown =
@@ -75,12 +75,12 @@ fn network(text: &str) -> Result<Whom, Failure> {
     }
     // The prefix length is stored in the nonce field.
     let addr = EntityAddr { kind: AddrType::Cidr, nonce: bits, socket: Some((ip, 0).into()) };
-    Ok(Whom { addr, is_range: true })
+    Ok(BlocklistTarget { addr, is_range: true })
 }
 
-fn change(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
+fn add_or_remove(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     let operation = call.arguments.text("blocklistop").or_else(|| call.arguments.text("blacklistop"));
-    let target = whom(call)?;
+    let target = parse_target(call)?;
     match operation {
         Some("add") => add(round, call, &target),
         Some("rm") => Ok(remove(round, &target)),
@@ -88,10 +88,10 @@ fn change(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     }
 }
 
-fn add(round: &mut Round<'_>, call: &Call, target: &Whom) -> Result<Prepared, Failure> {
+fn add(round: &mut Round<'_>, call: &Call, target: &BlocklistTarget) -> Result<Prepared, Failure> {
     let secs = call.arguments.float("expire").unwrap_or(0.0);
     let secs = if secs == 0.0 { round.option(opt::MON_OSD_BLOCKLIST_DEFAULT_EXPIRE) } else { secs };
-    let until = later(round.now.wall, secs);
+    let until = add_secs(round.now.wall, secs);
     let key = BlocklistKey(target.addr);
     let next = round.next_osdmap().next;
     let (new, old) = match target.is_range {
@@ -103,12 +103,12 @@ fn add(round: &mut Round<'_>, call: &Call, target: &Whom) -> Result<Prepared, Fa
     Ok(changed(round, format!("blocklisting {target} until {} ({secs} sec)", timestamp::text(until))))
 }
 
-fn later(now: UTime, secs: f64) -> UTime {
+fn add_secs(now: UTime, secs: f64) -> UTime {
     let at = (f64::from(now.sec) + secs).clamp(0.0, f64::from(u32::MAX));
     UTime { sec: at as u32, nsec: now.nsec }
 }
 
-fn remove(round: &mut Round<'_>, target: &Whom) -> Prepared {
+fn remove(round: &mut Round<'_>, target: &BlocklistTarget) -> Prepared {
     let key = BlocklistKey(target.addr);
     let map = round.next_osdmap();
     let (list, new, old) = match target.is_range {
@@ -166,7 +166,7 @@ fn list(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
 
 /// Blocklists addresses until `until`, for a service that must fence a daemon. Returns the epoch that will contain
 /// the entries.
-pub(crate) fn turn_away(
+pub(crate) fn blocklist_addrs(
     round: &mut Round<'_>,
     addrs: impl IntoIterator<Item = EntityAddr>,
     until: UTime,
@@ -174,6 +174,6 @@ pub(crate) fn turn_away(
     let next = round.next_osdmap().next;
     next.new_blocklist.extend(addrs.into_iter().map(|addr| (BlocklistKey::client(addr), until)));
     let epoch = next.epoch;
-    announce(round);
+    request_epoch(round);
     epoch
 }

@@ -9,14 +9,14 @@ use super::parse_osd;
 use crate::effect::CommandReply;
 use crate::service::Round;
 use crate::service::command::{Command, write};
-use crate::service::osd::epoch::pending::{announce, changed};
+use crate::service::osd::epoch::pending::{request_epoch, changed};
 use crate::service::request::{Call, Errno, Failure, Prepared};
 
 pub(in crate::service::osd) const COMMANDS: &[Command] = &[
     write("osd set", "set a cluster-wide OSD map flag, such as noout", set),
     write("osd unset", "clear a cluster-wide OSD map flag, such as noout", unset),
-    write("osd pause", "pause all client reads and writes", |round, _| Ok(change(round, PAUSE, true))),
-    write("osd unpause", "resume client reads and writes", |round, _| Ok(change(round, PAUSE, false))),
+    write("osd pause", "pause all client reads and writes", |round, _| Ok(change_map_flags(round, PAUSE, true))),
+    write("osd unpause", "resume client reads and writes", |round, _| Ok(change_map_flags(round, PAUSE, false))),
     write(
         "osd set-group",
         "set noup, nodown, noin or noout on OSDs, CRUSH nodes or device classes",
@@ -28,21 +28,21 @@ pub(in crate::service::osd) const COMMANDS: &[Command] = &[
         unset_group,
     ),
     write("osd add-noup", "set noup on OSDs, so that they are not marked up", |r, c| {
-        one(r, c, OsdState::NOUP, true)
+        change_osd_flag(r, c, OsdState::NOUP, true)
     }),
     write("osd add-nodown", "set nodown on OSDs, so that they are not marked down", |r, c| {
-        one(r, c, OsdState::NODOWN, true)
+        change_osd_flag(r, c, OsdState::NODOWN, true)
     }),
     write("osd add-noin", "set noin on OSDs, so that they are not marked in automatically", |r, c| {
-        one(r, c, OsdState::NOIN, true)
+        change_osd_flag(r, c, OsdState::NOIN, true)
     }),
     write("osd add-noout", "set noout on OSDs, so that they are not marked out automatically", |r, c| {
-        one(r, c, OsdState::NOOUT, true)
+        change_osd_flag(r, c, OsdState::NOOUT, true)
     }),
-    write("osd rm-noup", "clear noup on OSDs", |r, c| one(r, c, OsdState::NOUP, false)),
-    write("osd rm-nodown", "clear nodown on OSDs", |r, c| one(r, c, OsdState::NODOWN, false)),
-    write("osd rm-noin", "clear noin on OSDs", |r, c| one(r, c, OsdState::NOIN, false)),
-    write("osd rm-noout", "clear noout on OSDs", |r, c| one(r, c, OsdState::NOOUT, false)),
+    write("osd rm-noup", "clear noup on OSDs", |r, c| change_osd_flag(r, c, OsdState::NOUP, false)),
+    write("osd rm-nodown", "clear nodown on OSDs", |r, c| change_osd_flag(r, c, OsdState::NODOWN, false)),
+    write("osd rm-noin", "clear noin on OSDs", |r, c| change_osd_flag(r, c, OsdState::NOIN, false)),
+    write("osd rm-noout", "clear noout on OSDs", |r, c| change_osd_flag(r, c, OsdState::NOOUT, false)),
 ];
 
 const PAUSE: MapFlags = MapFlags::PAUSERD.with(MapFlags::PAUSEWR);
@@ -63,7 +63,7 @@ pub(in crate::service::osd) const SETTABLE: [MapFlags; 12] = [
     MapFlags::NOAUTOSCALE,
 ];
 
-fn flag(round: &Round<'_>, call: &Call) -> Result<MapFlags, Failure> {
+fn parse_flag(round: &Round<'_>, call: &Call) -> Result<MapFlags, Failure> {
     let key = call.arguments.text("key").unwrap_or_default();
     if key == "pause" {
         return Ok(PAUSE);
@@ -81,18 +81,18 @@ fn set(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
         if !is_up && !call.arguments.switch("yes_i_really_mean_it") {
             return Err(Failure::refused(Errno::EPERM, super::requirements::NO_OSDS_UP));
         }
-        return Ok(change(round, MapFlags::PGLOG_HARDLIMIT, true));
+        return Ok(change_map_flags(round, MapFlags::PGLOG_HARDLIMIT, true));
     }
-    let flag = flag(round, call)?;
-    Ok(change(round, flag, true))
+    let flag = parse_flag(round, call)?;
+    Ok(change_map_flags(round, flag, true))
 }
 
 fn unset(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
-    let flag = flag(round, call)?;
-    Ok(change(round, flag, false))
+    let flag = parse_flag(round, call)?;
+    Ok(change_map_flags(round, flag, false))
 }
 
-fn change(round: &mut Round<'_>, flags: MapFlags, on: bool) -> Prepared {
+fn change_map_flags(round: &mut Round<'_>, flags: MapFlags, on: bool) -> Prepared {
     let map = round.next_osdmap();
     let now = map.flags();
     map.next.new_flags = Some(if on { now.with(flags) } else { now.without(flags) });
@@ -101,7 +101,7 @@ fn change(round: &mut Round<'_>, flags: MapFlags, on: bool) -> Prepared {
 }
 
 /// The flags that can also be set on single OSDs.
-const GROUP: [(&str, OsdState); 4] = [
+const PER_OSD_FLAGS: [(&str, OsdState); 4] = [
     ("noup", OsdState::NOUP),
     ("nodown", OsdState::NODOWN),
     ("noin", OsdState::NOIN),
@@ -109,23 +109,23 @@ const GROUP: [(&str, OsdState); 4] = [
 ];
 
 fn set_group(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
-    let flags = group_flags(call)?;
-    group(round, &call.arguments.texts("who"), flags, true)
+    let flags = parse_group_flags(call)?;
+    change_group_flags(round, &call.arguments.texts("who"), flags, true)
 }
 
 fn unset_group(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
-    let flags = group_flags(call)?;
-    group(round, &call.arguments.texts("who"), flags, false)
+    let flags = parse_group_flags(call)?;
+    change_group_flags(round, &call.arguments.texts("who"), flags, false)
 }
 
-fn one(round: &mut Round<'_>, call: &Call, flags: OsdState, on: bool) -> Result<Prepared, Failure> {
-    group(round, &call.arguments.texts("ids"), flags, on)
+fn change_osd_flag(round: &mut Round<'_>, call: &Call, flags: OsdState, on: bool) -> Result<Prepared, Failure> {
+    change_group_flags(round, &call.arguments.texts("ids"), flags, on)
 }
 
-fn group_flags(call: &Call) -> Result<OsdState, Failure> {
+fn parse_group_flags(call: &Call) -> Result<OsdState, Failure> {
     let words = call.arguments.text("flags").unwrap_or_default();
     words.split(',').try_fold(OsdState::default(), |all, word| {
-        let known = GROUP.iter().find(|(name, _)| *name == word);
+        let known = PER_OSD_FLAGS.iter().find(|(name, _)| *name == word);
         known.map(|(_, flag)| all.with(*flag)).ok_or_else(|| {
             let text = format!("unrecognized flag '{word}', must be one of {{noup,nodown,noin,noout}}");
             Failure::refused(Errno::EINVAL, text)
@@ -133,7 +133,7 @@ fn group_flags(call: &Call) -> Result<OsdState, Failure> {
     })
 }
 
-fn group(round: &mut Round<'_>, who: &[&str], flags: OsdState, on: bool) -> Result<Prepared, Failure> {
+fn change_group_flags(round: &mut Round<'_>, who: &[&str], flags: OsdState, on: bool) -> Result<Prepared, Failure> {
     if who.is_empty() {
         let text = "must specify at least one or more targets to set/unset";
         return Err(Failure::refused(Errno::EINVAL, text));
@@ -182,6 +182,6 @@ fn group(round: &mut Round<'_>, who: &[&str], flags: OsdState, on: bool) -> Resu
     if !has_changed {
         return Ok(Prepared::unchanged(reply));
     }
-    announce(round);
+    request_epoch(round);
     Ok(Prepared::changed(reply))
 }

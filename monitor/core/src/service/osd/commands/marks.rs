@@ -6,11 +6,11 @@ use mon_osdmap::OsdId;
 use mon_osdmap::osd::{Osd, OsdState, FixedWeight};
 use mon_types::log::{CHANNEL_CLUSTER, Priority};
 
-use super::{Named, existing_osd, named, needs_firefly};
+use super::{OsdSelection, existing_osd, parse_osd_list, require_firefly};
 use crate::command::lenient;
 use crate::effect::CommandReply;
 use crate::service::command::{Command, write};
-use crate::service::osd::epoch::pending::{announce, changed};
+use crate::service::osd::epoch::pending::{request_epoch, changed};
 use crate::service::request::{Call, Errno, Failure, Prepared};
 use crate::service::{Round, log};
 
@@ -32,18 +32,18 @@ pub(in crate::service::osd) const COMMANDS: &[Command] = &[
 enum Outcome {
     Changed(String),
     /// The OSD is already in that state. The message is omitted for `all`.
-    Same(String),
+    Unchanged(String),
 }
 
 /// Applies `mark` to each listed OSD, and continues past invalid IDs.
-fn each(
+fn for_each_osd(
     round: &mut Round<'_>,
     call: &Call,
     mut mark: impl FnMut(&mut Round<'_>, OsdId, Osd) -> Outcome,
 ) -> Result<Prepared, Failure> {
-    let (all, list) = match named(round, call) {
-        Named::All(all) => (true, all.into_iter().map(Ok).collect()),
-        Named::Single(list) => (false, list),
+    let (all, list) = match parse_osd_list(round, call) {
+        OsdSelection::All(all) => (true, all.into_iter().map(Ok).collect()),
+        OsdSelection::Listed(list) => (false, list),
     };
     let (mut text, mut has_bad, mut has_changed) = (String::new(), false, false);
     for named in list {
@@ -64,8 +64,8 @@ fn each(
                 text += &message;
                 has_changed = true;
             }
-            Outcome::Same(message) if !all => text += &message,
-            Outcome::Same(_) => {}
+            Outcome::Unchanged(message) if !all => text += &message,
+            Outcome::Unchanged(_) => {}
         }
     }
     let reply = match has_bad {
@@ -73,16 +73,16 @@ fn each(
         false => CommandReply::done(text),
     };
     if has_changed {
-        announce(round);
+        request_epoch(round);
         return Ok(Prepared::changed(reply));
     }
     Ok(Prepared::unchanged(reply))
 }
 
 fn mark_out(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
-    each(round, call, |round, id, osd| {
+    for_each_osd(round, call, |round, id, osd| {
         if !osd.is_in() {
-            return Outcome::Same(format!("osd.{id} is already out. "));
+            return Outcome::Unchanged(format!("osd.{id} is already out. "));
         }
         let mut map = round.next_osdmap();
         map.set_weight(id, FixedWeight::ZERO);
@@ -105,9 +105,9 @@ fn mark_out(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
 }
 
 fn mark_in(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
-    each(round, call, |round, id, osd| {
+    for_each_osd(round, call, |round, id, osd| {
         if osd.is_in() {
-            return Outcome::Same(format!("osd.{id} is already in. "));
+            return Outcome::Unchanged(format!("osd.{id} is already in. "));
         }
         let mut map = round.next_osdmap();
         let mut xinfo = osd.xinfo;
@@ -125,7 +125,7 @@ fn mark_in(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
 fn mark_down(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     let is_dead = call.arguments.switch("definitely_dead");
     let mut marked_dead = false;
-    let prepared = each(round, call, |round, id, osd| {
+    let prepared = for_each_osd(round, call, |round, id, osd| {
         let mut map = round.next_osdmap();
         if is_dead {
             let mut xinfo = osd.xinfo;
@@ -135,12 +135,12 @@ fn mark_down(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
         }
         match map.change_state(id, OsdState::default(), OsdState::UP) {
             true => Outcome::Changed(format!("marked down osd.{id}. ")),
-            false => Outcome::Same(format!("osd.{id} is already down. ")),
+            false => Outcome::Unchanged(format!("osd.{id} is already down. ")),
         }
     })?;
     Ok(match prepared {
         Prepared::Unchanged(answer) if marked_dead => {
-            announce(round);
+            request_epoch(round);
             Prepared::Changed(answer)
         }
         prepared => prepared,
@@ -148,9 +148,9 @@ fn mark_down(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
 }
 
 fn stop(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
-    each(round, call, |round, id, osd| {
+    for_each_osd(round, call, |round, id, osd| {
         if osd.state.contains(OsdState::STOP) {
-            return Outcome::Same(format!("osd.{id} is already stopped. "));
+            return Outcome::Unchanged(format!("osd.{id} is already stopped. "));
         }
         round.next_osdmap().change_state(id, OsdState::STOP, OsdState::UP);
         Outcome::Changed(format!("stop down osd.{id}. "))
@@ -158,7 +158,7 @@ fn stop(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
 }
 
 /// Parses the `weight` argument. Returns it as given and as a fixed-point value.
-fn share(call: &Call) -> Result<(f64, FixedWeight), Failure> {
+fn parse_weight(call: &Call) -> Result<(f64, FixedWeight), Failure> {
     let weight = call.arguments.float("weight").unwrap_or_default();
     if weight < 0.0 {
         return Err(Failure::refused(Errno::EINVAL, "weight must be >= 0"));
@@ -167,7 +167,7 @@ fn share(call: &Call) -> Result<(f64, FixedWeight), Failure> {
 }
 
 fn reweight(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
-    let (weight, share) = share(call)?;
+    let (weight, share) = parse_weight(call)?;
     let id = existing_osd(round, call, "id")?;
     round.next_osdmap().set_weight(id, share);
     Ok(changed(round, format!("reweighted osd.{id} to {weight} ({:x})", share.0)))
@@ -195,8 +195,8 @@ fn reweight_many(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure
 }
 
 fn primary_affinity(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
-    let (weight, share) = share(call)?;
-    needs_firefly(round, "primary-affinity")?;
+    let (weight, share) = parse_weight(call)?;
+    require_firefly(round, "primary-affinity")?;
     let id = existing_osd(round, call, "id")?;
     round.next_osdmap().next.new_primary_affinity.insert(id, share);
     // ceph-mon prints the value between an 8 and a 2, which are stray format flags.

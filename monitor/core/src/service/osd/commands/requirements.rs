@@ -15,7 +15,7 @@ pub(in crate::service::osd) const COMMANDS: &[Command] = &[
         "osd set-nearfull-ratio",
         "set the usage ratio at which an OSD is reported nearfull",
         |round, call| {
-            let ratio = ratio(call)?;
+            let ratio = ratio_arg(call)?;
             round.next_osdmap().next.new_nearfull_ratio = Some(ratio as f32);
             Ok(changed(round, format!("osd set-nearfull-ratio {ratio}")))
         },
@@ -24,7 +24,7 @@ pub(in crate::service::osd) const COMMANDS: &[Command] = &[
         "osd set-backfillfull-ratio",
         "set the usage ratio at which an OSD rejects backfill",
         |round, call| {
-            let ratio = ratio(call)?;
+            let ratio = ratio_arg(call)?;
             round.next_osdmap().next.new_backfillfull_ratio = Some(ratio as f32);
             Ok(changed(round, format!("osd set-backfillfull-ratio {ratio}")))
         },
@@ -33,7 +33,7 @@ pub(in crate::service::osd) const COMMANDS: &[Command] = &[
         "osd set-full-ratio",
         "set the usage ratio at which an OSD is full and writes stop",
         |round, call| {
-            let ratio = ratio(call)?;
+            let ratio = ratio_arg(call)?;
             round.next_osdmap().next.new_full_ratio = Some(ratio as f32);
             Ok(changed(round, format!("osd set-full-ratio {ratio}")))
         },
@@ -49,38 +49,38 @@ pub(in crate::service::osd) const COMMANDS: &[Command] = &[
     write(
         "osd set-require-min-compat-client",
         "set the oldest client release that the cluster must support",
-        set_client,
+        set_min_compat_client,
     ),
     write(
         "osd require-osd-release",
         "reject OSDs older than a release, and enable that release's features",
-        set_osd,
+        set_required_osd_release,
     ),
     write("osd set-allow-crimson", "allow experimental Crimson OSDs to boot", |_, _| {
-        Err(Failure::refused(Errno::EPERM, CRIMSON))
+        Err(Failure::refused(Errno::EPERM, CRIMSON_WARNING))
     }),
 ];
 
 /// ceph-mon also rejects this, unless an experimental setting is on that no cluster with data should have.
-const CRIMSON: &str = "This command will allow usage of crimson-osd osd daemons.  crimson-osd is not considered stable and \
+const CRIMSON_WARNING: &str = "This command will allow usage of crimson-osd osd daemons.  crimson-osd is not considered stable and \
     will likely cause crashes or data corruption.  At this time, crimson-osd is mainly useful for performance evaluation, \
     testing, and development.  If you are sure, add --yes-i-really-mean-it and add 'crimson' to the experimental features \
     config.  This setting is irrevocable.";
 
 pub(super) const NO_OSDS_UP: &str = "Not advisable to continue since no OSDs are up. Pass --yes-i-really-mean-it if you really wish to continue.";
 
-fn ratio(call: &Call) -> Result<f64, Failure> {
+fn ratio_arg(call: &Call) -> Result<f64, Failure> {
     call.arguments.float("ratio").ok_or_else(|| Failure::refused(Errno::EINVAL, "'ratio' is missing"))
 }
 
 /// Looks up a release by name, up to the release that this monitor runs as.
-fn release(round: &Round<'_>, name: &str) -> Option<ReleaseNumber> {
+fn parse_release(round: &Round<'_>, name: &str) -> Option<ReleaseNumber> {
     (1..=round.identity.release as u8).map(ReleaseNumber).find(|release| release.name() == name)
 }
 
-fn set_client(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
+fn set_min_compat_client(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     let name = call.arguments.text("version").unwrap_or_default();
-    let Some(release) = release(round, name) else {
+    let Some(release) = parse_release(round, name) else {
         return Err(Failure::refused(Errno::EINVAL, format!("version {name} is not recognized")));
     };
     let needed = round.osdmap().min_compat_client();
@@ -92,14 +92,14 @@ fn set_client(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
         return Err(Failure::refused(Errno::EPERM, text));
     }
     if !call.arguments.switch("yes_i_really_mean_it") {
-        check_connected(round, release)?;
+        check_connected_clients(round, release)?;
     }
     round.next_osdmap().next.new_require_min_compat_client = Some(release);
     Ok(changed(round, format!("set require_min_compat_client to {release}")))
 }
 
 /// Rejects a release that would cut off clients of any monitor in the quorum.
-fn check_connected(round: &Round<'_>, release: ReleaseNumber) -> Result<(), Failure> {
+fn check_connected_clients(round: &Round<'_>, release: ReleaseNumber) -> Result<(), Failure> {
     let by = round.identity.release;
     // Feature bits do not tell all releases apart: even the newest clients may look like luminous.
     let needed = release.min(Features::all(by).release_shown(by));
@@ -116,9 +116,9 @@ fn check_connected(round: &Round<'_>, release: ReleaseNumber) -> Result<(), Fail
     Err(Failure::refused(Errno::EPERM, text))
 }
 
-fn set_osd(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
+fn set_required_osd_release(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     let name = call.arguments.text("release").unwrap_or_default();
-    let Some(release) = release(round, name) else {
+    let Some(release) = parse_release(round, name) else {
         return Err(Failure::refused(Errno::EINVAL, format!("unrecognized release {name}")));
     };
     let now = round.next_osdmap().require_osd_release();

@@ -7,7 +7,7 @@ use serde_json::Value;
 use crate::command::lenient;
 use crate::service::request::{Errno, Failure};
 
-const KNOWN: [&str; 4] = ["cephx_secret", "cephx_lockbox_secret", "dmcrypt_key", "crush_device_class"];
+const KNOWN_FIELDS: [&str; 4] = ["cephx_secret", "cephx_lockbox_secret", "dmcrypt_key", "crush_device_class"];
 
 /// No `Debug`: these are secrets.
 pub(super) struct Secrets {
@@ -23,8 +23,8 @@ impl Secrets {
     /// Parses the input. Invalid input is rejected, whereas ceph-mon creates the OSD without any key. Errors never
     /// quote a value.
     pub(super) fn read(input: &[u8]) -> Result<Self, Failure> {
-        let mut fields = fields(input)?;
-        let [key, lockbox, dmcrypt, device_class] = KNOWN.map(|name| fields.remove(name));
+        let mut fields = parse_fields(input)?;
+        let [key, lockbox, dmcrypt, device_class] = KNOWN_FIELDS.map(|name| fields.remove(name));
         if key.is_none() && (lockbox.is_some() || dmcrypt.is_some()) {
             return Err(invalid("requires a cephx secret."));
         }
@@ -45,13 +45,13 @@ fn invalid(text: impl Into<String>) -> Failure {
 }
 
 /// Parses a JSON object of strings, or `name=value` words.
-fn fields(input: &[u8]) -> Result<BTreeMap<String, String>, Failure> {
+fn parse_fields(input: &[u8]) -> Result<BTreeMap<String, String>, Failure> {
     let json = match lenient::parse(input) {
         Ok(json) => json,
         Err(error) => {
             let (line, column) = (error.line(), error.column());
             let text = format!("the input is not valid JSON: error at line {line}, column {column}");
-            return words(input).ok_or_else(|| invalid(text));
+            return parse_key_values(input).ok_or_else(|| invalid(text));
         }
     };
     let kind = match json {
@@ -74,9 +74,9 @@ fn fields(input: &[u8]) -> Result<BTreeMap<String, String>, Failure> {
     Err(invalid(format!("{} must be a JSON object but is of type {kind} instead", shown.trim())))
 }
 
-fn words(input: &[u8]) -> Option<BTreeMap<String, String>> {
+fn parse_key_values(input: &[u8]) -> Option<BTreeMap<String, String>> {
     let field = |word: &str| {
-        let (name, value) = word.split_once('=').filter(|(name, _)| KNOWN.contains(name))?;
+        let (name, value) = word.split_once('=').filter(|(name, _)| KNOWN_FIELDS.contains(name))?;
         Some((name.to_owned(), value.to_owned()))
     };
     std::str::from_utf8(input).ok()?.split_whitespace().map(field).collect()

@@ -4,7 +4,7 @@ use mon_osdmap::pool::PoolFlags;
 use mon_osdmap::{OsdId, PgId};
 use mon_types::release::Release;
 
-use super::{existing_osd, group, needs_firefly, no_such_osd};
+use super::{existing_osd, existing_pg, require_firefly, no_such_osd};
 use crate::effect::CommandReply;
 use crate::service::Round;
 use crate::service::command::{Command, write};
@@ -15,18 +15,18 @@ pub(in crate::service::osd) const COMMANDS: &[Command] = &[
     write("osd pg-temp", "set the temporary acting set of a PG", pg_temp),
     write("osd primary-temp", "set the temporary primary of a PG", primary_temp),
     write("osd rm-primary-temp", "remove the temporary primary of a PG", |round, call| {
-        let pg = group(&round.view, call)?;
-        round.next_osdmap().next.new_primary_temp.insert(pg, NOBODY);
+        let pg = existing_pg(&round.view, call)?;
+        round.next_osdmap().next.new_primary_temp.insert(pg, NO_PRIMARY);
         Ok(changed(round, format!("set {pg} primary_temp mapping to -1")))
     }),
     write("osd force-create-pg", "recreate a lost PG as an empty one", force_create),
     write("pg repeer", "make a PG peer again", repeer),
 ];
 
-const NOBODY: OsdId = OsdId(-1);
+const NO_PRIMARY: OsdId = OsdId(-1);
 
 /// Returns the OSD IDs that a command lists.
-pub(super) fn ids(call: &Call) -> Vec<OsdId> {
+pub(super) fn osd_id_args(call: &Call) -> Vec<OsdId> {
     call.arguments.ints("id").into_iter().map(|id| OsdId(i32::try_from(id).unwrap_or(-1))).collect()
 }
 
@@ -48,38 +48,38 @@ pub(super) fn check_count(round: &Round<'_>, pg: PgId, count: usize) -> Result<(
     Err(Failure::refused(Errno::EINVAL, text))
 }
 
-pub(super) fn shown(osds: &[OsdId]) -> String {
+pub(super) fn format_osds(osds: &[OsdId]) -> String {
     let osds: Vec<_> = osds.iter().map(ToString::to_string).collect();
     format!("[{}]", osds.join(","))
 }
 
 fn pg_temp(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
-    let pg = group(&round.view, call)?;
-    let osds = ids(call);
+    let pg = existing_pg(&round.view, call)?;
+    let osds = osd_id_args(call);
     osds.iter().try_for_each(|id| check_exists(round, *id))?;
     if !osds.is_empty() {
         check_count(round, pg, osds.len())?;
     }
     let text = match osds.is_empty() {
         true => format!("done cleaning up pg_temp of {pg}"),
-        false => format!("set {pg} pg_temp mapping to {}", shown(&osds)),
+        false => format!("set {pg} pg_temp mapping to {}", format_osds(&osds)),
     };
     round.next_osdmap().next.new_pg_temp.insert(pg, osds);
     Ok(changed(round, text))
 }
 
 fn primary_temp(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
-    let pg = group(&round.view, call)?;
+    let pg = existing_pg(&round.view, call)?;
     // Up to Quincy (17), an ID of -1 removes the mapping.
     let removes = round.identity.release < Release::Reef && call.arguments.int("id") == Some(-1);
-    let osd = if removes { NOBODY } else { existing_osd(round, call, "id")? };
-    needs_firefly(round, "primary-temp")?;
+    let osd = if removes { NO_PRIMARY } else { existing_osd(round, call, "id")? };
+    require_firefly(round, "primary-temp")?;
     round.next_osdmap().next.new_primary_temp.insert(pg, osd);
     Ok(changed(round, format!("set {pg} primary_temp mapping to {osd}")))
 }
 
 fn force_create(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
-    let pg = group(&round.view, call)?;
+    let pg = existing_pg(&round.view, call)?;
     if !call.arguments.switch("yes_i_really_mean_it") {
         return Err(Failure::refused(
             Errno::EPERM,
@@ -88,7 +88,7 @@ fn force_create(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure>
              you are willing to accept that the data is permanently destroyed.  Pass --yes-i-really-mean-it to proceed.",
         ));
     }
-    if round.maps.osd.creating.has(pg) || round.next.osd.recreated.contains(&pg) {
+    if round.maps.osd.creating.contains(pg) || round.next.osd.recreated.contains(&pg) {
         return Ok(Prepared::unchanged(CommandReply::done(format!("pg {pg} already creating"))));
     }
     round.next.osd.recreated.push(pg);
@@ -101,7 +101,7 @@ fn force_create(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure>
 /// Starts a new interval with a `pg_temp` that differs from the acting set. The primary stays the same, and
 /// requests its previous acting set again.
 fn repeer(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
-    let pg = group(&round.view, call)?;
+    let pg = existing_pg(&round.view, call)?;
     let placed = round.maps.osd.placement().place(pg).unwrap_or_default();
     let Some(primary) = placed.acting_primary.map(OsdId) else {
         return Err(Failure::refused(Errno::EAGAIN, "pg currently has no primary"));

@@ -3,43 +3,43 @@
 use mon_osdmap::OsdId;
 use mon_types::release::ReleaseNumber;
 
-use super::temporary::{check_count, check_exists, ids, shown};
-use super::{existing_osd, group};
+use super::temporary::{check_count, check_exists, osd_id_args, format_osds};
+use super::{existing_osd, existing_pg};
 use crate::service::Round;
 use crate::service::command::{Command, write};
 use crate::service::osd::epoch::pending::changed;
 use crate::service::request::{Call, Errno, Failure, Prepared};
 
 pub(in crate::service::osd) const COMMANDS: &[Command] = &[
-    write("osd pg-upmap", "map a PG to a list of OSDs, overriding CRUSH", upmap),
+    write("osd pg-upmap", "map a PG to a list of OSDs, overriding CRUSH", set_upmap),
     write("osd rm-pg-upmap", "remove the pg-upmap entry of a PG", |round, call| {
-        needs(round, LUMINOUS, "pg-upmap")?;
-        let pg = group(&round.view, call)?;
+        require_client_release(round, LUMINOUS, "pg-upmap")?;
+        let pg = existing_pg(&round.view, call)?;
         let next = round.next_osdmap().next;
         next.new_pg_upmap.remove(&pg);
         next.old_pg_upmap.insert(pg);
         Ok(changed(round, format!("clear {pg} pg_upmap mapping")))
     }),
-    write("osd pg-upmap-items", "replace OSDs in the mapping of a PG, given as from-to pairs", items),
+    write("osd pg-upmap-items", "replace OSDs in the mapping of a PG, given as from-to pairs", set_upmap_items),
     write("osd rm-pg-upmap-items", "remove the pg-upmap-items entry of a PG", |round, call| {
-        needs(round, LUMINOUS, "pg-upmap")?;
-        let pg = group(&round.view, call)?;
+        require_client_release(round, LUMINOUS, "pg-upmap")?;
+        let pg = existing_pg(&round.view, call)?;
         let next = round.next_osdmap().next;
         next.new_pg_upmap_items.remove(&pg);
         next.old_pg_upmap_items.insert(pg);
         Ok(changed(round, format!("clear {pg} pg_upmap_items mapping")))
     }),
-    write("osd pg-upmap-primary", "choose the primary OSD of a PG", primary),
+    write("osd pg-upmap-primary", "choose the primary OSD of a PG", set_upmap_primary),
     write("osd rm-pg-upmap-primary", "remove the pg-upmap-primary entry of a PG", |round, call| {
-        needs(round, REEF, "pg-upmap-primary")?;
-        let pg = group(&round.view, call)?;
+        require_client_release(round, REEF, "pg-upmap-primary")?;
+        let pg = existing_pg(&round.view, call)?;
         let next = round.next_osdmap().next;
         next.new_pg_upmap_primary.remove(&pg);
         next.old_pg_upmap_primary.insert(pg);
         Ok(changed(round, format!("clear {pg} pg_upmap_primary mapping")))
     }),
     write("osd rm-pg-upmap-primary-all", "remove the pg-upmap-primary entries of all PGs", |round, _| {
-        needs(round, REEF, "pg-upmap-primary")?;
+        require_client_release(round, REEF, "pg-upmap-primary")?;
         let map = round.next_osdmap();
         map.next.new_pg_upmap_primary.clear();
         map.next.old_pg_upmap_primary.extend(map.base.pg_upmap_primaries.keys().copied());
@@ -51,7 +51,7 @@ pub(in crate::service::osd) const LUMINOUS: ReleaseNumber = ReleaseNumber(12);
 const REEF: ReleaseNumber = ReleaseNumber(18);
 
 /// Rejects a feature that clients allowed by `require_min_compat_client` would not support.
-fn needs(round: &mut Round<'_>, release: ReleaseNumber, what: &str) -> Result<(), Failure> {
+fn require_client_release(round: &mut Round<'_>, release: ReleaseNumber, what: &str) -> Result<(), Failure> {
     let now = round.next_osdmap().require_min_compat_client();
     if now >= release {
         return Ok(());
@@ -63,10 +63,10 @@ fn needs(round: &mut Round<'_>, release: ReleaseNumber, what: &str) -> Result<()
     Err(Failure::refused(Errno::EPERM, text))
 }
 
-fn upmap(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
-    needs(round, LUMINOUS, "pg-upmap")?;
-    let pg = group(&round.view, call)?;
-    let wanted = ids(call);
+fn set_upmap(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
+    require_client_release(round, LUMINOUS, "pg-upmap")?;
+    let pg = existing_pg(&round.view, call)?;
+    let wanted = osd_id_args(call);
     check_count(round, pg, wanted.len())?;
     let (mut osds, mut text) = (Vec::new(), String::new());
     for osd in wanted {
@@ -78,16 +78,16 @@ fn upmap(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
             false => osds.push(osd),
         }
     }
-    text += &format!("set {pg} pg_upmap mapping to {}", shown(&osds));
+    text += &format!("set {pg} pg_upmap mapping to {}", format_osds(&osds));
     let next = round.next_osdmap().next;
     next.new_pg_upmap.insert(pg, osds);
     next.old_pg_upmap.remove(&pg);
     Ok(changed(round, text))
 }
 
-fn items(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
-    needs(round, LUMINOUS, "pg-upmap")?;
-    let pg = group(&round.view, call)?;
+fn set_upmap_items(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
+    require_client_release(round, LUMINOUS, "pg-upmap")?;
+    let pg = existing_pg(&round.view, call)?;
     let max = round.osdmap().pool(pg.pool).map_or(0, |pool| usize::from(pool.size));
     let refused = |text| Err(Failure::refused(Errno::EINVAL, text));
     let count = call.arguments.ints("id").len();
@@ -97,7 +97,7 @@ fn items(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     if count / 2 > max {
         return refused(format!("num of osd pairs ({}) > pool size ({max})", count / 2));
     }
-    let osds = ids(call);
+    let osds = osd_id_args(call);
     let (mut pairs, mut text) = (Vec::new(), String::new());
     for pair in osds.chunks_exact(2) {
         let (from, to) = (pair[0], pair[1]);
@@ -126,9 +126,9 @@ fn items(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     Ok(changed(round, text))
 }
 
-fn primary(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
-    needs(round, REEF, "pg-upmap-primary")?;
-    let pg = group(&round.view, call)?;
+fn set_upmap_primary(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
+    require_client_release(round, REEF, "pg-upmap-primary")?;
+    let pg = existing_pg(&round.view, call)?;
     let id = existing_osd(round, call, "id")?;
     let placed = round.osdmap().placement().place(pg).unwrap_or_default();
     let refused = |text| Err(Failure::refused(Errno::EINVAL, text));

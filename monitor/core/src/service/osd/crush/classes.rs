@@ -6,42 +6,42 @@ use mon_osdmap::OsdId;
 use mon_osdmap::crush::EditError;
 use serde_json::{Value, json};
 
-use super::edit;
+use super::edit_crush;
 use crate::command::format::{json as to_json, text_or_json};
 use crate::effect::CommandReply;
 use crate::service::command::{Command, read, write};
-use crate::service::osd::commands::{is_wildcard, osd_number};
+use crate::service::osd::commands::{is_wildcard, parse_osd_number};
 use crate::service::osd::epoch::pending::{changed, set_crush};
 use crate::service::request::{Call, Errno, Failure, Prepared};
 use crate::service::{Read, Round};
 
 pub(in crate::service::osd) const COMMANDS: &[Command] = &[
     write("osd crush set-device-class", "set the device class of OSDs, such as ssd", set_class),
-    write("osd crush rm-device-class", "clear the device class of OSDs", remove_class_of),
-    read("osd crush get-device-class", "print the device class of OSDs", class_of),
+    write("osd crush rm-device-class", "clear the device class of OSDs", remove_osd_class),
+    read("osd crush get-device-class", "print the device class of OSDs", get_osd_class),
     read("osd crush class ls", "list device classes", |read, call| {
         let names = read.maps.osd.map.crush.class_names.values().cloned().collect::<Vec<_>>();
         Ok(CommandReply::output(to_json(call.arguments.format(), &names.into())))
     }),
-    read("osd crush class ls-osd", "list the OSDs of a device class", members),
+    read("osd crush class ls-osd", "list the OSDs of a device class", list_class_osds),
     write("osd crush class create", "create a device class", create),
     write("osd crush class rm", "remove a device class, and clear it on its OSDs", remove),
     write("osd crush class rename", "rename a device class", rename),
 ];
 
-fn class(call: &Call) -> &str {
+fn class_arg(call: &Call) -> &str {
     call.arguments.text("class").unwrap_or_default()
 }
 
 /// Parses the OSDs that a command lists, and appends errors to `text`. Also returns whether any ID failed to parse.
-fn devices(round: &mut Round<'_>, call: &Call, text: &mut String) -> (Vec<OsdId>, bool) {
+fn parse_osds(round: &mut Round<'_>, call: &Call, text: &mut String) -> (Vec<OsdId>, bool) {
     let words = call.arguments.texts("ids");
     if is_wildcard(&words) {
         return (round.osdmap().existing().map(|(id, _)| id).collect(), false);
     }
     let (mut found, mut has_bad) = (Vec::new(), false);
     for word in words {
-        match osd_number(word).map(OsdId) {
+        match parse_osd_number(word).map(OsdId) {
             Err(why) => {
                 *text += &format!("{why}, unable to parse osd id:\"{word}\". ");
                 has_bad = true;
@@ -53,17 +53,17 @@ fn devices(round: &mut Round<'_>, call: &Call, text: &mut String) -> (Vec<OsdId>
     (found, has_bad)
 }
 
-fn list(ids: &[OsdId]) -> String {
+fn join_ids(ids: &[OsdId]) -> String {
     ids.iter().map(ToString::to_string).collect::<Vec<_>>().join(",")
 }
 
 fn set_class(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
-    let class = class(call);
+    let class = class_arg(call);
     if class.is_empty() {
         return Err(Failure::refused(Errno::EINVAL, "(22) Invalid argument"));
     }
     let mut text = String::new();
-    let (devices, _) = devices(round, call, &mut text);
+    let (devices, _) = parse_osds(round, call, &mut text);
     let mut crush = round.next_crush().clone();
     let mut done = Vec::new();
     for id in devices {
@@ -77,12 +77,12 @@ fn set_class(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
         }
     }
     set_crush(round, crush);
-    Ok(changed(round, format!("{text}set osd(s) {} to class '{class}'", list(&done))))
+    Ok(changed(round, format!("{text}set osd(s) {} to class '{class}'", join_ids(&done))))
 }
 
-fn remove_class_of(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
+fn remove_osd_class(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     let mut text = String::new();
-    let (devices, has_bad) = devices(round, call, &mut text);
+    let (devices, has_bad) = parse_osds(round, call, &mut text);
     if has_bad {
         return Err(Failure::refused(Errno::EINVAL, text));
     }
@@ -95,15 +95,15 @@ fn remove_class_of(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failu
         }
     }
     set_crush(round, crush);
-    Ok(changed(round, format!("{text}done removing class of osd(s): {}", list(&done))))
+    Ok(changed(round, format!("{text}done removing class of osd(s): {}", join_ids(&done))))
 }
 
-fn class_of(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
+fn get_osd_class(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
     let crush = &read.maps.osd.map.crush;
     let mut all = Vec::new();
     for word in call.arguments.texts("ids") {
         let bad = |_| Failure::refused(Errno::EINVAL, format!("unable to parse osd id:'{word}'"));
-        let id = osd_number(word).map_err(bad)?;
+        let id = parse_osd_number(word).map_err(bad)?;
         all.push((id, crush.class_of(id).unwrap_or_default()));
     }
     all.sort_unstable();
@@ -118,9 +118,9 @@ fn class_of(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
     Ok(CommandReply::output(text_or_json(call.arguments.format(), text, json)))
 }
 
-fn members(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
+fn list_class_osds(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
     let crush = &read.maps.osd.map.crush;
-    let wanted = crush.class_named(class(call));
+    let wanted = crush.class_named(class_arg(call));
     let devices = crush.item_classes.range(0..).filter(|(_, class)| Some(**class) == wanted);
     let ids: Vec<i32> = devices.map(|(id, _)| *id).collect();
     let text = || ids.iter().map(|id| format!("{id}\n")).collect();
@@ -132,22 +132,22 @@ fn unchanged(text: String) -> Result<Prepared, Failure> {
 }
 
 fn create(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
-    let class = class(call);
+    let class = class_arg(call);
     if round.next_crush().class_named(class).is_some() {
         return unchanged(format!("class '{class}' already exists"));
     }
-    let id = edit(round, |crush| Ok(crush.create_class(class)))?;
+    let id = edit_crush(round, |crush| Ok(crush.create_class(class)))?;
     Ok(changed(round, format!("created class {class} with id {id} to crush map")))
 }
 
 fn remove(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
-    let class = class(call);
+    let class = class_arg(call);
     let Some(id) = round.next_crush().class_named(class) else { return unchanged(String::new()) };
     let crush = round.next_crush();
     let mut devices =
         crush.item_classes.range(0..).filter(|(_, class)| **class == id).map(|(device, _)| *device);
     let nameless = devices.find(|device| !crush.names.contains_key(device));
-    edit(round, |crush| crush.remove_class(class))?;
+    edit_crush(round, |crush| crush.remove_class(class))?;
     let map = round.next_osdmap();
     let names = map.base.erasure_code_profiles.keys().chain(map.next.new_erasure_code_profiles.keys());
     let uses_class = |name: &String| {

@@ -3,10 +3,10 @@
 use mon_osdmap::crush::{EditError, NewRule, RuleType};
 use mon_types::release::Release;
 
-use super::check_clients;
+use super::check_client_compat;
 use crate::service::Round;
 use crate::service::osd::epoch::pending::set_crush;
-use crate::service::osd::erasure::{Placement, code};
+use crate::service::osd::erasure::{Placement, load_code};
 use crate::service::request::{Errno, Failure};
 
 /// Adds the rule that an erasure-code profile describes to the next map, and returns its ID.
@@ -15,7 +15,7 @@ pub(in crate::service::osd) fn add_rule(
     name: &str,
     profile: &str,
 ) -> Result<i32, Failure> {
-    let code = code(round, profile)?;
+    let code = load_code(round, profile)?;
     let Placement { root, failure_domain, device_class, failure_domains, osds_per_failure_domain, steps } =
         &code.placement;
     let is_msr = *osds_per_failure_domain > 1 && steps.is_none();
@@ -46,7 +46,7 @@ pub(in crate::service::osd) fn add_rule(
             _ => error.into(),
         })?,
     };
-    check_clients(round, &crush)?;
+    check_client_compat(round, &crush)?;
     set_crush(round, crush);
     Ok(id)
 }

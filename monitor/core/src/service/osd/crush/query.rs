@@ -11,7 +11,7 @@ use crate::effect::CommandReply;
 use crate::job::Job;
 use crate::service::Read;
 use crate::service::command::{Command, long, read};
-use crate::service::osd::query::{begin_row, label, weight};
+use crate::service::osd::query::{begin_row, label, format_weight};
 use crate::service::request::{Call, Errno, Failure};
 
 pub(in crate::service::osd) const COMMANDS: &[Command] = &[
@@ -67,7 +67,7 @@ fn to_text(map: &OsdMap, nodes: &[TreeNode]) -> String {
         let dumped = crush.dump_tree_node(node, pool_name);
         // If the weights differ by position, the first is shown.
         let first = |set: &String| dumped.get("pool_weights")?.get(set)?.get(0)?.as_f64();
-        row.extend(sets.iter().map(|set| first(set).map(weight).unwrap_or_default()));
+        row.extend(sets.iter().map(|set| first(set).map(format_weight).unwrap_or_default()));
         row.push(label(crush, node));
         table.row(row);
     }

@@ -4,7 +4,7 @@ use mon_osdmap::crush::{NewRule, RuleType};
 use mon_types::release::Release;
 use serde_json::json;
 
-use super::{always_json, edit, erasure};
+use super::{always_json, edit_crush, erasure};
 use crate::command::format::text_or_json;
 use crate::effect::CommandReply;
 use crate::service::command::{Command, read, write};
@@ -21,12 +21,12 @@ pub(in crate::service::osd) const COMMANDS: &[Command] = &[
     write(
         "osd crush rule create-replicated",
         "create a CRUSH rule for replicated pools from a root, a failure domain and a device class",
-        replicated,
+        create_replicated,
     ),
     write(
         "osd crush rule create-simple",
         "create a CRUSH rule from a root, a failure domain and a mode (firstn or indep)",
-        simple,
+        create_simple,
     ),
     write(
         "osd crush rule create-erasure",
@@ -68,7 +68,7 @@ fn dump(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
     Ok(CommandReply::output(always_json(call, &shown)))
 }
 
-fn sizes(round: &Round<'_>, indep: bool) -> [u8; 2] {
+fn rule_size_range(round: &Round<'_>, indep: bool) -> [u8; 2] {
     match round.identity.release {
         Release::Pacific if indep => [3, 20],
         Release::Pacific => [1, 10],
@@ -82,8 +82,8 @@ fn add(round: &mut Round<'_>, call: &Call, class: &str, indep: bool) -> Result<P
     if round.next_crush().rule_named(name).is_some() {
         return Ok(Prepared::unchanged(CommandReply::done(format!("rule {name} already exists"))));
     }
-    let sizes = sizes(round, indep);
-    edit(round, |crush| {
+    let sizes = rule_size_range(round, indep);
+    edit_crush(round, |crush| {
         crush.add_rule(&NewRule {
             name,
             root: text("root"),
@@ -99,11 +99,11 @@ fn add(round: &mut Round<'_>, call: &Call, class: &str, indep: bool) -> Result<P
     Ok(changed(round, ""))
 }
 
-fn replicated(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
+fn create_replicated(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     add(round, call, call.arguments.text("class").unwrap_or_default(), false)
 }
 
-fn simple(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
+fn create_simple(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     match call.arguments.text("mode").unwrap_or("firstn") {
         "firstn" => add(round, call, "", false),
         "indep" => add(round, call, "", true),
@@ -136,7 +136,7 @@ fn rename(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     if !has(from) && has(to) {
         return Ok(Prepared::unchanged(CommandReply::done(format!("already renamed to '{to}'"))));
     }
-    edit(round, |crush| crush.rename_rule(from, to))?;
+    edit_crush(round, |crush| crush.rename_rule(from, to))?;
     Ok(changed(round, ""))
 }
 
@@ -151,6 +151,6 @@ fn remove(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
             if round.identity.release > Release::Pacific { format!("({id})") } else { id.to_string() };
         return Err(Failure::refused(Errno::EBUSY, format!("crush {what} {name} {shown} is in use")));
     }
-    edit(round, |crush| crush.remove_rule(name))?;
+    edit_crush(round, |crush| crush.remove_rule(name))?;
     Ok(changed(round, ""))
 }

@@ -3,7 +3,7 @@
 use mon_osdmap::crush::CrushMap;
 use serde_json::json;
 
-use super::{always_json, check_clients, edit};
+use super::{always_json, check_client_compat, edit_crush};
 use crate::command::format::text_or_json;
 use crate::effect::CommandReply;
 use crate::service::command::{Command, read, write};
@@ -26,7 +26,7 @@ pub(in crate::service::osd) const COMMANDS: &[Command] = &[
     write("osd crush set-all-straw-buckets-to-straw2", "convert all straw buckets to straw2", |round, _| {
         let mut crush = round.next_crush().clone();
         crush.convert_straw_buckets();
-        check_clients(round, &crush)?;
+        check_client_compat(round, &crush)?;
         set_crush(round, crush);
         Ok(changed(round, ""))
     }),
@@ -39,7 +39,7 @@ fn set_profile(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> 
     if !crush.set_tunables_profile(if profile == "argonaut" { "legacy" } else { profile }) {
         return Err(Failure::refused(Errno::EINVAL, format!("unrecognized profile '{profile}'")));
     }
-    check_clients(round, &crush)?;
+    check_client_compat(round, &crush)?;
     set_crush(round, crush);
     Ok(changed(round, format!("adjusted tunables profile to {profile}")))
 }
@@ -47,13 +47,13 @@ fn set_profile(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> 
 fn set_tunable(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     let name = call.arguments.text("tunable").unwrap_or_default();
     let value = call.arguments.int("value").unwrap_or_default();
-    if name != STRAW {
+    if name != STRAW_CALC_VERSION {
         return Err(Failure::refused(Errno::EINVAL, format!("unrecognized tunable '{name}'")));
     }
     let version = u8::try_from(value).ok().filter(|version| *version <= 1);
     let version = version
         .ok_or_else(|| Failure::refused(Errno::EINVAL, format!("value must be 0 or 1; got {value}")))?;
-    edit(round, |crush| {
+    edit_crush(round, |crush| {
         crush.tunables.straw_calc_version = version;
         Ok(())
     })?;
@@ -61,12 +61,12 @@ fn set_tunable(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> 
 }
 
 fn get_tunable(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
-    if call.arguments.text("tunable") != Some(STRAW) {
+    if call.arguments.text("tunable") != Some(STRAW_CALC_VERSION) {
         return Err(Failure::refused(Errno::EINVAL, ""));
     }
     let version = read.maps.osd.map.crush.tunables.straw_calc_version;
-    let json = || json!({ STRAW: version });
+    let json = || json!({ STRAW_CALC_VERSION: version });
     Ok(CommandReply::output(text_or_json(call.arguments.format(), || format!("{version}\n"), json)))
 }
 
-const STRAW: &str = "straw_calc_version";
+const STRAW_CALC_VERSION: &str = "straw_calc_version";

@@ -4,7 +4,7 @@ use mon_osdmap::PoolId;
 use mon_osdmap::crush::{Alg, DEFAULT_CHOOSE_ARGS};
 use serde_json::json;
 
-use super::edit;
+use super::edit_crush;
 use crate::command::format::{json as to_json, text_or_json};
 use crate::effect::CommandReply;
 use crate::service::command::{Command, read, write};
@@ -29,7 +29,7 @@ pub(in crate::service::osd) const COMMANDS: &[Command] = &[
         },
     ),
     write("osd crush weight-set rm", "remove the weight-set of a pool", |round, call| {
-        let pool = pool(round, call)?.0;
+        let pool = pool_arg(round, call)?.0;
         remove(round, pool)
     }),
     write("osd crush weight-set rm-compat", "remove the compat weight-set", |round, _| {
@@ -43,12 +43,12 @@ pub(in crate::service::osd) const COMMANDS: &[Command] = &[
             if !round.next_crush().choose_args.contains_key(&DEFAULT_CHOOSE_ARGS) {
                 return Err(Failure::refused(Errno::ENOENT, "no backward-compatible weight-set"));
             }
-            weigh(round, call, DEFAULT_CHOOSE_ARGS)
+            set_item_weights(round, call, DEFAULT_CHOOSE_ARGS)
         },
     ),
 ];
 
-fn pool(round: &mut Round<'_>, call: &Call) -> Result<PoolId, Failure> {
+fn pool_arg(round: &mut Round<'_>, call: &Call) -> Result<PoolId, Failure> {
     let name = call.arguments.text("pool").unwrap_or_default();
     let missing = || Failure::refused(Errno::ENOENT, format!("pool '{name}' not found"));
     round.next_osdmap().pool_named(name).ok_or_else(missing)
@@ -92,7 +92,7 @@ fn create(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
         );
         return Err(Failure::refused(Errno::EPERM, text));
     }
-    let id = pool(round, call)?;
+    let id = pool_arg(round, call)?;
     let name = call.arguments.text("pool").unwrap_or_default();
     let positions = match call.arguments.text("mode") {
         Some("positional") => round.next_osdmap().pool(id).map_or(1, |pool| pool.size.into()),
@@ -106,7 +106,7 @@ fn create(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
 }
 
 fn remove(round: &mut Round<'_>, pool: i64) -> Result<Prepared, Failure> {
-    edit(round, |crush| {
+    edit_crush(round, |crush| {
         crush.choose_args.remove(&pool);
         Ok(())
     })?;
@@ -114,7 +114,7 @@ fn remove(round: &mut Round<'_>, pool: i64) -> Result<Prepared, Failure> {
 }
 
 fn reweight(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
-    let id = pool(round, call)?;
+    let id = pool_arg(round, call)?;
     let name = call.arguments.text("pool").unwrap_or_default();
     let positions = round.next_crush().weight_set_positions(id.0);
     let positions = positions
@@ -123,14 +123,14 @@ fn reweight(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
         let text = format!("must specify exact {positions} weight values");
         return Err(Failure::refused(Errno::EINVAL, text));
     }
-    weigh(round, call, id.0)
+    set_item_weights(round, call, id.0)
 }
 
-fn weigh(round: &mut Round<'_>, call: &Call, pool: i64) -> Result<Prepared, Failure> {
+fn set_item_weights(round: &mut Round<'_>, call: &Call, pool: i64) -> Result<Prepared, Failure> {
     let name = call.arguments.text("item").unwrap_or_default();
     let missing = || Failure::refused(Errno::ENOENT, format!("item '{name}' does not exist"));
     let item = round.next_crush().item_named(name).ok_or_else(missing)?;
     let weights = call.arguments.floats("weight");
-    edit(round, |crush| crush.reweight_in_weight_set(pool, item, &weights))?;
+    edit_crush(round, |crush| crush.reweight_in_weight_set(pool, item, &weights))?;
     Ok(changed(round, ""))
 }

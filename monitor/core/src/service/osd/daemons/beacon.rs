@@ -13,7 +13,7 @@ use mon_types::message::{MOSDAlive, MOSDBeacon, MOSDFull};
 use mon_types::time::UTime;
 
 use crate::service::osd::daemons::down_out;
-use crate::service::osd::epoch::pending::{announce, changed_for};
+use crate::service::osd::epoch::pending::{request_epoch, changed_sending_maps};
 use crate::service::request::{Answer, Prepared, Requester};
 use crate::service::{Here, Round, log};
 
@@ -29,36 +29,36 @@ pub(in crate::service::osd) struct Beacon {
 }
 
 /// Returns the OSD that sent a message, up or not, if the sender has OSD caps.
-pub(in crate::service::osd) fn osd_of(requester: &Requester) -> Option<OsdId> {
+pub(in crate::service::osd) fn sender_osd(requester: &Requester) -> Option<OsdId> {
     let is_osd = requester.entity.kind == EntityType::Osd && requester.may("osd", Access::EXECUTE);
     requester.entity.id.parse().ok().filter(|_| is_osd).map(OsdId)
 }
 
 /// Returns the OSD that sent a message, if the map has it up at the sender's address.
-pub(in crate::service::osd) fn sender(map: &OsdMap, requester: &Requester) -> Option<OsdId> {
-    osd_of(requester).filter(|id| map.is_up(*id) && is_at(map, *id, requester))
+pub(in crate::service::osd) fn sender_if_up(map: &OsdMap, requester: &Requester) -> Option<OsdId> {
+    sender_osd(requester).filter(|id| map.is_up(*id) && is_booted_instance(map, *id, requester))
 }
 
 /// Whether the sender is the process that the OSD last booted with.
-pub(in crate::service::osd) fn is_at(map: &OsdMap, id: OsdId, requester: &Requester) -> bool {
+pub(in crate::service::osd) fn is_booted_instance(map: &OsdMap, id: OsdId, requester: &Requester) -> bool {
     map.addrs(id).is_some_and(|addrs| addrs.client == requester.addrs)
 }
 
 /// Replies to a message without a [`sender_if_up`]. An OSD that was marked down while running may have no peer left
 /// to notify it, and boots again only after it has seen that map.
-pub(in crate::service::osd) fn tell_if_down(map: &OsdMap, requester: &Requester, has: MapEpoch) -> Prepared {
+pub(in crate::service::osd) fn send_maps_if_down(map: &OsdMap, requester: &Requester, has: MapEpoch) -> Prepared {
     let is_osd = requester.entity.kind == EntityType::Osd && requester.may("osd", Access::READ);
     Prepared::Unchanged(if is_osd && has < map.epoch { Answer::OsdMaps(has.next()) } else { Answer::Nothing })
 }
 
-pub(in crate::service::osd) fn beacon(
+pub(in crate::service::osd) fn handle_beacon(
     round: &mut Round<'_>,
     requester: &Requester,
     message: &MOSDBeacon,
 ) -> Prepared {
     let epoch = MapEpoch(u32::try_from(message.paxos.version.0).unwrap_or(u32::MAX));
-    let Some(id) = sender(round.osdmap(), requester) else {
-        return tell_if_down(round.osdmap(), requester, epoch);
+    let Some(id) = sender_if_up(round.osdmap(), requester) else {
+        return send_maps_if_down(round.osdmap(), requester, epoch);
     };
     let beacon = Beacon {
         at: round.now.mono,
@@ -75,16 +75,16 @@ pub(in crate::service::osd) fn beacon(
     let mut xinfo = osd.xinfo;
     xinfo.last_purged_snaps_scrub = message.last_purged_snaps_scrub;
     round.next_osdmap().next.new_xinfo.insert(id, xinfo);
-    announce(round);
+    request_epoch(round);
     Prepared::Changed(Answer::Nothing)
 }
 
-pub(in crate::service::osd) fn alive(
+pub(in crate::service::osd) fn handle_alive(
     round: &mut Round<'_>,
     requester: &Requester,
     message: &MOSDAlive,
 ) -> Prepared {
-    let Some(id) = sender(round.osdmap(), requester) else { return Prepared::Unchanged(Answer::Nothing) };
+    let Some(id) = sender_if_up(round.osdmap(), requester) else { return Prepared::Unchanged(Answer::Nothing) };
     // The map may already have the requested `up_thru`.
     let has = MapEpoch(u32::try_from(message.paxos.version.0).unwrap_or(u32::MAX));
     let up_thru = round.next_osdmap().osd(id).map(|osd| osd.info.up_thru).unwrap_or_default();
@@ -93,26 +93,26 @@ pub(in crate::service::osd) fn alive(
     }
     let epoch = round.osdmap().epoch;
     round.next_osdmap().next.new_up_thru.insert(id, has.min(epoch));
-    changed_for(round, has.next())
+    changed_sending_maps(round, has.next())
 }
 
 /// A starting OSD sends this while it is still down, and boots only once the map agrees. Only a process that the map has
 /// replaced or marked down is ignored.
-pub(in crate::service::osd) fn full(
+pub(in crate::service::osd) fn handle_full(
     round: &mut Round<'_>,
     requester: &Requester,
     message: &MOSDFull,
 ) -> Prepared {
     let map = round.osdmap();
-    let is_current = |id: &OsdId| map.exists(*id) && map.is_up(*id) == is_at(map, *id, requester);
-    let Some(id) = osd_of(requester).filter(is_current) else { return Prepared::Unchanged(Answer::Nothing) };
+    let is_current = |id: &OsdId| map.exists(*id) && map.is_up(*id) == is_booted_instance(map, *id, requester);
+    let Some(id) = sender_osd(requester).filter(is_current) else { return Prepared::Unchanged(Answer::Nothing) };
     let full_states = OsdState::FULL.with(OsdState::BACKFILLFULL).with(OsdState::NEARFULL);
     let reported = OsdState(message.state & full_states.0);
     let from = message.map_epoch.next();
     if !round.next_osdmap().change_state(id, reported, full_states.without(reported)) {
         return Prepared::Unchanged(Answer::OsdMaps(from));
     }
-    changed_for(round, from)
+    changed_sending_maps(round, from)
 }
 
 /// Updates this monitor's in-memory OSD and PG state for a new map.
@@ -121,7 +121,7 @@ pub(in crate::service::osd) fn map_changed(here: &mut Here<'_>) {
     down_out::map_changed(here);
     here.live.osd.last_epoch_clean.map_changed(map);
     here.live.osd.beacons.retain(|id, _| map.is_up(*id));
-    here.live.osd.reports.retain(|id, reports| map.osd(*id).is_some_and(|osd| reports.apply_to(osd)));
+    here.live.osd.reports.retain(|id, reports| map.osd(*id).is_some_and(|osd| reports.are_current_for(osd)));
 }
 
 /// Runs the leader's periodic work: marks silent OSDs down, marks down OSDs out, and expires blocklist entries.
@@ -144,7 +144,7 @@ fn mark_silent_down(round: &mut Round<'_>) {
         }
     }
     for id in silent {
-        if crate::service::osd::daemons::failure::can_go_down(round, id) {
+        if crate::service::osd::daemons::failure::can_mark_down(round, id) {
             let secs = timeout.as_secs();
             let text = format!("osd.{id} marked down after no beacon for {secs} seconds");
             log::write(round, Priority::INFO, CHANNEL_CLUSTER, text);
@@ -181,5 +181,5 @@ fn expire_blocklist(round: &mut Round<'_>) {
     let next = round.next_osdmap().next;
     next.old_blocklist.extend(addresses);
     next.old_range_blocklist.extend(ranges);
-    announce(round);
+    request_epoch(round);
 }

@@ -14,11 +14,11 @@ use mon_types::log::{CHANNEL_CLUSTER, Priority};
 use mon_types::message::MOSDBoot;
 use mon_types::release::ReleaseNumber;
 
-use crate::service::osd::epoch::pending::changed_for;
+use crate::service::osd::epoch::pending::changed_sending_maps;
 use crate::service::request::{Answer, Prepared, Requester};
 use crate::service::{Round, log};
 
-pub(in crate::service::osd) fn boot(
+pub(in crate::service::osd) fn handle_boot(
     round: &mut Round<'_>,
     requester: &Requester,
     message: &MOSDBoot,
@@ -32,7 +32,7 @@ pub(in crate::service::osd) fn boot(
     let from = block.current_epoch.next();
     let only_maps = Prepared::Unchanged(Answer::OsdMaps(from));
     let Some(osd) = round.next_osdmap().osd(id) else { return Prepared::Unchanged(Answer::Nothing) };
-    if let Some(reason) = refusal(round, message, &osd) {
+    if let Some(reason) = rejection_reason(round, message, &osd) {
         let text = format!("osd.{id} cannot boot: {reason}");
         log::write(round, Priority::WARN, CHANNEL_CLUSTER, text);
         return Prepared::Unchanged(Answer::Nothing);
@@ -46,26 +46,26 @@ pub(in crate::service::osd) fn boot(
         if round.osdmap().is_up(id) {
             // Mark it down first and up in the next round, so that its peers see that this is a new process.
             round.next_osdmap().change_state(id, OsdState::default(), OsdState::UP);
-            round.next.osd.is_due = true;
+            round.next.osd.needs_epoch = true;
         }
         return Prepared::NextRound;
     }
     let is_old = has_same_addrs && u64::from(osd.info.up_from.0) > message.paxos.version.0;
-    if is_old || !may_come_up(round, id, &osd) {
+    if is_old || !can_mark_up(round, id, &osd) {
         return only_maps;
     }
     if round.next_osdmap().next.new_state.get(&id).is_some_and(|change| change.contains(OsdState::UP)) {
         // It was marked down in this round.
         return Prepared::NextRound;
     }
-    come_up(round, id, &osd, requester, message);
+    mark_up(round, id, &osd, requester, message);
     let text = format!("osd.{id} {} boot", requester.addrs);
     log::write(round, Priority::INFO, CHANNEL_CLUSTER, text);
-    changed_for(round, from)
+    changed_sending_maps(round, from)
 }
 
 /// Returns the reason why an OSD may not join this cluster, if any.
-fn refusal(round: &Round<'_>, message: &MOSDBoot, osd: &Osd) -> Option<String> {
+fn rejection_reason(round: &Round<'_>, message: &MOSDBoot, osd: &Osd) -> Option<String> {
     let block = &message.superblock;
     let map = round.osdmap();
     if osd.exists() && osd.fsid != Default::default() && osd.fsid != block.osd {
@@ -87,9 +87,9 @@ fn refusal(round: &Round<'_>, message: &MOSDBoot, osd: &Osd) -> Option<String> {
         let (name, required) = (release.name(), required.name());
         return Some(format!("it runs {name}, but require_osd_release is {required}"));
     }
-    if release.0 > required.0 + RELEASES_AHEAD {
+    if release.0 > required.0 + RELEASES_AHEAD_MAX {
         let (name, required) = (release.name(), required.name());
-        let next = ReleaseNumber(release.0 - RELEASES_AHEAD).name();
+        let next = ReleaseNumber(release.0 - RELEASES_AHEAD_MAX).name();
         return Some(format!(
             "it runs {name}, but require_osd_release is {required}: run 'ceph osd require-osd-release {next}' first"
         ));
@@ -98,7 +98,7 @@ fn refusal(round: &Round<'_>, message: &MOSDBoot, osd: &Osd) -> Option<String> {
 }
 
 /// Whether an OSD may be marked up: no `noup` flag applies to it.
-fn may_come_up(round: &mut Round<'_>, id: OsdId, osd: &Osd) -> bool {
+fn can_mark_up(round: &mut Round<'_>, id: OsdId, osd: &Osd) -> bool {
     !has_flag(&round.next_osdmap(), id, osd, MapFlags::NOUP, OsdState::NOUP)
 }
 
@@ -124,7 +124,7 @@ pub(in crate::service::osd) fn has_flag(
     flags.any(|flags| flags.contains(own))
 }
 
-fn come_up(round: &mut Round<'_>, id: OsdId, osd: &Osd, requester: &Requester, message: &MOSDBoot) {
+fn mark_up(round: &mut Round<'_>, id: OsdId, osd: &Osd, requester: &Requester, message: &MOSDBoot) {
     let block = &message.superblock;
     let now = round.now.wall;
     let marks_in = [
@@ -155,7 +155,7 @@ fn come_up(round: &mut Round<'_>, id: OsdId, osd: &Osd, requester: &Requester, m
         map.next.new_last_clean_interval.insert(id, (block.mounted, block.clean_thru));
     }
     let mut xinfo = osd.xinfo;
-    judge(&mut xinfo, message.boot_epoch, now.sec, laggy);
+    update_laggy_stats(&mut xinfo, message.boot_epoch, now.sec, laggy);
     xinfo.features = Features(message.osd_features);
     let is_wanted = marks_all_in || marks_in.iter().any(|(state, on)| *on && osd.state.contains(*state));
     if is_wanted && !has_flag(&map, id, osd, MapFlags::NOIN, OsdState::NOIN) {
@@ -169,7 +169,7 @@ fn come_up(round: &mut Round<'_>, id: OsdId, osd: &Osd, requester: &Requester, m
 
 /// Updates the estimates of how often and for how long an OSD is marked down while running. They extend its grace
 /// period.
-fn judge(xinfo: &mut OsdXinfo, boot_epoch: MapEpoch, now: u32, (weight, max): (f32, u32)) {
+fn update_laggy_stats(xinfo: &mut OsdXinfo, boot_epoch: MapEpoch, now: u32, (weight, max): (f32, u32)) {
     let (mut probability, mut interval) = (xinfo.laggy_probability.to_f32(), xinfo.laggy_interval as f32);
     probability *= 1.0 - weight;
     // A process that has not booted before was really down, not laggy.
@@ -188,7 +188,7 @@ fn judge(xinfo: &mut OsdXinfo, boot_epoch: MapEpoch, now: u32, (weight, max): (f
 }
 
 /// The number of releases that an OSD may be ahead of `require_osd_release`.
-const RELEASES_AHEAD: u8 = 2;
+const RELEASES_AHEAD_MAX: u8 = 2;
 
 /// The release assumed for an OSD that is older than all supported ones.
 const OCTOPUS: ReleaseNumber = ReleaseNumber(15);

@@ -12,7 +12,7 @@ use mon_types::log::{CHANNEL_CLUSTER, Priority};
 
 use crate::service::osd::daemons::beacon::laggy_secs;
 use crate::service::osd::daemons::boot::has_flag;
-use crate::service::osd::epoch::pending::announce;
+use crate::service::osd::epoch::pending::request_epoch;
 use crate::service::{Here, Round, log};
 
 /// The down-to-out timer of an OSD that is down and in.
@@ -71,7 +71,7 @@ pub(in crate::service::osd) fn upkeep(round: &mut Round<'_>) {
         count_in -= 1;
         let text = format!("Marking osd.{id} out (has been down for {} seconds)", down_for.as_secs());
         log::write(round, Priority::INFO, CHANNEL_CLUSTER, text);
-        announce(round);
+        request_epoch(round);
     }
 }
 

@@ -14,9 +14,9 @@ use mon_types::message::osd::FailureFlags;
 use mon_types::message::{MOSDFailure, MOSDMarkMeDead, MOSDMarkMeDown};
 
 use crate::bug::{self, Bug};
-use crate::service::osd::daemons::beacon::{is_at, laggy_secs, osd_of, sender, tell_if_down};
+use crate::service::osd::daemons::beacon::{is_booted_instance, laggy_secs, sender_osd, sender_if_up, send_maps_if_down};
 use crate::service::osd::daemons::boot::has_flag;
-use crate::service::osd::epoch::pending::{announce, changed_for};
+use crate::service::osd::epoch::pending::{request_epoch, changed_sending_maps};
 use crate::service::request::{Answer, Prepared, Requester};
 use crate::service::{Round, View, log};
 
@@ -31,12 +31,12 @@ pub(in crate::service::osd) struct Reports {
 
 impl Reports {
     /// Whether the OSD has stayed up since it was reported. A monitor that catches up can miss its restart.
-    pub(super) fn apply_to(&self, osd: &Osd) -> bool {
+    pub(super) fn are_current_for(&self, osd: &Osd) -> bool {
         osd.is_up() && osd.info.up_from == self.up_from
     }
 }
 
-pub(in crate::service::osd) fn report(
+pub(in crate::service::osd) fn handle_failure(
     round: &mut Round<'_>,
     requester: &Requester,
     message: &MOSDFailure,
@@ -44,9 +44,9 @@ pub(in crate::service::osd) fn report(
     let nothing = Prepared::Unchanged(Answer::Nothing);
     // An OSD that was marked down itself may still cancel its reports.
     let is_cancel = !message.flags.contains(FailureFlags::FAILED);
-    let cancels = osd_of(requester).filter(|id| is_cancel && is_at(round.osdmap(), *id, requester));
-    let Some(reporter) = sender(round.osdmap(), requester).or(cancels) else {
-        return tell_if_down(round.osdmap(), requester, message.epoch);
+    let cancels = sender_osd(requester).filter(|id| is_cancel && is_booted_instance(round.osdmap(), *id, requester));
+    let Some(reporter) = sender_if_up(round.osdmap(), requester).or(cancels) else {
+        return send_maps_if_down(round.osdmap(), requester, message.epoch);
     };
     let (target, map) = (message.target, round.osdmap());
     let maps = Prepared::Unchanged(Answer::OsdMaps(message.epoch.next()));
@@ -68,7 +68,7 @@ pub(in crate::service::osd) fn report(
         }
         return nothing;
     }
-    if !can_go_down(round, target) {
+    if !can_mark_down(round, target) {
         return nothing;
     }
     if message.flags.contains(FailureFlags::IMMEDIATE) {
@@ -78,7 +78,7 @@ pub(in crate::service::osd) fn report(
         let text = format!("osd.{target} failed ({at}) (connection refused reported by osd.{reporter})");
         log::write(round, Priority::INFO, CHANNEL_CLUSTER, text);
         mark_dead(round, target);
-        return changed_for(round, message.epoch.next());
+        return changed_sending_maps(round, message.epoch.next());
     }
     let failed_for = Duration::from_secs(u64::try_from(message.failed_for_secs).unwrap_or_default());
     let since = round.now.mono.saturating_sub(failed_for);
@@ -88,15 +88,15 @@ pub(in crate::service::osd) fn report(
     reports.since.entry(reporter).or_insert(since);
     let text = format!("osd.{target} reported failed by osd.{reporter}");
     log::write_lazily(round, Priority::DEBUG, CHANNEL_CLUSTER, text);
-    match judge(round, target) {
-        true => changed_for(round, message.epoch.next()),
+    match check_failure(round, target) {
+        true => changed_sending_maps(round, message.epoch.next()),
         false => nothing,
     }
 }
 
 /// Marks an OSD down if enough peers have reported it failed for long enough. Reporters are counted by host,
 /// because the OSDs of one host may have lost their own network.
-fn judge(round: &mut Round<'_>, target: OsdId) -> bool {
+fn check_failure(round: &mut Round<'_>, target: OsdId) -> bool {
     let now = round.now.mono;
     let map = round.osdmap();
     let Some(osd) = map.osd(target) else { return false };
@@ -153,7 +153,7 @@ fn location(map: &OsdMap, id: OsdId) -> String {
 }
 
 /// Resets the laggy statistics of an OSD that goes down for the first time in 48 half-lives.
-pub(in crate::service::osd) fn forget_old_lag(view: &View<'_>, inc: &mut Incremental) {
+pub(in crate::service::osd) fn reset_stale_laggy_stats(view: &View<'_>, inc: &mut Incremental) {
     let threshold = view.option(opt::MON_OSD_LAGGY_HALFLIFE).saturating_mul(48);
     for (id, _) in inc.new_state.iter().filter(|(_, change)| change.contains(OsdState::UP)) {
         let Some(known) = view.maps.osd.map.osd(*id).map(|osd| osd.xinfo) else { continue };
@@ -181,15 +181,15 @@ pub(in crate::service::osd) fn upkeep(round: &mut Round<'_>) {
     });
     let targets: Vec<OsdId> = round.live.osd.reports.keys().copied().collect();
     for target in targets {
-        if can_go_down(round, target) {
-            judge(round, target);
+        if can_mark_down(round, target) {
+            check_failure(round, target);
         }
     }
 }
 
 /// Whether an OSD is up and may be marked down: `nodown` is not set, and `mon_osd_min_up_ratio` is met. If few OSDs
 /// are left, it is more likely that the monitors are cut off.
-pub(in crate::service::osd) fn can_go_down(round: &mut Round<'_>, id: OsdId) -> bool {
+pub(in crate::service::osd) fn can_mark_down(round: &mut Round<'_>, id: OsdId) -> bool {
     let min_up_ratio = round.option(opt::MON_OSD_MIN_UP_RATIO);
     let (all, up) = round
         .osdmap()
@@ -207,7 +207,7 @@ pub(in crate::service::osd) fn can_go_down(round: &mut Round<'_>, id: OsdId) -> 
 pub(in crate::service::osd) fn mark_down(round: &mut Round<'_>, id: OsdId) {
     if round.next_osdmap().change_state(id, OsdState::default(), OsdState::UP) {
         round.live.osd.reports.remove(&id);
-        announce(round);
+        request_epoch(round);
     }
 }
 
@@ -223,7 +223,7 @@ fn mark_dead(round: &mut Round<'_>, id: OsdId) {
 }
 
 /// Handles `MOSDMarkMeDown`. A stopping OSD waits for the reply, so that its clients fail over at once.
-pub(in crate::service::osd) fn mark_me_down(
+pub(in crate::service::osd) fn handle_mark_me_down(
     round: &mut Round<'_>,
     requester: &Requester,
     message: &MOSDMarkMeDown,
@@ -245,7 +245,7 @@ pub(in crate::service::osd) fn mark_me_down(
     }
     let map = round.osdmap();
     let is_there = map.addrs(message.target).is_some_and(|addrs| addrs.client == message.target_addrs);
-    if osd_of(requester).is_none() || !is_there || !can_go_down(round, message.target) {
+    if sender_osd(requester).is_none() || !is_there || !can_mark_down(round, message.target) {
         return Prepared::Unchanged(answer());
     }
     let text = format!(
@@ -261,12 +261,12 @@ pub(in crate::service::osd) fn mark_me_down(
     Prepared::Changed(answer())
 }
 
-pub(in crate::service::osd) fn mark_me_dead(
+pub(in crate::service::osd) fn handle_mark_me_dead(
     round: &mut Round<'_>,
     requester: &Requester,
     message: &MOSDMarkMeDead,
 ) -> Prepared {
-    let is_osd = osd_of(requester) == Some(message.target);
+    let is_osd = sender_osd(requester) == Some(message.target);
     let Some(osd) = round.next_osdmap().osd(message.target) else {
         return Prepared::Unchanged(Answer::Nothing);
     };
@@ -278,5 +278,5 @@ pub(in crate::service::osd) fn mark_me_dead(
     round.next_osdmap().next.new_xinfo.insert(message.target, xinfo);
     let text = format!("osd.{} marked itself dead as of e{}", message.target, message.epoch);
     log::write(round, Priority::INFO, CHANNEL_CLUSTER, text);
-    changed_for(round, message.epoch.next())
+    changed_sending_maps(round, message.epoch.next())
 }

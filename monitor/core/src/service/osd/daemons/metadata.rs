@@ -14,7 +14,7 @@ use crate::service::versions::stored_optional;
 const PREFIX: &str = "osd_metadata";
 
 /// Returns the metadata from an OSD's last boot, or `None` if it has never booted.
-pub(in crate::service::osd) fn of(view: &View<'_>, id: OsdId) -> Result<Option<Metadata>, Halt> {
+pub(in crate::service::osd) fn load(view: &View<'_>, id: OsdId) -> Result<Option<Metadata>, Halt> {
     stored_optional(view.store, PREFIX, &id.to_string())
 }
 

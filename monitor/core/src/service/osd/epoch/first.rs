@@ -11,11 +11,11 @@ use mon_types::release::{Release, ReleaseNumber};
 
 use crate::effect::Halt;
 use crate::service::Round;
-use crate::service::osd::epoch::seal::checksum;
+use crate::service::osd::epoch::finalize::checksum;
 use crate::service::osd::erasure;
 
 /// Builds epoch 1, as ceph-mon of the same release does.
-pub(in crate::service::osd) fn first(round: &Round<'_>) -> Result<Incremental, Halt> {
+pub(in crate::service::osd) fn initial_incremental(round: &Round<'_>) -> Result<Incremental, Halt> {
     let release = round.identity.release;
     let sizes = if release >= Release::Quincy { [1, 100] } else { [1, 10] };
     let domain = i32::try_from(round.option(opt::OSD_CRUSH_CHOOSELEAF_TYPE)).unwrap_or(HOST);

@@ -11,7 +11,7 @@ use crate::bug::{self, Bug};
 use crate::cx::Cx;
 use crate::effect::Halt;
 use crate::service::Service;
-use crate::service::osd::epoch::recent::RecentSteps;
+use crate::service::osd::epoch::recent::IncrementalCache;
 use crate::service::osd::{Committed, Osd};
 use crate::service::versions::{Versions, stored, stored_optional};
 
@@ -20,9 +20,9 @@ pub(in crate::service::osd) fn refresh(map: &mut Arc<Committed>, cx: &mut Cx<'_>
     if versions == map.versions {
         return Ok(false);
     }
-    let (next, recent) = match follow(map, versions, cx.store)? {
+    let (next, recent) = match apply_incrementals(map, versions, cx.store)? {
         Some(next) => next,
-        None => (full(cx.store, versions.last)?, RecentSteps::default()),
+        None => (read_full_map(cx.store, versions.last)?, IncrementalCache::default()),
     };
     let creating = stored_optional(cx.store, CREATING_PREFIX, CREATING_KEY)?;
     let is_lost = bug::is_on(Bug::CreatingGroupsLost) && map.versions.last.0 == 0;
@@ -45,13 +45,13 @@ pub(in crate::service::osd) fn refresh(map: &mut Arc<Committed>, cx: &mut Cx<'_>
 
 /// Advances the in-memory map to the newest epoch. Returns `None` if the incrementals are unavailable or do not
 /// apply.
-fn follow(
+fn apply_incrementals(
     from: &Committed,
     versions: Versions,
     store: &dyn KvRead,
-) -> Result<Option<(OsdMap, RecentSteps)>, Halt> {
+) -> Result<Option<(OsdMap, IncrementalCache)>, Halt> {
     let have = Version(from.map.epoch.0.into());
-    if have.0 == 0 || have > versions.last || versions.last.0 - have.0 > FOLLOWED_MAX {
+    if have.0 == 0 || have > versions.last || versions.last.0 - have.0 > INCREMENTALS_APPLIED_MAX {
         return Ok(None);
     }
     let (mut map, mut recent) = (from.map.clone(), from.recent.clone());
@@ -72,7 +72,7 @@ fn follow(
 
 /// Loads the full map of an epoch. The newest is always stored. A pruned one is rebuilt from the nearest earlier
 /// full map.
-pub(in crate::service::osd) fn full(store: &dyn KvRead, epoch: Version) -> Result<OsdMap, Halt> {
+pub(in crate::service::osd) fn read_full_map(store: &dyn KvRead, epoch: Version) -> Result<OsdMap, Halt> {
     let first = store.read_version(Osd::NAME, crate::service::versions::FIRST_COMMITTED)?;
     let mut base = epoch;
     let mut map = loop {
@@ -105,4 +105,4 @@ pub(in crate::service::osd) const FULL_LATEST: &str = "full_latest";
 pub(in crate::service::osd) const CREATING_PREFIX: &str = "osd_pg_creating";
 pub(in crate::service::osd) const CREATING_KEY: &str = "creating";
 /// The maximum number of incrementals to apply. Beyond that, reading a full map is faster.
-const FOLLOWED_MAX: u64 = 100;
+const INCREMENTALS_APPLIED_MAX: u64 = 100;

@@ -32,35 +32,35 @@ impl<'a> Round<'a> {
 /// Sets the pending CRUSH map. This creates an epoch even if the map is unchanged.
 pub(in crate::service::osd) fn set_crush(round: &mut Round<'_>, crush: CrushMap) {
     round.next.osd.crush = Some(crush.into());
-    announce(round);
+    request_epoch(round);
 }
 
 /// Ensures that this round proposes a new epoch, even an empty one.
-pub(in crate::service::osd) fn announce(round: &mut Round<'_>) {
+pub(in crate::service::osd) fn request_epoch(round: &mut Round<'_>) {
     if round.next.osd.inc.is_none() {
         let _ = round.next_osdmap();
     }
-    round.next.osd.is_due = true;
+    round.next.osd.needs_epoch = true;
 }
 
 /// Requests a new epoch, and builds the reply of the command that changed the pending map.
 pub(in crate::service::osd) fn changed(round: &mut Round<'_>, message: impl Into<String>) -> Prepared {
-    changed_with(round, message, Bytes::new())
+    changed_with_output(round, message, Bytes::new())
 }
 
 /// Like [`changed`], with command output.
-pub(in crate::service::osd) fn changed_with(
+pub(in crate::service::osd) fn changed_with_output(
     round: &mut Round<'_>,
     message: impl Into<String>,
     output: impl Into<Bytes>,
 ) -> Prepared {
-    announce(round);
+    request_epoch(round);
     Prepared::changed(CommandReply::output(output).saying(message))
 }
 
 /// Requests a new epoch for a message that changed the pending map. Its sender receives the maps from epoch `from`
 /// on.
-pub(in crate::service::osd) fn changed_for(round: &mut Round<'_>, from: mon_types::id::MapEpoch) -> Prepared {
-    announce(round);
+pub(in crate::service::osd) fn changed_sending_maps(round: &mut Round<'_>, from: mon_types::id::MapEpoch) -> Prepared {
+    request_epoch(round);
     Prepared::Changed(Answer::OsdMaps(from))
 }

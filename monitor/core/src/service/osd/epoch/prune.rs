@@ -63,7 +63,7 @@ pub(in crate::service::osd) fn prune(
 
 /// Updates the manifest after the maps before `first` were trimmed: `first` becomes the first pin, and its full map
 /// is restored.
-pub(in crate::service::osd) fn trimmed(
+pub(in crate::service::osd) fn update_manifest_after_trim(
     view: &View<'_>,
     first: u64,
     value: &mut Transaction,
@@ -72,7 +72,7 @@ pub(in crate::service::osd) fn trimmed(
     let Some(last) = all.last().copied() else { return Ok(()) };
     let mut pinned = all.split_off(&first);
     if first < last && pinned.insert(first) {
-        let map = load::full(view.store, Version(first))?;
+        let map = load::read_full_map(view.store, Version(first))?;
         value.put(Osd::NAME, format!("full_{first}"), map.to_bytes_for(map.encode_features()));
     }
     if first + 1 < last {

@@ -40,7 +40,7 @@ fn update(view: &View<'_>, session: &Session, name: &str, next: Version) -> Resu
     let reader = Features(session.requester.features);
     let last = view.maps.osd.versions.last;
     if next.0 == 0 {
-        let mut message = empty(view);
+        let mut message = empty_message(view);
         message.maps.insert(last.0 as u32, full_map(view, reader, last)?);
         return Ok(vec![message.into()]);
     }
@@ -48,7 +48,7 @@ fn update(view: &View<'_>, session: &Session, name: &str, next: Version) -> Resu
     let mut next = next;
     let is_onetime = session.subscriptions.get(name).is_some_and(|wanted| wanted.onetime);
     while next <= last && messages.len() < MESSAGES_MAX {
-        let (message, reached) = steps(view, reader, next)?;
+        let (message, reached) = build_incremental_message(view, reader, next)?;
         let is_enough = is_onetime && !message.incremental_maps.is_empty();
         next = reached.next();
         messages.push(message.into());
@@ -69,7 +69,7 @@ pub(crate) fn maps_from(
     if from > view.maps.osd.versions.last {
         return Ok(None);
     }
-    Ok(Some(steps(view, Features(requester.features), from)?.0.into()))
+    Ok(Some(build_incremental_message(view, Features(requester.features), from)?.0.into()))
 }
 
 /// Returns the newest epoch in an `MOSDMap` message.
@@ -86,9 +86,9 @@ pub(crate) fn is_catching_up(map: &OsdMap, from: MapEpoch, sent: MapEpoch) -> bo
 
 /// Builds one message of incrementals from `next` on, and returns it with its last epoch. If `next` is trimmed, the
 /// message contains the oldest full map instead.
-fn steps(view: &View<'_>, reader: Features, next: Version) -> Result<(MOSDMap, Version), Halt> {
+fn build_incremental_message(view: &View<'_>, reader: Features, next: Version) -> Result<(MOSDMap, Version), Halt> {
     let versions = view.maps.osd.versions;
-    let mut message = empty(view);
+    let mut message = empty_message(view);
     if next < versions.first {
         message.maps.insert(versions.first.0 as u32, full_map(view, reader, versions.first)?);
         return Ok((message, versions.first));
@@ -111,14 +111,14 @@ fn steps(view: &View<'_>, reader: Features, next: Version) -> Result<(MOSDMap, V
 }
 
 /// Builds the reply to `MMonGetOSDMap`, a request for ranges of epochs.
-pub(in crate::service::osd) fn ranges(
+pub(in crate::service::osd) fn handle_get_osdmap(
     view: &View<'_>,
     requester: &Requester,
     request: &MMonGetOSDMap,
 ) -> Result<Message, Halt> {
     let reader = Features(requester.features);
     let versions = view.maps.osd.versions;
-    let mut message = empty(view);
+    let mut message = empty_message(view);
     if !requester.may("osd", Access::READ) {
         return Ok(message.into());
     }
@@ -154,7 +154,7 @@ pub(in crate::service::osd) fn ranges(
     Ok(message.into())
 }
 
-fn empty(view: &View<'_>) -> MOSDMap {
+fn empty_message(view: &View<'_>) -> MOSDMap {
     let versions = view.maps.osd.versions;
     MOSDMap {
         fsid: view.identity.fsid,
@@ -171,16 +171,16 @@ pub(in crate::service::osd) fn full_map(
     epoch: Version,
 ) -> Result<Bytes, Halt> {
     let stored = view.store.read(Osd::NAME, &format!("full_{epoch}"))?;
-    if reads_all(view, reader)
+    if can_send_as_stored(view, reader)
         && let Some(stored) = stored
     {
         return Ok(stored);
     }
-    Ok(load::full(view.store, epoch)?.to_bytes_for(reader).into())
+    Ok(load::read_full_map(view.store, epoch)?.to_bytes_for(reader).into())
 }
 
 fn incremental(view: &View<'_>, reader: Features, epoch: Version) -> Result<Bytes, Halt> {
-    if let Some(step) = view.maps.osd.recent.find(epoch).filter(|_| reads_all(view, reader)) {
+    if let Some(step) = view.maps.osd.recent.find(epoch).filter(|_| can_send_as_stored(view, reader)) {
         return Ok(step);
     }
     let key = epoch.to_string();
@@ -188,7 +188,7 @@ fn incremental(view: &View<'_>, reader: Features, epoch: Version) -> Result<Byte
         let what = format!("{}/{key}", Osd::NAME);
         return Err(StoreError::Damaged { what, why: "it is missing".into() }.into());
     };
-    if reads_all(view, reader) {
+    if can_send_as_stored(view, reader) {
         return Ok(stored);
     }
     let undecodable = |error| StoreError::undecodable(Osd::NAME, &key, &error);
@@ -197,7 +197,7 @@ fn incremental(view: &View<'_>, reader: Features, epoch: Version) -> Result<Byte
 }
 
 /// Whether maps can be sent as stored, without re-encoding. No map is encoded with more features than the newest.
-fn reads_all(view: &View<'_>, reader: Features) -> bool {
+fn can_send_as_stored(view: &View<'_>, reader: Features) -> bool {
     reader.contains(view.maps.osd.map.encode_features())
 }
 
@@ -208,7 +208,7 @@ pub(in crate::service::osd) fn map_at(view: &View<'_>, epoch: Version) -> Result
         return Ok(Some(view.maps.osd.map.clone()));
     }
     match versions.first <= epoch && epoch < versions.last {
-        true => load::full(view.store, epoch).map(Some),
+        true => load::read_full_map(view.store, epoch).map(Some),
         false => Ok(None),
     }
 }

@@ -13,7 +13,7 @@ use crate::service::{Live, Read, Round, Service, View};
 
 pub(in crate::service::osd) fn trim(round: &Round<'_>, value: &mut Transaction) -> Result<(), Halt> {
     // Skip most proposals: there may be thousands of OSDs to check.
-    if !round.next.osd.is_due && !round.next.osd.has_upkeep {
+    if !round.next.osd.needs_epoch && !round.next.osd.has_upkeep {
         return Ok(());
     }
     let versions = round.maps.osd.versions;
@@ -23,7 +23,7 @@ pub(in crate::service::osd) fn trim(round: &Round<'_>, value: &mut Transaction) 
     let least = versions.first.0.saturating_add(count(opt::PAXOS_SERVICE_TRIM_MIN).max(1));
     let until = if most >= least { most.min(trim_floor(round)) } else { 0 };
     if until < least {
-        let has_new_map = round.next.osd.is_due;
+        let has_new_map = round.next.osd.needs_epoch;
         return if has_new_map { prune::prune(&round.view, most, value) } else { Ok(()) };
     }
     let until = match count(opt::PAXOS_SERVICE_TRIM_MAX) {
@@ -35,7 +35,7 @@ pub(in crate::service::osd) fn trim(round: &Round<'_>, value: &mut Transaction) 
         value.erase(Osd::NAME, format!("full_{epoch}"));
     }
     value.put_u64(Osd::NAME, FIRST_COMMITTED, until);
-    prune::trimmed(&round.view, until, value)
+    prune::update_manifest_after_trim(&round.view, until, value)
 }
 
 /// Returns the epoch before which maps may be trimmed.
@@ -55,7 +55,7 @@ fn oldest_needed(view: &View<'_>, live: &Live) -> MapEpoch {
     let osdmap = &view.maps.osd;
     let pgs = live.osd.last_epoch_clean.floors(&osdmap.map).map(|(_, floor)| floor);
     let osds = live.osd.beacons.values().filter_map(|beacon| beacon.epoch);
-    pgs.chain(osds).chain(osdmap.creating.oldest()).fold(osdmap.map.epoch, MapEpoch::min)
+    pgs.chain(osds).chain(osdmap.creating.oldest_create_epoch()).fold(osdmap.map.epoch, MapEpoch::min)
 }
 
 /// Builds the `osdmap_clean_epochs` section of `ceph report`, which shows the pool or OSD that blocks trimming.

@@ -44,7 +44,7 @@ pub(in crate::service::osd) struct Placement {
 
 impl Code {
     /// Loads the code of a stored profile. Fails with EIO if the plugin is unknown.
-    pub(in crate::service::osd) fn of(
+    pub(in crate::service::osd) fn from_stored(
         release: Release,
         stored: &ErasureCodeProfile,
     ) -> Result<Self, Failure> {

@@ -43,18 +43,18 @@ pub(super) fn load(release: Release, profile: &mut Profile) -> Result<Code, Fail
     let [k, m, l] = parsed.each_ref().map(|number| *number.as_ref().unwrap_or(&UNSET));
     if [k, m, l] == [UNSET; 3] {
         parsed.into_iter().try_for_each(|number| number.map(drop))?;
-        return explicit(release, profile);
+        return load_explicit_layers(release, profile);
     }
     if [k, m, l].contains(&UNSET) {
         return Err(
             Error::Incomplete.with(format!("All of k, m, l must be set or none of them in {profile}"))
         );
     }
-    generated(release, profile, k, m, l)
+    load_kml(release, profile, k, m, l)
 }
 
 /// Builds a global k+m code with a local parity chunk for every `l` of its chunks.
-fn generated(release: Release, profile: &Profile, k: i64, m: i64, l: i64) -> Result<Code, Failure> {
+fn load_kml(release: Release, profile: &Profile, k: i64, m: i64, l: i64) -> Result<Code, Failure> {
     if let Some(key) = ["mapping", "layers", "crush-steps"].into_iter().find(|key| profile.get(key).is_some())
     {
         return Err(
@@ -78,17 +78,17 @@ fn generated(release: Release, profile: &Profile, k: i64, m: i64, l: i64) -> Res
     combine(release, &global, k, k + m + groups, steps)
 }
 
-fn explicit(release: Release, profile: &Profile) -> Result<Code, Failure> {
+fn load_explicit_layers(release: Release, profile: &Profile) -> Result<Code, Failure> {
     let steps = match profile.get("crush-steps") {
         Some(text) => {
-            arrays("crush-steps", text)?.iter().map(|step| parse_step(step)).collect::<Result<_, _>>()?
+            parse_arrays("crush-steps", text)?.iter().map(|step| parse_step(step)).collect::<Result<_, _>>()?
         }
         // The plugin does not read crush-failure-domain in this form of a profile.
         None => vec![step(true, "host", 0)],
     };
     let missing = |error: Error, key: &str| error.with(format!("could not find '{key}' in {profile}"));
     let text = profile.get("layers").ok_or_else(|| missing(Error::NoLayers, "layers"))?;
-    let layers = arrays("layers", text)?;
+    let layers = parse_arrays("layers", text)?;
     let layers = layers.iter().filter(|layer| !layer.is_empty()).map(|layer| parse_layer(release, layer));
     let layers = layers.collect::<Result<Vec<_>, _>>()?;
     let mapping = profile.get("mapping").ok_or_else(|| missing(Error::NoMapping, "mapping"))?;
@@ -118,7 +118,7 @@ fn combine(
 }
 
 /// Parses a JSON array of arrays.
-fn arrays(key: &str, text: &str) -> Result<Vec<Vec<Value>>, Failure> {
+fn parse_arrays(key: &str, text: &str) -> Result<Vec<Vec<Value>>, Failure> {
     let json =
         parse_json(text).map_err(|why| Error::Json.with(format!("failed to parse {key}='{text}': {why}")))?;
     serde_json::from_value(json)

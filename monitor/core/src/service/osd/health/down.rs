@@ -6,7 +6,7 @@ use mon_osdmap::osd::OsdState;
 use mon_osdmap::{OsdId, OsdMap};
 use mon_types::health::{HealthCheckMap, Severity};
 
-use super::add;
+use super::add_check;
 use crate::service::health::DETAIL_MAX;
 
 pub(super) fn checks(checks: &mut HealthCheckMap, map: &OsdMap) {
@@ -16,33 +16,33 @@ pub(super) fn checks(checks: &mut HealthCheckMap, map: &OsdMap) {
         .map(|(id, _)| id)
         .collect();
     if !down.is_empty() {
-        let hierarchy = Places::of(map);
-        let line = |id: &OsdId| format!("osd.{id} ({}) is down", hierarchy.around(id.0));
+        let hierarchy = Hierarchy::new(map);
+        let line = |id: &OsdId| format!("osd.{id} ({}) is down", hierarchy.format_location(id.0));
         // After a power outage there are thousands of these in every epoch. Lines that are not shown are only
         // counted.
         let mut lines: Vec<_> = down.iter().take(DETAIL_MAX).map(line).collect();
         lines.resize(down.len(), String::new());
-        add(checks, "OSD_DOWN", Severity::Warning, lines, |count| format!("{count} osds down"));
-        hierarchy.subtrees(checks, &down);
+        add_check(checks, "OSD_DOWN", Severity::Warning, lines, |count| format!("{count} osds down"));
+        hierarchy.check_down_subtrees(checks, &down);
     }
     let orphans =
         map.crush.names.range(0..).map(|(id, _)| OsdId(*id)).filter(|id| {
             !map.exists(*id) && map.crush.all_buckets().any(|bucket| bucket.items.contains(&id.0))
         });
     let lines = orphans.map(|id| format!("osd.{id} exists in crush map but not in osdmap")).collect();
-    add(checks, "OSD_ORPHAN", Severity::Warning, lines, |count| {
+    add_check(checks, "OSD_ORPHAN", Severity::Warning, lines, |count| {
         format!("{count} osds exist in the crush map but not in the osdmap")
     });
 }
 
 /// The CRUSH hierarchy, with an index of each item's parent.
-struct Places<'a> {
+struct Hierarchy<'a> {
     map: &'a OsdMap,
     parents: BTreeMap<i32, i32>,
 }
 
-impl<'a> Places<'a> {
-    fn of(map: &'a OsdMap) -> Self {
+impl<'a> Hierarchy<'a> {
+    fn new(map: &'a OsdMap) -> Self {
         let mut parents = BTreeMap::new();
         let real = map.crush.all_buckets().filter(|bucket| !map.crush.is_shadow(bucket.id));
         for bucket in real {
@@ -53,7 +53,7 @@ impl<'a> Places<'a> {
         Self { map, parents }
     }
 
-    fn above(&self, item: i32) -> impl Iterator<Item = i32> {
+    fn ancestors(&self, item: i32) -> impl Iterator<Item = i32> {
         std::iter::successors(self.parents.get(&item).copied(), |at| self.parents.get(at).copied())
     }
 
@@ -65,9 +65,9 @@ impl<'a> Places<'a> {
     }
 
     /// Formats an item's CRUSH location: `root=default,host=a`.
-    fn around(&self, item: i32) -> String {
+    fn format_location(&self, item: i32) -> String {
         let mut all: Vec<String> = self
-            .above(item)
+            .ancestors(item)
             .map(|bucket| {
                 let (kind, name) = self.type_and_name(bucket);
                 format!("{kind}={name}")
@@ -85,11 +85,11 @@ impl<'a> Places<'a> {
         }
     }
 
-    fn subtrees(&self, checks: &mut HealthCheckMap, down: &[OsdId]) {
+    fn check_down_subtrees(&self, checks: &mut HealthCheckMap, down: &[OsdId]) {
         let mut found = BTreeSet::new();
         let mut up = BTreeSet::new();
         for osd in down {
-            for bucket in self.above(osd.0) {
+            for bucket in self.ancestors(osd.0) {
                 if found.contains(&bucket) {
                     continue;
                 }
@@ -97,7 +97,7 @@ impl<'a> Places<'a> {
                     up.insert(bucket);
                     break;
                 }
-                self.add_all(bucket, &mut found);
+                self.add_subtree(bucket, &mut found);
             }
         }
         let mut types: BTreeMap<u16, Vec<i32>> = BTreeMap::new();
@@ -107,20 +107,20 @@ impl<'a> Places<'a> {
             }
         }
         for buckets in types.values() {
-            self.warn(checks, buckets);
+            self.add_type_check(checks, buckets);
         }
     }
 
-    fn add_all(&self, bucket: i32, found: &mut BTreeSet<i32>) {
+    fn add_subtree(&self, bucket: i32, found: &mut BTreeSet<i32>) {
         if !found.insert(bucket) {
             return;
         }
         let items = self.map.crush.bucket(bucket).into_iter().flat_map(|bucket| &bucket.items);
-        items.filter(|item| **item < 0).for_each(|item| self.add_all(*item, found));
+        items.filter(|item| **item < 0).for_each(|item| self.add_subtree(*item, found));
     }
 
     /// Adds the check for one bucket type, such as `OSD_HOST_DOWN`.
-    fn warn(&self, checks: &mut HealthCheckMap, buckets: &[i32]) {
+    fn add_type_check(&self, checks: &mut HealthCheckMap, buckets: &[i32]) {
         let Some((kind, _)) = buckets.first().map(|bucket| self.type_and_name(*bucket)) else { return };
         let mut all = 0;
         let lines = buckets.iter().map(|bucket| {
@@ -128,13 +128,13 @@ impl<'a> Places<'a> {
             all += count;
             let (_, name) = self.type_and_name(*bucket);
             // A root has no location to print.
-            let location = if kind == "root" { String::new() } else { format!(" ({})", self.around(*bucket)) };
+            let location = if kind == "root" { String::new() } else { format!(" ({})", self.format_location(*bucket)) };
             format!("{kind} {name}{location} ({count} osds) is down")
         });
         let lines: Vec<String> = lines.collect();
         let plural = if lines.len() > 1 { "s" } else { "" };
         let code = format!("OSD_{}_DOWN", kind.to_uppercase());
-        add(checks, &code, Severity::Warning, lines, |count| {
+        add_check(checks, &code, Severity::Warning, lines, |count| {
             format!("{count} {kind}{plural} ({all} osds) down")
         });
     }

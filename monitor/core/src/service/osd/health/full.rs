@@ -4,10 +4,10 @@ use mon_osdmap::OsdMap;
 use mon_osdmap::osd::OsdState;
 use mon_types::health::{HealthCheckMap, Severity};
 
-use super::{Options, add};
+use super::{Options, add_check};
 
 pub(super) fn checks(checks: &mut HealthCheckMap, map: &OsdMap, options: &Options) {
-    out_of_order(checks, map, options);
+    check_ratio_order(checks, map, options);
     for (state, code, severity, word, spaced) in [
         (OsdState::FULL, "OSD_FULL", Severity::Error, "full", "full"),
         (OsdState::BACKFILLFULL, "OSD_BACKFILLFULL", Severity::Warning, "backfillfull", "backfill full"),
@@ -20,12 +20,12 @@ pub(super) fn checks(checks: &mut HealthCheckMap, map: &OsdMap, options: &Option
         };
         let found = map.existing().filter(|(_, osd)| osd.is_up() && osd.is_in() && worst(osd) == Some(state));
         let lines = found.map(|(id, _)| format!("osd.{id} is {spaced}")).collect();
-        add(checks, code, severity, lines, |count| format!("{count} {word} osd(s)"));
+        add_check(checks, code, severity, lines, |count| format!("{count} {word} osd(s)"));
     }
 }
 
 /// Checks the order of the ratios. A ratio below the preceding one is treated as equal to it.
-fn out_of_order(checks: &mut HealthCheckMap, map: &OsdMap, options: &Options) {
+fn check_ratio_order(checks: &mut HealthCheckMap, map: &OsdMap, options: &Options) {
     // The option may be a percentage.
     let failsafe = options.failsafe_full_ratio;
     let ratios = [

@@ -5,7 +5,7 @@ use mon_osdmap::{OsdMap, PoolId};
 use mon_types::health::{HealthCheckMap, Severity};
 use mon_types::release::Release;
 
-use super::{Options, add};
+use super::{Options, add_check};
 use crate::service::osd::erasure::Code;
 use crate::service::request::{Errno, Failure};
 
@@ -15,10 +15,10 @@ pub(super) fn checks(checks: &mut HealthCheckMap, map: &OsdMap, options: &Option
         let found = map.pools.iter().filter_map(|(id, pool)| Some((name(*id), about(pool)?)));
         found.map(|(name, about)| format!("pool '{name}' {about}")).collect()
     };
-    scrub_flags(checks, map);
+    check_scrub_flags(checks, map);
     if options.hit_sets {
-        let found = lines(&without_hit_set);
-        add(checks, "CACHE_POOL_NO_HIT_SET", Severity::Warning, found, |count| {
+        let found = lines(&missing_hit_set_detail);
+        add_check(checks, "CACHE_POOL_NO_HIT_SET", Severity::Warning, found, |count| {
             format!("{count} cache pools are missing hit_sets")
         });
     }
@@ -27,7 +27,7 @@ pub(super) fn checks(checks: &mut HealthCheckMap, map: &OsdMap, options: &Option
         found.map(|(id, about)| format!("pool '{}' {about}", map.pool_name_or_empty(id))).collect()
     };
     let found = described(&|pool| erasure_mismatch(map, options.release, pool));
-    add(checks, "POOL_ERASURE_CODE_MISMATCH", Severity::Error, found, |count| {
+    add_check(checks, "POOL_ERASURE_CODE_MISMATCH", Severity::Error, found, |count| {
         format!("{count} pool(s) do not match their erasure-code profile")
     });
     if options.power_of_two {
@@ -35,17 +35,17 @@ pub(super) fn checks(checks: &mut HealthCheckMap, map: &OsdMap, options: &Option
             let pg_num = pool.pg_num_target;
             (!pg_num.is_power_of_two()).then(|| format!("pg_num {pg_num} is not a power of two"))
         });
-        add(checks, "POOL_PG_NUM_NOT_POWER_OF_TWO", Severity::Warning, found, |count| {
+        add_check(checks, "POOL_PG_NUM_NOT_POWER_OF_TWO", Severity::Warning, found, |count| {
             format!("{count} pool(s) have non-power-of-two pg_num")
         });
     }
     if options.redundancy {
         let found = lines(&|pool| (pool.size <= 1).then_some("has no replicas configured"));
-        add(checks, "POOL_NO_REDUNDANCY", Severity::Warning, found, |count| {
+        add_check(checks, "POOL_NO_REDUNDANCY", Severity::Warning, found, |count| {
             format!("{count} pool(s) have no replicas configured")
         });
     }
-    add(checks, "POOL_FULL", Severity::Warning, lines(&full), |count| format!("{count} pool(s) full"));
+    add_check(checks, "POOL_FULL", Severity::Warning, lines(&full_detail), |count| format!("{count} pool(s) full"));
     for (code, flag, word, about) in [
         ("POOL_BACKFILLFULL", PoolFlags::BACKFILLFULL, "backfillfull", "is backfillfull"),
         ("POOL_NEARFULL", PoolFlags::NEARFULL, "nearfull", "is nearfull"),
@@ -53,7 +53,7 @@ pub(super) fn checks(checks: &mut HealthCheckMap, map: &OsdMap, options: &Option
         let has_flag = |pool: &Pool| {
             (pool.flags.contains(flag) && !pool.flags.contains(PoolFlags::FULL)).then_some(about)
         };
-        add(checks, code, Severity::Warning, lines(&has_flag), |count| format!("{count} pool(s) {word}"));
+        add_check(checks, code, Severity::Warning, lines(&has_flag), |count| format!("{count} pool(s) {word}"));
     }
 }
 
@@ -66,7 +66,7 @@ fn erasure_mismatch(map: &OsdMap, release: Release, pool: &Pool) -> Option<Strin
         return None;
     }
     let name = &pool.erasure_code_profile;
-    let code = match map.erasure_code_profiles.get(name).map(|profile| Code::of(release, profile)) {
+    let code = match map.erasure_code_profiles.get(name).map(|profile| Code::from_stored(release, profile)) {
         Some(Ok(code)) => code,
         // The OSDs may have a plugin that Ceph does not ship.
         Some(Err(Failure::Refused(Errno::EIO, _) | Failure::Halt(_))) => return None,
@@ -91,7 +91,7 @@ fn erasure_mismatch(map: &OsdMap, release: Release, pool: &Pool) -> Option<Strin
     })
 }
 
-fn full(pool: &Pool) -> Option<&'static str> {
+fn full_detail(pool: &Pool) -> Option<&'static str> {
     match () {
         () if pool.flags.contains(PoolFlags::FULL_QUOTA) => Some("is full (running out of quota)"),
         () if pool.flags.contains(PoolFlags::FULL) => Some("is full (no space)"),
@@ -100,7 +100,7 @@ fn full(pool: &Pool) -> Option<&'static str> {
 }
 
 /// Reports pools with scrubbing disabled. This is only a notice, with severity `HEALTH_OK`.
-fn scrub_flags(checks: &mut HealthCheckMap, map: &OsdMap) {
+fn check_scrub_flags(checks: &mut HealthCheckMap, map: &OsdMap) {
     let flags = [(PoolFlags::NOSCRUB, "noscrub"), (PoolFlags::NODEEP_SCRUB, "nodeep-scrub")];
     let mut detail = Vec::new();
     for (id, pool) in map.pools.iter() {
@@ -112,12 +112,12 @@ fn scrub_flags(checks: &mut HealthCheckMap, map: &OsdMap) {
         let names: Vec<&str> = set.map(|(_, name)| *name).collect();
         format!("Some pool(s) have the {} flag(s) set", names.join(", "))
     };
-    if let Some(check) = add(checks, "POOL_SCRUB_FLAGS", Severity::Ok, detail, summary) {
+    if let Some(check) = add_check(checks, "POOL_SCRUB_FLAGS", Severity::Ok, detail, summary) {
         check.count = 0;
     }
 }
 
-fn without_hit_set(pool: &Pool) -> Option<&'static str> {
+fn missing_hit_set_detail(pool: &Pool) -> Option<&'static str> {
     let needs = match pool.cache_mode {
         CacheMode::Writeback => "with cache_mode writeback needs hit_set_type to be set but it is not",
         CacheMode::Readproxy => "with cache_mode readproxy needs hit_set_type to be set but it is not",

@@ -8,11 +8,11 @@ use mon_types::caps::Network;
 use mon_types::health::{HealthCheckMap, Severity};
 use mon_types::release::{Release, ReleaseNumber};
 
-use super::{Options, add};
+use super::{Options, add_check};
 use crate::service::osd::commands::flags::SETTABLE;
 
 /// The flags on OSDs, CRUSH nodes and device classes that raise a warning.
-const OF_OSDS: OsdState = OsdState::NOUP.with(OsdState::NODOWN).with(OsdState::NOIN).with(OsdState::NOOUT);
+const WARNED_OSD_FLAGS: OsdState = OsdState::NOUP.with(OsdState::NODOWN).with(OsdState::NOIN).with(OsdState::NOOUT);
 
 pub(super) fn checks(checks: &mut HealthCheckMap, map: &OsdMap, options: &Options) {
     let worth_a_warning = SETTABLE.into_iter().filter(|flag| *flag != MapFlags::NOAUTOSCALE);
@@ -25,15 +25,15 @@ pub(super) fn checks(checks: &mut HealthCheckMap, map: &OsdMap, options: &Option
         // ceph-mon uses the length of the string as the count, and mutes compare it.
         check.count = i64::try_from(count).unwrap_or(i64::MAX);
     }
-    add(checks, "OSD_FLAGS", Severity::Warning, flagged(map), |count| {
+    add_check(checks, "OSD_FLAGS", Severity::Warning, flag_details(map), |count| {
         format!("{count} OSDs or CRUSH {{nodes, device-classes}} have {{NOUP,NODOWN,NOIN,NOOUT}} flags set")
     });
     if options.degraded_stretch_mode {
-        sites(checks, map);
+        check_stretch_mode(checks, map);
     }
-    tunables(checks, map, options);
-    upgrade(checks, map, options);
-    unreachable(checks, map, options);
+    check_tunables(checks, map, options);
+    check_upgrade_finished(checks, map, options);
+    check_unreachable(checks, map, options);
     if map.epoch.0 > 0 && !map.flags.contains(MapFlags::SORTBITWISE) {
         checks.add("OSD_NO_SORTBITWISE", Severity::Warning, "'sortbitwise' flag is not set").count = 0;
     }
@@ -41,7 +41,7 @@ pub(super) fn checks(checks: &mut HealthCheckMap, map: &OsdMap, options: &Option
 
 /// Reports OSDs with a public address outside `public_network`. Like ceph-mon, this skips OSDs with only one
 /// address.
-fn unreachable(checks: &mut HealthCheckMap, map: &OsdMap, options: &Options) {
+fn check_unreachable(checks: &mut HealthCheckMap, map: &OsdMap, options: &Options) {
     let listed = options.public_network.split([',', ';', ' ', '\t']).filter(|network| !network.is_empty());
     let networks: Vec<Network> = listed.map(|network| Network(network.into())).collect();
     if networks.is_empty() || options.release < Release::Reef {
@@ -55,13 +55,13 @@ fn unreachable(checks: &mut HealthCheckMap, map: &OsdMap, options: &Options) {
         osd.is_up() && addrs.len() >= 2 && addrs.iter().take(2).any(is_outside)
     });
     let line = |id| format!("osd.{id}'s public address is not in '{}' subnet", options.public_network);
-    add(checks, "OSD_UNREACHABLE", Severity::Error, outside.map(|(id, _)| line(id)).collect(), |count| {
+    add_check(checks, "OSD_UNREACHABLE", Severity::Error, outside.map(|(id, _)| line(id)).collect(), |count| {
         format!("{count} osds(s) {} not reachable", if count == 1 { "is" } else { "are" })
     });
 }
 
 /// Reports degraded or recovering stretch mode.
-fn sites(checks: &mut HealthCheckMap, map: &OsdMap) {
+fn check_stretch_mode(checks: &mut HealthCheckMap, map: &OsdMap) {
     let mode = map.stretch;
     if mode.degraded == 0 {
         return;
@@ -76,29 +76,29 @@ fn sites(checks: &mut HealthCheckMap, map: &OsdMap) {
     checks.add(code, Severity::Warning, summary).count = 0;
 }
 
-fn flagged(map: &OsdMap) -> Vec<String> {
+fn flag_details(map: &OsdMap) -> Vec<String> {
     let crush = &map.crush;
     let set = |state: OsdState| {
         let single = [OsdState::NODOWN, OsdState::NOIN, OsdState::NOOUT, OsdState::NOUP];
         let set = single.into_iter().filter(|flag| state.contains(*flag));
         set.flat_map(OsdState::names).collect::<Vec<_>>().join(",")
     };
-    let osds = map.existing().filter(|(_, osd)| osd.state.intersects(OF_OSDS));
+    let osds = map.existing().filter(|(_, osd)| osd.state.intersects(WARNED_OSD_FLAGS));
     let mut lines: Vec<String> =
         osds.map(|(id, osd)| format!("osd.{id} has flags {}", set(osd.state))).collect();
-    for (id, state) in map.crush_node_flags.iter().filter(|(_, state)| state.intersects(OF_OSDS)) {
+    for (id, state) in map.crush_node_flags.iter().filter(|(_, state)| state.intersects(WARNED_OSD_FLAGS)) {
         let name = crush.names.get(id).cloned().unwrap_or_else(|| format!("osd.{}", OsdId(*id)));
         let kind = crush.bucket(*id).and_then(|bucket| crush.types.get(&bucket.type_id.into()));
         lines.push(format!("{} {name} has flags {}", kind.map_or("osd", String::as_str), set(*state)));
     }
-    for (class, state) in map.device_class_flags.iter().filter(|(_, state)| state.intersects(OF_OSDS)) {
+    for (class, state) in map.device_class_flags.iter().filter(|(_, state)| state.intersects(WARNED_OSD_FLAGS)) {
         let name = crush.class_names.get(class).map_or("", String::as_str);
         lines.push(format!("device class '{name}' has flags {}", set(*state)));
     }
     lines
 }
 
-fn tunables(checks: &mut HealthCheckMap, map: &OsdMap, options: &Options) {
+fn check_tunables(checks: &mut HealthCheckMap, map: &OsdMap, options: &Options) {
     let least = map.crush.min_required_release();
     // Ceph's release names are in alphabetical order.
     if options.tunables && least < options.required_tunables.as_str() {
@@ -117,7 +117,7 @@ fn tunables(checks: &mut HealthCheckMap, map: &OsdMap, options: &Options) {
 }
 
 /// Warns if all OSDs run a release newer than `require_osd_release`, whose features therefore stay disabled.
-fn upgrade(checks: &mut HealthCheckMap, map: &OsdMap, options: &Options) {
+fn check_upgrade_finished(checks: &mut HealthCheckMap, map: &OsdMap, options: &Options) {
     let up = map.existing().filter(|(_, osd)| osd.is_up());
     let releases = up.map(|(_, osd)| osd.xinfo.features.release().map_or(ReleaseNumber(0), Release::number));
     let Some(release) = releases.min().map(|oldest| oldest.min(options.release.number())) else { return };

@@ -6,7 +6,7 @@ use mon_osdmap::{Incremental, OsdId, OsdMap, PgId};
 
 /// Removes obsolete entries: the pool or PG is gone, none of the entry's OSDs is up, or the entry equals the
 /// regular mapping.
-pub(in crate::service::osd) fn temps(next: &OsdMap, inc: &mut Incremental) {
+pub(in crate::service::osd) fn remove_obsolete_temps(next: &OsdMap, inc: &mut Incremental) {
     if next.pg_temp.is_empty() && next.primary_temp.is_empty() {
         return;
     }
@@ -26,11 +26,11 @@ pub(in crate::service::osd) fn temps(next: &OsdMap, inc: &mut Incremental) {
         inc.new_pg_temp.insert(*pg, Vec::new());
     }
     for (pg, osd) in next.primary_temp.iter() {
-        let is_obsolete = !next.has_pg(*pg) || !next.is_up(*osd) || is_primary_anyway(&placement, *pg);
+        let is_obsolete = !next.has_pg(*pg) || !next.is_up(*osd) || is_primary_temp_redundant(&placement, *pg);
         if !is_obsolete {
             continue;
         }
-        inc.new_primary_temp.insert(*pg, NOBODY);
+        inc.new_primary_temp.insert(*pg, NO_PRIMARY);
     }
 }
 
@@ -41,9 +41,9 @@ fn is_redundant(pool: &Pool, placed: &PgMapping, pg_temp: &[OsdId]) -> bool {
     pool.to_pg_temp_order(&up) == pg_temp && primary_shard.is_some_and(|shard| pool.can_be_primary(shard))
 }
 
-fn is_primary_anyway(placement: &Placement<'_>, pg: PgId) -> bool {
+fn is_primary_temp_redundant(placement: &Placement<'_>, pg: PgId) -> bool {
     placement.place(pg).is_none_or(|placed| placed.acting_primary == placed.up_primary)
 }
 
 /// The value that removes a `primary_temp` entry.
-const NOBODY: OsdId = OsdId(-1);
+const NO_PRIMARY: OsdId = OsdId(-1);

@@ -24,8 +24,8 @@ use mon_types::time::UTime;
 
 use self::history::{History, Interval, PastIntervals};
 use crate::effect::Halt;
-use crate::service::osd::daemons::beacon::osd_of;
-use crate::service::osd::epoch::pending::announce;
+use crate::service::osd::daemons::beacon::sender_osd;
+use crate::service::osd::epoch::pending::request_epoch;
 use crate::service::request::{Answer, Prepared, Requester};
 use crate::service::session::Session;
 use crate::service::topic::Topic;
@@ -37,7 +37,7 @@ use crate::service::{Round, View};
 pub(crate) struct Creating {
     /// Pools that changed up to this epoch have been scanned.
     last_scan_epoch: MapEpoch,
-    groups: BTreeMap<PgId, Arc<Group>>,
+    pgs: BTreeMap<PgId, Arc<CreatingPg>>,
     /// Pools whose PGs have been listed.
     created_pools: BTreeSet<PoolId>,
     /// Pools whose PGs are only partly listed.
@@ -56,7 +56,7 @@ struct Queued {
 /// A PG that is being created.
 #[derive(Debug, Clone, Default, PartialEq, Encode, Decode)]
 #[denc(version = 1, compat = 1)]
-struct Group {
+struct CreatingPg {
     create_epoch: MapEpoch,
     create_stamp: UTime,
     up: Vec<OsdId>,
@@ -93,26 +93,26 @@ impl Creating {
     ) -> Self {
         let mut list = self.clone();
         for pool in &inc.old_pools {
-            list.groups.retain(|pg, _| pg.pool != *pool);
+            list.pgs.retain(|pg, _| pg.pool != *pool);
             list.created_pools.remove(pool);
             list.queue.remove(pool);
         }
         for pg in created {
-            list.groups.remove(pg);
+            list.pgs.remove(pg);
         }
-        let is_idle = list.groups.is_empty() && recreated.is_empty() && !self.has_new_pools(next);
+        let is_idle = list.pgs.is_empty() && recreated.is_empty() && !self.has_new_pools(next);
         let placement = (!is_idle).then(|| next.placement());
         if let Some(placement) = &placement {
-            for (pg, entry) in &mut list.groups {
+            for (pg, entry) in &mut list.pgs {
                 if (is_new_term || inc.may_remap(*pg))
                     && let Some(placed) = placement.place(*pg)
                 {
-                    group_moved(entry, before, next, *pg, &placed);
+                    update_mapping(entry, before, next, *pg, &placed);
                 }
             }
             for pg in recreated {
                 if let Some(placed) = placement.place(*pg) {
-                    list.groups.insert(*pg, Arc::new(Group::new(next.epoch, inc.modified, placed)));
+                    list.pgs.insert(*pg, Arc::new(CreatingPg::new(next.epoch, inc.modified, placed)));
                 }
             }
             for (id, pool) in next.pools.iter().filter(|(id, pool)| self.is_new(**id, pool.last_change)) {
@@ -133,7 +133,7 @@ impl Creating {
         let is_creating =
             |id: &PoolId| next.pool(*id).is_some_and(|pool| pool.flags.contains(PoolFlags::CREATING));
         let mut list = self.clone();
-        list.groups.retain(|pg, _| is_creating(&pg.pool));
+        list.pgs.retain(|pg, _| is_creating(&pg.pool));
         list.queue.retain(|id, _| is_creating(id));
         let pools = next.pools.iter().map(|(id, _)| *id);
         list.created_pools = pools.filter(|id| self.created_pools.contains(id) || !is_creating(id)).collect();
@@ -144,14 +144,14 @@ impl Creating {
     /// Moves queued PGs to the list while there is room. Each pool has a share, so that one with stuck PGs blocks
     /// no other.
     fn take_from_queue(&mut self, placement: &Placement<'_>, epoch: MapEpoch, stamp: UTime) {
-        let (pools, groups) = (self.queue.len().max(1), &mut self.groups);
+        let (pools, groups) = (self.queue.len().max(1), &mut self.pgs);
         let room = (LISTED_MAX.saturating_sub(groups.len()) / pools) as u64;
         self.queue.retain(|id, queued| {
             let Some(mut pool) = placement.pool(*id) else { return false };
             let listed = groups.range(PgId::new(*id, 0)..=PgId::new(*id, u32::MAX)).count() as u64;
             let end = queued.end.min(queued.start + room.max(LISTED_PER_POOL_MIN.saturating_sub(listed)));
             for seed in queued.start as u32..end as u32 {
-                groups.insert(PgId::new(*id, seed), Arc::new(Group::new(epoch, stamp, pool.place(seed))));
+                groups.insert(PgId::new(*id, seed), Arc::new(CreatingPg::new(epoch, stamp, pool.place(seed))));
             }
             queued.start = end;
             end < queued.end
@@ -160,7 +160,7 @@ impl Creating {
 
     fn by_primary(&self) -> BTreeMap<OsdId, Vec<PgId>> {
         let mut all = BTreeMap::<_, Vec<_>>::new();
-        self.groups.iter().for_each(|(pg, entry)| all.entry(entry.acting_primary).or_default().push(*pg));
+        self.pgs.iter().for_each(|(pg, entry)| all.entry(entry.acting_primary).or_default().push(*pg));
         all
     }
 
@@ -175,7 +175,7 @@ impl Creating {
     /// Clears the `creating` flag of pools whose PGs have all been created.
     fn finish_pools(&self, next: &OsdMap, inc: &mut Incremental) {
         let creating: BTreeSet<PoolId> =
-            self.groups.keys().map(|pg| pg.pool).chain(self.queue.keys().copied()).collect();
+            self.pgs.keys().map(|pg| pg.pool).chain(self.queue.keys().copied()).collect();
         for (id, pool) in next.pools.iter() {
             if pool.flags.contains(PoolFlags::CREATING) && !creating.contains(id) {
                 let pool = inc.new_pools.entry(*id).or_insert_with(|| (**pool).clone());
@@ -185,18 +185,18 @@ impl Creating {
     }
 
     /// Whether a PG has yet to be created.
-    pub(in crate::service::osd) fn has(&self, pg: PgId) -> bool {
-        self.groups.contains_key(&pg)
+    pub(in crate::service::osd) fn contains(&self, pg: PgId) -> bool {
+        self.pgs.contains_key(&pg)
             || self.queue.get(&pg.pool).is_some_and(|queued| u64::from(pg.seed) >= queued.start)
     }
 
     /// Returns the oldest epoch that OSDs need for the mapping history of the creating PGs.
-    pub(in crate::service::osd) fn oldest(&self) -> Option<MapEpoch> {
-        self.groups.values().map(|entry| entry.create_epoch).min()
+    pub(in crate::service::osd) fn oldest_create_epoch(&self) -> Option<MapEpoch> {
+        self.pgs.values().map(|entry| entry.create_epoch).min()
     }
 }
 
-impl Group {
+impl CreatingPg {
     fn new(epoch: MapEpoch, stamp: UTime, placed: PgMapping) -> Self {
         let mut entry = Self {
             create_epoch: epoch,
@@ -204,11 +204,11 @@ impl Group {
             history: History::new(epoch, stamp),
             ..Self::default()
         };
-        entry.set_members(&placed);
+        entry.set_mapping(&placed);
         entry
     }
 
-    fn set_members(&mut self, placed: &PgMapping) {
+    fn set_mapping(&mut self, placed: &PgMapping) {
         let ids = |osds: &[i32]| osds.iter().copied().map(OsdId).collect();
         let id = |osd: Option<i32>| OsdId(osd.unwrap_or(-1));
         (self.up, self.up_primary) = (ids(&placed.up), id(placed.up_primary));
@@ -218,9 +218,9 @@ impl Group {
 
 /// Updates a PG's mapping. A change ends the current interval, which is recorded because it may have accepted
 /// writes.
-fn group_moved(entry: &mut Arc<Group>, before: &OsdMap, next: &OsdMap, pg: PgId, placed: &PgMapping) {
-    let mut now = Group::clone(entry);
-    now.set_members(placed);
+fn update_mapping(entry: &mut Arc<CreatingPg>, before: &OsdMap, next: &OsdMap, pg: PgId, placed: &PgMapping) {
+    let mut now = CreatingPg::clone(entry);
+    now.set_mapping(placed);
     let pools = (before.pool(pg.pool), next.pool(pg.pool));
     let (Some(old_pool), Some(new_pool)) = pools else { return };
     let is_same = (&now.up, now.up_primary, &now.acting, now.acting_primary)
@@ -247,12 +247,12 @@ fn update(view: &View<'_>, session: &Session, _: &str, next: Version) -> Result<
     let Some(osd) = entity.id.parse().ok().map(OsdId).filter(|_| entity.kind == EntityType::Osd) else {
         return Ok(Vec::new());
     };
-    if osdmap.creating.groups.is_empty() || !osdmap.map.is_up(osd) {
+    if osdmap.creating.pgs.is_empty() || !osdmap.map.is_up(osd) {
         return Ok(Vec::new());
     }
     let mut message = MOSDPGCreate2 { epoch: osdmap.map.epoch, ..MOSDPGCreate2::default() };
     let own = osdmap.creating_by_primary.get_or_init(|| osdmap.creating.by_primary()).get(&osd);
-    for (pg, entry) in own.into_iter().flatten().filter_map(|pg| osdmap.creating.groups.get_key_value(pg)) {
+    for (pg, entry) in own.into_iter().flatten().filter_map(|pg| osdmap.creating.pgs.get_key_value(pg)) {
         if Version(entry.history.same_interval_since.0.into()) < next {
             continue;
         }
@@ -262,27 +262,27 @@ fn update(view: &View<'_>, session: &Session, _: &str, next: Version) -> Result<
         let shard = if is_erasure { i8::try_from(place).unwrap_or_default() } else { -1 };
         let pg = ShardPgId { pg: *pg, shard };
         message.pgs.insert(pg, (entry.create_epoch, entry.create_stamp));
-        message.pg_extra.insert(pg, (as_is(&entry.history)?, as_is(&entry.past_intervals)?));
+        message.pg_extra.insert(pg, (to_versioned(&entry.history)?, to_versioned(&entry.past_intervals)?));
     }
     Ok(if message.pgs.is_empty() { Vec::new() } else { vec![message.into()] })
 }
 
-fn as_is(value: &impl Encode) -> Result<Versioned, Halt> {
+fn to_versioned(value: &impl Encode) -> Result<Versioned, Halt> {
     Versioned::of(value).map_err(|error| Halt::Invariant(format!("cannot encode a creating PG: {error}")))
 }
 
 /// Handles an OSD's report that it has created a PG.
-pub(in crate::service::osd) fn created(
+pub(in crate::service::osd) fn handle_pg_created(
     round: &mut Round<'_>,
     requester: &Requester,
     message: &MOSDPGCreated,
 ) -> Prepared {
-    let is_known = round.maps.osd.creating.has(message.pg) && !round.next.osd.created.contains(&message.pg);
-    if !is_known || osd_of(requester).is_none() {
+    let is_known = round.maps.osd.creating.contains(message.pg) && !round.next.osd.created.contains(&message.pg);
+    if !is_known || sender_osd(requester).is_none() {
         return Prepared::Unchanged(Answer::Nothing);
     }
     Arc::make_mut(&mut round.next.osd.created).insert(message.pg);
-    announce(round);
+    request_epoch(round);
     Prepared::Changed(Answer::Nothing)
 }
 
@@ -311,7 +311,7 @@ mod tests {
             map = map.apply(&inc).unwrap();
             let unfinished =
                 map.pools.iter().filter(|(_, pool)| pool.flags.contains(PoolFlags::CREATING)).count();
-            (list.groups.keys().copied().collect::<Vec<_>>(), unfinished)
+            (list.pgs.keys().copied().collect::<Vec<_>>(), unfinished)
         };
         assert_eq!(step(Some((1, 5_000)), &[]).0.len(), LISTED_MAX);
         let (first, unfinished) = step(Some((2, 8)), &[]);
@@ -329,7 +329,7 @@ mod tests {
             include_bytes!("../../../../testdata/osd/creating-20"),
         ] {
             let list = Creating::from_bytes(stored).unwrap();
-            assert!(!list.groups.is_empty());
+            assert!(!list.pgs.is_empty());
             assert_eq!(list.to_bytes(), stored);
         }
     }

@@ -5,17 +5,17 @@ use mon_types::caps::Access;
 use mon_types::message::{MOSDPGReadyToMerge, MOSDPGTemp};
 
 use crate::service::Round;
-use crate::service::osd::daemons::beacon::sender;
-use crate::service::osd::epoch::pending::changed_for;
+use crate::service::osd::daemons::beacon::sender_if_up;
+use crate::service::osd::epoch::pending::changed_sending_maps;
 use crate::service::request::{Answer, Prepared, Requester};
 
 /// Handles `MOSDPGTemp`: a request for a temporary acting set until the up set has the data.
-pub(in crate::service::osd) fn wish(
+pub(in crate::service::osd) fn handle_pg_temp(
     round: &mut Round<'_>,
     requester: &Requester,
     message: &MOSDPGTemp,
 ) -> Prepared {
-    let Some(id) = sender(round.osdmap(), requester) else { return Prepared::Unchanged(Answer::Nothing) };
+    let Some(id) = sender_if_up(round.osdmap(), requester) else { return Prepared::Unchanged(Answer::Nothing) };
     let from = message.map_epoch.next();
     let map = round.osdmap();
     let placement = round.view.maps.osd.placement();
@@ -45,17 +45,17 @@ pub(in crate::service::osd) fn wish(
     if up_thru.is_some_and(|up_thru| up_thru < message.map_epoch) {
         next.new_up_thru.insert(id, message.map_epoch.min(map.epoch));
     }
-    changed_for(round, from)
+    changed_sending_maps(round, from)
 }
 
 /// Handles `MOSDPGReadyToMerge`: the source PG has quiesced for a merge, or could not, which cancels the merge.
-pub(in crate::service::osd) fn ready_to_merge(
+pub(in crate::service::osd) fn handle_ready_to_merge(
     round: &mut Round<'_>,
     requester: &Requester,
     message: &MOSDPGReadyToMerge,
 ) -> Prepared {
     let nothing = Prepared::Unchanged(Answer::Nothing);
-    if sender(round.osdmap(), requester).is_none() || !requester.may("osd", Access::EXECUTE) {
+    if sender_if_up(round.osdmap(), requester).is_none() || !requester.may("osd", Access::EXECUTE) {
         return nothing;
     }
     let mut map = round.next_osdmap();
@@ -87,7 +87,7 @@ pub(in crate::service::osd) fn ready_to_merge(
         pool.pg_num_pending = pool.pg_num;
     }
     pool.last_force_op_resend_prenautilus = epoch;
-    changed_for(round, epoch)
+    changed_sending_maps(round, epoch)
 }
 
 /// Reorders the `pg_temp` entries of pools for which this epoch enables `allow_ec_optimizations`: see

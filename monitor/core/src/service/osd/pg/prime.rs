@@ -18,37 +18,37 @@ use crate::service::{Here, Live};
 
 /// The maximum number of PGs checked per epoch, because writes wait meanwhile. For the rest, OSDs request `pg_temp`
 /// themselves.
-const GROUPS_MAX: usize = 4_096;
+const PGS_MAX: usize = 4_096;
 
 /// An index of PGs by OSD, from which the leader of a large cluster picks the PGs to check. A missing or stale
 /// index is harmless.
 #[derive(Debug, Default, Clone)]
 pub(in crate::service::osd) struct Index {
-    groups: Option<Arc<PgsByOsd>>,
+    pgs: Option<Arc<PgsByOsd>>,
     is_computing: bool,
 }
 
 /// Starts a job that rebuilds the index, if the mappings have changed since it was built.
-pub(in crate::service::osd) fn renew_index(here: &mut Here<'_>) {
+pub(in crate::service::osd) fn refresh_index(here: &mut Here<'_>) {
     let (map, index) = (&here.view.maps.osd.map, &mut here.live.osd.index);
     if !here.view.we_lead()
         || !here.view.option(opt::MON_OSD_PRIME_PG_TEMP)
-        || all_groups(map).nth(GROUPS_MAX).is_none()
+        || all_pgs(map).nth(PGS_MAX).is_none()
     {
-        index.groups = None;
-    } else if !index.is_computing && !index.groups.as_ref().is_some_and(|groups| groups.is_valid_for(map)) {
+        index.pgs = None;
+    } else if !index.is_computing && !index.pgs.as_ref().is_some_and(|groups| groups.is_valid_for(map)) {
         index.is_computing = true;
         let map = map.clone();
         here.out.push(Effect::Compute(Job::new(move || Computed::PgIndex(PgsByOsd::build(&map).into()))));
     }
 }
 
-pub(crate) fn take_index(live: &mut Live, groups: Arc<PgsByOsd>) {
-    live.osd.index = Index { groups: Some(groups), is_computing: false };
+pub(crate) fn install_index(live: &mut Live, groups: Arc<PgsByOsd>) {
+    live.osd.index = Index { pgs: Some(groups), is_computing: false };
 }
 
 /// Adds `pg_temp` entries for PGs that `inc` remaps. `next` is `base` with the changes so far applied.
-pub(in crate::service::osd) fn temps(
+pub(in crate::service::osd) fn prime_pg_temps(
     base: &OsdMap,
     next: &OsdMap,
     creating: &Creating,
@@ -60,7 +60,7 @@ pub(in crate::service::osd) fn temps(
     }
     let (before, after) = (base.placement(), next.placement());
     for pg in candidates(base, index, inc) {
-        if !base.has_pg(pg) || !next.has_pg(pg) || creating.has(pg) || inc.new_pg_temp.contains_key(&pg) {
+        if !base.has_pg(pg) || !next.has_pg(pg) || creating.contains(pg) || inc.new_pg_temp.contains_key(&pg) {
             continue;
         }
         let (Some(was), Some(placed), Some(pool)) = (before.place(pg), after.place(pg), next.pool(pg.pool))
@@ -82,12 +82,12 @@ pub(in crate::service::osd) fn temps(
 /// any.
 fn candidates(base: &OsdMap, index: &Index, inc: &Incremental) -> BTreeSet<PgId> {
     let osds = || inc.new_up_client.keys().chain(inc.new_weight.keys());
-    let own = index.groups.iter().flat_map(|groups| osds().flat_map(|osd| groups.pgs_of(*osd)));
+    let own = index.pgs.iter().flat_map(|groups| osds().flat_map(|osd| groups.pgs_of(*osd)));
     let gains = inc.new_weight.iter().any(|(osd, weight)| weight.0 > base.weight(*osd).0);
-    let moves_any = index.groups.is_none() || gains || !inc.crush.is_empty();
-    own.chain(all_groups(base).take_while(|_| moves_any)).take(GROUPS_MAX).collect()
+    let moves_any = index.pgs.is_none() || gains || !inc.crush.is_empty();
+    own.chain(all_pgs(base).take_while(|_| moves_any)).take(PGS_MAX).collect()
 }
 
-fn all_groups(map: &OsdMap) -> impl Iterator<Item = PgId> {
+fn all_pgs(map: &OsdMap) -> impl Iterator<Item = PgId> {
     map.pools.iter().flat_map(|(id, pool)| (0..pool.pg_num).map(|seed| PgId::new(*id, seed)))
 }

@@ -6,7 +6,7 @@ use mon_osdmap::Text;
 use mon_osdmap::pool::Pool;
 use serde_json::{Map, Value};
 
-use super::{named, refused, stored_as_change, unrecognized};
+use super::{pool_arg, refused, store_with_last_change, unrecognized_pool};
 use crate::command::format::json as to_json;
 use crate::effect::CommandReply;
 use crate::service::command::{Command, Xml, read, write};
@@ -31,7 +31,7 @@ const APPLICATIONS_MAX: usize = 4;
 const KEYS_MAX: usize = 64;
 const LENGTH_MAX: usize = 128;
 
-fn text<'a>(call: &'a Call, name: &str) -> &'a str {
+fn text_arg<'a>(call: &'a Call, name: &str) -> &'a str {
     call.arguments.text(name).unwrap_or_default()
 }
 
@@ -40,8 +40,8 @@ fn not_enabled(app: &str, pool: &str) -> String {
 }
 
 fn enable(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
-    let (name, app) = (text(call, "pool"), text(call, "app"));
-    let (id, mut pool) = named(round, call, "pool")?;
+    let (name, app) = (text_arg(call, "pool"), text_arg(call, "app"));
+    let (id, mut pool) = pool_arg(round, call, "pool")?;
     if app.is_empty() {
         return Err(refused(Errno::EINVAL, "application name must be provided"));
     }
@@ -67,12 +67,12 @@ fn enable(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
         ));
     }
     apps.entry(app.into()).or_default();
-    stored_as_change(round, id, pool, format!("enabled application '{app}' on pool '{name}'"))
+    store_with_last_change(round, id, pool, format!("enabled application '{app}' on pool '{name}'"))
 }
 
 fn disable(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
-    let (name, app) = (text(call, "pool"), text(call, "app"));
-    let (id, mut pool) = named(round, call, "pool")?;
+    let (name, app) = (text_arg(call, "pool"), text_arg(call, "app"));
+    let (id, mut pool) = pool_arg(round, call, "pool")?;
     if !call.arguments.switch("yes_i_really_mean_it") {
         let text = "Are you SURE? Disabling an application within a pool might result in loss of application functionality; \
                     pass --yes-i-really-mean-it to proceed anyway";
@@ -81,18 +81,18 @@ fn disable(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     if pool.application_metadata.remove(app.as_bytes()).is_none() {
         return Ok(Prepared::unchanged(CommandReply::done(not_enabled(app, name))));
     }
-    stored_as_change(round, id, pool, format!("disable application '{app}' on pool '{name}'"))
+    store_with_last_change(round, id, pool, format!("disable application '{app}' on pool '{name}'"))
 }
 
 /// Returns the metadata of an application, which must be enabled.
-fn notes<'a>(pool: &'a mut Pool, name: &str, app: &str) -> Result<&'a mut BTreeMap<Text, Text>, Failure> {
+fn app_metadata<'a>(pool: &'a mut Pool, name: &str, app: &str) -> Result<&'a mut BTreeMap<Text, Text>, Failure> {
     let metadata = pool.application_metadata.get_mut(app.as_bytes());
     metadata.ok_or_else(|| refused(Errno::ENOENT, not_enabled(app, name)))
 }
 
 /// Rejects `all` as a key or value, because it is the wildcard in OSD caps (`tag cephfs data=all`).
 fn check_not_wildcard(call: &Call) -> Result<(), Failure> {
-    match ["key", "value"].into_iter().find(|argument| text(call, argument) == "all") {
+    match ["key", "value"].into_iter().find(|argument| text_arg(call, argument) == "all") {
         Some(argument) => Err(refused(Errno::EINVAL, format!("{argument} cannot be 'all'"))),
         None => Ok(()),
     }
@@ -100,13 +100,13 @@ fn check_not_wildcard(call: &Call) -> Result<(), Failure> {
 
 fn set(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     let (name, app, key, value) =
-        (text(call, "pool"), text(call, "app"), text(call, "key"), text(call, "value"));
-    let (id, mut pool) = named(round, call, "pool")?;
+        (text_arg(call, "pool"), text_arg(call, "app"), text_arg(call, "key"), text_arg(call, "value"));
+    let (id, mut pool) = pool_arg(round, call, "pool")?;
     check_not_wildcard(call)?;
     if pool.is_tier() {
         return Err(refused(Errno::EINVAL, "application metadata must be set on base tier"));
     }
-    let metadata = notes(&mut pool, name, app)?;
+    let metadata = app_metadata(&mut pool, name, app)?;
     if key.is_empty() {
         return Err(refused(Errno::EINVAL, "key must be provided"));
     }
@@ -122,7 +122,7 @@ fn set(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
         return Err(refused(Errno::EINVAL, format!("value '{value}' too long; max length {LENGTH_MAX}")));
     }
     metadata.insert(key.into(), value.into());
-    stored_as_change(
+    store_with_last_change(
         round,
         id,
         pool,
@@ -135,13 +135,13 @@ fn no_key(app: &str, name: &str, key: &str) -> String {
 }
 
 fn remove(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
-    let (name, app, key) = (text(call, "pool"), text(call, "app"), text(call, "key"));
-    let (id, mut pool) = named(round, call, "pool")?;
+    let (name, app, key) = (text_arg(call, "pool"), text_arg(call, "app"), text_arg(call, "key"));
+    let (id, mut pool) = pool_arg(round, call, "pool")?;
     check_not_wildcard(call)?;
-    if notes(&mut pool, name, app)?.remove(key.as_bytes()).is_none() {
+    if app_metadata(&mut pool, name, app)?.remove(key.as_bytes()).is_none() {
         return Ok(Prepared::unchanged(CommandReply::done(no_key(app, name, key))));
     }
-    stored_as_change(round, id, pool, format!("removed application '{app}' key '{key}' on pool '{name}'"))
+    store_with_last_change(round, id, pool, format!("removed application '{app}' key '{key}' on pool '{name}'"))
 }
 
 fn get(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
@@ -154,13 +154,13 @@ fn get(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
         let all = pool.application_metadata.iter().map(|(app, metadata)| (app.to_string(), json(metadata)));
         all.collect::<Map<_, _>>().into()
     };
-    let (name, app, key) = (text(call, "pool"), text(call, "app"), text(call, "key"));
+    let (name, app, key) = (text_arg(call, "pool"), text_arg(call, "app"), text_arg(call, "key"));
     let form = call.arguments.format();
     if name.is_empty() {
         let pools = map.pools.iter().map(|(id, pool)| (map.pool_name_or_empty(*id), apps(pool)));
         return Ok(CommandReply::output(to_json(form, &pools.collect::<Map<_, _>>().into())));
     }
-    let pool = map.pool_named(name).and_then(|id| map.pool(id)).ok_or_else(|| unrecognized(name))?;
+    let pool = map.pool_named(name).and_then(|id| map.pool(id)).ok_or_else(|| unrecognized_pool(name))?;
     if app.is_empty() {
         return Ok(CommandReply::output(to_json(form, &apps(pool))));
     }

@@ -6,8 +6,8 @@ use mon_osdmap::crush::RuleType;
 use mon_osdmap::pool::{AutoscaleMode, OptionValue, Pool, PoolFlags, PoolOption, PoolType};
 use mon_types::release::Release;
 
-use super::groups::{check_count, check_density};
-use super::options::whole;
+use super::pg_num::{check_pg_num, check_pgs_per_osd};
+use super::options::parse_int;
 use super::{erasure_coded, refused};
 use crate::bug::{self, Bug};
 use crate::effect::CommandReply;
@@ -25,7 +25,7 @@ pub(in crate::service::osd) const COMMANDS: &[Command] =
 const NAME_BYTES_MAX: usize = 4096;
 
 /// The parameters of a new pool. Missing ones are taken from the configuration.
-pub(super) struct Wanted<'a> {
+pub(super) struct PoolSpec<'a> {
     pub(super) name: &'a str,
     pub(super) kind: PoolType,
     pub(super) profile: Option<&'a str>,
@@ -38,7 +38,7 @@ pub(super) struct Wanted<'a> {
 
 /// Additional parameters that only `osd pool create` has, not `MPoolOp`.
 #[derive(Default)]
-struct Modes<'a> {
+struct ExtraParams<'a> {
     autoscale: Option<&'a str>,
     fast_read: Option<bool>,
     crimson: bool,
@@ -47,7 +47,7 @@ struct Modes<'a> {
 fn create(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     let text = |name: &str| call.arguments.text(name).filter(|text| !text.is_empty());
     let name = text("pool").unwrap_or_default();
-    if let Some(answer) = refuse_hidden(round, call, name) {
+    if let Some(answer) = reject_reserved_name(round, call, name) {
         return Ok(answer);
     }
     let kind_name = text("pool_type").map_or_else(|| round.option(opt::OSD_POOL_DEFAULT_TYPE), str::to_owned);
@@ -70,13 +70,13 @@ fn create(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     let kind = kind.ok_or_else(|| refused(Errno::EINVAL, format!("unknown pool type '{kind_name}'")))?;
     let (profile, rule, expected_objects) = match (kind, text("erasure_code_profile")) {
         // The CLI fills arguments by position, and a replicated pool has no profile: the next two are shifted.
-        (PoolType::Replicated, Some(rule)) => (None, Some(rule), text("rule").map(whole).transpose()?),
+        (PoolType::Replicated, Some(rule)) => (None, Some(rule), text("rule").map(parse_int).transpose()?),
         (_, profile) => (profile, text("rule"), call.arguments.int("expected_num_objects")),
     };
     let expected_objects = u64::try_from(expected_objects.unwrap_or_default())
         .map_err(|_| refused(Errno::EINVAL, "'expected_num_objects' must be non-negative"))?;
     let pg_num = call.arguments.int("pg_num");
-    let wanted = Wanted {
+    let wanted = PoolSpec {
         name,
         kind,
         profile,
@@ -86,21 +86,21 @@ fn create(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
         pgp_num: call.arguments.int("pgp_num").or(pg_num),
         is_bulk: call.arguments.switch("bulk"),
     };
-    let modes = Modes {
+    let modes = ExtraParams {
         autoscale: text("autoscale_mode"),
         fast_read: call.arguments.int("fast_read").filter(|on| *on >= 0).map(|on| on > 0),
         crimson: round.identity.release >= Release::Reef
             && (call.arguments.switch("crimson") || round.option(opt::OSD_POOL_DEFAULT_CRIMSON)),
     };
-    let Some((id, mut pool)) = build(round, &wanted, &modes)? else { return Ok(Prepared::NextRound) };
+    let Some((id, mut pool)) = build_pool_with(round, &wanted, &modes)? else { return Ok(Prepared::NextRound) };
     pool.expected_num_objects = expected_objects;
     set_options(&mut pool, call);
-    add(round, id, name, pool);
+    add_pool(round, id, name, pool);
     Ok(changed(round, format!("pool '{name}' created")))
 }
 
 /// Rejects names with a leading dot, which are reserved for Ceph itself. ceph-mon rejects them with result code 0.
-pub(super) fn refuse_hidden(round: &Round<'_>, call: &Call, name: &str) -> Option<Prepared> {
+pub(super) fn reject_reserved_name(round: &Round<'_>, call: &Call, name: &str) -> Option<Prepared> {
     let is_hidden = name.starts_with('.') && round.identity.release >= Release::Reef;
     (is_hidden && !call.arguments.switch("yes_i_really_mean_it"))
         .then(|| Prepared::unchanged(CommandReply::done("pool names beginning with . are not allowed")))
@@ -116,25 +116,25 @@ pub(super) fn check_name(name: &str) -> Result<(), Failure> {
 
 /// Builds a pool and chooses its ID. Returns `None` after creating the profile or the rule that the pool needs:
 /// each takes its own epoch, and the request is prepared again in the next round.
-pub(super) fn make(round: &mut Round<'_>, wanted: &Wanted<'_>) -> Result<Option<(PoolId, Pool)>, Failure> {
-    build(round, wanted, &Modes::default())
+pub(super) fn build_pool(round: &mut Round<'_>, wanted: &PoolSpec<'_>) -> Result<Option<(PoolId, Pool)>, Failure> {
+    build_pool_with(round, wanted, &ExtraParams::default())
 }
 
-fn build(
+fn build_pool_with(
     round: &mut Round<'_>,
-    wanted: &Wanted<'_>,
-    modes: &Modes<'_>,
+    wanted: &PoolSpec<'_>,
+    modes: &ExtraParams<'_>,
 ) -> Result<Option<(PoolId, Pool)>, Failure> {
     check_name(wanted.name)?;
-    stretch::check_kind(round, wanted.kind)?;
+    stretch::check_pool_type(round, wanted.kind)?;
     let profile = wanted.profile.unwrap_or(erasure::DEFAULT);
     if wanted.kind == PoolType::Erasure && erasure::restore_default(round, profile, false)? {
         return Ok(None);
     }
-    let named_rule = wanted.rule.map(|name| rule(round, name)).transpose()?;
+    let named_rule = wanted.rule.map(|name| lookup_rule(round, name)).transpose()?;
     let mut pool = with_defaults(round, wanted);
     let autoscale_mode = modes.autoscale.or_else(|| modes.crimson.then_some("off"));
-    pool.pg_autoscale_mode = autoscale_mode.and_then(autoscale).unwrap_or(pool.pg_autoscale_mode);
+    pool.pg_autoscale_mode = autoscale_mode.and_then(parse_autoscale_mode).unwrap_or(pool.pg_autoscale_mode);
     set_pg_counts(round, &mut pool, wanted)?;
     if modes.crimson {
         set_crimson(round, &mut pool)?;
@@ -151,10 +151,10 @@ fn build(
             pool.min_size = default_min_size(round, pool.size);
         }
         PoolType::Erasure => {
-            erasure_coded::shape(round, &mut pool, profile)?;
+            erasure_coded::apply_profile(round, &mut pool, profile)?;
             // Pools with the default profile share a rule.
             let own_rule = if profile == erasure::DEFAULT { "erasure-code" } else { wanted.name };
-            let Some(rule) = named_rule.or_else(|| rule(round, own_rule).ok()) else {
+            let Some(rule) = named_rule.or_else(|| lookup_rule(round, own_rule).ok()) else {
                 add_erasure_rule(round, own_rule, profile)?;
                 return Ok(None);
             };
@@ -163,15 +163,15 @@ fn build(
                 modes.fast_read.unwrap_or_else(|| round.option(opt::OSD_POOL_DEFAULT_EC_FAST_READ));
         }
     }
-    stretch::shape(round, &mut pool, wanted.size, wanted.rule.is_some())?;
-    check_density(round, None, &pool, pool.pg_num_target)?;
+    stretch::configure_new_pool(round, &mut pool, wanted.size, wanted.rule.is_some())?;
+    check_pgs_per_osd(round, None, &pool, pool.pg_num_target)?;
     check_rule(round, &pool)?;
     let last = round.osdmap().pool_max.max(round.next_osdmap().next.new_pool_max.unwrap_or(PoolId(0)));
     Ok(Some((PoolId(last.0 + 1), pool)))
 }
 
 /// Adds a new pool to the pending map.
-pub(super) fn add(round: &mut Round<'_>, id: PoolId, name: &str, pool: Pool) {
+pub(super) fn add_pool(round: &mut Round<'_>, id: PoolId, name: &str, pool: Pool) {
     let next = round.next_osdmap().next;
     next.new_pool_max = Some(id);
     next.new_pools.insert(id, pool);
@@ -179,7 +179,7 @@ pub(super) fn add(round: &mut Round<'_>, id: PoolId, name: &str, pool: Pool) {
 }
 
 /// Builds a pool with the configured defaults.
-fn with_defaults(round: &mut Round<'_>, wanted: &Wanted<'_>) -> Pool {
+fn with_defaults(round: &mut Round<'_>, wanted: &PoolSpec<'_>) -> Pool {
     let last_change = round.next_osdmap().next.epoch;
     let mut flags = PoolFlags(round.option(opt::OSD_POOL_DEFAULT_FLAGS) as u64).with(PoolFlags::CREATING);
     for (is_set, flag) in [
@@ -199,7 +199,7 @@ fn with_defaults(round: &mut Round<'_>, wanted: &Wanted<'_>) -> Pool {
         last_change,
         create_time: round.now.wall,
         flags,
-        pg_autoscale_mode: autoscale(&round.option(opt::OSD_POOL_DEFAULT_PG_AUTOSCALE_MODE))
+        pg_autoscale_mode: parse_autoscale_mode(&round.option(opt::OSD_POOL_DEFAULT_PG_AUTOSCALE_MODE))
             .unwrap_or_default(),
         use_gmt_hitset: round.option(opt::OSD_POOL_USE_GMT_HITSET),
         cache_target_dirty_ratio: millionths(opt::OSD_POOL_DEFAULT_CACHE_TARGET_DIRTY_RATIO),
@@ -211,13 +211,13 @@ fn with_defaults(round: &mut Round<'_>, wanted: &Wanted<'_>) -> Pool {
     }
 }
 
-fn set_pg_counts(round: &Round<'_>, pool: &mut Pool, wanted: &Wanted<'_>) -> Result<(), Failure> {
+fn set_pg_counts(round: &Round<'_>, pool: &mut Pool, wanted: &PoolSpec<'_>) -> Result<(), Failure> {
     let given = |count: Option<i64>| count.filter(|count| *count != 0);
     // From Quincy on, the autoscaler chooses the initial number too.
     let is_autoscaled =
         pool.pg_autoscale_mode == AutoscaleMode::On && round.identity.release > Release::Pacific;
     let default = if is_autoscaled { 1 } else { round.option(opt::OSD_POOL_DEFAULT_PG_NUM) };
-    let pg_num = check_count(round, given(wanted.pg_num).unwrap_or(default))?;
+    let pg_num = check_pg_num(round, given(wanted.pg_num).unwrap_or(default))?;
     let pgp_num = given(wanted.pgp_num).or_else(|| given(Some(round.option(opt::OSD_POOL_DEFAULT_PGP_NUM))));
     let pgp_num = pgp_num.map_or(Ok(pg_num), u32::try_from).ok().filter(|count| *count <= pg_num);
     pool.pg_num_target = pg_num;
@@ -256,7 +256,7 @@ pub(super) fn default_min_size(round: &Round<'_>, size: u8) -> u8 {
     }
 }
 
-pub(super) fn autoscale(word: &str) -> Option<AutoscaleMode> {
+pub(super) fn parse_autoscale_mode(word: &str) -> Option<AutoscaleMode> {
     [AutoscaleMode::Off, AutoscaleMode::Warn, AutoscaleMode::On].into_iter().find(|mode| mode.name() == word)
 }
 
@@ -275,7 +275,7 @@ fn set_options(pool: &mut Pool, call: &Call) {
     put("target_size_ratio", ratio.map(|ratio| OptionValue::Float((ratio as f32).min(f32::MAX).into())));
 }
 
-fn rule(round: &Round<'_>, name: &str) -> Result<u8, Failure> {
+fn lookup_rule(round: &Round<'_>, name: &str) -> Result<u8, Failure> {
     let id = round.next_crush().rule_named(name).and_then(|id| u8::try_from(id).ok());
     id.ok_or_else(|| refused(Errno::ENOENT, format!("specified rule {name} doesn't exist")))
 }

@@ -5,11 +5,11 @@ use mon_osdmap::pool::{Pool, PoolFlags, PoolType};
 use mon_osdmap::{OsdId, PgId, PoolId};
 use mon_types::release::Release;
 
-use super::options::switch;
+use super::options::parse_bool;
 use super::refused;
 use crate::service::Round;
 use crate::service::osd::daemons::metadata;
-use crate::service::osd::erasure::code;
+use crate::service::osd::erasure::load_code;
 use crate::service::request::{Errno, Failure};
 
 /// The number of PGs whose OSDs are checked for BlueStore, as in Ceph. Other OSDs can join the pool later anyway.
@@ -20,8 +20,8 @@ fn invalid(text: impl Into<String>) -> Failure {
 }
 
 /// Derives the sizes and the stripe width of a new pool from its profile.
-pub(super) fn shape(round: &mut Round<'_>, pool: &mut Pool, profile: &str) -> Result<(), Failure> {
-    let code = code(round, profile)?;
+pub(super) fn apply_profile(round: &mut Round<'_>, pool: &mut Pool, profile: &str) -> Result<(), Failure> {
+    let code = load_code(round, profile)?;
     let unit = u64::try_from(round.option(opt::OSD_POOL_ERASURE_CODE_STRIPE_UNIT)).unwrap_or_default();
     pool.erasure_code_profile = profile.into();
     (pool.size, pool.min_size, pool.stripe_width) = (code.chunks, code.min_size(), code.stripe_width(unit)?);
@@ -29,7 +29,7 @@ pub(super) fn shape(round: &mut Round<'_>, pool: &mut Pool, profile: &str) -> Re
         && round.option(opt::OSD_POOL_DEFAULT_FLAG_EC_OPTIMIZATIONS)
     {
         // The default applies to the pools that support it.
-        let _ = optimize(round, pool);
+        let _ = enable_optimizations(round, pool);
     }
     Ok(())
 }
@@ -47,7 +47,7 @@ pub(super) fn set_overwrites(
     if !round.option(opt::MON_DEBUG_NO_REQUIRE_BLUESTORE_FOR_EC_OVERWRITES) {
         check_bluestore(round, id, pool)?;
     }
-    if switch(val)? {
+    if parse_bool(val)? {
         pool.flags = pool.flags.with(PoolFlags::EC_OVERWRITES);
     } else if pool.flags.contains(PoolFlags::EC_OVERWRITES) || round.identity.release < Release::Tentacle {
         return Err(invalid("ec overwrites cannot be disabled once enabled"));
@@ -61,7 +61,7 @@ fn check_bluestore(round: &Round<'_>, id: PoolId, pool: &Pool) -> Result<(), Fai
     let placement = round.osdmap().placement();
     let placed = (0..pool.pg_num.min(PGS_SAMPLED)).filter_map(|seed| placement.place(PgId::new(id, seed)));
     for osd in placed.flat_map(|placed| placed.up) {
-        let metadata = metadata::of(&round.view, OsdId(osd))?;
+        let metadata = metadata::load(&round.view, OsdId(osd))?;
         let store = metadata.as_ref().and_then(|metadata| metadata.get("osd_objectstore"));
         if let Some(store) = store.filter(|store| *store != "bluestore") {
             return Err(invalid(format!(
@@ -79,14 +79,14 @@ pub(super) fn set_optimizations(
     pool: &mut Pool,
     val: &str,
 ) -> Result<(), Failure> {
-    let (enable, is_enabled) = (switch(val)?, pool.flags.contains(PoolFlags::EC_OPTIMIZATIONS));
+    let (enable, is_enabled) = (parse_bool(val)?, pool.flags.contains(PoolFlags::EC_OPTIMIZATIONS));
     if pool.kind != PoolType::Erasure {
         return Err(invalid("allow_ec_optimizations can only be enabled for an erasure coded pool"));
     }
     match (enable, is_enabled) {
         (false, true) => return Err(invalid("allow_ec_optimizations cannot be disabled once enabled")),
         (true, false) => {
-            optimize(round, pool)?;
+            enable_optimizations(round, pool)?;
             reorder_pg_temp(round, id, pool);
         }
         (false, false) | (true, true) => {}
@@ -94,13 +94,13 @@ pub(super) fn set_optimizations(
     Ok(())
 }
 
-fn optimize(round: &mut Round<'_>, pool: &mut Pool) -> Result<(), Failure> {
+fn enable_optimizations(round: &mut Round<'_>, pool: &mut Pool) -> Result<(), Failure> {
     if round.next_osdmap().require_osd_release() < Release::Tentacle.number() {
         return Err(invalid(
             "All OSDs must be upgraded to tentacle or later before setting allow_ec_optimizations",
         ));
     }
-    let code = code(round, &pool.erasure_code_profile.to_string())?;
+    let code = load_code(round, &pool.erasure_code_profile.to_string())?;
     if !code.supports_optimizations {
         return Err(invalid("ec optimizations not currently supported for pool profile."));
     }

@@ -9,14 +9,14 @@ use mon_types::encode::Encode;
 use mon_types::message::{MPoolOp, MPoolOpReply};
 use mon_types::release::Release;
 
-use super::create::{Wanted, add, make};
+use super::create::{PoolSpec, add_pool, build_pool};
 use super::permission::may_snapshot;
-use super::remove::{check, take_out as remove_pool};
-use super::snapshots::{find, removed, take_out};
+use super::remove::{check_removable, delete_or_fake_delete as remove_pool};
+use super::snapshots::{find_snap, queue_snap_trim, remove_snap};
 use super::{snapshots, store};
 use crate::effect::Halt;
 use crate::service::Round;
-use crate::service::osd::epoch::pending::announce;
+use crate::service::osd::epoch::pending::request_epoch;
 use crate::service::osd::snaps::is_removed;
 use crate::service::request::{Answer, Errno, Failure, Prepared, Requester};
 
@@ -29,13 +29,13 @@ const CREATE_UNMANAGED_SNAP: u32 = 0x21;
 const DELETE_UNMANAGED_SNAP: u32 = 0x22;
 
 /// The result of an operation.
-enum Done {
+enum Outcome {
     Changed(Option<Bytes>),
-    Already,
+    AlreadyDone,
     NextRound,
 }
 
-pub(in crate::service::osd) fn operation(
+pub(in crate::service::osd) fn handle_pool_op(
     round: &mut Round<'_>,
     requester: &Requester,
     request: &MPoolOp,
@@ -46,15 +46,15 @@ pub(in crate::service::osd) fn operation(
         Answer::Message(Box::new(reply.into()))
     };
     // The client waits for this epoch. An earlier operation in the same round may have made this one redundant.
-    let now = if round.next.osd.is_due { epoch(round) } else { round.osdmap().epoch.0 };
-    Ok(match run(round, requester, request) {
-        Ok(Done::Changed(response)) => {
-            announce(round);
+    let now = if round.next.osd.needs_epoch { epoch(round) } else { round.osdmap().epoch.0 };
+    Ok(match execute(round, requester, request) {
+        Ok(Outcome::Changed(response)) => {
+            request_epoch(round);
             let epoch = epoch(round);
             Prepared::Changed(answer(0, epoch, response))
         }
-        Ok(Done::Already) => Prepared::Unchanged(answer(0, now, None)),
-        Ok(Done::NextRound) => Prepared::NextRound,
+        Ok(Outcome::AlreadyDone) => Prepared::Unchanged(answer(0, now, None)),
+        Ok(Outcome::NextRound) => Prepared::NextRound,
         Err(Failure::Refused(errno, _)) => Prepared::Unchanged(answer(errno.code(), now, None)),
         Err(Failure::Halt(halt)) => return Err(halt),
     })
@@ -64,7 +64,7 @@ fn refused(errno: Errno) -> Failure {
     Failure::refused(errno, "")
 }
 
-fn run(round: &mut Round<'_>, requester: &Requester, request: &MPoolOp) -> Result<Done, Failure> {
+fn execute(round: &mut Round<'_>, requester: &Requester, request: &MPoolOp) -> Result<Outcome, Failure> {
     let id = PoolId(request.pool.into());
     let is_snap = [CREATE_UNMANAGED_SNAP, DELETE_UNMANAGED_SNAP].contains(&request.op);
     // Write access to a pool allows self-managed snapshots in it: RBD clients have no other caps.
@@ -79,10 +79,10 @@ fn run(round: &mut Round<'_>, requester: &Requester, request: &MPoolOp) -> Resul
     // succeeds.
     if request.op == CREATE {
         if round.next_osdmap().pool_named(&request.name).is_some() {
-            return Ok(Done::Already);
+            return Ok(Outcome::AlreadyDone);
         }
         let rule = round.next_crush().rule_names.get(&request.crush_rule.into()).cloned();
-        let wanted = Wanted {
+        let wanted = PoolSpec {
             name: &request.name,
             kind: PoolType::Replicated,
             profile: None,
@@ -92,22 +92,22 @@ fn run(round: &mut Round<'_>, requester: &Requester, request: &MPoolOp) -> Resul
             pgp_num: None,
             is_bulk: false,
         };
-        let Some((id, pool)) = make(round, &wanted)? else { return Ok(Done::NextRound) };
-        add(round, id, &request.name, pool);
-        return Ok(Done::Changed(None));
+        let Some((id, pool)) = build_pool(round, &wanted)? else { return Ok(Outcome::NextRound) };
+        add_pool(round, id, &request.name, pool);
+        return Ok(Outcome::Changed(None));
     }
     let known = round.next_osdmap().pool(id).cloned();
     let Some(mut pool) = known else {
-        return if request.op == DELETE { Ok(Done::Already) } else { Err(refused(Errno::ENOENT)) };
+        return if request.op == DELETE { Ok(Outcome::AlreadyDone) } else { Err(refused(Errno::ENOENT)) };
     };
     let epoch = round.next_osdmap().next.epoch;
     let mut response = None;
     match request.op {
         DELETE => {
             let name = round.next_osdmap().pool_name_or_empty(id);
-            check(round, id, &name)?;
+            check_removable(round, id, &name)?;
             remove_pool(round, id);
-            return Ok(Done::Changed(None));
+            return Ok(Outcome::Changed(None));
         }
         CREATE_SNAP | DELETE_SNAP if pool.flags.contains(PoolFlags::SELFMANAGED_SNAPS) => {
             return Err(refused(Errno::EINVAL));
@@ -116,20 +116,20 @@ fn run(round: &mut Round<'_>, requester: &Requester, request: &MPoolOp) -> Resul
             return Err(refused(Errno::EINVAL));
         }
         CREATE_SNAP if pool.tier_of.0 >= 0 => return Err(refused(Errno::EINVAL)),
-        CREATE_SNAP if find(&pool, &request.name).is_some() => return Ok(Done::Already),
+        CREATE_SNAP if find_snap(&pool, &request.name).is_some() => return Ok(Outcome::AlreadyDone),
         // The MDS assigns snapshot ids in these pools. Deleting one snapshot would trim another with the same id.
         CREATE_SNAP | CREATE_UNMANAGED_SNAP if round.is_cephfs_pool(id) => {
             return Err(refused(Errno::EOPNOTSUPP));
         }
         CREATE_SNAP => snapshots::add(&mut pool, &request.name, round.now.wall, epoch),
         DELETE_SNAP => {
-            let Some(snap) = find(&pool, &request.name) else { return Ok(Done::Already) };
-            take_out(round, id, &mut pool, snap);
+            let Some(snap) = find_snap(&pool, &request.name) else { return Ok(Outcome::AlreadyDone) };
+            remove_snap(round, id, &mut pool, snap);
         }
-        CREATE_UNMANAGED_SNAP => response = Some(new_unmanaged(&mut pool, epoch)),
+        CREATE_UNMANAGED_SNAP => response = Some(allocate_unmanaged_snap(&mut pool, epoch)),
         DELETE_UNMANAGED_SNAP => {
             if is_removed(round, id, request.snapid)? {
-                return Ok(Done::Already);
+                return Ok(Outcome::AlreadyDone);
             }
             if !pool.flags.contains(PoolFlags::SELFMANAGED_SNAPS) {
                 return Err(refused(Errno::EOPNOTSUPP));
@@ -143,17 +143,17 @@ fn run(round: &mut Round<'_>, requester: &Requester, request: &MPoolOp) -> Resul
                 round.next.osd.unused_snap_ids.push((id, pool.snap_seq));
             }
             pool.snap_epoch = epoch;
-            removed(round, id, request.snapid, 1);
+            queue_snap_trim(round, id, request.snapid, 1);
         }
         AUID_CHANGE => return Err(refused(Errno::EOPNOTSUPP)),
         _ => return Err(refused(Errno::EINVAL)),
     }
     store(round, id, pool);
-    Ok(Done::Changed(response))
+    Ok(Outcome::Changed(response))
 }
 
 /// Allocates a self-managed snapshot ID. A pool's first is 2, because 1 is taken by a placeholder snapshot.
-fn new_unmanaged(pool: &mut Pool, epoch: mon_types::id::MapEpoch) -> Bytes {
+fn allocate_unmanaged_snap(pool: &mut Pool, epoch: mon_types::id::MapEpoch) -> Bytes {
     pool.flags = pool.flags.with(PoolFlags::SELFMANAGED_SNAPS);
     pool.snap_seq = pool.snap_seq.max(1) + 1;
     pool.snap_epoch = epoch;

@@ -5,7 +5,7 @@ use mon_options::value::number::{float, integer, size};
 use mon_osdmap::pool::{OptionValue, Pool, PoolOption, PoolType};
 use mon_types::release::Release;
 
-use super::{refused, unrecognized};
+use super::{refused, unrecognized_pool};
 use crate::service::Round;
 use crate::service::request::{Errno, Failure};
 
@@ -16,7 +16,7 @@ const COMPRESSION_ALGORITHMS: [&str; 5] = ["none", "snappy", "zlib", "zstd", "lz
 const CHECKSUMS: [&str; 6] = ["none", "xxhash32", "xxhash64", "crc32c", "crc32c_16", "crc32c_8"];
 
 /// Returns the name of a checksum type.
-pub(super) fn checksum(number: i64) -> Option<&'static str> {
+pub(super) fn checksum_name(number: i64) -> Option<&'static str> {
     CHECKSUMS.get(usize::try_from(number).ok()?.checked_sub(1)?).copied()
 }
 
@@ -25,19 +25,19 @@ fn invalid(text: impl Into<String>) -> Failure {
 }
 
 /// Converts a parse error into the reply. `what` is Ceph's name for the type, which differs between variables.
-pub(super) fn parsed<T>(what: &str, text: &str, result: Result<T, String>) -> Result<T, Failure> {
+pub(super) fn map_parse_error<T>(what: &str, text: &str, result: Result<T, String>) -> Result<T, Failure> {
     result.map_err(|why| invalid(format!("error parsing {what} '{text}': {why}")))
 }
 
-pub(super) fn whole(text: &str) -> Result<i64, Failure> {
-    parsed("integer value", text, integer(text))
+pub(super) fn parse_int(text: &str) -> Result<i64, Failure> {
+    map_parse_error("integer value", text, integer(text))
 }
 
-pub(super) fn fraction(text: &str) -> Result<f64, Failure> {
-    parsed("floating point value", text, float(text))
+pub(super) fn parse_float(text: &str) -> Result<f64, Failure> {
+    map_parse_error("floating point value", text, float(text))
 }
 
-pub(super) fn switch(text: &str) -> Result<bool, Failure> {
+pub(super) fn parse_bool(text: &str) -> Result<bool, Failure> {
     match (text, integer::<i64>(text)) {
         ("true", _) | (_, Ok(1)) => Ok(true),
         ("false", _) | (_, Ok(0)) => Ok(false),
@@ -62,7 +62,7 @@ pub(super) fn set(
     let option = option.ok_or_else(|| invalid(format!("unrecognized variable '{name}'")))?;
     let value = match name {
         "compression_mode" | "compression_algorithm" | "fingerprint_algorithm" | "dedup_chunk_algorithm" => {
-            word(name, text)?
+            parse_string_option(name, text)?
         }
         "scrub_min_interval"
         | "scrub_max_interval"
@@ -71,10 +71,10 @@ pub(super) fn set(
         | "compression_required_ratio"
         | "target_size_ratio"
         | "pg_autoscale_bias" => {
-            Some(real(name, text)?).filter(|number| *number != 0.0).map(OptionValue::Float)
+            Some(parse_float_option(name, text)?).filter(|number| *number != 0.0).map(OptionValue::Float)
         }
         "dedup_tier" => Some(OptionValue::Int(dedup_tier(round, pool_name, pool, text)?)),
-        _ => Some(int(round, pool, name, text)?).filter(|number| *number != 0).map(OptionValue::Int),
+        _ => Some(parse_int_option(round, pool, name, text)?).filter(|number| *number != 0).map(OptionValue::Int),
     };
     match value {
         Some(value) => pool.options.0.insert(option, value),
@@ -83,7 +83,7 @@ pub(super) fn set(
     Ok(())
 }
 
-fn word(name: &str, text: &str) -> Result<Option<OptionValue>, Failure> {
+fn parse_string_option(name: &str, text: &str) -> Result<Option<OptionValue>, Failure> {
     let unknown = match name {
         _ if text == "unset" => return Ok(None),
         "compression_mode" if !COMPRESSION_MODES.contains(&text) => "compression mode",
@@ -94,9 +94,9 @@ fn word(name: &str, text: &str) -> Result<Option<OptionValue>, Failure> {
     Err(invalid(format!("unrecognized {unknown} '{text}'")))
 }
 
-fn real(name: &str, text: &str) -> Result<f64, Failure> {
+fn parse_float_option(name: &str, text: &str) -> Result<f64, Failure> {
     let is_ratio = name == "compression_required_ratio";
-    let number = if is_ratio { parsed("float value", text, float(text))? } else { fraction(text)? };
+    let number = if is_ratio { map_parse_error("float value", text, float(text))? } else { parse_float(text)? };
     match name {
         _ if is_ratio && !(0.0..=1.0).contains(&number) => {
             Err(invalid(format!("compression_required_ratio is out of range (0-1): '{text}'")))
@@ -109,7 +109,7 @@ fn real(name: &str, text: &str) -> Result<f64, Failure> {
     }
 }
 
-fn int(round: &Round<'_>, pool: &Pool, name: &str, text: &str) -> Result<i64, Failure> {
+fn parse_int_option(round: &Round<'_>, pool: &Pool, name: &str, text: &str) -> Result<i64, Failure> {
     let (release, pg_num) = (round.identity.release, i64::from(pool.pg_num_target));
     let number = match name {
         "read_ratio" if pool.kind != PoolType::Replicated => {
@@ -117,16 +117,16 @@ fn int(round: &Round<'_>, pool: &Pool, name: &str, text: &str) -> Result<i64, Fa
         }
         "csum_type" if text == "unset" => 0,
         "csum_type" => (1..=CHECKSUMS.len() as i64)
-            .find(|number| checksum(*number) == Some(text))
+            .find(|number| checksum_name(*number) == Some(text))
             .ok_or_else(|| invalid(format!("unrecognized csum_type '{text}'")))?,
         "compression_max_blob_size" | "compression_min_blob_size" | "csum_max_block" | "csum_min_block" => {
-            parsed("int value", text, size(release, text))?
+            map_parse_error("int value", text, size(release, text))?
         }
-        "target_size_bytes" => parsed("unit value", text, size(release, text))?,
+        "target_size_bytes" => map_parse_error("unit value", text, size(release, text))?,
         "pg_num_min" | "pg_num_max" | "recovery_priority" | "dedup_cdc_chunk_size" | "read_ratio" => {
-            parsed("int value", text, integer(text))?
+            map_parse_error("int value", text, integer(text))?
         }
-        _ => whole(text)?,
+        _ => parse_int(text)?,
     };
     match name {
         "pg_num_min" if number > pg_num => {
@@ -156,7 +156,7 @@ fn dedup_tier(round: &mut Round<'_>, pool_name: &str, pool: &Pool, text: &str) -
         let text = format!("pool '{pool_name}' is an ec pool, which cannot be a base tier");
         return Err(refused(Errno::EOPNOTSUPP, text));
     }
-    round.next_osdmap().pool_named(text).map(|id| id.0).ok_or_else(|| unrecognized(text))
+    round.next_osdmap().pool_named(text).map(|id| id.0).ok_or_else(|| unrecognized_pool(text))
 }
 
 /// Returns the value of an integer option, or 0 if it is not set.

@@ -4,9 +4,9 @@ use mon_osdmap::OsdMap;
 use mon_osdmap::pool::{HitSet, OptionValue, Pool, PoolFlags, PoolOption, PoolType};
 use serde_json::{Map, Value, json};
 
-use super::options::checksum;
+use super::options::checksum_name;
 use super::variables::{ALL, FLAGS, is_known};
-use super::{refused, unrecognized};
+use super::{refused, unrecognized_pool};
 use crate::command::arguments::Format;
 use crate::command::format::{json as to_json, six_digits, text_or_json};
 use crate::effect::CommandReply;
@@ -39,28 +39,28 @@ fn ls(read: &Read<'_>, call: &Call) -> Result<Job, Failure> {
 }
 
 /// The reason why a pool has no value for a variable.
-enum Lacks {
-    Tier,
-    Erasure,
-    Replicated,
-    Bloom,
+enum NoValue {
+    NotTier,
+    NotErasure,
+    NotReplicated,
+    NotBloom,
     Unset,
 }
 
 /// Returns a variable as JSON entries: one for most variables, two for cache ratios.
-fn value(map: &OsdMap, pool: &Pool, name: &str) -> Result<Vec<(String, Value)>, Lacks> {
+fn variable_entries(map: &OsdMap, pool: &Pool, name: &str) -> Result<Vec<(String, Value)>, NoValue> {
     let one = |value: Value| Ok(vec![(name.to_owned(), value)]);
     let flag = |flag: PoolFlags| one(pool.flags.contains(flag).into());
-    let tier = |value: Value| if pool.is_tier() { one(value) } else { Err(Lacks::Tier) };
+    let tier = |value: Value| if pool.is_tier() { one(value) } else { Err(NoValue::NotTier) };
     let ratio = |micro: u32| match pool.is_tier() {
         true => Ok(vec![
             (format!("{name}_micro"), micro.into()),
             (name.to_owned(), f64::from(micro as f32 / 1e6).into()),
         ]),
-        false => Err(Lacks::Tier),
+        false => Err(NoValue::NotTier),
     };
     let erasure =
-        |value: Value| if pool.kind == PoolType::Erasure { one(value) } else { Err(Lacks::Erasure) };
+        |value: Value| if pool.kind == PoolType::Erasure { one(value) } else { Err(NoValue::NotErasure) };
     if let Some((_, bit)) = FLAGS.iter().find(|(known, _)| *known == name) {
         return flag(*bit);
     }
@@ -89,7 +89,7 @@ fn value(map: &OsdMap, pool: &Pool, name: &str) -> Result<Vec<(String, Value)>, 
         "hit_set_fpp" => match pool.hit_set {
             HitSet::Bloom(bloom) => tier((f64::from(bloom.false_positives_micro) / 1e6).into()),
             HitSet::None | HitSet::ExplicitHash | HitSet::ExplicitObject => {
-                Err(if pool.is_tier() { Lacks::Bloom } else { Lacks::Tier })
+                Err(if pool.is_tier() { NoValue::NotBloom } else { NoValue::NotTier })
             }
         },
         "use_gmt_hitset" => one(pool.use_gmt_hitset.into()),
@@ -108,13 +108,13 @@ fn value(map: &OsdMap, pool: &Pool, name: &str) -> Result<Vec<(String, Value)>, 
         "hit_set_search_last_n" => tier(pool.hit_set_search_last_n.into()),
         "pg_autoscale_mode" => one(pool.pg_autoscale_mode.name().into()),
         "allow_ec_optimizations" => erasure(pool.flags.contains(PoolFlags::EC_OPTIMIZATIONS).into()),
-        "read_ratio" if pool.kind != PoolType::Replicated => Err(Lacks::Replicated),
+        "read_ratio" if pool.kind != PoolType::Replicated => Err(NoValue::NotReplicated),
         _ => {
             let set = PoolOption::from_name(name).and_then(|option| pool.options.0.get(&option));
-            match set.ok_or(Lacks::Unset)? {
+            match set.ok_or(NoValue::Unset)? {
                 OptionValue::Text(text) => one(text.to_string().into()),
                 OptionValue::Int(number) if name == "csum_type" => {
-                    one(checksum(*number).map_or_else(|| (*number).into(), Value::from))
+                    one(checksum_name(*number).map_or_else(|| (*number).into(), Value::from))
                 }
                 OptionValue::Int(number) => one((*number).into()),
                 OptionValue::Float(number) if number.fract() == 0.0 => one((*number as i64).into()),
@@ -125,19 +125,19 @@ fn value(map: &OsdMap, pool: &Pool, name: &str) -> Result<Vec<(String, Value)>, 
 }
 
 /// Formats a value for plain output.
-fn shown(name: &str, value: &Value) -> String {
+fn format_plain(name: &str, value: &Value) -> String {
     match value {
         Value::String(text) => text.clone(),
         Value::Bool(on) if name == "use_gmt_hitset" => u8::from(*on).to_string(),
         Value::Number(number) if number.is_f64() || name.ends_with("_interval") => {
-            general(number.as_f64().unwrap_or_default())
+            format_g(number.as_f64().unwrap_or_default())
         }
         other => other.to_string(),
     }
 }
 
 /// Formats a number like `%g`: six significant digits, with an exponent if it is very large or small.
-fn general(number: f64) -> String {
+fn format_g(number: f64) -> String {
     let rounded = six_digits(number);
     let scientific = format!("{rounded:e}");
     match scientific.split_once('e').and_then(|(digits, power)| Some((digits, power.parse::<i32>().ok()?))) {
@@ -151,7 +151,7 @@ fn get(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
     let text = |name: &str| call.arguments.text(name).unwrap_or_default();
     let (name, var) = (text("pool"), text("var"));
     let found = map.pool_named(name).and_then(|id| Some((id, map.pool(id)?)));
-    let (id, pool) = found.ok_or_else(|| unrecognized(name))?;
+    let (id, pool) = found.ok_or_else(|| unrecognized_pool(name))?;
     let release = read.identity.release;
     let variables: Vec<&str> = match var {
         "all" => ALL.iter().copied().filter(|known| is_known(release, known)).collect(),
@@ -161,32 +161,32 @@ fn get(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
     let (mut lines, mut all) = (String::new(), Map::from_iter([("pool".to_owned(), json!(name))]));
     all.insert("pool_id".into(), id.0.into());
     for variable in variables {
-        match value(map, pool, variable) {
+        match variable_entries(map, pool, variable) {
             Ok(entries) => {
                 if let Some((_, value)) = entries.last() {
-                    lines += &format!("{variable}: {}\n", shown(variable, value));
+                    lines += &format!("{variable}: {}\n", format_plain(variable, value));
                 }
                 all.extend(entries);
             }
             Err(_) if var == "all" => {}
             Err(reason) => {
                 let (errno, why) = match reason {
-                    Lacks::Tier => {
+                    NoValue::NotTier => {
                         (Errno::EACCES, format!("pool '{name}' is not a tier pool: variable not applicable"))
                     }
-                    Lacks::Erasure => (
+                    NoValue::NotErasure => (
                         Errno::EACCES,
                         format!("pool '{name}' is not a erasure pool: variable not applicable"),
                     ),
-                    Lacks::Replicated => (
+                    NoValue::NotReplicated => (
                         Errno::EACCES,
                         format!("pool '{name}' is not a replicated pool: variable not applicable"),
                     ),
-                    Lacks::Bloom => (
+                    NoValue::NotBloom => (
                         Errno::EINVAL,
                         "hit set is not of type Bloom; invalid to get a false positive rate!".to_owned(),
                     ),
-                    Lacks::Unset => (Errno::ENOENT, format!("option '{var}' is not set on pool '{name}'")),
+                    NoValue::Unset => (Errno::ENOENT, format!("option '{var}' is not set on pool '{name}'")),
                 };
                 return Err(refused(errno, why));
             }

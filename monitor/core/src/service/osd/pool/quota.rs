@@ -4,7 +4,7 @@ use serde_json::json;
 
 use mon_options::value::number::{count, size};
 
-use super::{named, refused, stored, unrecognized};
+use super::{pool_arg, refused, store_and_reply, unrecognized_pool};
 use crate::command::format::text_or_json;
 use crate::command::units;
 use crate::effect::CommandReply;
@@ -20,7 +20,7 @@ pub(in crate::service::osd) const COMMANDS: &[Command] = &[
 fn set(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     let text = |name: &str| call.arguments.text(name).unwrap_or_default();
     let (field, value, name) = (text("field"), text("val"), text("pool"));
-    let (id, mut pool) = named(round, call, "pool")?;
+    let (id, mut pool) = pool_arg(round, call, "pool")?;
     let (quota, parsed) = match field {
         "max_objects" => (&mut pool.quota_max_objects, count(value)),
         "max_bytes" => (&mut pool.quota_max_bytes, size(round.identity.release, value)),
@@ -32,13 +32,13 @@ fn set(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     *quota = parsed.map_err(|why| refused(Errno::EINVAL, format!("error parsing value '{value}': {why}")))?;
     // Ceph prints the quota as a signed number.
     let text = format!("set-quota {field} = {} for pool {name}", quota.cast_signed());
-    stored(round, id, pool, text)
+    store_and_reply(round, id, pool, text)
 }
 
 fn get(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
     let (map, name) = (&read.maps.osd.map, call.arguments.text("pool").unwrap_or_default());
     let found = map.pool_named(name).and_then(|id| Some((id, map.pool(id)?)));
-    let (id, pool) = found.ok_or_else(|| unrecognized(name))?;
+    let (id, pool) = found.ok_or_else(|| unrecognized_pool(name))?;
     let (objects, bytes) = match read.maps.mgrstat.stat.digest.pool(id.0) {
         Some(usage) => (usage.stats.sum.objects, usage.stats.sum.bytes),
         // The pool is newer than the manager's last report. Scripts rely on ceph-mon's slower commits to hide this gap.

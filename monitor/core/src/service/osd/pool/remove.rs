@@ -5,8 +5,8 @@ use mon_osdmap::PoolId;
 use mon_osdmap::pool::PoolFlags;
 use mon_types::release::Release;
 
-use super::create::{check_name, refuse_hidden};
-use super::{refused, unrecognized};
+use super::create::{check_name, reject_reserved_name};
+use super::{refused, unrecognized_pool};
 use crate::effect::CommandReply;
 use crate::service::Round;
 use crate::service::command::{Command, write};
@@ -35,21 +35,21 @@ fn remove(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
         );
         return Err(refused(Errno::EPERM, text));
     }
-    check(round, id, name)?;
+    check_removable(round, id, name)?;
     if is_final {
         delete(round, id)
     } else {
-        take_out(round, id)
+        delete_or_fake_delete(round, id)
     }
     Ok(changed(round, format!("pool '{name}' removed")))
 }
 
 /// Checks that a pool may be deleted.
-pub(super) fn check(round: &mut Round<'_>, id: PoolId, name: &str) -> Result<(), Failure> {
+pub(super) fn check_removable(round: &mut Round<'_>, id: PoolId, name: &str) -> Result<(), Failure> {
     let may_delete = round.option(opt::MON_ALLOW_POOL_DELETE);
     let is_used = round.is_cephfs_pool(id);
     let map = round.next_osdmap();
-    let pool = map.pool(id).ok_or_else(|| unrecognized(name))?;
+    let pool = map.pool(id).ok_or_else(|| unrecognized_pool(name))?;
     if is_used {
         return Err(refused(Errno::EBUSY, format!("pool '{name}' is in use by CephFS")));
     }
@@ -74,7 +74,7 @@ pub(super) fn check(round: &mut Round<'_>, id: PoolId, name: &str) -> Result<(),
 }
 
 /// Deletes a pool, or with `mon_fake_pool_delete` only renames it.
-pub(super) fn take_out(round: &mut Round<'_>, id: PoolId) {
+pub(super) fn delete_or_fake_delete(round: &mut Round<'_>, id: PoolId) {
     if !round.option(opt::MON_FAKE_POOL_DELETE) {
         return delete(round, id);
     }
@@ -120,7 +120,7 @@ fn delete(round: &mut Round<'_>, id: PoolId) {
 fn rename(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     let text = |name: &str| call.arguments.text(name).unwrap_or_default();
     let (from, to) = (text("srcpool"), text("destpool"));
-    if let Some(answer) = refuse_hidden(round, call, to) {
+    if let Some(answer) = reject_reserved_name(round, call, to) {
         return Ok(answer);
     }
     let (source, dest) = {
@@ -133,7 +133,7 @@ fn rename(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
                 format!("pool '{from}' does not exist; pool '{to}' does -- assuming successful rename");
             Ok(Prepared::unchanged(CommandReply::done(text)))
         }
-        (None, None) => Err(unrecognized(from)),
+        (None, None) => Err(unrecognized_pool(from)),
         (Some(_), Some(_)) => Err(refused(Errno::EEXIST, format!("pool '{to}' already exists"))),
         (Some(id), None) => {
             check_name(to)?;

@@ -6,16 +6,16 @@ use mon_osdmap::PoolId;
 use mon_osdmap::pool::{CacheMode, HitSet, Pool, PoolFlags, PoolType};
 use mon_types::release::Release;
 
-use super::create::{autoscale, check_rule, default_min_size};
-use super::groups::{check_count, check_density};
-use super::options::{self, fraction, int_value, parsed, switch, whole};
+use super::create::{parse_autoscale_mode, check_rule, default_min_size};
+use super::pg_num::{check_pg_num, check_pgs_per_osd};
+use super::options::{self, parse_float, int_value, map_parse_error, parse_bool, parse_int};
 use super::tier::hit_set;
-use super::variables::{FLAGS, OF_CACHES};
-use super::{erasure_coded, named, refused, stored_as_change};
+use super::variables::{FLAGS, CACHE_TIER_ONLY};
+use super::{erasure_coded, pool_arg, refused, store_with_last_change};
 use crate::service::Round;
 use crate::service::command::{Command, write};
 use crate::service::osd::epoch::pending::changed;
-use crate::service::osd::erasure::code;
+use crate::service::osd::erasure::load_code;
 use crate::service::request::{Call, Errno, Failure, Prepared};
 
 pub(in crate::service::osd) const COMMANDS: &[Command] =
@@ -28,20 +28,20 @@ fn invalid(text: impl Into<String>) -> Failure {
 fn set(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     let text = |name: &str| call.arguments.text(name).unwrap_or_default();
     let (var, val) = (text("var"), text("val"));
-    let (id, mut pool) = named(round, call, "pool")?;
+    let (id, mut pool) = pool_arg(round, call, "pool")?;
     let confirmed = call.arguments.switch("yes_i_really_mean_it");
     let release = round.identity.release;
-    if (OF_CACHES.contains(&var) || var == "hit_set_search_last_n") && !pool.is_tier() {
+    if (CACHE_TIER_ONLY.contains(&var) || var == "hit_set_search_last_n") && !pool.is_tier() {
         return Err(refused(Errno::EACCES, "(13) Permission denied"));
     }
     let is_flag = FLAGS.iter().find(|(name, _)| *name == var && (var != "eio" || release > Release::Pacific));
     if let Some((_, flag)) = is_flag {
-        let on = switch(val)?;
+        let on = parse_bool(val)?;
         if !on && *flag == PoolFlags::NOPGCHANGE && pool.flags.contains(PoolFlags::CRIMSON) {
             return Err(invalid("cannot clear FLAG_NOPGCHANGE on a crimson pool"));
         }
         pool.flags = if on { pool.flags.with(*flag) } else { pool.flags.without(*flag) };
-        return stored_as_change(round, id, pool, format!("set pool {id} {var} to {val}"));
+        return store_with_last_change(round, id, pool, format!("set pool {id} {var} to {val}"));
     }
     match var {
         "size" => resize(round, id, &mut pool, val, confirmed)?,
@@ -70,18 +70,18 @@ fn set(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
                             movement, pass --yes-i-really-mean-it if you really do.";
                 return Err(refused(Errno::EPERM, text));
             }
-            let (on, flag) = (switch(val)?, PoolFlags::HASHPSPOOL);
+            let (on, flag) = (parse_bool(val)?, PoolFlags::HASHPSPOOL);
             pool.flags = if on { pool.flags.with(flag) } else { pool.flags.without(flag) };
         }
         "pg_autoscale_mode" => {
             pool.pg_autoscale_mode =
-                autoscale(val).ok_or_else(|| invalid(format!("specified invalid mode {val}")))?;
+                parse_autoscale_mode(val).ok_or_else(|| invalid(format!("specified invalid mode {val}")))?;
         }
         "fast_read" => {
             if pool.kind != PoolType::Erasure {
                 return Err(invalid("fast read is not supported in replication pool"));
             }
-            pool.fast_read = switch(val)?;
+            pool.fast_read = parse_bool(val)?;
         }
         "allow_ec_overwrites" => erasure_coded::set_overwrites(round, id, &mut pool, val)?,
         "allow_ec_optimizations" if release >= Release::Tentacle => {
@@ -94,7 +94,7 @@ fn set(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
         "unset" => format!("unset pool {id} {var}"),
         _ => format!("set pool {id} {var} to {val}"),
     };
-    stored_as_change(round, id, pool, done)
+    store_with_last_change(round, id, pool, done)
 }
 
 fn resize(
@@ -111,7 +111,7 @@ fn resize(
     if pool.kind == PoolType::Erasure {
         return Err(refused(Errno::EOPNOTSUPP, "can not change the size of an erasure-coded pool"));
     }
-    let size = whole(val)?;
+    let size = parse_int(val)?;
     if !(1..=10).contains(&size) {
         return Err(invalid("pool size must be between 1 and 10"));
     }
@@ -130,7 +130,7 @@ fn resize(
     pool.size = size as u8;
     pool.min_size = default_min_size(round, pool.size);
     check_rule(round, pool)?;
-    if is_limited { check_density(round, Some(id), pool, pool.pg_num) } else { Ok(()) }
+    if is_limited { check_pgs_per_osd(round, Some(id), pool, pool.pg_num) } else { Ok(()) }
 }
 
 fn set_min_size(round: &mut Round<'_>, pool: &mut Pool, val: &str) -> Result<(), Failure> {
@@ -140,9 +140,9 @@ fn set_min_size(round: &mut Round<'_>, pool: &mut Pool, val: &str) -> Result<(),
     }
     let least = match pool.kind {
         PoolType::Replicated => 1,
-        PoolType::Erasure => code(round, &pool.erasure_code_profile.to_string())?.data_chunks.into(),
+        PoolType::Erasure => load_code(round, &pool.erasure_code_profile.to_string())?.data_chunks.into(),
     };
-    let (number, size) = (whole(val)?, i64::from(pool.size));
+    let (number, size) = (parse_int(val)?, i64::from(pool.size));
     if !(least..=size).contains(&number) {
         let text = format!("pool min_size must be between {least} and size, which is set to {size}");
         return Err(invalid(text));
@@ -169,13 +169,13 @@ fn set_pg_num(
     confirmed: bool,
 ) -> Result<bool, Failure> {
     check_pg_change(pool, "pg_num")?;
-    let number = whole(val)?;
+    let number = parse_int(val)?;
     if number == i64::from(pool.pg_num_target) {
         return Ok(true);
     }
-    let target = check_count(round, number)?;
+    let target = check_pg_num(round, number)?;
     if target > pool.pg_num_target {
-        check_density(round, Some(id), pool, target)?;
+        check_pgs_per_osd(round, Some(id), pool, target)?;
         if pool.cache_mode != CacheMode::None && !confirmed {
             let text = "splits in cache pools must be followed by scrubs and leave sufficient free space to avoid \
                         overfilling.  use --yes-i-really-mean-it to force.";
@@ -203,12 +203,12 @@ fn set_pg_num_actual(round: &mut Round<'_>, pool: &mut Pool, val: &str) -> Resul
     if round.identity.release >= Release::Reef {
         check_pg_change(pool, "pg_num")?;
     }
-    let number = whole(val)?;
+    let number = parse_int(val)?;
     if number == i64::from(pool.pg_num) {
         return Ok(true);
     }
     // 0 is rejected below, for being less than pgp_num.
-    let number = if number == 0 { 0 } else { check_count(round, number)? };
+    let number = if number == 0 { 0 } else { check_pg_num(round, number)? };
     let epoch = round.next_osdmap().next.epoch;
     if pool.flags.contains(PoolFlags::CREATING) {
         return Err(refused(Errno::EBUSY, "cannot adjust pg_num while initial PGs are being created"));
@@ -238,7 +238,7 @@ fn set_pg_num_actual(round: &mut Round<'_>, pool: &mut Pool, val: &str) -> Resul
 
 fn set_pgp_num(pool: &mut Pool, val: &str, is_actual: bool) -> Result<(), Failure> {
     check_pg_change(pool, "pgp_num")?;
-    let number = whole(val)?;
+    let number = parse_int(val)?;
     if number <= 0 {
         return Err(invalid(format!("specified pgp_num must > 0, but you set to {number}")));
     }
@@ -262,8 +262,8 @@ fn set_pgp_num(pool: &mut Pool, val: &str, is_actual: bool) -> Result<(), Failur
 
 /// Sets a variable of a cache tier. Returns false if `var` is not one.
 fn set_cache(round: &Round<'_>, pool: &mut Pool, var: &str, val: &str) -> Result<bool, Failure> {
-    let int = |val: &str| parsed("int", val, integer::<i64>(val));
-    let ratio = |val: &str| match parsed("float", val, float(val))? {
+    let int = |val: &str| map_parse_error("int", val, integer::<i64>(val));
+    let ratio = |val: &str| match map_parse_error("float", val, float(val))? {
         number if (0.0..=1.0).contains(&number) => Ok((number * 1e6).round() as u32),
         _ => Err(refused(Errno::ERANGE, "value must be in the range 0..1")),
     };
@@ -271,14 +271,14 @@ fn set_cache(round: &Round<'_>, pool: &mut Pool, var: &str, val: &str) -> Result
         "hit_set_type" => pool.hit_set = hit_set(round, val)?,
         "hit_set_period" | "hit_set_count" => {
             let number =
-                u32::try_from(whole(val)?).map_err(|_| invalid(format!("{var} should be non-negative")))?;
+                u32::try_from(parse_int(val)?).map_err(|_| invalid(format!("{var} should be non-negative")))?;
             match var {
                 "hit_set_period" => pool.hit_set_period = number,
                 _ => pool.hit_set_count = number,
             }
         }
         "hit_set_fpp" => {
-            let number = fraction(val)?;
+            let number = parse_float(val)?;
             if !(0.0..=1.0).contains(&number) {
                 return Err(invalid("hit_set_fpp should be in the range 0..1"));
             }
@@ -287,13 +287,13 @@ fn set_cache(round: &Round<'_>, pool: &mut Pool, var: &str, val: &str) -> Result
             };
             bloom.false_positives_micro = (number * 1e6).round() as u32;
         }
-        "use_gmt_hitset" => match switch(val) {
+        "use_gmt_hitset" => match parse_bool(val) {
             Ok(true) => pool.use_gmt_hitset = true,
             Ok(false) | Err(_) => return Err(invalid("expecting value 'true' or '1'")),
         },
-        "target_max_objects" => pool.target_max_objects = parsed("int", val, count::<i64>(val))? as u64,
+        "target_max_objects" => pool.target_max_objects = map_parse_error("int", val, count::<i64>(val))? as u64,
         "target_max_bytes" => {
-            pool.target_max_bytes = parsed("int", val, size::<i64>(round.identity.release, val))? as u64;
+            pool.target_max_bytes = map_parse_error("int", val, size::<i64>(round.identity.release, val))? as u64;
         }
         "cache_target_dirty_ratio" => pool.cache_target_dirty_ratio = ratio(val)?,
         "cache_target_dirty_high_ratio" => pool.cache_target_dirty_high_ratio = ratio(val)?,
@@ -301,15 +301,15 @@ fn set_cache(round: &Round<'_>, pool: &mut Pool, var: &str, val: &str) -> Result
         // Negative values wrap around, as in ceph-mon.
         "cache_min_flush_age" => pool.cache_min_flush_age = int(val)? as u32,
         "cache_min_evict_age" => pool.cache_min_evict_age = int(val)? as u32,
-        "min_read_recency_for_promote" => pool.min_read_recency_for_promote = whole(val)? as u32,
-        "min_write_recency_for_promote" => pool.min_write_recency_for_promote = whole(val)? as u32,
+        "min_read_recency_for_promote" => pool.min_read_recency_for_promote = parse_int(val)? as u32,
+        "min_write_recency_for_promote" => pool.min_write_recency_for_promote = parse_int(val)? as u32,
         "hit_set_grade_decay_rate" => {
-            let number = u32::try_from(whole(val)?).ok().filter(|rate| *rate <= 100);
+            let number = u32::try_from(parse_int(val)?).ok().filter(|rate| *rate <= 100);
             pool.hit_set_grade_decay_rate =
                 number.ok_or_else(|| invalid("value out of range,valid range is 0 - 100"))?;
         }
         "hit_set_search_last_n" => {
-            let number = u32::try_from(whole(val)?).ok().filter(|last| *last <= pool.hit_set_count);
+            let number = u32::try_from(parse_int(val)?).ok().filter(|last| *last <= pool.hit_set_count);
             pool.hit_set_search_last_n =
                 number.ok_or_else(|| invalid("value out of range,valid range is 0 - hit_set_count"))?;
         }

@@ -6,7 +6,7 @@ use mon_types::id::MapEpoch;
 use mon_types::release::Release;
 use mon_types::time::UTime;
 
-use super::{named, refused, stored};
+use super::{pool_arg, refused, store_and_reply};
 use crate::effect::CommandReply;
 use crate::service::Round;
 use crate::service::command::{Command, write};
@@ -14,12 +14,12 @@ use crate::service::osd::snaps::purged_run;
 use crate::service::request::{Call, Errno, Failure, Prepared};
 
 pub(in crate::service::osd) const COMMANDS: &[Command] = &[
-    write("osd pool mksnap", "create a pool snapshot", make),
+    write("osd pool mksnap", "create a pool snapshot", create),
     write("osd pool rmsnap", "remove a pool snapshot", remove),
     write("osd pool force-remove-snap", "make OSDs trim leaked clones of removed snapshots", force_remove),
 ];
 
-fn text<'a>(call: &'a Call, name: &str) -> &'a str {
+fn text_arg<'a>(call: &'a Call, name: &str) -> &'a str {
     call.arguments.text(name).unwrap_or_default()
 }
 
@@ -32,12 +32,12 @@ pub(super) fn add(pool: &mut Pool, name: &str, stamp: UTime, epoch: MapEpoch) {
 }
 
 /// Returns the ID of the snapshot with this name.
-pub(super) fn find(pool: &Pool, name: &str) -> Option<u64> {
+pub(super) fn find_snap(pool: &Pool, name: &str) -> Option<u64> {
     pool.snaps.iter().find(|(_, snap)| snap.name == *name).map(|(id, _)| *id)
 }
 
 /// Removes a pool snapshot. OSDs then trim its clones.
-pub(super) fn take_out(round: &mut Round<'_>, id: PoolId, pool: &mut Pool, snap: u64) {
+pub(super) fn remove_snap(round: &mut Round<'_>, id: PoolId, pool: &mut Pool, snap: u64) {
     let epoch = round.next_osdmap().next.epoch;
     pool.snaps.remove(&snap);
     // Up to Reef (18), a removal also consumes a snapshot ID.
@@ -45,22 +45,22 @@ pub(super) fn take_out(round: &mut Round<'_>, id: PoolId, pool: &mut Pool, snap:
         pool.snap_seq += 1;
     }
     pool.snap_epoch = epoch;
-    removed(round, id, snap, 1);
+    queue_snap_trim(round, id, snap, 1);
 }
 
 /// Queues a range of snapshot IDs for trimming by the OSDs.
-pub(super) fn removed(round: &mut Round<'_>, id: PoolId, first: u64, count: u64) {
+pub(super) fn queue_snap_trim(round: &mut Round<'_>, id: PoolId, first: u64, count: u64) {
     let snaps: &mut SnapSet = round.next_osdmap().next.new_removed_snaps.entry(id).or_default();
     snaps.insert(first, count);
 }
 
-fn make(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
-    let (name, snap) = (text(call, "pool"), text(call, "snap"));
-    let (id, mut pool) = named(round, call, "pool")?;
+fn create(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
+    let (name, snap) = (text_arg(call, "pool"), text_arg(call, "snap"));
+    let (id, mut pool) = pool_arg(round, call, "pool")?;
     if pool.flags.contains(PoolFlags::SELFMANAGED_SNAPS) {
         return Err(refused(Errno::EINVAL, format!("pool {name} is in unmanaged snaps mode")));
     }
-    if find(&pool, snap).is_some() {
+    if find_snap(&pool, snap).is_some() {
         return Ok(Prepared::unchanged(CommandReply::done(format!(
             "pool {name} snap {snap} already exists"
         ))));
@@ -74,28 +74,28 @@ fn make(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     }
     let epoch = round.next_osdmap().next.epoch;
     add(&mut pool, snap, round.now.wall, epoch);
-    stored(round, id, pool, format!("created pool {name} snap {snap}"))
+    store_and_reply(round, id, pool, format!("created pool {name} snap {snap}"))
 }
 
 fn remove(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
-    let (name, snap) = (text(call, "pool"), text(call, "snap"));
-    let (id, mut pool) = named(round, call, "pool")?;
+    let (name, snap) = (text_arg(call, "pool"), text_arg(call, "snap"));
+    let (id, mut pool) = pool_arg(round, call, "pool")?;
     if pool.flags.contains(PoolFlags::SELFMANAGED_SNAPS) {
         return Err(refused(Errno::EINVAL, format!("pool {name} is in unmanaged snaps mode")));
     }
-    let Some(found) = find(&pool, snap) else {
+    let Some(found) = find_snap(&pool, snap) else {
         return Ok(Prepared::unchanged(CommandReply::done(format!(
             "pool {name} snap {snap} does not exist"
         ))));
     };
-    take_out(round, id, &mut pool, found);
-    stored(round, id, pool, format!("removed pool {name} snap {snap}"))
+    remove_snap(round, id, &mut pool, found);
+    store_and_reply(round, id, pool, format!("removed pool {name} snap {snap}"))
 }
 
 fn force_remove(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
-    let (id, mut pool) = named(round, call, "pool")?;
+    let (id, mut pool) = pool_arg(round, call, "pool")?;
     if !pool.flags.intersects(PoolFlags::POOL_SNAPS.with(PoolFlags::SELFMANAGED_SNAPS)) {
-        return Err(refused(Errno::EINVAL, format!("pool {} invalid snaps mode", text(call, "pool"))));
+        return Err(refused(Errno::EINVAL, format!("pool {} invalid snaps mode", text_arg(call, "pool"))));
     }
     let bound = |name: &str, default: u64| {
         call.arguments.int(name).map_or(default, |bound| u64::try_from(bound).unwrap_or_default())
@@ -135,8 +135,8 @@ fn force_remove(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure>
     }
     let epoch = round.next_osdmap().next.epoch;
     pool.snap_epoch = epoch;
-    leaked.iter().for_each(|(first, count)| removed(round, id, first, count));
-    stored(round, id, pool, text)
+    leaked.iter().for_each(|(first, count)| queue_snap_trim(round, id, first, count));
+    store_and_reply(round, id, pool, text)
 }
 
 /// The maximum number of snapshot IDs in a reply, in case of a mistyped range.

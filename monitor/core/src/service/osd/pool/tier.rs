@@ -5,7 +5,7 @@ use mon_osdmap::pool::{Bloom, CacheMode, HitSet, Pool, PoolFlags, PoolType};
 use mon_osdmap::{PoolId, SnapSet};
 use mon_types::pgmap::ObjectSum;
 
-use super::{named, refused, store};
+use super::{pool_arg, refused, store};
 use crate::effect::CommandReply;
 use crate::service::Round;
 use crate::service::command::{Command, write};
@@ -31,7 +31,7 @@ pub(in crate::service::osd) const COMMANDS: &[Command] = &[
     write("osd tier remove-overlay", "deprecated alias of osd tier rm-overlay", remove_overlay),
 ];
 
-fn text<'a>(call: &'a Call, name: &str) -> &'a str {
+fn text_arg<'a>(call: &'a Call, name: &str) -> &'a str {
     call.arguments.text(name).unwrap_or_default()
 }
 
@@ -43,7 +43,7 @@ fn name_of(round: &mut Round<'_>, id: PoolId) -> String {
     round.next_osdmap().pool_name_or_empty(id)
 }
 
-type Named = (PoolId, Pool);
+type PoolEntry = (PoolId, Pool);
 
 /// Returns the manager's latest statistics of a pool, or zeros before its first report.
 fn usage(round: &Round<'_>, id: PoolId) -> ObjectSum {
@@ -54,10 +54,10 @@ fn usage(round: &Round<'_>, id: PoolId) -> ObjectSum {
 fn check_become_tier(
     round: &mut Round<'_>,
     call: &Call,
-    base: &Named,
-    tier: &Named,
+    base: &PoolEntry,
+    tier: &PoolEntry,
 ) -> Result<bool, Failure> {
-    let (name, tier_name) = (text(call, "pool"), text(call, "tierpool"));
+    let (name, tier_name) = (text_arg(call, "pool"), text_arg(call, "tierpool"));
     let invalid = |text: String| Err(refused(Errno::EINVAL, text));
     for (name, (_, pool)) in [(tier_name, tier), (name, base)] {
         if pool.flags.contains(PoolFlags::CRIMSON) {
@@ -94,7 +94,7 @@ fn check_become_tier(
 
 /// Checks that a pool can hold a cache: it is replicated, and has no snapshots for the base pool's to overwrite.
 fn check_content(round: &Round<'_>, call: &Call, tier: &Pool) -> Result<(), Failure> {
-    let name = text(call, "tierpool");
+    let name = text_arg(call, "tierpool");
     if tier.kind == PoolType::Erasure {
         let text = format!("tier pool '{name}' is an ec pool, which cannot be a tier");
         return Err(refused(Errno::EOPNOTSUPP, text));
@@ -114,7 +114,7 @@ fn check_content(round: &Round<'_>, call: &Call, tier: &Pool) -> Result<(), Fail
 fn check_remove_tier(
     round: &Round<'_>,
     name: &str,
-    base: &Named,
+    base: &PoolEntry,
     tier: Option<&Pool>,
 ) -> Result<(), Failure> {
     if !round.is_cephfs_pool(base.0) {
@@ -147,7 +147,7 @@ pub(super) fn hit_set(round: &Round<'_>, kind: &str) -> Result<HitSet, Failure> 
 }
 
 /// Makes one pool a tier of the other.
-fn join(round: &mut Round<'_>, (id, base): &mut Named, (tier_id, tier): &mut Named) {
+fn attach_tier(round: &mut Round<'_>, (id, base): &mut PoolEntry, (tier_id, tier): &mut PoolEntry) {
     let epoch = round.next_osdmap().next.epoch;
     base.tiers.insert(*tier_id);
     tier.tier_of = *id;
@@ -155,29 +155,29 @@ fn join(round: &mut Round<'_>, (id, base): &mut Named, (tier_id, tier): &mut Nam
 }
 
 fn add(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
-    let (mut base, mut tier) = (named(round, call, "pool")?, named(round, call, "tierpool")?);
+    let (mut base, mut tier) = (pool_arg(round, call, "pool")?, pool_arg(round, call, "tierpool")?);
     let done = format!(
         "pool '{}' is now (or already was) a tier of '{}'",
-        text(call, "tierpool"),
-        text(call, "pool")
+        text_arg(call, "tierpool"),
+        text_arg(call, "pool")
     );
     if check_become_tier(round, call, &base, &tier)? {
         return unchanged(done);
     }
     if usage(round, tier.0).objects != 0 && !call.arguments.switch("force_nonempty") {
-        let text = format!("tier pool '{}' is not empty; --force-nonempty to force", text(call, "tierpool"));
+        let text = format!("tier pool '{}' is not empty; --force-nonempty to force", text_arg(call, "tierpool"));
         return Err(refused(Errno::ENOTEMPTY, text));
     }
     check_content(round, call, &tier.1)?;
-    join(round, &mut base, &mut tier);
+    attach_tier(round, &mut base, &mut tier);
     store(round, base.0, base.1);
     store(round, tier.0, tier.1);
     Ok(changed(round, done))
 }
 
 fn add_cache(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
-    let (mut base, mut tier) = (named(round, call, "pool")?, named(round, call, "tierpool")?);
-    let (name, tier_name) = (text(call, "pool"), text(call, "tierpool"));
+    let (mut base, mut tier) = (pool_arg(round, call, "pool")?, pool_arg(round, call, "tierpool")?);
+    let (name, tier_name) = (text_arg(call, "pool"), text_arg(call, "tierpool"));
     if check_become_tier(round, call, &base, &tier)? {
         return unchanged(format!("pool '{tier_name}' is now (or already was) a tier of '{name}'"));
     }
@@ -187,10 +187,10 @@ fn add_cache(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     check_content(round, call, &tier.1)?;
     let size = call.arguments.int("size").and_then(|size| u64::try_from(size).ok());
     let size = size.ok_or_else(|| refused(Errno::EINVAL, "'size' must not be negative"))?;
-    join(round, &mut base, &mut tier);
+    attach_tier(round, &mut base, &mut tier);
     let number = |key| u32::try_from(round.option::<i64>(key)).unwrap_or_default();
     let cache = &mut tier.1;
-    cache.cache_mode = mode(&round.option(opt::OSD_TIER_DEFAULT_CACHE_MODE))?;
+    cache.cache_mode = parse_cache_mode(&round.option(opt::OSD_TIER_DEFAULT_CACHE_MODE))?;
     cache.hit_set = hit_set(round, &round.option(opt::OSD_TIER_DEFAULT_CACHE_HIT_SET_TYPE))?;
     cache.hit_set_period = number(opt::OSD_TIER_DEFAULT_CACHE_HIT_SET_PERIOD);
     cache.hit_set_count = number(opt::OSD_TIER_DEFAULT_CACHE_HIT_SET_COUNT);
@@ -200,15 +200,15 @@ fn add_cache(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     cache.min_write_recency_for_promote = number(opt::OSD_TIER_DEFAULT_CACHE_MIN_WRITE_RECENCY_FOR_PROMOTE);
     cache.target_max_bytes = size;
     (base.1.read_tier, base.1.write_tier) = (tier.0, tier.0);
-    resend(round, &mut base.1);
-    resend(round, &mut tier.1);
+    force_op_resend(round, &mut base.1);
+    force_op_resend(round, &mut tier.1);
     store(round, base.0, base.1);
     store(round, tier.0, tier.1);
     Ok(changed(round, format!("pool '{tier_name}' is now (or already was) a cache tier of '{name}'")))
 }
 
 /// Forces clients to resend their in-flight operations, which now go to another pool.
-fn resend(round: &mut Round<'_>, pool: &mut Pool) {
+fn force_op_resend(round: &mut Round<'_>, pool: &mut Pool) {
     let epoch = round.next_osdmap().next.epoch;
     pool.last_force_op_resend = epoch;
     pool.last_force_op_resend_prenautilus = epoch;
@@ -216,8 +216,8 @@ fn resend(round: &mut Round<'_>, pool: &mut Pool) {
 }
 
 fn remove(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
-    let (mut base, mut tier) = (named(round, call, "pool")?, named(round, call, "tierpool")?);
-    let (name, tier_name) = (text(call, "pool"), text(call, "tierpool"));
+    let (mut base, mut tier) = (pool_arg(round, call, "pool")?, pool_arg(round, call, "tierpool")?);
+    let (name, tier_name) = (text_arg(call, "pool"), text_arg(call, "tierpool"));
     let done = format!("pool '{tier_name}' is now (or already was) not a tier of '{name}'");
     check_remove_tier(round, name, &base, Some(&tier.1))?;
     if !base.1.tiers.contains(&tier.0) {
@@ -246,8 +246,8 @@ fn remove(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
 }
 
 fn set_overlay(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
-    let (mut base, mut tier) = (named(round, call, "pool")?, named(round, call, "overlaypool")?);
-    let (name, tier_name) = (text(call, "pool"), text(call, "overlaypool"));
+    let (mut base, mut tier) = (pool_arg(round, call, "pool")?, pool_arg(round, call, "overlaypool")?);
+    let (name, tier_name) = (text_arg(call, "pool"), text_arg(call, "overlaypool"));
     if !base.1.tiers.contains(&tier.0) {
         return Err(refused(Errno::EINVAL, format!("tier pool '{tier_name}' is not a tier of '{name}'")));
     }
@@ -261,8 +261,8 @@ fn set_overlay(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> 
         return Err(refused(Errno::EINVAL, text));
     }
     (base.1.read_tier, base.1.write_tier) = (tier.0, tier.0);
-    resend(round, &mut base.1);
-    resend(round, &mut tier.1);
+    force_op_resend(round, &mut base.1);
+    force_op_resend(round, &mut tier.1);
     if tier.1.cache_mode == CacheMode::None {
         done += " (WARNING: overlay pool cache_mode is still NONE)";
     }
@@ -272,25 +272,25 @@ fn set_overlay(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> 
 }
 
 fn remove_overlay(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
-    let (id, mut base) = named(round, call, "pool")?;
-    let done = format!("there is now (or already was) no overlay for '{}'", text(call, "pool"));
+    let (id, mut base) = pool_arg(round, call, "pool")?;
+    let done = format!("there is now (or already was) no overlay for '{}'", text_arg(call, "pool"));
     if base.read_tier == PoolId::NONE {
         return unchanged(done);
     }
-    check_remove_tier(round, text(call, "pool"), &(id, base.clone()), None)?;
+    check_remove_tier(round, text_arg(call, "pool"), &(id, base.clone()), None)?;
     let tier = base.read_tier;
     let cache = round.next_osdmap().pool(tier).cloned();
     (base.read_tier, base.write_tier) = (PoolId::NONE, PoolId::NONE);
-    resend(round, &mut base);
+    force_op_resend(round, &mut base);
     if let Some(mut cache) = cache {
-        resend(round, &mut cache);
+        force_op_resend(round, &mut cache);
         store(round, tier, cache);
     }
     store(round, id, base);
     Ok(changed(round, done))
 }
 
-fn mode(word: &str) -> Result<CacheMode, Failure> {
+fn parse_cache_mode(word: &str) -> Result<CacheMode, Failure> {
     use CacheMode::{Forward, None, Proxy, Readforward, Readonly, Readproxy, Writeback};
     [None, Writeback, Forward, Readonly, Readforward, Readproxy, Proxy]
         .into_iter()
@@ -304,12 +304,12 @@ fn serves_dirty_objects(mode: CacheMode) -> bool {
 }
 
 fn set_mode(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
-    let (id, mut pool) = named(round, call, "pool")?;
-    let (name, word) = (text(call, "pool"), text(call, "mode"));
+    let (id, mut pool) = pool_arg(round, call, "pool")?;
+    let (name, word) = (text_arg(call, "pool"), text_arg(call, "mode"));
     if !pool.is_tier() {
         return Err(refused(Errno::EINVAL, format!("pool '{name}' is not a tier")));
     }
-    let mode = mode(word)?;
+    let mode = parse_cache_mode(word)?;
     if [CacheMode::Forward, CacheMode::Readforward].contains(&mode) {
         return Err(refused(Errno::EPERM, format!("'{word}' is no longer a supported cache mode")));
     }

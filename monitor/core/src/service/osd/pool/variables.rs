@@ -67,7 +67,7 @@ pub(super) const ALL: &[&str] = &[
 ];
 
 /// The variables that only cache tiers have.
-pub(super) const OF_CACHES: [&str; 15] = [
+pub(super) const CACHE_TIER_ONLY: [&str; 15] = [
     "hit_set_type",
     "hit_set_period",
     "hit_set_count",

@@ -5,7 +5,7 @@ use mon_types::encode::Encode;
 use mon_types::id::Version;
 use serde_json::{Value, json};
 
-use super::{map, osd};
+use super::{requested_map, requested_osd};
 use crate::command::format::text_or_json;
 use crate::effect::CommandReply;
 use crate::job::Job;
@@ -24,7 +24,7 @@ pub(in crate::service::osd) const COMMANDS: &[Command] = &[
 ];
 
 fn dump(read: &Read<'_>, call: &Call) -> Result<Job, Failure> {
-    let (map, release, format) = (map(read, call)?, read.identity.release, call.arguments.format());
+    let (map, release, format) = (requested_map(read, call)?, read.identity.release, call.arguments.format());
     Ok(Job::reply(move || {
         CommandReply::output(text_or_json(format, || map.to_text(release), || map.dump(release)))
     }))
@@ -32,7 +32,7 @@ fn dump(read: &Read<'_>, call: &Call) -> Result<Job, Failure> {
 
 fn info(read: &Read<'_>, call: &Call) -> Result<Job, Failure> {
     let map = read.maps.osd.map.clone();
-    let one = osd(read, call, Errno::EINVAL)?;
+    let one = requested_osd(read, call, Errno::EINVAL)?;
     let format = call.arguments.format();
     Ok(Job::reply(move || {
         let wanted = || map.existing().filter(|(id, _)| one.is_none_or(|one| one == *id));
@@ -49,13 +49,13 @@ fn info(read: &Read<'_>, call: &Call) -> Result<Job, Failure> {
 }
 
 fn ls(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
-    let map = map(read, call)?;
+    let map = requested_map(read, call)?;
     let ids: Vec<OsdId> = map.existing().map(|(id, _)| id).collect();
-    Ok(CommandReply::output(list(call, &ids)))
+    Ok(CommandReply::output(format_ids(call, &ids)))
 }
 
 /// Formats OSD IDs, one per line.
-pub(super) fn list(call: &Call, ids: &[OsdId]) -> bytes::Bytes {
+pub(super) fn format_ids(call: &Call, ids: &[OsdId]) -> bytes::Bytes {
     let text = || ids.iter().map(|id| format!("{id}\n")).collect();
     text_or_json(call.arguments.format(), text, || ids.iter().map(|id| id.0).collect())
 }
@@ -68,7 +68,7 @@ fn max_osd(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
 }
 
 fn get_map(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
-    let map = map(read, call)?;
+    let map = requested_map(read, call)?;
     let epoch = map.epoch;
     let bytes = match Version(epoch.0.into()) == read.maps.osd.versions.last {
         true => share::full_map(&read.view, map.encode_features(), read.maps.osd.versions.last)?,

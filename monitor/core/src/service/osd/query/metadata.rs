@@ -6,12 +6,12 @@ use mon_osdmap::OsdId;
 use mon_types::metadata::Metadata;
 use serde_json::{Map, Value, json};
 
-use super::osd;
+use super::requested_osd;
 use crate::command::columns::{TextTable, Align};
 use crate::command::format::{json as to_json, text_or_json};
 use crate::effect::{CommandReply, Halt};
 use crate::service::command::{Command, Xml, read};
-use crate::service::osd::daemons::metadata::of;
+use crate::service::osd::daemons::metadata::load;
 use crate::service::request::{Call, Errno, Failure};
 use crate::service::{Read, View};
 
@@ -20,21 +20,21 @@ pub(in crate::service::osd) const COMMANDS: &[Command] = &[
     read("osd count-metadata", "count OSDs by a metadata field", count)
         .xml(Xml::Argument("property", "osd count-metadata")),
     read("osd versions", "count OSDs by version", versions).xml(Xml::Root("ceph_version")),
-    read("osd numa-status", "print the NUMA nodes of each OSD's network, storage and CPU affinity", numa),
+    read("osd numa-status", "print the NUMA nodes of each OSD's network, storage and CPU affinity", numa_status),
     read("osd find", "print the address, host and CRUSH location of an OSD", find),
 ];
 
 fn metadata(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
     let form = call.arguments.format();
-    if let Some(id) = osd(read, call, Errno::ENOENT)? {
-        let fields = of(&read.view, id)?.ok_or_else(|| Failure::refused(Errno::ENOENT, ""))?;
-        return Ok(CommandReply::output(to_json(form, &numbered(id, fields))));
+    if let Some(id) = requested_osd(read, call, Errno::ENOENT)? {
+        let fields = load(&read.view, id)?.ok_or_else(|| Failure::refused(Errno::ENOENT, ""))?;
+        return Ok(CommandReply::output(to_json(form, &metadata_with_id(id, fields))));
     }
     Ok(CommandReply::output(to_json(form, &all_metadata(read)?)))
 }
 
 /// Converts an OSD's metadata to JSON, with its ID first.
-fn numbered(id: OsdId, fields: Metadata) -> Value {
+fn metadata_with_id(id: OsdId, fields: Metadata) -> Value {
     let fields = fields.into_iter().map(|(key, value)| (key, value.into()));
     [("id".to_owned(), Value::from(id.0))].into_iter().chain(fields).collect::<Map<_, _>>().into()
 }
@@ -42,17 +42,17 @@ fn numbered(id: OsdId, fields: Metadata) -> Value {
 /// Returns the metadata of all OSDs.
 pub(crate) fn all_metadata(view: &View<'_>) -> Result<Value, Halt> {
     let ids = view.maps.osd.map.existing().map(|(id, _)| id);
-    ids.map(|id| Ok(numbered(id, of(view, id)?.unwrap_or_default())))
+    ids.map(|id| Ok(metadata_with_id(id, load(view, id)?.unwrap_or_default())))
         .collect::<Result<Vec<_>, Halt>>()
         .map(Value::from)
 }
 
 /// Counts OSDs by the value of a metadata property. OSDs that have never booted do not count.
-pub(crate) fn counts(view: &View<'_>, property: &str) -> Result<BTreeMap<String, u64>, Halt> {
+pub(crate) fn count_by_property(view: &View<'_>, property: &str) -> Result<BTreeMap<String, u64>, Halt> {
     let mut counts: BTreeMap<String, u64> = BTreeMap::new();
     // As in Ceph, only running OSDs count: upgrades wait until `ceph versions` shows one version.
     for (id, _) in view.maps.osd.map.existing().filter(|(id, _)| view.maps.osd.map.is_up(*id)) {
-        if let Some(fields) = of(view, id)? {
+        if let Some(fields) = load(view, id)? {
             *counts.entry(fields.get(property).cloned().unwrap_or_else(|| "unknown".into())).or_default() += 1;
         }
     }
@@ -61,14 +61,14 @@ pub(crate) fn counts(view: &View<'_>, property: &str) -> Result<BTreeMap<String,
 
 /// Returns the object store backend of an OSD's last boot.
 pub(crate) fn objectstore(view: &View<'_>, id: OsdId) -> Result<Option<String>, Halt> {
-    Ok(of(view, id)?.and_then(|mut fields| fields.remove("osd_objectstore")))
+    Ok(load(view, id)?.and_then(|mut fields| fields.remove("osd_objectstore")))
 }
 
 /// Returns the OSDs on each host.
-pub(crate) fn hosts(view: &View<'_>) -> Result<BTreeMap<String, Vec<i32>>, Halt> {
+pub(crate) fn osds_by_host(view: &View<'_>) -> Result<BTreeMap<String, Vec<i32>>, Halt> {
     let mut hosts: BTreeMap<String, Vec<i32>> = BTreeMap::new();
     for (id, _) in view.maps.osd.map.existing() {
-        if let Some(host) = of(view, id)?.and_then(|fields| fields.get("hostname").cloned()) {
+        if let Some(host) = load(view, id)?.and_then(|fields| fields.get("hostname").cloned()) {
             hosts.entry(host).or_default().push(id.0);
         }
     }
@@ -76,16 +76,16 @@ pub(crate) fn hosts(view: &View<'_>) -> Result<BTreeMap<String, Vec<i32>>, Halt>
 }
 
 fn count(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
-    let counts = counts(&read.view, call.arguments.text("property").unwrap_or_default())?;
+    let counts = count_by_property(&read.view, call.arguments.text("property").unwrap_or_default())?;
     Ok(CommandReply::output(to_json(call.arguments.format(), &json!(counts))))
 }
 
 fn versions(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
-    let counts = counts(&read.view, "ceph_version")?;
+    let counts = count_by_property(&read.view, "ceph_version")?;
     Ok(CommandReply::output(to_json(call.arguments.format(), &json!(counts))))
 }
 
-const NUMA: [(&str, Align); 6] = [
+const NUMA_COLUMNS: [(&str, Align); 6] = [
     ("OSD", Align::Right),
     ("HOST", Align::Left),
     ("NETWORK", Align::Right),
@@ -94,10 +94,10 @@ const NUMA: [(&str, Align); 6] = [
     ("CPUS", Align::Left),
 ];
 
-fn numa(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
-    let (mut table, mut all) = (TextTable::new(&NUMA), Vec::new());
+fn numa_status(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
+    let (mut table, mut all) = (TextTable::new(&NUMA_COLUMNS), Vec::new());
     for (id, _) in read.maps.osd.map.existing() {
-        let Some(fields) = of(&read.view, id)? else { continue };
+        let Some(fields) = load(&read.view, id)? else { continue };
         let mut one = Map::from_iter([("osd".to_owned(), Value::from(id.0))]);
         let mut row = vec![id.to_string()];
         for (key, property) in [
@@ -125,7 +125,7 @@ fn numa(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
 
 fn find(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
     let map = &read.maps.osd.map;
-    let id = osd(read, call, Errno::ENOENT)?;
+    let id = requested_osd(read, call, Errno::ENOENT)?;
     let found = id.and_then(|id| Some((id, map.osd(id)?)));
     let (id, osd) = found.ok_or_else(|| Failure::refused(Errno::EINVAL, "'id' is missing"))?;
     let dumped = osd.dump(id);
@@ -134,7 +134,7 @@ fn find(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
     put("osd", id.0.into());
     put("addrs", dumped["public_addrs"].clone());
     put("osd_fsid", osd.fsid.to_string().into());
-    let fields = of(&read.view, id)?.unwrap_or_default();
+    let fields = load(&read.view, id)?.unwrap_or_default();
     for (key, property) in [
         ("host", "hostname"),
         ("container_hostname", "container_hostname"),

@@ -15,33 +15,33 @@ use crate::effect::CommandReply;
 use crate::service::Read;
 use crate::service::command::{Command, Xml, read};
 use crate::service::health::render::age;
-use crate::service::osd::commands::osd as osd_argument;
+use crate::service::osd::commands::osd_arg as osd_argument;
 use crate::service::request::{Call, Failure};
 
 pub(in crate::service::osd) const COMMANDS: &[Command] = &[
     read("osd stat", "print how many OSDs exist, are up and are in", stat).xml(Xml::Root("osdmap")),
     read("osd utilization", "print how evenly PGs are distributed over OSDs", utilization),
-    read("osd last-stat-seq", "print the sequence number of an OSD's latest stats report", last_report),
+    read("osd last-stat-seq", "print the sequence number of an OSD's latest stats report", last_stat_seq),
 ];
 
 struct Counts {
     all: usize,
     up: usize,
-    inside: usize,
+    num_in: usize,
 }
 
 fn count(map: &OsdMap) -> Counts {
-    let mut counts = Counts { all: 0, up: 0, inside: 0 };
+    let mut counts = Counts { all: 0, up: 0, num_in: 0 };
     for (_, osd) in map.existing() {
         counts.all += 1;
         counts.up += usize::from(osd.is_up());
-        counts.inside += usize::from(osd.is_in());
+        counts.num_in += usize::from(osd.is_in());
     }
     counts
 }
 
 /// Flags that the summary omits, because every cluster has them.
-const USUAL: MapFlags = MapFlags::SORTBITWISE
+const DEFAULT_FLAGS: MapFlags = MapFlags::SORTBITWISE
     .with(MapFlags::RECOVERY_DELETES)
     .with(MapFlags::PURGED_SNAPDIRS)
     .with(MapFlags::PGLOG_HARDLIMIT);
@@ -55,14 +55,14 @@ pub(crate) fn summary(map: &OsdMap, now: UTime, epoch: bool, indent: &str) -> St
         false => format!(" (since {})", age(now.sec.saturating_sub(time.sec).into())),
     };
     let (up, inside) = (since(map.last_up_change), since(map.last_in_change));
-    let mut text = format!("{} osds: {} up{up}, {} in{inside}", counts.all, counts.up, counts.inside);
+    let mut text = format!("{} osds: {} up{up}, {} in{inside}", counts.all, counts.up, counts.num_in);
     if epoch {
         text += &format!("; epoch: e{}", map.epoch);
     }
     if !map.pg_temp.is_empty() {
         text += &format!("; {} remapped pgs", map.pg_temp.len());
     }
-    let flags = map.flags.without(USUAL);
+    let flags = map.flags.without(DEFAULT_FLAGS);
     if !flags.is_empty() {
         text += &format!("\n{indent}flags {flags}");
     }
@@ -77,7 +77,7 @@ pub(crate) fn summary_json(map: &OsdMap) -> Value {
         "num_osds": counts.all,
         "num_up_osds": counts.up,
         "osd_up_since": map.last_up_change.sec,
-        "num_in_osds": counts.inside,
+        "num_in_osds": counts.num_in,
         "osd_in_since": map.last_in_change.sec,
         "num_remapped_pgs": map.pg_temp.len(),
     })
@@ -91,7 +91,7 @@ fn stat(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
 
 /// Reports the distribution of PGs over OSDs, from the manager's statistics.
 fn utilization(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
-    let reported: BTreeMap<i32, u32> = read.maps.mgrstat.stat.digest.num_pg_by_osd.iter().map(of_osd).collect();
+    let reported: BTreeMap<i32, u32> = read.maps.mgrstat.stat.digest.num_pg_by_osd.iter().map(acting_pg_count).collect();
     let running = read.maps.osd.map.existing().filter(|(_, osd)| osd.is_up() && osd.is_in());
     let loads: Vec<(i32, u32)> =
         running.map(|(id, _)| (id.0, reported.get(&id.0).copied().unwrap_or_default())).collect();
@@ -129,13 +129,13 @@ fn utilization(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
     Ok(CommandReply::output(text_or_json(call.arguments.format(), text, json)))
 }
 
-fn of_osd((id, count): &(i32, PgCount)) -> (i32, u32) {
+fn acting_pg_count((id, count): &(i32, PgCount)) -> (i32, u32) {
     (*id, u32::try_from(count.acting).unwrap_or_default())
 }
 
 /// Prints the sequence number that scripts poll until statistics are newer than their last action. ceph-mon prints
 /// it only in plain format.
-fn last_report(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
+fn last_stat_seq(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
     let id = osd_argument(call, "id")?;
     let all = &read.maps.mgrstat.stat.digest.osd_last_seq;
     let number = id.index().and_then(|id| all.get(id)).copied().unwrap_or_default();

@@ -12,16 +12,16 @@ use crate::service::command::{Command, read};
 use crate::service::request::{Call, Errno, Failure};
 
 pub(in crate::service::osd) const COMMANDS: &[Command] = &[
-    read("osd map", "print the PG and the OSDs that an object maps to", object_at),
-    read("pg map", "print the up set and the acting set of a PG", group_at),
+    read("osd map", "print the PG and the OSDs that an object maps to", map_object),
+    read("pg map", "print the up set and the acting set of a PG", map_pg),
 ];
 
-fn list(osds: &[i32]) -> String {
+fn format_osds(osds: &[i32]) -> String {
     let osds: Vec<_> = osds.iter().map(ToString::to_string).collect();
     format!("[{}]", osds.join(","))
 }
 
-fn object_at(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
+fn map_object(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
     let map = &read.maps.osd.map;
     let text = |name: &str| call.arguments.text(name).unwrap_or_default();
     let (name, object, space) = (text("pool"), text("object"), text("nspace"));
@@ -39,8 +39,8 @@ fn object_at(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
         format!(
             "osdmap e{epoch} pool '{name}' ({id}) object '{shown}' -> pg {raw} ({pgid}) -> up ({}, p{up_primary}) acting \
              ({}, p{acting_primary})\n",
-            list(up),
-            list(acting)
+            format_osds(up),
+            format_osds(acting)
         )
     };
     let json = || {
@@ -60,7 +60,7 @@ fn object_at(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
     Ok(CommandReply::output(text_or_json(call.arguments.format(), text, json)))
 }
 
-fn group_at(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
+fn map_pg(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
     let map = &read.maps.osd.map;
     let text = call.arguments.text("pgid").unwrap_or_default();
     let raw: PgId =
@@ -74,7 +74,7 @@ fn group_at(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
     let PgMapping { up, acting, .. } = map.placement().place(pgid).unwrap_or_default();
     let epoch = map.epoch;
     let text =
-        || format!("osdmap e{epoch} pg {raw} ({pgid}) -> up {} acting {}\n", list(&up), list(&acting));
+        || format!("osdmap e{epoch} pg {raw} ({pgid}) -> up {} acting {}\n", format_osds(&up), format_osds(&acting));
     let json = || {
         json!({
             "epoch": epoch,

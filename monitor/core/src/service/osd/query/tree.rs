@@ -7,8 +7,8 @@ use mon_osdmap::osd::{Osd, OsdState, FixedWeight};
 use mon_osdmap::{OsdId, OsdMap, PoolId};
 use serde_json::{Value, json};
 
-use super::map;
-use super::maps::list;
+use super::requested_map;
+use super::maps::format_ids;
 use crate::command::columns::{TextTable, Align};
 use crate::command::format::text_or_json;
 use crate::effect::CommandReply;
@@ -25,14 +25,14 @@ pub(in crate::service::osd) const COMMANDS: &[Command] = &[
 
 /// The state filter that selects the OSDs to show.
 #[derive(Default)]
-struct Wanted {
+struct StateFilter {
     is_up: Option<bool>,
     is_in: Option<bool>,
     is_destroyed: bool,
 }
 
-impl Wanted {
-    fn of(call: &Call) -> Result<Self, Failure> {
+impl StateFilter {
+    fn from_args(call: &Call) -> Result<Self, Failure> {
         let words = call.arguments.texts("states");
         let has = |word: &str| words.contains(&word);
         let refused = |text: &str| Err(Failure::refused(Errno::EINVAL, text));
@@ -46,14 +46,14 @@ impl Wanted {
         Ok(Self { is_up: either("up", "down"), is_in: either("in", "out"), is_destroyed: has("destroyed") })
     }
 
-    fn is_everything(&self) -> bool {
+    fn matches_all(&self) -> bool {
         self.is_up.is_none() && self.is_in.is_none() && !self.is_destroyed
     }
 
-    fn has(&self, osd: Option<&Osd>) -> bool {
+    fn matches(&self, osd: Option<&Osd>) -> bool {
         // Any one of the states is enough. A CRUSH device without an OSD counts as down and out.
         let osd = osd.filter(|osd| osd.exists());
-        self.is_everything()
+        self.matches_all()
             || self.is_up == Some(osd.is_some_and(Osd::is_up))
             || self.is_in == Some(osd.is_some_and(Osd::is_in))
             || (self.is_destroyed && osd.is_some_and(|osd| osd.state.contains(OsdState::DESTROYED)))
@@ -61,16 +61,16 @@ impl Wanted {
 }
 
 /// Returns the nodes that contain a matching OSD, and the matching strays, which are outside the hierarchy.
-fn nodes(map: &OsdMap, from: Option<i32>, wanted: &Wanted) -> (Vec<TreeNode>, Vec<TreeNode>) {
+fn filter_nodes(map: &OsdMap, from: Option<i32>, wanted: &StateFilter) -> (Vec<TreeNode>, Vec<TreeNode>) {
     let mut nodes = map.crush.tree(from, false);
     let placed: BTreeSet<i32> = nodes.iter().map(|node| node.id).collect();
-    if !wanted.is_everything() {
+    if !wanted.matches_all() {
         let is_shown =
-            |item: i32| map.crush.devices_under(item).into_iter().any(|osd| wanted.has(map.osd(OsdId(osd))));
+            |item: i32| map.crush.devices_under(item).into_iter().any(|osd| wanted.matches(map.osd(OsdId(osd))));
         nodes.retain(|node| is_shown(node.id));
         nodes.iter_mut().for_each(|node| node.children.retain(|child| is_shown(*child)));
     }
-    let strays = map.existing().filter(|(id, osd)| !placed.contains(&id.0) && wanted.has(Some(osd)));
+    let strays = map.existing().filter(|(id, osd)| !placed.contains(&id.0) && wanted.matches(Some(osd)));
     let strays =
         strays.map(|(id, _)| TreeNode { id: id.0, parent: None, depth: 0, weight: 0, children: Vec::new() });
     (nodes, strays.collect())
@@ -99,7 +99,7 @@ fn node_json(map: &OsdMap, node: &TreeNode) -> Value {
     out.into()
 }
 
-const TREE: [(&str, Align); 7] = [
+const TREE_COLUMNS: [(&str, Align); 7] = [
     ("ID", Align::Right),
     ("CLASS", Align::Right),
     ("WEIGHT", Align::Right),
@@ -110,14 +110,14 @@ const TREE: [(&str, Align); 7] = [
 ];
 
 /// Formats a weight with five decimals, or as `0` if it is zero.
-pub(in crate::service::osd) fn weight(number: f64) -> String {
+pub(in crate::service::osd) fn format_weight(number: f64) -> String {
     if number < 0.000_01 { "0".into() } else { format!("{number:.5}") }
 }
 
 /// Formats a node's ID, class and weight.
 pub(in crate::service::osd) fn begin_row(crush: &CrushMap, node: &TreeNode) -> [String; 3] {
     let class = crush.class_of(node.id).unwrap_or_default().to_owned();
-    [node.id.to_string(), class, weight(f64::from(node.weight) / 65536.0)]
+    [node.id.to_string(), class, format_weight(f64::from(node.weight) / 65536.0)]
 }
 
 /// Formats a node's type and name, indented by its depth.
@@ -133,7 +133,7 @@ pub(in crate::service::osd) fn label(crush: &CrushMap, node: &TreeNode) -> Strin
 }
 
 fn to_text<'a>(map: &OsdMap, nodes: impl Iterator<Item = &'a TreeNode>) -> String {
-    let mut table = TextTable::new(&TREE);
+    let mut table = TextTable::new(&TREE_COLUMNS);
     for node in nodes {
         let crush = &map.crush;
         let mut row = begin_row(crush, node).to_vec();
@@ -142,7 +142,7 @@ fn to_text<'a>(map: &OsdMap, nodes: impl Iterator<Item = &'a TreeNode>) -> Strin
             match map.osd(OsdId(node.id)).filter(|osd| osd.exists()) {
                 None => row.extend(["DNE".to_owned(), "0".to_owned()]),
                 Some(osd) => {
-                    let share = |share: FixedWeight| weight(share.to_f64());
+                    let share = |share: FixedWeight| format_weight(share.to_f64());
                     row.extend([status(osd).into(), share(osd.weight), share(osd.primary_affinity)]);
                 }
             }
@@ -153,11 +153,11 @@ fn to_text<'a>(map: &OsdMap, nodes: impl Iterator<Item = &'a TreeNode>) -> Strin
 }
 
 fn tree(read: &Read<'_>, call: &Call) -> Result<Job, Failure> {
-    let wanted = Wanted::of(call)?;
-    let map = map(read, call)?;
+    let wanted = StateFilter::from_args(call)?;
+    let map = requested_map(read, call)?;
     let format = call.arguments.format();
     Ok(Job::reply(move || {
-        let (nodes, strays) = nodes(&map, None, &wanted);
+        let (nodes, strays) = filter_nodes(&map, None, &wanted);
         let all = |nodes: &[TreeNode]| -> Value { nodes.iter().map(|node| node_json(&map, node)).collect() };
         let text = || to_text(&map, nodes.iter().chain(&strays));
         let json = || json!({ "nodes": all(&nodes), "stray": all(&strays) });
@@ -166,8 +166,8 @@ fn tree(read: &Read<'_>, call: &Call) -> Result<Job, Failure> {
 }
 
 fn tree_from(read: &Read<'_>, call: &Call) -> Result<Job, Failure> {
-    let wanted = Wanted::of(call)?;
-    let map = map(read, call)?;
+    let wanted = StateFilter::from_args(call)?;
+    let map = requested_map(read, call)?;
     let name = call.arguments.text("bucket").unwrap_or_default();
     let missing = || Failure::refused(Errno::ENOENT, format!("bucket '{name}' does not exist"));
     let id = map.crush.item_named(name).ok_or_else(missing)?;
@@ -176,17 +176,17 @@ fn tree_from(read: &Read<'_>, call: &Call) -> Result<Job, Failure> {
     }
     let format = call.arguments.format();
     Ok(Job::reply(move || {
-        let (nodes, _) = nodes(&map, Some(id), &wanted);
+        let (nodes, _) = filter_nodes(&map, Some(id), &wanted);
         let json = || json!({ "nodes": nodes.iter().map(|node| node_json(&map, node)).collect::<Value>() });
         CommandReply::output(text_or_json(format, || to_text(&map, nodes.iter()), json))
     }))
 }
 
 fn ls_tree(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
-    let map = map(read, call)?;
+    let map = requested_map(read, call)?;
     let name = call.arguments.text("name").unwrap_or_default();
     let missing = || Failure::refused(Errno::ENOENT, format!("\"{name}\" does not exist"));
     let id = map.crush.item_named(name).ok_or_else(missing)?;
     let under = map.crush.devices_under(id).into_iter().map(OsdId).filter(|id| map.exists(*id));
-    Ok(CommandReply::output(list(call, &under.collect::<Vec<_>>())))
+    Ok(CommandReply::output(format_ids(call, &under.collect::<Vec<_>>())))
 }

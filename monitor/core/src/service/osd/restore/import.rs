@@ -93,7 +93,7 @@ fn compare(round: &Round<'_>, inc: &Incremental) -> Result<Prepared, Failure> {
             "epoch {version} is older than all stored maps"
         ))));
     }
-    let stored = load::full(round.store, version)?;
+    let stored = load::read_full_map(round.store, version)?;
     if OsdMap::full_crc(&stored.to_bytes_for(inc.encode_features)) != Some(inc.full_crc) {
         return Err(Failure::refused(
             Errno::EEXIST,

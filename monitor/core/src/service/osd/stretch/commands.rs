@@ -8,7 +8,7 @@ use mon_osdmap::pool::PoolType;
 use mon_osdmap::stretch::StretchedPools;
 use mon_types::monmap::ElectionStrategy;
 
-use super::{heal, recover};
+use super::{enter_healthy_mode, enter_recovery_mode};
 use crate::effect::CommandReply;
 use crate::service::command::{Command, write};
 use crate::service::osd::epoch::pending::changed;
@@ -32,9 +32,9 @@ pub(in crate::service::osd) const COMMANDS: &[Command] = &[
             )?;
             let is_due = round.next_osdmap().stretch().degraded > 0;
             if is_due {
-                heal(round);
+                enter_healthy_mode(round);
             }
-            Ok(triggered(is_due, "Triggering healthy stretch mode"))
+            Ok(trigger_reply(is_due, "Triggering healthy stretch mode"))
         },
     ),
     write(
@@ -49,9 +49,9 @@ pub(in crate::service::osd) const COMMANDS: &[Command] = &[
             let mode = round.next_osdmap().stretch();
             let is_due = mode.degraded > 0 && mode.recovering == 0;
             if is_due {
-                recover(round);
+                enter_recovery_mode(round);
             }
-            Ok(triggered(is_due, "Triggering recovery stretch mode"))
+            Ok(trigger_reply(is_due, "Triggering recovery stretch mode"))
         },
     ),
 ];
@@ -70,7 +70,7 @@ fn confirm(call: &Call, text: &str) -> Result<(), Failure> {
 }
 
 /// Builds the reply. ceph-mon sends the same text whether or not anything changes.
-fn triggered(is_due: bool, text: &str) -> Prepared {
+fn trigger_reply(is_due: bool, text: &str) -> Prepared {
     let reply = CommandReply::done(text);
     if is_due { Prepared::changed(reply) } else { Prepared::unchanged(reply) }
 }

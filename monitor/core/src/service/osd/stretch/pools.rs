@@ -8,7 +8,7 @@ use serde_json::json;
 use crate::command::format::text_or_json;
 use crate::effect::CommandReply;
 use crate::service::command::{Command, read, write};
-use crate::service::osd::pool::{check_rule, named, stored_as_change, unrecognized};
+use crate::service::osd::pool::{check_rule, pool_arg, store_with_last_change, unrecognized_pool};
 use crate::service::request::{Call, Errno, Failure, Prepared};
 use crate::service::{Read, Round};
 
@@ -29,8 +29,8 @@ fn invalid(text: impl Into<String>) -> Failure {
 fn show(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
     let name = call.arguments.text("pool").unwrap_or_default();
     let map = &read.maps.osd.map;
-    let id = map.pool_named(name).ok_or_else(|| unrecognized(name))?;
-    let pool = map.pool(id).ok_or_else(|| unrecognized(name))?;
+    let id = map.pool_named(name).ok_or_else(|| unrecognized_pool(name))?;
+    let pool = map.pool(id).ok_or_else(|| unrecognized_pool(name))?;
     let Some(peering) = pool.peering_crush.filter(|_| pool.is_stretched()) else {
         return Err(Failure::refused(Errno::ENOENT, format!("{name}  is not a stretch pool.")));
     };
@@ -60,7 +60,7 @@ fn show(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
 }
 
 /// Sets the rule, `size` and `min_size`, which both commands take.
-fn shape(round: &Round<'_>, call: &Call, pool: &mut Pool) -> Result<(), Failure> {
+fn set_rule_and_sizes(round: &Round<'_>, call: &Call, pool: &mut Pool) -> Result<(), Failure> {
     let name = call.arguments.text("crush_rule").unwrap_or_default();
     let rule = round.next_crush().rule_named(name).and_then(|id| u8::try_from(id).ok());
     let missing = || Failure::refused(Errno::ENOENT, format!("crush rule {name} does not exist"));
@@ -81,7 +81,7 @@ fn shape(round: &Round<'_>, call: &Call, pool: &mut Pool) -> Result<(), Failure>
 
 fn set(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     let name = call.arguments.text("pool").unwrap_or_default();
-    let (id, mut pool) = named(round, call, "pool")?;
+    let (id, mut pool) = pool_arg(round, call, "pool")?;
     let crush = round.next_crush();
     let kind = call.arguments.text("peering_crush_bucket_barrier").unwrap_or_default();
     let missing = || invalid(format!("peering_crush_bucket_barrier {kind} does not exist"));
@@ -102,19 +102,19 @@ fn set(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
         );
         return Err(Failure::refused(Errno::EPERM, text));
     }
-    shape(round, call, &mut pool)?;
+    set_rule_and_sizes(round, call, &mut pool)?;
     pool.peering_crush = Some(PeeringCrush {
         bucket_count: needed,
         bucket_target: target,
         bucket_barrier: barrier as u32,
         mandatory_member: OsdId::NONE.0,
     });
-    stored_as_change(round, id, pool, format!("pool {name} stretch values are set successfully"))
+    store_with_last_change(round, id, pool, format!("pool {name} stretch values are set successfully"))
 }
 
 fn unset(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     let name = call.arguments.text("pool").unwrap_or_default();
-    let (id, mut pool) = named(round, call, "pool")?;
+    let (id, mut pool) = pool_arg(round, call, "pool")?;
     if !pool.is_stretched() {
         return Err(Failure::refused(Errno::ENOENT, format!("pool {name} is not a stretch pool")));
     }
@@ -123,9 +123,9 @@ fn unset(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     }
     // Squid's command takes the pool alone, which keeps its rule and size.
     if round.identity.release > Release::Squid {
-        shape(round, call, &mut pool)?;
+        set_rule_and_sizes(round, call, &mut pool)?;
     }
     pool.peering_crush = None;
     let text = format!("pool {name} is no longer a stretch pool, all stretch values are unset successfully");
-    stored_as_change(round, id, pool, text)
+    store_with_last_change(round, id, pool, text)
 }

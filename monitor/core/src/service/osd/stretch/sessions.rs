@@ -8,7 +8,7 @@ use mon_osdmap::OsdId;
 use crate::service::View;
 
 /// Returns the OSDs in other sites than this monitor's. The set is empty outside stretch mode.
-pub(crate) fn osds_elsewhere(view: &View<'_>) -> BTreeSet<OsdId> {
+pub(crate) fn osds_in_other_sites(view: &View<'_>) -> BTreeSet<OsdId> {
     let (map, monmap) = (&view.maps.osd.map, view.monmap());
     let (true, Some(kind)) = (monmap.stretch_mode, map.crush.types.get(&map.stretch.bucket)) else {
         return BTreeSet::new();

@@ -51,7 +51,7 @@ impl History {
 /// `pg_shard_t`: an OSD and, in an erasure-coded pool, its shard.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Encode, Decode)]
 #[denc(version = 1, compat = 1)]
-pub(super) struct Member {
+pub(super) struct PgShard {
     osd: OsdId,
     shard: i8,
 }
@@ -59,15 +59,15 @@ pub(super) struct Member {
 /// An interval in which a PG had one acting set and may have accepted writes.
 #[derive(Debug, Clone, Default, PartialEq, Encode, Decode)]
 #[denc(version = 1, compat = 1)]
-struct Written {
+struct CompactInterval {
     first: MapEpoch,
     last: MapEpoch,
-    acting: BTreeSet<Member>,
+    acting: BTreeSet<PgShard>,
 }
 
 /// An interval that has ended.
 pub(super) struct Interval {
-    written: Written,
+    written: CompactInterval,
     maybe_went_rw: bool,
 }
 
@@ -81,8 +81,8 @@ pub(super) struct Interval {
 pub(super) struct PastIntervals {
     first: MapEpoch,
     last: MapEpoch,
-    participants: BTreeSet<Member>,
-    intervals: Vec<Written>,
+    participants: BTreeSet<PgShard>,
+    intervals: Vec<CompactInterval>,
 }
 
 impl Interval {
@@ -98,16 +98,16 @@ impl Interval {
         let first = history.same_interval_since;
         let is_erasure = pool.kind == PoolType::Erasure;
         let members = acting.iter().enumerate().filter(|(_, osd)| **osd != OsdId::NONE);
-        let acting: BTreeSet<Member> = members
+        let acting: BTreeSet<PgShard> = members
             .map(|(place, osd)| {
                 let shard = if is_erasure { i8::try_from(place).unwrap_or_default() } else { -1 };
-                Member { osd: *osd, shard }
+                PgShard { osd: *osd, shard }
             })
             .collect();
         let was_known_up =
             map.osd(primary).is_some_and(|osd| osd.info.up_thru >= first && osd.info.up_from <= first);
         let maybe_went_rw = acting.len() >= usize::from(pool.min_size) && was_known_up;
-        Self { written: Written { first, last: map.epoch, acting }, maybe_went_rw }
+        Self { written: CompactInterval { first, last: map.epoch, acting }, maybe_went_rw }
     }
 }
 

@@ -15,7 +15,7 @@ use crate::service::request::{Errno, Failure};
 const OSDS_ASSUMED: u64 = 3;
 
 /// Checks a `pg_num` against `mon_max_pool_pg_num`.
-pub(super) fn check_count(round: &Round<'_>, count: i64) -> Result<u32, Failure> {
+pub(super) fn check_pg_num(round: &Round<'_>, count: i64) -> Result<u32, Failure> {
     let most = round.option(opt::MON_MAX_POOL_PG_NUM);
     u32::try_from(count).ok().filter(|_| (1..=most).contains(&count)).ok_or_else(|| {
         let text = format!(
@@ -30,7 +30,7 @@ pub(super) fn check_count(round: &Round<'_>, count: i64) -> Result<u32, Failure>
 ///
 /// Pacific counts all pools and the OSDs that are in. Later releases count the pools with the same CRUSH rule, and all
 /// OSDs under that rule.
-pub(super) fn check_density(
+pub(super) fn check_pgs_per_osd(
     round: &mut Round<'_>,
     id: Option<PoolId>,
     pool: &Pool,

@@ -15,18 +15,18 @@ use mon_types::id::Fsid;
 use serde_json::json;
 
 use super::secrets::Secrets;
-use super::{Named, existing_osd, named, no_such_osd, osd};
+use super::{OsdSelection, existing_osd, parse_osd_list, no_such_osd, osd_arg};
 use crate::command::arguments::Format;
 use crate::command::format;
 use crate::effect::CommandReply;
 use crate::service::auth::daemons::{self, Daemon};
 use crate::service::command::{Command, write};
-use crate::service::osd::epoch::pending::{announce, changed, changed_with, set_crush};
+use crate::service::osd::epoch::pending::{request_epoch, changed, changed_with_output, set_crush};
 use crate::service::request::{Call, Errno, Failure, Prepared};
 use crate::service::{Round, kv};
 
 pub(in crate::service::osd) const COMMANDS: &[Command] = &[
-    write("osd new", "create an OSD or reuse a destroyed id; keys are given as JSON with -i", new),
+    write("osd new", "create an OSD or reuse a destroyed id; keys are given as JSON with -i", osd_new),
     write("osd create", "create an OSD id without keys", create),
     write("osd rm", "remove OSDs from the OSD map; they must be down", remove),
     write("osd purge-new", "purge an OSD that has never been up", purge_new),
@@ -36,17 +36,17 @@ pub(in crate::service::osd) const COMMANDS: &[Command] = &[
     write("osd setmaxosd", "set max_osd, the number of OSD ids in the map", set_max_osd),
 ];
 
-fn uuid(call: &Call) -> Result<Option<Fsid>, Failure> {
+fn uuid_arg(call: &Call) -> Result<Option<Fsid>, Failure> {
     let Some(text) = call.arguments.text("uuid") else { return Ok(None) };
     let bad = |_| Failure::refused(Errno::EINVAL, format!("invalid UUID value '{text}'."));
     text.parse().map(Some).map_err(bad)
 }
 
-fn given_id(call: &Call) -> Result<Option<OsdId>, Failure> {
+fn id_arg(call: &Call) -> Result<Option<OsdId>, Failure> {
     if !call.arguments.has("id") {
         return Ok(None);
     }
-    match osd(call, "id")? {
+    match osd_arg(call, "id")? {
         id if id.0 < 0 => {
             Err(Failure::refused(Errno::EINVAL, "invalid OSD id; must be greater or equal than zero."))
         }
@@ -55,18 +55,18 @@ fn given_id(call: &Call) -> Result<Option<OsdId>, Failure> {
 }
 
 /// The ID for an OSD being created: that of an existing OSD with the same UUID, or a free one.
-enum Place {
+enum IdAllocation {
     Taken(OsdId),
     Free(OsdId),
 }
 
 /// Finds or allocates the ID for a UUID. `reuses_destroyed` allows a request for the ID of a destroyed OSD.
-fn place(
+fn allocate_id(
     round: &mut Round<'_>,
     uuid: Option<Fsid>,
     wanted: Option<OsdId>,
     reuses_destroyed: bool,
-) -> Result<Place, Failure> {
+) -> Result<IdAllocation, Failure> {
     let map = round.next_osdmap();
     let all = || (0..map.max_osd() as i32).map(OsdId);
     let is_it = |id: &OsdId| map.osd(*id).is_some_and(|osd| osd.exists() && Some(osd.fsid) == uuid);
@@ -77,7 +77,7 @@ fn place(
             let text = format!("uuid {uuid} already in use for different id {id}");
             return Err(Failure::refused(Errno::EEXIST, text));
         }
-        return Ok(Place::Taken(id));
+        return Ok(IdAllocation::Taken(id));
     }
     let exists = |id: OsdId| map.exists(id);
     if let (Some(id), Some(uuid)) = (wanted, uuid) {
@@ -92,14 +92,14 @@ fn place(
             let text = format!("id {id} already in use and does not match uuid {uuid}");
             return Err(Failure::refused(Errno::EINVAL, text));
         }
-        return Ok(Place::Free(id));
+        return Ok(IdAllocation::Free(id));
     }
     let free = all().find(|id| !exists(*id)).unwrap_or_else(|| OsdId(map.max_osd() as i32));
-    Ok(Place::Free(free))
+    Ok(IdAllocation::Free(free))
 }
 
 /// Adds an OSD to the pending map.
-fn add(round: &mut Round<'_>, id: OsdId, uuid: Option<Fsid>) {
+fn add_osd(round: &mut Round<'_>, id: OsdId, uuid: Option<Fsid>) {
     let mut map = round.next_osdmap();
     let max_osd = map.max_osd();
     let is_destroyed = map.osd(id).is_some_and(|osd| osd.exists());
@@ -119,26 +119,26 @@ fn add(round: &mut Round<'_>, id: OsdId, uuid: Option<Fsid>) {
     }
 }
 
-fn told(call: &Call, id: OsdId) -> Bytes {
+fn format_osd_id(call: &Call, id: OsdId) -> Bytes {
     match call.arguments.format() {
         Format::Plain => format!("{id}\n").into(),
         form => format::json(form, &json!({ "osdid": id.0 })),
     }
 }
 
-fn new(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
-    let Some(uuid) = uuid(call)? else {
+fn osd_new(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
+    let Some(uuid) = uuid_arg(call)? else {
         return Err(Failure::refused(Errno::EINVAL, "requires the OSD's UUID to be specified."));
     };
-    let wanted = given_id(call)?;
-    let place = place(round, Some(uuid), wanted, true)?;
+    let wanted = id_arg(call)?;
+    let place = allocate_id(round, Some(uuid), wanted, true)?;
     let secrets = Secrets::read(&call.input)?;
     let id = match place {
-        Place::Taken(id) | Place::Free(id) => id,
+        IdAllocation::Taken(id) | IdAllocation::Free(id) => id,
     };
-    let daemons = daemons(id, uuid, &secrets)?;
+    let daemons = auth_entities(id, uuid, &secrets)?;
     daemons::check(round, &daemons)?;
-    let is_taken = matches!(place, Place::Taken(_));
+    let is_taken = matches!(place, IdAllocation::Taken(_));
     let mismatch = |text: String| Err(Failure::refused(Errno::EEXIST, text));
     if is_taken && !daemons.iter().all(|daemon| daemons::exists(round, &daemon.name)) {
         return mismatch(format!("osd.{id} exists but secrets do not match"));
@@ -157,7 +157,7 @@ fn new(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
         names => format!("ignored unknown fields of the input: {}. ", names.join(", ")),
     };
     if is_taken {
-        return Ok(Prepared::unchanged(CommandReply::output(told(call, id)).saying(remark)));
+        return Ok(Prepared::unchanged(CommandReply::output(format_osd_id(call, id)).saying(remark)));
     }
     let mut crush = None;
     if let Some(class) = &secrets.device_class {
@@ -179,12 +179,12 @@ fn new(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     if let Some(crush) = crush {
         set_crush(round, crush);
     }
-    add(round, id, Some(uuid));
-    Ok(changed_with(round, remark, told(call, id)))
+    add_osd(round, id, Some(uuid));
+    Ok(changed_with_output(round, remark, format_osd_id(call, id)))
 }
 
 /// Builds the cephx entities of a new OSD, with their keys and caps.
-fn daemons(id: OsdId, uuid: Fsid, secrets: &Secrets) -> Result<Vec<Daemon>, Failure> {
+fn auth_entities(id: OsdId, uuid: Fsid, secrets: &Secrets) -> Result<Vec<Daemon>, Failure> {
     let key = |text: &str, what: &str| {
         text.parse::<CryptoKey>().map_err(|_| Failure::refused(Errno::EINVAL, format!("invalid {what}.")))
     };
@@ -215,33 +215,33 @@ fn lockbox_key(uuid: Fsid) -> String {
 }
 
 fn create(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
-    let uuid = uuid(call)?;
+    let uuid = uuid_arg(call)?;
     // A specific ID can be requested only together with a UUID.
-    let wanted = given_id(call)?.filter(|_| uuid.is_some());
+    let wanted = id_arg(call)?.filter(|_| uuid.is_some());
     if wanted.is_some_and(|id| round.osdmap().state(id).contains(OsdState::DESTROYED)) {
         let text = "ceph osd create has been deprecated. Please use ceph osd new instead.";
         return Err(Failure::refused(Errno::EINVAL, text));
     }
-    let place = place(round, uuid, wanted, false)?;
+    let place = allocate_id(round, uuid, wanted, false)?;
     match place {
-        Place::Taken(id) => Ok(Prepared::unchanged(CommandReply::output(told(call, id)))),
-        Place::Free(id) => {
-            add(round, id, uuid);
-            Ok(changed_with(round, "", told(call, id)))
+        IdAllocation::Taken(id) => Ok(Prepared::unchanged(CommandReply::output(format_osd_id(call, id)))),
+        IdAllocation::Free(id) => {
+            add_osd(round, id, uuid);
+            Ok(changed_with_output(round, "", format_osd_id(call, id)))
         }
     }
 }
 
 /// Removes an OSD from the map, whatever its state.
-fn forget(map: &mut Pending<'_>, id: OsdId, osd: &Osd) {
+fn remove_from_map(map: &mut Pending<'_>, id: OsdId, osd: &Osd) {
     map.change_state(id, OsdState::default(), osd.state);
     map.next.new_uuid.insert(id, Fsid::default());
 }
 
 fn remove(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
-    let list = match named(round, call) {
-        Named::All(all) => all.into_iter().map(Ok).collect(),
-        Named::Single(list) => list,
+    let list = match parse_osd_list(round, call) {
+        OsdSelection::All(all) => all.into_iter().map(Ok).collect(),
+        OsdSelection::Listed(list) => list,
     };
     let (mut text, mut has_bad, mut removed) = (String::new(), false, Vec::new());
     for named in list {
@@ -262,7 +262,7 @@ fn remove(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     }
     // Remove only after all checks: one OSD that is up rejects the whole command.
     for (id, osd) in &removed {
-        forget(&mut round.next_osdmap(), *id, osd);
+        remove_from_map(&mut round.next_osdmap(), *id, osd);
         Arc::make_mut(&mut round.next.osd.metadata).insert(*id, None);
     }
     if !removed.is_empty() {
@@ -276,12 +276,12 @@ fn remove(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     if removed.is_empty() {
         return Ok(Prepared::unchanged(reply));
     }
-    announce(round);
+    request_epoch(round);
     Ok(Prepared::changed(reply))
 }
 
 /// Requires confirmation before an OSD's keys are deleted.
-fn confirm(call: &Call) -> Result<(), Failure> {
+fn require_confirmation(call: &Call) -> Result<(), Failure> {
     match call.arguments.switch("yes_i_really_mean_it") {
         true => Ok(()),
         false => Err(Failure::refused(
@@ -293,7 +293,7 @@ fn confirm(call: &Call) -> Result<(), Failure> {
 }
 
 /// Removes an OSD's cephx entities and config keys.
-fn drop_keys(round: &mut Round<'_>, id: OsdId, osd: &Osd) -> Result<(), Failure> {
+fn remove_keys(round: &mut Round<'_>, id: OsdId, osd: &Osd) -> Result<(), Failure> {
     daemons::remove(round, &[osd_entity(id), lockbox_entity(osd.fsid)])?;
     // The next OSD with this id could read what is under daemon-private.
     for prefix in [format!("dm-crypt/osd/{}/", osd.fsid), format!("daemon-private/osd.{id}/")] {
@@ -308,8 +308,8 @@ fn drop_keys(round: &mut Round<'_>, id: OsdId, osd: &Osd) -> Result<(), Failure>
 }
 
 fn purge_new(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
-    let id = osd(call, "id")?;
-    confirm(call)?;
+    let id = osd_arg(call, "id")?;
+    require_confirmation(call)?;
     let known = round.next_osdmap().osd(id).filter(Osd::exists);
     if known.is_some_and(|osd| !osd.is_up() && !osd.state.contains(OsdState::NEW)) {
         return Err(Failure::refused(Errno::EPERM, format!("osd.{id} is not new")));
@@ -318,29 +318,29 @@ fn purge_new(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
 }
 
 fn purge(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
-    let id = osd(call, "id")?;
-    confirm(call)?;
+    let id = osd_arg(call, "id")?;
+    require_confirmation(call)?;
     let Some(osd) = round.next_osdmap().osd(id).filter(Osd::exists) else {
         return Ok(Prepared::unchanged(CommandReply::done(format!("osd.{id} does not exist"))));
     };
     if osd.is_up() {
         return Err(Failure::refused(Errno::EBUSY, format!("osd.{id} is not `down`.")));
     }
-    drop_keys(round, id, &osd)?;
+    remove_keys(round, id, &osd)?;
     let mut crush = round.next_crush().clone();
     // An OSD that is not in the CRUSH map leaves that map unchanged.
     if crush.remove_item(id.0).is_err() {
         crush = round.next_crush().clone();
     }
     set_crush(round, crush);
-    forget(&mut round.next_osdmap(), id, &osd);
+    remove_from_map(&mut round.next_osdmap(), id, &osd);
     Arc::make_mut(&mut round.next.osd.metadata).insert(id, None);
     Ok(changed(round, format!("purged osd.{id}")))
 }
 
 fn destroy(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
-    let id = osd(call, "id")?;
-    confirm(call)?;
+    let id = osd_arg(call, "id")?;
+    require_confirmation(call)?;
     let done = format!("destroyed osd.{id}");
     let Some(osd) = round.next_osdmap().osd(id).filter(Osd::exists) else {
         return Ok(Prepared::unchanged(CommandReply::done(format!("osd.{id} does not exist"))));
@@ -351,7 +351,7 @@ fn destroy(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     if osd.state.contains(OsdState::DESTROYED) {
         return Ok(Prepared::unchanged(CommandReply::done(done)));
     }
-    drop_keys(round, id, &osd)?;
+    remove_keys(round, id, &osd)?;
     let mut map = round.next_osdmap();
     map.change_state(id, OsdState::DESTROYED, OsdState::default());
     map.next.new_uuid.insert(id, Fsid::default());

@@ -5,11 +5,11 @@ use mon_osdmap::OsdId;
 use mon_osdmap::crush::{Bucket, CrushMap, EditError, Location, WeightSets, fixed_weight};
 use mon_osdmap::osd::OsdState;
 
-use super::edit;
+use super::edit_crush;
 use crate::effect::CommandReply;
 use crate::service::Round;
 use crate::service::command::{Command, write};
-use crate::service::osd::commands::osd;
+use crate::service::osd::commands::osd_arg;
 use crate::service::osd::epoch::pending::changed;
 use crate::service::request::{Call, Errno, Failure, Prepared};
 
@@ -40,7 +40,7 @@ pub(in crate::service::osd) const COMMANDS: &[Command] = &[
     write("osd crush reweight", "set the CRUSH weight of an OSD", reweight),
     write("osd crush reweight-subtree", "set the CRUSH weight of every OSD under a bucket", reweight_subtree),
     write("osd crush reweight-all", "recompute all bucket weights from the OSD weights", |round, _| {
-        edit(round, CrushMap::reweight_all)?;
+        edit_crush(round, CrushMap::reweight_all)?;
         Ok(changed(round, "reweighted crush hierarchy"))
     }),
 ];
@@ -50,16 +50,16 @@ fn invalid() -> Failure {
     Failure::refused(Errno::EINVAL, "(22) Invalid argument")
 }
 
-fn location(call: &Call) -> Result<Location, Failure> {
+fn location_arg(call: &Call) -> Result<Location, Failure> {
     Location::parse(&call.arguments.texts("args")).map_err(|_| invalid())
 }
 
-fn weight(call: &Call) -> Result<(f64, u32), Failure> {
+fn weight_arg(call: &Call) -> Result<(f64, u32), Failure> {
     let weight = call.arguments.float("weight").ok_or_else(invalid)?;
     Ok((weight, fixed_weight(weight)?))
 }
 
-fn name(call: &Call) -> &str {
+fn name_arg(call: &Call) -> &str {
     call.arguments.text("name").unwrap_or_default()
 }
 
@@ -68,23 +68,23 @@ fn unchanged(text: String) -> Result<Prepared, Failure> {
 }
 
 fn add(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
-    place(round, call, true)
+    add_or_set_osd(round, call, true)
 }
 
 fn set(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     if !call.arguments.has("id") {
-        return super::whole::set(round, call);
+        return super::get_set_map::set(round, call);
     }
-    place(round, call, false)
+    add_or_set_osd(round, call, false)
 }
 
-fn place(round: &mut Round<'_>, call: &Call, adds: bool) -> Result<Prepared, Failure> {
-    let id = osd(call, "id")?;
+fn add_or_set_osd(round: &mut Round<'_>, call: &Call, adds: bool) -> Result<Prepared, Failure> {
+    let id = osd_arg(call, "id")?;
     if !round.next_osdmap().exists(id) {
         let text = format!("osd.{id} does not exist. Create it before updating the crush map");
         return Err(Failure::refused(Errno::ENOENT, text));
     }
-    let ((weight, fixed), location) = (weight(call)?, location(call)?);
+    let ((weight, fixed), location) = (weight_arg(call)?, location_arg(call)?);
     let name = format!("osd.{id}");
     let what = format!("item id {id} name '{name}' weight {weight} at location {location}");
     if !adds && !round.next_crush().names.contains_key(&id.0) {
@@ -103,24 +103,24 @@ fn place(round: &mut Round<'_>, call: &Call, adds: bool) -> Result<Prepared, Fai
 }
 
 fn create_or_move(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
-    let id: OsdId = osd(call, "id")?;
+    let id: OsdId = osd_arg(call, "id")?;
     if !round.next_osdmap().exists(id) {
         let text = format!("osd.{id} does not exist.  create it before updating the crush map");
         return Err(Failure::refused(Errno::ENOENT, text));
     }
-    let ((weight, fixed), location) = (weight(call)?, location(call)?);
+    let ((weight, fixed), location) = (weight_arg(call)?, location_arg(call)?);
     let name = format!("osd.{id}");
     let what = format!("item name '{name}' weight {weight} at location {location} to crush map");
     if round.next_crush().weight_at(id.0, &location).is_some() {
         return unchanged(format!("create-or-move updated {what}"));
     }
-    let sets = weight_sets(round);
-    edit(round, |crush| crush.create_or_move_item(id.0, fixed, &name, &location, sets))?;
+    let sets = weight_set_policy(round);
+    edit_crush(round, |crush| crush.create_or_move_item(id.0, fixed, &name, &location, sets))?;
     Ok(changed(round, format!("create-or-move updating {what}")))
 }
 
 fn add_bucket(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
-    let (name, kind) = (name(call), call.arguments.text("type").unwrap_or_default());
+    let (name, kind) = (name_arg(call), call.arguments.text("type").unwrap_or_default());
     // A location that fails to parse is not an error here.
     let location = match Location::parse(&call.arguments.texts("args")) {
         Ok(location) => location,
@@ -129,26 +129,26 @@ fn add_bucket(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     if round.next_crush().item_named(name).is_some() {
         return unchanged(format!("bucket '{name}' already exists"));
     }
-    edit(round, |crush| crush.add_bucket(name, kind, &location))?;
+    edit_crush(round, |crush| crush.add_bucket(name, kind, &location))?;
     let to = if location.0.is_empty() { "crush map".into() } else { format!("location {location}") };
     Ok(changed(round, format!("added bucket {name} type {kind} to {to}")))
 }
 
 /// Looks up a CRUSH item by name.
-fn item(round: &Round<'_>, name: &str) -> Result<i32, Failure> {
+fn lookup_item(round: &Round<'_>, name: &str) -> Result<i32, Failure> {
     let missing = || Failure::refused(Errno::ENOENT, format!("item {name} does not exist"));
     round.next_crush().item_named(name).ok_or_else(missing)
 }
 
 fn move_item(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
-    let name = name(call);
-    let (id, location) = (item(round, name)?, location(call)?);
+    let name = name_arg(call);
+    let (id, location) = (lookup_item(round, name)?, location_arg(call)?);
     let what = format!("item id {id} name '{name}' to location {location} in crush map");
     if !location.0.is_empty() && round.next_crush().weight_at(id, &location).is_some() {
         return unchanged(format!("no need to move {what}"));
     }
-    let sets = weight_sets(round);
-    edit(round, |crush| match id {
+    let sets = weight_set_policy(round);
+    edit_crush(round, |crush| match id {
         0.. => {
             let weight = crush.weight_of(id).unwrap_or_default();
             crush.create_or_move_item(id, weight, name, &location, sets).map(|_| ())
@@ -159,8 +159,8 @@ fn move_item(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
 }
 
 fn link(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
-    let name = name(call);
-    let id = item(round, name)?;
+    let name = name_arg(call);
+    let id = lookup_item(round, name)?;
     let location = match Location::parse(&call.arguments.texts("args")) {
         Ok(location) => location,
         Err(bad) => bad.before,
@@ -169,7 +169,7 @@ fn link(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     if round.next_crush().weight_at(id, &location).is_some() {
         return unchanged(format!("no need to move {what} in crush map"));
     }
-    match edit(round, |crush| crush.link_bucket(id, &location)) {
+    match edit_crush(round, |crush| crush.link_bucket(id, &location)) {
         Ok(()) => Ok(changed(round, format!("linked {what} in crush map"))),
         Err(Failure::Refused(errno, _)) => Err(Failure::refused(errno, format!("cannot link {what}"))),
         Err(halt) => Err(halt),
@@ -177,7 +177,7 @@ fn link(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
 }
 
 /// Returns the ancestor bucket to remove the item from, if the command names one.
-fn ancestor(round: &Round<'_>, call: &Call) -> Result<Option<i32>, Failure> {
+fn ancestor_arg(round: &Round<'_>, call: &Call) -> Result<Option<i32>, Failure> {
     let Some(name) = call.arguments.text("ancestor").filter(|name| !name.is_empty()) else { return Ok(None) };
     let text = format!("ancestor item '{name}' does not appear in the crush map");
     let found = round.next_crush().item_named(name);
@@ -185,26 +185,26 @@ fn ancestor(round: &Round<'_>, call: &Call) -> Result<Option<i32>, Failure> {
 }
 
 fn unlink(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
-    take_out(round, call, CrushMap::unlink_item)
+    remove_or_unlink(round, call, CrushMap::unlink_item)
 }
 
 fn remove(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
-    take_out(round, call, |crush, item, ancestor| match ancestor {
+    remove_or_unlink(round, call, |crush, item, ancestor| match ancestor {
         Some(ancestor) => crush.remove_item_under(item, ancestor),
         None => crush.remove_item(item),
     })
 }
 
-fn take_out(
+fn remove_or_unlink(
     round: &mut Round<'_>,
     call: &Call,
     take: impl FnOnce(&mut CrushMap, i32, Option<i32>) -> Result<(), EditError>,
 ) -> Result<Prepared, Failure> {
-    let name = name(call);
+    let name = name_arg(call);
     let Some(id) = round.next_crush().item_named(name) else {
         return unchanged(format!("device '{name}' does not appear in the crush map"));
     };
-    let ancestor = ancestor(round, call)?;
+    let ancestor = ancestor_arg(round, call)?;
     let mut crush = round.next_crush().clone();
     match take(&mut crush, id, ancestor) {
         Ok(()) => {}
@@ -257,42 +257,42 @@ fn swap(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
         );
         return Err(Failure::refused(Errno::EPERM, text));
     }
-    edit(round, |crush| crush.swap_buckets(first, second))?;
+    edit_crush(round, |crush| crush.swap_buckets(first, second))?;
     Ok(changed(round, format!("swapped bucket of {source} to {dest}")))
 }
 
-fn weighed(round: &Round<'_>, name: &str) -> Result<i32, Failure> {
+fn lookup_reweight_item(round: &Round<'_>, name: &str) -> Result<i32, Failure> {
     let text = format!("device '{name}' does not appear in the crush map");
     round.next_crush().item_named(name).ok_or_else(|| Failure::refused(Errno::ENOENT, text))
 }
 
 fn reweight(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
-    let name = name(call);
-    let id = weighed(round, name)?;
+    let name = name_arg(call);
+    let id = lookup_reweight_item(round, name)?;
     if id < 0 {
         let text = format!("device '{name}' is not a leaf in the crush map");
         return Err(Failure::refused(Errno::EINVAL, text));
     }
-    let (weight, fixed) = weight(call)?;
-    let sets = weight_sets(round);
-    edit(round, |crush| crush.reweight_item(id, fixed, sets))?;
+    let (weight, fixed) = weight_arg(call)?;
+    let sets = weight_set_policy(round);
+    edit_crush(round, |crush| crush.reweight_item(id, fixed, sets))?;
     Ok(changed(round, format!("reweighted item id {id} name '{name}' to {weight} in crush map")))
 }
 
 /// With `osd_crush_update_weight_set` off, the balancer raises a new OSD's weight from 0 in steps.
-fn weight_sets(round: &Round<'_>) -> WeightSets {
+fn weight_set_policy(round: &Round<'_>) -> WeightSets {
     if round.option(opt::OSD_CRUSH_UPDATE_WEIGHT_SET) { WeightSets::Follow } else { WeightSets::Keep }
 }
 
 fn reweight_subtree(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
-    let name = name(call);
-    let id = weighed(round, name)?;
+    let name = name_arg(call);
+    let id = lookup_reweight_item(round, name)?;
     if id >= 0 {
         let text = format!("device '{name}' is not a subtree in the crush map");
         return Err(Failure::refused(Errno::EINVAL, text));
     }
-    let (weight, fixed) = weight(call)?;
-    let sets = weight_sets(round);
-    edit(round, |crush| crush.reweight_subtree(id, fixed, sets))?;
+    let (weight, fixed) = weight_arg(call)?;
+    let sets = weight_set_policy(round);
+    edit_crush(round, |crush| crush.reweight_subtree(id, fixed, sets))?;
     Ok(changed(round, format!("reweighted subtree id {id} name '{name}' to {weight} in crush map")))
 }

@@ -36,18 +36,18 @@ struct Draft {
     is_new_term: bool,
 }
 
-pub(in crate::service::osd) fn seal(round: &mut Round<'_>, value: &mut Transaction) -> Result<(), Halt> {
+pub(in crate::service::osd) fn finalize_epoch(round: &mut Round<'_>, value: &mut Transaction) -> Result<(), Halt> {
     let base = &round.view.maps.osd;
     if base.versions.last.0 == 0 {
-        let inc = first::first(round)?;
-        let map = base.map.apply(&inc).map_err(impossible)?;
+        let inc = first::initial_incremental(round)?;
+        let map = base.map.apply(&inc).map_err(invariant_violation)?;
         value.put_u64(Osd::NAME, FIRST_COMMITTED, map.epoch.0.into());
         value.put_u64(Osd::NAME, LAST_COMMITTED, map.epoch.0.into());
         return store(value, inc, &map);
     }
-    let Some(inc) = round.next.osd.inc.take().filter(|_| round.next.osd.is_due) else { return Ok(()) };
+    let Some(inc) = round.next.osd.inc.take().filter(|_| round.next.osd.needs_epoch) else { return Ok(()) };
     let mut inc = Incremental { modified: round.now.wall, ..Arc::unwrap_or_clone(inc) };
-    failure::forget_old_lag(&round.view, &mut inc);
+    failure::reset_stale_laggy_stats(&round.view, &mut inc);
     fullness::restore_ratios(&round.view, &mut inc);
     let draft = Draft {
         base: base.clone(),
@@ -57,7 +57,7 @@ pub(in crate::service::osd) fn seal(round: &mut Round<'_>, value: &mut Transacti
         index: round.option(opt::MON_OSD_PRIME_PG_TEMP).then(|| round.live.osd.index.clone()),
         created: std::mem::take(&mut round.next.osd.created),
         recreated: std::mem::take(&mut round.next.osd.recreated),
-        is_new_term: !round.live.osd.is_checked,
+        is_new_term: !round.live.osd.is_base_verified,
     };
     check_base(round)?;
     value.put_u64(Osd::NAME, LAST_COMMITTED, draft.inc.epoch.0.into());
@@ -78,22 +78,22 @@ pub(in crate::service::osd) fn seal(round: &mut Round<'_>, value: &mut Transacti
 impl Draft {
     fn finish(&self) -> Result<Transaction, Halt> {
         let (base, mut inc, mut value) = (&self.base, self.inc.clone(), Transaction::new());
-        let apply = |inc: &Incremental| base.map.apply(inc).map_err(impossible);
+        let apply = |inc: &Incremental| base.map.apply(inc).map_err(invariant_violation);
         if let Some(crush) = &self.crush {
             inc.crush = crush.to_bytes(self.features).into();
         }
         // An empty state change would be read as `UP`.
         inc.new_state.retain(|_, change| !change.is_empty());
-        note_times(&base.map, &mut inc);
+        record_change_times(&base.map, &mut inc);
         snaps::propagate_to_tiers(&base.map, &mut inc);
         pg_temp::reorder(&base.map, &mut inc);
         let next = apply(&inc)?;
         if let Some(index) = &self.index {
-            prime::temps(&base.map, &next, &base.creating, index, &mut inc);
+            prime::prime_pg_temps(&base.map, &next, &base.creating, index, &mut inc);
         }
-        clean::temps(&next, &mut inc);
+        clean::remove_obsolete_temps(&next, &mut inc);
         next.clean_upmaps(&base.map, &mut inc);
-        fullness::of_devices(&next, &mut inc);
+        fullness::update_pool_full_flags(&next, &mut inc);
         let news = (&*self.created, &*self.recreated);
         let creating = base.creating.advance(&base.map, &apply(&inc)?, news, self.is_new_term, &mut inc);
         value.put(CREATING_PREFIX, CREATING_KEY, creating.to_bytes());
@@ -108,7 +108,7 @@ impl Draft {
 /// Verifies the in-memory map against the store, once per leader term. All maps of the term derive from it, so a
 /// difference would reach every daemon.
 fn check_base(round: &mut Round<'_>) -> Result<(), Halt> {
-    if round.live.osd.is_checked {
+    if round.live.osd.is_base_verified {
         return Ok(());
     }
     let base = &round.view.maps.osd;
@@ -118,12 +118,12 @@ fn check_base(round: &mut Round<'_>) -> Result<(), Halt> {
         let text = format!("osdmap {} in memory differs from the stored one", base.map.epoch);
         return Err(Halt::Invariant(text));
     }
-    round.live.osd.is_checked = true;
+    round.live.osd.is_base_verified = true;
     Ok(())
 }
 
 /// Records when OSDs last went up or down, and in or out.
-fn note_times(map: &OsdMap, inc: &mut Incremental) {
+fn record_change_times(map: &OsdMap, inc: &mut Incremental) {
     let turns = |change: &OsdState| change.contains(OsdState::UP);
     if !inc.new_up_client.is_empty() || inc.new_state.values().any(turns) {
         inc.new_last_up_change = inc.modified;
@@ -152,6 +152,6 @@ pub(in crate::service::osd) fn checksum(full: &[u8]) -> Result<u32, Halt> {
 }
 
 /// Converts an apply error into a halt. It cannot occur, because operations validate their changes.
-fn impossible(error: ApplyError) -> Halt {
+fn invariant_violation(error: ApplyError) -> Halt {
     Halt::Invariant(format!("cannot apply the pending osdmap incremental: {error}"))
 }
