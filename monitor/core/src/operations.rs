@@ -184,14 +184,14 @@ impl Operations {
         self.clock_drift_allowed = config.clock_drift_allowed;
         self.state.live.health.skews.allowed = config.clock_drift_allowed.as_secs_f64();
         self.state.set_settings(settings(config));
-        auth::publish_anew(&mut self.state.here(cx));
+        auth::force_publish(&mut self.state.local_context(cx));
         self.next_tick = cx.now.mono;
     }
 
     /// Drops the cached maps after a sync has refilled the store, from a different history if `anew`.
     /// [`Operations::refresh`] must follow.
     pub fn forget_maps(&mut self, anew: bool) {
-        self.state.forget_maps(anew);
+        self.state.reset_maps(anew);
     }
 
     /// Loads committed or synced state, and notifies subscribers.
@@ -244,7 +244,7 @@ impl Operations {
 
     /// Before the first quorum: records the members that probing has found, for the first monmap.
     pub fn learn_members(&mut self, map: &MonMap) {
-        monmap::learn(&mut self.state.maps.monmap, map);
+        monmap::adopt_probed_map(&mut self.state.maps.monmap, map);
     }
 
     /// Returns the committed monmap or, before the first commit, the one from mkfs.
@@ -267,11 +267,11 @@ impl Operations {
 
     pub fn election_called(&mut self, cx: &mut Cx<'_>) {
         let text = format!("mon.{} calling monitor election", self.state.identity.name);
-        log::report_election(&mut self.state.here(cx), text);
+        log::report_election(&mut self.state.local_context(cx), text);
     }
 
     pub fn scrubbed(&mut self, cx: &mut Cx<'_>, report: &ScrubReport) {
-        log::report_scrub(&mut self.state.here(cx), report);
+        log::report_scrub(&mut self.state.local_context(cx), report);
     }
 
     /// Handles joining a quorum, and resumes the operations that waited for one.
@@ -333,7 +333,7 @@ impl Operations {
             return;
         }
         self.next_tick = cx.now.mono + self.tick_interval();
-        for session in self.state.sessions.silent(cx.now.mono, self.state.settings.session_timeout) {
+        for session in self.state.sessions.timed_out(cx.now.mono, self.state.settings.session_timeout) {
             self.count("session_trim");
             self.close_session(cx, session);
         }
@@ -381,11 +381,11 @@ impl Operations {
     }
 
     pub fn set_disk_usage(&mut self, cx: &mut Cx<'_>, disk: DiskUse) {
-        health::measured_disk(&mut self.state.here(cx), disk);
+        health::update_disk_usage(&mut self.state.local_context(cx), disk);
     }
 
     pub fn request_global_id(&mut self, cx: &mut Cx<'_>, request: RequestId) {
-        auth::global_id_wanted(&mut self.state.here(cx), request);
+        auth::request_global_id(&mut self.state.local_context(cx), request);
     }
 
     #[must_use]
@@ -399,7 +399,7 @@ impl Operations {
     }
 
     fn is_leader(&self) -> bool {
-        self.state.we_lead()
+        self.state.is_leader()
     }
 
     fn count(&mut self, what: &'static str) {

@@ -13,7 +13,7 @@ use mon_types::kv::{KvRead, Transaction};
 use crate::consensus::sync;
 use crate::effect::Halt;
 use crate::service::osd;
-use crate::service::versions::{FIRST_COMMITTED, LAST_COMMITTED, OWN_PREFIX, Versions, stored};
+use crate::service::versions::{FIRST_COMMITTED, LAST_COMMITTED, OWN_PREFIX, Versions, read_required};
 
 /// An OSD acknowledges a write without applying it if its PG log has the same client ID and transaction ID. A
 /// client's ID is its global ID, and that of an MDS is its rank and the FSMap epoch in which it got the rank.
@@ -57,10 +57,10 @@ fn skip_global_ids(store: &dyn KvRead, value: &mut Transaction) -> Result<(), Ha
         (store.read_version("auth", "full_latest")?, store.read_version("auth", LAST_COMMITTED)?);
     let mut max = match full.0 {
         0 => 0,
-        _ => stored::<AuthFull>(store, "auth", &format!("full_{full}"))?.max_global_id,
+        _ => read_required::<AuthFull>(store, "auth", &format!("full_{full}"))?.max_global_id,
     };
     for version in full.0 + 1..=last.0 {
-        for change in stored::<AuthIncremental>(store, "auth", &version.to_string())?.0 {
+        for change in read_required::<AuthIncremental>(store, "auth", &version.to_string())?.0 {
             if let AuthChange::MaxGlobalId(id) = change {
                 max = id;
             }
@@ -74,7 +74,7 @@ fn skip_global_ids(store: &dyn KvRead, value: &mut Transaction) -> Result<(), Ha
 
 fn skip_fsmap_epochs(store: &dyn KvRead, value: &mut Transaction) -> Result<(), Halt> {
     let Versions { first, last } = Versions::read(store, "mdsmap")?;
-    let mut map: FsMap = stored(store, "mdsmap", &last.to_string())?;
+    let mut map: FsMap = read_required(store, "mdsmap", &last.to_string())?;
     let next = Version(last.0 + FSMAP_EPOCHS_SKIPPED);
     map.epoch = MapEpoch(next.0 as u32);
     (first.0..=last.0).for_each(|version| value.erase("mdsmap", version.to_string()));

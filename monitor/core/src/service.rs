@@ -27,7 +27,7 @@ pub(crate) mod kv;
 pub(crate) mod log;
 pub(crate) mod mgr;
 pub(crate) mod mgrstat;
-pub(crate) mod missing;
+pub(crate) mod unsupported;
 pub(crate) mod monmap;
 pub(crate) mod osd;
 pub(crate) mod request;
@@ -106,18 +106,18 @@ pub(crate) trait Service {
     }
 
     /// Called after `refresh` of all services, if any of them changed.
-    fn refreshed(_here: &mut Here<'_>, _changed: &Changed) -> Result<(), Halt> {
+    fn after_refresh(_here: &mut LocalContext<'_>, _changed: &Changed) -> Result<(), Halt> {
         Ok(())
     }
 
     /// Called when a quorum forms. Members must resend the reports that they sent to the previous leader.
-    fn quorum_formed(_here: &mut Here<'_>, _quorum: &QuorumView) {}
+    fn quorum_formed(_here: &mut LocalContext<'_>, _quorum: &QuorumView) {}
 
     /// Called periodically on every member, with or without a quorum.
-    fn tick(_here: &mut Here<'_>) {}
+    fn tick(_here: &mut LocalContext<'_>) {}
 
     /// Handles a message from another monitor that needs no reply. Returns false if it is not for this service.
-    fn hear(_here: &mut Here<'_>, _from: &AddrVec, _message: &Message) -> bool {
+    fn handle_peer_message(_here: &mut LocalContext<'_>, _from: &AddrVec, _message: &Message) -> bool {
         false
     }
 
@@ -132,7 +132,7 @@ pub(crate) trait Service {
     }
 
     /// Returns the health checks, including this round's changes.
-    fn checks(_round: &Round<'_>) -> HealthCheckMap {
+    fn health_checks(_round: &Round<'_>) -> HealthCheckMap {
         HealthCheckMap::default()
     }
 }
@@ -169,7 +169,7 @@ pub(crate) struct Round<'a> {
 }
 
 /// Context for a member's local work, on the leader or a peon.
-pub(crate) struct Here<'a> {
+pub(crate) struct LocalContext<'a> {
     pub(crate) view: View<'a>,
     pub(crate) live: &'a mut Live,
     pub(crate) sessions: &'a Sessions,
@@ -188,7 +188,7 @@ impl<'a> View<'a> {
         &self.maps.monmap.map
     }
 
-    pub(crate) fn we_lead(&self) -> bool {
+    pub(crate) fn is_leader(&self) -> bool {
         self.quorum.is_some_and(|quorum| quorum.is_leader)
     }
 }
@@ -209,7 +209,7 @@ impl<'a> Deref for Round<'a> {
     }
 }
 
-impl<'a> Deref for Here<'a> {
+impl<'a> Deref for LocalContext<'a> {
     type Target = View<'a>;
 
     fn deref(&self) -> &Self::Target {
@@ -217,14 +217,14 @@ impl<'a> Deref for Here<'a> {
     }
 }
 
-impl Here<'_> {
+impl LocalContext<'_> {
     /// Schedules `upkeep` to run soon.
-    pub(crate) fn want_upkeep(&mut self) {
+    pub(crate) fn request_upkeep(&mut self) {
         *self.upkeep_due = true;
     }
 
     /// Sends a message to the leader, if another member leads and this one has a vote.
-    pub(crate) fn tell_leader(&mut self, message: impl Into<Box<Envelope>>) {
+    pub(crate) fn send_to_leader(&mut self, message: impl Into<Box<Envelope>>) {
         if let Some(quorum) = self.view.quorum.filter(|quorum| !quorum.is_leader && !quorum.learner) {
             self.out.send(&quorum.leader_addrs, message, None);
         }

@@ -97,7 +97,7 @@ impl Operations {
             && let Some(audited) = Audited::of(operation)
         {
             let text = audited.dispatched(self.state.identity.release);
-            log::report_read(&mut self.state.here(cx), text);
+            log::report_secret_read(&mut self.state.local_context(cx), text);
         }
     }
 
@@ -111,13 +111,13 @@ impl Operations {
                 None => return,
             },
         };
-        log::report_told(&mut self.state.here(cx), format!("{from} cmd='{words}': dispatch"));
+        log::report_tell_command(&mut self.state.local_context(cx), format!("{from} cmd='{words}': dispatch"));
     }
 
     /// Logs a write that goes to the manager, whose own audit line names this monitor as the client.
     pub(super) fn audit_proxied(&mut self, cx: &mut Cx<'_>, requester: &Requester, command: &str) {
         let text = line(self.state.identity.release, &Sender(requester), command, "dispatch");
-        log::report_audit(&mut self.state.here(cx), Priority::INFO, text);
+        log::report_audit(&mut self.state.local_context(cx), Priority::INFO, text);
     }
 
     /// Logs a command that was rejected for lack of caps: at level info if it needs w or x, as in Ceph.
@@ -169,7 +169,7 @@ impl Operations {
         arguments.retain(|name, _| name == "prefix" || is_shown(name));
         let command = format_redacted(&arguments);
         let text = line(self.state.identity.release, &Sender(requester), &command, " access denied");
-        log::report_audit(&mut self.state.here(cx), priority, text);
+        log::report_audit(&mut self.state.local_context(cx), priority, text);
     }
 
     fn write_audit_entry(&mut self, cx: &Cx<'_>, text: String) {
@@ -188,7 +188,7 @@ impl fmt::Display for Sender<'_> {
 }
 
 fn reveals_secrets(operation: &Operation) -> bool {
-    operation.call.as_ref().is_some_and(|call| call.command.reveals)
+    operation.call.as_ref().is_some_and(|call| call.command.reveals_secrets)
 }
 
 /// Formats a command for logs: the arguments in its signature, in the client's order, without secrets, and

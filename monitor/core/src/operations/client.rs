@@ -15,7 +15,7 @@ use crate::cx::Cx;
 use crate::effect::{Effect, Halt, Level};
 use crate::event::{ClientInfo, SessionId};
 use crate::service::cluster::features::session_opened;
-use crate::service::handler::handle_of;
+use crate::service::handler::find_handler;
 use crate::service::request::Requester;
 use crate::service::{auth, config, osd};
 
@@ -32,7 +32,7 @@ impl Operations {
             return;
         }
         if let Some(key) = client.used_pending_key.clone() {
-            auth::used_pending_key(&mut self.state.here(cx), client.entity.clone(), key);
+            auth::used_pending_key(&mut self.state.local_context(cx), client.entity.clone(), key);
         }
         let (kind, features) = (client.entity.kind, Features(client.features));
         let requester = Requester::from(client);
@@ -43,16 +43,16 @@ impl Operations {
         self.daemon_watch.opened(session, &requester);
         self.state.sessions.open(session, requester, cx.now.mono);
         self.count("session_add");
-        session_opened(&mut self.state.here(cx), kind, features);
+        session_opened(&mut self.state.local_context(cx), kind, features);
     }
 
     fn monmap_for(&self, requester: &Requester) -> MMonMap {
-        MMonMap { monmap: self.monmap().to_bytes_for(requester.reader()) }
+        MMonMap { monmap: self.monmap().to_bytes_for(requester.encoding_features()) }
     }
 
     pub fn client_alive(&mut self, cx: &mut Cx<'_>, session: SessionId) {
         if let Some(found) = self.state.sessions.find_mut(session) {
-            found.alive = cx.now.mono;
+            found.last_seen = cx.now.mono;
         }
     }
 
@@ -102,7 +102,7 @@ impl Operations {
         parsed: Option<Box<Parsed>>,
     ) -> Result<(), Halt> {
         let Some(found) = self.state.sessions.find_mut(session) else { return Ok(()) };
-        found.alive = cx.now.mono;
+        found.last_seen = cx.now.mono;
         if found.operations >= self.state.settings.session_operations_max {
             self.close_session(cx, session);
             return Ok(());
@@ -114,7 +114,7 @@ impl Operations {
             // Without a quorum these two are served from local state, because clients need them to find a quorum.
             Message::MonGetMap(_) if self.state.quorum.is_none() => self.monmap_for(&requester).into(),
             Message::GetConfig(request) if self.state.quorum.is_none() => {
-                config::answer(&self.state.read(cx), &request).into()
+                config::handle_get_config(&self.state.read(cx), &request).into()
             }
             Message::Subscribe(subscribe) => {
                 let Some(rest) = self.subscribe_without_quorum(cx, session, subscribe)? else {
@@ -170,5 +170,5 @@ pub(super) fn osd_of(entity: &EntityName) -> Option<OsdId> {
 /// not from clients.
 fn is_operation(message: &Message) -> bool {
     matches!(message, Message::MonCommand(_))
-        || (handle_of(message).is_some() && !matches!(message, Message::Join(_)))
+        || (find_handler(message).is_some() && !matches!(message, Message::Join(_)))
 }

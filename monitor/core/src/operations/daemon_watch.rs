@@ -172,7 +172,7 @@ impl Operations {
         let text =
             format!("daemon with gid {} is dead: no monitor in the quorum can reach it at its address", gid.0);
         cx.out.log(Level::Info, text);
-        let here = &mut self.state.here(cx);
+        let here = &mut self.state.local_context(cx);
         mgr::proven_dead(here, gid.0);
         fs::proven_dead(here, Gid(gid.0));
     }

@@ -19,8 +19,8 @@ use crate::command::table::{CommandDesc, Flags, Form};
 use crate::cx::Cx;
 use crate::effect::{CommandReply, Halt};
 use crate::service::command::{Run, help};
-use crate::service::request::{Answer, Call, Errno, Requester, answered};
-use crate::service::{find, missing};
+use crate::service::request::{Answer, Call, Errno, Requester, rejection_to_reply};
+use crate::service::{find, unsupported};
 
 /// The result of parsing and authorizing a new operation.
 pub(super) enum Disposition {
@@ -43,7 +43,7 @@ impl Operations {
         let Message::MonCommand(command) = &operation.message else { return Ok(Disposition::Valid) };
         let parsed = parsed.map_or_else(|| Parsed::of(self.table, command), |parsed| Ok(*parsed));
         if parsed.as_ref().is_ok_and(|parsed| is_descriptions(&parsed.sent)) {
-            return reply(self.descriptions(requester.reader()));
+            return reply(self.descriptions(requester.encoding_features()));
         }
         let own_fsid = self.state.identity.fsid;
         if command.fsid != Fsid::default() && command.fsid != own_fsid {
@@ -59,13 +59,13 @@ impl Operations {
             Ok(call) => call,
             Err(rejection) => return reply(rejection),
         };
-        if let Run::Fixed(run) = call.command.run {
-            let result = answered(run(&self.state.read(cx), &call), |rejection| rejection)?;
+        if let Run::Constant(run) = call.command.run {
+            let result = rejection_to_reply(run(&self.state.read(cx), &call), |rejection| rejection)?;
             return reply(call.formatted(result));
         }
         // Format the command for the audit log now, while it is parsed anyway.
         operation.redacted =
-            (self.is_leader() && !call.command.only_reads()).then(|| audit::redact_parsed(&call, &sent));
+            (self.is_leader() && !call.command.is_read_only()).then(|| audit::redact_parsed(&call, &sent));
         operation.call = Some(call);
         Ok(Disposition::Valid)
     }
@@ -101,7 +101,7 @@ impl Operations {
                 let text = format!("'{name}' is a command for one daemon: run 'ceph tell mon.X {name}'");
                 return Err(CommandReply::refused(Errno::EINVAL, text));
             }
-            return Err(missing::refusal(name));
+            return Err(unsupported::unsupported_reply(name));
         };
         Ok((Call { command, arguments, input, requester: requester.clone() }, sent))
     }

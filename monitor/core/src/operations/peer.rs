@@ -14,7 +14,7 @@ use crate::command::parsed::Parsed;
 use crate::cx::Cx;
 use crate::effect::Halt;
 use crate::service::cluster::features;
-use crate::service::handler::handle_of;
+use crate::service::handler::find_handler;
 use crate::service::request::Requester;
 
 impl Operations {
@@ -40,10 +40,10 @@ impl Operations {
             }
             // ceph-mon's responses to requests that this monitor does not send.
             Message::Subscribe(_) | Message::MonGetMap(_) => {}
-            message if matches!(message, Message::MonCommand(_)) || handle_of(&message).is_some() => {
+            message if matches!(message, Message::MonCommand(_)) || find_handler(&message).is_some() => {
                 self.handle_monitor_request(cx, from, tid, message);
             }
-            message if self.state.hear(cx, from, &message) => {}
+            message if self.state.handle_peer_message(cx, from, &message) => {}
             other => return Ok(Some(other.with_tid(tid))),
         }
         Ok(None)
@@ -55,7 +55,7 @@ impl Operations {
         if let Message::Paxos(ack @ MMonPaxos { op: PaxosOp::LeaseAck, .. }) = message
             && let Ok(report) = FeatureMap::from_bytes(&ack.feature_map)
         {
-            features::take_report(&mut self.state.here(cx), from, report);
+            features::handle_report(&mut self.state.local_context(cx), from, report);
         }
     }
 

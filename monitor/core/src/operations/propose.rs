@@ -143,7 +143,7 @@ impl Operations {
             if let Some(Run::Consensus(order, answer)) = operation.call.as_ref().map(|call| call.command.run)
             {
                 self.audit(cx, &operation, false);
-                log::keep_last(&mut self.state.here(cx));
+                log::keep_last(&mut self.state.local_context(cx));
                 self.consensus_commands.push(order());
                 self.deliver(cx, &operation, Answer::Command(CommandReply::done(answer)));
                 continue;
@@ -173,7 +173,7 @@ impl Operations {
     }
 
     fn prepare(&mut self, cx: &Cx<'_>, operation: &Operation) -> Result<Prepared, Halt> {
-        if !self.state.is_founded() {
+        if !self.state.has_initial_maps() {
             return Ok(Prepared::NextRound);
         }
         let Some(call) = &operation.call else {
@@ -183,8 +183,8 @@ impl Operations {
             return Ok(Prepared::unchanged(reply));
         }
         match call.command.run {
-            Run::Write(run) => self.state.call(cx, run, call),
-            Run::Read(_) | Run::Long(_) | Run::Fixed(_) | Run::Consensus(..) => {
+            Run::Write(run) => self.state.prepare_command(cx, run, call),
+            Run::Read(_) | Run::LongRead(_) | Run::Constant(_) | Run::Consensus(..) => {
                 Err(Halt::Invariant(format!("'{}' is not a write, but was queued as one", call.name())))
             }
         }

@@ -94,7 +94,7 @@ impl Operations {
     pub fn read_ready(&mut self, cx: &mut Cx<'_>, id: ReadId) -> Result<(), Halt> {
         let later = self.reads.requested.split_off(&ReadId(id.0 + 1));
         let ready = std::mem::replace(&mut self.reads.requested, later);
-        auth::read_confirmed(&mut self.state.here(cx));
+        auth::read_confirmed(&mut self.state.local_context(cx));
         for waiting in ready.into_values().flatten() {
             match waiting {
                 Waiting::Query(operation) => {

@@ -12,7 +12,7 @@ use crate::effect::{CommandReply, Effect, Halt, Level};
 use crate::job::Computed;
 use crate::service::command::Run;
 use crate::service::osd;
-use crate::service::request::{Answer, answered};
+use crate::service::request::{Answer, rejection_to_reply};
 
 impl Operations {
     /// Serves a read from committed state.
@@ -23,7 +23,7 @@ impl Operations {
             self.subscribe(cx, *session, subscribe)?;
         }
         let Some(call) = &operation.call else {
-            let answer = self.state.answer(cx, &operation.requester, &operation.message)?;
+            let answer = self.state.handle_query(cx, &operation.requester, &operation.message)?;
             self.deliver(
                 cx,
                 &operation,
@@ -32,17 +32,17 @@ impl Operations {
             return Ok(());
         };
         match call.command.run {
-            Run::Read(run) | Run::Fixed(run) => {
-                let reply = answered(run(&self.state.read(cx), call), |rejection| rejection)?;
+            Run::Read(run) | Run::Constant(run) => {
+                let reply = rejection_to_reply(run(&self.state.read(cx), call), |rejection| rejection)?;
                 self.deliver(cx, &operation, Answer::Command(reply));
                 Ok(())
             }
-            Run::Long(_) if self.reads.computing.is_some() => {
+            Run::LongRead(_) if self.reads.computing.is_some() => {
                 self.reads.long.push_back(operation);
                 Ok(())
             }
-            Run::Long(run) => {
-                match answered(run(&self.state.read(cx), call).map(Ok), Err)? {
+            Run::LongRead(run) => {
+                match rejection_to_reply(run(&self.state.read(cx), call).map(Ok), Err)? {
                     Ok(job) => {
                         cx.out.push(Effect::Compute(job));
                         self.reads.computing = Some(operation);

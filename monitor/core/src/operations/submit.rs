@@ -9,7 +9,7 @@ use crate::bug::{self, Bug};
 use crate::command::parsed::Parsed;
 use crate::cx::Cx;
 use crate::effect::Halt;
-use crate::service::handler::{Handle, handle_of};
+use crate::service::handler::{Handle, find_handler};
 
 impl Operations {
     /// Parses a new operation if necessary and submits it. Replies immediately if it is rejected.
@@ -89,9 +89,9 @@ impl Operations {
 /// Returns whether any member may serve the operation from committed state.
 fn is_read_only(operation: &Operation) -> bool {
     match &operation.call {
-        Some(call) => call.command.only_reads(),
+        Some(call) => call.command.is_read_only(),
         None if matches!(operation.message, Message::Subscribe(_)) => true,
-        None => matches!(handle_of(&operation.message), Some(Handle::Query(_))),
+        None => matches!(find_handler(&operation.message), Some(Handle::Query(_))),
     }
 }
 

@@ -65,7 +65,7 @@ impl Operations {
             session.hostname.clone_from(&subscribe.hostname);
         }
         if subscribe.what.contains_key("config") {
-            session.place = self.state.live.config.place(&session.requester.entity, &session.hostname);
+            session.location = self.state.live.config.locate(&session.requester.entity, &session.hostname);
         }
         let mut allowed: Vec<String> = Vec::new();
         for (name, item) in &subscribe.what {
@@ -81,7 +81,7 @@ impl Operations {
                 if bug::is_on(Bug::SubscriptionGap) && item.start.0 > 0 && name.starts_with("kv:") {
                     wanted.next = newest(name).unwrap_or_default().last.next();
                 }
-                if topic(name).is_some_and(|(_, topic)| topic.only_news) {
+                if topic(name).is_some_and(|(_, topic)| topic.only_if_changed) {
                     // A client that is ahead of this monitor still gets the next change.
                     wanted.next = wanted.next.min(newest(name).unwrap_or_default().last.next());
                 }
@@ -180,12 +180,12 @@ impl Operations {
             return Ok(());
         }
         let mut messages = (topic.update)(&self.state.read(cx), session, name, wanted.next)?;
-        let is_answered = !messages.is_empty() || topic.only_news;
-        if topic.only_news {
-            if session.told.get(topic.name) == Some(&messages) {
+        let is_answered = !messages.is_empty() || topic.only_if_changed;
+        if topic.only_if_changed {
+            if session.last_sent.get(topic.name) == Some(&messages) {
                 messages.clear();
             } else if let Some(session) = self.state.sessions.find_mut(id) {
-                session.told.insert(topic.name, messages.clone());
+                session.last_sent.insert(topic.name, messages.clone());
             }
         }
         let osdmap_sent = messages.last().and_then(osd::last_epoch_in);

@@ -38,14 +38,14 @@ use mon_types::message::Message;
 use mon_types::monmap::CipherPolicy;
 use mon_types::release::Release;
 
-pub(crate) use self::global_id::{global_id_wanted, needs_read, read_confirmed};
-pub(crate) use self::handshake::{publish_anew, renew};
+pub(crate) use self::global_id::{request_global_id, needs_read, read_confirmed};
+pub(crate) use self::handshake::{force_publish, renew};
 pub(crate) use self::pending_key::used_pending_key;
 
 use self::checks::Findings;
 use super::command::Command;
-use super::versions::{FIRST_COMMITTED, LAST_COMMITTED, Versions, stored};
-use super::{Changed, Here, Round, Service, View, monmap};
+use super::versions::{FIRST_COMMITTED, LAST_COMMITTED, Versions, read_required};
+use super::{Changed, LocalContext, Round, Service, View, monmap};
 use crate::cx::Cx;
 use crate::effect::Halt;
 use crate::quorum::QuorumView;
@@ -111,7 +111,7 @@ impl Service for Auth {
         if behind.0 == 0 || behind > versions.last || behind.next() < versions.first {
             let state: AuthFull = match full.0 {
                 0 => AuthFull::default(),
-                _ => stored(cx.store, Self::NAME, &format!("full_{full}"))?,
+                _ => read_required(cx.store, Self::NAME, &format!("full_{full}"))?,
             };
             map.findings = Findings::of(&state.keys);
             map.keys = state.keys;
@@ -119,7 +119,7 @@ impl Service for Auth {
             from = full;
         }
         for version in from.0 + 1..=versions.last.0 {
-            let incremental: AuthIncremental = stored(cx.store, Self::NAME, &version.to_string())?;
+            let incremental: AuthIncremental = read_required(cx.store, Self::NAME, &version.to_string())?;
             for change in &incremental.0 {
                 match change {
                     AuthChange::MaxGlobalId(id) => map.max_global_id = *id,
@@ -136,33 +136,33 @@ impl Service for Auth {
         Ok(true)
     }
 
-    fn refreshed(here: &mut Here<'_>, changed: &Changed) -> Result<(), Halt> {
+    fn after_refresh(here: &mut LocalContext<'_>, changed: &Changed) -> Result<(), Halt> {
         if changed.contains(&Self::NAME) || changed.contains(&monmap::Monmap::NAME) {
-            global_id::refreshed(here);
-            pending_key::forget_settled(here);
-            here.want_upkeep();
+            global_id::serve_waiting(here);
+            pending_key::prune_used_keys(here);
+            here.request_upkeep();
         }
         handshake::publish(here);
         Ok(())
     }
 
-    fn quorum_formed(here: &mut Here<'_>, _quorum: &QuorumView) {
+    fn quorum_formed(here: &mut LocalContext<'_>, _quorum: &QuorumView) {
         handshake::publish(here);
-        global_id::refreshed(here);
-        global_id::want(here);
-        pending_key::want(here);
+        global_id::serve_waiting(here);
+        global_id::request_block_if_low(here);
+        pending_key::report_used_keys(here);
     }
 
-    fn tick(here: &mut Here<'_>) {
+    fn tick(here: &mut LocalContext<'_>) {
         global_id::tick(here);
-        pending_key::want(here);
+        pending_key::report_used_keys(here);
         handshake::publish(here);
     }
 
-    fn hear(here: &mut Here<'_>, _from: &AddrVec, message: &Message) -> bool {
+    fn handle_peer_message(here: &mut LocalContext<'_>, _from: &AddrVec, message: &Message) -> bool {
         match message {
-            Message::MonGlobalId(asked) => global_id::asked(here, asked),
-            Message::UsedPendingKeys(told) => pending_key::told(here, told),
+            Message::MonGlobalId(asked) => global_id::handle_block_request(here, asked),
+            Message::UsedPendingKeys(told) => pending_key::handle_used_keys(here, told),
             _ => return false,
         }
         true
@@ -174,7 +174,7 @@ impl Service for Auth {
             rotate::rotate_if_due(round);
         }
         global_id::reserve(round);
-        pending_key::take_over(round);
+        pending_key::promote_used_keys(round);
         Ok(())
     }
 
@@ -212,7 +212,7 @@ impl Service for Auth {
         Ok(())
     }
 
-    fn checks(round: &Round<'_>) -> HealthCheckMap {
+    fn health_checks(round: &Round<'_>) -> HealthCheckMap {
         let map = &round.view.maps.auth;
         let (keys, findings) =
             round.next.auth.keys.as_ref().map_or((&map.keys, &map.findings), |(k, f)| (k, f));

@@ -15,11 +15,11 @@ use mon_types::message::{MMonGetVersion, MMonGetVersionReply, Message};
 use mon_types::release::Release;
 use serde_json::{Map, Value, json};
 
-use super::command::{Command, Xml, long, order, read};
+use super::command::{Command, Xml, long_read, consensus_command, read};
 use super::handler::Handler;
 use super::monmap::metadata::{counts, last_metadata};
 use super::request::{Call, Failure};
-use super::{Here, Read, Service, fs, mgr, mgrstat, osd, topic};
+use super::{LocalContext, Read, Service, fs, mgr, mgrstat, osd, topic};
 use crate::command::arguments::Format;
 use crate::command::format;
 use crate::effect::CommandReply;
@@ -33,18 +33,18 @@ const COMMANDS: &[Command] = &[
     read("quorum_status", "print the monitors in quorum, the leader and the monmap", quorum_status),
     read("versions", "count running daemons by version", versions).xml(Xml::Root("version")),
     read("features", "count connected daemons and clients by release and features", feature_map).on_leader(),
-    long("report", "print all maps, health and monitor state as JSON, for bug reports", report::report),
+    long_read("report", "print all maps, health and monitor state as JSON, for bug reports", report::report),
     read("node ls", "print which daemons run on which host", nodes).xml(Xml::Argument("type", "nodes")),
     read("time-sync-status", "print the clock skew and latency of each monitor", time_sync)
         .xml(Xml::Root("time_sync")),
-    order(
+    consensus_command(
         "mon step-down",
         "transfer leadership to another monitor",
         || ConsensusCommand::StepDown,
         "leadership is handed over",
     ),
     // As in Ceph, the reply is empty and the result goes to the cluster log.
-    order(
+    consensus_command(
         "mon scrub",
         "compare the stores of the monitors; the result goes to the cluster log",
         || ConsensusCommand::Scrub,
@@ -73,18 +73,18 @@ impl Service for Cluster {
     type Next = ();
     type Live = features::Reports;
 
-    fn quorum_formed(here: &mut Here<'_>, _: &QuorumView) {
+    fn quorum_formed(here: &mut LocalContext<'_>, _: &QuorumView) {
         here.live.cluster = features::Reports::default();
         features::report(here);
     }
 
-    fn tick(here: &mut Here<'_>) {
+    fn tick(here: &mut LocalContext<'_>) {
         features::report(here);
     }
 
-    fn hear(here: &mut Here<'_>, from: &AddrVec, message: &Message) -> bool {
+    fn handle_peer_message(here: &mut LocalContext<'_>, from: &AddrVec, message: &Message) -> bool {
         let Message::SessionFeatures(report) = message else { return false };
-        features::take_report(here, from, report.features.clone());
+        features::handle_report(here, from, report.features.clone());
         true
     }
 }

@@ -24,7 +24,7 @@ pub(crate) struct Command {
     pub(crate) is_frequent: bool,
     /// Whether the output contains secrets. Such commands are written to the audit log even though they change
     /// nothing.
-    pub(crate) reveals: bool,
+    pub(crate) reveals_secrets: bool,
     /// Whether peons forward this read, because only the leader has the data.
     pub(crate) needs_leader: bool,
 }
@@ -48,9 +48,9 @@ pub(crate) enum Run {
     /// On any member, from committed state.
     Read(fn(&Read<'_>, &Call) -> Result<CommandReply, Failure>),
     /// A read whose reply is built by a job, because it grows with the cluster.
-    Long(fn(&Read<'_>, &Call) -> Result<Job, Failure>),
+    LongRead(fn(&Read<'_>, &Call) -> Result<Job, Failure>),
     /// On any member, even without a quorum: the reply is constant for the lifetime of the process.
-    Fixed(fn(&Read<'_>, &Call) -> Result<CommandReply, Failure>),
+    Constant(fn(&Read<'_>, &Call) -> Result<CommandReply, Failure>),
     /// On the leader.
     Write(fn(&mut Round<'_>, &Call) -> Result<Prepared, Failure>),
     /// On the leader, in the consensus layer. The reply is sent first, because this monitor may lose leadership.
@@ -66,7 +66,7 @@ impl Command {
             secret: &[],
             xml: Xml::Name,
             is_frequent: false,
-            reveals: false,
+            reveals_secrets: false,
             needs_leader: false,
         }
     }
@@ -86,8 +86,8 @@ impl Command {
         self
     }
 
-    pub(crate) const fn revealing(mut self) -> Self {
-        self.reveals = true;
+    pub(crate) const fn reveals_secrets(mut self) -> Self {
+        self.reveals_secrets = true;
         self
     }
 
@@ -97,9 +97,9 @@ impl Command {
     }
 
     /// Whether the command is read-only, so that any member may run it.
-    pub(crate) fn only_reads(&self) -> bool {
+    pub(crate) fn is_read_only(&self) -> bool {
         match self.run {
-            Run::Read(_) | Run::Long(_) | Run::Fixed(_) => true,
+            Run::Read(_) | Run::LongRead(_) | Run::Constant(_) => true,
             Run::Write(_) | Run::Consensus(..) => false,
         }
     }
@@ -115,21 +115,21 @@ pub(crate) const fn read(
 }
 
 /// Defines a read that may take too long to run on the core.
-pub(crate) const fn long(
+pub(crate) const fn long_read(
     name: &'static str,
     help: &'static str,
     run: fn(&Read<'_>, &Call) -> Result<Job, Failure>,
 ) -> Command {
-    Command::new(name, help, Run::Long(run))
+    Command::new(name, help, Run::LongRead(run))
 }
 
 /// Defines a command that needs no quorum.
-pub(crate) const fn fixed(
+pub(crate) const fn constant(
     name: &'static str,
     help: &'static str,
     run: fn(&Read<'_>, &Call) -> Result<CommandReply, Failure>,
 ) -> Command {
-    Command::new(name, help, Run::Fixed(run))
+    Command::new(name, help, Run::Constant(run))
 }
 
 /// Defines a command that may change state.
@@ -142,7 +142,7 @@ pub(crate) const fn write(
 }
 
 /// Defines a command for the consensus layer, with its reply text.
-pub(crate) const fn order(
+pub(crate) const fn consensus_command(
     name: &'static str,
     help: &'static str,
     order: fn() -> ConsensusCommand,

@@ -10,7 +10,7 @@
 
 mod change;
 mod origin;
-mod place;
+mod location;
 mod query;
 mod settings;
 mod subscribe;
@@ -25,10 +25,10 @@ use mon_types::kv::{KvRead, StoreError, Transaction};
 use mon_types::release::Release;
 
 pub(crate) use self::origin::Origin;
-pub(crate) use self::place::{CrushIndex, Place};
+pub(crate) use self::location::{CrushIndex, EntityLocation};
 pub use self::settings::stored_options;
 pub(crate) use self::settings::{own_values, settings};
-pub(crate) use self::subscribe::answer;
+pub(crate) use self::subscribe::handle_get_config;
 
 use super::command::Command;
 use super::handler::Handler;
@@ -78,7 +78,7 @@ impl Service for ConfigDb {
     const NAME: &'static str = "config";
     const COMMANDS: &'static [&'static [Command]] = &[query::COMMANDS, change::COMMANDS];
     const MESSAGES: &'static [Handler] =
-        &[handler!(Query, GetConfig, |read, _, asked| Ok(Some(answer(read, asked).into())))];
+        &[handler!(Query, GetConfig, |read, _, asked| Ok(Some(handle_get_config(read, asked).into())))];
     const TOPICS: &'static [Topic] = &[subscribe::TOPIC];
     type Map = Committed;
     type Next = Changes;
@@ -117,13 +117,13 @@ impl Service for ConfigDb {
         let mut versions = round.maps.config.versions;
         if versions.last.0 == 0 {
             // ceph-mon does not serve reads from a service that has no version.
-            let first = versions.advance(Self::NAME, value, VERSIONS_KEPT, VERSIONS_SLACK);
+            let first = versions.advance(Self::NAME, value, VERSIONS_KEPT, TRIM_MIN);
             versions = Versions { first, last: first };
         }
         if pending.is_empty() {
             return Ok(());
         }
-        let version = versions.advance(Self::NAME, value, VERSIONS_KEPT, VERSIONS_SLACK);
+        let version = versions.advance(Self::NAME, value, VERSIONS_KEPT, TRIM_MIN);
         for (key, change) in pending.operations(database(&round.view), version, round.now.wall) {
             // The settings themselves are in the store already, and `config-key` may have changed them since.
             if !key.starts_with(PREFIX) {
@@ -162,7 +162,7 @@ fn stored_since(
 /// Reads all stored settings, by key.
 fn read_all(store: &dyn KvRead) -> Result<BTreeMap<String, String>, StoreError> {
     let mut stored = BTreeMap::new();
-    kv::each(store, PREFIX, "", &mut |key, value| {
+    kv::for_each_key(store, PREFIX, "", &mut |key, value| {
         stored.insert(key[PREFIX.len()..].to_owned(), text(value));
         ControlFlow::Continue(())
     })?;
@@ -198,4 +198,4 @@ const FIRST: Version = Version(1);
 /// Versions that are kept besides the newest, as in Ceph.
 const VERSIONS_KEPT: u64 = 5;
 /// Old versions are trimmed in one batch once there are more than this (`paxos_service_trim_min`: 250).
-const VERSIONS_SLACK: u64 = 250;
+const TRIM_MIN: u64 = 250;

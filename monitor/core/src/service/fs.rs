@@ -11,7 +11,7 @@
 
 mod beacon;
 mod blocklist;
-mod choose;
+mod standby;
 mod commands;
 mod filter;
 mod health;
@@ -21,7 +21,7 @@ mod pending;
 mod query;
 mod ranks;
 pub(crate) mod render;
-mod share;
+mod subscribe;
 mod upkeep;
 
 use std::collections::BTreeMap;
@@ -43,8 +43,8 @@ pub(crate) use self::upkeep::proven_dead;
 use super::command::Command;
 use super::handler::Handler;
 use super::topic::Topic;
-use super::versions::{Versions, stored, stored_optional};
-use super::{Changed, Here, Round, Service};
+use super::versions::{Versions, read_required, read_optional};
+use super::{Changed, LocalContext, Round, Service};
 use crate::cx::Cx;
 use crate::effect::Halt;
 use crate::quorum::QuorumView;
@@ -88,10 +88,10 @@ impl Service for Fs {
         commands::RANKS,
     ];
     const MESSAGES: &'static [Handler] = &[
-        handler!(Update, MdsBeacon, |round, from, told| Ok(beacon::beacon(round, from, told))),
-        handler!(Update, MdsLoadTargets, |round, from, told| Ok(beacon::load_targets(round, from, told))),
+        handler!(Update, MdsBeacon, |round, from, told| Ok(beacon::handle_beacon(round, from, told))),
+        handler!(Update, MdsLoadTargets, |round, from, told| Ok(beacon::handle_load_targets(round, from, told))),
     ];
-    const TOPICS: &'static [Topic] = share::TOPICS;
+    const TOPICS: &'static [Topic] = subscribe::TOPICS;
     type Map = Committed;
     type Next = Changes;
     type Live = upkeep::Live;
@@ -105,11 +105,11 @@ impl Service for Fs {
         if versions == map.versions {
             return Ok(false);
         }
-        let mut new: FsMap = stored(cx.store, Self::NAME, &versions.last.to_string())?;
+        let mut new: FsMap = read_required(cx.store, Self::NAME, &versions.last.to_string())?;
         new.add_implied_compat();
         let mut health = BTreeMap::new();
         for gid in new.roles.keys() {
-            if let Some(told) = stored_optional(cx.store, HEALTH_PREFIX, &gid.to_string())? {
+            if let Some(told) = read_optional(cx.store, HEALTH_PREFIX, &gid.to_string())? {
                 health.insert(*gid, told);
             }
         }
@@ -117,16 +117,16 @@ impl Service for Fs {
         Ok(true)
     }
 
-    fn refreshed(here: &mut Here<'_>, changed: &Changed) -> Result<(), Halt> {
+    fn after_refresh(here: &mut LocalContext<'_>, changed: &Changed) -> Result<(), Halt> {
         if changed.contains(&Self::NAME) {
             // Follow-up changes go into the next epoch.
-            here.want_upkeep();
+            here.request_upkeep();
         }
         Ok(())
     }
 
     /// Resets beacon tracking: beacons sent to another leader are unknown here.
-    fn quorum_formed(here: &mut Here<'_>, _: &QuorumView) {
+    fn quorum_formed(here: &mut LocalContext<'_>, _: &QuorumView) {
         here.live.fs = upkeep::Live::default();
     }
 
@@ -150,11 +150,11 @@ impl Service for Fs {
         for fs in map.filesystems.values_mut().map(|fs| &mut fs.mds_map) {
             fs.version = fs.version.max(MdsMap::version_of(release));
             if fs.epoch == epoch && release >= Release::Squid {
-                quiesce(fs);
+                update_quiesce_members(fs);
             }
         }
         let kept = round.option(opt::MON_MAX_MDSMAP_EPOCHS).unsigned_abs();
-        let version = committed.versions.advance(Self::NAME, value, kept, EPOCHS_SLACK);
+        let version = committed.versions.advance(Self::NAME, value, kept, TRIM_MIN);
         debug_assert_eq!(MapEpoch(version.0 as u32), epoch);
         value.put_version(Self::NAME, version, map.to_bytes());
         for (gid, told) in health.iter().filter(|(gid, _)| map.daemon(**gid).is_some()) {
@@ -166,13 +166,13 @@ impl Service for Fs {
         metadata::store(round, &map, metadata, value)
     }
 
-    fn checks(round: &Round<'_>) -> HealthCheckMap {
+    fn health_checks(round: &Round<'_>) -> HealthCheckMap {
         health::checks(round)
     }
 }
 
 /// Sets the members of the quiesce database to the active daemons. The lowest rank leads.
-fn quiesce(fs: &mut MdsMap) {
+fn update_quiesce_members(fs: &mut MdsMap) {
     let active = fs.holders().filter(|info| info.state == MdsState::ACTIVE);
     fs.quiesce_members = active.map(|info| info.gid).collect();
     fs.quiesce_leader = fs.quiesce_members.first().copied().unwrap_or_default();
@@ -180,4 +180,4 @@ fn quiesce(fs: &mut MdsMap) {
 
 const HEALTH_PREFIX: &str = "mds_health";
 /// Number of surplus epochs that may accumulate before they are trimmed in one batch (`paxos_service_trim_min`).
-const EPOCHS_SLACK: u64 = 250;
+const TRIM_MIN: u64 = 250;

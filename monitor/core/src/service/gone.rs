@@ -11,13 +11,13 @@ use super::request::{Call, Errno, Failure, Prepared};
 use crate::effect::CommandReply;
 
 /// Identifies the reported process. The name alone could also match its successor.
-pub(super) struct Gone<'a> {
+pub(super) struct ExitReport<'a> {
     name: &'a str,
     ip: Option<IpAddr>,
     gid: Option<i64>,
 }
 
-impl<'a> Gone<'a> {
+impl<'a> ExitReport<'a> {
     pub(super) fn parse(view: &View<'_>, call: &'a Call) -> Result<Self, Failure> {
         let invalid = |text: &str| Failure::refused(Errno::EINVAL, format!("invalid IP address '{text}'"));
         let ip = call.arguments.text("ip").map(|text| text.parse().map_err(|_| invalid(text))).transpose()?;
@@ -46,6 +46,6 @@ impl<'a> Gone<'a> {
 
 /// Whether a daemon still counts as dead. A beacon more than a second after its death refutes that; an earlier one
 /// may have been in flight.
-pub(super) fn is_unrefuted(dead_at: Duration, last_beacon: Option<&Duration>) -> bool {
+pub(super) fn is_still_dead(dead_at: Duration, last_beacon: Option<&Duration>) -> bool {
     last_beacon.is_none_or(|beacon| *beacon <= dead_at + Duration::from_secs(1))
 }

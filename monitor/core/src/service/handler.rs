@@ -45,7 +45,7 @@ pub(crate) fn misrouted(message: &Message) -> Halt {
 }
 
 /// Returns the handler of a message, or `None` if no service handles it.
-pub(crate) fn handle_of(message: &Message) -> Option<Handle> {
+pub(crate) fn find_handler(message: &Message) -> Option<Handle> {
     static BY_NAME: OnceLock<BTreeMap<&'static str, Handle>> = OnceLock::new();
     BY_NAME.get_or_init(|| handlers().map(|row| (row.name, row.run)).collect()).get(message.name()).copied()
 }

@@ -17,9 +17,9 @@ mod filestore;
 mod mute;
 mod netsplit;
 mod old_version;
-mod own;
+mod local;
 pub(crate) mod render;
-mod review;
+mod evaluate;
 mod stretch;
 
 use std::collections::BTreeMap;
@@ -35,8 +35,8 @@ use mon_types::message::Message;
 pub(crate) use self::check::{ClockSkews, DETAIL_MAX};
 
 use super::command::Command;
-use super::versions::{FIRST_COMMITTED, LAST_COMMITTED, Versions, stored_optional};
-use super::{Here, Round, Service, View};
+use super::versions::{FIRST_COMMITTED, LAST_COMMITTED, Versions, read_optional};
+use super::{LocalContext, Round, Service, View};
 use crate::cx::Cx;
 use crate::effect::Halt;
 use crate::event::DiskUse;
@@ -65,7 +65,7 @@ pub(crate) struct Pending {
 }
 
 #[derive(Debug, Default)]
-pub(crate) struct Told {
+pub(crate) struct LocalState {
     /// On the leader: checks that members have reported since the quorum was formed.
     members: BTreeMap<Rank, HealthCheckMap>,
     /// This member's checks, as last sent to the leader.
@@ -89,20 +89,20 @@ impl Service for Health {
     const COMMANDS: &'static [&'static [Command]] = &[commands::COMMANDS];
     type Map = Committed;
     type Next = Option<Pending>;
-    type Live = Told;
+    type Live = LocalState;
 
     fn version(map: &Committed) -> Version {
         map.versions.last
     }
 
-    fn refresh(map: &mut Arc<Committed>, live: &mut Told, cx: &mut Cx<'_>) -> Result<bool, Halt> {
+    fn refresh(map: &mut Arc<Committed>, live: &mut LocalState, cx: &mut Cx<'_>) -> Result<bool, Halt> {
         let versions = Versions::read(cx.store, Self::NAME)?;
         if versions == map.versions && !std::mem::take(&mut live.is_stale) {
             return Ok(false);
         }
         let mut services = BTreeMap::new();
         for name in CHECKING_SERVICES {
-            if let Some(checks) = stored_optional::<HealthCheckMap>(cx.store, Self::NAME, name)? {
+            if let Some(checks) = read_optional::<HealthCheckMap>(cx.store, Self::NAME, name)? {
                 services.insert(name.to_owned(), checks);
             }
         }
@@ -112,39 +112,39 @@ impl Service for Health {
         *map = Arc::new(Committed {
             versions,
             services,
-            quorum: stored_optional(cx.store, Self::NAME, "quorum")?.unwrap_or_default(),
-            leader: stored_optional(cx.store, Self::NAME, "leader")?.unwrap_or_default(),
-            mutes: stored_optional(cx.store, Self::NAME, "mutes")?.unwrap_or_default(),
+            quorum: read_optional(cx.store, Self::NAME, "quorum")?.unwrap_or_default(),
+            leader: read_optional(cx.store, Self::NAME, "leader")?.unwrap_or_default(),
+            mutes: read_optional(cx.store, Self::NAME, "mutes")?.unwrap_or_default(),
         });
         Ok(true)
     }
 
-    fn quorum_formed(here: &mut Here<'_>, _quorum: &QuorumView) {
+    fn quorum_formed(here: &mut LocalContext<'_>, _quorum: &QuorumView) {
         let live = &mut here.live.health;
         live.members.clear();
         live.log = None;
         live.leader = None;
         live.is_stale = true;
-        own::tell(here);
+        local::report_checks(here);
     }
 
-    fn tick(here: &mut Here<'_>) {
+    fn tick(here: &mut LocalContext<'_>) {
         here.live.health.is_stale |= here.quorum.is_some_and(|quorum| !quorum.all_moncluster);
-        own::tell(here);
+        local::report_checks(here);
     }
 
     /// Stores the local checks that a member sent.
-    fn hear(here: &mut Here<'_>, from: &AddrVec, message: &Message) -> bool {
+    fn handle_peer_message(here: &mut LocalContext<'_>, from: &AddrVec, message: &Message) -> bool {
         let Message::HealthChecks(report) = message else { return false };
-        if let (true, Some(rank)) = (here.we_lead(), here.monmap().rank_of_addrs(from)) {
+        if let (true, Some(rank)) = (here.is_leader(), here.monmap().rank_of_addrs(from)) {
             here.live.health.members.insert(rank, report.health_checks.clone());
-            here.want_upkeep();
+            here.request_upkeep();
         }
         true
     }
 
     fn upkeep(round: &mut Round<'_>) -> Result<(), Halt> {
-        review::review(round)
+        evaluate::evaluate_health(round)
     }
 
     fn encode(round: &mut Round<'_>, value: &mut Transaction) -> Result<(), Halt> {
@@ -169,11 +169,11 @@ impl Service for Health {
     }
 }
 
-pub(crate) fn measured_disk(here: &mut Here<'_>, disk: DiskUse) {
+pub(crate) fn update_disk_usage(here: &mut LocalContext<'_>, disk: DiskUse) {
     here.live.health.disk = disk;
     if here.quorum.is_some() {
-        here.want_upkeep();
-        own::tell(here);
+        here.request_upkeep();
+        local::report_checks(here);
     }
 }
 

@@ -24,7 +24,7 @@ use mon_types::kv_delta::{KvDelta, StoredKvDelta};
 
 use super::command::Command;
 use super::topic::Topic;
-use super::versions::{OWN_PREFIX, Versions, stored_as};
+use super::versions::{OWN_PREFIX, Versions, read_required_with};
 use super::{Round, Service};
 use crate::bug::{self, Bug};
 use crate::cx::Cx;
@@ -85,7 +85,7 @@ impl Service for Kv {
         if changes.len() > 1 && bug::is_on(Bug::BatchDropsLast) {
             changes.pop_last();
         }
-        let version = versions.advance(Self::NAME, value, DELTAS_KEPT, DELTAS_SLACK);
+        let version = versions.advance(Self::NAME, value, DELTAS_KEPT, TRIM_MIN);
         // Collect revisions separately: the store writes sorted keys much faster.
         let mut revisions = Transaction::new();
         let mut records = BytesMut::with_capacity(12 * changes.len());
@@ -137,7 +137,7 @@ pub(crate) fn changes_since(
 fn stored_version(store: &dyn KvRead, version: Version) -> Result<KvVersion, Halt> {
     Ok(KvVersion {
         version,
-        delta: stored_as(store, Kv::NAME, &format_key!("{version}"), StoredKvDelta::new)?,
+        delta: read_required_with(store, Kv::NAME, &format_key!("{version}"), StoredKvDelta::new)?,
     })
 }
 
@@ -189,7 +189,7 @@ fn revision(store: &dyn KvRead, key: &str, value: Option<&Bytes>) -> Result<u64,
 }
 
 /// Visits the keys with `prefix` that sort after `after`, in order.
-pub(crate) fn each(
+pub(crate) fn for_each_key(
     store: &dyn KvRead,
     prefix: &str,
     after: &str,
@@ -217,7 +217,7 @@ const UNTRACKED: u64 = 1 << 52;
 /// Number of versions whose changes are kept for subscribers that reconnect (`KVMonitor`: 50).
 const DELTAS_KEPT: u64 = 50;
 /// Surplus versions are trimmed in one batch once there are more than this.
-const DELTAS_SLACK: u64 = 25;
+const TRIM_MIN: u64 = 25;
 const SCAN_BATCH: usize = 256;
 
 #[cfg(test)]

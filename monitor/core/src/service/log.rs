@@ -35,8 +35,8 @@ use super::command::Command;
 use super::handler::Handler;
 use super::request::{Answer, Prepared};
 use super::topic::Topic;
-use super::versions::{Versions, stored, stored_as};
-use super::{Here, Round, Service};
+use super::versions::{Versions, read_required, read_required_with};
+use super::{LocalContext, Round, Service};
 use crate::cx::Cx;
 use crate::effect::{Effect, Halt, Level};
 use crate::quorum::QuorumView;
@@ -59,7 +59,7 @@ pub(crate) struct Committed {
 
 /// Entries of this process that are not committed yet.
 #[derive(Debug, Default)]
-pub(crate) struct Own {
+pub(crate) struct LocalEntries {
     deferred: Deferred,
     /// Number of entries that this process has written.
     seq: u64,
@@ -70,20 +70,20 @@ impl Service for Log {
     const COMMANDS: &'static [&'static [Command]] = &[commands::COMMANDS];
     const MESSAGES: &'static [Handler] = &[handler!(Update, Log, |round, requester, log| {
         Ok(match requester.may("log", Access::WRITE) {
-            true => take_entries(round, log),
+            true => handle_log_entries(round, log),
             false => Prepared::Unchanged(Answer::Nothing),
         })
     })];
     const TOPICS: &'static [Topic] = &[subscribe::TOPIC];
     type Map = Committed;
     type Next = Vec<LogEntry>;
-    type Live = Own;
+    type Live = LocalEntries;
 
     fn version(map: &Committed) -> Version {
         map.versions.last
     }
 
-    fn refresh(map: &mut Arc<Committed>, own: &mut Own, cx: &mut Cx<'_>) -> Result<bool, Halt> {
+    fn refresh(map: &mut Arc<Committed>, own: &mut LocalEntries, cx: &mut Cx<'_>) -> Result<bool, Halt> {
         let versions = Versions::read(cx.store, Self::NAME)?;
         if versions == map.versions && map.loaded {
             return Ok(false);
@@ -103,7 +103,7 @@ impl Service for Log {
         for version in from.next().max(versions.first).0..=versions.last.0 {
             let log = stored_version(cx.store, version)?;
             map.apply(&log);
-            own.deferred.committed(&log);
+            own.deferred.drop_committed(&log);
             if gapless && log.count() > 0 {
                 cx.out.push(Effect::ClusterLog(log));
             }
@@ -115,7 +115,7 @@ impl Service for Log {
         Ok(true)
     }
 
-    fn quorum_formed(here: &mut Here<'_>, quorum: &QuorumView) {
+    fn quorum_formed(here: &mut LocalContext<'_>, quorum: &QuorumView) {
         here.live.log.deferred.set_due(false);
         if quorum.is_leader {
             report_leadership(here, quorum);
@@ -124,8 +124,8 @@ impl Service for Log {
 
     /// On the leader, makes pending election entries due for their own proposal. On a peon, sends its entries to
     /// the leader.
-    fn tick(here: &mut Here<'_>) {
-        if here.we_lead() {
+    fn tick(here: &mut LocalContext<'_>) {
+        if here.is_leader() {
             here.live.log.deferred.set_due(true);
             return;
         }
@@ -134,15 +134,15 @@ impl Service for Log {
         deferred.set_due(true);
         if deferred.is_due(here.view.now.mono) {
             let entries = deferred.kept().cloned().collect();
-            here.tell_leader(MLog { fsid: here.identity.fsid, entries, ..MLog::default() });
+            here.send_to_leader(MLog { fsid: here.identity.fsid, entries, ..MLog::default() });
         }
     }
 
     /// Handles the log ack of a ceph-mon leader. A moncluster leader need not send one: the peon sees its entries
     /// in the log.
-    fn hear(here: &mut Here<'_>, _from: &AddrVec, message: &Message) -> bool {
+    fn handle_peer_message(here: &mut LocalContext<'_>, _from: &AddrVec, message: &Message) -> bool {
         let Message::LogAck(ack) = message else { return false };
-        here.live.log.deferred.acknowledged(ack.last.0);
+        here.live.log.deferred.drop_acknowledged(ack.last.0);
         true
     }
 
@@ -183,11 +183,11 @@ fn write_backlog(cx: &mut Cx<'_>, written: Version, versions: Versions) -> Resul
 }
 
 fn stored_version(store: &dyn KvRead, version: u64) -> Result<StoredLog, Halt> {
-    stored_as(store, Log::NAME, &format_key!("{version}"), |bytes| StoredLog::new(&bytes))
+    read_required_with(store, Log::NAME, &format_key!("{version}"), |bytes| StoredLog::new(&bytes))
 }
 
 /// Adds the entries of an `MLog` from a daemon or client, skipping duplicates.
-fn take_entries(round: &mut Round<'_>, message: &MLog) -> Prepared {
+fn handle_log_entries(round: &mut Round<'_>, message: &MLog) -> Prepared {
     let Some(last) = message.entries.last() else { return Prepared::Unchanged(Answer::Nothing) };
     let fsid = round.identity.fsid;
     let ack = MLogAck { fsid, last: Version(last.seq), channel: last.channel.clone() };
@@ -204,61 +204,61 @@ fn take_entries(round: &mut Round<'_>, message: &MLog) -> Prepared {
 
 /// Adds an entry of this monitor to the current round.
 pub(crate) fn write(round: &mut Round<'_>, priority: Priority, channel: &str, text: String) {
-    let entry = entry::own(&round.view, &mut round.live.log.seq, priority, channel, text);
+    let entry = entry::new_local(&round.view, &mut round.live.log.seq, priority, channel, text);
     round.next.log.push(entry);
 }
 
 /// Adds an entry of this monitor that is committed together with the next change.
 pub(crate) fn write_lazily(round: &mut Round<'_>, priority: Priority, channel: &str, text: String) {
-    let entry = entry::own(&round.view, &mut round.live.log.seq, priority, channel, text);
+    let entry = entry::new_local(&round.view, &mut round.live.log.seq, priority, channel, text);
     round.live.log.deferred.note(entry);
 }
 
 /// Keeps the entry of the last [`write_lazily`] until it is committed, even if this monitor stops leading.
-pub(crate) fn keep_last(here: &mut Here<'_>) {
+pub(crate) fn keep_last(here: &mut LocalContext<'_>) {
     here.live.log.deferred.keep_last_note();
 }
 
 /// Adds an entry about an election: committed with the next change, or soon without one.
-pub(crate) fn report_election(here: &mut Here<'_>, text: String) {
+pub(crate) fn report_election(here: &mut LocalContext<'_>, text: String) {
     report(here, Priority::INFO, CHANNEL_CLUSTER, text);
 }
 
 /// Adds an audit entry for a `ceph tell` or admin socket command. It is deferred like election entries.
-pub(crate) fn report_told(here: &mut Here<'_>, text: String) {
+pub(crate) fn report_tell_command(here: &mut LocalContext<'_>, text: String) {
     report(here, Priority::INFO, CHANNEL_AUDIT, text);
 }
 
 /// Adds an entry that is committed with the next change, or soon without one.
-fn report(here: &mut Here<'_>, priority: Priority, channel: &str, text: String) {
-    let entry = entry::own(&here.view, &mut here.live.log.seq, priority, channel, text);
-    here.live.log.deferred.note_news(entry);
+fn report(here: &mut LocalContext<'_>, priority: Priority, channel: &str, text: String) {
+    let entry = entry::new_local(&here.view, &mut here.live.log.seq, priority, channel, text);
+    here.live.log.deferred.note_event(entry);
 }
 
 /// Adds an audit entry for a read of a secret: committed with the next change, or after a while without one.
-pub(crate) fn report_read(here: &mut Here<'_>, text: String) {
-    let entry = entry::own(&here.view, &mut here.live.log.seq, Priority::INFO, CHANNEL_AUDIT, text);
+pub(crate) fn report_secret_read(here: &mut LocalContext<'_>, text: String) {
+    let entry = entry::new_local(&here.view, &mut here.live.log.seq, Priority::INFO, CHANNEL_AUDIT, text);
     let now = here.view.now.mono;
     here.live.log.deferred.note_read(entry, now);
     if here.live.log.deferred.has_many_reads() {
-        here.want_upkeep();
+        here.request_upkeep();
     }
 }
 
 /// Adds an audit entry about a denied or proxied command. One above level debug is committed by the next tick.
-pub(crate) fn report_audit(here: &mut Here<'_>, priority: Priority, text: String) {
-    let entry = entry::own(&here.view, &mut here.live.log.seq, priority, CHANNEL_AUDIT, text);
+pub(crate) fn report_audit(here: &mut LocalContext<'_>, priority: Priority, text: String) {
+    let entry = entry::new_local(&here.view, &mut here.live.log.seq, priority, CHANNEL_AUDIT, text);
     here.live.log.deferred.note_read(entry, here.view.now.mono);
     if priority > Priority::DEBUG {
-        here.live.log.deferred.hurry_reads();
+        here.live.log.deferred.mark_reads_urgent();
     }
     if here.live.log.deferred.has_many_reads() {
-        here.want_upkeep();
+        here.request_upkeep();
     }
 }
 
 /// Logs the election result in Ceph's wording (`Monitor::win_election`).
-fn report_leadership(here: &mut Here<'_>, quorum: &QuorumView) {
+fn report_leadership(here: &mut LocalContext<'_>, quorum: &QuorumView) {
     let map = here.monmap();
     let names: Vec<&str> = quorum.members.iter().filter_map(|rank| map.name_of(*rank)).collect();
     let ranks: Vec<String> = quorum.members.iter().map(Rank::to_string).collect();
@@ -324,7 +324,7 @@ impl Committed {
             self.summary = LogSummary::default();
             return Ok(Version(0));
         }
-        self.summary = stored(store, Log::NAME, &format!("full_{full}"))?;
+        self.summary = read_required(store, Log::NAME, &format!("full_{full}"))?;
         Ok(full)
     }
 }

@@ -45,8 +45,8 @@ use super::command::Command;
 use super::handler::Handler;
 use super::request::{Answer, Prepared};
 use super::topic::Topic;
-use super::versions::{Versions, stored, stored_optional};
-use super::{Here, Round, Service};
+use super::versions::{Versions, read_required, read_optional};
+use super::{LocalContext, Round, Service};
 use crate::cx::Cx;
 use crate::effect::Halt;
 use crate::quorum::QuorumView;
@@ -78,7 +78,7 @@ pub(crate) struct Changes {
 
 /// The leader's beacon tracking.
 #[derive(Debug, Default)]
-pub(crate) struct Heard {
+pub(crate) struct BeaconTracker {
     /// Time of the last beacon, by global id.
     beacons: BTreeMap<u64, Duration>,
     /// When beacons were last checked.
@@ -97,9 +97,9 @@ const TOPIC: Topic = Topic {
     allows: |_, _| true,
     versions: |maps| Some(maps.mgr.versions).filter(|versions| versions.last.0 > 0),
     is_always_sent: false,
-    only_news: false,
+    only_if_changed: false,
     update: |view, session, _, _| {
-        let legacy = view.maps.mgr.map.to_legacy_bytes_for(session.requester.reader());
+        let legacy = view.maps.mgr.map.to_legacy_bytes_for(session.requester.encoding_features());
         Ok(vec![MMgrMap { map: Rest(legacy.unwrap_or_else(|| view.maps.mgr.encoded.clone())) }.into()])
     },
 };
@@ -124,18 +124,18 @@ impl Service for Mgr {
     const TOPICS: &'static [Topic] = &[TOPIC];
     type Map = Committed;
     type Next = Changes;
-    type Live = Heard;
+    type Live = BeaconTracker;
 
     fn version(map: &Committed) -> Version {
         map.versions.last
     }
 
-    fn refresh(map: &mut Arc<Committed>, tracker: &mut Heard, cx: &mut Cx<'_>) -> Result<bool, Halt> {
+    fn refresh(map: &mut Arc<Committed>, tracker: &mut BeaconTracker, cx: &mut Cx<'_>) -> Result<bool, Halt> {
         let versions = Versions::read(cx.store, Self::NAME)?;
         if versions == map.versions {
             return Ok(false);
         }
-        let new: MgrMap = stored(cx.store, Self::NAME, &versions.last.to_string())?;
+        let new: MgrMap = read_required(cx.store, Self::NAME, &versions.last.to_string())?;
         let old = &map.map;
         if (&old.modules, &old.always_on, &old.force_disabled)
             != (&new.modules, &new.always_on, &new.force_disabled)
@@ -146,7 +146,7 @@ impl Service for Mgr {
         // The list is long, and only changes when a manager becomes available.
         let are_new = new.available && (!map.map.available || map.map.active_gid != new.active_gid);
         let commands = match are_new || map.versions.last.0 == 0 {
-            true => stored_optional(cx.store, COMMANDS_PREFIX, "")?.unwrap_or_default(),
+            true => read_optional(cx.store, COMMANDS_PREFIX, "")?.unwrap_or_default(),
             false => map.commands.clone(),
         };
         let (encoded, options) = (new.to_bytes(), OnceLock::new());
@@ -155,13 +155,13 @@ impl Service for Mgr {
     }
 
     /// Resets beacon tracking: beacons sent to another leader are unknown here.
-    fn quorum_formed(here: &mut Here<'_>, _: &QuorumView) {
-        here.live.mgr = Heard { respawning: here.live.mgr.respawning, ..Heard::default() };
+    fn quorum_formed(here: &mut LocalContext<'_>, _: &QuorumView) {
+        here.live.mgr = BeaconTracker { respawning: here.live.mgr.respawning, ..BeaconTracker::default() };
     }
 
     fn upkeep(round: &mut Round<'_>) -> Result<(), Halt> {
         modules::keep_always_on(round);
-        failover::review(round);
+        failover::check_beacon_timeouts(round);
         Ok(())
     }
 
@@ -174,7 +174,7 @@ impl Service for Mgr {
         let Changes { map, metadata, commands } = std::mem::take(&mut round.next.mgr);
         if let Some(map) = map {
             let kept = round.option(opt::MON_MAX_MGRMAP_EPOCHS).unsigned_abs();
-            let version = versions.advance(Self::NAME, value, kept, EPOCHS_SLACK);
+            let version = versions.advance(Self::NAME, value, kept, TRIM_MIN);
             value.put_version(Self::NAME, version, map.to_bytes());
             if map.active_gid != 0 {
                 value.put_u64(Self::NAME, "ever_had_active_mgr", 1);
@@ -192,7 +192,7 @@ impl Service for Mgr {
         Ok(())
     }
 
-    fn checks(round: &Round<'_>) -> HealthCheckMap {
+    fn health_checks(round: &Round<'_>) -> HealthCheckMap {
         health::checks(round)
     }
 }
@@ -227,4 +227,4 @@ fn edit<'a>(round: &'a mut Round<'_>) -> &'a mut MgrMap {
 const METADATA_PREFIX: &str = "mgr_metadata";
 const COMMANDS_PREFIX: &str = "mgr_command_descs";
 /// Surplus epochs are trimmed in one batch once there are more than this (`paxos_service_trim_min`).
-const EPOCHS_SLACK: u64 = 250;
+const TRIM_MIN: u64 = 250;

@@ -36,8 +36,8 @@ use super::command::Command;
 use super::handler::Handler;
 use super::request::{Answer, Prepared};
 use super::topic::Topic;
-use super::versions::{Versions, stored, stored_optional};
-use super::{Changed, Here, Round, Service};
+use super::versions::{Versions, read_required, read_optional};
+use super::{Changed, LocalContext, Round, Service};
 use crate::cx::Cx;
 use crate::effect::Halt;
 use crate::quorum::QuorumView;
@@ -53,7 +53,7 @@ pub(crate) struct Committed {
 
 /// On the leader: health checks of the manager.
 #[derive(Debug, Default)]
-pub(crate) struct Found {
+pub(crate) struct MgrChecks {
     checks: HealthCheckMap,
     /// Whether the health service has yet to see the checks.
     are_new: bool,
@@ -67,7 +67,7 @@ const TOPIC: Topic = Topic {
         (last.0 > 0).then_some(Versions { first: last, last })
     },
     is_always_sent: false,
-    only_news: false,
+    only_if_changed: false,
     update: |view, _, _, _| {
         Ok(vec![MServiceMap { map: Rest(view.maps.mgrstat.stat.service_map.to_bytes()) }.into()])
     },
@@ -86,34 +86,34 @@ impl Service for Mgrstat {
     const TOPICS: &'static [Topic] = &[TOPIC];
     type Map = Committed;
     type Next = Option<report::Report>;
-    type Live = Found;
+    type Live = MgrChecks;
 
     fn version(map: &Committed) -> Version {
         map.versions.last
     }
 
-    fn refresh(map: &mut Arc<Committed>, _: &mut Found, cx: &mut Cx<'_>) -> Result<bool, Halt> {
+    fn refresh(map: &mut Arc<Committed>, _: &mut MgrChecks, cx: &mut Cx<'_>) -> Result<bool, Halt> {
         let versions = Versions::read(cx.store, Self::NAME)?;
         if versions == map.versions {
             return Ok(false);
         }
-        let stat = stored(cx.store, Self::NAME, &versions.last.to_string())?;
+        let stat = read_required(cx.store, Self::NAME, &versions.last.to_string())?;
         *map = Arc::new(Committed { versions, stat });
         Ok(true)
     }
 
-    fn refreshed(here: &mut Here<'_>, _: &Changed) -> Result<(), Halt> {
+    fn after_refresh(here: &mut LocalContext<'_>, _: &Changed) -> Result<(), Halt> {
         if std::mem::take(&mut here.live.mgrstat.are_new) {
-            here.want_upkeep();
+            here.request_upkeep();
         }
         Ok(())
     }
 
     /// The last leader's report applies until the manager sends a new one.
-    fn quorum_formed(here: &mut Here<'_>, _: &QuorumView) {
+    fn quorum_formed(here: &mut LocalContext<'_>, _: &QuorumView) {
         // The health service reads the same value, and stops the process if it is damaged.
-        let checks = stored_optional(here.store, "health", Self::NAME).ok().flatten().unwrap_or_default();
-        here.live.mgrstat = Found { checks, are_new: false };
+        let checks = read_optional(here.store, "health", Self::NAME).ok().flatten().unwrap_or_default();
+        here.live.mgrstat = MgrChecks { checks, are_new: false };
     }
 
     fn encode(round: &mut Round<'_>, value: &mut Transaction) -> Result<(), Halt> {
@@ -123,12 +123,12 @@ impl Service for Mgrstat {
             None if versions.last.0 == 0 => report::first(&round.view),
             None => return Ok(()),
         };
-        let version = versions.advance(Self::NAME, value, VERSIONS_KEPT, VERSIONS_SLACK);
+        let version = versions.advance(Self::NAME, value, VERSIONS_KEPT, TRIM_MIN);
         value.put_version(Self::NAME, version, report.encoded(&round.view));
         Ok(())
     }
 
-    fn checks(round: &Round<'_>) -> HealthCheckMap {
+    fn health_checks(round: &Round<'_>) -> HealthCheckMap {
         round.live.mgrstat.checks.clone()
     }
 }
@@ -136,4 +136,4 @@ impl Service for Mgrstat {
 /// Versions that are kept besides the newest, as in ceph-mon.
 const VERSIONS_KEPT: u64 = 5;
 /// Number of surplus versions that may accumulate before they are trimmed in one batch (`paxos_service_trim_min`).
-const VERSIONS_SLACK: u64 = 250;
+const TRIM_MIN: u64 = 250;

@@ -36,8 +36,8 @@ use super::command::Command;
 use super::handler::Handler;
 use super::request::Failure;
 use super::topic::Topic;
-use super::versions::{FIRST_COMMITTED, LAST_COMMITTED, OWN_PREFIX, Versions, stored, stored_optional};
-use super::{Changed, Here, Round, Service};
+use super::versions::{FIRST_COMMITTED, LAST_COMMITTED, OWN_PREFIX, Versions, read_required, read_optional};
+use super::{Changed, LocalContext, Round, Service};
 use crate::bug::{self, Bug};
 use crate::cx::Cx;
 use crate::effect::Halt;
@@ -64,7 +64,7 @@ pub(crate) struct Changes {
 
 /// In-memory state about the members; not replicated.
 #[derive(Debug, Default)]
-pub(crate) struct Seen {
+pub(crate) struct LocalState {
     /// On the leader: how many committed values each following learner lacks, by name.
     pub(crate) followers: BTreeMap<String, u64>,
     /// Whether the map has ever had the CRUSH location that this monitor was started with. After that, only the
@@ -86,9 +86,9 @@ const TOPIC: Topic = Topic {
         (last.0 > 0).then_some(Versions { first: maps.monmap.versions.first, last })
     },
     is_always_sent: true,
-    only_news: false,
+    only_if_changed: false,
     update: |view, session, _, _| {
-        let monmap = view.monmap().to_bytes_for(session.requester.reader());
+        let monmap = view.monmap().to_bytes_for(session.requester.encoding_features());
         Ok(vec![MMonMap { monmap }.into()])
     },
 };
@@ -107,26 +107,26 @@ impl Service for Monmap {
     ];
     const MESSAGES: &'static [Handler] = &[
         handler!(Query, MonGetMap, |read, requester, _| {
-            Ok(Some(MMonMap { monmap: read.monmap().to_bytes_for(requester.reader()) }.into()))
+            Ok(Some(MMonMap { monmap: read.monmap().to_bytes_for(requester.encoding_features()) }.into()))
         }),
         handler!(Update, Join, |round, _, join| Ok(join::prepare(round, join))),
     ];
     const TOPICS: &'static [Topic] = &[TOPIC];
     type Map = Committed;
     type Next = Changes;
-    type Live = Seen;
+    type Live = LocalState;
 
     fn version(map: &Committed) -> Version {
         map.versions.last
     }
 
-    fn refresh(map: &mut Arc<Committed>, _: &mut Seen, cx: &mut Cx<'_>) -> Result<bool, Halt> {
+    fn refresh(map: &mut Arc<Committed>, _: &mut LocalState, cx: &mut Cx<'_>) -> Result<bool, Halt> {
         let versions = Versions::read(cx.store, Self::NAME)?;
         if bug::is_on(Bug::LearnersNotRefreshed) && versions == map.versions && versions.last.0 > 0 {
             return Ok(false);
         }
         let learners: BTreeMap<String, AddrVec> =
-            stored_optional(cx.store, OWN_PREFIX, KEY_LEARNERS)?.unwrap_or_default();
+            read_optional(cx.store, OWN_PREFIX, KEY_LEARNERS)?.unwrap_or_default();
         let has_other_learners = learners != map.learners;
         if has_other_learners {
             Arc::make_mut(map).learners = learners;
@@ -139,29 +139,29 @@ impl Service for Monmap {
             return Ok(has_other_learners);
         }
         let map = Arc::make_mut(map);
-        map.map = stored(cx.store, Self::NAME, &versions.last.to_string())?;
+        map.map = read_required(cx.store, Self::NAME, &versions.last.to_string())?;
         map.versions = versions;
         Ok(true)
     }
 
-    fn refreshed(here: &mut Here<'_>, changed: &Changed) -> Result<(), Halt> {
+    fn after_refresh(here: &mut LocalContext<'_>, changed: &Changed) -> Result<(), Halt> {
         if changed.contains(&Self::NAME) {
             features::store_required(here)?;
-            join::claim_entry(here);
-            here.want_upkeep();
+            join::send_join_if_needed(here);
+            here.request_upkeep();
         }
         Ok(())
     }
 
-    fn quorum_formed(here: &mut Here<'_>, quorum: &QuorumView) {
+    fn quorum_formed(here: &mut LocalContext<'_>, quorum: &QuorumView) {
         here.live.monmap.metadata_due = quorum.is_leader;
         here.live.monmap.warned_of_osd_release = false;
-        join::claim_entry(here);
+        join::send_join_if_needed(here);
     }
 
     fn upkeep(round: &mut Round<'_>) -> Result<(), Halt> {
-        features::raise(round);
-        if let Some(claim) = join::own_claim(&round.view, &mut round.live.monmap) {
+        features::raise_requirements(round);
+        if let Some(claim) = join::own_join_request(&round.view, &mut round.live.monmap) {
             join::join(round, &claim);
         }
         Ok(())
@@ -195,8 +195,8 @@ impl Service for Monmap {
 /// Loads the map from mkfs or from peers when none is committed: the cluster is new, or a sync is incomplete.
 /// Returns whether the map changed.
 pub(super) fn load_uncommitted(committed: &mut Arc<Committed>, store: &dyn KvRead) -> Result<bool, Halt> {
-    let mkfs: Option<MonMap> = stored_optional(store, "mkfs", "monmap")?;
-    let from_peer: Option<MonMap> = stored_optional(store, "mon_sync", "latest_monmap")?;
+    let mkfs: Option<MonMap> = read_optional(store, "mkfs", "monmap")?;
+    let from_peer: Option<MonMap> = read_optional(store, "mon_sync", "latest_monmap")?;
     let mut map = [mkfs, from_peer].into_iter().flatten().max_by_key(|map| map.epoch).unwrap_or_default();
     if map.epoch == MapEpoch(0) {
         map.rank_by_address();
@@ -211,7 +211,7 @@ pub(super) fn load_uncommitted(committed: &mut Arc<Committed>, store: &dyn KvRea
 }
 
 /// Adopts the members that probing found, as long as no map is committed.
-pub(crate) fn learn(committed: &mut Arc<Committed>, map: &MonMap) {
+pub(crate) fn adopt_probed_map(committed: &mut Arc<Committed>, map: &MonMap) {
     if committed.versions.last.0 == 0 && committed.map != *map {
         Arc::make_mut(committed).map = map.clone();
     }

@@ -48,7 +48,7 @@ use super::command::Command;
 use super::handler::Handler;
 use super::topic::Topic;
 use super::versions::Versions;
-use super::{Changed, Here, Round, Service};
+use super::{Changed, LocalContext, Round, Service};
 use crate::cx::Cx;
 use crate::effect::Halt;
 use crate::quorum::QuorumView;
@@ -197,16 +197,16 @@ impl Service for Osd {
         Ok(restore::refresh(map, cx)? || is_new)
     }
 
-    fn refreshed(here: &mut Here<'_>, changed: &Changed) -> Result<(), Halt> {
+    fn after_refresh(here: &mut LocalContext<'_>, changed: &Changed) -> Result<(), Halt> {
         if changed.contains(&Self::NAME) {
             beacon::map_changed(here);
             // Recompute the health checks for the new map.
-            here.want_upkeep();
+            here.request_upkeep();
         }
         Ok(())
     }
 
-    fn quorum_formed(here: &mut Here<'_>, quorum: &QuorumView) {
+    fn quorum_formed(here: &mut LocalContext<'_>, quorum: &QuorumView) {
         let Live { index, reports, down_since, last_epoch_clean, .. } = std::mem::take(&mut here.live.osd);
         // OSDs do not resend failure reports, and they send cancellations to the current leader.
         let reports = if quorum.is_leader { reports } else { BTreeMap::new() };
@@ -214,10 +214,10 @@ impl Service for Osd {
         beacon::map_changed(here);
     }
 
-    fn tick(here: &mut Here<'_>) {
+    fn tick(here: &mut LocalContext<'_>) {
         prime::refresh_index(here);
-        if here.we_lead() {
-            here.want_upkeep();
+        if here.is_leader() {
+            here.request_upkeep();
         }
     }
 
@@ -239,7 +239,7 @@ impl Service for Osd {
         trim::trim(round, value)
     }
 
-    fn checks(round: &Round<'_>) -> HealthCheckMap {
+    fn health_checks(round: &Round<'_>) -> HealthCheckMap {
         let mut checks = health::checks(&round.view, &round.view.maps.osd);
         restore::check(&round.view.maps.osd, &mut checks);
         checks

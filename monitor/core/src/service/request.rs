@@ -91,7 +91,7 @@ impl From<StoreError> for Failure {
 }
 
 /// Converts a rejection into an ordinary reply. Only a halt remains an error.
-pub(crate) fn answered<T>(result: Result<T, Failure>, refused: fn(CommandReply) -> T) -> Result<T, Halt> {
+pub(crate) fn rejection_to_reply<T>(result: Result<T, Failure>, refused: fn(CommandReply) -> T) -> Result<T, Halt> {
     match result {
         Ok(answer) => Ok(answer),
         Err(Failure::Refused(errno, text)) => Ok(refused(CommandReply::refused(errno, text))),
@@ -149,7 +149,7 @@ impl CommandReply {
     }
 
     /// Sets the status message.
-    pub(crate) fn saying(mut self, message: impl Into<String>) -> Self {
+    pub(crate) fn with_message(mut self, message: impl Into<String>) -> Self {
         self.message = message.into();
         self
     }
@@ -229,7 +229,7 @@ impl Requester {
 
     /// Returns the features that select the encoding. This process has no connection, and decodes like a Ceph 16
     /// client.
-    pub(crate) fn reader(&self) -> Features {
+    pub(crate) fn encoding_features(&self) -> Features {
         if self.features == 0 { Features::all(Release::Pacific) } else { Features(self.features) }
     }
 

@@ -7,7 +7,7 @@ use std::time::Duration;
 use mon_types::id::{MapEpoch, Version};
 use mon_types::message::Message;
 
-use super::config::{CrushIndex, Place};
+use super::config::{CrushIndex, EntityLocation};
 use super::request::Requester;
 use crate::event::SessionId;
 
@@ -17,17 +17,17 @@ pub(crate) struct Session {
     /// Subscriptions by name.
     pub(crate) subscriptions: BTreeMap<String, Subscription>,
     /// The last content that was sent, for topics that are sent only when they differ.
-    pub(crate) told: BTreeMap<&'static str, Vec<Message>>,
+    pub(crate) last_sent: BTreeMap<&'static str, Vec<Message>>,
     /// The last epoch in the latest OSD map message that the client requested.
     pub(crate) osdmap_sent: MapEpoch,
     /// Number of unanswered operations.
     pub(crate) operations: usize,
     /// Time of the client's last message.
-    pub(crate) alive: Duration,
+    pub(crate) last_seen: Duration,
     /// The host name that the client reported.
     pub(crate) hostname: String,
     /// The CRUSH location that config masks are matched against.
-    pub(crate) place: Place,
+    pub(crate) location: EntityLocation,
 }
 
 /// One subscription.
@@ -57,12 +57,12 @@ impl Sessions {
         let session = Session {
             requester: Arc::new(requester),
             subscriptions: BTreeMap::new(),
-            told: BTreeMap::new(),
+            last_sent: BTreeMap::new(),
             osdmap_sent: MapEpoch(0),
             operations: 0,
-            alive: now,
+            last_seen: now,
             hostname: String::new(),
-            place: Place::default(),
+            location: EntityLocation::default(),
         };
         self.by_id.insert(id, session);
     }
@@ -103,9 +103,9 @@ impl Sessions {
     pub(crate) fn relocate(&mut self, crush: &CrushIndex) {
         for session in self.by_id.values_mut() {
             let Some(subscription) = session.subscriptions.get_mut("config") else { continue };
-            let place = crush.place(&session.requester.entity, &session.hostname);
-            if place != session.place {
-                session.place = place;
+            let place = crush.locate(&session.requester.entity, &session.hostname);
+            if place != session.location {
+                session.location = place;
                 subscription.next = Version(0);
             }
         }
@@ -120,8 +120,8 @@ impl Sessions {
     }
 
     /// Returns the sessions that have been idle for longer than `timeout`.
-    pub(crate) fn silent(&self, now: Duration, timeout: Duration) -> Vec<SessionId> {
-        let late = |session: &Session| now.saturating_sub(session.alive) > timeout;
+    pub(crate) fn timed_out(&self, now: Duration, timeout: Duration) -> Vec<SessionId> {
+        let late = |session: &Session| now.saturating_sub(session.last_seen) > timeout;
         self.iter().filter(|(_, session)| late(session)).map(|(id, _)| id).collect()
     }
 

@@ -11,12 +11,12 @@ use rand_chacha::ChaCha20Rng;
 use rand_chacha::rand_core::SeedableRng;
 
 use super::config::{self, ConfigDb, Origin};
-use super::handler::{Handle, handle_of};
+use super::handler::{Handle, find_handler};
 use super::monmap::{self, Monmap};
 use super::osd::restore;
-use super::request::{Answer, Call, Failure, Prepared, Requester, answered};
+use super::request::{Answer, Call, Failure, Prepared, Requester, rejection_to_reply};
 use super::session::Sessions;
-use super::{Changed, Here, Live, Maps, Next, Read, Round, Service, View};
+use super::{Changed, LocalContext, Live, Maps, Next, Read, Round, Service, View};
 use crate::bug::{self, Bug};
 use crate::config::{Identity, Settings};
 use crate::consensus::sync::SyncMarks;
@@ -30,7 +30,7 @@ pub(crate) struct State {
     pub(crate) identity: Identity,
     /// The effective settings: the startup settings merged with the configuration database.
     pub(crate) settings: Settings,
-    started_with: Settings,
+    startup_settings: Settings,
     /// The store's contribution to the settings.
     pub(crate) stored: Stored,
     pub(crate) origin: Origin,
@@ -64,7 +64,7 @@ impl State {
     pub(crate) fn new(identity: Identity, settings: Settings, seed: [u8; 32]) -> Self {
         Self {
             settings: config::settings(&settings, &Stored::default(), identity.release),
-            started_with: settings,
+            startup_settings: settings,
             stored: Stored::default(),
             origin: Origin::default(),
             identity,
@@ -81,11 +81,11 @@ impl State {
 
     /// Changes the settings that the monitor was started with. The configuration database still applies on top.
     pub(crate) fn set_settings(&mut self, settings: Settings) {
-        self.started_with = settings;
-        self.settings = config::settings(&self.started_with, &self.stored, self.identity.release);
+        self.startup_settings = settings;
+        self.settings = config::settings(&self.startup_settings, &self.stored, self.identity.release);
     }
 
-    pub(crate) fn we_lead(&self) -> bool {
+    pub(crate) fn is_leader(&self) -> bool {
         self.quorum.as_ref().is_some_and(|quorum| quorum.is_leader)
     }
 
@@ -101,7 +101,7 @@ impl State {
 
     /// Whether the cluster has its first maps. The leader creates them in its first value, and prepares no request
     /// before that.
-    pub(crate) fn is_founded(&self) -> bool {
+    pub(crate) fn has_initial_maps(&self) -> bool {
         self.maps.osd.versions.last.0 > 0
     }
 
@@ -125,9 +125,9 @@ impl State {
         }
     }
 
-    pub(crate) fn here<'a>(&'a mut self, cx: &'a mut Cx<'_>) -> Here<'a> {
+    pub(crate) fn local_context<'a>(&'a mut self, cx: &'a mut Cx<'_>) -> LocalContext<'a> {
         let view = view!(self, cx);
-        Here {
+        LocalContext {
             view,
             live: &mut self.live,
             sessions: &self.sessions,
@@ -154,7 +154,7 @@ impl State {
         if has_moved || changed.contains(&ConfigDb::NAME) || is_taken_over != self.stored.is_taken_over {
             let values = config::own_values(&self.identity, &self.maps, &self.live.config);
             self.stored = Stored { values, is_taken_over };
-            self.settings = config::settings(&self.started_with, &self.stored, self.identity.release);
+            self.settings = config::settings(&self.startup_settings, &self.stored, self.identity.release);
         }
         Ok(changed)
     }
@@ -162,7 +162,7 @@ impl State {
     /// Resets the maps after a full sync. Maps built from incrementals must be rebuilt, because the copied store
     /// may have a different history. The key and log versions are kept so that watchers see no gap, unless `anew`
     /// says that what they saw is invalid.
-    pub(crate) fn forget_maps(&mut self, anew: bool) {
+    pub(crate) fn reset_maps(&mut self, anew: bool) {
         self.origin = Origin::default();
         let before = std::mem::take(&mut self.maps);
         if !anew {
@@ -173,7 +173,7 @@ impl State {
     /// Loads committed or synced state, and notifies the services.
     pub(crate) fn refresh(&mut self, cx: &mut Cx<'_>) -> Result<Changed, Halt> {
         let changed = self.load(cx)?;
-        self.here(cx).refreshed(&changed)?;
+        self.local_context(cx).refreshed(&changed)?;
         Ok(changed)
     }
 
@@ -182,26 +182,26 @@ impl State {
         self.quorum_changed = cx.now.mono;
         self.drop_changes();
         self.upkeep_due = true;
-        self.here(cx).quorum_formed(quorum);
+        self.local_context(cx).quorum_formed(quorum);
     }
 
     pub(crate) fn tick(&mut self, cx: &mut Cx<'_>) {
-        self.here(cx).tick();
+        self.local_context(cx).tick();
     }
 
     /// Handles a message from another monitor. Returns false if no service handles it.
-    pub(crate) fn hear(&mut self, cx: &mut Cx<'_>, from: &AddrVec, message: &Message) -> bool {
-        self.here(cx).hear(from, message)
+    pub(crate) fn handle_peer_message(&mut self, cx: &mut Cx<'_>, from: &AddrVec, message: &Message) -> bool {
+        self.local_context(cx).hear(from, message)
     }
 
     /// Answers a query from committed state.
-    pub(crate) fn answer(
+    pub(crate) fn handle_query(
         &self,
         cx: &Cx<'_>,
         requester: &Requester,
         message: &Message,
     ) -> Result<Option<Message>, Halt> {
-        match handle_of(message) {
+        match find_handler(message) {
             Some(Handle::Query(run)) => run(&self.read(cx), requester, message),
             Some(Handle::Update(_)) | None => Ok(None),
         }
@@ -219,7 +219,7 @@ impl State {
         requester: &Requester,
         message: &Message,
     ) -> Result<Prepared, Halt> {
-        restore::prepare(&mut self.round(cx), requester, message, |round| match handle_of(message) {
+        restore::prepare(&mut self.round(cx), requester, message, |round| match find_handler(message) {
             Some(Handle::Update(run)) => run(round, requester, message),
             Some(Handle::Query(_)) | None => Ok(Prepared::Unchanged(Answer::Nothing)),
         })
@@ -227,7 +227,7 @@ impl State {
 
     /// On the leader: prepares a command that may change state. A rejected command is rolled back, however far it
     /// got.
-    pub(crate) fn call(
+    pub(crate) fn prepare_command(
         &mut self,
         cx: &Cx<'_>,
         run: fn(&mut Round<'_>, &Call) -> Result<Prepared, Failure>,
@@ -236,7 +236,7 @@ impl State {
         // Frequent commands need no rollback copy: they validate everything before they change anything.
         let before = (!call.command.is_frequent).then(|| self.next.clone());
         let result = restore::guard(&mut self.round(cx), |round| run(round, call));
-        let prepared = answered(result.unwrap_or_else(|| Err(restore::rejection())), Prepared::unchanged)?;
+        let prepared = rejection_to_reply(result.unwrap_or_else(|| Err(restore::rejection())), Prepared::unchanged)?;
         if let (Prepared::Unchanged(_), Some(before)) = (&prepared, before) {
             self.next = before;
         }

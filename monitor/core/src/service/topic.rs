@@ -20,7 +20,7 @@ pub(crate) struct Topic {
     /// Whether the topic is sent even without a quorum, because it helps clients find one.
     pub(crate) is_always_sent: bool,
     /// Whether an update is sent only if it differs from the previous one.
-    pub(crate) only_news: bool,
+    pub(crate) only_if_changed: bool,
     /// Builds the messages for a subscriber that needs everything from this version on.
     pub(crate) update: Update,
 }

@@ -46,12 +46,12 @@ impl Versions {
 }
 
 /// Reads and decodes a value that must exist.
-pub(crate) fn stored<T: Decode>(store: &dyn KvRead, prefix: &str, key: &str) -> Result<T, Halt> {
-    stored_as(store, prefix, key, |bytes| T::from_bytes(&bytes))
+pub(crate) fn read_required<T: Decode>(store: &dyn KvRead, prefix: &str, key: &str) -> Result<T, Halt> {
+    read_required_with(store, prefix, key, |bytes| T::from_bytes(&bytes))
 }
 
 /// Reads a value that must exist, and decodes it with `decode`.
-pub(crate) fn stored_as<T>(
+pub(crate) fn read_required_with<T>(
     store: &dyn KvRead,
     prefix: &str,
     key: &str,
@@ -63,7 +63,7 @@ pub(crate) fn stored_as<T>(
 }
 
 /// Reads and decodes a value; `None` if it does not exist.
-pub(crate) fn stored_optional<T: Decode>(
+pub(crate) fn read_optional<T: Decode>(
     store: &dyn KvRead,
     prefix: &str,
     key: &str,

@@ -16,7 +16,7 @@ use mon_types::kv::{KvRead, StoreError, Transaction};
 
 use crate::effect::{CommandReply, Halt};
 use crate::service::request::{Call, Errno};
-use crate::service::versions::{OWN_PREFIX, stored_optional};
+use crate::service::versions::{OWN_PREFIX, read_optional};
 
 /// Number of results that are kept. It is documented in docs/reference/http.md.
 const RESULTS_MAX: u64 = 1000;
@@ -54,7 +54,7 @@ impl OperationId {
 
 /// Returns the first request with the same ID, and its result.
 pub(super) fn read(store: &dyn KvRead, name: &OperationId) -> Result<Option<(OperationId, CommandReply)>, Halt> {
-    let Some((code, message)) = stored_optional(store, OWN_PREFIX, &result_key(&name.id))? else {
+    let Some((code, message)) = read_optional(store, OWN_PREFIX, &result_key(&name.id))? else {
         return Ok(None);
     };
     let request = store.read(OWN_PREFIX, &request_key(&name.id))?.unwrap_or_else(|| name.request.clone());

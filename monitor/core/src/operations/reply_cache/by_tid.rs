@@ -19,7 +19,7 @@ use mon_types::kv::{Key, KvRead, StoreError, Transaction};
 
 use crate::bug::{self, Bug};
 use crate::effect::{CommandReply, Halt};
-use crate::service::versions::{OWN_PREFIX, stored_optional};
+use crate::service::versions::{OWN_PREFIX, read_optional};
 
 const SEGMENT_KEY: &str = "done_volume";
 
@@ -48,7 +48,7 @@ impl SenderTid {
 
 impl Segment {
     pub(super) fn open(store: &dyn KvRead, bytes_max: u64) -> Result<Self, Halt> {
-        let (index, bytes) = stored_optional(store, OWN_PREFIX, SEGMENT_KEY)?.unwrap_or_default();
+        let (index, bytes) = read_optional(store, OWN_PREFIX, SEGMENT_KEY)?.unwrap_or_default();
         Ok(Self { index, bytes, bytes_max })
     }
 
@@ -72,7 +72,7 @@ impl Segment {
     pub(super) fn read(&self, store: &dyn KvRead, id: &SenderTid) -> Result<Option<CommandReply>, Halt> {
         for segment in self.retained_indexes() {
             let record: Option<((u32, i32), (String, Bytes))> =
-                stored_optional(store, OWN_PREFIX, &id.key(segment))?;
+                read_optional(store, OWN_PREFIX, &id.key(segment))?;
             if let Some(((checksum, code), (message, output))) = record
                 && checksum == id.checksum
             {

@@ -221,7 +221,7 @@ fn dry_run(world: &mut World, command: &Value, input: &[u8]) {
             let Run::Write(run) = command.run else { return None };
             let input = Bytes::copy_from_slice(input);
             let call = Call { command, arguments, input, requester: Requester::own().into() };
-            let prepared = services.state.call(cx, run, &call).unwrap();
+            let prepared = services.state.prepare_command(cx, run, &call).unwrap();
             Some((prepared, format!("{:?}", services.state.changes())))
         };
         let (_, before) = prepare(&json!({"prefix": "osd set", "key": "noscrub"}), &[]).unwrap();

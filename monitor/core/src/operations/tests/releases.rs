@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use super::harness::{World, fsid};
 use super::stretch::run_all;
 use crate::command::table::Table;
-use crate::service::versions::stored_optional;
+use crate::service::versions::read_optional;
 
 const UUID: &str = "00000009-0000-4000-8000-000000000009";
 
@@ -153,7 +153,7 @@ fn a_check_of_a_service_is_stored_once() {
     let mut world = World::new();
     assert!(health(&mut world).get("AUTH_INSECURE_KEYS_ALLOWED").is_some());
     for (key, is_there) in [("auth", true), ("health", false)] {
-        let stored = stored_optional::<HealthCheckMap>(&world.store, "health", key).unwrap().unwrap();
+        let stored = read_optional::<HealthCheckMap>(&world.store, "health", key).unwrap().unwrap();
         assert_eq!(stored.0.contains_key("AUTH_INSECURE_KEYS_ALLOWED"), is_there, "{key}");
     }
 }

@@ -7,7 +7,7 @@ use mon_types::caps::{Access, MdsGrant, MonCap, OsdGrant, PoolTag, Scope};
 use mon_types::release::Release;
 
 use super::commands::XML;
-use super::entity::{changeable, key_kind, named};
+use super::entity::{check_changeable, key_kind, lookup_entity};
 use super::{caps, keys, render};
 use crate::effect::CommandReply;
 use crate::service::command::{Command, write};
@@ -20,7 +20,7 @@ pub(super) const COMMANDS: &[Command] = &[write(
     authorize,
 )
 .xml(XML)
-.revealing()];
+.reveals_secrets()];
 
 fn invalid(text: impl Into<String>) -> Failure {
     Failure::refused(Errno::EINVAL, text)
@@ -32,14 +32,14 @@ fn authorize(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     if let Some(name) = fs.as_ref().filter(|name| !fs::exists(round, name)) {
         return Err(invalid(format!("filesystem {name} does not exist.")));
     }
-    let (name, known) = named(round, call)?;
-    let name = changeable(round, name)?;
-    let wanted = grants(round.identity.release, fs.as_ref(), &call.arguments.texts("caps"))?;
+    let (name, known) = lookup_entity(round, call)?;
+    let name = check_changeable(round, name)?;
+    let wanted = parse_grants(round.identity.release, fs.as_ref(), &call.arguments.texts("caps"))?;
     let form = call.arguments.format();
     let is_new = round.identity.release >= Release::Squid;
     let known = known.filter(|known| !known.caps.is_empty() || !is_new);
     let given = match &known {
-        Some(known) if is_new => merged(known, fs.as_ref(), &wanted)?,
+        Some(known) if is_new => merge_caps(known, fs.as_ref(), &wanted)?,
         _ => new_caps(fs.as_ref(), &wanted),
     };
     for service in ["mds", "mon", "osd"] {
@@ -78,13 +78,13 @@ fn authorize(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     let text = if auth.caps.is_empty() { String::new() } else { format!("updated caps for {name}") };
     auth.caps.clear();
     given.iter().for_each(|(service, text)| auth.set_caps(service, text));
-    let reply = CommandReply::output(shown(&auth)).saying(text);
+    let reply = CommandReply::output(shown(&auth)).with_message(text);
     keys::change(round, vec![(name, Some(auth))])?;
     Ok(Prepared::changed(reply))
 }
 
 /// Reads `PATH ACCESS [root_squash] ...`.
-fn grants(release: Release, fs: Option<&String>, words: &[&str]) -> Result<Vec<MdsGrant>, Failure> {
+fn parse_grants(release: Release, fs: Option<&String>, words: &[&str]) -> Result<Vec<MdsGrant>, Failure> {
     let mut grants = Vec::new();
     let mut words = words.iter().copied().peekable();
     while let Some(path) = words.next() {
@@ -146,7 +146,7 @@ fn joined(grants: &[impl ToString]) -> String {
 
 /// Returns an existing entity's caps with the new grants added. Grants for other paths, pools and daemons are
 /// unchanged.
-fn merged(
+fn merge_caps(
     known: &EntityAuth,
     fs: Option<&String>,
     wanted: &[MdsGrant],
@@ -160,19 +160,19 @@ fn merged(
     let osd = present("osd").map(OsdGrant::parse_all).transpose().map_err(unreadable)?.unwrap_or_default();
     let mon = present("mon").map(str::parse::<MonCap>).transpose().map_err(unreadable)?.unwrap_or_default();
 
-    let new_mds = merged_mds(&mds, wanted);
+    let new_mds = merge_mds_grants(&mds, wanted);
     let is_for_fs =
         |grant: &&MdsGrant| fs.is_none() || grant.fs_name.is_none() || grant.fs_name.as_ref() == fs;
     let still_writes = new_mds.as_ref().unwrap_or(&mds).iter().filter(is_for_fs).any(MdsGrant::allows_write);
-    let new_osd = merged_osd(&osd, fs, wanted.iter().any(MdsGrant::allows_write), still_writes);
+    let new_osd = merge_osd_grants(&osd, fs, wanted.iter().any(MdsGrant::allows_write), still_writes);
     let changes =
-        [("mds", new_mds.map(|grants| joined(&grants))), ("osd", new_osd), ("mon", merged_mon(&mon, fs))];
+        [("mds", new_mds.map(|grants| joined(&grants))), ("osd", new_osd), ("mon", merge_mon_grants(&mon, fs))];
     all.extend(changes.into_iter().filter_map(|(service, text)| Some((service.to_owned(), text?))));
     Ok(all)
 }
 
 /// A new grant replaces the access of one for the same path. Returns `None` if nothing changes.
-fn merged_mds(before: &[MdsGrant], wanted: &[MdsGrant]) -> Option<Vec<MdsGrant>> {
+fn merge_mds_grants(before: &[MdsGrant], wanted: &[MdsGrant]) -> Option<Vec<MdsGrant>> {
     // ceph-mon writes merged paths without the leading slash.
     let relative = |path: &Option<String>| {
         path.as_ref().map(|path| path.trim_start_matches('/').to_owned()).filter(|path| !path.is_empty())
@@ -196,7 +196,7 @@ fn merged_mds(before: &[MdsGrant], wanted: &[MdsGrant]) -> Option<Vec<MdsGrant>>
 
 /// Adds or updates the grant for the data pools. Write access stays while any path of the file system is writable, and is
 /// added only if a new grant `writes`. Returns `None` if nothing changes.
-fn merged_osd(before: &[OsdGrant], fs: Option<&String>, writes: bool, still_writes: bool) -> Option<String> {
+fn merge_osd_grants(before: &[OsdGrant], fs: Option<&String>, writes: bool, still_writes: bool) -> Option<String> {
     let tag = PoolTag {
         application: "cephfs".into(),
         key: "data".into(),
@@ -223,7 +223,7 @@ fn merged_osd(before: &[OsdGrant], fs: Option<&String>, writes: bool, still_writ
 }
 
 /// Adds the grant to see the file system. Returns `None` if it already exists.
-fn merged_mon(before: &MonCap, fs: Option<&String>) -> Option<String> {
+fn merge_mon_grants(before: &MonCap, fs: Option<&String>) -> Option<String> {
     let is_there = before.grants().iter().any(|grant| {
         let reads = matches!(&grant.scope, Scope::Blanket { access, fs_name }
             if access.covers(Access::READ) && fs_name.as_ref() == fs);
@@ -248,8 +248,8 @@ mod tests {
             auth.set_caps(service, text);
         }
         auth.set_caps("mgr", "profile rbd");
-        let wanted = grants(Release::Tentacle, Some(&fs), words).unwrap();
-        let caps = merged(&auth, Some(&fs), &wanted).unwrap();
+        let wanted = parse_grants(Release::Tentacle, Some(&fs), words).unwrap();
+        let caps = merge_caps(&auth, Some(&fs), &wanted).unwrap();
         assert_eq!(caps["mgr"], "profile rbd");
         services.map(|service| caps[service].clone())
     }
@@ -300,8 +300,8 @@ mod tests {
 
     #[test]
     fn a_path_cannot_carry_another_grant() {
-        assert!(grants(Release::Tentacle, None, &["/x, allow *", "r"]).is_err());
-        assert!(grants(Release::Tentacle, None, &["\"/x, y\"", "r"]).is_ok());
-        assert!(grants(Release::Tentacle, None, &[]).is_err());
+        assert!(parse_grants(Release::Tentacle, None, &["/x, allow *", "r"]).is_err());
+        assert!(parse_grants(Release::Tentacle, None, &["\"/x, y\"", "r"]).is_ok());
+        assert!(parse_grants(Release::Tentacle, None, &[]).is_err());
     }
 }

@@ -27,7 +27,7 @@ pub(crate) fn check_length(service: &str, text: &str) -> Result<(), BadCaps> {
 }
 
 /// Reads `mon 'allow r' osd 'allow rw'` from a command's arguments. Unless `validates_all`, only mon caps are parsed.
-pub(crate) fn pairs(words: &[&str], validates_all: bool) -> Result<Vec<(String, String)>, BadCaps> {
+pub(crate) fn parse_pairs(words: &[&str], validates_all: bool) -> Result<Vec<(String, String)>, BadCaps> {
     let mut caps = Vec::new();
     for pair in words.chunks(2) {
         let [service, text] = pair else { return Err(BadCaps::Odd) };
@@ -95,7 +95,7 @@ mod tests {
         ] {
             assert!(check(service, text).is_err(), "{service} {text}");
         }
-        assert_eq!(pairs(&["mon"], true), Err(BadCaps::Odd));
+        assert_eq!(parse_pairs(&["mon"], true), Err(BadCaps::Odd));
         let error = check("osd", "allow rw pool").unwrap_err().to_string();
         assert_eq!(error, "osd caps are malformed at 'pool' in 'allow rw pool'");
     }

@@ -30,28 +30,28 @@ pub(super) struct Findings {
 impl Findings {
     pub(super) fn of(keys: &KeyServerData) -> Self {
         let mut all = Self::default();
-        keys.secrets.iter().for_each(|(name, auth)| all.look_at(name, auth));
+        keys.secrets.iter().for_each(|(name, auth)| all.check_entity(name, auth));
         all
     }
 
     pub(super) fn apply(&mut self, change: &KeyServerChange) {
         match change {
             KeyServerChange::Add { name, auth } => {
-                self.forget(name);
-                self.look_at(name, auth);
+                self.remove(name);
+                self.check_entity(name, auth);
             }
-            KeyServerChange::Remove { name, .. } => self.forget(name),
+            KeyServerChange::Remove { name, .. } => self.remove(name),
             KeyServerChange::Nothing { .. } | KeyServerChange::SetRotating(_) => {}
         }
     }
 
-    fn forget(&mut self, name: &EntityName) {
+    fn remove(&mut self, name: &EntityName) {
         self.bad_caps.remove_mut(name);
         self.weak_clients.remove_mut(name);
         self.weak_daemons.remove_mut(name);
     }
 
-    fn look_at(&mut self, name: &EntityName, auth: &EntityAuth) {
+    fn check_entity(&mut self, name: &EntityName, auth: &EntityAuth) {
         let bad = bad_caps(name, auth);
         if !bad.is_empty() {
             self.bad_caps.insert_mut(name.clone(), bad);
@@ -92,7 +92,7 @@ pub(super) fn checks(
 ) -> HealthCheckMap {
     let mut checks = HealthCheckMap::default();
     if monmap::current(round).persistent_features.contains(MonFeatures::CEPHX_AUTH_AES256K) {
-        key_types(&mut checks, &round.view, policy, keys, findings);
+        check_key_types(&mut checks, &round.view, policy, keys, findings);
     }
     // Every release has this check (`AuthMonitor::encode_pending`; measured with 16.2.15).
     let bad = &findings.bad_caps;
@@ -107,7 +107,7 @@ pub(super) fn checks(
 
 /// Adds checks for key types that Ceph 19.2.6 and 20.2.4 consider insecure. Called once the cluster supports their
 /// new key type.
-fn key_types(
+fn check_key_types(
     checks: &mut HealthCheckMap,
     view: &View<'_>,
     policy: &CipherPolicy,

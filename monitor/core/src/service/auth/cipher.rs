@@ -31,11 +31,11 @@ fn set(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     }
     let before = monmap::current(round).ciphers.clone().unwrap_or_else(CipherPolicy::upgraded);
     let mut policy = before.clone();
-    match (name, read_ciphers(value)?.as_slice()) {
+    match (name, parse_ciphers(value)?.as_slice()) {
         ("auth_allowed_ciphers", ciphers @ [_, ..]) => {
             policy.allowed = ciphers.to_vec();
             policy.allowed.sort();
-            may_allow(round, &policy, value)?;
+            check_allowed_ciphers(round, &policy, value)?;
         }
         ("auth_service_cipher", [cipher]) => policy.service = *cipher,
         ("auth_preferred_cipher", [cipher]) => policy.preferred = *cipher,
@@ -48,7 +48,7 @@ fn set(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     Ok(Prepared::changed(CommandReply::default()))
 }
 
-fn read_ciphers(value: &str) -> Result<Vec<Cipher>, Failure> {
+fn parse_ciphers(value: &str) -> Result<Vec<Cipher>, Failure> {
     let mut ciphers = Vec::new();
     for word in value.split([',', ' ']).filter(|word| !word.is_empty()) {
         match word.parse::<CryptoKind>() {
@@ -65,7 +65,7 @@ fn read_ciphers(value: &str) -> Result<Vec<Cipher>, Failure> {
 }
 
 /// Rejects a list that omits the type of a key that must be able to log in. Includes this round's changes.
-fn may_allow(round: &Round<'_>, policy: &CipherPolicy, value: &str) -> Result<(), Failure> {
+fn check_allowed_ciphers(round: &Round<'_>, policy: &CipherPolicy, value: &str) -> Result<(), Failure> {
     let admin = EntityName::new(EntityType::Client, "admin");
     let mon = keys::find(round, &EntityName::mon()).unwrap_or_default().key.kind();
     let admin = keys::current(round).secrets.get(&admin).map(|auth| auth.key.kind());

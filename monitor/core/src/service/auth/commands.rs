@@ -8,7 +8,7 @@ use mon_types::crypto_key::CryptoKey;
 use mon_types::entity::EntityName;
 use mon_types::release::Release;
 
-use super::entity::{changeable, existing, given_caps, is_talkative, key_kind, mismatch, named};
+use super::entity::{check_changeable, require_entity, given_caps, has_verbose_replies, key_kind, first_mismatched_cap, lookup_entity};
 use super::import::read_keyring;
 use super::{keys, render};
 use crate::effect::CommandReply;
@@ -22,12 +22,12 @@ pub(super) const COMMANDS: &[Command] = &[
         get_or_create(round, call, false)
     })
     .xml(XML)
-    .revealing(),
+    .reveals_secrets(),
     write("auth get-or-create-key", "print an entity's key; creates the entity if needed", |round, call| {
         get_or_create(round, call, true)
     })
     .xml(XML)
-    .revealing(),
+    .reveals_secrets(),
     write("auth caps", "replace the caps of an entity", set_caps).xml(XML),
     write("auth rm", "remove an entity", remove).xml(XML),
     write("auth del", "deprecated alias of auth rm", remove).xml(XML),
@@ -37,8 +37,8 @@ pub(super) const COMMANDS: &[Command] = &[
 pub(super) const XML: Xml = Xml::Root("auth");
 
 fn add(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
-    let (name, known) = named(round, call)?;
-    let name = changeable(round, name)?;
+    let (name, known) = lookup_entity(round, call)?;
+    let name = check_changeable(round, name)?;
     let mut given = given_caps(round, call)?;
     let mut from_file = None;
     if !call.input.is_empty() {
@@ -53,7 +53,7 @@ fn add(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
         from_file = Some(key);
     }
     if let Some(known) = known {
-        is_same(&name, &known, from_file.as_ref(), &given)?;
+        check_matches_existing(&name, &known, from_file.as_ref(), &given)?;
         return Ok(Prepared::unchanged(CommandReply::default()));
     }
     let mut auth = match from_file {
@@ -81,7 +81,7 @@ fn from_keyring(input: &[u8], name: &EntityName) -> Result<(CryptoKey, BTreeMap<
 }
 
 /// Checks that an existing entity matches the request. Adding an identical entity succeeds.
-fn is_same(
+fn check_matches_existing(
     name: &EntityName,
     known: &EntityAuth,
     key: Option<&CryptoKey>,
@@ -94,7 +94,7 @@ fn is_same(
         let text = format!("entity {name} exists but caps do not match: change them with 'ceph auth caps'");
         return Err(Failure::refused(Errno::EINVAL, text));
     }
-    match mismatch(known, given) {
+    match first_mismatched_cap(known, given) {
         Some(service) => {
             let text = format!("entity {name} exists but cap {service} does not match");
             Err(Failure::refused(Errno::EINVAL, text))
@@ -104,7 +104,7 @@ fn is_same(
 }
 
 fn get_or_create(round: &mut Round<'_>, call: &Call, key_only: bool) -> Result<Prepared, Failure> {
-    let (name, known) = named(round, call)?;
+    let (name, known) = lookup_entity(round, call)?;
     let given = given_caps(round, call)?;
     let form = call.arguments.format();
     let output = |auth: &EntityAuth| {
@@ -114,7 +114,7 @@ fn get_or_create(round: &mut Round<'_>, call: &Call, key_only: bool) -> Result<P
         })
     };
     if let Some(known) = known {
-        if let Some(service) = mismatch(&known, &given) {
+        if let Some(service) = first_mismatched_cap(&known, &given) {
             let text = format!("key for {name} exists but cap {service} does not match");
             return Err(Failure::refused(Errno::EINVAL, text));
         }
@@ -133,7 +133,7 @@ fn set_caps(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     if call.arguments.texts("caps").len() % 2 == 1 {
         given_caps(round, call)?;
     }
-    let (name, mut auth) = existing(round, call)?;
+    let (name, mut auth) = require_entity(round, call)?;
     let given = given_caps(round, call)?;
     auth.caps.clear();
     given.iter().for_each(|(service, text)| auth.set_caps(service, text));
@@ -142,14 +142,14 @@ fn set_caps(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
         Release::Pacific | Release::Quincy | Release::Reef => Bytes::new(),
         Release::Squid | Release::Tentacle => render::keyring(call.arguments.format(), &name, &auth),
     };
-    let name = changeable(round, name)?;
+    let name = check_changeable(round, name)?;
     keys::change(round, vec![(name, Some(auth))])?;
-    Ok(Prepared::changed(CommandReply::output(output).saying(said)))
+    Ok(Prepared::changed(CommandReply::output(output).with_message(said)))
 }
 
 fn remove(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
-    let (name, known) = named(round, call)?;
-    let talkative = is_talkative(round);
+    let (name, known) = lookup_entity(round, call)?;
+    let talkative = has_verbose_replies(round);
     if name == EntityName::mon() {
         return Err(Failure::refused(
             Errno::EINVAL,
@@ -166,11 +166,11 @@ fn remove(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
 
 fn rotate(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     let kind = key_kind(round, call)?;
-    let (name, mut auth) = existing(round, call)?;
+    let (name, mut auth) = require_entity(round, call)?;
     auth.key = keys::generate(round, kind).key;
     auth.pending_key = None;
     let output = render::keyring(call.arguments.format(), &name, &auth);
-    let name = changeable(round, name)?;
+    let name = check_changeable(round, name)?;
     keys::change(round, vec![(name, Some(auth))])?;
     Ok(Prepared::changed(CommandReply::output(output)))
 }

@@ -13,7 +13,7 @@ use crate::service::Round;
 use crate::service::request::{Call, Errno, Failure};
 
 /// Returns the entity that a command names, with its current key and caps if it exists.
-pub(super) fn named(round: &Round<'_>, call: &Call) -> Result<(EntityName, Option<EntityAuth>), Failure> {
+pub(super) fn lookup_entity(round: &Round<'_>, call: &Call) -> Result<(EntityName, Option<EntityAuth>), Failure> {
     let text = call.arguments.text("entity").unwrap_or_default();
     let name: EntityName =
         text.parse().map_err(|_| Failure::refused(Errno::EINVAL, "bad entity name".to_owned()))?;
@@ -24,8 +24,8 @@ pub(super) fn named(round: &Round<'_>, call: &Call) -> Result<(EntityName, Optio
 }
 
 /// Returns the entity that a command names; fails with ENOENT if it does not exist.
-pub(super) fn existing(round: &Round<'_>, call: &Call) -> Result<(EntityName, EntityAuth), Failure> {
-    let (name, known) = named(round, call)?;
+pub(super) fn require_entity(round: &Round<'_>, call: &Call) -> Result<(EntityName, EntityAuth), Failure> {
+    let (name, known) = lookup_entity(round, call)?;
     match known {
         Some(auth) => Ok((name, auth)),
         None => Err(Failure::refused(Errno::ENOENT, format!("entity {name} does not exist"))),
@@ -33,7 +33,7 @@ pub(super) fn existing(round: &Round<'_>, call: &Call) -> Result<(EntityName, En
 }
 
 /// Rejects `mon.` in a cluster whose monitors take that key only from their keyring files.
-pub(super) fn changeable(round: &Round<'_>, name: EntityName) -> Result<EntityName, Failure> {
+pub(super) fn check_changeable(round: &Round<'_>, name: EntityName) -> Result<EntityName, Failure> {
     if name == EntityName::mon() && !mon_key::can_rotate(&round.view) {
         let text = "the key of mon. is in the keyring file of each monitor: change it there";
         return Err(Failure::refused(Errno::EINVAL, text));
@@ -43,7 +43,7 @@ pub(super) fn changeable(round: &Round<'_>, name: EntityName) -> Result<EntityNa
 
 /// Returns the command's caps by service. If a service is listed twice, the last entry wins.
 pub(super) fn given_caps(round: &Round<'_>, call: &Call) -> Result<BTreeMap<String, String>, Failure> {
-    caps::pairs(&call.arguments.texts("caps"), round.option(opt::MON_AUTH_VALIDATE_ALL_CAPS))
+    caps::parse_pairs(&call.arguments.texts("caps"), round.option(opt::MON_AUTH_VALIDATE_ALL_CAPS))
         .map(|pairs| pairs.into_iter().collect())
         .map_err(|error| Failure::refused(Errno::EINVAL, error.to_string()))
 }
@@ -71,11 +71,11 @@ pub(super) fn key_kind(round: &Round<'_>, call: &Call) -> Result<CryptoKind, Fai
 }
 
 /// Releases before 17 print more on stderr.
-pub(super) fn is_talkative(round: &Round<'_>) -> bool {
+pub(super) fn has_verbose_replies(round: &Round<'_>) -> bool {
     round.identity.release < Release::Quincy
 }
 
-pub(super) fn mismatch(auth: &EntityAuth, given: &BTreeMap<String, String>) -> Option<String> {
+pub(super) fn first_mismatched_cap(auth: &EntityAuth, given: &BTreeMap<String, String>) -> Option<String> {
     let differs = |(service, text): &(&String, &String)| {
         !auth.caps_text().any(|(known, has)| known == *service && has == **text)
     };

@@ -16,87 +16,87 @@ use mon_types::message::MMonGlobalID;
 use self::share::GlobalIds;
 use crate::effect::Effect;
 use crate::event::RequestId;
-use crate::service::{Here, Live, Round};
+use crate::service::{LocalContext, Live, Round};
 
 /// The IDs that this monitor may allocate, and the handshakes that wait for one.
 #[derive(Debug, Default)]
 pub(super) struct Ids {
     share: GlobalIds,
-    wanted: VecDeque<RequestId>,
+    waiting: VecDeque<RequestId>,
     /// On the leader: a member needs IDs above this value.
-    short: Option<u64>,
+    needed_above: Option<u64>,
 }
 
 /// Maximum number of handshakes waiting for a global ID.
-const WANTED_MAX: usize = 4096;
+const WAITING_MAX: usize = 4096;
 
 /// Serves waiting handshakes after a block was committed or the rank changed.
-pub(super) fn refreshed(here: &mut Here<'_>) {
+pub(super) fn serve_waiting(here: &mut LocalContext<'_>) {
     let (map, max) = (here.monmap(), here.view.maps.auth.max_global_id);
     let rank = map.rank_of(&here.identity.name);
     let ids = &mut here.live.auth.ids;
     ids.share.update(max, rank, map.size());
-    while let Some(request) = ids.wanted.pop_front() {
+    while let Some(request) = ids.waiting.pop_front() {
         match ids.share.take() {
             Some(id) => here.out.push(Effect::GlobalId { request, id: Some(id) }),
             None => {
-                ids.wanted.push_front(request);
+                ids.waiting.push_front(request);
                 break;
             }
         }
     }
 }
 
-pub(crate) fn global_id_wanted(here: &mut Here<'_>, request: RequestId) {
+pub(crate) fn request_global_id(here: &mut LocalContext<'_>, request: RequestId) {
     let within = here.quorum.is_some() || here.quorum_age < here.settings.quorum_timeout;
     let ids = &mut here.live.auth.ids;
     let id = if within { ids.share.take() } else { None };
     // Without a quorum, wait as long as a command would: clients treat a failure as access denied.
-    if id.is_some() || !within || ids.wanted.len() >= WANTED_MAX {
+    if id.is_some() || !within || ids.waiting.len() >= WAITING_MAX {
         here.out.push(Effect::GlobalId { request, id });
     } else {
-        ids.wanted.push_back(request);
+        ids.waiting.push_back(request);
     }
-    want(here);
+    request_block_if_low(here);
 }
 
 /// Fails handshakes that have waited too long for a quorum.
-pub(super) fn tick(here: &mut Here<'_>) {
+pub(super) fn tick(here: &mut LocalContext<'_>) {
     if here.quorum.is_some() {
-        want(here);
+        request_block_if_low(here);
     } else if here.quorum_age > here.settings.quorum_timeout {
-        for request in here.live.auth.ids.wanted.drain(..) {
+        for request in here.live.auth.ids.waiting.drain(..) {
             here.out.push(Effect::GlobalId { request, id: None });
         }
     }
 }
 
 /// Requests a new block before the current one is used up.
-pub(super) fn want(here: &mut Here<'_>) {
-    if !here.live.auth.ids.share.runs_short(here.settings.global_id_block) {
+pub(super) fn request_block_if_low(here: &mut LocalContext<'_>) {
+    if !here.live.auth.ids.share.is_running_low(here.settings.global_id_block) {
         return;
     }
     let known = here.view.maps.auth.max_global_id;
-    if here.we_lead() {
-        here.live.auth.ids.short = Some(known);
-        here.want_upkeep();
+    if here.is_leader() {
+        here.live.auth.ids.needed_above = Some(known);
+        here.request_upkeep();
     } else {
-        here.tell_leader(MMonGlobalID { old_max_id: GlobalId(known), ..Default::default() });
+        here.send_to_leader(MMonGlobalID { old_max_id: GlobalId(known), ..Default::default() });
     }
 }
 
 /// Handles a peon's request for more IDs.
-pub(super) fn asked(here: &mut Here<'_>, asked: &MMonGlobalID) {
-    if here.we_lead() {
-        let short = &mut here.live.auth.ids.short;
+pub(super) fn handle_block_request(here: &mut LocalContext<'_>, asked: &MMonGlobalID) {
+    if here.is_leader() {
+        let short = &mut here.live.auth.ids.needed_above;
         *short = Some(asked.old_max_id.0.max(short.unwrap_or(0)));
-        here.want_upkeep();
+        here.request_upkeep();
     }
 }
 
 /// Reserves another block if there is none above the requested id.
 pub(super) fn reserve(round: &mut Round<'_>) {
-    let Some(known) = round.live.auth.ids.short.take() else { return };
+    let Some(known) = round.live.auth.ids.needed_above.take() else { return };
     let committed = &round.view.maps.auth;
     let pending = round.next.auth.list.iter().any(|change| matches!(change, AuthChange::MaxGlobalId(_)));
     if !pending && committed.versions.last.0 > 0 && known >= committed.max_global_id {
@@ -107,10 +107,10 @@ pub(super) fn reserve(round: &mut Round<'_>) {
 
 /// Whether a read must be confirmed before IDs are allocated.
 pub(crate) fn needs_read(live: &Live) -> bool {
-    !live.auth.ids.share.is_sure()
+    !live.auth.ids.share.is_confirmed()
 }
 
 /// Handles a confirmed read: the store now has every block that was reserved before this process started.
-pub(crate) fn read_confirmed(here: &mut Here<'_>) {
+pub(crate) fn read_confirmed(here: &mut LocalContext<'_>) {
     here.live.auth.ids.share.confirm(here.view.maps.auth.max_global_id);
 }

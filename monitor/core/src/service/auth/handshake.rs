@@ -14,17 +14,17 @@ use super::mon_key;
 use crate::effect::Effect;
 use crate::now::Now;
 use crate::service::request::Requester;
-use crate::service::{Here, Live, View};
+use crate::service::{LocalContext, Live, View};
 
 #[derive(Debug, Default)]
 pub(super) struct Published {
-    gist: Option<Gist>,
+    key: Option<ViewKey>,
     view: Option<Arc<AuthView>>,
 }
 
 /// Identifies a published view.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-struct Gist {
+struct ViewKey {
     ready: bool,
     auth: Version,
     monmap: MapEpoch,
@@ -33,27 +33,27 @@ struct Gist {
 }
 
 /// Publishes the view if it has changed.
-pub(super) fn publish(here: &mut Here<'_>) {
+pub(super) fn publish(here: &mut LocalContext<'_>) {
     // Handshakes continue for a short time without a quorum, so that a failover closes no client session.
     let reachable = here.quorum.is_some() || here.quorum_age < here.settings.quorum_timeout;
     let auth = here.maps.auth.versions.last;
-    let gist = Gist {
+    let gist = ViewKey {
         ready: auth.0 > 0 && reachable,
         auth,
         monmap: here.monmap().epoch,
         allow_insecure_reclaim: here.settings.allow_insecure_reclaim,
         has_mon_fallback: mon_key::fallback(&here.view).is_some(),
     };
-    if here.live.auth.published.gist != Some(gist) {
+    if here.live.auth.published.key != Some(gist) {
         let view = Arc::new(view(&here.view, gist.ready));
         here.out.push(Effect::PublishAuth(view.clone()));
-        here.live.auth.published = Published { gist: Some(gist), view: Some(view) };
+        here.live.auth.published = Published { key: Some(gist), view: Some(view) };
     }
 }
 
 /// Publishes the view even if its versions are the same.
-pub(crate) fn publish_anew(here: &mut Here<'_>) {
-    here.live.auth.published.gist = None;
+pub(crate) fn force_publish(here: &mut LocalContext<'_>) {
+    here.live.auth.published.key = None;
     publish(here);
 }
 

@@ -3,7 +3,7 @@
 use mon_types::entity::EntityName;
 use mon_types::keyring::{BadKeyring, Keyring};
 
-use super::entity::is_talkative;
+use super::entity::has_verbose_replies;
 use super::{commands, keys, mon_key};
 use crate::effect::CommandReply;
 use crate::service::Round;
@@ -61,7 +61,7 @@ fn import(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
         .collect();
     let changed = !changes.is_empty();
     keys::change(round, changes)?;
-    let said = match is_talkative(round) {
+    let said = match has_verbose_replies(round) {
         _ if is_mon_skipped && mon_key::can_rotate(&round.view) => {
             "imported keyring without mon.: change that key with 'ceph auth rotate mon.'"
         }

@@ -34,10 +34,10 @@ pub(super) fn check(round: &Round<'_>, changes: &[Change]) -> Result<(), Failure
         return Err(Failure::refused(Errno::EOPNOTSUPP, text));
     }
     let is_now =
-        |name: &EntityName| keys.secrets.get(name).is_some_and(|auth| administers(&policy, name, auth));
+        |name: &EntityName| keys.secrets.get(name).is_some_and(|auth| is_administrator(&policy, name, auth));
     let Some((lost, _)) = changes.iter().find(|(name, _)| is_now(name)) else { return Ok(()) };
     let stays =
-        changes.iter().any(|(name, auth)| auth.as_ref().is_some_and(|auth| administers(&policy, name, auth)));
+        changes.iter().any(|(name, auth)| auth.as_ref().is_some_and(|auth| is_administrator(&policy, name, auth)));
     let changed = |name: &EntityName| changes.iter().any(|(other, _)| other == name);
     if stays || keys.secrets.keys().any(|name| !changed(name) && is_now(name)) {
         return Ok(());
@@ -52,11 +52,11 @@ pub(super) fn check(round: &Round<'_>, changes: &[Change]) -> Result<(), Failure
 /// Whether one of the present administrators could still log in with only these key types.
 pub(super) fn admits_administrators(round: &Round<'_>, next: &CipherPolicy) -> bool {
     let secrets = &keys::current(round).secrets;
-    let any = |policy: &CipherPolicy| secrets.iter().any(|(name, auth)| administers(policy, name, auth));
+    let any = |policy: &CipherPolicy| secrets.iter().any(|(name, auth)| is_administrator(policy, name, auth));
     any(next) || !any(&policy(round))
 }
 
-fn administers(policy: &CipherPolicy, name: &EntityName, auth: &EntityAuth) -> bool {
+fn is_administrator(policy: &CipherPolicy, name: &EntityName, auth: &EntityAuth) -> bool {
     let caps = || auth.caps_for(EntityType::Mon).and_then(|text| text.parse::<MonCap>().ok());
     name.kind == EntityType::Client
         && policy.allows(auth.key.kind())

@@ -12,12 +12,12 @@ use mon_types::key_server::KeyServerData;
 use mon_types::message::MMonUsedPendingKeys;
 use mon_types::release::Release;
 
-use super::entity::{changeable, existing, key_kind};
+use super::entity::{check_changeable, require_entity, key_kind};
 use super::{commands, keys, render};
 use crate::effect::CommandReply;
 use crate::service::command::{Command, write};
 use crate::service::request::{Call, Errno, Failure, Prepared};
-use crate::service::{Here, Round};
+use crate::service::{LocalContext, Round};
 
 pub(super) const COMMANDS: &[Command] = &[
     write(
@@ -26,7 +26,7 @@ pub(super) const COMMANDS: &[Command] = &[
         get_or_create,
     )
     .xml(commands::XML)
-    .revealing(),
+    .reveals_secrets(),
     write("auth commit-pending", "replace an entity's key with its pending key", commit).xml(commands::XML),
     write("auth clear-pending", "remove an entity's pending key", clear).xml(commands::XML),
 ];
@@ -39,8 +39,8 @@ pub(super) struct Used(BTreeMap<EntityName, CryptoKey>);
 const WAITING_MAX: usize = 1024;
 
 fn get_or_create(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
-    let (name, mut auth) = existing(round, call)?;
-    let name = changeable(round, name)?;
+    let (name, mut auth) = require_entity(round, call)?;
+    let name = check_changeable(round, name)?;
     if round.monmap().min_mon_release < Release::Quincy.number() {
         let text = "pending_keys are not available until after upgrading to quincy";
         return Err(Failure::refused(Errno::EPERM, text));
@@ -60,8 +60,8 @@ fn get_or_create(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure
 }
 
 fn commit(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
-    let (name, auth) = existing(round, call)?;
-    let name = changeable(round, name)?;
+    let (name, auth) = require_entity(round, call)?;
+    let name = check_changeable(round, name)?;
     let Some(key) = auth.pending().cloned() else {
         return Ok(Prepared::unchanged(CommandReply::done("no pending key")));
     };
@@ -70,8 +70,8 @@ fn commit(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
 }
 
 fn clear(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
-    let (name, auth) = existing(round, call)?;
-    let name = changeable(round, name)?;
+    let (name, auth) = require_entity(round, call)?;
+    let name = check_changeable(round, name)?;
     if auth.pending().is_none() {
         return Ok(Prepared::unchanged(CommandReply::default()));
     }
@@ -80,45 +80,45 @@ fn clear(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
 }
 
 /// Records that an entity logged in with its pending key.
-pub(crate) fn used_pending_key(here: &mut Here<'_>, entity: EntityName, key: CryptoKey) {
-    if note(here, entity, key) {
-        want(here);
+pub(crate) fn used_pending_key(here: &mut LocalContext<'_>, entity: EntityName, key: CryptoKey) {
+    if record_used_key(here, entity, key) {
+        report_used_keys(here);
     }
 }
 
 /// Handles a member's report of used pending keys.
-pub(super) fn told(here: &mut Here<'_>, told: &MMonUsedPendingKeys) {
-    if here.we_lead() {
+pub(super) fn handle_used_keys(here: &mut LocalContext<'_>, told: &MMonUsedPendingKeys) {
+    if here.is_leader() {
         for (entity, key) in &told.keys {
-            if note(here, entity.clone(), key.clone()) {
-                here.want_upkeep();
+            if record_used_key(here, entity.clone(), key.clone()) {
+                here.request_upkeep();
             }
         }
     }
 }
 
 /// Sends the used keys to the leader, or schedules upkeep on the leader.
-pub(super) fn want(here: &mut Here<'_>) {
+pub(super) fn report_used_keys(here: &mut LocalContext<'_>) {
     let used = &here.live.auth.pending_keys.0;
     if used.is_empty() {
         return;
     }
-    if here.we_lead() {
-        here.want_upkeep();
+    if here.is_leader() {
+        here.request_upkeep();
     } else {
-        here.tell_leader(MMonUsedPendingKeys { keys: used.clone(), ..Default::default() });
+        here.send_to_leader(MMonUsedPendingKeys { keys: used.clone(), ..Default::default() });
     }
 }
 
 /// Drops keys that have replaced the current ones, or are no longer pending.
-pub(super) fn forget_settled(here: &mut Here<'_>) {
+pub(super) fn prune_used_keys(here: &mut LocalContext<'_>) {
     let keys = &here.view.maps.auth.keys;
     here.live.auth.pending_keys.0.retain(|entity, key| is_pending(keys, entity, key));
 }
 
 /// Promotes used pending keys, unless they were changed in the meantime. They stay in the list until the commit,
 /// because the proposal may be lost.
-pub(super) fn take_over(round: &mut Round<'_>) {
+pub(super) fn promote_used_keys(round: &mut Round<'_>) {
     for (name, key) in round.live.auth.pending_keys.0.clone() {
         let Some(auth) = keys::current(round).secrets.get(&name).cloned() else { continue };
         if auth.pending() == Some(&key) {
@@ -127,7 +127,7 @@ pub(super) fn take_over(round: &mut Round<'_>) {
     }
 }
 
-fn note(here: &mut Here<'_>, entity: EntityName, key: CryptoKey) -> bool {
+fn record_used_key(here: &mut LocalContext<'_>, entity: EntityName, key: CryptoKey) -> bool {
     let used = &mut here.live.auth.pending_keys.0;
     let wanted = used.len() < WAITING_MAX && is_pending(&here.view.maps.auth.keys, &entity, &key);
     if wanted {

@@ -20,19 +20,19 @@ use crate::service::command::{Command, read};
 use crate::service::request::{Call, Errno, Failure};
 
 pub(super) const COMMANDS: &[Command] = &[
-    read("auth get", "print an entity's keyring", get).xml(XML).revealing(),
-    read("auth get-key", "print an entity's key", print_key).xml(XML).revealing(),
-    read("auth print-key", "alias of auth get-key", print_key).xml(XML).revealing(),
-    read("auth print_key", "alias of auth get-key", print_key).xml(XML).revealing(),
-    read("auth export", "print an entity, or all of them, as a keyring", export).xml(XML).revealing(),
-    read("auth ls", "print all entities with their keys and caps", ls).xml(XML).revealing(),
-    read("auth list", "deprecated alias of auth ls", ls).xml(XML).revealing(),
+    read("auth get", "print an entity's keyring", get).xml(XML).reveals_secrets(),
+    read("auth get-key", "print an entity's key", print_key).xml(XML).reveals_secrets(),
+    read("auth print-key", "alias of auth get-key", print_key).xml(XML).reveals_secrets(),
+    read("auth print_key", "alias of auth get-key", print_key).xml(XML).reveals_secrets(),
+    read("auth export", "print an entity, or all of them, as a keyring", export).xml(XML).reveals_secrets(),
+    read("auth ls", "print all entities with their keys and caps", ls).xml(XML).reveals_secrets(),
+    read("auth list", "deprecated alias of auth ls", ls).xml(XML).reveals_secrets(),
     read("auth dump-keys", "print the keys of all entities and the rotating service keys", dump_keys)
         .xml(XML),
 ];
 
 /// Releases before 17 print more on stderr.
-fn is_talkative(read: &Read<'_>) -> bool {
+fn has_verbose_replies(read: &Read<'_>) -> bool {
     read.identity.release < Release::Quincy
 }
 
@@ -56,7 +56,7 @@ fn find(
 fn get(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
     let (name, auth) = find(read, call, |name| format!("failed to find {name} in keyring"))?;
     let reply = CommandReply::output(keyring(call.arguments.format(), &name, &auth));
-    Ok(if is_talkative(read) { reply.saying(format!("exported keyring for {name}")) } else { reply })
+    Ok(if has_verbose_replies(read) { reply.with_message(format!("exported keyring for {name}")) } else { reply })
 }
 
 fn print_key(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
@@ -81,7 +81,7 @@ fn ls(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
     let keys = &read.maps.auth.keys;
     let dump = || json!({ "auth_dump": keys.secrets.iter().map(|(n, a)| entity(n, a)).collect::<Vec<_>>() });
     let reply = CommandReply::output(format::text_or_json(call.arguments.format(), || listing(keys), dump));
-    Ok(if is_talkative(read) { reply.saying("installed auth entries:\n") } else { reply })
+    Ok(if has_verbose_replies(read) { reply.with_message("installed auth entries:\n") } else { reply })
 }
 
 fn dump_keys(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {

@@ -10,7 +10,7 @@ use crate::service::versions::LAST_COMMITTED;
 pub(super) const COMMANDS: &[Command] =
     &[read("mon backup-version", "print the Paxos version that a backup taken now must include", version)
         .xml(Xml::Plain)
-        .revealing()];
+        .reveals_secrets()];
 
 fn version(read: &Read<'_>, _: &Call) -> Result<CommandReply, Failure> {
     Ok(CommandReply::output(read.store.read_version("paxos", LAST_COMMITTED)?.to_string()))

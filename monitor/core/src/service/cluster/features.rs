@@ -15,7 +15,7 @@ use serde_json::{Map, Value, json};
 
 use crate::config::Identity;
 use crate::service::session::Sessions;
-use crate::service::{Here, View};
+use crate::service::{LocalContext, View};
 
 /// The feature reports of the current quorum.
 #[derive(Debug, Default)]
@@ -59,7 +59,7 @@ pub(crate) fn local(identity: &Identity, sessions: &Sessions) -> FeatureMap {
 }
 
 /// On a peon: reports its sessions. The report is repeated at each tick, because messages to the leader can be lost.
-pub(super) fn report(here: &mut Here<'_>) {
+pub(super) fn report(here: &mut LocalContext<'_>) {
     let Some(quorum) = here.view.quorum.filter(|quorum| !quorum.is_leader) else { return };
     let features = local(here.identity, here.sessions);
     let reports = &mut here.live.cluster;
@@ -67,20 +67,20 @@ pub(super) fn report(here: &mut Here<'_>) {
     reports.is_new |= reports.own != features;
     reports.own.clone_from(&features);
     if quorum.all_moncluster && has_or_had_sessions {
-        here.tell_leader(SessionFeatures { features });
+        here.send_to_leader(SessionFeatures { features });
     }
 }
 
 /// Reports at once if a new session has features that the leader does not know of.
-pub(crate) fn session_opened(here: &mut Here<'_>, kind: EntityType, features: Features) {
+pub(crate) fn session_opened(here: &mut LocalContext<'_>, kind: EntityType, features: Features) {
     if !here.live.cluster.own.groups().any(|group| (group.0, group.1) == (kind, features)) {
         report(here);
     }
 }
 
 /// On the leader: stores a peon's report.
-pub(crate) fn take_report(here: &mut Here<'_>, from: &AddrVec, features: FeatureMap) {
-    if let (true, Some(rank)) = (here.we_lead(), here.monmap().rank_of_addrs(from)) {
+pub(crate) fn handle_report(here: &mut LocalContext<'_>, from: &AddrVec, features: FeatureMap) {
+    if let (true, Some(rank)) = (here.is_leader(), here.monmap().rank_of_addrs(from)) {
         here.live.cluster.peons.insert(rank, features);
     }
 }

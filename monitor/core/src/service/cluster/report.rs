@@ -23,7 +23,7 @@ pub(super) fn report(read: &Read<'_>, call: &Call) -> Result<Job, Failure> {
         Format::Plain => Format::JsonPretty,
         form => form,
     };
-    let (rest, map, release) = (value(read, call)?, read.maps.osd.map.clone(), read.identity.release);
+    let (rest, map, release) = (build_report(read, call)?, read.maps.osd.map.clone(), read.identity.release);
     Ok(Job::reply(move || {
         let mut all = rest.clone();
         all["osdmap"] = map.dump(release);
@@ -32,12 +32,12 @@ pub(super) fn report(read: &Read<'_>, call: &Call) -> Result<Job, Failure> {
         // Compact JSON is sent without its newline.
         let sent = if form == Format::Json { output.trim_ascii_end() } else { &output };
         let sum = !crc32c::crc32c_append(!CHECKSUM_SEED, sent);
-        CommandReply::output(output).saying(format!("report {sum}"))
+        CommandReply::output(output).with_message(format!("report {sum}"))
     }))
 }
 
 /// Builds the report, with placeholders for the OSD map and the CRUSH map, which are large.
-fn value(read: &Read<'_>, call: &Call) -> Result<Value, Failure> {
+fn build_report(read: &Read<'_>, call: &Call) -> Result<Value, Failure> {
     let (maps, release) = (read.maps, read.identity.release);
     let mut out = Map::new();
     let mut put = |key: &str, value: Value| drop(out.insert(key.into(), value));

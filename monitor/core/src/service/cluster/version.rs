@@ -6,23 +6,23 @@ use crate::command::format;
 use crate::config::Identity;
 use crate::effect::CommandReply;
 use crate::service::Read;
-use crate::service::command::{Command, fixed};
+use crate::service::command::{Command, constant};
 use crate::service::request::{Call, Failure};
 
 pub(super) const COMMANDS: &[Command] = &[
-    fixed("fsid", "print the cluster's FSID", fsid),
-    fixed("version", "print this monitor's version", version),
+    constant("fsid", "print the cluster's FSID", fsid),
+    constant("version", "print this monitor's version", version),
 ];
 
 fn fsid(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
-    Ok(shown(call, "fsid", &read.identity.fsid.to_string()))
+    Ok(single_value_reply(call, "fsid", &read.identity.fsid.to_string()))
 }
 
 fn version(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
-    Ok(shown(call, "version", read.identity.metadata.get("ceph_version").map_or("", String::as_str)))
+    Ok(single_value_reply(call, "version", read.identity.metadata.get("ceph_version").map_or("", String::as_str)))
 }
 
-fn shown(call: &Call, key: &str, text: &str) -> CommandReply {
+fn single_value_reply(call: &Call, key: &str, text: &str) -> CommandReply {
     CommandReply::output(format::text_or_json(
         call.arguments.format(),
         || format!("{text}\n"),

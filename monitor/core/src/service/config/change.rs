@@ -18,7 +18,7 @@ pub(super) const COMMANDS: &[Command] = &[
     write(
         "config assimilate-conf",
         "import a ceph.conf given with -i, and print the options that were not imported",
-        take,
+        assimilate_conf,
     )
     .xml(Xml::Plain),
 ];
@@ -97,7 +97,7 @@ fn reset(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     })
 }
 
-fn take(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
+fn assimilate_conf(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     let conf = parse_conf(&call.input).map_err(|error| Failure::refused(Errno::EINVAL, error.to_string()))?;
     let options = options(&round.view);
     let Some(done) = change(round, "", |pending, database| assimilate(pending, database, options, &conf))

@@ -48,7 +48,7 @@ fn get(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
     if key.as_deref() == Some("fsid") {
         return Ok(CommandReply::output(format!("{}\n", read.monmap().fsid)));
     }
-    with_entity(read.maps, &name, &read.live.config.place(&name, ""), |entity| {
+    with_entity(read.maps, &name, &read.live.config.locate(&name, ""), |entity| {
         Ok(CommandReply::output(match &key {
             // Text in every format.
             Some(key) => show::get_one(database, options, entity, key)?.into(),
@@ -78,7 +78,7 @@ fn log(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
 /// Returns the changes of a version; empty if its history was removed.
 pub(super) fn change_set(store: &dyn KvRead, version: Version) -> Result<ChangeSet, StoreError> {
     let mut keys = Vec::new();
-    kv::each(store, &history_prefix(version), "", &mut |key, value| {
+    kv::for_each_key(store, &history_prefix(version), "", &mut |key, value| {
         keys.push((key.to_owned(), value.clone()));
         ControlFlow::Continue(())
     })?;

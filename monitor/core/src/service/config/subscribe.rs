@@ -4,7 +4,7 @@ use mon_options::Entity;
 use mon_types::entity::EntityName;
 use mon_types::message::{MConfig, MGetConfig};
 
-use super::{Place, database};
+use super::{EntityLocation, database};
 use crate::service::topic::Topic;
 use crate::service::{Maps, Read, View};
 
@@ -14,24 +14,24 @@ pub(super) const TOPIC: Topic = Topic {
     versions: |maps| Some(maps.config.versions),
     // Clients need it to log in, before there is a quorum.
     is_always_sent: true,
-    only_news: true,
-    update: |view, session, _, _| Ok(vec![config(view, &session.requester.entity, &session.place).into()]),
+    only_if_changed: true,
+    update: |view, session, _, _| Ok(vec![config(view, &session.requester.entity, &session.location).into()]),
 };
 
 /// Returns the options of the entity named in an `MGetConfig`.
-pub(crate) fn answer(read: &Read<'_>, asked: &MGetConfig) -> MConfig {
+pub(crate) fn handle_get_config(read: &Read<'_>, asked: &MGetConfig) -> MConfig {
     let location = read.live.config.host_location(&asked.host);
-    config(read, &asked.name, &Place { location, device_class: asked.device_class.clone() })
+    config(read, &asked.name, &EntityLocation { location, device_class: asked.device_class.clone() })
 }
 
-fn config(view: &View<'_>, name: &EntityName, place: &Place) -> MConfig {
+fn config(view: &View<'_>, name: &EntityName, place: &EntityLocation) -> MConfig {
     MConfig { config: with_entity(view.maps, name, place, |entity| database(view).values(entity)) }
 }
 
 pub(super) fn with_entity<T>(
     maps: &Maps,
     name: &EntityName,
-    place: &Place,
+    place: &EntityLocation,
     ask: impl FnOnce(&Entity<'_>) -> T,
 ) -> T {
     let (location, device_class) = (&place.location, place.device_class.as_str());

@@ -25,7 +25,7 @@ fn is_allowed(round: &Round<'_>, requester: &Requester, beacon: &MMDSBeacon) -> 
     requester.may("mds", Access::EXECUTE) && beacon.fsid == round.identity.fsid && has_port
 }
 
-pub(super) fn beacon(round: &mut Round<'_>, requester: &Requester, beacon: &MMDSBeacon) -> Prepared {
+pub(super) fn handle_beacon(round: &mut Round<'_>, requester: &Requester, beacon: &MMDSBeacon) -> Prepared {
     let nothing = Prepared::Unchanged(Answer::Nothing);
     if !is_allowed(round, requester, beacon) {
         return nothing;
@@ -36,15 +36,15 @@ pub(super) fn beacon(round: &mut Round<'_>, requester: &Requester, beacon: &MMDS
         return match (beacon.state, current(round).daemon(gid)) {
             (MdsState::BOOT, None) => boot(round, requester, beacon),
             (_, Some(_)) => nothing,
-            (_, None) => Prepared::Unchanged(removed(&round.view)),
+            (_, None) => Prepared::Unchanged(removed_reply(&round.view)),
         };
     };
     if beacon.state == MdsState::BOOT || beacon.seq < known.state_seq {
         return nothing;
     }
-    round.live.fs.heard.insert(gid, round.view.now.mono);
+    round.live.fs.last_beacon.insert(gid, round.view.now.mono);
     let epoch = epoch_of(committed, gid);
-    let ignored = Prepared::Unchanged(answer(beacon, epoch));
+    let ignored = Prepared::Unchanged(beacon_ack(beacon, epoch));
     if beacon.paxos.version.0 != u64::from(epoch.0) {
         return ignored;
     }
@@ -62,7 +62,7 @@ pub(super) fn beacon(round: &mut Round<'_>, requester: &Requester, beacon: &MMDS
     }
     if known.compat.incompat.mask() != beacon.compat.incompat.mask() {
         fail(round, gid);
-        return Prepared::Changed(removed(&round.view));
+        return Prepared::Changed(removed_reply(&round.view));
     }
     if !is_health_unchanged {
         let earlier = said.iter().flat_map(|said| &said.metrics);
@@ -72,13 +72,13 @@ pub(super) fn beacon(round: &mut Round<'_>, requester: &Requester, beacon: &MMDS
         }
         round.next.fs.health.insert(gid, beacon.health.clone());
     }
-    change(round, known, beacon, join_fs)
+    apply_beacon(round, known, beacon, join_fs)
 }
 
 /// Applies the state, `join_fs` and laggy status that a beacon reports.
-fn change(round: &mut Round<'_>, known: &MdsInfo, beacon: &MMDSBeacon, join_fs: FsId) -> Prepared {
+fn apply_beacon(round: &mut Round<'_>, known: &MdsInfo, beacon: &MMDSBeacon, join_fs: FsId) -> Prepared {
     let (gid, now) = (known.gid, round.now.wall);
-    let answered = |round: &Round<'_>| Prepared::Changed(answer(beacon, current(round).epoch));
+    let answered = |round: &Round<'_>| Prepared::Changed(beacon_ack(beacon, current(round).epoch));
     match beacon.state {
         MdsState::DNE => {
             fail(round, gid);
@@ -87,7 +87,7 @@ fn change(round: &mut Round<'_>, known: &MdsInfo, beacon: &MMDSBeacon, join_fs: 
             match round.identity.release {
                 Release::Tentacle => answered(round),
                 Release::Pacific | Release::Quincy | Release::Reef | Release::Squid => {
-                    Prepared::Changed(removed(&round.view))
+                    Prepared::Changed(removed_reply(&round.view))
                 }
             }
         }
@@ -95,17 +95,17 @@ fn change(round: &mut Round<'_>, known: &MdsInfo, beacon: &MMDSBeacon, join_fs: 
             mark_damaged(round, known);
             answered(round)
         }
-        wanted if wanted != known.state && !may_become(known.state, wanted) => {
+        wanted if wanted != known.state && !is_valid_transition(known.state, wanted) => {
             fail(round, gid);
-            Prepared::Changed(removed(&round.view))
+            Prepared::Changed(removed_reply(&round.view))
         }
         MdsState::STOPPED => {
             let fs = fs_name(current(round), gid);
-            ranks::stopped(edit(round), gid, now);
-            round.live.fs.heard.remove(&gid);
+            ranks::mark_stopped(edit(round), gid, now);
+            round.live.fs.last_beacon.remove(&gid);
             let text = format!("daemon mds.{} finished stopping rank {} in {fs}", known.name, known.rank);
             log::write(round, Priority::INFO, CHANNEL_CLUSTER, text);
-            Prepared::Changed(removed(&round.view))
+            Prepared::Changed(removed_reply(&round.view))
         }
         wanted => {
             if wanted == MdsState::ACTIVE && known.state != wanted {
@@ -135,13 +135,13 @@ fn mark_damaged(round: &mut Round<'_>, reporter: &MdsInfo) {
         fail(round, gid);
     }
     let now = round.now.wall;
-    ranks::damaged(edit(round), id, rank, now);
+    ranks::mark_damaged(edit(round), id, rank, now);
     let text = format!("mds.{} reports that rank {rank} is damaged", reporter.name);
     log::write(round, Priority::ERROR, CHANNEL_CLUSTER, text);
 }
 
 /// Whether an MDS state transition is valid.
-fn may_become(from: MdsState, to: MdsState) -> bool {
+fn is_valid_transition(from: MdsState, to: MdsState) -> bool {
     let next: &[MdsState] = match from {
         MdsState::CREATING | MdsState::STARTING | MdsState::CLIENTREPLAY => &[MdsState::ACTIVE],
         MdsState::REPLAY => &[MdsState::RESOLVE, MdsState::RECONNECT],
@@ -189,12 +189,12 @@ fn boot(round: &mut Round<'_>, requester: &Requester, beacon: &MMDSBeacon) -> Pr
     map.roles.insert(gid, FsId::NONE);
     round.next.fs.metadata.insert(gid, beacon.metadata.clone());
     round.next.fs.health.insert(gid, beacon.health.clone());
-    round.live.fs.heard.insert(gid, round.view.now.mono);
-    Prepared::Changed(answer(beacon, epoch))
+    round.live.fs.last_beacon.insert(gid, round.view.now.mono);
+    Prepared::Changed(beacon_ack(beacon, epoch))
 }
 
 /// Records the ranks to which an MDS exports directories. No reply is sent.
-pub(super) fn load_targets(round: &mut Round<'_>, requester: &Requester, told: &MMDSLoadTargets) -> Prepared {
+pub(super) fn handle_load_targets(round: &mut Round<'_>, requester: &Requester, told: &MMDSLoadTargets) -> Prepared {
     let known = current(round).daemon(told.gid);
     let is_news = known.is_some_and(|info| info.state.holds_rank() && info.export_targets != told.targets);
     if !requester.may("mds", Access::EXECUTE) || !is_news {
@@ -232,7 +232,7 @@ fn fs_name(map: &FsMap, gid: Gid) -> String {
 }
 
 /// Builds the ack: the beacon itself, with the epoch in which it takes effect.
-fn answer(beacon: &MMDSBeacon, epoch: MapEpoch) -> Answer {
+fn beacon_ack(beacon: &MMDSBeacon, epoch: MapEpoch) -> Answer {
     let paxos = PaxosServiceMessage::at(Version(epoch.0.into()));
     let answer =
         MMDSBeacon { paxos, health: Default::default(), metadata: Default::default(), ..beacon.clone() };
@@ -240,19 +240,19 @@ fn answer(beacon: &MMDSBeacon, epoch: MapEpoch) -> Answer {
 }
 
 /// Builds the reply for an MDS that is not in the map. The MDS then respawns with a new global ID.
-fn removed(view: &View<'_>) -> Answer {
-    let map = MdsMap { epoch: MapEpoch(u32::MAX), ..nobody(view) };
-    Answer::Message(Box::new(message(view, &map, mon_types::features::Features::all(Release::Tentacle))))
+fn removed_reply(view: &View<'_>) -> Answer {
+    let map = MdsMap { epoch: MapEpoch(u32::MAX), ..empty_mds_map(view) };
+    Answer::Message(Box::new(mds_map_message(view, &map, mon_types::features::Features::all(Release::Tentacle))))
 }
 
 /// Returns an MDS map without a file system or daemons.
-pub(super) fn nobody(view: &View<'_>) -> MdsMap {
+pub(super) fn empty_mds_map(view: &View<'_>) -> MdsMap {
     let version = MdsMap::version_of(view.identity.release);
     MdsMap { version, compat: view.maps.fs.map.default_compat.clone(), ..MdsMap::default() }
 }
 
 /// Encodes a file system's map for a peer with the features `reader`.
-pub(super) fn message(view: &View<'_>, map: &MdsMap, reader: mon_types::features::Features) -> Message {
+pub(super) fn mds_map_message(view: &View<'_>, map: &MdsMap, reader: mon_types::features::Features) -> Message {
     let named = view.identity.release < Release::Reef;
     MMDSMap {
         fsid: view.identity.fsid,

@@ -2,22 +2,22 @@
 
 mod compat;
 mod daemons;
-mod end;
+mod teardown;
 mod features;
 mod mirror;
 mod names;
-mod new;
+mod create;
 mod pools;
 mod ranks;
 mod set;
 
 pub(super) use self::compat::COMMANDS as COMPAT;
 pub(super) use self::daemons::COMMANDS as DAEMONS;
-pub(super) use self::end::COMMANDS as END;
+pub(super) use self::teardown::COMMANDS as END;
 pub(super) use self::features::{CLIENT_FEATURES, COMMANDS as FEATURES, name_of as client_feature};
 pub(super) use self::mirror::COMMANDS as MIRROR;
 pub(super) use self::names::COMMANDS as NAMES;
-pub(super) use self::new::COMMANDS as NEW;
+pub(super) use self::create::COMMANDS as NEW;
 pub(super) use self::pools::COMMANDS as POOLS;
 pub(super) use self::ranks::COMMANDS as RANKS;
 pub(super) use self::set::COMMANDS as SET;
@@ -39,7 +39,7 @@ fn refused(errno: Errno, text: impl Into<String>) -> Failure {
 }
 
 /// Returns the file system that an argument names, if the client may change it.
-fn named<'a>(round: &'a Round<'_>, call: &Call, argument: &str) -> Result<(FsId, &'a Filesystem), Failure> {
+fn writable_fs<'a>(round: &'a Round<'_>, call: &Call, argument: &str) -> Result<(FsId, &'a Filesystem), Failure> {
     let name = text(call, argument);
     let found = current(round).find_by_name(name);
     let found = found.ok_or_else(|| refused(Errno::ENOENT, format!("Filesystem not found: '{name}'")))?;
@@ -48,7 +48,7 @@ fn named<'a>(round: &'a Round<'_>, call: &Call, argument: &str) -> Result<(FsId,
 }
 
 /// Fails with `why` unless `--yes-i-really-mean-it` was passed.
-fn confirmed(call: &Call, why: &str) -> Result<(), Failure> {
+fn require_confirmation(call: &Call, why: &str) -> Result<(), Failure> {
     match call.arguments.switch("yes_i_really_mean_it") {
         true => Ok(()),
         false => Err(refused(Errno::EPERM, why)),
@@ -56,7 +56,7 @@ fn confirmed(call: &Call, why: &str) -> Result<(), Failure> {
 }
 
 /// Parses a boolean in the spellings that ceph-mon accepts.
-fn switch(text: &str) -> Result<bool, Failure> {
+fn parse_bool(text: &str) -> Result<bool, Failure> {
     match text {
         "false" | "no" | "0" => Ok(false),
         "true" | "yes" | "1" => Ok(true),
@@ -65,7 +65,7 @@ fn switch(text: &str) -> Result<bool, Failure> {
 }
 
 /// Parses a role: `RANK` of the default file system, or `NAME:RANK`.
-fn role(map: &FsMap, text: &str) -> Result<(FsId, MdsRank), Failure> {
+fn parse_role(map: &FsMap, text: &str) -> Result<(FsId, MdsRank), Failure> {
     let (id, rank) = match text.rsplit_once(':') {
         // A number may be an FSCID or a name; the FSCID takes precedence.
         Some((fs, rank)) => {
@@ -89,15 +89,15 @@ fn role(map: &FsMap, text: &str) -> Result<(FsId, MdsRank), Failure> {
 }
 
 /// Finds a daemon by its role if a daemon holds that role, otherwise by global ID or name.
-pub(super) fn daemon<'a>(map: &'a FsMap, text: &str) -> Option<&'a MdsInfo> {
-    let by_role = role(map, text).ok().and_then(|(id, rank)| map.filesystems.get(&id)?.mds_map.holder(rank));
+pub(super) fn find_daemon<'a>(map: &'a FsMap, text: &str) -> Option<&'a MdsInfo> {
+    let by_role = parse_role(map, text).ok().and_then(|(id, rank)| map.filesystems.get(&id)?.mds_map.holder(rank));
     by_role.or_else(|| match text.parse() {
         Ok(gid) => map.daemon(Gid(gid)),
         Err(_) => map.daemons().find(|info| info.name == text),
     })
 }
 
-pub(super) fn no_daemon(text: &str) -> String {
+pub(super) fn daemon_not_found(text: &str) -> String {
     match text.parse::<u64>() {
         Ok(_) => String::new(),
         Err(_) => format!("MDS named '{text}' does not exist, or is not up"),
@@ -105,7 +105,7 @@ pub(super) fn no_daemon(text: &str) -> String {
 }
 
 /// Whether any of these daemons reports slow journal trimming or an oversized cache, which makes a failover slow.
-fn is_behind<'a>(round: &Round<'_>, mut daemons: impl Iterator<Item = &'a MdsInfo>) -> bool {
+fn has_slow_failover_warning<'a>(round: &Round<'_>, mut daemons: impl Iterator<Item = &'a MdsInfo>) -> bool {
     const BEHIND: [MdsMetricKind; 2] = [MdsMetricKind::TRIM, MdsMetricKind::CACHE_OVERSIZED];
     round.identity.release >= Release::Reef
         && daemons.any(|info| {

@@ -3,7 +3,7 @@
 use mon_types::fsmap::{FsFlags, FsId, FsMap, MdsMap, MdsState};
 use mon_types::health::{HealthCheckMap, Severity};
 
-use super::choose::substitute;
+use super::standby::find_replacement;
 use super::metrics;
 use super::pending::current;
 use crate::service::Round;
@@ -11,16 +11,16 @@ use crate::service::health::DETAIL_MAX;
 
 pub(super) fn checks(round: &Round<'_>) -> HealthCheckMap {
     let mut checks = HealthCheckMap::default();
-    of_filesystems(&mut checks, current(round));
+    check_filesystems(&mut checks, current(round));
     metrics::checks(round, &mut checks);
     checks
 }
 
 /// A health check: code, severity, singular and plural summary, and a function that returns an affected file
 /// system's detail.
-type Row = (&'static str, Severity, &'static str, &'static str, fn(&FsMap, FsId, &MdsMap) -> Option<String>);
+type CheckDef = (&'static str, Severity, &'static str, &'static str, fn(&FsMap, FsId, &MdsMap) -> Option<String>);
 
-const ROWS: &[Row] = &[
+const CHECKS: &[CheckDef] = &[
     ("FS_DEGRADED", Severity::Warning, "filesystem is degraded", "filesystems are degraded", |_, _, fs| {
         fs.is_degraded().then(|| "is degraded".into())
     }),
@@ -30,7 +30,7 @@ const ROWS: &[Row] = &[
         "filesystem has a failed mds daemon",
         "filesystems have a failed mds daemon",
         |map, id, fs| {
-            let count = fs.failed.iter().filter(|rank| substitute(map, id, **rank).is_none()).count();
+            let count = fs.failed.iter().filter(|rank| find_replacement(map, id, **rank).is_none()).count();
             (count > 0).then(|| format!("has {count} failed mds"))
         },
     ),
@@ -70,14 +70,14 @@ const ROWS: &[Row] = &[
     ),
 ];
 
-fn of_filesystems(checks: &mut HealthCheckMap, map: &FsMap) {
+fn check_filesystems(checks: &mut HealthCheckMap, map: &FsMap) {
     let all = || map.filesystems.iter().map(|(id, fs)| (*id, &fs.mds_map));
     let mut add = |code: &str, severity, summary: String, detail: Vec<String>| {
         let check = checks.add(code, severity, summary);
         check.count = i64::try_from(detail.len()).unwrap_or(i64::MAX);
         check.detail = detail.into_iter().take(DETAIL_MAX).collect();
     };
-    for (code, severity, one, several, look) in ROWS {
+    for (code, severity, one, several, look) in CHECKS {
         let say = |(id, fs): (FsId, &MdsMap)| Some(format!("fs {} {}", fs.fs_name, look(map, id, fs)?));
         let detail: Vec<String> = all().filter_map(say).collect();
         let words = if detail.len() == 1 { one } else { several };

@@ -13,7 +13,7 @@ use crate::command::format;
 use crate::effect::{CommandReply, Halt};
 use crate::service::command::{Command, Xml, read};
 use crate::service::request::{Call, Errno, Failure};
-use crate::service::versions::stored_optional;
+use crate::service::versions::read_optional;
 use crate::service::{Read, Round, View};
 
 pub(super) const COMMANDS: &[Command] = &[
@@ -31,7 +31,7 @@ const KEY: &str = "last_metadata";
 type All = BTreeMap<Gid, Metadata>;
 
 fn all(view: &View<'_>) -> Result<All, Halt> {
-    Ok(stored_optional(view.store, PREFIX, KEY)?.unwrap_or_default())
+    Ok(read_optional(view.store, PREFIX, KEY)?.unwrap_or_default())
 }
 
 /// Stores the metadata of booting daemons, and drops that of daemons no longer in the map.
@@ -92,12 +92,12 @@ fn metadata(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
         });
         return Ok(CommandReply::output(format::json(form, &each.collect())));
     };
-    let Some(info) = super::commands::daemon(&map, who) else {
+    let Some(info) = super::commands::find_daemon(&map, who) else {
         // Programs expect a JSON object even on failure.
         let output = format::json(form, &json!({}));
         return Ok(CommandReply {
             output,
-            ..CommandReply::refused(Errno::EINVAL, super::commands::no_daemon(who))
+            ..CommandReply::refused(Errno::EINVAL, super::commands::daemon_not_found(who))
         });
     };
     Ok(CommandReply::output(format::json(form, &properties(info.gid).into())))

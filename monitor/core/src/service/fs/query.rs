@@ -14,7 +14,7 @@ use crate::command::format::{json as to_json, text_or_json};
 use crate::effect::{CommandReply, Halt};
 use crate::service::command::{Command, Xml, read};
 use crate::service::request::{Call, Errno, Failure};
-use crate::service::versions::stored_optional;
+use crate::service::versions::read_optional;
 use crate::service::{Read, Service};
 
 pub(super) const COMMANDS: &[Command] = &[
@@ -34,7 +34,7 @@ pub(super) const COMMANDS: &[Command] = &[
 ];
 
 /// Returns the file system that the `fs_name` argument names, from a map already filtered for the client.
-fn named<'a>(map: &'a FsMap, call: &Call) -> Result<(FsId, &'a Filesystem), Failure> {
+fn require_fs<'a>(map: &'a FsMap, call: &Call) -> Result<(FsId, &'a Filesystem), Failure> {
     let name = call.arguments.text("fs_name").unwrap_or_default();
     map.find_by_name(name).ok_or_else(|| Failure::refused(Errno::ENOENT, format!("filesystem '{name}' not found")))
 }
@@ -78,26 +78,26 @@ fn dump(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
         None => newest,
         // Filter an earlier epoch by the client's caps, too.
         Some(epoch) => {
-            let old = at(read, epoch)?.ok_or_else(|| Failure::refused(Errno::ENOENT, ""))?;
+            let old = load_epoch(read, epoch)?.ok_or_else(|| Failure::refused(Errno::ENOENT, ""))?;
             Cow::Owned(filtered(&old, &call.requester).into_owned())
         }
     };
     let release = read.identity.release;
     let (text, value) = (|| render::text(&map, release), || render::json(&map, release));
     let output = text_or_json(call.arguments.format(), text, value);
-    Ok(CommandReply::output(output).saying(format!("dumped fsmap epoch {}", map.epoch)))
+    Ok(CommandReply::output(output).with_message(format!("dumped fsmap epoch {}", map.epoch)))
 }
 
 /// Loads the map of an epoch; `None` if it is not stored.
-fn at(read: &Read<'_>, epoch: Version) -> Result<Option<FsMap>, Halt> {
-    let mut map: Option<FsMap> = stored_optional(read.store, Fs::NAME, &epoch.to_string())?;
+fn load_epoch(read: &Read<'_>, epoch: Version) -> Result<Option<FsMap>, Halt> {
+    let mut map: Option<FsMap> = read_optional(read.store, Fs::NAME, &epoch.to_string())?;
     map.iter_mut().for_each(FsMap::add_implied_compat);
     Ok(map)
 }
 
 fn get(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
     let map = visible(&read.view, &call.requester);
-    let (id, fs) = named(&map, call)?;
+    let (id, fs) = require_fs(&map, call)?;
     let release = read.identity.release;
     let text = || render::filesystem(id, fs, release);
     let value = || render::filesystem_json(id, fs, release);
@@ -106,14 +106,14 @@ fn get(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
 
 fn flags(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
     let map = visible(&read.view, &call.requester);
-    let flags = named(&map, call)?.1.mds_map.flags;
+    let flags = require_fs(&map, call)?.1.mds_map.flags;
     let text = || render::flag_names(flags) + "\n";
     Ok(CommandReply::output(text_or_json(call.arguments.format(), text, || render::flag_states(flags))))
 }
 
 fn compat(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
     let map = visible(&read.view, &call.requester);
-    let compat = &named(&map, call)?.1.mds_map.compat;
+    let compat = &require_fs(&map, call)?.1.mds_map.compat;
     let text = || format!("{compat}\n");
     Ok(CommandReply::output(text_or_json(call.arguments.format(), text, || render::compat_json(compat))))
 }
@@ -156,7 +156,7 @@ fn last_seen(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
     let name = call.arguments.text("id").unwrap_or_default();
     let versions = read.maps.fs.versions;
     for epoch in (versions.first.0..=versions.last.0).rev() {
-        let Some(map) = at(read, Version(epoch))? else { continue };
+        let Some(map) = load_epoch(read, Version(epoch))? else { continue };
         let map = filtered(&map, &call.requester);
         let Some(info) = map.daemons().find(|info| info.name == name) else { continue };
         let then = if epoch == versions.last.0 { read.now.wall } else { map.btime.unwrap_or_default() };

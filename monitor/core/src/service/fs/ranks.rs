@@ -10,7 +10,7 @@ use crate::bug::{self, Bug};
 /// failed or new.
 pub(super) fn promote(map: &mut FsMap, gid: Gid, id: FsId, rank: MdsRank, now: UTime) {
     let epoch = map.epoch;
-    let Some(mut info) = take(map, gid) else { return };
+    let Some(mut info) = remove_entry(map, gid) else { return };
     let Some(fs) = touch(map, id, now) else { return };
     let fs = &mut fs.mds_map;
     info.state = if fs.stopped.remove(&rank) {
@@ -34,8 +34,8 @@ pub(super) fn promote(map: &mut FsMap, gid: Gid, id: FsId, rank: MdsRank, now: U
 }
 
 /// Makes a standby the standby-replay MDS of a rank.
-pub(super) fn follow(map: &mut FsMap, gid: Gid, id: FsId, rank: MdsRank, now: UTime) {
-    let Some(mut info) = take(map, gid) else { return };
+pub(super) fn assign_standby_replay(map: &mut FsMap, gid: Gid, id: FsId, rank: MdsRank, now: UTime) {
+    let Some(mut info) = remove_entry(map, gid) else { return };
     let Some(fs) = touch(map, id, now) else { return };
     info.state = MdsState::STANDBY_REPLAY;
     info.rank = rank;
@@ -54,7 +54,7 @@ pub(super) fn drop_daemon(
     now: UTime,
 ) -> Option<MdsInfo> {
     let id = map.roles.get(&gid).copied().unwrap_or_default();
-    let info = take(map, gid)?;
+    let info = remove_entry(map, gid)?;
     if let Some(fs) = touch(map, id, now).map(|fs| &mut fs.mds_map) {
         // ceph-mon resets this to 0 if no daemon is blocklisted. The successor of another rank would then not wait.
         fs.last_failure_osd_epoch = blocklisted.unwrap_or(fs.last_failure_osd_epoch);
@@ -70,7 +70,7 @@ pub(super) fn drop_daemon(
 }
 
 /// Marks a rank without a daemon as damaged: no MDS gets it before `mds repaired`.
-pub(super) fn damaged(map: &mut FsMap, id: FsId, rank: MdsRank, now: UTime) {
+pub(super) fn mark_damaged(map: &mut FsMap, id: FsId, rank: MdsRank, now: UTime) {
     if let Some(fs) = touch(map, id, now) {
         fs.mds_map.in_ranks.insert(rank);
         fs.mds_map.failed.remove(&rank);
@@ -79,9 +79,9 @@ pub(super) fn damaged(map: &mut FsMap, id: FsId, rank: MdsRank, now: UTime) {
 }
 
 /// Marks a daemon's rank as cleanly stopped. Removes the daemon and its standby-replay MDS.
-pub(super) fn stopped(map: &mut FsMap, gid: Gid, now: UTime) {
+pub(super) fn mark_stopped(map: &mut FsMap, gid: Gid, now: UTime) {
     let id = map.roles.get(&gid).copied().unwrap_or_default();
-    let Some(info) = take(map, gid) else { return };
+    let Some(info) = remove_entry(map, gid) else { return };
     let followers: Vec<Gid> = match touch(map, id, now).map(|fs| &mut fs.mds_map) {
         Some(fs) => {
             fs.up.remove(&info.rank);
@@ -91,11 +91,11 @@ pub(super) fn stopped(map: &mut FsMap, gid: Gid, now: UTime) {
         }
         None => Vec::new(),
     };
-    followers.into_iter().for_each(|gid| drop(take(map, gid)));
+    followers.into_iter().for_each(|gid| drop(remove_entry(map, gid)));
 }
 
 /// Removes a daemon's entries from the map, without changing its rank.
-fn take(map: &mut FsMap, gid: Gid) -> Option<MdsInfo> {
+fn remove_entry(map: &mut FsMap, gid: Gid) -> Option<MdsInfo> {
     map.standby_epochs.remove(&gid);
     let id = map.roles.remove(&gid)?;
     let busy = map.filesystems.get_mut(&id).and_then(|fs| fs.mds_map.daemons.remove(&gid));

@@ -12,68 +12,68 @@ use mon_types::log::{CHANNEL_CLUSTER, Priority};
 
 use super::beacon::edit_daemon;
 use super::blocklist::fail;
-use super::choose::{standby, substitute};
+use super::standby::{find_standby, find_replacement};
 use super::pending::{current, edit, edit_fs};
 use super::ranks;
-use crate::service::gone::is_unrefuted;
-use crate::service::{Here, Round, log};
+use crate::service::gone::is_still_dead;
+use crate::service::{LocalContext, Round, log};
 
 /// The leader's beacon tracking.
 #[derive(Debug, Default)]
 pub(crate) struct Live {
     /// Time of each daemon's last beacon.
-    pub(super) heard: BTreeMap<Gid, Duration>,
+    pub(super) last_beacon: BTreeMap<Gid, Duration>,
     /// Daemons proven or reported dead, and when.
     dead: BTreeMap<Gid, Duration>,
     /// Time of this leader's first upkeep.
-    since: Option<Duration>,
+    first_upkeep: Option<Duration>,
     /// Time of the last upkeep.
-    looked: Option<Duration>,
+    last_upkeep: Option<Duration>,
 }
 
 /// If upkeep has not run for this long, the leader may have missed beacons too, and restarts their grace period.
-const LOOK_INTERVAL_MAX: Duration = Duration::from_secs(11);
+const UPKEEP_INTERVAL_MAX: Duration = Duration::from_secs(11);
 
 pub(super) fn upkeep(round: &mut Round<'_>) {
     let now = round.now.mono;
     let live = &mut round.live.fs;
-    let is_late = live.looked.is_some_and(|looked| now.saturating_sub(looked) > LOOK_INTERVAL_MAX);
+    let is_late = live.last_upkeep.is_some_and(|looked| now.saturating_sub(looked) > UPKEEP_INTERVAL_MAX);
     // Wait for a round without map changes, but not forever: the map may change continuously.
     if round.next.fs.map.is_some() && !is_late {
         return;
     }
-    live.looked = Some(now);
-    live.since.get_or_insert(now);
+    live.last_upkeep = Some(now);
+    live.first_upkeep.get_or_insert(now);
     if is_late {
-        live.heard.values_mut().for_each(|heard| *heard = now);
+        live.last_beacon.values_mut().for_each(|heard| *heard = now);
     }
-    want_standbys(round);
-    silent(round);
+    default_standby_count(round);
+    check_beacon_timeouts(round);
     let ids: Vec<FsId> = current(round).filesystems.keys().copied().collect();
     for id in ids.iter().copied() {
-        prefer_own(round, id);
+        enforce_affinity(round, id);
         resize(round, id);
         replace_failed(round, id);
     }
     // Ranks of all file systems get standbys first: a standby-replay MDS serves only its own.
-    ids.into_iter().for_each(|id| follow(round, id));
+    ids.into_iter().for_each(|id| assign_standby_replays(round, id));
 }
 
 /// On the leader: records that the process with this global ID has exited.
-pub(crate) fn proven_dead(here: &mut Here<'_>, gid: Gid) {
+pub(crate) fn proven_dead(here: &mut LocalContext<'_>, gid: Gid) {
     here.live.fs.dead.insert(gid, here.view.now.mono);
-    here.want_upkeep();
+    here.request_upkeep();
 }
 
 /// Records a daemon that was reported dead, and handles it in this round.
 pub(super) fn reported_dead(round: &mut Round<'_>, gid: Gid) {
     round.live.fs.dead.insert(gid, round.view.now.mono);
-    silent(round);
+    check_beacon_timeouts(round);
 }
 
 /// Defaults `standby_count_wanted` to 1 once a standby exists. Subscribers do not need this, so the file system's
 /// epoch stays.
-fn want_standbys(round: &mut Round<'_>) {
+fn default_standby_count(round: &mut Round<'_>) {
     let map = current(round);
     let is_served = |fs: &MdsMap| fs.holders().any(|info| info.state == MdsState::ACTIVE);
     let unasked = map.filesystems.iter().filter(|(_, fs)| {
@@ -86,28 +86,28 @@ fn want_standbys(round: &mut Round<'_>) {
     }
 }
 
-fn silent(round: &mut Round<'_>) {
+fn check_beacon_timeouts(round: &mut Round<'_>) {
     let now = round.now.mono;
     let all: Vec<MdsInfo> = current(round).daemons().cloned().collect();
     let mut grace = round.option(opt::MDS_BEACON_GRACE);
     // Without any beacon in this time, it is more likely that this monitor is cut off than that all daemons have died.
     let recent = round.option(opt::MDS_BEACON_INTERVAL).max(grace / 2);
-    let down_grace = seconds_of_patience(round);
+    let down_grace = mon_down_grace(round);
     let live = &mut round.live.fs;
-    live.heard.retain(|gid, _| all.iter().any(|info| info.gid == *gid));
+    live.last_beacon.retain(|gid, _| all.iter().any(|info| info.gid == *gid));
     live.dead
-        .retain(|gid, at| all.iter().any(|info| info.gid == *gid) && is_unrefuted(*at, live.heard.get(gid)));
+        .retain(|gid, at| all.iter().any(|info| info.gid == *gid) && is_still_dead(*at, live.last_beacon.get(gid)));
     // Daemons whose monitor is down must first reconnect to another.
-    let since = live.since.map_or(Duration::ZERO, |since| now.saturating_sub(since));
+    let since = live.first_upkeep.map_or(Duration::ZERO, |since| now.saturating_sub(since));
     let is_whole = round.view.quorum.is_some_and(|quorum| quorum.members.len() >= round.view.monmap().size());
     if !is_whole || since < down_grace {
         grace = grace.max(down_grace);
     }
     // A daemon that has sent this leader no beacon yet gets the full grace period.
-    let mut late = |info: &MdsInfo| now.saturating_sub(*live.heard.entry(info.gid).or_insert(now)) >= grace;
+    let mut late = |info: &MdsInfo| now.saturating_sub(*live.last_beacon.entry(info.gid).or_insert(now)) >= grace;
     let silent: Vec<MdsInfo> =
         all.into_iter().filter(|info| late(info) || live.dead.contains_key(&info.gid)).collect();
-    let has_recent_beacon = live.heard.values().any(|heard| now.saturating_sub(*heard) < recent);
+    let has_recent_beacon = live.last_beacon.values().any(|heard| now.saturating_sub(*heard) < recent);
     for info in silent {
         if !info.is_laggy() {
             let wall = round.now.wall;
@@ -116,16 +116,16 @@ fn silent(round: &mut Round<'_>) {
             }
         }
         if has_recent_beacon && !info.is_frozen() {
-            replace_silent(round, &info);
+            replace_laggy(round, &info);
         }
     }
 }
 
-fn seconds_of_patience(round: &Round<'_>) -> Duration {
+fn mon_down_grace(round: &Round<'_>) -> Duration {
     round.option(opt::MDS_BEACON_MON_DOWN_GRACE)
 }
 
-fn replace_silent(round: &mut Round<'_>, info: &MdsInfo) {
+fn replace_laggy(round: &mut Round<'_>, info: &MdsInfo) {
     let name = &info.name;
     if !info.state.holds_rank() {
         fail(round, info.gid);
@@ -137,7 +137,7 @@ fn replace_silent(round: &mut Round<'_>, info: &MdsInfo) {
     let id = map.roles.get(&info.gid).copied().unwrap_or_default();
     let may_join = map.filesystems.get(&id).is_some_and(|fs| fs.mds_map.is_joinable());
     // Without a replacement, keep the laggy daemon: the network may be at fault.
-    let Some(other) = substitute(map, id, info.rank).filter(|_| may_join) else {
+    let Some(other) = find_replacement(map, id, info.rank).filter(|_| may_join) else {
         return;
     };
     let successor = map.daemon(other).map(|info| info.name.clone()).unwrap_or_default();
@@ -150,7 +150,7 @@ fn replace_silent(round: &mut Round<'_>, info: &MdsInfo) {
 }
 
 /// Whether a file system is neither degraded nor resizing, in both the committed and the pending map.
-fn is_calm(round: &Round<'_>, id: FsId) -> bool {
+fn is_stable(round: &Round<'_>, id: FsId) -> bool {
     let calm = |map: &FsMap| {
         map.filesystems.get(&id).is_none_or(|fs| {
             let moves = [MdsState::CREATING, MdsState::STARTING, MdsState::STOPPING];
@@ -161,14 +161,14 @@ fn is_calm(round: &Round<'_>, id: FsId) -> bool {
 }
 
 /// Applies `mds_join_fs`: an active or standby-replay MDS yields to a replacement with higher affinity. One at a time.
-fn prefer_own(round: &mut Round<'_>, id: FsId) {
+fn enforce_affinity(round: &mut Round<'_>, id: FsId) {
     let map = current(round);
     let Some(fs) = map.filesystems.get(&id).filter(|fs| fs.mds_map.is_joinable()) else { return };
-    if !is_calm(round, id) {
+    if !is_stable(round, id) {
         return;
     }
     let has_better = |info: &&MdsInfo| {
-        let other = if info.state.holds_rank() { substitute(map, id, info.rank) } else { standby(map, id) };
+        let other = if info.state.holds_rank() { find_replacement(map, id, info.rank) } else { find_standby(map, id) };
         other.and_then(|gid| map.daemon(gid)).is_some_and(|other| {
             other.join_fs == id || (other.join_fs == FsId::NONE && info.join_fs != FsId::NONE)
         })
@@ -189,7 +189,7 @@ fn prefer_own(round: &mut Round<'_>, id: FsId) {
 pub(super) fn resize(round: &mut Round<'_>, id: FsId) {
     let Some(fs) = current(round).filesystems.get(&id).map(|fs| &fs.mds_map) else { return };
     let (count, wanted) = (fs.in_ranks.len(), usize::try_from(fs.max_mds).unwrap_or_default());
-    if count == wanted || !is_calm(round, id) {
+    if count == wanted || !is_stable(round, id) {
         return;
     }
     if count < wanted {
@@ -220,7 +220,7 @@ fn replace_failed(round: &mut Round<'_>, id: FsId) {
 
 /// Assigns a rank to a replacement, if there is one.
 fn assign(round: &mut Round<'_>, id: FsId, rank: MdsRank) {
-    let Some(gid) = substitute(current(round), id, rank) else { return };
+    let Some(gid) = find_replacement(current(round), id, rank) else { return };
     let now = round.now.wall;
     ranks::promote(edit(round), gid, id, rank, now);
     let map = current(round);
@@ -231,23 +231,23 @@ fn assign(round: &mut Round<'_>, id: FsId, rank: MdsRank) {
 }
 
 /// Turns spare standbys into standby-replay daemons, if the file system allows that.
-fn follow(round: &mut Round<'_>, id: FsId) {
+fn assign_standby_replays(round: &mut Round<'_>, id: FsId) {
     loop {
         let map = current(round);
         let Some(fs) = map.filesystems.get(&id).map(|fs| &fs.mds_map) else { return };
         // A standby-replay MDS must not read a journal that is being moved.
-        if !fs.flags.contains(FsFlags::ALLOW_STANDBY_REPLAY) || !fs.is_joinable() || !is_calm(round, id) {
+        if !fs.flags.contains(FsFlags::ALLOW_STANDBY_REPLAY) || !fs.is_joinable() || !is_stable(round, id) {
             return;
         }
         let alone = fs.up.keys().find(|rank| fs.follower(**rank).is_none());
-        let Some((rank, gid)) = alone.copied().zip(standby(map, id)) else { return };
+        let Some((rank, gid)) = alone.copied().zip(find_standby(map, id)) else { return };
         let now = round.now.wall;
-        ranks::follow(edit(round), gid, id, rank, now);
+        ranks::assign_standby_replay(edit(round), gid, id, rank, now);
     }
 }
 
 /// Removes all standby-replay daemons of a file system, after `allow_standby_replay` was disabled.
-pub(super) fn drop_followers(round: &mut Round<'_>, id: FsId) {
+pub(super) fn drop_standby_replays(round: &mut Round<'_>, id: FsId) {
     let Some(fs) = edit_fs(round, id) else { return };
     let followers = fs.daemons.values().filter(|info| info.state == MdsState::STANDBY_REPLAY);
     for gid in followers.map(|info| info.gid).collect::<Vec<_>>() {

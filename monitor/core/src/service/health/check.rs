@@ -110,12 +110,12 @@ fn check_msgr2(checks: &mut HealthCheckMap, view: &View<'_>) {
         .collect();
     if view.option(opt::MON_WARN_ON_MSGR2_NOT_ENABLED) {
         let summary = format!("{} monitors have not enabled msgr2", detail.len());
-        warn_of_each(checks, "MON_MSGR2_NOT_ENABLED", summary, detail);
+        add_warning(checks, "MON_MSGR2_NOT_ENABLED", summary, detail);
     }
 }
 
 /// Adds a warning whose count is the number of detail lines, unless there are none.
-pub(super) fn warn_of_each(checks: &mut HealthCheckMap, code: &str, summary: String, detail: Vec<String>) {
+pub(super) fn add_warning(checks: &mut HealthCheckMap, code: &str, summary: String, detail: Vec<String>) {
     if !detail.is_empty() {
         let check = checks.add(code, Severity::Warning, summary);
         check.count = detail.len() as i64;

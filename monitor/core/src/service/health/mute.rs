@@ -16,7 +16,7 @@ pub(super) fn unmute(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Fai
         Some(code) => drop(pending.mutes.0.remove(code)),
         None => pending.mutes.0.clear(),
     }
-    Ok(take_over(round, pending))
+    Ok(stage_mutes(round, pending))
 }
 
 pub(super) fn mute(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
@@ -43,10 +43,10 @@ pub(super) fn mute(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failu
     let check = check.filter(|_| !sticky);
     let (summary, count) = check.map(|check| (check.summary.clone(), check.count)).unwrap_or_default();
     pending.mutes.0.insert(code.into(), HealthMute { code: code.into(), ttl, sticky, summary, count });
-    Ok(take_over(round, pending))
+    Ok(stage_mutes(round, pending))
 }
 
-fn take_over(round: &mut Round<'_>, pending: Pending) -> Prepared {
+fn stage_mutes(round: &mut Round<'_>, pending: Pending) -> Prepared {
     if pending.mutes == Pending::of(round).mutes {
         return Prepared::unchanged(CommandReply::default());
     }

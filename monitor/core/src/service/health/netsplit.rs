@@ -10,7 +10,7 @@ use mon_types::id::Rank;
 use mon_types::monmap::ElectionStrategy;
 use mon_types::release::Release;
 
-use super::check::warn_of_each;
+use super::check::add_warning;
 use crate::quorum::QuorumView;
 use crate::service::{Round, View};
 
@@ -50,7 +50,7 @@ pub(super) fn check(round: &mut Round<'_>, quorum: &QuorumView, checks: &mut Hea
     let detail: Vec<_> = lines.into_iter().filter(is_due).collect();
     let summary =
         format!("{} network partition{} detected", detail.len(), if detail.len() > 1 { "s" } else { "" });
-    warn_of_each(checks, "MON_NETSPLIT", summary, detail);
+    add_warning(checks, "MON_NETSPLIT", summary, detail);
 }
 
 /// Returns one line per pair of sites whose links are all cut, and one for each other cut pair of monitors.

@@ -37,7 +37,7 @@ pub(crate) fn muted_note(checks: &HealthCheckMap, mutes: &HealthMutes, wall: UTi
         .0
         .values()
         .filter(|mute| checks.0.contains_key(&mute.code) || !mute.ttl.is_zero())
-        .map(|mute| match left(mute.ttl, wall) {
+        .map(|mute| match remaining_ttl(mute.ttl, wall) {
             None => mute.code.clone(),
             Some(left) => format!("{}({left})", mute.code),
         })
@@ -45,7 +45,7 @@ pub(crate) fn muted_note(checks: &HealthCheckMap, mutes: &HealthMutes, wall: UTi
     if notes.is_empty() { String::new() } else { format!("(muted: {})", notes.join(" ")) }
 }
 
-fn left(ttl: UTime, wall: UTime) -> Option<String> {
+fn remaining_ttl(ttl: UTime, wall: UTime) -> Option<String> {
     (!ttl.is_zero()).then(|| age(ttl.to_duration().saturating_sub(wall.to_duration()).as_secs()))
 }
 
@@ -77,7 +77,7 @@ pub(super) fn text(checks: &HealthCheckMap, mutes: &HealthMutes, wall: UTime, de
     }
     for (code, check) in &checks.0 {
         if let Some(mute) = mutes.0.get(code) {
-            let left = left(mute.ttl, wall).map(|left| format!(" ttl {left}")).unwrap_or_default();
+            let left = remaining_ttl(mute.ttl, wall).map(|left| format!(" ttl {left}")).unwrap_or_default();
             let sticky = if mute.sticky { ", STICKY" } else { "" };
             let _ = write!(out, "(MUTED{left}{sticky}) ");
         }

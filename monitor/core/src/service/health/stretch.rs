@@ -4,7 +4,7 @@ use mon_options::opt;
 use mon_types::health::{HealthCheckMap, Severity};
 use mon_types::release::Release;
 
-use super::check::warn_of_each;
+use super::check::add_warning;
 use crate::command::format::six_digits;
 use crate::service::View;
 
@@ -27,14 +27,14 @@ fn check_locations(view: &View<'_>, checks: &mut HealthCheckMap) {
          connections, netsplit handling, etc",
         detail.len()
     );
-    warn_of_each(checks, "MON_LOCATION_NOT_SET", summary, detail);
+    add_warning(checks, "MON_LOCATION_NOT_SET", summary, detail);
     if view.identity.release >= Release::Squid {
         let in_sites = monmap.mons.values().filter(|info| info.name != monmap.tiebreaker);
         let buckets = in_sites.flat_map(|info| info.crush_location.values());
         let missing = buckets.filter(|name| crush.item_named(name).is_none());
         let detail: Vec<_> = missing.map(|name| format!("CRUSH location {name} does not exist")).collect();
         let summary = format!("{} monitor(s) have nonexistent CRUSH location", detail.len());
-        warn_of_each(checks, "NONEXISTENT_MON_CRUSH_LOC_STRETCH_MODE", summary, detail);
+        add_warning(checks, "NONEXISTENT_MON_CRUSH_LOC_STRETCH_MODE", summary, detail);
     }
 }
 

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use mon_options::{Schema, locks_out};
 use serde_json::{Value, json};
 
-use super::{DATA_PREFIX, each, revision, set, value};
+use super::{DATA_PREFIX, for_each_key, revision, set, value};
 use crate::bug::{self, Bug};
 use crate::command::format;
 use crate::effect::CommandReply;
@@ -15,15 +15,15 @@ use crate::service::request::{Call, Errno, Failure, Prepared};
 use crate::service::{Read, Round};
 
 pub(super) const COMMANDS: &[Command] = &[
-    read("config-key get", "print a key's value", get).xml(Xml::Plain).revealing(),
+    read("config-key get", "print a key's value", get).xml(Xml::Plain).reveals_secrets(),
     read("config-key exists", "succeed if a key exists", exists),
     read("config-key ls", "list all keys", ls).xml(Xml::Root("keys")),
     read("config-key list", "deprecated alias of config-key ls", ls).xml(Xml::Root("keys")),
     read("config-key dump", "print keys with their values, optionally those with a prefix", dump)
         .xml(Xml::Root("config-key_store"))
-        .revealing(),
+        .reveals_secrets(),
     read("config-key stat", "print a key's value with the revision that config-key cas takes", stat)
-        .revealing(),
+        .reveals_secrets(),
     read("config-key page", "list one page of the keys with a prefix, starting after a given key", page),
     write("config-key set", "set a key to a value given as an argument or with -i", put)
         .secret(&["val"])
@@ -31,7 +31,7 @@ pub(super) const COMMANDS: &[Command] = &[
     write("config-key put", "deprecated alias of config-key set", put).secret(&["val"]),
     write("config-key rm", "remove a key", remove),
     write("config-key del", "deprecated alias of config-key rm", remove),
-    write("config-key cas", "compare and swap: set a key only if it is unchanged since a revision", swap)
+    write("config-key cas", "compare and swap: set a key only if it is unchanged since a revision", compare_and_swap)
         .secret(&["val"]),
 ];
 
@@ -73,8 +73,8 @@ fn stat(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
 
 fn dump(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
     let mut all = serde_json::Map::new();
-    each(read.store, key(call), "", &mut |key, value| {
-        all.insert(key.into(), shown(value));
+    for_each_key(read.store, key(call), "", &mut |key, value| {
+        all.insert(key.into(), dump_value(value));
         ControlFlow::Continue(())
     })?;
     Ok(CommandReply::output(format::json(call.arguments.format(), &Value::Object(all))))
@@ -85,7 +85,7 @@ fn page(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
     let (after, limit) = (call.arguments.text("after"), call.arguments.int("limit"));
     let limit = limit.and_then(|limit| usize::try_from(limit).ok()).unwrap_or(usize::MAX);
     let (mut keys, mut more) = (Vec::new(), false);
-    each(read.store, key(call), after.unwrap_or_default(), &mut |key, _| {
+    for_each_key(read.store, key(call), after.unwrap_or_default(), &mut |key, _| {
         more = keys.len() >= limit;
         if more {
             return ControlFlow::Break(());
@@ -98,7 +98,7 @@ fn page(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
 
 fn ls(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
     let mut keys = Vec::new();
-    each(read.store, "", "", &mut |key, _| {
+    for_each_key(read.store, "", "", &mut |key, _| {
         keys.push(Value::from(key));
         ControlFlow::Continue(())
     })?;
@@ -133,7 +133,7 @@ fn must_wait(round: &Round<'_>, call: &Call) -> Result<bool, Failure> {
     Ok(round.next.kv.returned_revisions.contains(key) && !bug::is_on(Bug::RevisionOfTwoValues))
 }
 
-fn given(call: &Call) -> Option<Bytes> {
+fn value_argument(call: &Call) -> Option<Bytes> {
     call.arguments.text("val").map(|text| Bytes::copy_from_slice(text.as_bytes()))
 }
 
@@ -141,7 +141,7 @@ fn put(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     if must_wait(round, call)? {
         return Ok(Prepared::NextRound);
     }
-    let (key, value) = (key(call), given(call).unwrap_or_else(|| call.input.clone()));
+    let (key, value) = (key(call), value_argument(call).unwrap_or_else(|| call.input.clone()));
     check_setting(round, key, &value)?;
     set(round, key, Some(value));
     Ok(Prepared::changed(CommandReply::done(["set ", key].concat())))
@@ -160,7 +160,7 @@ fn remove(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
 }
 
 /// Sets a key if it has the expected revision. Without a value, removes it.
-fn swap(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
+fn compare_and_swap(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     if must_wait(round, call)? {
         return Ok(Prepared::NextRound);
     }
@@ -186,7 +186,7 @@ fn swap(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
         reply.output = outcome(actual, false);
         return Ok(Prepared::unchanged(reply));
     }
-    let value = given(call).or_else(|| (!call.input.is_empty()).then(|| call.input.clone()));
+    let value = value_argument(call).or_else(|| (!call.input.is_empty()).then(|| call.input.clone()));
     if let Some(value) = &value {
         check_setting(round, key, value)?;
     }
@@ -197,7 +197,7 @@ fn swap(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
 }
 
 /// Formats a value for `config-key dump`: as a string if it is printable text.
-fn shown(value: &Bytes) -> Value {
+fn dump_value(value: &Bytes) -> Value {
     let printable = |c: char| !c.is_control() || matches!(c, '\n' | '\t' | '\r');
     match std::str::from_utf8(value) {
         Ok(text) if text.chars().all(printable) => text.into(),

@@ -8,7 +8,7 @@ use mon_types::caps::Access;
 use mon_types::id::Version;
 use mon_types::message::{MKVData, Message};
 
-use super::{each, stored_version};
+use super::{for_each_key, stored_version};
 use crate::bug::{self, Bug};
 use crate::effect::Halt;
 use crate::service::View;
@@ -22,14 +22,14 @@ pub(super) const TOPIC: Topic = Topic {
     allows: |requester, name| name.strip_prefix("kv:").is_some_and(|prefix| may_get(requester, prefix)),
     versions: |maps| Some(maps.kv.versions).filter(|versions| versions.last.0 > 0),
     is_always_sent: false,
-    only_news: false,
+    only_if_changed: false,
     update,
 };
 
 fn update(view: &View<'_>, session: &Session, name: &str, next: Version) -> Result<Vec<Message>, Halt> {
     let prefix = name.strip_prefix("kv:").unwrap_or_default();
     let mut updates = updates(view, prefix, next)?;
-    updates.retain_mut(|update| show_permitted(&session.requester, update));
+    updates.retain_mut(|update| retain_permitted(&session.requester, update));
     Ok(updates.into_iter().map(Message::from).collect())
 }
 
@@ -38,7 +38,7 @@ fn updates(view: &View<'_>, prefix: &str, next: Version) -> Result<Vec<MKVData>,
     let last = versions.last;
     if next.0 == 0 || next < versions.first {
         let mut data = BTreeMap::new();
-        each(view.store, prefix, "", &mut |key, value| {
+        for_each_key(view.store, prefix, "", &mut |key, value| {
             data.insert(key.to_owned(), Some(value.clone()));
             ControlFlow::Continue(())
         })?;
@@ -58,7 +58,7 @@ fn updates(view: &View<'_>, prefix: &str, next: Version) -> Result<Vec<MKVData>,
 
 /// Removes keys that the requester may not read. Returns whether there is anything left to send. Caps for one key do
 /// not include longer keys that begin with it.
-fn show_permitted(requester: &Requester, update: &mut MKVData) -> bool {
+fn retain_permitted(requester: &Requester, update: &mut MKVData) -> bool {
     update.data.retain(|key, _| may_get(requester, key) || bug::is_on(Bug::SubscriptionIgnoresCaps));
     !update.incremental || !update.data.is_empty()
 }

@@ -10,7 +10,7 @@ use crate::command::format;
 use crate::effect::{CommandReply, Halt};
 use crate::service::command::{Command, Xml, read, write};
 use crate::service::request::{Call, Errno, Failure, Prepared};
-use crate::service::versions::stored_optional;
+use crate::service::versions::read_optional;
 use crate::service::{Read, Round, Service};
 
 pub(super) const COMMANDS: &[Command] = &[
@@ -50,7 +50,7 @@ fn newest(read: &Read<'_>, count: usize, level: Priority, channel: &str) -> Resu
         let mut found = Vec::new();
         for number in (*begin..*end).rev().take(READ_BACK_MAX) {
             let key = LogCounters::entry_key(name, number);
-            let Some(entry) = stored_optional::<LogEntry>(read.store, Log::NAME, &key)? else { break };
+            let Some(entry) = read_optional::<LogEntry>(read.store, Log::NAME, &key)? else { break };
             if entry.priority >= level {
                 found.push(entry);
                 if found.len() >= count {

@@ -18,11 +18,11 @@ use mon_types::log::{LogEntry, StoredLog};
 #[derive(Debug, Default)]
 pub(crate) struct Deferred {
     notes: VecDeque<LogEntry>,
-    news: VecDeque<LogEntry>,
+    events: VecDeque<LogEntry>,
     /// Whether the events have waited long enough.
     due: bool,
     reads: VecDeque<LogEntry>,
-    read: BTreeSet<String>,
+    read_messages: BTreeSet<String>,
     /// When the first of `reads` was added.
     reads_since: Duration,
     /// Whether the reads are due together with the events.
@@ -34,39 +34,39 @@ impl Deferred {
         push(&mut self.notes, entry, NOTES_MAX);
     }
 
-    pub(super) fn note_news(&mut self, entry: LogEntry) {
-        push(&mut self.news, entry, NEWS_MAX);
+    pub(super) fn note_event(&mut self, entry: LogEntry) {
+        push(&mut self.events, entry, EVENTS_MAX);
     }
 
     /// Turns the newest note into an event.
     pub(super) fn keep_last_note(&mut self) {
-        let newest = self.news.back().map(|entry| entry.seq);
+        let newest = self.events.back().map(|entry| entry.seq);
         if let Some(entry) = self.notes.pop_back_if(|entry| Some(entry.seq) > newest) {
-            self.note_news(entry);
+            self.note_event(entry);
         }
     }
 
     pub(super) fn note_read(&mut self, entry: LogEntry, now: Duration) {
         if self.reads.is_empty() {
             self.reads_since = now;
-            self.read.clear();
+            self.read_messages.clear();
             self.are_reads_urgent = false;
         }
-        if self.read.insert(entry.message.clone()) {
+        if self.read_messages.insert(entry.message.clone()) {
             push(&mut self.reads, entry, READS_MAX);
         }
     }
 
-    pub(super) fn hurry_reads(&mut self) {
+    pub(super) fn mark_reads_urgent(&mut self) {
         self.are_reads_urgent = true;
     }
 
     pub(super) fn has_many_reads(&self) -> bool {
-        self.reads.len() >= READS_MANY
+        self.reads.len() >= READS_FLUSH_COUNT
     }
 
     pub(super) fn is_empty(&self) -> bool {
-        self.notes.is_empty() && self.news.is_empty() && self.reads.is_empty()
+        self.notes.is_empty() && self.events.is_empty() && self.reads.is_empty()
     }
 
     /// Sets whether events may trigger a value of their own.
@@ -78,24 +78,24 @@ impl Deferred {
     pub(super) fn is_due(&self, now: Duration) -> bool {
         let reads_are = self.has_many_reads()
             || (self.due && self.are_reads_urgent)
-            || now >= self.reads_since + READS_WAIT;
-        (self.due && !self.news.is_empty()) || (reads_are && !self.reads.is_empty())
+            || now >= self.reads_since + READS_FLUSH_DELAY;
+        (self.due && !self.events.is_empty()) || (reads_are && !self.reads.is_empty())
     }
 
     /// Returns the entries for the next value.
     pub(super) fn take(&mut self) -> Vec<LogEntry> {
         self.due = false;
-        self.news.iter().chain(&self.reads).cloned().chain(self.notes.drain(..)).collect()
+        self.events.iter().chain(&self.reads).cloned().chain(self.notes.drain(..)).collect()
     }
 
     /// Returns the entries that are kept until they are seen committed.
     pub(super) fn kept(&self) -> impl Iterator<Item = &LogEntry> {
-        self.news.iter().chain(&self.reads)
+        self.events.iter().chain(&self.reads)
     }
 
     /// Drops entries that are committed.
-    pub(super) fn committed(&mut self, committed: &StoredLog) {
-        for own in [&mut self.news, &mut self.reads].into_iter().filter(|own| !own.is_empty()) {
+    pub(super) fn drop_committed(&mut self, committed: &StoredLog) {
+        for own in [&mut self.events, &mut self.reads].into_iter().filter(|own| !own.is_empty()) {
             for entry in committed.iter() {
                 if let Ok(at) = own.binary_search_by_key(&entry.key.seq, |own| own.seq)
                     && own[at].key() == entry.key
@@ -104,12 +104,12 @@ impl Deferred {
                 }
             }
         }
-        self.due &= !self.news.is_empty();
+        self.due &= !self.events.is_empty();
     }
 
     /// Drops entries that the leader has acknowledged.
-    pub(super) fn acknowledged(&mut self, seq: u64) {
-        self.news.retain(|own| own.seq > seq);
+    pub(super) fn drop_acknowledged(&mut self, seq: u64) {
+        self.events.retain(|own| own.seq > seq);
         self.reads.retain(|own| own.seq > seq);
     }
 }
@@ -124,10 +124,10 @@ fn push(entries: &mut VecDeque<LogEntry>, entry: LogEntry, max: usize) {
 /// Maximum number of notes: enough for two per operation of a value.
 const NOTES_MAX: usize = 4096;
 /// Maximum number of events. A member that is out of quorum for long keeps only the latest.
-const NEWS_MAX: usize = 16;
+const EVENTS_MAX: usize = 16;
 /// Number of reads of secrets that triggers a commit without further waiting.
-const READS_MANY: usize = 256;
+const READS_FLUSH_COUNT: usize = 256;
 /// Maximum number of reads kept while there is no quorum.
 const READS_MAX: usize = 4096;
 /// How long reads of secrets wait for another change.
-const READS_WAIT: Duration = Duration::from_secs(60);
+const READS_FLUSH_DELAY: Duration = Duration::from_secs(60);

@@ -35,7 +35,7 @@ pub(super) fn encode(
     let next = last.next();
     let incremental = if counted {
         let channels = log.summary.counters.as_ref().map(|counters| counters.channels.clone());
-        keyed(entries, channels.unwrap_or_default(), view.settings.log_entries_max, value)?
+        encode_keyed(entries, channels.unwrap_or_default(), view.settings.log_entries_max, value)?
     } else {
         LogIncremental::Embedded(entries).to_bytes()
     };
@@ -56,7 +56,7 @@ pub(super) fn encode(
 }
 
 /// Stores each entry under its own key, and returns the encoded version.
-fn keyed(
+fn encode_keyed(
     entries: Vec<LogEntry>,
     mut channels: BTreeMap<String, (u64, u64)>,
     keep: u64,

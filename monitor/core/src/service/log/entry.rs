@@ -11,7 +11,7 @@ use crate::command::timestamp;
 use crate::service::View;
 use crate::service::monmap::render::addrvec;
 
-pub(super) fn own(
+pub(super) fn new_local(
     view: &View<'_>,
     seq: &mut u64,
     priority: Priority,

@@ -9,9 +9,9 @@ use mon_types::message::ScrubResult;
 
 use super::report;
 use crate::quorum::{Difference, ScrubReport};
-use crate::service::Here;
+use crate::service::LocalContext;
 
-pub(crate) fn report_scrub(here: &mut Here<'_>, scrub: &ScrubReport) {
+pub(crate) fn report_scrub(here: &mut LocalContext<'_>, scrub: &ScrubReport) {
     if scrub.differences.is_empty() {
         let members: Vec<String> = scrub.members.iter().map(Rank::to_string).collect();
         let text = format!("scrub ok on {}: ScrubResult(keys {})", members.join(","), list(&scrub.keys));

@@ -16,7 +16,7 @@ pub(super) const TOPIC: Topic = Topic {
     allows: |_, name| level(name).is_some(),
     versions: |maps| Some(maps.log.versions),
     is_always_sent: false,
-    only_news: false,
+    only_if_changed: false,
     update,
 };
 

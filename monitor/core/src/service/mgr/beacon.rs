@@ -28,7 +28,7 @@ pub(super) fn prepare(round: &mut Round<'_>, beacon: &MMgrBeacon) -> Prepared {
         let map = MgrMap { epoch: MapEpoch(u32::MAX), ..MgrMap::default() };
         return Prepared::Unchanged(Answer::Message(Box::new(MMgrMap { map: Rest(map.to_bytes()) }.into())));
     }
-    forget_earlier(round, beacon);
+    drop_restarted(round, beacon);
     round.live.mgr.beacons.insert(beacon.gid, round.view.now.mono);
     let map = current(round);
     if map.active_gid == beacon.gid {
@@ -45,7 +45,7 @@ pub(super) fn prepare(round: &mut Round<'_>, beacon: &MMgrBeacon) -> Prepared {
 }
 
 /// Drops an entry with the same name and another global ID: that manager has restarted.
-fn forget_earlier(round: &mut Round<'_>, beacon: &MMgrBeacon) {
+fn drop_restarted(round: &mut Round<'_>, beacon: &MMgrBeacon) {
     let map = current(round);
     if map.active_name == beacon.name && map.active_gid != beacon.gid {
         let text = format!("Active manager daemon {} restarted", beacon.name);
@@ -63,7 +63,7 @@ fn forget_earlier(round: &mut Round<'_>, beacon: &MMgrBeacon) {
 fn update_active(round: &mut Round<'_>, beacon: &MMgrBeacon) {
     let map = current(round);
     let becomes_available = beacon.available && !map.available;
-    if is_as_told(map, beacon) {
+    if matches_beacon(map, beacon) {
         return;
     }
     let map = edit(round);
@@ -76,19 +76,19 @@ fn update_active(round: &mut Round<'_>, beacon: &MMgrBeacon) {
         let text = format!("Manager daemon {} is now available", beacon.name);
         log::write(round, Priority::INFO, CHANNEL_CLUSTER, text);
         if !beacon.command_descs.0.is_empty() {
-            round.next.mgr.commands = Some(marked(&beacon.command_descs));
+            round.next.mgr.commands = Some(with_mgr_flag(&beacon.command_descs));
         }
     }
 }
 
 /// Returns the commands with `FLAG_MGR` set, so that clients send them to the manager.
-fn marked(commands: &ManagerCommands) -> ManagerCommands {
+fn with_mgr_flag(commands: &ManagerCommands) -> ManagerCommands {
     let mut commands = commands.clone();
     commands.0.iter_mut().for_each(|command| command.flags |= CommandDesc::FLAG_MGR);
     commands
 }
 
-fn is_as_told(map: &MgrMap, beacon: &MMgrBeacon) -> bool {
+fn matches_beacon(map: &MgrMap, beacon: &MMgrBeacon) -> bool {
     map.services == beacon.services
         && map.active_addrs == beacon.server_addrs
         && map.available == beacon.available

@@ -1,11 +1,11 @@
 //! `mgr fail`, `mgr gone` and `mgr set`.
 
-use super::failover::{drop_active, drop_standby, promote, review};
+use super::failover::{drop_active, drop_standby, promote, check_beacon_timeouts};
 use super::{current, edit};
 use crate::effect::CommandReply;
 use crate::service::Round;
 use crate::service::command::{Command, write};
-use crate::service::gone::Gone;
+use crate::service::gone::ExitReport;
 use crate::service::request::{Call, Errno, Failure, Prepared};
 use mon_types::mgrmap::MgrMap;
 
@@ -37,11 +37,11 @@ fn fail(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
 }
 
 fn gone(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
-    let (gone, map) = (Gone::parse(round, call)?, current(round));
+    let (gone, map) = (ExitReport::parse(round, call)?, current(round));
     let mut standbys = map.standbys.values();
     if map.active_gid != 0 && gone.matches(&map.active_name, map.active_gid, &map.active_addrs) {
         round.live.mgr.dead = Some((map.active_gid, round.view.now.mono));
-        review(round);
+        check_beacon_timeouts(round);
     } else if let Some(standby) =
         standbys.find(|known| gone.matches(&known.name, known.gid, &Default::default()))
     {

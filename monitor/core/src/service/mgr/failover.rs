@@ -6,18 +6,18 @@ use mon_types::log::{CHANNEL_CLUSTER, Priority};
 use mon_types::time::UTime;
 
 use super::blocklist::blocklist;
-use super::{Heard, current, edit};
+use super::{BeaconTracker, current, edit};
 use crate::bug::{self, Bug};
-use crate::service::gone::is_unrefuted;
-use crate::service::{Here, Round, log};
+use crate::service::gone::is_still_dead;
+use crate::service::{LocalContext, Round, log};
 
 /// Drops or replaces managers whose beacons have timed out.
-pub(super) fn review(round: &mut Round<'_>) {
+pub(super) fn check_beacon_timeouts(round: &mut Round<'_>) {
     let (now, grace) = (round.now.mono, round.settings.manager.beacon_grace);
     let map = round.next.mgr.map.as_ref().unwrap_or(&round.view.maps.mgr.map);
     let (active, known) = (map.active_gid, map.standbys.keys().copied().chain([map.active_gid]));
     let period = round.option(opt::MGR_TICK_PERIOD);
-    let Heard { beacons, checked, inactive_since, .. } = &mut round.live.mgr;
+    let BeaconTracker { beacons, checked, inactive_since, .. } = &mut round.live.mgr;
     if map.available {
         *inactive_since = None;
     } else {
@@ -42,7 +42,7 @@ pub(super) fn review(round: &mut Round<'_>) {
         drop_standby(round, *gid);
     }
     if timed_out.contains(&active) || is_dead_with_standby(round, active) {
-        replace_silent(round);
+        replace_unresponsive(round);
     } else if active == 0
         && let Some(name) = promote(round)
     {
@@ -52,25 +52,25 @@ pub(super) fn review(round: &mut Round<'_>) {
 }
 
 /// On the leader: records that the process with this global ID has exited.
-pub(crate) fn proven_dead(here: &mut Here<'_>, gid: u64) {
+pub(crate) fn proven_dead(here: &mut LocalContext<'_>, gid: u64) {
     let (now, grace) = (here.now.mono, here.settings.manager.beacon_grace);
     let respawns = here.live.mgr.respawning.is_some_and(|(known, since)| known == gid && now < since + grace);
     if here.maps.mgr.map.active_gid == gid && !respawns {
         here.live.mgr.dead = Some((gid, now));
-        here.want_upkeep();
+        here.request_upkeep();
     }
 }
 
 /// Whether the active manager is dead and the next standby is sending beacons. Promoting a dead standby would keep
 /// a restarted manager from becoming active.
 fn is_dead_with_standby(round: &Round<'_>, active: u64) -> bool {
-    let Heard { beacons, dead, .. } = &round.live.mgr;
+    let BeaconTracker { beacons, dead, .. } = &round.live.mgr;
     let last_beacon = current(round).standbys.keys().next().and_then(|standby| beacons.get(standby));
-    dead.is_some_and(|(gid, at)| gid == active && is_unrefuted(at, beacons.get(&gid)))
+    dead.is_some_and(|(gid, at)| gid == active && is_still_dead(at, beacons.get(&gid)))
         && last_beacon.is_some_and(|last_beacon| round.now.mono < *last_beacon + round.option(opt::MGR_TICK_PERIOD) * 5 / 2)
 }
 
-fn replace_silent(round: &mut Round<'_>) {
+fn replace_unresponsive(round: &mut Round<'_>) {
     let old = current(round).active_name.clone();
     drop_active(round);
     let text = match promote(round) {

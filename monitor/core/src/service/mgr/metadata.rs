@@ -10,7 +10,7 @@ use crate::command::format;
 use crate::effect::{CommandReply, Halt};
 use crate::service::command::{Command, Xml, read};
 use crate::service::request::{Call, Errno, Failure};
-use crate::service::versions::stored_optional;
+use crate::service::versions::read_optional;
 use crate::service::{Read, View};
 
 pub(super) const COMMANDS: &[Command] = &[
@@ -20,15 +20,15 @@ pub(super) const COMMANDS: &[Command] = &[
         .xml(Xml::Argument("property", "mgr count-metadata")),
 ];
 
-fn of(view: &View<'_>, name: &str) -> Result<Option<Metadata>, Halt> {
-    stored_optional(view.store, METADATA_PREFIX, name)
+fn load_metadata(view: &View<'_>, name: &str) -> Result<Option<Metadata>, Halt> {
+    read_optional(view.store, METADATA_PREFIX, name)
 }
 
 /// Counts managers by the value of a property.
 pub(crate) fn count(view: &View<'_>, property: &str) -> Result<BTreeMap<String, u64>, Halt> {
     let mut counts = BTreeMap::new();
     for name in view.maps.mgr.map.names() {
-        let value = of(view, name)?.and_then(|mut metadata| metadata.remove(property));
+        let value = load_metadata(view, name)?.and_then(|mut metadata| metadata.remove(property));
         *counts.entry(value.unwrap_or_else(|| "unknown".into())).or_default() += 1;
     }
     Ok(counts)
@@ -38,7 +38,7 @@ pub(crate) fn count(view: &View<'_>, property: &str) -> Result<BTreeMap<String, 
 pub(crate) fn by_host(view: &View<'_>) -> Result<BTreeMap<String, Vec<String>>, Halt> {
     let mut hosts: BTreeMap<String, Vec<String>> = BTreeMap::new();
     for name in view.maps.mgr.map.names() {
-        if let Some(host) = of(view, name)?.and_then(|mut metadata| metadata.remove("hostname")) {
+        if let Some(host) = load_metadata(view, name)?.and_then(|mut metadata| metadata.remove("hostname")) {
             hosts.entry(host).or_default().push(name.to_owned());
         }
     }
@@ -56,12 +56,12 @@ fn metadata(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
         Some(who) if !map.names().any(|name| name == who) => {
             return Err(Failure::refused(Errno::ENOENT, format!("mgr.{who} does not exist")));
         }
-        Some(who) => match of(read, who)? {
+        Some(who) => match load_metadata(read, who)? {
             Some(metadata) => shown(who, metadata),
             None => return Err(Failure::refused(Errno::ENOENT, "")),
         },
         None => {
-            let all = map.names().map(|name| Ok(shown(name, of(read, name)?.unwrap_or_default())));
+            let all = map.names().map(|name| Ok(shown(name, load_metadata(read, name)?.unwrap_or_default())));
             all.collect::<Result<Vec<_>, Halt>>()?.into()
         }
     };
@@ -84,7 +84,7 @@ fn counted(read: &Read<'_>, call: &Call, property: &str) -> Result<CommandReply,
 pub(crate) fn by_name(view: &View<'_>) -> Result<Vec<(String, Metadata)>, Halt> {
     let mut all = Vec::new();
     for name in view.maps.mgr.map.names() {
-        all.extend(of(view, name)?.map(|metadata| (name.to_owned(), metadata)));
+        all.extend(load_metadata(view, name)?.map(|metadata| (name.to_owned(), metadata)));
     }
     Ok(all)
 }

@@ -63,7 +63,7 @@ pub(super) fn keep_always_on(round: &mut Round<'_>) {
 }
 
 /// Returns the always-on modules of the release that this monitor presents.
-pub(super) fn always_on_here(map: &MgrMap, release: Release) -> &BTreeSet<String> {
+pub(super) fn always_on_for_release(map: &MgrMap, release: Release) -> &BTreeSet<String> {
     static NONE: BTreeSet<String> = BTreeSet::new();
     map.always_on.get(&(release as u32)).unwrap_or(&NONE)
 }
@@ -111,7 +111,7 @@ fn module(call: &Call) -> Result<&str, Failure> {
 }
 
 fn is_always_on(round: &Round<'_>, module: &str) -> bool {
-    always_on_here(current(round), round.identity.release).contains(module)
+    always_on_for_release(current(round), round.identity.release).contains(module)
 }
 
 fn enable(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {

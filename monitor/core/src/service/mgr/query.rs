@@ -3,7 +3,7 @@
 use mon_types::mgrmap::MgrMap;
 use serde_json::{Value, json};
 
-use super::modules::always_on_here;
+use super::modules::always_on_for_release;
 use super::{Mgr, render};
 use crate::command::arguments::Format;
 use crate::command::columns::{TextTable, Align};
@@ -11,7 +11,7 @@ use crate::command::format;
 use crate::effect::CommandReply;
 use crate::service::command::{Command, Xml, read};
 use crate::service::request::{Call, Errno, Failure};
-use crate::service::versions::stored_optional;
+use crate::service::versions::read_optional;
 use crate::service::{Read, Service};
 use mon_types::release::Release;
 
@@ -29,7 +29,7 @@ fn dump(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
     if epoch == i64::from(newest.epoch.0) {
         return Ok(CommandReply::output(format::serialized(form, &render::dump(newest))));
     }
-    match stored_optional::<MgrMap>(read.store, Mgr::NAME, &epoch.to_string())? {
+    match read_optional::<MgrMap>(read.store, Mgr::NAME, &epoch.to_string())? {
         Some(map) => Ok(CommandReply::output(format::serialized(form, &render::dump(&map)))),
         None => Err(Failure::refused(Errno::ENOENT, format!("there is no map for epoch {epoch}"))),
     }
@@ -52,7 +52,7 @@ fn services(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
 
 fn modules(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
     let (map, release) = (&read.maps.mgr.map, read.identity.release);
-    let always_on = always_on_here(map, release);
+    let always_on = always_on_for_release(map, release);
     let enabled: Vec<&String> = map.modules.iter().filter(|name| !always_on.contains(*name)).collect();
     let others = map.available_modules.iter();
     let others =

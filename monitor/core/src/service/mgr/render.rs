@@ -34,16 +34,16 @@ pub(super) struct Dump<'a> {
     services: &'a BTreeMap<String, String>,
     always_on_modules: Map<String, Value>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    force_disabled_modules: Option<OneKey<'a>>,
+    force_disabled_modules: Option<RepeatedKey<'a>>,
     last_failure_osd_epoch: u32,
     active_clients: Vec<Value>,
 }
 
 /// An object whose entries all have the same key, as Ceph writes it (measured).
 #[derive(Debug)]
-struct OneKey<'a>(&'a BTreeSet<String>);
+struct RepeatedKey<'a>(&'a BTreeSet<String>);
 
-impl Serialize for OneKey<'_> {
+impl Serialize for RepeatedKey<'_> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let mut map = serializer.serialize_map(Some(self.0.len()))?;
         self.0.iter().try_for_each(|module| map.serialize_entry("module", module))?;
@@ -84,7 +84,7 @@ pub(super) fn dump(map: &MgrMap) -> Dump<'_> {
         available_modules: map.available_modules.iter().map(module).collect(),
         services: &map.services,
         always_on_modules: by_release.collect(),
-        force_disabled_modules: map.force_disabled.as_ref().map(OneKey),
+        force_disabled_modules: map.force_disabled.as_ref().map(RepeatedKey),
         last_failure_osd_epoch: map.last_failure_osd_epoch,
         active_clients: clients.collect(),
     }

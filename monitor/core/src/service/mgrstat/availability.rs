@@ -31,7 +31,7 @@ pub(super) const COMMANDS: &[Command] = &[
 
 /// Decodes the stored statistics. Returns `None` for an unknown encoding of a newer release; the data is then kept
 /// but not updated.
-fn counted(stored: &Rest) -> Option<PoolAvailabilities> {
+fn decode_stored(stored: &Rest) -> Option<PoolAvailabilities> {
     if stored.0.is_empty() { Some(PoolAvailabilities::new()) } else { Decode::from_bytes(&stored.0).ok() }
 }
 
@@ -39,7 +39,7 @@ fn is_on(view: &View<'_>) -> bool {
     view.identity.release >= Release::Tentacle && view.option(opt::ENABLE_AVAILABILITY_TRACKING)
 }
 
-fn fresh(name: String, now: UTime) -> PoolAvailability {
+fn new_record(name: String, now: UTime) -> PoolAvailability {
     PoolAvailability {
         pool_name: name,
         started_at: now,
@@ -51,9 +51,9 @@ fn fresh(name: String, now: UTime) -> PoolAvailability {
 }
 
 /// Adds the time since the last report.
-pub(super) fn count(round: &Round<'_>, digest: &PgMapDigest) -> Rest {
+pub(super) fn update_availability(round: &Round<'_>, digest: &PgMapDigest) -> Rest {
     let before = availability(round);
-    let Some(mut pools) = counted(before) else { return before.clone() };
+    let Some(mut pools) = decode_stored(before) else { return before.clone() };
     let (now, map) = (round.now.wall, &round.view.maps.osd.map);
     if !is_on(&round.view) {
         // While tracking is off, time counts as neither uptime nor downtime.
@@ -67,7 +67,7 @@ pub(super) fn count(round: &Round<'_>, digest: &PgMapDigest) -> Rest {
     });
     let next: PoolAvailabilities = there
         .map(|(id, name, is_available)| {
-            let pool = pools.remove(&id).unwrap_or_else(|| fresh(name.clone(), now));
+            let pool = pools.remove(&id).unwrap_or_else(|| new_record(name.clone(), now));
             (id, advance(PoolAvailability { pool_name: name, ..pool }, is_available, now))
         })
         .collect();
@@ -97,7 +97,7 @@ fn status(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
     }
     let unreadable = "the stored availability data is from a newer release, or damaged";
     let stored = &read.maps.mgrstat.stat.pool_availability;
-    let pools = counted(stored).ok_or_else(|| Failure::refused(Errno::EIO, unreadable))?;
+    let pools = decode_stored(stored).ok_or_else(|| Failure::refused(Errno::EIO, unreadable))?;
     let headings = ["UPTIME", "DOWNTIME", "NUMFAILURES", "MTBF", "MTTR", "SCORE", "AVAILABLE"];
     let columns: Vec<_> =
         [("POOL", Align::Left)].into_iter().chain(headings.map(|heading| (heading, Align::Right))).collect();
@@ -143,11 +143,11 @@ fn clear(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     let name = call.arguments.text("pool").unwrap_or_default();
     let id = round.view.maps.osd.map.pool_named(name).and_then(|id| u64::try_from(id.0).ok());
     let id = id.ok_or_else(|| Failure::refused(Errno::ENOENT, format!("unrecognized pool '{name}'")))?;
-    let pools = counted(availability(round));
+    let pools = decode_stored(availability(round));
     let Some(mut pools) = pools.filter(|pools| pools.contains_key(&id)) else {
         return Ok(Prepared::unchanged(CommandReply::done("")));
     };
-    pools.insert(id, fresh(name.into(), round.now.wall));
+    pools.insert(id, new_record(name.into(), round.now.wall));
     set_availability(round, Rest(pools.to_bytes()));
     Ok(Prepared::changed(CommandReply::done("")))
 }
@@ -159,14 +159,14 @@ mod tests {
     #[test]
     fn downtime_needs_two_unavailable_reports() {
         let at = |sec| UTime { sec, nsec: 0 };
-        let mut pool = fresh("rbd".into(), at(100));
+        let mut pool = new_record("rbd".into(), at(100));
         for (is_available, now) in [(true, 110), (false, 115), (false, 135), (true, 140), (true, 150)] {
             pool = advance(pool, is_available, at(now));
         }
         assert_eq!((pool.uptime_secs, pool.downtime_secs, pool.failures), (30, 20, 1));
         assert!(pool.is_available);
         let stored = Rest(PoolAvailabilities::from([(3, pool.clone())]).to_bytes());
-        assert_eq!(counted(&stored), Some([(3, pool)].into()));
-        assert_eq!(counted(&Rest(stored.0.slice(..9))), None);
+        assert_eq!(decode_stored(&stored), Some([(3, pool)].into()));
+        assert_eq!(decode_stored(&Rest(stored.0.slice(..9))), None);
     }
 }

@@ -31,13 +31,13 @@ fn df(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
 }
 
 /// Returns the pools that the manager has reported, with their usage.
-fn used<'a>(digest: &'a PgMapDigest, pools: &'a [Pool]) -> impl Iterator<Item = (&'a Pool, Usage<'a>)> {
+fn pool_usages<'a>(digest: &'a PgMapDigest, pools: &'a [Pool]) -> impl Iterator<Item = (&'a Pool, Usage<'a>)> {
     pools.iter().filter_map(|pool| Some((pool, Usage::of(digest, pool)?)))
 }
 
 fn value(digest: &PgMapDigest, pools: &[Pool], detail: bool) -> Value {
     let sum = &digest.osd_sum;
-    let mut stats = full(&sum.statfs);
+    let mut stats = capacity_json(&sum.statfs);
     for (key, count) in [
         ("num_osds", sum.num_osds),
         ("num_per_pool_osds", sum.num_per_pool_osds),
@@ -46,13 +46,13 @@ fn value(digest: &PgMapDigest, pools: &[Pool], detail: bool) -> Value {
         stats.insert(key.into(), count.into());
     }
     let classes = digest.osd_sum_by_class.iter();
-    let classes: Map<_, _> = classes.map(|(name, sum)| (name.clone(), full(&sum.statfs).into())).collect();
-    let pools = used(digest, pools)
+    let classes: Map<_, _> = classes.map(|(name, sum)| (name.clone(), capacity_json(&sum.statfs).into())).collect();
+    let pools = pool_usages(digest, pools)
         .map(|(pool, usage)| json!({ "name": pool.name, "id": pool.id, "stats": usage.json(pool, detail) }));
     json!({ "stats": stats, "stats_by_class": classes, "pools": pools.collect::<Vec<_>>() })
 }
 
-fn full(statfs: &StoreStatfs) -> Map<String, Value> {
+fn capacity_json(statfs: &StoreStatfs) -> Map<String, Value> {
     let all: [(&str, Value); 5] = [
         ("total_bytes", statfs.total.into()),
         ("total_avail_bytes", statfs.available.into()),
@@ -79,7 +79,7 @@ fn text(digest: &PgMapDigest, pools: &[Pool], detail: bool) -> String {
         raw.row([name.to_owned()].into_iter().chain(sizes).chain([percent]));
     }
     let mut by_pool = TextTable::new(&Usage::columns(detail));
-    used(digest, pools).for_each(|(pool, usage)| by_pool.row(usage.row(pool, detail)));
+    pool_usages(digest, pools).for_each(|(pool, usage)| by_pool.row(usage.row(pool, detail)));
     format!("--- RAW STORAGE ---\n{} \n--- POOLS ---\n{}", raw.to_text(), by_pool.to_text())
 }
 

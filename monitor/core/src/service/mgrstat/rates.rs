@@ -19,12 +19,12 @@ impl Rates {
     }
 
     /// Returns a rate per second; 0 if no time has passed.
-    fn each_second(&self, number: i64) -> u64 {
+    fn per_second(&self, number: i64) -> u64 {
         if self.seconds > 0.0 { (number as f64 / self.seconds) as u64 } else { 0 }
     }
 
     fn bytes(&self, kib: i64) -> u64 {
-        self.each_second(kib.saturating_mul(1024))
+        self.per_second(kib.saturating_mul(1024))
     }
 
     fn has_recovered(&self) -> bool {
@@ -40,9 +40,9 @@ impl Rates {
         let sum = &self.sum;
         let mut put = |key: &str, value: Value| drop(out.insert(key.into(), value));
         if self.has_recovered() {
-            put("recovering_objects_per_sec", self.each_second(sum.recovered).into());
-            put("recovering_bytes_per_sec", self.each_second(sum.bytes_recovered).into());
-            put("recovering_keys_per_sec", self.each_second(sum.keys_recovered).into());
+            put("recovering_objects_per_sec", self.per_second(sum.recovered).into());
+            put("recovering_bytes_per_sec", self.per_second(sum.bytes_recovered).into());
+            put("recovering_keys_per_sec", self.per_second(sum.keys_recovered).into());
             put("num_objects_recovered", sum.recovered.into());
             put("num_bytes_recovered", sum.bytes_recovered.into());
             put("num_keys_recovered", sum.keys_recovered.into());
@@ -54,8 +54,8 @@ impl Rates {
             put("write_bytes_sec", self.bytes(sum.wr_kb).into());
         }
         if self.has_clients() {
-            put("read_op_per_sec", self.each_second(sum.rd).into());
-            put("write_op_per_sec", self.each_second(sum.wr).into());
+            put("read_op_per_sec", self.per_second(sum.rd).into());
+            put("write_op_per_sec", self.per_second(sum.wr).into());
         }
         if sum.flush > 0 {
             put("flush_bytes_sec", self.bytes(sum.flush_kb).into());
@@ -64,7 +64,7 @@ impl Rates {
             put("evict_bytes_sec", self.bytes(sum.evict_kb).into());
         }
         if sum.promote > 0 {
-            put("promote_op_per_sec", self.each_second(sum.promote).into());
+            put("promote_op_per_sec", self.per_second(sum.promote).into());
         }
         for (key, pgs, _) in self.cache_modes() {
             put(key, pgs.into());
@@ -89,8 +89,8 @@ impl Rates {
             parts.push(format!("{}/s wr", units::bytes(self.bytes(sum.wr_kb))));
         }
         if self.has_clients() {
-            parts.push(format!("{} op/s rd", units::count(self.each_second(sum.rd))));
-            parts.push(format!("{} op/s wr", units::count(self.each_second(sum.wr))));
+            parts.push(format!("{} op/s rd", units::count(self.per_second(sum.rd))));
+            parts.push(format!("{} op/s wr", units::count(self.per_second(sum.wr))));
         }
         parts.join(", ")
     }
@@ -100,11 +100,11 @@ impl Rates {
             return String::new();
         }
         let sum = &self.sum;
-        let mut parts = vec![format!("{}/s", units::bytes(self.each_second(sum.bytes_recovered)))];
+        let mut parts = vec![format!("{}/s", units::bytes(self.per_second(sum.bytes_recovered)))];
         if sum.keys_recovered > 0 {
-            parts.push(format!("{} keys/s", units::count(self.each_second(sum.keys_recovered))));
+            parts.push(format!("{} keys/s", units::count(self.per_second(sum.keys_recovered))));
         }
-        parts.push(format!("{} objects/s", units::count(self.each_second(sum.recovered))));
+        parts.push(format!("{} objects/s", units::count(self.per_second(sum.recovered))));
         parts.join(", ")
     }
 
@@ -118,7 +118,7 @@ impl Rates {
             parts.push(format!("{}/s evict", units::bytes(self.bytes(sum.evict_kb))));
         }
         if sum.promote > 0 {
-            parts.push(format!("{} op/s promote", units::count(self.each_second(sum.promote))));
+            parts.push(format!("{} op/s promote", units::count(self.per_second(sum.promote))));
         }
         let modes = self.cache_modes();
         parts.extend(modes.map(|(_, pgs, words)| format!("{} PGs {words}", units::count(pgs))));

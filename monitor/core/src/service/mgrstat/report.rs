@@ -48,7 +48,7 @@ pub(super) fn prepare(round: &mut Round<'_>, report: &MMonMgrReport) -> Prepared
             return Prepared::Unchanged(Answer::Nothing);
         }
     };
-    let availability = availability::count(round, &digest);
+    let availability = availability::update_availability(round, &digest);
     let (digest, progress_events) = (report.digest.clone(), report.progress_events.clone());
     round.next.mgrstat = Some(Report { digest, service_map, progress_events, availability });
     let found = &mut round.live.mgrstat;

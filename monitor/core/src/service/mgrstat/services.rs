@@ -50,12 +50,12 @@ fn daemon(daemon: &ServiceDaemon) -> Value {
 
 /// Returns the service lines of `ceph -s`.
 pub(crate) fn summaries(map: &ServiceMap) -> impl Iterator<Item = (&str, String)> {
-    let others = map.services.iter().filter(|(name, _)| !OWN.contains(&name.as_str()));
+    let others = map.services.iter().filter(|(name, _)| !CORE_DAEMON_TYPES.contains(&name.as_str()));
     others.map(|(name, service)| (name.as_str(), summary(service)))
 }
 
 /// Ceph's core daemon types, which have their own lines in `ceph -s`.
-const OWN: [&str; 5] = ["osd", "client", "mon", "mds", "mgr"];
+const CORE_DAEMON_TYPES: [&str; 5] = ["osd", "client", "mon", "mds", "mgr"];
 
 fn summary(service: &Service) -> String {
     if !service.summary.is_empty() {

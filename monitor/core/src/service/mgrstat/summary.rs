@@ -23,7 +23,7 @@ pub(crate) fn json(digest: &PgMapDigest) -> Value {
     put("bytes_used", full.used_raw().into());
     put("bytes_avail", full.available.into());
     put("bytes_total", full.total.into());
-    for (key, _, part) in idle(digest) {
+    for (key, _, part) in inactive_ratios(digest) {
         put(key, format::number(part));
     }
     for Misplaced { key, objects, of } in misplaced(sum) {
@@ -40,7 +40,7 @@ pub(crate) fn data(digest: &PgMapDigest) -> String {
     let (sum, full) = (&digest.pg_sum.stats.sum, &digest.osd_sum.statfs);
     let number = |number: i64| u64::try_from(number).unwrap_or(0);
     let mut pg_lines: Vec<String> =
-        idle(digest).map(|(_, words, part)| format!("{:.3}% pgs {words}", part * 100.0)).collect();
+        inactive_ratios(digest).map(|(_, words, part)| format!("{:.3}% pgs {words}", part * 100.0)).collect();
     pg_lines.extend(misplaced(sum).map(|Misplaced { key, objects, of }| {
         let percent = objects as f64 / of as f64 * 100.0;
         format!("{objects}/{of} objects {key} ({percent:.3}%)")
@@ -78,7 +78,7 @@ pub(crate) fn pgs_by_state(digest: &PgMapDigest) -> std::collections::BTreeMap<S
 }
 
 /// Returns the ratios of unknown and inactive PGs: JSON key, label, and the ratio as Ceph rounds it.
-fn idle(digest: &PgMapDigest) -> impl Iterator<Item = (&'static str, &'static str, f64)> {
+fn inactive_ratios(digest: &PgMapDigest) -> impl Iterator<Item = (&'static str, &'static str, f64)> {
     let all = digest.num_pg;
     let inactive = all - digest.num_pg_active - digest.num_pg_unknown;
     let parts = [

@@ -50,12 +50,12 @@ impl<'a> Usage<'a> {
 
     /// Returns the logical size in bytes, as clients see it.
     fn stored_data(&self) -> u64 {
-        if self.per_pool { self.normal(self.stats.store_stats.data_stored) } else { self.stored_by_clients() }
+        if self.per_pool { self.raw_to_logical(self.stats.store_stats.data_stored) } else { self.stored_by_clients() }
     }
 
     fn stored_omap(&self) -> u64 {
         if self.per_pool_omap {
-            self.normal(self.stats.store_stats.omap_allocated)
+            self.raw_to_logical(self.stats.store_stats.omap_allocated)
         } else {
             positive(self.stats.stats.sum.omap_bytes)
         }
@@ -74,7 +74,7 @@ impl<'a> Usage<'a> {
         positive(self.stats.stats.sum.objects)
     }
 
-    fn normal(&self, raw: i64) -> u64 {
+    fn raw_to_logical(&self, raw: i64) -> u64 {
         if self.rate > 0.0 { (positive(raw) as f32 / self.rate) as u64 } else { 0 }
     }
 

@@ -21,19 +21,19 @@ pub(super) enum Change {
 
 /// Runs a membership change. Only one is allowed per epoch: two changes that are each safe may not be safe
 /// together.
-pub(super) fn members(
+pub(super) fn run_membership_change(
     round: &mut Round<'_>,
     call: &Call,
     change: fn(&mut Round<'_>, &Call) -> Result<Change, Failure>,
 ) -> Result<Prepared, Failure> {
-    if has_other_members(round) {
+    if has_pending_membership_change(round) {
         return Ok(Prepared::NextRound);
     }
-    plain(round, call, change)
+    run_change(round, call, change)
 }
 
 /// Runs a monmap command atomically, after checking `expected_epoch`.
-pub(super) fn plain(
+pub(super) fn run_change(
     round: &mut Round<'_>,
     call: &Call,
     change: fn(&mut Round<'_>, &Call) -> Result<Change, Failure>,
@@ -53,7 +53,7 @@ pub(super) fn plain(
 }
 
 /// Whether this round already changes the membership.
-pub(super) fn has_other_members(round: &Round<'_>) -> bool {
+pub(super) fn has_pending_membership_change(round: &Round<'_>) -> bool {
     let members = |map: &MonMap| map.mons.values().map(|info| info.addrs.clone()).collect::<BTreeSet<_>>();
     let names = |map: &MonMap| map.mons.keys().cloned().collect::<BTreeSet<_>>();
     let committed = round.monmap();
@@ -63,7 +63,7 @@ pub(super) fn has_other_members(round: &Round<'_>) -> bool {
 }
 
 /// Fails with ENOENT unless the monitor exists.
-pub(super) fn known(round: &Round<'_>, name: &str) -> Result<(), Failure> {
+pub(super) fn require_mon(round: &Round<'_>, name: &str) -> Result<(), Failure> {
     match current(round).mons.contains_key(name) {
         true => Ok(()),
         false => Err(Failure::refused(Errno::ENOENT, format!("mon.{name} does not exist"))),
@@ -75,7 +75,7 @@ pub(super) fn edit_mon(
     name: &str,
     change: impl FnOnce(&mut MonInfo),
 ) -> Result<Change, Failure> {
-    known(round, name)?;
+    require_mon(round, name)?;
     let mut info = current(round).mons.get(name).cloned().unwrap_or_default();
     let before = info.clone();
     change(&mut info);

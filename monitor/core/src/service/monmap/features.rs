@@ -10,24 +10,24 @@ use mon_types::monmap::CipherPolicy;
 use mon_types::release::{Release, ReleaseNumber};
 use serde_json::json;
 
-use super::change::{Change, plain};
+use super::change::{Change, run_change};
 use super::{current, edit};
 use crate::command::format;
 use crate::effect::{CommandReply, Halt};
 use crate::service::command::{Command, Xml, read, write};
 use crate::service::request::{Call, Errno, Failure};
-use crate::service::versions::stored_optional;
-use crate::service::{Here, Read, Round, log};
+use crate::service::versions::read_optional;
+use crate::service::{LocalContext, Read, Round, log};
 
 pub(super) const COMMANDS: &[Command] = &[
     read("mon feature ls", "list the supported and the required monitor features", ls)
         .xml(Xml::Root("features")),
-    write("mon feature set", "add a persistent feature to the monmap", |round, call| plain(round, call, set)),
+    write("mon feature set", "add a persistent feature to the monmap", |round, call| run_change(round, call, set)),
 ];
 
 /// Raises the requirements when a complete quorum meets them, as in Ceph. A new cluster starts with those of its first
 /// quorum, whatever `monmaptool` has put into the map.
-pub(super) fn raise(round: &mut Round<'_>) {
+pub(super) fn raise_requirements(round: &mut Round<'_>) {
     let Some(quorum) = round.view.quorum else { return };
     let is_new = round.view.monmap().epoch == MapEpoch(0);
     let map = current(round);
@@ -81,9 +81,9 @@ fn is_held_back_by_osds(round: &mut Round<'_>, release: ReleaseNumber) -> bool {
 }
 
 /// Stores the features that a reader of the store must have, when the monmap requires more.
-pub(super) fn store_required(here: &mut Here<'_>) -> Result<(), Halt> {
+pub(super) fn store_required(here: &mut LocalContext<'_>) -> Result<(), Halt> {
     let wanted = CompatSet::with_features(here.monmap().persistent_features);
-    let mut stored: CompatSet = stored_optional(here.store, "monitor", "feature_set")?.unwrap_or_default();
+    let mut stored: CompatSet = read_optional(here.store, "monitor", "feature_set")?.unwrap_or_default();
     if stored.merge(&wanted) {
         let mut transaction = Transaction::new();
         transaction.put("monitor", "feature_set", stored.to_bytes());

@@ -60,12 +60,12 @@ pub(super) fn check(view: &View<'_>, next: &MonMap) -> Result<(), Failure> {
 }
 
 /// Counts the members of `map` that are in quorum now and stay reachable.
-pub(super) fn up(view: &View<'_>, map: &MonMap) -> usize {
+pub(super) fn count_up(view: &View<'_>, map: &MonMap) -> usize {
     map.mons.values().filter(|info| is_up(view, info)).count()
 }
 
 /// Whether quorum would be lost while this running member is unreachable.
-pub(super) fn is_needed(view: &View<'_>, map: &MonMap, name: &str) -> bool {
+pub(super) fn is_needed_for_quorum(view: &View<'_>, map: &MonMap, name: &str) -> bool {
     let others = map.mons.values().filter(|info| info.name != name && is_up(view, info)).count();
     let there = map.mons.get(name).is_some_and(|info| is_up(view, info));
     map.size() > 1 && there && others < map.majority()
@@ -74,7 +74,7 @@ pub(super) fn is_needed(view: &View<'_>, map: &MonMap, name: &str) -> bool {
 fn is_up(view: &View<'_>, info: &MonInfo) -> bool {
     let before = view.monmap();
     let mut voters = view.quorum.iter().flat_map(|quorum| &quorum.members);
-    voters.any(|rank| before.info_of(*rank).is_some_and(|voter| is_same(voter, info)))
+    voters.any(|rank| before.info_of(*rank).is_some_and(|voter| stays_reachable(voter, info)))
 }
 
 /// Rejects removing the tiebreaker or adding a monitor without a location in stretch mode, as Ceph does. The
@@ -101,7 +101,7 @@ fn check_stretch(before: &MonMap, next: &MonMap) -> Result<(), Failure> {
 }
 
 /// Whether a monitor stays reachable, perhaps after a restart: it keeps one of its addresses, or its name and host.
-fn is_same(before: &MonInfo, now: &MonInfo) -> bool {
+fn stays_reachable(before: &MonInfo, now: &MonInfo) -> bool {
     let hosts = |info: &MonInfo| -> BTreeSet<IpAddr> {
         info.addrs.0.iter().filter_map(|addr| addr.socket).map(|socket| socket.ip()).collect()
     };

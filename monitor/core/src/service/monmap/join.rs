@@ -5,13 +5,13 @@ use std::collections::BTreeMap;
 use mon_types::message::MMonJoin;
 use mon_types::monmap::MonInfo;
 
-use super::{Seen, change, current, edit, guard};
+use super::{LocalState, change, current, edit, guard};
 use crate::service::request::{Answer, Errno, Failure, Prepared};
-use crate::service::{Here, Round, View};
+use crate::service::{LocalContext, Round, View};
 
 /// Adds a monitor to the map, or changes its entry.
 pub(super) fn prepare(round: &mut Round<'_>, message: &MMonJoin) -> Prepared {
-    if change::has_other_members(round) {
+    if change::has_pending_membership_change(round) {
         return Prepared::NextRound;
     }
     match join(round, message) {
@@ -23,10 +23,10 @@ pub(super) fn prepare(round: &mut Round<'_>, message: &MMonJoin) -> Prepared {
 /// Applies a join request. An existing location is replaced only if `force_loc` is set
 /// (`MonmapMonitor::prepare_join`). Returns whether anything changed.
 pub(super) fn join(round: &mut Round<'_>, message: &MMonJoin) -> bool {
-    guard::guarded(round, |round| list(round, message)).unwrap_or(false)
+    guard::guarded(round, |round| apply_join(round, message)).unwrap_or(false)
 }
 
-fn list(round: &mut Round<'_>, join: &MMonJoin) -> Result<bool, Failure> {
+fn apply_join(round: &mut Round<'_>, join: &MMonJoin) -> Result<bool, Failure> {
     let map = current(round);
     let is_learner = round.maps.monmap.learners.contains_key(&join.name);
     if join.fsid != round.identity.fsid || join.name.is_empty() || is_learner {
@@ -45,7 +45,7 @@ fn list(round: &mut Round<'_>, join: &MMonJoin) -> Result<bool, Failure> {
     let taken = map.rank_of_addrs(&addrs).and_then(|rank| map.name_of(rank)).map(String::from);
     let wall = round.now.wall;
     let map = edit(round);
-    if let Some(stand_in) = taken.as_deref().filter(|name| is_stand_in(name))
+    if let Some(stand_in) = taken.as_deref().filter(|name| is_placeholder_name(name))
         && map.rename(stand_in, &join.name)
     {
         // The monitor was listed by its address only, and keeps its rank.
@@ -73,9 +73,9 @@ fn list(round: &mut Round<'_>, join: &MMonJoin) -> Result<bool, Failure> {
 
 /// Asks the leader to list this monitor with its name and location, if they are missing. On the leader `upkeep` does
 /// it.
-pub(super) fn claim_entry(here: &mut Here<'_>) {
+pub(super) fn send_join_if_needed(here: &mut LocalContext<'_>) {
     if here.quorum.is_some_and(|quorum| !quorum.is_leader)
-        && let Some(claim) = own_claim(&here.view, &mut here.live.monmap)
+        && let Some(claim) = own_join_request(&here.view, &mut here.live.monmap)
         && let Some(quorum) = here.view.quorum
     {
         here.out.send(&quorum.leader_addrs, claim, None);
@@ -83,16 +83,16 @@ pub(super) fn claim_entry(here: &mut Here<'_>) {
 }
 
 /// Returns the join request of a listed member, if the map lacks its name or the location that it was started with.
-pub(super) fn own_claim(view: &View<'_>, seen: &mut Seen) -> Option<MMonJoin> {
+pub(super) fn own_join_request(view: &View<'_>, seen: &mut LocalState) -> Option<MMonJoin> {
     let (own, map) = (view.identity, view.monmap());
     let listed = map.rank_of_addrs(&own.addrs).and_then(|rank| map.name_of(rank))?;
     let there = map.mons.get(listed).map(|info| &info.crush_location);
     seen.is_located |= own.crush_location.is_empty() || there == Some(&own.crush_location);
     let is_committed = view.maps.monmap.versions.last.0 > 0;
-    (is_committed && (is_stand_in(listed) || !seen.is_located)).then(|| own.join_request())
+    (is_committed && (is_placeholder_name(listed) || !seen.is_located)).then(|| own.join_request())
 }
 
 /// Whether a name is a placeholder for an unknown one (`noname-a`, from `MonMap::build_initial`).
-fn is_stand_in(name: &str) -> bool {
+fn is_placeholder_name(name: &str) -> bool {
     name.starts_with("noname-")
 }

@@ -6,7 +6,7 @@ use mon_types::addr::AddrVec;
 use mon_types::monmap::MonInfo;
 use serde_json::json;
 
-use super::change::{Change, known, members, plain, refused};
+use super::change::{Change, require_mon, run_membership_change, run_change, refused};
 use super::{address, edit as edit_map, member, render};
 use crate::bug::{self, Bug};
 use crate::command::format;
@@ -20,11 +20,11 @@ pub(super) const COMMANDS: &[Command] = &[
     write(
         "mon learner add",
         "add a learner: a monitor that replicates the store but does not vote",
-        |round, call| plain(round, call, add),
+        |round, call| run_change(round, call, add),
     ),
-    write("mon learner rm", "remove a learner", |round, call| plain(round, call, remove)),
+    write("mon learner rm", "remove a learner", |round, call| run_change(round, call, remove)),
     write("mon replace", "atomically replace a voting monitor with a synced learner", |round, call| {
-        members(round, call, replace)
+        run_membership_change(round, call, replace)
     }),
 ];
 
@@ -40,7 +40,7 @@ pub(super) fn edit<'a>(round: &'a mut Round<'_>) -> &'a mut BTreeMap<String, Add
 
 fn ls(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
     // Only the leader knows its followers. What this monitor knew as an earlier leader is outdated.
-    let lacks = |name: &str| read.live.monmap.followers.get(name).filter(|_| read.we_lead());
+    let lacks = |name: &str| read.live.monmap.followers.get(name).filter(|_| read.is_leader());
     let learners = read.maps.monmap.learners.iter().map(
         |(name, addrs)| json!({"name": name, "public_addrs": render::addrvec(addrs), "lacks": lacks(name)}),
     );
@@ -80,7 +80,7 @@ fn remove(round: &mut Round<'_>, call: &Call) -> Result<Change, Failure> {
 
 /// Maximum number of values that a learner may lag when it is promoted. A joining voter may lag as much
 /// (`paxos_max_join_drift`).
-const LEARNER_LACKS_MAX: u64 = 10;
+const LEARNER_LAG_MAX: u64 = 10;
 
 /// Replaces a voter by a learner, at the same rank and in one epoch. There is no moment with more or fewer voters.
 fn replace(round: &mut Round<'_>, call: &Call) -> Result<Change, Failure> {
@@ -90,7 +90,7 @@ fn replace(round: &mut Round<'_>, call: &Call) -> Result<Change, Failure> {
     if !map.mons.contains_key(voter) && map.mons.contains_key(name) {
         return Ok(Change::None(format!("mon.{name} has replaced mon.{voter} already")));
     }
-    known(round, voter)?;
+    require_mon(round, voter)?;
     if map.size() == 1 && !bug::is_on(Bug::OnlyVoterReplaced) {
         // A member that knows of the change must be in the new map (docs/internals/paxos.md).
         let text = format!(
@@ -108,7 +108,7 @@ fn replace(round: &mut Round<'_>, call: &Call) -> Result<Change, Failure> {
             let text = format!("mon.{name} does not follow the quorum yet: start it, then try again");
             return Err(Failure::refused(Errno::EBUSY, text));
         }
-        Some(lacks) if *lacks > LEARNER_LACKS_MAX && !bug::is_on(Bug::ReplacedByLaggard) => {
+        Some(lacks) if *lacks > LEARNER_LAG_MAX && !bug::is_on(Bug::ReplacedByLaggard) => {
             let text = format!("mon.{name} lacks {lacks} committed values: let it catch up, then try again");
             return Err(Failure::refused(Errno::EBUSY, text));
         }

@@ -5,16 +5,16 @@ use std::collections::BTreeMap;
 use mon_types::addr::AddrVec;
 use mon_types::monmap::MonInfo;
 
-use super::change::{Change, members, refused};
+use super::change::{Change, run_membership_change, refused};
 use super::{address, current, edit, guard, learner};
 use crate::service::Round;
 use crate::service::command::{Command, write};
 use crate::service::request::{Call, Errno, Failure};
 
 pub(super) const COMMANDS: &[Command] = &[
-    write("mon add", "add a voting monitor at an address", |round, call| members(round, call, add)),
-    write("mon rm", "remove a monitor", |round, call| members(round, call, remove)),
-    write("mon remove", "deprecated alias of mon rm", |round, call| members(round, call, remove)),
+    write("mon add", "add a voting monitor at an address", |round, call| run_membership_change(round, call, add)),
+    write("mon rm", "remove a monitor", |round, call| run_membership_change(round, call, remove)),
+    write("mon remove", "deprecated alias of mon rm", |round, call| run_membership_change(round, call, remove)),
 ];
 
 /// Parses a CRUSH location: `TYPE=NAME ...`.
@@ -76,7 +76,7 @@ fn add(round: &mut Round<'_>, call: &Call) -> Result<Change, Failure> {
 /// to run; any other running monitor sends a join request.
 fn is_needed_and_unseen(round: &Round<'_>, name: &str) -> bool {
     let map = current(round);
-    let (up, majority) = (guard::up(&round.view, map), map.size().div_ceil(2) + 1);
+    let (up, majority) = (guard::count_up(&round.view, map), map.size().div_ceil(2) + 1);
     let follows = round.live.monmap.followers.contains_key(name);
     round.quorum.is_some() && up + 1 == majority && !follows
 }

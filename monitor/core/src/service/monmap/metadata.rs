@@ -12,7 +12,7 @@ use crate::command::format;
 use crate::effect::{CommandReply, Halt};
 use crate::service::command::{Command, Xml, read};
 use crate::service::request::{Call, Errno, Failure};
-use crate::service::versions::stored_optional;
+use crate::service::versions::read_optional;
 use crate::service::{Read, Round, View};
 
 pub(super) const COMMANDS: &[Command] = &[
@@ -26,7 +26,7 @@ pub(super) const COMMANDS: &[Command] = &[
 pub(super) fn store(view: &View<'_>, value: &mut Transaction) -> Result<(), Halt> {
     let Some(quorum) = view.quorum else { return Ok(()) };
     let stored: LastMetadata =
-        stored_optional(view.store, "monitor_store", "last_metadata")?.unwrap_or_default();
+        read_optional(view.store, "monitor_store", "last_metadata")?.unwrap_or_default();
     let size = view.monmap().size();
     let in_map = |rank: i32| usize::try_from(rank).is_ok_and(|rank| rank < size);
     let mut metadata: BTreeMap<i32, _> =
@@ -49,7 +49,7 @@ pub(super) fn store_fingerprint(round: &mut Round<'_>, value: &mut Transaction) 
 /// Returns each monitor's metadata by name, as of the last election.
 pub(crate) fn last_metadata(read: &View<'_>) -> Result<BTreeMap<String, Metadata>, Halt> {
     let stored: LastMetadata =
-        stored_optional(read.store, "monitor_store", "last_metadata")?.unwrap_or_default();
+        read_optional(read.store, "monitor_store", "last_metadata")?.unwrap_or_default();
     let name_of =
         |rank| read.monmap().name_of(mon_types::id::Rank(u32::try_from(rank).ok()?)).map(String::from);
     Ok(stored.0.into_iter().filter_map(|(rank, metadata)| Some((name_of(rank)?, metadata))).collect())

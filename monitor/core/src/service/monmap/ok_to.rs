@@ -18,7 +18,7 @@ pub(super) const COMMANDS: &[Command] = &[
 ];
 
 /// Returns the names of the monitors in quorum.
-fn alive<'a>(read: &Read<'a>) -> BTreeSet<&'a str> {
+fn quorum_names<'a>(read: &Read<'a>) -> BTreeSet<&'a str> {
     let (view, map) = (read.view, read.view.monmap());
     view.quorum.iter().flat_map(|quorum| &quorum.members).filter_map(|rank| map.name_of(*rank)).collect()
 }
@@ -28,7 +28,7 @@ fn busy(text: String) -> Result<CommandReply, Failure> {
 }
 
 fn add_offline(read: &Read<'_>, _: &Call) -> Result<CommandReply, Failure> {
-    if alive(read).len() > read.monmap().size().div_ceil(2) {
+    if quorum_names(read).len() > read.monmap().size().div_ceil(2) {
         let text = "adding another mon that is not yet online will not break quorum";
         return Ok(CommandReply::done(text));
     }
@@ -41,7 +41,7 @@ fn remove(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
         // As in Ceph, removing an unknown monitor is safe.
         return Ok(CommandReply::done(format!("mon.{name} does not exist")));
     }
-    let left = alive(read).iter().filter(|one| **one != name).count();
+    let left = quorum_names(read).iter().filter(|one| **one != name).count();
     if map.size() > 1 && left > (map.size() - 1) / 2 {
         return Ok(CommandReply::done(format!("safe to remove mon.{name}")));
     }
@@ -51,7 +51,7 @@ fn remove(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
 fn stop(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
     let ids = call.arguments.texts("ids");
     // As in Ceph, unknown names are ignored.
-    let left: Vec<_> = alive(read).into_iter().filter(|one| !ids.contains(one)).collect();
+    let left: Vec<_> = quorum_names(read).into_iter().filter(|one| !ids.contains(one)).collect();
     let stopped = ids.join(",");
     if left.len() >= read.monmap().majority() {
         let text = format!("quorum should be preserved ({}) after stopping [{stopped}]", left.join(","));

@@ -8,7 +8,7 @@ use crate::command::format;
 use crate::effect::CommandReply;
 use crate::service::command::{Command, Xml, read};
 use crate::service::request::{Call, Errno, Failure};
-use crate::service::versions::stored_optional;
+use crate::service::versions::read_optional;
 use crate::service::{Read, Service};
 
 pub(super) const COMMANDS: &[Command] = &[
@@ -23,7 +23,7 @@ fn map_of(read: &Read<'_>, call: &Call) -> Result<MonMap, Failure> {
     if epoch == 0 {
         return Ok(read.monmap().clone());
     }
-    match stored_optional(read.store, Monmap::NAME, &epoch.to_string())? {
+    match read_optional(read.store, Monmap::NAME, &epoch.to_string())? {
         Some(map) => Ok(map),
         None => Err(Failure::refused(Errno::ENOENT, format!("there is no map for epoch {epoch}"))),
     }
@@ -39,13 +39,13 @@ fn dump(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
         dump.into()
     };
     let output = format::text_or_json(call.arguments.format(), || render::text(&map, release), value);
-    Ok(CommandReply::output(output).saying(format!("dumped monmap epoch {}", map.epoch)))
+    Ok(CommandReply::output(output).with_message(format!("dumped monmap epoch {}", map.epoch)))
 }
 
 fn getmap(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
     let map = map_of(read, call)?;
-    Ok(CommandReply::output(map.to_bytes_for(call.requester.reader()))
-        .saying(format!("got monmap epoch {}", map.epoch)))
+    Ok(CommandReply::output(map.to_bytes_for(call.requester.encoding_features()))
+        .with_message(format!("got monmap epoch {}", map.epoch)))
 }
 
 fn stat(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {

@@ -11,7 +11,7 @@ use serde_json::{Map, Value, json};
 use crate::command::timestamp;
 
 /// The first release that shows the cipher policy, and whose JSON keys do not end in a colon.
-const NEW_SHAPE: Release = Release::Squid;
+const NEW_FORMAT_SINCE: Release = Release::Squid;
 
 /// Dumps an address vector as Ceph does.
 pub(crate) fn addrvec(addrs: &AddrVec) -> Value {
@@ -51,7 +51,7 @@ fn cipher(cipher: Cipher) -> Value {
 
 /// Dumps the monmap without the quorum, which `mon dump` adds itself.
 pub(crate) fn json(map: &MonMap, release: Release) -> Map<String, Value> {
-    let new = release >= NEW_SHAPE;
+    let new = release >= NEW_FORMAT_SINCE;
     let mut out = Map::new();
     let mut put = |key: &str, value: Value| out.insert(key.into(), value);
     put("epoch", map.epoch.0.into());
@@ -138,7 +138,7 @@ pub(crate) fn text(map: &MonMap, release: Release) -> String {
         }
         out.push('\n');
     }
-    if release >= NEW_SHAPE
+    if release >= NEW_FORMAT_SINCE
         && let Some(policy) = &map.ciphers
     {
         let allowed: Vec<_> = policy.allowed.iter().map(|cipher| cipher.0.as_str()).collect();

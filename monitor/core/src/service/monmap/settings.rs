@@ -3,7 +3,7 @@
 use mon_types::id::Rank;
 use mon_types::monmap::ElectionStrategy;
 
-use super::change::{Change, edit_mon, known, plain};
+use super::change::{Change, edit_mon, require_mon, run_change};
 use super::member::parse_location;
 use super::{current, edit};
 use crate::service::Round;
@@ -11,23 +11,23 @@ use crate::service::command::{Command, write};
 use crate::service::request::{Call, Errno, Failure};
 
 pub(super) const COMMANDS: &[Command] = &[
-    write("mon set-rank", "set the rank of a monitor", |round, call| plain(round, call, set_rank)),
+    write("mon set-rank", "set the rank of a monitor", |round, call| run_change(round, call, set_rank)),
     write("mon set-weight", "set the weight with which clients choose a monitor", |round, call| {
-        plain(round, call, set_weight)
+        run_change(round, call, set_weight)
     }),
     write("mon set_location", "set the CRUSH location of a monitor", |round, call| {
-        plain(round, call, set_location)
+        run_change(round, call, set_location)
     }),
     write(
         "mon set election_strategy",
         "set the election strategy: classic, disallow or connectivity",
-        |round, call| plain(round, call, set_strategy),
+        |round, call| run_change(round, call, set_strategy),
     ),
     write("mon add disallowed_leader", "prevent a monitor from becoming leader", |round, call| {
-        plain(round, call, disallow)
+        run_change(round, call, disallow)
     }),
     write("mon rm disallowed_leader", "allow a monitor to become leader again", |round, call| {
-        plain(round, call, allow)
+        run_change(round, call, allow)
     }),
 ];
 
@@ -38,7 +38,7 @@ fn name(call: &Call) -> &str {
 fn set_rank(round: &mut Round<'_>, call: &Call) -> Result<Change, Failure> {
     let (name, size) = (name(call), current(round).size());
     let rank = call.arguments.int("rank").and_then(|rank| u32::try_from(rank).ok());
-    known(round, name)?;
+    require_mon(round, name)?;
     let Some(rank) = rank.filter(|rank| (*rank as usize) < size) else {
         // As in Ceph, nothing is changed and nothing printed.
         return Ok(Change::None(format!("there are only {size} ranks, from 0: nothing was changed")));
@@ -93,7 +93,7 @@ fn is_disallowed(round: &Round<'_>, name: &str) -> Result<bool, Failure> {
         let text = "the election strategy is classic, which lets any monitor lead: change it first";
         return Err(Failure::refused(Errno::EINVAL, text));
     }
-    known(round, name)?;
+    require_mon(round, name)?;
     Ok(map.disallowed_leaders.contains(name))
 }
 

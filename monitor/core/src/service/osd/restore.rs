@@ -32,7 +32,7 @@ use crate::effect::{CommandReply, Halt};
 use crate::service::command::{Command, read, write};
 use crate::service::health::DETAIL_MAX;
 use crate::service::request::{Answer, Call, Errno, Failure, Prepared, Requester};
-use crate::service::versions::{OWN_PREFIX, stored_optional};
+use crate::service::versions::{OWN_PREFIX, read_optional};
 use crate::service::{Read, Round, Service, log};
 
 pub(super) const COMMANDS: &[Command] = &[
@@ -100,7 +100,7 @@ fn is_paused(round: &Round<'_>) -> bool {
 }
 
 pub(super) fn refresh(map: &mut Arc<Committed>, cx: &Cx<'_>) -> Result<bool, Halt> {
-    let stored = stored_optional(cx.store, OWN_PREFIX, KEY)?;
+    let stored = read_optional(cx.store, OWN_PREFIX, KEY)?;
     let has_changed = stored != map.pause;
     if has_changed {
         Arc::make_mut(map).pause = stored;

@@ -13,7 +13,7 @@ pub(super) struct GlobalIds {
     /// This monitor's rank and the number of monitors.
     share: Option<(u64, u64)>,
     /// Whether all blocks reserved before this process started are known.
-    sure: bool,
+    confirmed: bool,
 }
 
 impl GlobalIds {
@@ -28,16 +28,16 @@ impl GlobalIds {
 
     /// Records a confirmed read: all blocks reserved before this process started are known.
     pub(super) fn confirm(&mut self, max_global_id: u64) {
-        if !self.sure {
-            self.sure = true;
+        if !self.confirmed {
+            self.confirmed = true;
             if !bug::is_on(Bug::GlobalIdsGivenAgain) {
                 self.used = self.used.max(max_global_id);
             }
         }
     }
 
-    pub(super) fn is_sure(&self) -> bool {
-        self.sure
+    pub(super) fn is_confirmed(&self) -> bool {
+        self.confirmed
     }
 
     pub(super) fn take(&mut self) -> Option<GlobalId> {
@@ -47,13 +47,13 @@ impl GlobalIds {
     }
 
     /// Whether to request a new block. A small block may hold no id for this monitor.
-    pub(super) fn runs_short(&self, block: u64) -> bool {
+    pub(super) fn is_running_low(&self, block: u64) -> bool {
         let left = self.reserved.saturating_sub(self.used);
-        self.share.is_some() && (left <= block / 2 || self.sure && self.next().is_none())
+        self.share.is_some() && (left <= block / 2 || self.confirmed && self.next().is_none())
     }
 
     fn next(&self) -> Option<u64> {
-        let sure = self.sure || bug::is_on(Bug::GlobalIdsGivenAgain);
+        let sure = self.confirmed || bug::is_on(Bug::GlobalIdsGivenAgain);
         let (rank, mons) = self.share.filter(|_| sure)?;
         let first = self.used + 1;
         let id = first + (rank + mons - first % mons) % mons;
@@ -107,9 +107,9 @@ mod tests {
         ids.update(4111, Some(Rank(5)), 7);
         ids.confirm(4111);
         ids.update(4113, Some(Rank(5)), 7);
-        assert!(ids.runs_short(2));
+        assert!(ids.is_running_low(2));
         ids.update(4120, Some(Rank(5)), 7);
-        assert!(!ids.runs_short(2));
+        assert!(!ids.is_running_low(2));
         assert_eq!(ids.take(), Some(GlobalId(4114)));
     }
 

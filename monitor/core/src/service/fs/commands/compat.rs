@@ -2,7 +2,7 @@
 
 use mon_types::compat_set::FeatureSet;
 
-use super::{named, refused, text};
+use super::{writable_fs, refused, text};
 use crate::service::Round;
 use crate::service::command::{Command, write};
 use crate::service::fs::pending::{current, done, edit, edit_fs};
@@ -13,12 +13,12 @@ pub(in crate::service::fs) const COMMANDS: &[Command] = &[
     write(
         "mds compat rm_compat",
         "remove a compat feature from the default for new file systems",
-        |round, call| forget(round, call, "compat"),
+        |round, call| remove_default_feature(round, call, "compat"),
     ),
     write(
         "mds compat rm_incompat",
         "remove an incompat feature from the default for new file systems",
-        |round, call| forget(round, call, "incompat"),
+        |round, call| remove_default_feature(round, call, "incompat"),
     ),
 ];
 
@@ -28,7 +28,7 @@ fn feature(call: &Call) -> Result<u64, Failure> {
 }
 
 fn change(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
-    let (fs, old) = named(round, call, "fs_name")?;
+    let (fs, old) = writable_fs(round, call, "fs_name")?;
     let mut compat = old.mds_map.compat.clone();
     let id = feature(call)?;
     let operation = text(call, "subop");
@@ -58,7 +58,7 @@ fn change(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     Ok(done(round, said))
 }
 
-fn forget(round: &mut Round<'_>, call: &Call, kind: &str) -> Result<Prepared, Failure> {
+fn remove_default_feature(round: &mut Round<'_>, call: &Call, kind: &str) -> Result<Prepared, Failure> {
     let id = feature(call)?;
     let mut compat = current(round).default_compat.clone();
     let text = format!("{kind} feature {id} not present in {compat}");

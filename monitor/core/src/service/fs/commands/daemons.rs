@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use mon_types::fsmap::{FsId, FsMap, Gid, MdsInfo, MdsState};
 
-use super::{confirmed, daemon, is_behind, no_daemon, refused, switch, text};
+use super::{require_confirmation, find_daemon, has_slow_failover_warning, daemon_not_found, refused, parse_bool, text};
 use crate::effect::CommandReply;
 use crate::service::command::{Command, read, write};
 use crate::service::fs::beacon::edit_daemon;
@@ -12,7 +12,7 @@ use crate::service::fs::blocklist;
 use crate::service::fs::filter::{filtered, may_change_id, visible};
 use crate::service::fs::pending::{current, done, edit};
 use crate::service::fs::upkeep::reported_dead;
-use crate::service::gone::Gone;
+use crate::service::gone::ExitReport;
 use crate::service::request::{Call, Errno, Failure, Prepared};
 use crate::service::{Read, Round, log};
 use mon_types::log::{CHANNEL_CLUSTER, Priority};
@@ -29,16 +29,16 @@ pub(in crate::service::fs) const COMMANDS: &[Command] = &[
 fn fail(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     let who = text(call, "role_or_gid");
     let map = filtered(current(round), &call.requester);
-    let Some(info) = daemon(&map, who).cloned() else {
+    let Some(info) = find_daemon(&map, who).cloned() else {
         let text = format!(
             "{}MDS named '{who}' does not exist, is not up or you lack the permission to see.",
-            no_daemon(who)
+            daemon_not_found(who)
         );
         return Ok(done(round, text));
     };
     may_change_daemon(call, &map, info.gid)?;
-    if is_behind(round, [&info].into_iter()) {
-        confirmed(
+    if has_slow_failover_warning(round, [&info].into_iter()) {
+        require_confirmation(
             call,
             "this daemon reports that it is behind on journal trimming or has an oversized cache: failover will take \
              long; to fail it anyway, add --yes-i-really-mean-it",
@@ -51,7 +51,7 @@ fn fail(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
 }
 
 fn gone(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
-    let gone = Gone::parse(round, call)?;
+    let gone = ExitReport::parse(round, call)?;
     let map = filtered(current(round), &call.requester);
     let found = map.daemons().find(|info| gone.matches(&info.name, info.gid.0, &info.addrs));
     let Some(gid) = found.map(|info| info.gid) else { return Ok(gone.not_found()) };
@@ -89,9 +89,9 @@ fn remove(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
 fn freeze(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     let who = text(call, "role_or_gid");
     let map = filtered(current(round), &call.requester);
-    let gid = daemon(&map, who).map(|info| info.gid).ok_or_else(|| refused(Errno::EINVAL, no_daemon(who)))?;
+    let gid = find_daemon(&map, who).map(|info| info.gid).ok_or_else(|| refused(Errno::EINVAL, daemon_not_found(who)))?;
     may_change_daemon(call, &map, gid)?;
-    let on = switch(text(call, "val"))?;
+    let on = parse_bool(text(call, "val"))?;
     let now = round.now.wall;
     if let Some(info) = edit_daemon(edit(round), gid, now) {
         info.flags = if on { info.flags | MdsInfo::FROZEN } else { info.flags & !MdsInfo::FROZEN };
@@ -120,7 +120,7 @@ fn ok_to_stop(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
     }
     let names = call.arguments.texts("ids");
     let leaving: BTreeSet<Gid> =
-        names.iter().filter_map(|name| daemon(&map, name)).map(|info| info.gid).collect();
+        names.iter().filter_map(|name| find_daemon(&map, name)).map(|info| info.gid).collect();
     let all = || map.daemons().filter(|info| leaving.contains(&info.gid));
     let keeps_follower = |info: &MdsInfo| {
         let fs = map.roles.get(&info.gid).and_then(|id| map.filesystems.get(id));

@@ -2,7 +2,7 @@
 
 use mon_types::release::Release;
 
-use super::{named, refused, text};
+use super::{writable_fs, refused, text};
 use crate::service::Round;
 use crate::service::command::{Command, write};
 use crate::service::fs::pending::{done, edit_fs};
@@ -50,7 +50,7 @@ pub(in crate::service::fs) fn name_of(bit: usize) -> Option<&'static str> {
 }
 
 fn change(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
-    let (id, _) = named(round, call, "fs_name")?;
+    let (id, _) = writable_fs(round, call, "fs_name")?;
     let value = text(call, "val");
     let known =
         |bit: &usize| CLIENT_FEATURES.get(*bit).is_some_and(|(since, _)| *since <= round.identity.release);

@@ -2,7 +2,7 @@
 
 use mon_types::fsmap::{FsId, RemoteFs};
 
-use super::{named, refused, text};
+use super::{writable_fs, refused, text};
 use crate::service::Round;
 use crate::service::command::{Command, write};
 use crate::service::fs::pending::{current, done, edit, touch};
@@ -10,17 +10,17 @@ use crate::service::request::{Call, Errno, Failure, Prepared};
 
 pub(in crate::service::fs) const COMMANDS: &[Command] = &[
     write("fs mirror enable", "enable snapshot mirroring of a file system", |round, call| {
-        switch(round, call, true)
+        set_mirroring(round, call, true)
     }),
     write("fs mirror disable", "disable snapshot mirroring of a file system", |round, call| {
-        switch(round, call, false)
+        set_mirroring(round, call, false)
     }),
     write("fs mirror peer_add", "add a mirror peer to a file system", add),
     write("fs mirror peer_remove", "remove a mirror peer from a file system", remove),
 ];
 
-fn switch(round: &mut Round<'_>, call: &Call, on: bool) -> Result<Prepared, Failure> {
-    let (id, fs) = named(round, call, "fs_name")?;
+fn set_mirroring(round: &mut Round<'_>, call: &Call, on: bool) -> Result<Prepared, Failure> {
+    let (id, fs) = writable_fs(round, call, "fs_name")?;
     if fs.mirror.is_enabled != on {
         let now = round.now.wall;
         if let Some(fs) = touch(edit(round), id, now) {
@@ -31,8 +31,8 @@ fn switch(round: &mut Round<'_>, call: &Call, on: bool) -> Result<Prepared, Fail
     Ok(done(round, ""))
 }
 
-fn mirrored(round: &Round<'_>, call: &Call) -> Result<FsId, Failure> {
-    let (id, fs) = named(round, call, "fs_name")?;
+fn require_mirrored(round: &Round<'_>, call: &Call) -> Result<FsId, Failure> {
+    let (id, fs) = writable_fs(round, call, "fs_name")?;
     match fs.mirror.is_enabled {
         true => Ok(id),
         false => {
@@ -43,7 +43,7 @@ fn mirrored(round: &Round<'_>, call: &Call) -> Result<FsId, Failure> {
 }
 
 fn add(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
-    let id = mirrored(round, call)?;
+    let id = require_mirrored(round, call)?;
     let whom = text(call, "remote_cluster_spec").split_once('@');
     let Some((client, cluster)) = whom.filter(|(client, cluster)| !client.is_empty() && !cluster.is_empty())
     else {
@@ -68,7 +68,7 @@ fn add(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
 }
 
 fn remove(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
-    let id = mirrored(round, call)?;
+    let id = require_mirrored(round, call)?;
     let uuid = text(call, "uuid");
     let is_known = current(round).filesystems.get(&id).is_some_and(|fs| fs.mirror.peers.contains_key(uuid));
     if !is_known {

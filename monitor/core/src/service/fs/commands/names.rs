@@ -3,7 +3,7 @@
 use mon_types::fsmap::{FsFlags, FsId, MdsMap};
 use mon_types::release::Release;
 
-use super::{confirmed, refused, text};
+use super::{require_confirmation, refused, text};
 use crate::service::Round;
 use crate::service::command::{Command, write};
 use crate::service::fs::filter::{may_change, may_name};
@@ -18,7 +18,7 @@ pub(in crate::service::fs) const COMMANDS: &[Command] = &[
 
 /// Whether `refuse_client_session` is set. A rename requires it, so that no client mounts by the old name
 /// meanwhile.
-fn is_quiet(fs: &MdsMap) -> bool {
+fn refuses_clients(fs: &MdsMap) -> bool {
     fs.flags.contains(FsFlags::REFUSE_CLIENT_SESSION)
 }
 
@@ -49,26 +49,26 @@ fn rename(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
         );
         return Err(refused(Errno::EPERM, text));
     }
-    confirmed(
+    require_confirmation(
         call,
         "this is a potentially disruptive operation, clients' cephx credentials need reauthorized to access the file system \
          and its pools with the new name. Add --yes-i-really-mean-it if you are sure you wish to continue.",
     )?;
-    if is_new && !is_quiet(&fs.mds_map) {
+    if is_new && !refuses_clients(&fs.mds_map) {
         let text = format!(
             "CephFS '{from}' doesn't refuse clients. Before renaming a CephFS, flag 'refuse_client_session' must be set. See \
              `ceph fs set`."
         );
         return Err(refused(Errno::EPERM, text));
     }
-    call_it(round, id, to);
+    set_name(round, id, to);
     let text = "File system is renamed. cephx credentials authorized to old file system name need to be reauthorized to new \
                 file system name.";
     Ok(done(round, text))
 }
 
 /// Sets a file system's name in the map and on its pools.
-fn call_it(round: &mut Round<'_>, id: FsId, name: &str) {
+fn set_name(round: &mut Round<'_>, id: FsId, name: &str) {
     let Some(fs) = edit_fs(round, id) else { return };
     fs.fs_name = name.into();
     let (metadata, data) = (fs.metadata_pool, fs.data_pools.clone());
@@ -76,7 +76,7 @@ fn call_it(round: &mut Round<'_>, id: FsId, name: &str) {
 }
 
 fn swap(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
-    confirmed(
+    require_confirmation(
         call,
         "This is a potentially disruptive operation, client's cephx credentials may need to be reauthorized to access the \
          file systems and its pools. Add --yes-i-really-mean-it if you are sure you wish to continue.",
@@ -118,21 +118,21 @@ fn swap(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
             return Err(refused(Errno::EPERM, text));
         }
     }
-    is_ready([(names[0], &one.mds_map), (names[1], &other.mds_map)])?;
+    check_swappable([(names[0], &one.mds_map), (names[1], &other.mds_map)])?;
     let swaps_ids = text(call, "swap_fscids") == "yes";
-    call_it(round, first, names[1]);
-    call_it(round, second, names[0]);
+    set_name(round, first, names[1]);
+    set_name(round, second, names[0]);
     if swaps_ids {
-        swap_numbers(round, first, second);
+        swap_fscids(round, first, second);
     }
     let what = if swaps_ids { "File system names and FSCIDs " } else { "File system names " };
     Ok(done(round, format!("{what} have been swapped; cephx credentials may need an upgrade.")))
 }
 
 /// Checks that both file systems are offline and refuse client sessions.
-fn is_ready(both: [(&str, &MdsMap); 2]) -> Result<(), Failure> {
+fn check_swappable(both: [(&str, &MdsMap); 2]) -> Result<(), Failure> {
     let must = "Before swapping CephFS names, flag 'refuse_client_session' must be set. See `ceph fs set`.";
-    let accepting: Vec<&str> = both.iter().filter(|(_, fs)| !is_quiet(fs)).map(|(name, _)| *name).collect();
+    let accepting: Vec<&str> = both.iter().filter(|(_, fs)| !refuses_clients(fs)).map(|(name, _)| *name).collect();
     let text = match accepting[..] {
         [] => None,
         [one] => Some(format!("CephFS '{one}' doesn't refuse clients. {must}")),
@@ -147,7 +147,7 @@ fn is_ready(both: [(&str, &MdsMap); 2]) -> Result<(), Failure> {
 }
 
 /// Swaps the FSCIDs of two file systems. A client that mounted one by FSCID gets the other.
-fn swap_numbers(round: &mut Round<'_>, first: FsId, second: FsId) {
+fn swap_fscids(round: &mut Round<'_>, first: FsId, second: FsId) {
     let now = round.now.wall;
     let map = edit(round);
     if let (Some(one), Some(other)) = (map.filesystems.remove(&first), map.filesystems.remove(&second)) {

@@ -2,7 +2,7 @@
 
 use mon_types::osd::PoolId;
 
-use super::{named, refused, text};
+use super::{writable_fs, refused, text};
 use crate::effect::CommandReply;
 use crate::service::Round;
 use crate::service::command::{Command, write};
@@ -16,7 +16,7 @@ pub(in crate::service::fs) const COMMANDS: &[Command] = &[
 ];
 
 fn add(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
-    let (id, fs) = named(round, call, "fs_name")?;
+    let (id, fs) = writable_fs(round, call, "fs_name")?;
     let (name, data_pools) = (fs.mds_map.fs_name.clone(), fs.mds_map.data_pools.clone());
     let pool = cephfs::lookup_pool_or_id(round, text(call, "pool"))?;
     let advice = cephfs::check_pool(round, pool, PoolRole::Data, false, false)?;
@@ -32,7 +32,7 @@ fn add(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
 
 fn remove(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     let wanted = text(call, "pool");
-    let (id, fs) = named(round, call, "fs_name")?;
+    let (id, fs) = writable_fs(round, call, "fs_name")?;
     let default_pool = fs.mds_map.data_pools.first().copied();
     let pool = cephfs::lookup_pool_or_id(round, wanted)?;
     if pool.0 < 0 {

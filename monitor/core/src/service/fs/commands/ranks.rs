@@ -1,6 +1,6 @@
 //! Commands for failed and damaged ranks.
 
-use super::{confirmed, refused, role, text};
+use super::{require_confirmation, refused, parse_role, text};
 use crate::service::Round;
 use crate::service::command::{Command, write};
 use crate::service::fs::filter::{filtered, may_change_id};
@@ -12,13 +12,13 @@ pub(in crate::service::fs) const COMMANDS: &[Command] = &[
     write(
         "mds rmfailed",
         "remove a rank from the failed set, so that no standby takes it over",
-        forget_failed,
+        remove_failed,
     ),
 ];
 
 fn repaired(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     let map = filtered(current(round), &call.requester);
-    let (id, rank) = role(&map, text(call, "role"))?;
+    let (id, rank) = parse_role(&map, text(call, "role"))?;
     may_change_id(&call.requester, &map, id)?;
     let is_damaged = map.filesystems.get(&id).is_some_and(|fs| fs.mds_map.damaged.contains(&rank));
     if !is_damaged {
@@ -31,14 +31,14 @@ fn repaired(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     Ok(done(round, format!("repaired: restoring rank {id}:{rank}")))
 }
 
-fn forget_failed(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
-    confirmed(
+fn remove_failed(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
+    require_confirmation(
         call,
         "WARNING: this can make your filesystem inaccessible! Add --yes-i-really-mean-it if you are sure you wish to continue.",
     )?;
     let wanted = text(call, "role");
     let map = filtered(current(round), &call.requester);
-    let (id, rank) = role(&map, wanted).map_err(|failure| match failure {
+    let (id, rank) = parse_role(&map, wanted).map_err(|failure| match failure {
         Failure::Refused(_, text) => refused(Errno::EINVAL, format!("{text}invalid role '{wanted}'")),
         halt @ Failure::Halt(_) => halt,
     })?;

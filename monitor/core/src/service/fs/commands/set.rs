@@ -3,11 +3,11 @@
 use mon_types::fsmap::{FeatureBits, FsFlags, MdsMap};
 use mon_types::release::{Release, ReleaseNumber};
 
-use super::{named, refused, switch, text};
+use super::{writable_fs, refused, parse_bool, text};
 use crate::service::Round;
 use crate::service::command::{Command, write};
 use crate::service::fs::pending::{done, edit, edit_fs};
-use crate::service::fs::upkeep::drop_followers;
+use crate::service::fs::upkeep::drop_standby_replays;
 use crate::service::request::{Call, Errno, Failure, Prepared};
 
 pub(in crate::service::fs) const COMMANDS: &[Command] = &[
@@ -18,18 +18,18 @@ pub(in crate::service::fs) const COMMANDS: &[Command] = &[
 ];
 
 /// The result of setting a variable.
-pub(super) struct Set {
+pub(super) struct SetResult {
     pub(super) text: String,
     /// Whether the change must be published to daemons and clients.
-    is_news: bool,
+    is_changed: bool,
 }
 
-fn news(text: impl Into<String>) -> Result<Set, Failure> {
-    Ok(Set { text: text.into(), is_news: true })
+fn changed(text: impl Into<String>) -> Result<SetResult, Failure> {
+    Ok(SetResult { text: text.into(), is_changed: true })
 }
 
 fn set(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
-    let (id, fs) = named(round, call, "fs_name")?;
+    let (id, fs) = writable_fs(round, call, "fs_name")?;
     let mut fs = fs.mds_map.clone();
     if !call.arguments.has("val") {
         return Err(refused(Errno::EINVAL, ""));
@@ -43,12 +43,12 @@ fn set(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
             return Err(refused(Errno::EPERM, text));
         }
     }
-    let Set { text, is_news } = set_value(release, &mut fs, variable, text(call, "val"), call)?;
+    let SetResult { text, is_changed: is_news } = set_value(release, &mut fs, variable, text(call, "val"), call)?;
     if is_news && let Some(next) = edit_fs(round, id) {
         let (epoch, modified) = (next.epoch, next.modified);
         *next = MdsMap { epoch, modified, ..fs };
         if variable == "allow_standby_replay" && !next.flags.contains(FsFlags::ALLOW_STANDBY_REPLAY) {
-            drop_followers(round, id);
+            drop_standby_replays(round, id);
         }
     }
     Ok(done(round, text))
@@ -61,7 +61,7 @@ pub(super) fn set_value(
     variable: &str,
     value: &str,
     call: &Call,
-) -> Result<Set, Failure> {
+) -> Result<SetResult, Failure> {
     let invalid = |text: String| Err(refused(Errno::EINVAL, text));
     let name = fs.fs_name.clone();
     let since_reef =
@@ -81,28 +81,28 @@ pub(super) fn set_value(
             fs.max_mds = ranks;
             // Setting max_mds implies that daemons may join.
             fs.flags.set(FsFlags::NOT_JOINABLE, false);
-            news("")
+            changed("")
         }
         "down" => {
-            let is_down = switch(value)?;
+            let is_down = parse_bool(value)?;
             if is_down {
                 if fs.max_mds > 0 {
                     fs.old_max_mds = fs.max_mds;
                     fs.max_mds = 0;
                 }
-                return news(format!("{name} marked down. "));
+                return changed(format!("{name} marked down. "));
             }
             fs.max_mds = if fs.max_mds > 0 { fs.max_mds } else { fs.old_max_mds.max(1) };
-            news(format!("{name} marked up, max_mds = {}", fs.max_mds))
+            changed(format!("{name} marked up, max_mds = {}", fs.max_mds))
         }
         "joinable" | "cluster_down" => {
-            let joinable = switch(value)? != (variable == "cluster_down");
+            let joinable = parse_bool(value)? != (variable == "cluster_down");
             fs.flags.set(FsFlags::NOT_JOINABLE, !joinable);
             let text = match joinable {
                 true => format!("{name} marked joinable; MDS may join as newly active."),
                 false => format!("{name} marked not joinable; MDS cannot join as newly active."),
             };
-            news(match variable {
+            changed(match variable {
                 "joinable" => text,
                 _ => {
                     text + " WARNING: cluster_down flag is deprecated and will be removed in a future version. Please use \
@@ -112,10 +112,10 @@ pub(super) fn set_value(
         }
         "allow_new_snaps" => {
             let on = allow(fs, FsFlags::ALLOW_SNAPS, value)?;
-            news(if on { "enabled new snapshots" } else { "disabled new snapshots" })
+            changed(if on { "enabled new snapshots" } else { "disabled new snapshots" })
         }
         "allow_multimds_snaps" => {
-            let on = switch(value)?;
+            let on = parse_bool(value)?;
             if text(call, "confirm") != "--yes-i-am-really-a-mds" {
                 return Err(refused(
                     Errno::EPERM,
@@ -123,20 +123,20 @@ pub(super) fn set_value(
                 ));
             }
             allow(fs, FsFlags::ALLOW_MULTIMDS_SNAPS, value)?;
-            news(if on { "enabled multimds with snapshot" } else { "disabled multimds with snapshot" })
+            changed(if on { "enabled multimds with snapshot" } else { "disabled multimds with snapshot" })
         }
         "allow_standby_replay" => {
             allow(fs, FsFlags::ALLOW_STANDBY_REPLAY, value)?;
-            news("")
+            changed("")
         }
         "balance_automate" => {
-            fs.flags.set(FsFlags::BALANCE_AUTOMATE, switch(value)?);
-            news("")
+            fs.flags.set(FsFlags::BALANCE_AUTOMATE, parse_bool(value)?);
+            changed("")
         }
         "refuse_client_session" => Ok(toggle(
             fs,
             FsFlags::REFUSE_CLIENT_SESSION,
-            switch(value)?,
+            parse_bool(value)?,
             [
                 "client(s) already allowed to establish new session(s)",
                 "client(s) allowed to establish new session(s)",
@@ -149,7 +149,7 @@ pub(super) fn set_value(
         "refuse_standby_for_another_fs" => Ok(toggle(
             fs,
             FsFlags::REFUSE_STANDBY_FOR_ANOTHER_FS,
-            switch(value)?,
+            parse_bool(value)?,
             ["to use standby for another fs is already allowed", "allowed to use standby for another fs"],
             ["to refuse standby for another fs is already set", "set to refuse standby for another fs"],
         )),
@@ -161,21 +161,21 @@ pub(super) fn set_value(
                 }
             };
             let text = format!("{what} This command is DEPRECATED and will be REMOVED from future releases.");
-            Ok(Set { text, is_news: false })
+            Ok(SetResult { text, is_changed: false })
         }
         "inline_data" => {
-            let on = switch(value)?;
+            let on = parse_bool(value)?;
             if on && !call.arguments.switch("yes_i_really_really_mean_it") {
                 let text = "Inline data support is deprecated and will be removed in a future release. Add \
                             --yes-i-really-really-mean-it if you are certain you want this enabled.";
                 return Err(refused(Errno::EPERM, text));
             }
             fs.inline_data = on;
-            news(if on { "inline data enabled" } else { "inline data disabled" })
+            changed(if on { "inline data enabled" } else { "inline data disabled" })
         }
         "balancer" => {
             fs.balancer = value.into();
-            news(match value {
+            changed(match value {
                 "" => "unsetting the metadata load balancer".to_owned(),
                 _ => format!("setting the metadata load balancer to {value}"),
             })
@@ -192,7 +192,7 @@ pub(super) fn set_value(
                 _ => {}
             }
             fs.balancer_ranks = value.into();
-            news(format!("setting the metadata balancer rank mask to {value}"))
+            changed(format!("setting the metadata balancer rank mask to {value}"))
         }
         "max_file_size" | "max_xattr_size" => {
             if variable == "max_xattr_size" {
@@ -201,7 +201,7 @@ pub(super) fn set_value(
                 // The smallest stripe unit is 64 KiB.
                 fs.max_file_size = at_least(variable, value, 1 << 16, "must at least 65536")?;
             }
-            news("")
+            changed("")
         }
         "session_timeout" | "session_autoclose" => {
             let secs = at_least(variable, value, 30, "must be at least 30s")?;
@@ -209,19 +209,19 @@ pub(super) fn set_value(
                 "session_timeout" => fs.session_timeout = secs,
                 _ => fs.session_autoclose = secs,
             }
-            news("")
+            changed("")
         }
         "standby_count_wanted" => {
             fs.standby_count_wanted = at_least(variable, value, 0, "must be non-negative")?;
-            news("")
+            changed("")
         }
         "min_compat_client" => {
             let known = (1..=release as u8).map(ReleaseNumber).find(|known| known.name() == value);
             let Some(known) = known else {
                 return invalid(format!("version {value} is not recognized"));
             };
-            fs.required_client_features = first_of(known);
-            news(
+            fs.required_client_features = feature_of_release(known);
+            changed(
                 "WARNING: setting min_compat_client is deprecated and may not do what you want.\nThe oldest release to set is \
                  octopus.\nPlease migrate to `ceph fs required_client_features ...`.",
             )
@@ -231,7 +231,7 @@ pub(super) fn set_value(
 }
 
 /// Returns the client feature bit that a release introduced.
-fn first_of(release: ReleaseNumber) -> FeatureBits {
+fn feature_of_release(release: ReleaseNumber) -> FeatureBits {
     let bit = match release.0 {
         0..=9 => None,
         10 => Some(5),
@@ -266,7 +266,7 @@ fn max_mds(value: &str) -> Result<i32, Failure> {
 
 /// Sets or clears a flag, and records that it was once allowed.
 fn allow(fs: &mut MdsMap, flag: FsFlags, value: &str) -> Result<bool, Failure> {
-    let on = switch(value)?;
+    let on = parse_bool(value)?;
     fs.flags.set(flag, on);
     if on {
         let bits = (flag.0 & 0xff) as u8;
@@ -277,11 +277,11 @@ fn allow(fs: &mut MdsMap, flag: FsFlags, value: &str) -> Result<bool, Failure> {
 }
 
 /// Sets or clears a flag. `off_words` and `on_words` each hold the message for "unchanged", then for "changed".
-fn toggle(fs: &mut MdsMap, flag: FsFlags, on: bool, off_words: [&str; 2], on_words: [&str; 2]) -> Set {
+fn toggle(fs: &mut MdsMap, flag: FsFlags, on: bool, off_words: [&str; 2], on_words: [&str; 2]) -> SetResult {
     let is_news = fs.flags.contains(flag) != on;
     fs.flags.set(flag, on);
     let words = if on { on_words } else { off_words };
-    Set { text: words[usize::from(is_news)].into(), is_news }
+    SetResult { text: words[usize::from(is_news)].into(), is_changed: is_news }
 }
 
 fn set_flag(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
@@ -289,7 +289,7 @@ fn set_flag(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     if flag != "enable_multiple" {
         return Err(refused(Errno::EINVAL, format!("Unknown flag '{flag}'")));
     }
-    let on = switch(value).map_err(|failure| match failure {
+    let on = parse_bool(value).map_err(|failure| match failure {
         Failure::Refused(errno, text) => refused(errno, format!("{text}Invalid boolean value '{value}'")),
         halt @ Failure::Halt(_) => halt,
     })?;
@@ -300,7 +300,7 @@ fn set_flag(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
 }
 
 fn set_default(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
-    let (id, _) = named(round, call, "fs_name")?;
+    let (id, _) = writable_fs(round, call, "fs_name")?;
     edit(round).default_fs = id;
     Ok(done(round, ""))
 }

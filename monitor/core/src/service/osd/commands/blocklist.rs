@@ -161,7 +161,7 @@ fn list(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
         }
     };
     let count = map.blocklist.len() + map.range_blocklist.len();
-    Ok(CommandReply::output(output).saying(format!("listed {count} entries")))
+    Ok(CommandReply::output(output).with_message(format!("listed {count} entries")))
 }
 
 /// Blocklists addresses until `until`, for a service that must fence a daemon. Returns the epoch that will contain

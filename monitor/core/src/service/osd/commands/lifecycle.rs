@@ -157,7 +157,7 @@ fn osd_new(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
         names => format!("ignored unknown fields of the input: {}. ", names.join(", ")),
     };
     if is_taken {
-        return Ok(Prepared::unchanged(CommandReply::output(format_osd_id(call, id)).saying(remark)));
+        return Ok(Prepared::unchanged(CommandReply::output(format_osd_id(call, id)).with_message(remark)));
     }
     let mut crush = None;
     if let Some(class) = &secrets.device_class {
@@ -298,7 +298,7 @@ fn remove_keys(round: &mut Round<'_>, id: OsdId, osd: &Osd) -> Result<(), Failur
     // The next OSD with this id could read what is under daemon-private.
     for prefix in [format!("dm-crypt/osd/{}/", osd.fsid), format!("daemon-private/osd.{id}/")] {
         let mut keys: Vec<String> = kv::pending(round, &prefix).map(|(key, _)| key.to_owned()).collect();
-        kv::each(round.store, &prefix, "", &mut |key, _| {
+        kv::for_each_key(round.store, &prefix, "", &mut |key, _| {
             keys.push(key.to_owned());
             ControlFlow::Continue(())
         })?;

@@ -35,7 +35,7 @@ fn get(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
         Failure::refused(Errno::ENOENT, format!("there is no map for epoch {}", epoch.unwrap_or_default()))
     })?;
     let features = read.quorum.map_or(read.identity.features, |quorum| quorum.features);
-    Ok(CommandReply::output(map.crush.to_bytes(features)).saying(map.crush_version.to_string()))
+    Ok(CommandReply::output(map.crush.to_bytes(features)).with_message(map.crush_version.to_string()))
 }
 
 pub(super) fn set(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {

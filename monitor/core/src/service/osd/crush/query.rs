@@ -10,16 +10,16 @@ use crate::command::format::text_or_json;
 use crate::effect::CommandReply;
 use crate::job::Job;
 use crate::service::Read;
-use crate::service::command::{Command, long, read};
+use crate::service::command::{Command, long_read, read};
 use crate::service::osd::query::{begin_row, label, format_weight};
 use crate::service::request::{Call, Errno, Failure};
 
 pub(in crate::service::osd) const COMMANDS: &[Command] = &[
-    long("osd crush dump", "print the CRUSH map", |read, call| {
+    long_read("osd crush dump", "print the CRUSH map", |read, call| {
         let (crush, release, call) = (read.maps.osd.map.crush.clone(), read.identity.release, call.clone());
         Ok(Job::reply(move || CommandReply::output(always_json(&call, &crush.dump(release)))))
     }),
-    long(
+    long_read(
         "osd crush tree",
         "print the CRUSH hierarchy, optionally with the shadow trees of device classes",
         tree,

@@ -15,7 +15,7 @@ use mon_types::time::UTime;
 use crate::service::osd::daemons::down_out;
 use crate::service::osd::epoch::pending::{request_epoch, changed_sending_maps};
 use crate::service::request::{Answer, Prepared, Requester};
-use crate::service::{Here, Round, log};
+use crate::service::{LocalContext, Round, log};
 
 /// The latest beacon of an OSD.
 #[derive(Debug, Clone, Copy)]
@@ -116,7 +116,7 @@ pub(in crate::service::osd) fn handle_full(
 }
 
 /// Updates this monitor's in-memory OSD and PG state for a new map.
-pub(in crate::service::osd) fn map_changed(here: &mut Here<'_>) {
+pub(in crate::service::osd) fn map_changed(here: &mut LocalContext<'_>) {
     let map = &here.view.maps.osd.map;
     down_out::map_changed(here);
     here.live.osd.last_epoch_clean.map_changed(map);

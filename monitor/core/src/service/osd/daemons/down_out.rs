@@ -13,7 +13,7 @@ use mon_types::log::{CHANNEL_CLUSTER, Priority};
 use crate::service::osd::daemons::beacon::laggy_secs;
 use crate::service::osd::daemons::boot::has_flag;
 use crate::service::osd::epoch::pending::request_epoch;
-use crate::service::{Here, Round, log};
+use crate::service::{LocalContext, Round, log};
 
 /// The down-to-out timer of an OSD that is down and in.
 #[derive(Debug, Clone, Copy)]
@@ -26,7 +26,7 @@ pub(in crate::service::osd) struct Timer {
 }
 
 /// Starts a timer for each OSD that is down and in, and stops the others.
-pub(in crate::service::osd) fn map_changed(here: &mut Here<'_>) {
+pub(in crate::service::osd) fn map_changed(here: &mut LocalContext<'_>) {
     let timers = std::mem::take(&mut here.live.osd.down_since);
     let down = here.view.maps.osd.map.existing().filter(|(_, osd)| !osd.is_up() && osd.is_in());
     let timers = down.map(|(id, osd)| {

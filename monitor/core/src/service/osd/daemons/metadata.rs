@@ -9,13 +9,13 @@ use mon_types::metadata::Metadata;
 
 use crate::effect::Halt;
 use crate::service::View;
-use crate::service::versions::stored_optional;
+use crate::service::versions::read_optional;
 
 const PREFIX: &str = "osd_metadata";
 
 /// Returns the metadata from an OSD's last boot, or `None` if it has never booted.
 pub(in crate::service::osd) fn load(view: &View<'_>, id: OsdId) -> Result<Option<Metadata>, Halt> {
-    stored_optional(view.store, PREFIX, &id.to_string())
+    read_optional(view.store, PREFIX, &id.to_string())
 }
 
 /// Writes new metadata to a transaction, and erases that of removed OSDs.

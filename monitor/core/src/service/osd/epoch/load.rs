@@ -13,7 +13,7 @@ use crate::effect::Halt;
 use crate::service::Service;
 use crate::service::osd::epoch::recent::IncrementalCache;
 use crate::service::osd::{Committed, Osd};
-use crate::service::versions::{Versions, stored, stored_optional};
+use crate::service::versions::{Versions, read_required, read_optional};
 
 pub(in crate::service::osd) fn refresh(map: &mut Arc<Committed>, cx: &mut Cx<'_>) -> Result<bool, Halt> {
     let versions = Versions::read(cx.store, Osd::NAME)?;
@@ -24,7 +24,7 @@ pub(in crate::service::osd) fn refresh(map: &mut Arc<Committed>, cx: &mut Cx<'_>
         Some(next) => next,
         None => (read_full_map(cx.store, versions.last)?, IncrementalCache::default()),
     };
-    let creating = stored_optional(cx.store, CREATING_PREFIX, CREATING_KEY)?;
+    let creating = read_optional(cx.store, CREATING_PREFIX, CREATING_KEY)?;
     let is_lost = bug::is_on(Bug::CreatingGroupsLost) && map.versions.last.0 == 0;
     let creating = creating.filter(|_| !is_lost).unwrap_or_default();
     *map = Arc::new(Committed {
@@ -91,7 +91,7 @@ pub(in crate::service::osd) fn read_full_map(store: &dyn KvRead, epoch: Version)
         base = base.previous();
     };
     for version in base.0 + 1..=epoch.0 {
-        let inc: Incremental = stored(store, Osd::NAME, &version.to_string())?;
+        let inc: Incremental = read_required(store, Osd::NAME, &version.to_string())?;
         let damaged = |error: mon_osdmap::ApplyError| StoreError::Damaged {
             what: format!("{}/{version}", Osd::NAME),
             why: error.to_string(),

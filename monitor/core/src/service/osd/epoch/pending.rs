@@ -55,7 +55,7 @@ pub(in crate::service::osd) fn changed_with_output(
     output: impl Into<Bytes>,
 ) -> Prepared {
     request_epoch(round);
-    Prepared::changed(CommandReply::output(output).saying(message))
+    Prepared::changed(CommandReply::output(output).with_message(message))
 }
 
 /// Requests a new epoch for a message that changed the pending map. Its sender receives the maps from epoch `from`

@@ -13,7 +13,7 @@ use mon_types::kv::Transaction;
 
 use crate::effect::Halt;
 use crate::service::osd::{Osd, epoch::load};
-use crate::service::versions::stored_optional;
+use crate::service::versions::read_optional;
 use crate::service::{Service, View};
 
 pub(in crate::service::osd) const MANIFEST: &str = "osdmap_manifest";
@@ -26,7 +26,7 @@ struct Manifest {
 
 /// Returns the pinned epochs. The set is empty while nothing is pruned.
 pub(crate) fn pinned_epochs(view: &View<'_>) -> Result<BTreeSet<u64>, Halt> {
-    Ok(stored_optional::<Manifest>(view.store, Osd::NAME, MANIFEST)?.unwrap_or_default().pinned)
+    Ok(read_optional::<Manifest>(view.store, Osd::NAME, MANIFEST)?.unwrap_or_default().pinned)
 }
 
 /// Prunes the next batch of full maps before epoch `before`, if there are enough of them.

@@ -23,7 +23,7 @@ pub(in crate::service::osd) const OSDMAP: Topic = Topic {
     allows: |requester, _| requester.may("osd", Access::READ),
     versions: |maps| Some(maps.osd.versions),
     is_always_sent: false,
-    only_news: false,
+    only_if_changed: false,
     update,
 };
 

@@ -76,7 +76,7 @@ pub(in crate::service::osd) const TOPIC: Topic = Topic {
     allows: |requester, _| requester.may("osd", Access::WRITE),
     versions: |maps| Some(maps.osd.versions),
     is_always_sent: false,
-    only_news: false,
+    only_if_changed: false,
     update,
 };
 

@@ -14,7 +14,7 @@ use mon_osdmap::{Incremental, OsdId, OsdMap, PgId};
 use crate::effect::Effect;
 use crate::job::{Computed, Job};
 use crate::service::osd::pg::creating::Creating;
-use crate::service::{Here, Live};
+use crate::service::{LocalContext, Live};
 
 /// The maximum number of PGs checked per epoch, because writes wait meanwhile. For the rest, OSDs request `pg_temp`
 /// themselves.
@@ -29,9 +29,9 @@ pub(in crate::service::osd) struct Index {
 }
 
 /// Starts a job that rebuilds the index, if the mappings have changed since it was built.
-pub(in crate::service::osd) fn refresh_index(here: &mut Here<'_>) {
+pub(in crate::service::osd) fn refresh_index(here: &mut LocalContext<'_>) {
     let (map, index) = (&here.view.maps.osd.map, &mut here.live.osd.index);
-    if !here.view.we_lead()
+    if !here.view.is_leader()
         || !here.view.option(opt::MON_OSD_PRIME_PG_TEMP)
         || all_pgs(map).nth(PGS_MAX).is_none()
     {

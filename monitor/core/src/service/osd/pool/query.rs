@@ -12,11 +12,11 @@ use crate::command::format::{json as to_json, six_digits, text_or_json};
 use crate::effect::CommandReply;
 use crate::job::Job;
 use crate::service::Read;
-use crate::service::command::{Command, long, read};
+use crate::service::command::{Command, long_read, read};
 use crate::service::request::{Call, Errno, Failure};
 
 pub(in crate::service::osd) const COMMANDS: &[Command] = &[
-    long("osd pool ls", "list pools; 'detail' adds their settings", ls),
+    long_read("osd pool ls", "list pools; 'detail' adds their settings", ls),
     read("osd pool get", "print a variable of a pool, or all", get),
 ];
 

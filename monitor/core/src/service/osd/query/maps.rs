@@ -10,13 +10,13 @@ use crate::command::format::text_or_json;
 use crate::effect::CommandReply;
 use crate::job::Job;
 use crate::service::Read;
-use crate::service::command::{Command, Xml, long, read};
+use crate::service::command::{Command, Xml, long_read, read};
 use crate::service::osd::epoch::share;
 use crate::service::request::{Call, Errno, Failure};
 
 pub(in crate::service::osd) const COMMANDS: &[Command] = &[
-    long("osd dump", "print the OSD map, optionally of an earlier epoch", dump).xml(Xml::Root("osdmap")),
-    long("osd info", "print the OSD map entry of one OSD, or of all", info),
+    long_read("osd dump", "print the OSD map, optionally of an earlier epoch", dump).xml(Xml::Root("osdmap")),
+    long_read("osd info", "print the OSD map entry of one OSD, or of all", info),
     read("osd ls", "list OSD ids", ls),
     read("osd getmaxosd", "print max_osd, the number of OSD ids in the map", max_osd),
     read("osd getmap", "write the binary OSD map, for osdmaptool", get_map).xml(Xml::Plain),
@@ -74,7 +74,7 @@ fn get_map(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
         true => share::full_map(&read.view, map.encode_features(), read.maps.osd.versions.last)?,
         false => map.to_bytes(),
     };
-    Ok(CommandReply::output(bytes).saying(format!("got osdmap epoch {epoch}")))
+    Ok(CommandReply::output(bytes).with_message(format!("got osdmap epoch {epoch}")))
 }
 
 fn pools(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {

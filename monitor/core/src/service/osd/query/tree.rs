@@ -14,12 +14,12 @@ use crate::command::format::text_or_json;
 use crate::effect::CommandReply;
 use crate::job::Job;
 use crate::service::Read;
-use crate::service::command::{Command, long, read};
+use crate::service::command::{Command, long_read, read};
 use crate::service::request::{Call, Errno, Failure};
 
 pub(in crate::service::osd) const COMMANDS: &[Command] = &[
-    long("osd tree", "print OSDs in the CRUSH hierarchy, optionally filtered by state", tree),
-    long("osd tree-from", "print OSDs in the CRUSH hierarchy under one bucket", tree_from),
+    long_read("osd tree", "print OSDs in the CRUSH hierarchy, optionally filtered by state", tree),
+    long_read("osd tree-from", "print OSDs in the CRUSH hierarchy under one bucket", tree_from),
     read("osd ls-tree", "list the OSDs under a bucket", ls_tree),
 ];
 

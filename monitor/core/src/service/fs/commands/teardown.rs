@@ -3,7 +3,7 @@
 use mon_types::fsmap::{FsFlags, FsId, MdsInfo, MdsMap, MdsRank};
 use mon_types::release::Release;
 
-use super::{confirmed, is_behind, named, refused, text};
+use super::{require_confirmation, has_slow_failover_warning, writable_fs, refused, text};
 use crate::service::Round;
 use crate::service::command::{Command, write};
 use crate::service::fs::blocklist;
@@ -18,10 +18,10 @@ pub(in crate::service::fs) const COMMANDS: &[Command] = &[
 ];
 
 fn fail(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
-    let (id, fs) = named(round, call, "fs_name")?;
+    let (id, fs) = writable_fs(round, call, "fs_name")?;
     let (name, daemons) = (fs.mds_map.fs_name.clone(), &fs.mds_map.daemons);
-    if is_behind(round, daemons.values()) {
-        confirmed(
+    if has_slow_failover_warning(round, daemons.values()) {
+        require_confirmation(
             call,
             "an MDS of this file system is behind on journal trimming or has an oversized cache: restarting \
              will take long; to fail it anyway, add --yes-i-really-mean-it",
@@ -40,7 +40,7 @@ fn fail(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
 }
 
 /// Fails if the file system still has daemons.
-fn is_idle(fs: &MdsMap) -> Result<(), Failure> {
+fn require_no_daemons(fs: &MdsMap) -> Result<(), Failure> {
     match fs.daemons.is_empty() {
         true => Ok(()),
         false => Err(refused(
@@ -51,10 +51,10 @@ fn is_idle(fs: &MdsMap) -> Result<(), Failure> {
 }
 
 fn reset(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
-    let (id, fs) = named(round, call, "fs_name")?;
+    let (id, fs) = writable_fs(round, call, "fs_name")?;
     let old = fs.mds_map.clone();
-    is_idle(&old)?;
-    confirmed(
+    require_no_daemons(&old)?;
+    require_confirmation(
         call,
         "this is a potentially destructive operation, only for use by experts in disaster recovery.  Add \
          --yes-i-really-mean-it if you are sure you wish to continue.",
@@ -93,8 +93,8 @@ fn remove(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     let Some((id, fs)) = current(round).find_by_name(name) else {
         return Ok(done(round, format!("filesystem '{name}' does not exist")));
     };
-    is_idle(&fs.mds_map)?;
-    confirmed(
+    require_no_daemons(&fs.mds_map)?;
+    require_confirmation(
         call,
         "this is a DESTRUCTIVE operation and will make data in your filesystem permanently inaccessible.  Add \
          --yes-i-really-mean-it if you are sure you wish to continue.",

@@ -10,27 +10,27 @@ use super::check::DETAIL_MAX;
 use crate::command::units;
 use crate::config::Settings;
 use crate::event::IdOrigin;
-use crate::service::Here;
+use crate::service::LocalContext;
 use crate::service::request::Requester;
 
 /// Sends the local checks to the leader, unless it already has them.
-pub(super) fn tell(here: &mut Here<'_>) {
+pub(super) fn report_checks(here: &mut LocalContext<'_>) {
     let Some(quorum) = here.view.quorum else { return };
-    let checks = own_checks(here);
+    let checks = local_checks(here);
     if here.live.health.leader.as_ref() == Some(&checks) {
         return;
     }
     here.live.health.leader = Some(checks.clone());
     if quorum.is_leader {
         here.live.health.members.insert(quorum.leader, checks);
-        here.want_upkeep();
+        here.request_upkeep();
     } else {
-        here.tell_leader(MMonHealthChecks { health_checks: checks, ..Default::default() });
+        here.send_to_leader(MMonHealthChecks { health_checks: checks, ..Default::default() });
     }
 }
 
 /// Runs the local checks.
-fn own_checks(here: &Here<'_>) -> HealthCheckMap {
+fn local_checks(here: &LocalContext<'_>) -> HealthCheckMap {
     let (name, settings, disk) = (&here.identity.name, here.settings, here.live.health.disk);
     let mut checks = HealthCheckMap::default();
     if let Some(percent) = disk.bytes_available.saturating_mul(100).checked_div(disk.bytes_total) {
@@ -63,7 +63,7 @@ fn own_checks(here: &Here<'_>) -> HealthCheckMap {
         let detail = format!("mon.{name} has mon_osd_down_out_interval set to 0");
         checks.add("OSD_NO_DOWN_OUT_INTERVAL", Severity::Warning, summary).detail.push(detail);
     }
-    check_openness(&mut checks, name, settings);
+    check_auth_disabled(&mut checks, name, settings);
     check_address(&mut checks, here);
     let insecure = here.sessions.iter().map(|(_, session)| &session.requester);
     let mut insecure = insecure.filter(|client| client.id_origin == IdOrigin::ReclaimedInsecurely).peekable();
@@ -97,7 +97,7 @@ fn own_checks(here: &Here<'_>) -> HealthCheckMap {
 }
 
 /// Warns of a cluster without authentication. Ceph does not.
-fn check_openness(checks: &mut HealthCheckMap, name: &str, settings: &Settings) {
+fn check_auth_disabled(checks: &mut HealthCheckMap, name: &str, settings: &Settings) {
     let open = [
         (settings.allow_none, "auth_service_required", "whoever reaches its port may do anything"),
         (
@@ -116,7 +116,7 @@ fn check_openness(checks: &mut HealthCheckMap, name: &str, settings: &Settings) 
 }
 
 /// Warns if this monitor does not listen on its address in the monmap.
-fn check_address(checks: &mut HealthCheckMap, here: &Here<'_>) {
+fn check_address(checks: &mut HealthCheckMap, here: &LocalContext<'_>) {
     let (name, addrs) = (&here.identity.name, &here.identity.addrs);
     let Some(listed) = here.monmap().mons.get(name) else { return };
     if listed.addrs.msgr2_socket() != addrs.msgr2_socket() {

@@ -64,7 +64,7 @@ fn new(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
         let errno = if release >= Release::Reef { Errno::EINVAL } else { Errno::EEXIST };
         return Err(refused(errno, text));
     }
-    let id = number(round, call, force)?;
+    let id = choose_fscid(round, call, force)?;
     let settings = settings(call)?;
     let advice = cephfs::check_pool(round, data, PoolRole::DefaultData, force, overlay)?;
     let advised = |failure| cephfs::prepend_advice(&advice, failure);
@@ -108,7 +108,7 @@ fn new(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
 }
 
 /// Returns the FSCID for a new file system.
-fn number(round: &Round<'_>, call: &Call, force: bool) -> Result<FsId, Failure> {
+fn choose_fscid(round: &Round<'_>, call: &Call, force: bool) -> Result<FsId, Failure> {
     let map = current(round);
     let Some(wanted) = call.arguments.int("fscid") else {
         let next = i32::try_from(map.next_filesystem_id);

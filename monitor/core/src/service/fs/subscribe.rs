@@ -9,7 +9,7 @@ use mon_types::id::Version;
 use mon_types::message::opaque::Rest;
 use mon_types::message::{MFSMap, MFSMapUser, Message};
 
-use super::beacon::{message, nobody};
+use super::beacon::{mds_map_message, empty_mds_map};
 use super::filter::visible;
 use crate::effect::Halt;
 use crate::service::View;
@@ -23,7 +23,7 @@ const fn topic(name: &'static str, update: Update) -> Topic {
         allows: |requester, _| requester.may("mds", Access::READ),
         versions: |maps| Some(maps.fs.versions).filter(|versions| versions.last.0 > 0),
         is_always_sent: false,
-        only_news: false,
+        only_if_changed: false,
         update,
     }
 }
@@ -52,10 +52,10 @@ fn mdsmap(view: &View<'_>, session: &Session, name: &str, next: Version) -> Resu
     let reader = Features(requester.features);
     let sent = |map: &MdsMap| match next.0 > u64::from(map.epoch.0) {
         true => Vec::new(),
-        false => vec![message(view, map, reader)],
+        false => vec![mds_map_message(view, map, reader)],
     };
     if requester.entity.kind == EntityType::Mds {
-        return Ok(sent(&own(view, session)));
+        return Ok(sent(&map_for_mds(view, session)));
     }
     let map = visible(view, requester);
     let id = match name.strip_prefix("mdsmap.") {
@@ -67,14 +67,14 @@ fn mdsmap(view: &View<'_>, session: &Session, name: &str, next: Version) -> Resu
 
 /// Returns the map for an MDS: its file system's map, a map with only itself if it is a standby, or an empty map if
 /// it is unknown.
-fn own(view: &View<'_>, session: &Session) -> MdsMap {
+fn map_for_mds(view: &View<'_>, session: &Session) -> MdsMap {
     let map = &view.maps.fs.map;
     let Some(info) = map.daemons().find(|info| info.addrs == session.requester.addrs) else {
-        return MdsMap { epoch: map.epoch, ..nobody(view) };
+        return MdsMap { epoch: map.epoch, ..empty_mds_map(view) };
     };
     if let Some(fs) = map.roles.get(&info.gid).and_then(|id| map.filesystems.get(id)) {
         return fs.mds_map.clone();
     }
     let epoch = map.standby_epochs.get(&info.gid).copied().unwrap_or(map.epoch);
-    MdsMap { epoch, daemons: [(info.gid, info.clone())].into(), ..nobody(view) }
+    MdsMap { epoch, daemons: [(info.gid, info.clone())].into(), ..empty_mds_map(view) }
 }

@@ -11,7 +11,7 @@ use mon_types::entity::{EntityName, EntityType};
 
 /// The CRUSH location and device class of an entity.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub(crate) struct Place {
+pub(crate) struct EntityLocation {
     /// Names of the buckets above the entity, by type.
     pub(super) location: BTreeMap<String, String>,
     pub(super) device_class: String,
@@ -42,11 +42,11 @@ impl CrushIndex {
     }
 
     /// Returns the location of an entity that runs on `host`.
-    pub(crate) fn place(&self, entity: &EntityName, host: &str) -> Place {
+    pub(crate) fn locate(&self, entity: &EntityName, host: &str) -> EntityLocation {
         let osd = entity.id.parse().ok().filter(|id| entity.kind == EntityType::Osd && *id >= 0);
         let class = osd.and_then(|osd| self.crush.as_ref()?.class_of(osd));
         let item = osd.filter(|osd| self.parents.contains_key(osd));
-        Place {
+        EntityLocation {
             location: item.map_or_else(|| self.host_location(host), |osd| self.location(osd)),
             device_class: class.unwrap_or_default().into(),
         }

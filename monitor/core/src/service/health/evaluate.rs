@@ -12,7 +12,7 @@ use super::{
 use crate::effect::Halt;
 use crate::service::{Round, log};
 
-pub(super) fn review(round: &mut Round<'_>) -> Result<(), Halt> {
+pub(super) fn evaluate_health(round: &mut Round<'_>) -> Result<(), Halt> {
     let Some(quorum) = round.view.quorum.filter(|quorum| quorum.is_leader) else { return Ok(()) };
     let committed = &round.view.maps.health;
     let mut members = QuorumChecks::default();
@@ -43,7 +43,7 @@ pub(super) fn review(round: &mut Round<'_>) -> Result<(), Halt> {
     for line in mute::expire(&mut wanted.mutes, &all, round.now.wall) {
         log::write(round, Priority::INFO, CHANNEL_CLUSTER, line);
     }
-    let changed = committed.versions.last.0 == 0 || !current.looks_like(&wanted);
+    let changed = committed.versions.last.0 == 0 || !current.is_equivalent(&wanted);
     changes::log(round, if changed { &logged } else { &all }, &all, &wanted.mutes);
     log_overall(round, &all, &wanted.mutes);
     if changed {
@@ -77,7 +77,7 @@ fn log_overall(round: &mut Round<'_>, all: &HealthCheckMap, mutes: &HealthMutes)
 
 impl Pending {
     /// Whether two states differ only in values that members measure all the time, such as a percentage.
-    fn looks_like(&self, other: &Self) -> bool {
+    fn is_equivalent(&self, other: &Self) -> bool {
         type Gist = Vec<(String, Severity, String, i64)>;
         let gist = |map: &HealthCheckMap| -> Gist {
             map.0.iter().map(|(code, c)| (code.clone(), c.severity, c.summary.clone(), c.count)).collect()
@@ -88,13 +88,13 @@ impl Pending {
         };
         members(&self.quorum) == members(&other.quorum)
             && gist(&self.leader) == gist(&other.leader)
-            && found(&self.services).eq(found(&other.services))
+            && non_empty_checks(&self.services).eq(non_empty_checks(&other.services))
             && self.mutes == other.mutes
     }
 }
 
 /// Returns the non-empty service checks. These are compared in full, because their details name an OSD, a module or
 /// the like.
-fn found(services: &BTreeMap<String, HealthCheckMap>) -> impl Iterator<Item = (&String, &HealthCheckMap)> {
+fn non_empty_checks(services: &BTreeMap<String, HealthCheckMap>) -> impl Iterator<Item = (&String, &HealthCheckMap)> {
     services.iter().filter(|(_, checks)| !checks.0.is_empty())
 }

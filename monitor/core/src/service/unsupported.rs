@@ -4,11 +4,11 @@ use super::request::Errno;
 use crate::effect::CommandReply;
 
 /// First words of the command, and the reason.
-const MISSING: &[(&str, &str)] =
+const UNSUPPORTED: &[(&str, &str)] =
     &[("nvme-gw", "NVMe-oF gateways are not implemented"), ("tell", "the ceph command does this itself")];
 
 /// Returns the error reply for an unsupported command.
-pub(crate) fn refusal(name: &str) -> CommandReply {
+pub(crate) fn unsupported_reply(name: &str) -> CommandReply {
     let text = match reason(name) {
         Some(reason) => format!("'{name}' is not supported: {reason}"),
         None => format!("'{name}' is not supported by this monitor yet"),
@@ -17,10 +17,10 @@ pub(crate) fn refusal(name: &str) -> CommandReply {
 }
 
 fn reason(name: &str) -> Option<&'static str> {
-    MISSING.iter().find(|(words, _)| begins(name, words)).map(|(_, reason)| *reason)
+    UNSUPPORTED.iter().find(|(words, _)| starts_with_words(name, words)).map(|(_, reason)| *reason)
 }
 
-fn begins(name: &str, words: &str) -> bool {
+fn starts_with_words(name: &str, words: &str) -> bool {
     name.strip_prefix(words).is_some_and(|rest| rest.is_empty() || rest.starts_with(' '))
 }
 
@@ -45,12 +45,12 @@ mod tests {
                 if find(&name).is_none() && !for_others.iter().any(|flag| desc.flags.contains(*flag)) {
                     assert!(reason(&name).is_some(), "'{name}' is neither served nor listed");
                     used.extend(
-                        MISSING.iter().find(|(words, _)| begins(&name, words)).map(|(words, _)| *words),
+                        UNSUPPORTED.iter().find(|(words, _)| starts_with_words(&name, words)).map(|(words, _)| *words),
                     );
                 }
             }
         }
-        let idle: Vec<_> = MISSING.iter().filter(|(words, _)| !used.contains(words)).collect();
+        let idle: Vec<_> = UNSUPPORTED.iter().filter(|(words, _)| !used.contains(words)).collect();
         assert!(idle.is_empty(), "served by now: {idle:?}");
     }
 }
