@@ -22,9 +22,9 @@ const GOLDEN: [&str; 2] = ["default", "full"];
 pub(crate) fn chart(bless: bool, report: &mut Report) -> Result<()> {
     let chart = Path::new(CHART);
     let values = fs::read_to_string(chart.join("values.yaml"))?;
-    generated(&chart.join("README.md"), &readme::readme(&values)?, bless, report)?;
+    check_generated(&chart.join("README.md"), &readme::readme(&values)?, bless, report)?;
     if Path::new(CRD).exists() {
-        generated(&chart.join("templates/crds.yaml"), &crds(&fs::read_to_string(CRD)?)?, bless, report)?;
+        check_generated(&chart.join("templates/crds.yaml"), &crds(&fs::read_to_string(CRD)?)?, bless, report)?;
     }
     alerts(report);
     let Some(helm) = k8s::program("helm").filter(|path| path.exists()) else {
@@ -34,14 +34,14 @@ pub(crate) fn chart(bless: bool, report: &mut Report) -> Result<()> {
     report.step("helm lint", Command::new(&helm).args(["lint", "--strict", "--quiet", CHART]));
     for name in GOLDEN {
         let made = template(&helm, name)?;
-        generated(&chart.join(format!("testdata/golden-{name}.yaml")), &made, bless, report)?;
+        check_generated(&chart.join(format!("testdata/golden-{name}.yaml")), &made, bless, report)?;
     }
-    refuses(&helm, "replicas=3", "additional properties 'replicas' not allowed", report)?;
-    refuses(&helm, "image.pullPolicy=Sometimes", "image", report)
+    check_rejects(&helm, "replicas=3", "additional properties 'replicas' not allowed", report)?;
+    check_rejects(&helm, "image.pullPolicy=Sometimes", "image", report)
 }
 
 /// Compares a generated file with its expected content, or writes it with `bless`.
-fn generated(path: &Path, wanted: &str, bless: bool, report: &mut Report) -> Result<()> {
+fn check_generated(path: &Path, wanted: &str, bless: bool, report: &mut Report) -> Result<()> {
     if bless {
         fs::write(path, wanted).with_context(|| format!("cannot write {}", path.display()))?;
     } else if fs::read_to_string(path).unwrap_or_default() == wanted {
@@ -94,7 +94,7 @@ fn template(helm: &Path, name: &str) -> Result<String> {
 }
 
 /// Checks that the values schema rejects `value` with `reason`.
-fn refuses(helm: &Path, value: &str, reason: &str, report: &mut Report) -> Result<()> {
+fn check_rejects(helm: &Path, value: &str, reason: &str, report: &mut Report) -> Result<()> {
     let mut command = Command::new(helm);
     command.args(["template", "release", CHART, "--kube-version", "1.34.0", "--set", value]);
     let output = command.output()?;

@@ -7,7 +7,7 @@ use std::process::Command;
 use anyhow::{Context, Result, ensure};
 
 use crate::native::on_path;
-use crate::place;
+use crate::paths;
 use crate::report::Report;
 
 /// Returns the directory with the programs of these packages, each given as `name=version`.
@@ -23,14 +23,14 @@ pub(crate) fn is_installed(packages: &[&str]) -> bool {
 /// Installs the packages into the cache, once. Returns [`folder`].
 pub(crate) fn provide(packages: &[&str], report: &Report) -> Result<PathBuf> {
     let prefix = prefix(packages);
-    let parent = place::cache().join("conda");
+    let parent = paths::cache().join("conda");
     fs::create_dir_all(&parent)?;
     let lock = File::create(parent.join("lock"))?;
     lock.lock().context("cannot lock the folder of conda environments")?;
     if !is_installed(packages) {
         let installer = ["micromamba", "mamba", "conda"].into_iter().find(|name| on_path(name));
         let installer = installer.context("neither micromamba nor conda is installed")?;
-        report.say(&format!("installing from conda-forge: {}", packages.join(" ")));
+        report.heading(&format!("installing from conda-forge: {}", packages.join(" ")));
         if prefix.exists() {
             fs::remove_dir_all(&prefix)?;
         }
@@ -52,5 +52,5 @@ pub(crate) fn provide(packages: &[&str], report: &Report) -> Result<PathBuf> {
 }
 
 fn prefix(packages: &[&str]) -> PathBuf {
-    place::cache().join("conda").join(packages.join("_").replace('=', "-"))
+    paths::cache().join("conda").join(packages.join("_").replace('=', "-"))
 }

@@ -8,16 +8,16 @@ use std::process::Command;
 use anyhow::{Context, Result, ensure};
 
 use crate::report::Report;
-use crate::{gate, place};
+use crate::{gate, paths};
 
 const REFERENCE: &str = "docs/reference/crds.md";
 const FILE: &str = "crds/moncluster.yaml";
 
 /// Writes the files, or only checks that they are up to date.
 pub(crate) fn crds(check: bool, report: &mut Report) -> Result<()> {
-    report.say("crds");
-    said_by(gate::build(&[]).arg("--quiet"))?;
-    let made = said_by(&mut Command::new(place::target().join("examples/crd")))?;
+    report.heading("crds");
+    stdout_of(gate::build(&[]).arg("--quiet"))?;
+    let made = stdout_of(&mut Command::new(paths::target().join("examples/crd")))?;
     for (path, text) in [(REFERENCE, reference::page(&made)?), (FILE, made)] {
         if fs::read_to_string(path).is_ok_and(|file| file == text) {
             report.pass();
@@ -30,7 +30,7 @@ pub(crate) fn crds(check: bool, report: &mut Report) -> Result<()> {
     Ok(())
 }
 
-fn said_by(command: &mut Command) -> Result<String> {
+fn stdout_of(command: &mut Command) -> Result<String> {
     let output = command.output()?;
     let stderr = String::from_utf8_lossy(&output.stderr);
     ensure!(output.status.success(), "cannot generate the CRDs: {stderr}");

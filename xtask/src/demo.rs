@@ -7,7 +7,7 @@ use anyhow::{Result, ensure};
 
 use crate::gate::{self, cargo};
 use crate::report::Report;
-use crate::{native, place, stock};
+use crate::{native, paths, stock};
 
 /// The release whose CLI the demo uses: the one of Debian 12.
 const RELEASE: u8 = 16;
@@ -16,7 +16,7 @@ const RELEASE: u8 = 16;
 pub(crate) fn demo(report: &mut Report) -> Result<()> {
     ensure!(native::setup(report), "the monitor cannot be built without the packages above");
     let (mut build, folder) = build();
-    report.beside(vec![
+    report.in_parallel(vec![
         ("stock", Box::new(|report| stock::provide(&[RELEASE], report))),
         (
             "build",
@@ -37,10 +37,10 @@ pub(crate) fn demo(report: &mut Report) -> Result<()> {
 /// Returns the build command and its output directory. It builds only what the demo needs, because the operator and
 /// its dependencies are most of the workspace. If the workspace is already built, that build is reused.
 fn build() -> (Command, PathBuf) {
-    if place::target().join("moncluster-operator").exists() {
-        return (gate::build(&["mon", "mon-interop"]), place::target());
+    if paths::target().join("moncluster-operator").exists() {
+        return (gate::build(&["mon", "mon-interop"]), paths::target());
     }
     let mut build = cargo();
     build.args(["build", "--profile", "demo", "-p", "mon-daemon", "-p", "mon-interop", "--bins"]);
-    (build, place::target_of("demo"))
+    (build, paths::target_of("demo"))
 }

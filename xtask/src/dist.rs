@@ -12,7 +12,7 @@ use anyhow::{Context, Result, ensure};
 
 use crate::gate::{Build, cargo};
 use crate::report::Report;
-use crate::{native, place, stock};
+use crate::{native, paths, stock};
 
 const VERSION: &str = env!("CARGO_PKG_VERSION");
 const PACKAGING: &str = "monitor/cli/packaging";
@@ -43,7 +43,7 @@ pub(crate) fn dist(profile: &str, build: Build<'_>, report: &mut Report) -> Resu
     if !built {
         return Ok(None);
     }
-    let target = std::path::absolute(place::target_of(profile))?;
+    let target = std::path::absolute(paths::target_of(profile))?;
     let out = target.join("packages");
     if out.exists() {
         fs::remove_dir_all(&out)?;

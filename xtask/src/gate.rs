@@ -16,7 +16,7 @@ use anyhow::Result;
 use crate::report::{Report, Track};
 use crate::rotation::Rotation;
 use crate::sim::{self, Effort};
-use crate::{conda, crds, dist, interop, k8s, native, nemesis, room, tidy};
+use crate::{conda, crds, dist, interop, k8s, native, nemesis, disk_space, tidy};
 
 /// The crates that link RocksDB. They are left out if it cannot be installed.
 const NATIVE: [&str; 4] = ["mon-rocksdb", "mon-lib-daemon", "mon-daemon", "mon-nemesis"];
@@ -26,15 +26,15 @@ const PROGRAMS: [&str; 6] =
     ["mon", "mon-interop", "mon-nemesis", "moncluster-k8s", "moncluster-operator", "kubectl-moncluster"];
 /// Niceness of compilers and the simulator, and of tests. They yield to the daemons, which would otherwise miss
 /// heartbeats.
-const COMPUTES: i32 = 19;
-const TESTS: i32 = 5;
+const BUILD_NICENESS: i32 = 19;
+const TEST_NICENESS: i32 = 5;
 
 /// Ensures that the named programs of the workspace are built.
 pub(crate) type Build<'a> = &'a (dyn Fn(&[&str], &mut Report) -> bool + Sync);
 
 /// Runs the gate, with this rotation's part of the large suites.
 pub(crate) fn test(with_interop: bool, rotation: Option<u64>, report: &mut Report) -> Result<()> {
-    room::ensure()?;
+    disk_space::ensure()?;
     let rotation = Rotation::choose(rotation);
     report.note(rotation.to_string());
     let native = native::all(report);
@@ -54,10 +54,10 @@ pub(crate) fn test(with_interop: bool, rotation: Option<u64>, report: &mut Repor
             Box::new(|report| {
                 // Set it even if the build fails, because the other tracks wait for it.
                 programs.get_or_init(|| native && report.step("build the programs", &mut build(&PROGRAMS)));
-                code(native, rotation, report)
+                check_code(native, rotation, report)
             }),
         ),
-        ("simulator", Box::new(|report| gently(COMPUTES, || sim::check(Effort::Gate(rotation), report)))),
+        ("simulator", Box::new(|report| with_niceness(BUILD_NICENESS, || sim::check(Effort::Gate(rotation), report)))),
     ];
     if native && with_interop {
         tracks.push(("interop", Box::new(|report| interop::run("", Some(rotation), &built, report))));
@@ -66,7 +66,7 @@ pub(crate) fn test(with_interop: bool, rotation: Option<u64>, report: &mut Repor
         tracks.push(("nemesis", Box::new(|report| nemesis::gate(&built, report))));
         tracks.push(("kubernetes", Box::new(|report| k8s::gate(&built, report))));
     }
-    report.beside(tracks);
+    report.in_parallel(tracks);
     if native && with_interop {
         dist::test("dev", &built, report)?;
     }
@@ -79,29 +79,29 @@ pub(crate) fn check(report: &mut Report) -> Result<()> {
     lints(native, report)
 }
 
-fn code(native: bool, rotation: Rotation, report: &mut Report) -> Result<()> {
-    gently(COMPUTES, || {
+fn check_code(native: bool, rotation: Rotation, report: &mut Report) -> Result<()> {
+    with_niceness(BUILD_NICENESS, || {
         lints(native, report)?;
         crds::crds(true, report)?;
-        report.step("build the tests", scoped(native, "test").args(["--no-run"]));
+        report.step("build the tests", workspace_command(native, "test").args(["--no-run"]));
         anyhow::Ok(())
     })?;
-    gently(TESTS, || unit_tests(native, &[("CRASH_THIRD", &(rotation.0 % 3).to_string())], report));
+    with_niceness(TEST_NICENESS, || unit_tests(native, &[("CRASH_THIRD", &(rotation.0 % 3).to_string())], report));
     Ok(())
 }
 
 /// Runs the tests of all crates. The interop tests have their own runner.
 pub(crate) fn unit_tests(native: bool, settings: &[(&str, &str)], report: &mut Report) {
-    let mut tests = scoped(native, "test");
+    let mut tests = workspace_command(native, "test");
     report.tests("unit tests", &|_| None, tests.arg("--no-fail-fast").envs(settings.iter().copied()));
 }
 
 fn lints(native: bool, report: &mut Report) -> Result<()> {
     report.step("format", cargo().args(["fmt", "--all", "--check"]));
-    report.say("tidy");
+    report.heading("tidy");
     tidy::tidy(false, report)?;
-    report.step("lints", scoped(native, "clippy").args(["--all-targets", "--", "-D", "warnings"]));
-    report.step("docs", scoped(native, "doc").arg("--no-deps").env("RUSTDOCFLAGS", "-D warnings"));
+    report.step("lints", workspace_command(native, "clippy").args(["--all-targets", "--", "-D", "warnings"]));
+    report.step("docs", workspace_command(native, "doc").arg("--no-deps").env("RUSTDOCFLAGS", "-D warnings"));
     match cargo_deny(report) {
         Ok(program) => {
             let check =
@@ -121,7 +121,7 @@ fn cargo_deny(report: &Report) -> Result<PathBuf> {
 }
 
 /// Runs `work` in a thread with this niceness, which the programs that it starts inherit.
-pub(crate) fn gently<T: Send>(niceness: i32, work: impl FnOnce() -> T + Send) -> T {
+pub(crate) fn with_niceness<T: Send>(niceness: i32, work: impl FnOnce() -> T + Send) -> T {
     std::thread::scope(|scope| {
         let working = scope.spawn(|| {
             // On Linux, niceness is per thread. If it cannot be set, the gate only takes a little longer.
@@ -133,7 +133,7 @@ pub(crate) fn gently<T: Send>(niceness: i32, work: impl FnOnce() -> T + Send) ->
 }
 
 /// Builds a cargo command for the workspace, without the crates that cannot be built here.
-fn scoped(native: bool, verb: &str) -> Command {
+fn workspace_command(native: bool, verb: &str) -> Command {
     let mut command = cargo();
     command.args([verb, "--workspace"]);
     if !native {
@@ -181,7 +181,7 @@ mod tests {
     fn child_processes_inherit_the_niceness() {
         let niceness = || Command::new("nice").output().unwrap().stdout;
         let before = niceness();
-        assert_eq!(gently(COMPUTES, niceness), b"19\n");
+        assert_eq!(with_niceness(BUILD_NICENESS, niceness), b"19\n");
         assert_eq!(niceness(), before);
     }
 }

@@ -18,7 +18,7 @@ use std::process::Command;
 use anyhow::{Context, Result, bail, ensure};
 
 use crate::gate::{Build, cargo};
-use crate::place;
+use crate::paths;
 use crate::report::Report;
 use archive::Image;
 use files::Files;
@@ -55,7 +55,7 @@ pub(crate) fn image(
     if !built {
         return Ok(None);
     }
-    let folder = place::target_of(profile);
+    let folder = paths::target_of(profile);
     let out = out.unwrap_or_else(|| folder.join("moncluster-image.tar"));
     let size = pack(&folder, &out)?;
     report.line(&format!("    {}: {:.1} MB as {NAME}:{}", out.display(), size as f64 / 1e6, tag()));

@@ -8,7 +8,7 @@ use anyhow::{Result, ensure};
 use crate::gate::{Build, build_now, cargo};
 use crate::report::Report;
 use crate::rotation::Rotation;
-use crate::{kernel, native, place, previous, stock};
+use crate::{kernel, native, paths, previous, stock};
 
 /// Provides the Ceph roots, builds the daemon and the runner, and runs the tests whose name contains the filter,
 /// against all releases or those of the rotation.
@@ -23,7 +23,7 @@ pub(crate) fn run(
         kernel::provide(report);
     }
     // A separate workspace, which keeps its many dependencies out of this one.
-    let client = place::target().join("rados-client");
+    let client = paths::target().join("rados-client");
     let mut independent = cargo();
     independent
         .args(["build", "--locked", "--manifest-path", "tests/rados-client/Cargo.toml", "--target-dir"])
@@ -32,8 +32,8 @@ pub(crate) fn run(
     if !build(&["mon", "mon-interop"], report) {
         return Ok(());
     }
-    let mut runner = Command::new(place::target().join("mon-interop"));
-    runner.arg("test").arg("--mon").arg(place::target().join("mon")).arg("--stock").arg(stock::folder());
+    let mut runner = Command::new(paths::target().join("mon-interop"));
+    runner.arg("test").arg("--mon").arg(paths::target().join("mon")).arg("--stock").arg(stock::folder());
     if has_client {
         runner.arg("--rados-client").arg(client.join("debug/rados-client-check"));
     }
@@ -57,11 +57,11 @@ pub(crate) fn differ(arguments: &[impl AsRef<OsStr>], report: &mut Report) -> Re
     ensure!(native::setup(report), "the monitor cannot be built without the packages above");
     stock::provide(&stock::RELEASES, report)?;
     if build_now(&["mon", "mon-interop"], report) {
-        let mut tester = Command::new(place::target().join("mon-interop"));
+        let mut tester = Command::new(paths::target().join("mon-interop"));
         tester
             .arg("differ")
             .arg("--mon")
-            .arg(place::target().join("mon"))
+            .arg(paths::target().join("mon"))
             .arg("--stock")
             .arg(stock::folder());
         report.step("differential tester", tester.args(arguments));
@@ -75,7 +75,7 @@ pub(crate) fn capture(release: u8, report: &mut Report) -> Result<()> {
         stock::provide(&[release], report)?;
     }
     if build_now(&["mon-interop"], report) {
-        let mut recorder = Command::new(place::target().join("mon-interop"));
+        let mut recorder = Command::new(paths::target().join("mon-interop"));
         recorder.arg("capture").arg("--stock").arg(stock::folder());
         report.step("capture", recorder.args(["--workspace", ".", &release.to_string()]));
     }

@@ -11,7 +11,7 @@ use anyhow::{Context, Result, bail, ensure};
 use crate::gate::Build;
 use crate::native::{self, on_path};
 use crate::report::Report;
-use crate::{chart, conda, gate, image, place, room, stock};
+use crate::{chart, conda, gate, image, paths, disk_space, stock};
 
 /// Directory of the Go modules that pin the programs' versions.
 const PINS: &str = "tests/k8s/programs";
@@ -62,7 +62,7 @@ fn run(arguments: &[String], existing: bool, build: Build<'_>, report: &mut Repo
     let mut image = None;
     if heavy {
         if !existing {
-            room::ensure()?;
+            disk_space::ensure()?;
             provide(report)?;
         }
         if verb == "test" {
@@ -77,9 +77,9 @@ fn run(arguments: &[String], existing: bool, build: Build<'_>, report: &mut Repo
     if !build(&["moncluster-k8s"], report) {
         return Ok(());
     }
-    let mut harness = Command::new(place::target().join("moncluster-k8s"));
+    let mut harness = Command::new(paths::target().join("moncluster-k8s"));
     harness.arg("--programs").arg(folder()?).arg("--stock").arg(stock::root(RELEASE));
-    harness.arg("--plugins").arg(place::target_of(&profile()));
+    harness.arg("--plugins").arg(paths::target_of(&profile()));
     harness.args(image.map(|path| [OsString::from("--image"), path.into()]).into_iter().flatten());
     harness.args(arguments);
     if !existing {
@@ -119,7 +119,7 @@ fn built_folder() -> Result<PathBuf> {
         let version = line.and_then(|rest| rest.trim().split(' ').next());
         Ok(version.with_context(|| format!("{PINS}/{pin}/go.mod does not name {module}"))?.to_owned())
     };
-    Ok(place::cache().join("k8s").join(format!(
+    Ok(paths::cache().join("k8s").join(format!(
         "kubernetes-{}-etcd-{}-helm-{}",
         version("kubernetes", "k8s.io/kubernetes ")?,
         version("tools", "go.etcd.io/etcd/server/v3 ")?,
@@ -151,7 +151,7 @@ pub(crate) fn provide(report: &mut Report) -> Result<()> {
     }
     let pause = folder.join("pause.tar");
     if !pause.exists()
-        && let Err(error) = make_pause(&pause)
+        && let Err(error) = build_pause_image(&pause)
     {
         report.skip(format!("the image of pod sandboxes: {error:#}"));
         return Ok(());
@@ -163,7 +163,7 @@ pub(crate) fn provide(report: &mut Report) -> Result<()> {
 
 fn build(folder: &Path, name: &str, pin: &str, package: &str, report: &Report) -> Result<()> {
     let go = go().context("Go is not installed: see https://go.dev/doc/install (1.24 or later)")?;
-    report.say(&format!("building {name} from its Go module (once; kube-apiserver takes minutes)"));
+    report.heading(&format!("building {name} from its Go module (once; kube-apiserver takes minutes)"));
     // kubectl and the API server report their version, which must be that of a release.
     let version = "-X k8s.io/component-base/version.gitVersion=v1.34.4 -X k8s.io/component-base/version.gitMajor=1 \
          -X k8s.io/component-base/version.gitMinor=34 -X k8s.io/component-base/version.gitTreeState=clean \
@@ -189,7 +189,7 @@ fn go() -> Option<PathBuf> {
 }
 
 /// Builds the pause image, whose program only waits and holds a pod's namespaces.
-fn make_pause(out: &Path) -> Result<()> {
+fn build_pause_image(out: &Path) -> Result<()> {
     const SOURCE: &str = "#include <signal.h>\n#include <unistd.h>\n\
         static void end(int signal) { _exit(0); }\n\
         int main(void) { signal(SIGTERM, end); signal(SIGINT, end); for (;;) pause(); }\n";

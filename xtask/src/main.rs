@@ -13,10 +13,10 @@ mod k8s;
 mod kernel;
 mod native;
 mod nemesis;
-mod place;
+mod paths;
 mod previous;
 mod report;
-mod room;
+mod disk_space;
 mod rotation;
 mod sim;
 mod soak;
@@ -237,7 +237,7 @@ fn main() -> ExitCode {
 }
 
 fn run(command: Command, report: &mut Report) -> Result<()> {
-    std::env::set_current_dir(place::workspace())?;
+    std::env::set_current_dir(paths::workspace())?;
     match command {
         Command::Setup => {
             native::setup(report);

@@ -6,7 +6,7 @@ use std::process::{Command, Stdio};
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
-use crate::place;
+use crate::paths;
 use crate::report::Report;
 
 /// A Debian package, a check for its presence, and its purpose.
@@ -31,7 +31,7 @@ const BUILD: [Package; 3] = [
 ];
 
 /// Packages for building the Ceph roots.
-const STOCK: [Package; 1] = [Package {
+const CEPH_ROOTS: [Package; 1] = [Package {
     name: "debootstrap",
     present: || on_path("debootstrap"),
     purpose: "creates the roots that Ceph runs in for the interop tests",
@@ -71,8 +71,8 @@ pub(crate) fn kernel(report: &mut Report) {
 }
 
 /// Installs the packages for building the Ceph roots.
-pub(crate) fn stock(report: &mut Report) {
-    install_missing(&STOCK.iter().collect::<Vec<_>>(), report);
+pub(crate) fn ceph_roots(report: &mut Report) {
+    install_missing(&CEPH_ROOTS.iter().collect::<Vec<_>>(), report);
 }
 
 /// Installs the packages for the nemesis, which skips and reports the faults whose tools are missing.
@@ -111,7 +111,7 @@ pub(crate) fn promtool() -> Option<PathBuf> {
         return Some("promtool".into());
     }
     let _lock = INSTALLING.lock().unwrap_or_else(PoisonError::into_inner);
-    let folder = place::cache().join("promtool");
+    let folder = paths::cache().join("promtool");
     let program = folder.join("usr/bin/promtool");
     if !program.exists() {
         std::fs::create_dir_all(&folder).ok()?;
@@ -147,7 +147,7 @@ const TESTS: [Package; 1] = [Package {
 
 /// Installs the missing packages. Returns whether the crates that link RocksDB can be built.
 pub(crate) fn setup(report: &mut Report) -> bool {
-    install_missing(&BUILD.iter().chain(&STOCK).chain(&TESTS).chain(&IMAGE).collect::<Vec<_>>(), report);
+    install_missing(&BUILD.iter().chain(&CEPH_ROOTS).chain(&TESTS).chain(&IMAGE).collect::<Vec<_>>(), report);
     BUILD.iter().all(|package| (package.present)())
 }
 
@@ -155,7 +155,7 @@ pub(crate) fn setup(report: &mut Report) -> bool {
 pub(crate) fn all(report: &mut Report) -> bool {
     let all = BUILD
         .iter()
-        .chain(&STOCK)
+        .chain(&CEPH_ROOTS)
         .chain(&TESTS)
         .chain(&IMAGE)
         .chain(&KERNEL)
@@ -177,7 +177,7 @@ fn install_missing(packages: &[&Package], report: &mut Report) {
         println!("system packages: all installed ({})", names.join(" "));
         return;
     }
-    report.say("installing system packages with apt-get");
+    report.heading("installing system packages with apt-get");
     missing.iter().for_each(|package| println!("    {}: {}", package.name, package.purpose));
     let names: Vec<_> = missing.iter().map(|package| package.name).collect();
     if !rustix::process::geteuid().is_root() {
@@ -211,7 +211,7 @@ fn install(names: &[&str], report: &mut Report) {
 }
 
 /// Timeout for another process to release apt's lock. A fresh machine first installs its updates.
-const PATIENCE: Duration = Duration::from_secs(900);
+const APT_LOCK_TIMEOUT: Duration = Duration::from_secs(900);
 /// apt-get's messages when the lock is held.
 const IN_USE: [&str; 2] = ["Could not get lock", "Unable to acquire the dpkg frontend lock"];
 
@@ -230,7 +230,7 @@ fn apt(arguments: &[&str]) -> bool {
         if child.wait().is_ok_and(|status| status.success()) {
             return true;
         }
-        if !in_use || start.elapsed() > PATIENCE {
+        if !in_use || start.elapsed() > APT_LOCK_TIMEOUT {
             return false;
         }
         println!("    another process is installing packages: waiting for it");

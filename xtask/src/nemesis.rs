@@ -7,10 +7,10 @@ use anyhow::Result;
 
 use crate::gate::Build;
 use crate::report::Report;
-use crate::{native, place};
+use crate::{native, paths};
 
 /// Options of `unshare` that create these namespaces: as root, and unprivileged where the system allows that.
-const WAYS: [&[&str]; 2] = [
+const UNSHARE_OPTIONS: [&[&str]; 2] = [
     &["--net", "--mount", "--propagation", "private"],
     &["--user", "--map-root-user", "--net", "--mount", "--propagation", "private"],
 ];
@@ -26,7 +26,7 @@ pub(crate) fn gate(build: Build<'_>, report: &mut Report) -> Result<()> {
 /// Builds the daemon and the runner, and runs it with these arguments.
 pub(crate) fn run(arguments: &[String], build: Build<'_>, report: &mut Report) -> Result<()> {
     native::nemesis(report);
-    let Some(way) = WAYS.iter().find(|way| works(way)) else {
+    let Some(way) = UNSHARE_OPTIONS.iter().find(|way| can_unshare(way)) else {
         report.skip("nemesis: cannot create network namespaces here (be root, or allow user namespaces)");
         return Ok(());
     };
@@ -40,16 +40,16 @@ pub(crate) fn run(arguments: &[String], build: Build<'_>, report: &mut Report) -
         arguments.extend(["--seed".to_owned(), seed.to_string()]);
     }
     let mut runner = Command::new("unshare");
-    runner.args(*way).arg(place::target().join("mon-nemesis"));
-    runner.arg("--mon").arg(place::target().join("mon"));
-    runner.arg("--out").arg(place::target().join("nemesis")).args(&arguments);
+    runner.args(*way).arg(paths::target().join("mon-nemesis"));
+    runner.arg("--mon").arg(paths::target().join("mon"));
+    runner.arg("--out").arg(paths::target().join("nemesis")).args(&arguments);
     let again = |_: &str| Some(format!("cargo xtask nemesis {}", arguments.join(" ")));
     report.tests("nemesis", &again, &mut runner);
     Ok(())
 }
 
 /// Returns whether these options of `unshare` work, and network namespaces can be added inside.
-fn works(way: &[&str]) -> bool {
+fn can_unshare(way: &[&str]) -> bool {
     let mut probe = Command::new("unshare");
     probe.args(way).args(["sh", "-c", "mount -t tmpfs tmpfs /run && mkdir /run/netns && ip netns add probe"]);
     probe.output().is_ok_and(|output| output.status.success())

@@ -7,7 +7,7 @@ use std::process::Command;
 use anyhow::{Result, ensure};
 
 use crate::gate::cargo;
-use crate::place;
+use crate::paths;
 use crate::report::Report;
 
 /// The last released version.
@@ -19,7 +19,7 @@ pub(crate) fn provide(report: &mut Report) -> Option<PathBuf> {
     if let Some(given) = std::env::var_os("PREVIOUS_MON") {
         return Some(given.into());
     }
-    let folder = place::target_of(&format!("previous-{COMMIT}"));
+    let folder = paths::target_of(&format!("previous-{COMMIT}"));
     let program = folder.join("target/debug/mon");
     if program.exists() {
         return Some(program);

@@ -9,12 +9,12 @@ use std::time::{Duration, Instant};
 
 use anyhow::Result;
 
-use commands::{each_line, failed_target, typed};
+use commands::{each_line, failed_target, format_command};
 use times::Times;
 
 /// Maximum lines per failure in the summary, and maximum characters per line.
-const REASON: usize = 12;
-const WIDTH: usize = 300;
+const REASON_LINES_MAX: usize = 12;
+const LINE_WIDTH_MAX: usize = 300;
 
 /// Counts of tests and steps, and what to print at the end.
 #[derive(Default)]
@@ -24,7 +24,7 @@ pub(crate) struct Report {
     /// The first lines of each test failure, for readers who see only the end of the output.
     reasons: Vec<String>,
     /// Commands that repeat what failed.
-    again: Vec<String>,
+    rerun_commands: Vec<String>,
     /// Lines that the current failure may still add to `reasons`; zero between failures.
     reading: usize,
     skips: Vec<String>,
@@ -38,11 +38,11 @@ pub(crate) struct Report {
 pub(crate) type Track<'a> = (&'static str, Box<dyn FnOnce(&mut Report) -> Result<()> + Send + 'a>);
 
 /// Returns the command that repeats a test, or `None` if cargo prints it.
-pub(crate) type Again<'a> = &'a dyn Fn(&str) -> Option<String>;
+pub(crate) type RerunCommand<'a> = &'a dyn Fn(&str) -> Option<String>;
 
 impl Report {
     /// Prints the heading of the next step.
-    pub(crate) fn say(&self, text: &str) {
+    pub(crate) fn heading(&self, text: &str) {
         if self.track.is_none() {
             println!();
         }
@@ -84,7 +84,7 @@ impl Report {
 
     /// Runs a step, which counts as one pass if it succeeds.
     pub(crate) fn step(&mut self, name: &str, command: &mut Command) -> bool {
-        self.say(name);
+        self.heading(name);
         let start = Instant::now();
         let outcome = match self.track {
             // Without parallel tracks, the command may draw its progress on the terminal.
@@ -94,15 +94,15 @@ impl Report {
         let passed = self.end(name, start, outcome, command);
         self.passed += usize::from(passed);
         if !passed {
-            self.again.push(typed(command));
+            self.rerun_commands.push(format_command(command));
         }
         passed
     }
 
     /// Runs tests, forwards their output, and counts them by the lines of the standard test harness. `again` builds
     /// the command that repeats a test from its name.
-    pub(crate) fn tests(&mut self, name: &str, again: Again<'_>, command: &mut Command) {
-        self.say(name);
+    pub(crate) fn tests(&mut self, name: &str, again: RerunCommand<'_>, command: &mut Command) {
+        self.heading(name);
         let start = Instant::now();
         let before = self.failures.len();
         let outcome = self.run(command, |report, line| report.count(name, again, line));
@@ -114,7 +114,7 @@ impl Report {
             // A failure without a test line is a crash or a compile error.
             outcome => {
                 if !self.end(name, start, outcome, command) {
-                    self.again.push(typed(command));
+                    self.rerun_commands.push(format_command(command));
                 }
             }
         }
@@ -145,7 +145,7 @@ impl Report {
 
     /// Runs tracks in parallel, and prefixes each output line with its track. Work that mostly waits (daemons, a
     /// cluster) then overlaps with work that mostly computes (the simulator).
-    pub(crate) fn beside(&mut self, tracks: Vec<Track<'_>>) {
+    pub(crate) fn in_parallel(&mut self, tracks: Vec<Track<'_>>) {
         let reports: Vec<Self> = std::thread::scope(|scope| {
             let running: Vec<_> = tracks
                 .into_iter()
@@ -165,7 +165,7 @@ impl Report {
             self.passed += report.passed;
             self.failures.extend(report.failures);
             self.reasons.extend(report.reasons);
-            self.again.extend(report.again);
+            self.rerun_commands.extend(report.rerun_commands);
             self.skips.extend(report.skips);
             self.notes.extend(report.notes);
             self.times.merge(report.track.unwrap_or_default(), report.times);
@@ -200,7 +200,7 @@ impl Report {
             });
             complaints.join().unwrap_or_default()
         });
-        self.again.extend(again);
+        self.rerun_commands.extend(again);
         times::wait(&mut child)
     }
 
@@ -212,15 +212,15 @@ impl Report {
         }
     }
 
-    fn count(&mut self, name: &str, again: Again<'_>, line: &str) {
+    fn count(&mut self, name: &str, again: RerunCommand<'_>, line: &str) {
         if line.starts_with("---- ") {
-            self.reading = REASON;
+            self.reading = REASON_LINES_MAX;
         } else if line == "failures:" || line.starts_with("test ") {
             self.reading = 0;
         }
         if self.reading > 0 && !line.trim().is_empty() {
             self.reading -= 1;
-            self.reasons.push(line.chars().take(WIDTH).collect());
+            self.reasons.push(line.chars().take(LINE_WIDTH_MAX).collect());
         }
         let Some((test, outcome)) = line.strip_prefix("test ").and_then(|rest| rest.split_once(" ... "))
         else {
@@ -230,7 +230,7 @@ impl Report {
             ("ok", _) => self.passed += 1,
             ("FAILED", _) => {
                 self.failures.push(format!("{name}: {test}"));
-                self.again.extend(again(test));
+                self.rerun_commands.extend(again(test));
             }
             ("ignored" | "ignored,", reason) | ("skipped:", reason) => {
                 self.skips.push(format!("{name}: {test}: {reason}"));
@@ -259,7 +259,7 @@ impl Report {
         list("Skipped here", &self.skips);
         list("Failed", &self.failures);
         self.reasons.iter().for_each(|text| println!("    {text}"));
-        list("To repeat the failures", &self.again);
+        list("To repeat the failures", &self.rerun_commands);
         println!("{} passed, {} failed, {} skipped", self.passed, self.failures.len(), self.skips.len());
         if self.failures.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE }
     }
@@ -292,7 +292,7 @@ mod tests {
         assert_eq!((report.passed, report.failures.len(), report.skips.len()), (2, 1, 2));
         assert_eq!(report.skips[0], "unit: d: no stock 18");
         assert_eq!(report.reasons, ["---- c stdout ----", "left is not right"]);
-        assert_eq!(report.again, ["cargo test c"]);
+        assert_eq!(report.rerun_commands, ["cargo test c"]);
     }
 
     #[test]
@@ -303,7 +303,7 @@ mod tests {
         let cargo =
             "echo 'error: 1 target failed:\n    `-p mon-core --lib`' >&2; echo test x ... FAILED; exit 1";
         report.tests("unit", &|_| None, Command::new("sh").args(["-c", cargo]));
-        assert_eq!(report.again, ["A='b c' sh -c exit\t1", "cargo test -p mon-core --lib"]);
+        assert_eq!(report.rerun_commands, ["A='b c' sh -c exit\t1", "cargo test -p mon-core --lib"]);
         assert_eq!(report.failures, ["shell (exit status: 1)", "unit: x"]);
     }
 
@@ -311,7 +311,7 @@ mod tests {
     fn tracks_run_in_parallel_and_their_results_are_merged() {
         let mut report = Report::default();
         let (first, second) = std::sync::mpsc::channel();
-        report.beside(vec![
+        report.in_parallel(vec![
             // Waits for the other track, so this would hang if they ran sequentially.
             (
                 "waits",

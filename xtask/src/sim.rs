@@ -9,7 +9,7 @@ use anyhow::{Context, Result, bail};
 use crate::image::git;
 use crate::report::Report;
 use crate::rotation::Rotation;
-use crate::{gate, place};
+use crate::{gate, paths};
 use planted::Planted;
 
 /// The gate's runs: mode, number of seeds, and events per seed before the run settles. Over frames, a `MutedLeader`
@@ -42,7 +42,7 @@ const MODEL_BUGS: [(&str, &str); 16] = [
 /// Environment variable that passes the commit to the simulator.
 const COMMIT: &str = "MON_SIM_COMMIT";
 /// Number of seeds that must produce the same trace in two processes.
-const SAME: &str = "50";
+const DETERMINISM_SEEDS: &str = "50";
 
 /// Runs the simulator; its arguments are documented by `cargo xtask sim -- --help`.
 pub(crate) fn sim(arguments: &[String]) -> Result<()> {
@@ -79,7 +79,7 @@ pub(crate) fn check(effort: Effort, report: &mut Report) -> Result<()> {
     let commit = commit();
     // Run the binaries directly: cargo would check for changes a hundred times.
     let program = |name: &str, arguments: &[&str]| {
-        let mut program = Command::new(place::target_of("sim").join(name));
+        let mut program = Command::new(paths::target_of("sim").join(name));
         program.env(COMMIT, &commit).args(arguments);
         program
     };
@@ -108,13 +108,13 @@ pub(crate) fn check(effort: Effort, report: &mut Report) -> Result<()> {
     if all_found {
         planted.remember()?;
     }
-    let hashes = || run(&["hashes", "--seeds", SAME, "--events", EVENTS]).stdout(Stdio::piped()).spawn();
-    same(report, [hashes()?, hashes()?])
+    let hashes = || run(&["hashes", "--seeds", DETERMINISM_SEEDS, "--events", EVENTS]).stdout(Stdio::piped()).spawn();
+    check_determinism(report, [hashes()?, hashes()?])
 }
 
 /// Checks that both processes print the same, non-empty output.
-fn same(report: &mut Report, children: [Child; 2]) -> Result<()> {
-    report.say(&format!("determinism, {SAME} seeds in two processes"));
+fn check_determinism(report: &mut Report, children: [Child; 2]) -> Result<()> {
+    report.heading(&format!("determinism, {DETERMINISM_SEEDS} seeds in two processes"));
     let [one, other] = children.map(Child::wait_with_output);
     let (one, other) = (one.context(NO_HASHES)?, other.context(NO_HASHES)?);
     if one.stdout == other.stdout && !one.stdout.is_empty() {

@@ -6,7 +6,7 @@ use anyhow::{Result, ensure};
 use crate::gate::{self, build_now};
 use crate::report::Report;
 use crate::sim::{self, Effort};
-use crate::{dist, interop, k8s, native, nemesis, room, stock};
+use crate::{dist, interop, k8s, native, nemesis, disk_space, stock};
 
 /// Number of nemesis rounds.
 const ROUNDS: &str = "200";
@@ -15,7 +15,7 @@ const MORE: [(&str, &str); 2] = [("MON_CRASH_WRITES", "4000"), ("MON_DAMAGE_EFFO
 
 /// Runs all suites sequentially, because some of them measure times.
 pub(crate) fn soak(report: &mut Report) -> Result<()> {
-    room::ensure()?;
+    disk_space::ensure()?;
     ensure!(native::all(report), "the monitor cannot be built without the packages above");
     gate::unit_tests(true, &MORE, report);
     interop::run("", None, &build_now, report)?;

@@ -11,7 +11,7 @@ use std::process::Command;
 use anyhow::{Context, Result, ensure};
 
 use crate::native::{self, on_path};
-use crate::place;
+use crate::paths;
 use crate::report::Report;
 
 /// The releases that are tested against: pacific, reef, tentacle.
@@ -35,7 +35,7 @@ pub(crate) fn root(release: u8) -> PathBuf {
 
 /// Returns the directory of all roots.
 pub(crate) fn folder() -> PathBuf {
-    place::cache().join("stock")
+    paths::cache().join("stock")
 }
 
 /// Builds the missing roots. An unavailable release is recorded as skipped. If a newer release is used instead, the
@@ -69,17 +69,17 @@ fn provide_one(release: u8, suites: &[&str], report: &mut Report) -> Result<Stri
     ensure!(rustix::process::geteuid().is_root(), "needs root for debootstrap and chroot");
     let root = root(release);
     if root.join("usr/bin/ceph-mon").exists() {
-        if let Err(error) = add_lacking(&root) {
+        if let Err(error) = add_missing_mds(&root) {
             report.note(format!("Ceph {release}: {error:#}"));
         }
-        let_modules_load(&root)?;
+        remove_bcrypt_import(&root)?;
         return version(&root);
     }
-    native::stock(report);
+    native::ceph_roots(report);
     ensure!(on_path("debootstrap"), "needs debootstrap (apt-get install debootstrap)");
     let mut built = Vec::new();
     for suite in suites {
-        report.say(&format!("building a Debian {suite} root with Ceph {release} (a minute or two)"));
+        report.heading(&format!("building a Debian {suite} root with Ceph {release} (a minute or two)"));
         let place = folder().join(format!("{release}.{suite}"));
         match clear(&place).and_then(|()| build(suite, &place)).and_then(|()| version(&place)) {
             Ok(version) => built.push((place, version)),
@@ -96,7 +96,7 @@ fn provide_one(release: u8, suites: &[&str], report: &mut Report) -> Result<Stri
     clear(&root)?;
     rustix::fs::syncfs(&lock)?;
     fs::rename(&built[chosen].0, &root)?;
-    let_modules_load(&root)?;
+    remove_bcrypt_import(&root)?;
     for suite in suites {
         clear(&folder().join(format!("{release}.{suite}")))?;
     }
@@ -125,7 +125,7 @@ fn version(root: &Path) -> Result<String> {
 }
 
 /// Adds ceph-mds, in the same version as the rest, to roots that were built before a test needed it.
-fn add_lacking(root: &Path) -> Result<()> {
+fn add_missing_mds(root: &Path) -> Result<()> {
     if root.join("usr/bin/ceph-mds").exists() {
         return Ok(());
     }
@@ -134,13 +134,13 @@ fn add_lacking(root: &Path) -> Result<()> {
         .args(["dpkg-query", "-W", "-f", "${Version}", "ceph-mon"])
         .output()?;
     let package = format!("ceph-mds={}", String::from_utf8_lossy(&asked.stdout));
-    inside(root, &["apt-get", "update"])?;
-    inside(root, &["apt-get", "install", "-y", "--no-install-recommends", &package])
+    run_in_root(root, &["apt-get", "update"])?;
+    run_in_root(root, &["apt-get", "install", "-y", "--no-install-recommends", &package])
 }
 
 /// Removes the import of bcrypt from the manager. In Debian 13 no module loads otherwise: each imports bcrypt,
 /// which rejects Python's subinterpreters. Only the dashboard's passwords need it.
-fn let_modules_load(root: &Path) -> Result<()> {
+fn remove_bcrypt_import(root: &Path) -> Result<()> {
     const IMPORT: &str = "\nimport bcrypt\n";
     let path = root.join("usr/share/ceph/mgr/mgr_util.py");
     let source = fs::read_to_string(&path).unwrap_or_default();
@@ -168,7 +168,7 @@ fn run(root: &Path, program: &str, arguments: &[&OsStr]) -> Result<()> {
 }
 
 /// Runs a program inside a root.
-fn inside(root: &Path, command: &[&str]) -> Result<()> {
+fn run_in_root(root: &Path, command: &[&str]) -> Result<()> {
     let path = root.as_os_str();
     let command: Vec<&OsStr> = command.iter().map(OsStr::new).collect();
     match can_unshare() {
@@ -194,12 +194,12 @@ fn build(suite: &str, root: &Path) -> Result<()> {
     fs::write(root.join("etc/apt/apt.conf.d/99snapshot"), "Acquire::Check-Valid-Until \"false\";\n")?;
     // Syncing each file is slow, and a half-built root is rebuilt anyway.
     fs::write(root.join("etc/dpkg/dpkg.cfg.d/unsafe-io"), "force-unsafe-io\n")?;
-    inside(root, &["apt-get", "update"])?;
+    run_in_root(root, &["apt-get", "update"])?;
     let packages =
         ["ceph-mon", "ceph-mgr", "ceph-osd", "ceph-mds", "ceph-common", "python3-rados", "python3-cephfs"];
     let install = ["apt-get", "install", "-y", "--no-install-recommends"];
-    inside(root, &[install.as_slice(), &packages].concat())?;
-    inside(root, &["apt-get", "clean"])
+    run_in_root(root, &[install.as_slice(), &packages].concat())?;
+    run_in_root(root, &["apt-get", "clean"])
 }
 
 /// Script that runs a command in a root with /proc mounted in the command's own mount namespace. sid's systemd

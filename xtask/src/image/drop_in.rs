@@ -22,11 +22,11 @@ use super::layer::Layer;
 use super::{archive, created, libraries, tag};
 use crate::gate::cargo;
 use crate::report::Report;
-use crate::{native, place};
+use crate::{native, paths};
 
 const CEPH: &str = "usr/bin/ceph";
 const CEPH_MON: &str = "usr/bin/ceph-mon";
-const STOCK_MON: &str = "usr/bin/ceph-mon.stock";
+const ORIGINAL_MON: &str = "usr/bin/ceph-mon.stock";
 const LIBRARIES: &str = "usr/lib/moncluster";
 
 /// Adds the layer to the image `from`. Builds `mon` in the profile, unless a binary is given.
@@ -37,13 +37,13 @@ pub(crate) fn image(
     out: Option<PathBuf>,
     report: &mut Report,
 ) -> Result<()> {
-    let target = place::target_of(profile);
+    let target = paths::target_of(profile);
     fs::create_dir_all(&target)?;
     let out = out.unwrap_or_else(|| target.join("ceph-moncluster-image.tar"));
     let scratch = archive::scratch_beside(&out)?;
     // Check the base image before the build, which takes minutes.
     let base =
-        StockImage::read(from, scratch.path()).with_context(|| format!("cannot use {}", from.display()))?;
+        CephImage::read(from, scratch.path()).with_context(|| format!("cannot use {}", from.display()))?;
     native::image(report);
     if mon.is_none() {
         ensure!(native::setup(report), "the monitor cannot be built without the packages above");
@@ -61,18 +61,18 @@ pub(crate) fn image(
 }
 
 /// An image with a supported version of Ceph.
-struct StockImage {
+struct CephImage {
     base: Base,
     /// Such as `20.2.4`.
     version: String,
     ceph_mon: Vec<u8>,
 }
 
-impl StockImage {
+impl CephImage {
     fn read(path: &Path, scratch: &Path) -> Result<Self> {
         let base = Base::read(path, scratch)?;
-        let mut files = base.files(&[CEPH, CEPH_MON, STOCK_MON])?;
-        ensure!(!files.contains_key(STOCK_MON), "it already has moncluster: start from an unmodified Ceph image");
+        let mut files = base.files(&[CEPH, CEPH_MON, ORIGINAL_MON])?;
+        ensure!(!files.contains_key(ORIGINAL_MON), "it already has moncluster: start from an unmodified Ceph image");
         let mut take = |path: &str| {
             let content = files.remove(path).filter(|content| !content.is_empty());
             content.with_context(|| format!("it is not a Ceph image: /{path} is missing, or a link"))
@@ -117,7 +117,7 @@ impl StockImage {
         }
         files.file("usr/bin/mon", &fs::read(&patched)?, 0o755)?;
         files.symlink(CEPH_MON, "mon")?;
-        files.file(STOCK_MON, &self.ceph_mon, 0o755)?;
+        files.file(ORIGINAL_MON, &self.ceph_mon, 0o755)?;
         files.finish()?;
         Layer::open(&path)
     }

@@ -14,7 +14,7 @@ pub(super) fn failed_target(line: &str) -> Option<String> {
 const COMMANDS: [(&str, &str); 2] = [("mon-sim", "cargo xtask sim"), ("mon-model", "cargo xtask model")];
 
 /// Formats a command as it would be typed in a shell.
-pub(super) fn typed(command: &Command) -> String {
+pub(super) fn format_command(command: &Command) -> String {
     let program = Path::new(command.get_program());
     let settings = command.get_envs().filter_map(|(name, value)| {
         // The xtask command sets this variable again by itself.
@@ -43,9 +43,9 @@ mod tests {
 
     #[test]
     fn a_command_is_shown_as_it_is_typed() {
-        assert_eq!(typed(Command::new("target/sim/mon-sim").arg("bugs")), "cargo xtask sim bugs");
+        assert_eq!(format_command(Command::new("target/sim/mon-sim").arg("bugs")), "cargo xtask sim bugs");
         let mut cargo = Command::new("/usr/bin/cargo");
         cargo.args(["doc", "--no-deps"]).env("RUSTDOCFLAGS", "-D warnings").env_remove("CARGO_PKG_NAME");
-        assert_eq!(typed(&cargo), "RUSTDOCFLAGS='-D warnings' cargo doc --no-deps");
+        assert_eq!(format_command(&cargo), "RUSTDOCFLAGS='-D warnings' cargo doc --no-deps");
     }
 }

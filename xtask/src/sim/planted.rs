@@ -9,7 +9,7 @@ use sha2::{Digest, Sha256};
 
 use super::Effort;
 use crate::rotation::Rotation;
-use crate::{place, tidy};
+use crate::{paths, tidy};
 
 /// The list of planted bugs, and the simulator that must find them.
 const LIST: &str = "monitor/core/src/bug.rs";
@@ -51,7 +51,7 @@ impl Planted {
     pub(super) fn remember(&self) -> Result<()> {
         if self.rotation.is_none() {
             let record = record();
-            fs::create_dir_all(place::cache())?;
+            fs::create_dir_all(paths::cache())?;
             fs::write(&record, &self.digest).with_context(|| format!("cannot write {}", record.display()))?;
         }
         Ok(())
@@ -89,7 +89,7 @@ fn digest() -> Result<String> {
 }
 
 fn record() -> PathBuf {
-    place::cache().join("planted-bugs-found")
+    paths::cache().join("planted-bugs-found")
 }
 
 #[cfg(test)]
@@ -98,7 +98,7 @@ mod tests {
 
     #[test]
     fn names_are_those_of_the_list() {
-        let source = fs::read_to_string(place::workspace().join(LIST)).unwrap();
+        let source = fs::read_to_string(paths::workspace().join(LIST)).unwrap();
         let names = names(&source);
         assert!(names.len() > 50, "{names:?}");
         assert!(

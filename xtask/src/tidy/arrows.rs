@@ -13,25 +13,25 @@ struct Rule {
 }
 
 /// Crates for sockets, threads, files and clocks, which pure crates must not use.
-const OUTSIDE: &[&str] = &["tokio", "rustix", "socket2", "rocksdb", "axum", "tempfile"];
+const IO_CRATES: &[&str] = &["tokio", "rustix", "socket2", "rocksdb", "axum", "tempfile"];
 
 /// Crates that pure decision logic must not use, including the Kubernetes client.
-const PURE: &[&str] = &["tokio", "rustix", "socket2", "rocksdb", "axum", "tempfile", "kube", "rand"];
+const IO_AND_KUBE_CRATES: &[&str] = &["tokio", "rustix", "socket2", "rocksdb", "axum", "tempfile", "kube", "rand"];
 
 const RULES: &[Rule] = &[
-    Rule { name: "mon-derive", may_use: &[], must_not_use: OUTSIDE },
-    Rule { name: "mon-types", may_use: &["mon-derive"], must_not_use: OUTSIDE },
-    Rule { name: "mon-cephx", may_use: &["mon-types"], must_not_use: OUTSIDE },
-    Rule { name: "mon-wire", may_use: &["mon-types"], must_not_use: OUTSIDE },
+    Rule { name: "mon-derive", may_use: &[], must_not_use: IO_CRATES },
+    Rule { name: "mon-types", may_use: &["mon-derive"], must_not_use: IO_CRATES },
+    Rule { name: "mon-cephx", may_use: &["mon-types"], must_not_use: IO_CRATES },
+    Rule { name: "mon-wire", may_use: &["mon-types"], must_not_use: IO_CRATES },
     Rule { name: "mon-store", may_use: &["mon-types"], must_not_use: &["tokio", "rocksdb"] },
     Rule { name: "mon-rocksdb", may_use: &["mon-types", "mon-store"], must_not_use: &["tokio"] },
     Rule { name: "mon-backup", may_use: &["mon-types", "mon-store"], must_not_use: &["tokio", "rocksdb"] },
-    Rule { name: "mon-osdmap", may_use: &["mon-types"], must_not_use: OUTSIDE },
-    Rule { name: "mon-options", may_use: &["mon-types"], must_not_use: OUTSIDE },
+    Rule { name: "mon-osdmap", may_use: &["mon-types"], must_not_use: IO_CRATES },
+    Rule { name: "mon-options", may_use: &["mon-types"], must_not_use: IO_CRATES },
     Rule {
         name: "mon-core",
         may_use: &["mon-types", "mon-cephx", "mon-osdmap", "mon-options"],
-        must_not_use: OUTSIDE,
+        must_not_use: IO_CRATES,
     },
     Rule {
         name: "mon-client",
@@ -76,8 +76,8 @@ const RULES: &[Rule] = &[
         may_use: &["mon-types", "mon-cephx", "mon-wire", "mon-store", "mon-osdmap", "mon-core"],
         must_not_use: &["tokio", "rocksdb"],
     },
-    Rule { name: "moncluster-api", may_use: &[], must_not_use: OUTSIDE },
-    Rule { name: "moncluster-plan", may_use: &["moncluster-api"], must_not_use: PURE },
+    Rule { name: "moncluster-api", may_use: &[], must_not_use: IO_CRATES },
+    Rule { name: "moncluster-plan", may_use: &["moncluster-api"], must_not_use: IO_AND_KUBE_CRATES },
     Rule { name: "moncluster-memapi", may_use: &["moncluster-api"], must_not_use: &["rocksdb"] },
     Rule {
         name: "moncluster-operator",

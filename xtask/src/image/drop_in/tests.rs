@@ -16,7 +16,7 @@ fn root(version: &str) -> TempDir {
 
 fn rejection(path: &Path) -> String {
     let scratch = tempfile::tempdir().unwrap();
-    format!("{:#}", StockImage::read(path, scratch.path()).err().unwrap())
+    format!("{:#}", CephImage::read(path, scratch.path()).err().unwrap())
 }
 
 /// Builds an OCI archive as skopeo writes it: without docker's manifest, and with a compressed layer.
@@ -34,7 +34,7 @@ fn oci_archive(root: &Path, scratch: &Path) -> PathBuf {
 fn one_layer_is_added_and_its_program_needs_nothing_of_the_image() {
     let (root, scratch) = (root("20.2.4"), [(); 3].map(|()| tempfile::tempdir().unwrap()));
     let [first, second, third] = scratch.each_ref().map(TempDir::path);
-    let ceph = StockImage::read(&oci_archive(root.path(), first), second).unwrap();
+    let ceph = CephImage::read(&oci_archive(root.path(), first), second).unwrap();
     let ceph_digest = ceph.base.layers[0].digest.clone();
     let out = first.join("out.tar");
     ceph.write_with(Path::new("/bin/ls"), "ceph:ours", second, &out).unwrap();
@@ -43,8 +43,8 @@ fn one_layer_is_added_and_its_program_needs_nothing_of_the_image() {
     let [kept, added] = &image.layers[..] else { panic!("{image:?}") };
     assert!(kept.digest == ceph_digest && kept.media_type().ends_with("+gzip"));
     assert_eq!(image.config["rootfs"]["diff_ids"][1], format!("sha256:{}", added.digest));
-    let files = image.files(&[STOCK_MON, "tmp/left-over"]).unwrap();
-    assert_eq!(files, [(STOCK_MON, b"the original".to_vec())].into());
+    let files = image.files(&[ORIGINAL_MON, "tmp/left-over"]).unwrap();
+    assert_eq!(files, [(ORIGINAL_MON, b"the original".to_vec())].into());
     assert!(rejection(&out).contains("already has moncluster"));
 
     let alone = third.join("alone");

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, ensure};
 
-use crate::place;
+use crate::paths;
 
 /// Minimum free space in percent. Monitors round down, and stop at 5.
 const PERCENT_MIN: u64 = 6;
@@ -18,16 +18,16 @@ const KUBERNETES_BYTES: u64 = 3_000_000_000;
 /// Fails unless every directory in which tests run monitors has enough free space.
 pub(crate) fn ensure() -> Result<()> {
     let folders =
-        [(std::env::temp_dir(), 0), (place::cache(), 0), (PathBuf::from("/var/tmp"), KUBERNETES_BYTES)];
+        [(std::env::temp_dir(), 0), (paths::cache(), 0), (PathBuf::from("/var/tmp"), KUBERNETES_BYTES)];
     folders.iter().try_for_each(|(folder, used_bytes)| {
         let existing = folder.ancestors().find(|path| path.exists()).unwrap_or(folder);
         let disk = rustix::fs::statvfs(existing)
             .with_context(|| format!("cannot measure the disk of {}", folder.display()))?;
-        judge(folder, disk.f_blocks * disk.f_frsize, disk.f_bavail * disk.f_frsize, *used_bytes)
+        check_free_space(folder, disk.f_blocks * disk.f_frsize, disk.f_bavail * disk.f_frsize, *used_bytes)
     })
 }
 
-fn judge(folder: &Path, total_bytes: u64, free_bytes: u64, used_bytes: u64) -> Result<()> {
+fn check_free_space(folder: &Path, total_bytes: u64, free_bytes: u64, used_bytes: u64) -> Result<()> {
     let needed_bytes = total_bytes / 100 * PERCENT_MIN + used_bytes;
     let gigabytes = |bytes: u64| bytes as f64 / 1e9;
     ensure!(
@@ -47,9 +47,9 @@ mod tests {
     #[test]
     fn the_same_free_space_is_too_little_on_a_large_disk() {
         const GB: u64 = 1_000_000_000;
-        judge(Path::new("/x"), 50 * GB, 7 * GB, 3 * GB).unwrap();
-        judge(Path::new("/small"), GB, GB / 2, 0).unwrap();
-        let error = judge(Path::new("/x"), 250 * GB, 7 * GB, 3 * GB).unwrap_err().to_string();
+        check_free_space(Path::new("/x"), 50 * GB, 7 * GB, 3 * GB).unwrap();
+        check_free_space(Path::new("/small"), GB, GB / 2, 0).unwrap();
+        let error = check_free_space(Path::new("/x"), 250 * GB, 7 * GB, 3 * GB).unwrap_err().to_string();
         assert!(error.starts_with("the disk of /x has 7.0 GB free and the tests need 18.0"), "{error}");
     }
 }
