@@ -4,7 +4,6 @@ pub mod check;
 pub mod detach;
 pub mod exit;
 pub mod host;
-pub(crate) mod interfaces;
 pub mod keyring_file;
 pub(crate) mod logging;
 pub(crate) mod own_address;

@@ -6,9 +6,15 @@ use std::net::{IpAddr, SocketAddr};
 use mon_types::addr::AddrVec;
 
 use crate::config::address::default_addrs;
-use crate::config::{Settings, AddressSettings};
+use crate::config::{AddressSettings, Settings};
 use crate::startup::exit::{Exit, Failed};
-use crate::startup::interfaces::{self, Interface};
+
+/// An address of this host, and the interface that has it.
+#[derive(Debug, PartialEq, Eq)]
+struct Interface {
+    name: String,
+    ip: IpAddr,
+}
 
 /// Returns the first of: the configured public address, a local address in `public_network`, the address in this
 /// monitor's ceph.conf section, and a local address in `mon_host`.
@@ -32,13 +38,19 @@ pub(crate) fn configured(settings: &Settings) -> Result<Option<AddrVec>, Failed>
         return Ok(config.public_addrs.clone());
     }
     if !config.public_networks.is_empty() {
-        let interfaces = interfaces::all().map_err(|error| {
+        let interfaces = list_interfaces().map_err(|error| {
             Failed::new(Exit::Address, format!("cannot list this host's addresses: {error}"))
         })?;
         return in_network(config, &interfaces).map(Some);
     }
     let own = config.named.iter().find(|(name, _)| *name == settings.name);
     Ok(own.map(|(_, addrs)| addrs.clone()))
+}
+
+/// Lists this host's addresses in the order of getifaddrs(3), which ceph-mon uses too.
+fn list_interfaces() -> std::io::Result<Vec<Interface>> {
+    let found = if_addrs::get_if_addrs()?.into_iter();
+    Ok(found.map(|interface| Interface { ip: interface.ip(), name: interface.name }).collect())
 }
 
 /// Picks an address in `public_network`. As in Ceph, networks are tried in their order, and within each the
@@ -73,7 +85,7 @@ fn is_local(socket: SocketAddr) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use mon_options::{Options, Source, MonName};
+    use mon_options::{MonName, Options, Source};
 
     fn settings(given: &[(&str, &str)]) -> Settings {
         let mut options = Options::new(MonName { id: "a".into(), cluster: "ceph".into() });
@@ -85,6 +97,12 @@ mod tests {
 
     fn both(ip: &str) -> String {
         format!("[v2:{ip}:3300/0,v1:{ip}:6789/0]")
+    }
+
+    #[test]
+    fn loopback_is_listed() {
+        let all = list_interfaces().unwrap();
+        assert!(all.contains(&Interface { name: "lo".into(), ip: [127, 0, 0, 1].into() }), "{all:?}");
     }
 
     /// Verified against ceph-mon 16, 18 and 20, which log the address that they pick.

@@ -61,12 +61,10 @@ fn target_account(process: &ProcessSettings, current: Account) -> Result<Account
     let failed = |why: String| Failed::new(Exit::Configuration, why);
     let mut wanted = current;
     if let Some(user) = &process.user {
-        wanted =
-            lookup_user(user, Path::new("/etc/passwd")).map_err(|why| failed(format!("setuser: {why}")))?;
+        wanted = find_user(user).map_err(|why| failed(format!("setuser: {why}")))?;
     }
     if let Some(group) = &process.group {
-        wanted.gid =
-            lookup_group(group, Path::new("/etc/group")).map_err(|why| failed(format!("setgroup: {why}")))?;
+        wanted.gid = find_group(group).map_err(|why| failed(format!("setgroup: {why}")))?;
     }
     let Some(path) = &process.user_match_path else { return Ok(wanted) };
     let owner = std::fs::metadata(path)
@@ -99,33 +97,21 @@ fn switch(to: Account) -> io::Result<()> {
     Ok(())
 }
 
-/// Looks up a user by name or uid. For a uid that is not in the file, the gid is the same number.
-fn lookup_user(user: &str, passwd: &Path) -> Result<Account, String> {
-    let text = std::fs::read_to_string(passwd).unwrap_or_default();
-    let found = text.lines().find_map(|line| {
-        let mut fields = line.split(':');
-        let (name, uid, gid) = (fields.next()?, fields.nth(1)?, fields.next()?);
-        let account = Account { uid: uid.parse().ok()?, gid: gid.parse().ok()? };
-        (name == user || uid == user).then_some(account)
-    });
-    match (found, user.parse()) {
-        (Some(account), _) => Ok(account),
-        (None, Ok(number)) => Ok(Account { uid: number, gid: number }),
-        (None, Err(_)) => Err(format!("there is no user '{user}' on this host")),
+/// Looks up a user by name or uid, through NSS. For an unknown uid, the gid is the same number.
+fn find_user(user: &str) -> Result<Account, String> {
+    let account = |user: uzers::User| Account { uid: user.uid(), gid: user.primary_group_id() };
+    match user.parse() {
+        Ok(uid) => Ok(uzers::get_user_by_uid(uid).map_or(Account { uid, gid: uid }, account)),
+        Err(_) => uzers::get_user_by_name(user)
+            .map(account)
+            .ok_or_else(|| format!("there is no user '{user}' on this host")),
     }
 }
 
-fn lookup_group(group: &str, file: &Path) -> Result<u32, String> {
-    if let Ok(number) = group.parse() {
-        return Ok(number);
-    }
-    let text = std::fs::read_to_string(file).unwrap_or_default();
-    let found = text.lines().find_map(|line| {
-        let mut fields = line.split(':');
-        let (name, gid) = (fields.next()?, fields.nth(1)?);
-        (name == group).then(|| gid.parse().ok())?
-    });
-    found.ok_or_else(|| format!("there is no group '{group}' on this host"))
+/// Looks up a group by name, through NSS. A gid is returned as it is.
+fn find_group(group: &str) -> Result<u32, String> {
+    let by_name = || uzers::get_group_by_name(group).map(|group| group.gid());
+    group.parse().ok().or_else(by_name).ok_or_else(|| format!("there is no group '{group}' on this host"))
 }
 
 #[cfg(test)]
@@ -153,17 +139,16 @@ mod tests {
     }
 
     #[test]
-    fn names_and_numbers() {
-        let file = tempfile::NamedTempFile::new().unwrap();
-        std::fs::write(file.path(), "root:x:0:0::/root:/bin/sh\nceph:x:167:168:Ceph:/:/bin/false\nbroken\n")
-            .unwrap();
-        assert_eq!(lookup_user("ceph", file.path()), Ok(Account { uid: 167, gid: 168 }));
-        assert_eq!(lookup_user("167", file.path()), Ok(Account { uid: 167, gid: 168 }));
-        assert_eq!(lookup_user("64045", file.path()), Ok(Account { uid: 64045, gid: 64045 }));
-        assert!(lookup_user("nobody-here", file.path()).is_err());
-        std::fs::write(file.path(), "ceph:x:167:\n").unwrap();
-        assert_eq!(lookup_group("ceph", file.path()), Ok(167));
-        assert_eq!(lookup_group("5", file.path()), Ok(5));
-        assert!(lookup_group("none", file.path()).is_err());
+    fn users_and_groups_are_found_by_name_or_id() {
+        assert_eq!(find_user("root"), Ok(Account { uid: 0, gid: 0 }));
+        let nobody = find_user("nobody").unwrap();
+        assert_ne!(nobody.uid, 0);
+        assert_eq!(find_user(&nobody.uid.to_string()), Ok(nobody));
+        assert_eq!(find_user("3999999"), Ok(Account { uid: 3_999_999, gid: 3_999_999 }));
+        assert_eq!(find_group("root"), Ok(0));
+        assert_eq!(find_group("5"), Ok(5));
+        for unknown in ["no-such-name", "ro\0ot", ""] {
+            assert!(find_user(unknown).is_err() && find_group(unknown).is_err(), "{unknown}");
+        }
     }
 }
