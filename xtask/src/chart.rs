@@ -24,7 +24,12 @@ pub(crate) fn chart(bless: bool, report: &mut Report) -> Result<()> {
     let values = fs::read_to_string(chart.join("values.yaml"))?;
     check_generated(&chart.join("README.md"), &readme::readme(&values)?, bless, report)?;
     if Path::new(CRD).exists() {
-        check_generated(&chart.join("templates/crds.yaml"), &crds(&fs::read_to_string(CRD)?)?, bless, report)?;
+        check_generated(
+            &chart.join("templates/crds.yaml"),
+            &crds(&fs::read_to_string(CRD)?)?,
+            bless,
+            report,
+        )?;
     }
     alerts(report);
     let Some(helm) = k8s::program("helm").filter(|path| path.exists()) else {
@@ -47,8 +52,7 @@ fn check_generated(path: &Path, wanted: &str, bless: bool, report: &mut Report) 
     } else if fs::read_to_string(path).unwrap_or_default() == wanted {
         report.pass();
     } else {
-        report
-            .fail(format!("{} is out of date: run cargo xtask chart --bless", path.display()));
+        report.fail(format!("{} is out of date: run cargo xtask chart --bless", path.display()));
     }
     Ok(())
 }

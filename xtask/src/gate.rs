@@ -16,7 +16,7 @@ use anyhow::Result;
 use crate::report::{Report, Track};
 use crate::rotation::Rotation;
 use crate::sim::{self, Effort};
-use crate::{conda, crds, dist, interop, k8s, native, nemesis, disk_space, tidy};
+use crate::{conda, crds, disk_space, dist, interop, k8s, native, nemesis, tidy};
 
 /// The crates that link RocksDB. They are left out if it cannot be installed.
 const NATIVE: [&str; 4] = ["mon-rocksdb", "mon-lib-daemon", "mon-daemon", "mon-nemesis"];
@@ -57,7 +57,10 @@ pub(crate) fn test(with_interop: bool, rotation: Option<u64>, report: &mut Repor
                 check_code(native, rotation, report)
             }),
         ),
-        ("simulator", Box::new(|report| with_niceness(BUILD_NICENESS, || sim::check(Effort::Gate(rotation), report)))),
+        (
+            "simulator",
+            Box::new(|report| with_niceness(BUILD_NICENESS, || sim::check(Effort::Gate(rotation), report))),
+        ),
     ];
     if native && with_interop {
         tracks.push(("interop", Box::new(|report| interop::run("", Some(rotation), &built, report))));
@@ -86,7 +89,9 @@ fn check_code(native: bool, rotation: Rotation, report: &mut Report) -> Result<(
         report.step("build the tests", workspace_command(native, "test").args(["--no-run"]));
         anyhow::Ok(())
     })?;
-    with_niceness(TEST_NICENESS, || unit_tests(native, &[("CRASH_THIRD", &(rotation.0 % 3).to_string())], report));
+    with_niceness(TEST_NICENESS, || {
+        unit_tests(native, &[("CRASH_THIRD", &(rotation.0 % 3).to_string())], report)
+    });
     Ok(())
 }
 

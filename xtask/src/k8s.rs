@@ -11,7 +11,7 @@ use anyhow::{Context, Result, bail, ensure};
 use crate::gate::Build;
 use crate::native::{self, on_path};
 use crate::report::Report;
-use crate::{chart, conda, gate, image, paths, disk_space, stock};
+use crate::{chart, conda, disk_space, gate, image, paths, stock};
 
 /// Directory of the Go modules that pin the programs' versions.
 const PINS: &str = "tests/k8s/programs";

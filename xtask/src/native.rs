@@ -223,7 +223,9 @@ fn apt(arguments: &[&str]) -> bool {
         command.args(arguments).env("DEBIAN_FRONTEND", "noninteractive").env("LC_ALL", "C");
         let Ok(mut child) = command.stderr(Stdio::piped()).spawn() else { return false };
         let mut in_use = false;
-        for line in child.stderr.take().into_iter().flat_map(|stderr| BufReader::new(stderr).lines()).flatten() {
+        for line in
+            child.stderr.take().into_iter().flat_map(|stderr| BufReader::new(stderr).lines()).flatten()
+        {
             eprintln!("{line}");
             in_use |= IN_USE.iter().any(|words| line.contains(words));
         }

@@ -108,7 +108,8 @@ pub(crate) fn check(effort: Effort, report: &mut Report) -> Result<()> {
     if all_found {
         planted.remember()?;
     }
-    let hashes = || run(&["hashes", "--seeds", DETERMINISM_SEEDS, "--events", EVENTS]).stdout(Stdio::piped()).spawn();
+    let hashes =
+        || run(&["hashes", "--seeds", DETERMINISM_SEEDS, "--events", EVENTS]).stdout(Stdio::piped()).spawn();
     check_determinism(report, [hashes()?, hashes()?])
 }
 

@@ -6,7 +6,7 @@ use anyhow::{Result, ensure};
 use crate::gate::{self, build_now};
 use crate::report::Report;
 use crate::sim::{self, Effort};
-use crate::{dist, interop, k8s, native, nemesis, disk_space, stock};
+use crate::{disk_space, dist, interop, k8s, native, nemesis, stock};
 
 /// Number of nemesis rounds.
 const ROUNDS: &str = "200";

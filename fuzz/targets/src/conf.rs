@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use mon_options::conf::{normal_name, parse_file};
-use mon_options::{CommandLine, Options, MonName, YamlConf, hosts, opt};
+use mon_options::{CommandLine, MonName, Options, YamlConf, hosts, opt};
 
 pub(crate) fn ceph_conf(input: &[u8]) {
     let _assimilated = mon_options::parse_conf(input);

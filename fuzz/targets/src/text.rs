@@ -64,5 +64,8 @@ pub(crate) fn name(input: &[u8]) {
 fn assert_round_trip<T: FromStr + Display + PartialEq>(text: &str) {
     let Ok(value) = text.parse::<T>() else { return };
     let again = value.to_string();
-    assert!(again.parse::<T>().is_ok_and(|decoded| decoded == value), "'{text}' prints as '{again}', which differs");
+    assert!(
+        again.parse::<T>().is_ok_and(|decoded| decoded == value),
+        "'{text}' prints as '{again}', which differs"
+    );
 }

@@ -106,8 +106,13 @@ impl Authorizer {
     ///
     /// # Errors
     /// When the challenge cannot be decrypted with the session key.
-    pub fn respond_to_challenge(&self, challenge: &[u8], rng: &mut dyn CryptoRng) -> Result<Bytes, SealError> {
-        let Challenge { challenge } = decrypt(&self.ticket.session_key, Usage::AuthorizeChallenge, challenge)?;
+    pub fn respond_to_challenge(
+        &self,
+        challenge: &[u8],
+        rng: &mut dyn CryptoRng,
+    ) -> Result<Bytes, SealError> {
+        let Challenge { challenge } =
+            decrypt(&self.ticket.session_key, Usage::AuthorizeChallenge, challenge)?;
         self.with_challenge(Some(challenge), rng)
     }
 

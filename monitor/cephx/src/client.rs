@@ -96,7 +96,11 @@ impl ClientHandshake {
     ///
     /// # Errors
     /// When the challenge cannot be decoded, or the client's key is unusable.
-    pub fn respond_to_challenge(&self, payload: &[u8], rng: &mut dyn CryptoRng) -> Result<Bytes, ClientError> {
+    pub fn respond_to_challenge(
+        &self,
+        payload: &[u8],
+        rng: &mut dyn CryptoRng,
+    ) -> Result<Bytes, ClientError> {
         let ServerChallenge { challenge: server } = ServerChallenge::from_bytes(payload)?;
         let client = rng.next_u64();
         let request = Authenticate {

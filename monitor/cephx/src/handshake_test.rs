@@ -15,7 +15,7 @@ use crate::protocol::{Authenticate, CONNECTION_SECRET_BYTES, GET_AUTH_SESSION_KE
 use crate::rejection::Rejection;
 use crate::server::{AuthView, Authenticated, IdOrigin, METHOD_CEPHX, METHOD_NONE, Step};
 use crate::testing::{
-    KINDS, NOW, Server, admin, any_bytes, at, done, hex, key, log_in, more, osd, send_proof, rejected, rng,
+    KINDS, NOW, Server, admin, any_bytes, at, done, hex, key, log_in, more, osd, rejected, rng, send_proof,
     view, with_entity,
 };
 use crate::ticket::Ticket;
@@ -106,7 +106,9 @@ fn wrong_keys_unknown_entities_and_empty_caps_are_rejected() {
         let other = if kind == CryptoKind::Aes { CryptoKind::Aes256k } else { CryptoKind::Aes };
         let strict = AuthView { allowed_ciphers: BTreeSet::from([other]), ..view };
         assert_eq!(refusal_of(&strict, &admin(), 1), Rejection::Cipher(kind));
-        for refusal in [Rejection::WrongKey, Rejection::UnknownEntity, Rejection::NoCaps, Rejection::Cipher(kind)] {
+        for refusal in
+            [Rejection::WrongKey, Rejection::UnknownEntity, Rejection::NoCaps, Rejection::Cipher(kind)]
+        {
             assert_eq!(refusal.code(), -13);
         }
     }
@@ -186,8 +188,9 @@ fn send_modified_request(view: &AuthView, id: u64, change: impl FnOnce(&mut Auth
     admin().encode(&mut request);
     GlobalId(id).encode(&mut request);
     let challenge = more(server.request(METHOD_CEPHX, &request));
-    let honest =
-        ClientHandshake::new(admin(), key(CryptoKind::Aes, 1)).respond_to_challenge(&challenge, &mut rng()).unwrap();
+    let honest = ClientHandshake::new(admin(), key(CryptoKind::Aes, 1))
+        .respond_to_challenge(&challenge, &mut rng())
+        .unwrap();
     let mut authenticate = Authenticate::from_bytes(&honest[2..]).unwrap();
     change(&mut authenticate);
     let mut payload = GET_AUTH_SESSION_KEY.to_bytes().to_vec();
@@ -257,7 +260,8 @@ fn an_authorizer_cannot_be_replayed_on_another_connection() {
     let client = Authorizer::for_monitor(&view.mon.key, view.ttl.auth, at(1), &mut random).unwrap();
     let request = client.request(&mut random).unwrap();
     let mut first = Server::new(&view);
-    let answer = client.respond_to_challenge(&more(first.request(METHOD_CEPHX, &request)), &mut random).unwrap();
+    let answer =
+        client.respond_to_challenge(&more(first.request(METHOD_CEPHX, &request)), &mut random).unwrap();
     assert!(matches!(first.more(&answer), Step::Done(_)));
 
     let mut second = Server::with_other_seed(&view);

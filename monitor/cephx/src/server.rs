@@ -210,7 +210,9 @@ impl ServerHandshake {
     /// Continues after [`Step::NeedGlobalId`]. Without an ID, the client is rejected with a temporary error.
     pub fn global_id(&mut self, context: &mut Context<'_>, id: Option<GlobalId>) -> Step {
         let state = std::mem::replace(&mut self.state, State::Finished);
-        let Some(id) = id.filter(|id| *id != GlobalId(0)) else { return Step::Rejected(Rejection::NoGlobalId) };
+        let Some(id) = id.filter(|id| *id != GlobalId(0)) else {
+            return Step::Rejected(Rejection::NoGlobalId);
+        };
         let step = match state {
             State::Proven(proven) => finish_client(context, proven, id),
             State::Unauthenticated { entity } => Ok(finish_unauthenticated(entity, id)),
@@ -332,7 +334,11 @@ impl Login {
 
 /// Returns the key that the proof was computed with, and whether it is the pending key. Both keys are always tried,
 /// to avoid a timing leak.
-fn proven_key(auth: &EntityAuth, challenges: Challenges, proof: u64) -> Result<(&CryptoKey, bool), Rejection> {
+fn proven_key(
+    auth: &EntityAuth,
+    challenges: Challenges,
+    proof: u64,
+) -> Result<(&CryptoKey, bool), Rejection> {
     let present = proof::verify(&auth.key, challenges, proof)?;
     let pending = match auth.pending() {
         Some(key) => proof::verify(key, challenges, proof)?.then_some(key),
@@ -405,7 +411,11 @@ fn finish_client(context: &mut Context<'_>, proven: Proven, id: GlobalId) -> Res
 
 /// Without authentication everything is allowed (`AuthNoneServiceHandler`).
 fn finish_unauthenticated(entity: EntityName, global_id: GlobalId) -> Step {
-    Step::Done(Box::new(Authenticated { global_id, caps: "allow *".into(), ..unauthenticated(entity, false) }))
+    Step::Done(Box::new(Authenticated {
+        global_id,
+        caps: "allow *".into(),
+        ..unauthenticated(entity, false)
+    }))
 }
 
 fn finish_unauthenticated_monitor() -> Step {

@@ -88,7 +88,8 @@ fn service_tickets(
     rng: &mut dyn CryptoRng,
 ) -> Result<Bytes, Rejection> {
     let secrets = view.rotating.get(&EntityType::Auth);
-    let received = decrypt_authorizer(input, EntityType::Auth, |id| secrets?.find(id).map(|secret| &secret.key))?;
+    let received =
+        decrypt_authorizer(input, EntityType::Auth, |id| secrets?.find(id).map(|secret| &secret.key))?;
     let ticket = &received.info.ticket;
     if ticket.name != *owner.entity || ticket.global_id != owner.global_id {
         return Err(Rejection::TicketBad);

@@ -107,7 +107,13 @@ pub(crate) struct Server<'a> {
 
 impl<'a> Server<'a> {
     pub(crate) fn new(view: &'a AuthView) -> Self {
-        Self { view, secure: true, allow_unauthenticated_monitors: false, handshake: ServerHandshake::new(), rng: rng() }
+        Self {
+            view,
+            secure: true,
+            allow_unauthenticated_monitors: false,
+            handshake: ServerHandshake::new(),
+            rng: rng(),
+        }
     }
 
     /// Creates a server with a different random seed, and so different challenges and keys.

@@ -14,7 +14,7 @@ use crate::bench::BenchArgs;
 use crate::ctl::Ctl;
 use mon_daemon::config::ceph_conf::CephConf;
 use mon_daemon::startup::exit::Failed;
-use mon_options::{BadYaml, Group, Kind, Options, Row, Source, Update, MonName, YamlConf, flag_name};
+use mon_options::{BadYaml, Group, Kind, MonName, Options, Row, Source, Update, YamlConf, flag_name};
 use mon_types::release::Release;
 
 /// A parsed `ceph-mon` command line.

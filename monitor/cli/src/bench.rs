@@ -22,7 +22,7 @@ use mon_client::{Client, ClientError, Mode, Target, TargetError};
 pub(crate) use self::args::BenchArgs;
 
 use self::args::{
-    ClusterArgs, FailoverArgs, LoadArgs, ModeArg, OsdsArgs, Output, Peer, SignalArg, Victim, Benchmark,
+    Benchmark, ClusterArgs, FailoverArgs, LoadArgs, ModeArg, OsdsArgs, Output, Peer, SignalArg, Victim,
 };
 use self::etcd::EtcdTrio;
 use crate::dev;
@@ -217,9 +217,12 @@ enum ClusterSource {
 
 impl ClusterArgs {
     fn sources(&self) -> impl Iterator<Item = ClusterSource> + use<> {
-        [self.conf.is_some().then_some(ClusterSource::Conf), (self.peer == Some(Peer::Ceph)).then_some(ClusterSource::Peer)]
-            .into_iter()
-            .flatten()
+        [
+            self.conf.is_some().then_some(ClusterSource::Conf),
+            (self.peer == Some(Peer::Ceph)).then_some(ClusterSource::Peer),
+        ]
+        .into_iter()
+        .flatten()
     }
 
     fn cluster_count(&self) -> u64 {

@@ -117,7 +117,9 @@ fn perform(action: Action, options: &Options) -> Result<Exit, Failed> {
         Action::Mkfs { monmap } => {
             let data = settings.data.display();
             match mkfs::mkfs(&settings, monmap.as_deref())? {
-                MkfsOutcome::Created(fsid) => println!("created mon.{} of cluster {fsid} in {data}", settings.name),
+                MkfsOutcome::Created(fsid) => {
+                    println!("created mon.{} of cluster {fsid} in {data}", settings.name)
+                }
                 MkfsOutcome::AlreadyExists(fsid) => {
                     println!("{data} already holds a monitor of cluster {fsid}; left unchanged")
                 }
@@ -160,9 +162,8 @@ fn extract_monmap(settings: &Settings, path: &Path) -> Result<(), Failed> {
 fn inject_monmap(settings: &Settings, path: &Path) -> Result<(), Failed> {
     let bad = |why: String| Failed::new(Exit::Configuration, format!("monmap {}: {why}", path.display()));
     let bytes = std::fs::read(path).map_err(|error| bad(error.to_string()))?;
-    let mut monmap = MonMap::from_bytes(&bytes).map_err(|error| {
-        bad(format!("{error}; expected a file from `ceph mon getmap` or monmaptool"))
-    })?;
+    let mut monmap = MonMap::from_bytes(&bytes)
+        .map_err(|error| bad(format!("{error}; expected a file from `ceph mon getmap` or monmaptool")))?;
     monmap.enable_msgr2();
     let peeked = mon_rocksdb::peek(&settings.data)?;
     let fsid = check::check(&peeked, settings.fsid, settings.release)?;

@@ -105,7 +105,9 @@ fn scheduled_backups_expire_and_the_read_only_token_gets_no_secrets() {
         "{metrics}"
     );
     let status = |method, path, who: &str| {
-        endpoint.request(method, path, &[("authorization", &format!("Bearer {who}-0123456789abcdef"))], "").status
+        endpoint
+            .request(method, path, &[("authorization", &format!("Bearer {who}-0123456789abcdef"))], "")
+            .status
     };
     assert_eq!(
         ["read", "admin", "other"].map(|who| status(Method::GET, "/v1/overview", who)),

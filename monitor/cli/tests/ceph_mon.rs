@@ -143,7 +143,10 @@ fn setuser_applies_only_if_the_user_owns_the_match_path() {
     for (user, group) in [(0, CEPH), (CEPH, 0)] {
         chown(folder.path("data/store.db"), Some(user), Some(group)).unwrap();
         let printed = folder.ceph_mon(0, &format!("{extract} @/ours --setuser-match-path=@/data/store.db"));
-        assert!(printed.contains(&format!("belongs to user {user}, group {group}: staying user 0")), "{printed}");
+        assert!(
+            printed.contains(&format!("belongs to user {user}, group {group}: staying user 0")),
+            "{printed}"
+        );
         assert_eq!(folder.owner("ours"), 0);
     }
 }
@@ -218,7 +221,10 @@ fn background_monitor_does_not_block_its_caller() {
         let pid = rustix::process::Pid::from_raw(pid).unwrap();
         rustix::process::kill_process(pid, rustix::process::Signal::TERM).unwrap();
         let printed = printed.expect("the caller blocks until the monitor exits");
-        assert!(printed.contains("mon_lease = 'soon'") && printed.contains("auth_supported is none"), "{printed}");
+        assert!(
+            printed.contains("mon_lease = 'soon'") && printed.contains("auth_supported is none"),
+            "{printed}"
+        );
     });
 }
 

@@ -60,7 +60,10 @@ impl Folder {
 
 #[track_caller]
 fn expect((code, printed): (i32, String), wanted: i32, part: &str) {
-    assert!(code == wanted && printed.contains(part), "exit {code}, wanted {wanted} with '{part}':\n{printed}");
+    assert!(
+        code == wanted && printed.contains(part),
+        "exit {code}, wanted {wanted} with '{part}':\n{printed}"
+    );
 }
 
 #[test]
@@ -147,7 +150,10 @@ fn port_in_use_error_includes_a_hint() {
     let printed = String::from_utf8_lossy(&output.stderr).into_owned();
     assert_eq!(output.status.code(), Some(30), "{printed}");
     let wanted = format!("cannot listen on {address}: ");
-    assert!(printed.contains(&wanted) && printed.contains("; stop the process that has the port, or"), "{printed}");
+    assert!(
+        printed.contains(&wanted) && printed.contains("; stop the process that has the port, or"),
+        "{printed}"
+    );
     assert!(!Path::new(&folder.path("pid")).exists(), "a monitor that exited has no pid file");
 }
 

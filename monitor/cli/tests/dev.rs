@@ -118,7 +118,7 @@ fn other_releases_and_strict_keys() {
 
 #[test]
 fn non_empty_directory_is_left_unchanged() {
-    let dev = Dev::of(support::free_ports());
+    let dev = Dev::with_port(support::free_ports());
     for name in ["ceph.conf", "keyring"] {
         std::fs::write(dev.path(name), "in use").unwrap();
     }
@@ -136,7 +136,7 @@ fn non_empty_directory_is_left_unchanged() {
 fn port_in_use_error_names_the_port() {
     let taken = std::net::TcpListener::bind(("127.0.0.1", 0)).unwrap();
     let base = taken.local_addr().unwrap().port();
-    let dev = Dev::of(base);
+    let dev = Dev::with_port(base);
     let (code, _, err) = dev.try_run(&["up", "--mons", "1", "--base-port", &base.to_string()]);
     assert!(code == 30 && err.contains(&format!("127.0.0.1:{base}")), "{code} {err}");
     let (code, _, err) = dev.try_run(&["status"]);

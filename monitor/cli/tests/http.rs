@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 use support::Dev;
-use support::http::{Answer, Endpoint};
+use support::http::{Endpoint, HttpReply};
 use ureq::http::Method;
 
 fn endpoints(dev: &Dev) -> [Endpoint; 3] {
@@ -38,7 +38,7 @@ fn membership_changes_are_idempotent_and_check_the_epoch() {
     let before = epoch(&a);
     let addr = format!("v2:127.0.0.1:{}/0", dev.port + 7);
     let add = |id: &str, epoch: u64| json!({"name": "d", "addr": addr, "expected_epoch": epoch, "operation_id": id});
-    let refused = |answer: Answer| {
+    let refused = |answer: HttpReply| {
         let problem = answer.json();
         assert_eq!((answer.status, &problem["code"]), (412, &json!(-125)), "{}", answer.text);
     };
@@ -54,7 +54,7 @@ fn membership_changes_are_idempotent_and_check_the_epoch() {
 
     let remove = |from: &Endpoint, id: &str, epoch: u64| {
         let path = format!("/v1/members/d?expected_epoch={epoch}&operation_id={id}");
-        from.ask(Method::DELETE, &path, &[], "")
+        from.request(Method::DELETE, &path, &[], "")
     };
     refused(remove(&a, "planned-before", before));
     for from in [&a, &b, &b] {
@@ -143,7 +143,7 @@ fn the_leader_hands_over() {
     // The leader has recorded commit latencies.
     dev.put(0..1);
     let measured = |of: &Endpoint| {
-        let text = of.ask(Method::GET, "/metrics", &[], "").text;
+        let text = of.request(Method::GET, "/metrics", &[], "").text;
         let count = text.lines().find_map(|line| line.strip_prefix("moncluster_commit_seconds_count "));
         count.unwrap().parse::<u64>().unwrap()
     };
@@ -162,9 +162,9 @@ fn conditional_writes_check_the_revision() {
     let dev = Dev::up("3", &[]);
     let [a, b, c] = endpoints(&dev);
     let put = |at: &Endpoint, condition: (&str, &str), value: &str| {
-        at.ask(Method::PUT, "/v1/kv/app/leader", &[condition], value)
+        at.request(Method::PUT, "/v1/kv/app/leader", &[condition], value)
     };
-    let read = |at: &Endpoint| at.ask(Method::GET, "/v1/kv/app/leader", &[], "");
+    let read = |at: &Endpoint| at.request(Method::GET, "/v1/kv/app/leader", &[], "");
     assert_eq!(read(&a).status, 404);
     let made = put(&a, ("if-none-match", "*"), "one");
     assert_eq!(made.status, 200, "{}", made.text);
@@ -179,7 +179,7 @@ fn conditional_writes_check_the_revision() {
     let now = read(&a);
     assert_eq!(now.text, "two");
     assert!(now.revision > Some(revision));
-    let delete = |tag: &str| a.ask(Method::DELETE, "/v1/kv/app/leader", &[("if-match", tag)], "").status;
+    let delete = |tag: &str| a.request(Method::DELETE, "/v1/kv/app/leader", &[("if-match", tag)], "").status;
     assert_eq!(delete(&tag), 412);
     assert_eq!(delete(&format!("\"{}\"", now.revision.unwrap())), 200);
     assert_eq!(read(&c).status, 404);
@@ -190,7 +190,7 @@ fn watch_resumes_at_another_monitor() {
     let dev = Dev::up("3", &[]);
     let [a, b, c] = endpoints(&dev);
     let put = |key: &str, value: &str| {
-        let answer = a.ask(Method::PUT, &format!("/v1/kv/{key}"), &[], value);
+        let answer = a.request(Method::PUT, &format!("/v1/kv/{key}"), &[], value);
         assert!((200..300).contains(&answer.status), "{answer:?}");
     };
     // A feed begins with the first change that its monitor sees.
@@ -201,7 +201,7 @@ fn watch_resumes_at_another_monitor() {
     put("w/1", "x");
     put("elsewhere", "not watched");
     put("w/2", "y");
-    let deleted = a.ask(Method::DELETE, "/v1/kv/w/1", &[], "");
+    let deleted = a.request(Method::DELETE, "/v1/kv/w/1", &[], "");
     assert!((200..300).contains(&deleted.status), "{deleted:?}");
     let seen: Vec<_> = (0..3).map(|_| at_b.next()).collect();
     let gist: Vec<_> = seen.iter().map(|(kind, _, data)| (kind.as_str(), data["key"].clone())).collect();

@@ -33,11 +33,11 @@ fn another_local_user_gets_only_probes_and_metrics() {
             (Method::GET, "/v1/status"),
             (Method::POST, "/v1/leader/step-down"),
         ] {
-            let answer = endpoint.ask(method, path, &[], "");
+            let answer = endpoint.request(method, path, &[], "");
             assert!(answer.status == 403 && answer.text.contains("uid 1234"), "{path}: {answer:?}");
         }
         for path in ["/livez", "/metrics"] {
-            assert_eq!(endpoint.ask(Method::GET, path, &[], "").status, 200, "{path}");
+            assert_eq!(endpoint.request(Method::GET, path, &[], "").status, 200, "{path}");
         }
     });
     as_another_user.join().unwrap();
@@ -49,10 +49,10 @@ fn another_local_user_gets_only_probes_and_metrics() {
 fn changes_are_in_the_audit_log_without_values() {
     let dev = Dev::up("3", &[]);
     let [leader, peon] = [100, 101].map(|offset| Endpoint::at(dev.port + offset));
-    assert_eq!(leader.ask(Method::PUT, "/v1/kv/one", &[], "top-secret").status, 204);
-    assert_eq!(peon.ask(Method::PUT, "/v1/kv/two", &[("if-none-match", "*")], "top-secret").status, 200);
-    assert_eq!(peon.ask(Method::DELETE, "/v1/kv/one", &[], "").status, 204);
-    assert_eq!(peon.ask(Method::POST, "/v1/leader/step-down", &[], "").status, 200);
+    assert_eq!(leader.request(Method::PUT, "/v1/kv/one", &[], "top-secret").status, 204);
+    assert_eq!(peon.request(Method::PUT, "/v1/kv/two", &[("if-none-match", "*")], "top-secret").status, 200);
+    assert_eq!(peon.request(Method::DELETE, "/v1/kv/one", &[], "").status, 204);
+    assert_eq!(peon.request(Method::POST, "/v1/leader/step-down", &[], "").status, 200);
     let from = format!("127.0.0.1:0/0' entity='client.http-uid-{}'", geteuid().as_raw());
     let last = json!({"prefix": "log last", "num": 100, "channel": "audit"}).to_string();
     let mut audit = String::new();

@@ -101,7 +101,7 @@ fn a_monitor_that_joins_takes_the_release_of_the_quorum() {
 fn dev_up_takes_the_release_of_the_ceph_on_the_path() {
     let programs = tempfile::tempdir().unwrap();
     let up = || {
-        let dev = Dev::of(support::free_ports());
+        let dev = Dev::with_port(support::free_ports());
         let mut command = Command::new(env!("CARGO_BIN_EXE_mon"));
         command.args(["dev", "up", "--mons", "1", "--base-port", &dev.port.to_string(), "--dir"]);
         assert!(

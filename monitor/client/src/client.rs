@@ -170,7 +170,10 @@ impl Client {
         shown.clone().ok_or(ClientError::Closed)
     }
 
-    async fn send_request(&self, request: impl FnOnce(ReplySender) -> Request) -> Result<CommandReply, ClientError> {
+    async fn send_request(
+        &self,
+        request: impl FnOnce(ReplySender) -> Request,
+    ) -> Result<CommandReply, ClientError> {
         let (answer, reply) = oneshot::channel();
         self.requests.send(request(answer)).map_err(|_| ClientError::Closed)?;
         reply.await.map_err(|_| ClientError::Closed)?

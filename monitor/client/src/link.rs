@@ -63,7 +63,8 @@ impl Link {
         earlier: Option<&ClientSession>,
     ) -> Result<(Self, ClientSession), LinkError> {
         let waited = target.connect_timeout;
-        match tokio::time::timeout(waited, Self::open_without_timeout(monitor, target, daemon, earlier)).await {
+        match tokio::time::timeout(waited, Self::open_without_timeout(monitor, target, daemon, earlier)).await
+        {
             Ok(result) => result,
             Err(_) => Err(LinkError::Slow { monitor, waited }),
         }

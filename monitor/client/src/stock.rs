@@ -220,7 +220,12 @@ impl StockTrio {
     /// signals reach it.
     fn command(&self, program: &str) -> Command {
         let mut command = Command::new("chroot");
-        command.arg(&self.root).args(["env", "-C"]).arg(self.chroot_folder()).arg(program).stdin(Stdio::null());
+        command
+            .arg(&self.root)
+            .args(["env", "-C"])
+            .arg(self.chroot_folder())
+            .arg(program)
+            .stdin(Stdio::null());
         command
     }
 

@@ -98,7 +98,8 @@ async fn config_changes_reach_a_subscriber(client: &Client) {
     let mut seen = BTreeSet::new();
     assert_eq!(run(client, r#"{"prefix": "config-key set", "key": "sub/x", "val": "1"}"#).await.code, 0);
     while !seen.contains("sub/x") {
-        let message = tokio::time::timeout(TIMEOUT, messages.recv()).await.expect("no update in time").unwrap();
+        let message =
+            tokio::time::timeout(TIMEOUT, messages.recv()).await.expect("no update in time").unwrap();
         if let Message::KvData(data) = message {
             seen.extend(data.data.into_keys());
         }

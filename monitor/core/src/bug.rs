@@ -201,7 +201,7 @@ bugs! {
     OldReportCounts,
     /// `service/osd/daemons/failure.rs`: the failure report of a single peer marks an OSD down.
     OneReporterSuffices,
-    /// `service/osd/epoch/seal.rs`: the full map lacks the changes that finalizing an epoch adds to its
+    /// `service/osd/epoch/finalize.rs`: the full map lacks the changes that finalizing an epoch adds to its
     /// incremental.
     MapWithoutCleanup,
     /// `service/osd/pool/create.rs`: a pool of the same round does not count as existing.

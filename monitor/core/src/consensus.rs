@@ -11,10 +11,10 @@
 //! ```
 
 mod bootstrap;
-mod election_cause;
 mod disks;
-mod election;
 mod divergence;
+mod election;
+mod election_cause;
 mod learner;
 mod leaving;
 mod members;
@@ -47,8 +47,8 @@ use rand_chacha::ChaCha12Rng;
 
 use self::old_leases::OldLeases;
 use crate::config::{Config, Identity};
-use crate::consensus::election::Elector;
 use crate::consensus::divergence::Histories;
+use crate::consensus::election::Elector;
 use crate::consensus::members::Members;
 use crate::consensus::paxos::{Paxos, PaxosEvent};
 use crate::consensus::peer_liveness::Liveness;
@@ -64,7 +64,7 @@ pub use self::timecheck::ClockReport;
 pub use crate::quorum::Outcome;
 pub use crate::role::Role;
 pub(crate) use leaving::{Leaving, MapHandover};
-pub(crate) use step_down::{Stepping, AfterStepDown};
+pub(crate) use step_down::{AfterStepDown, Stepping};
 
 /// The consensus state of a monitor.
 #[derive(Debug, Clone)]
@@ -442,7 +442,9 @@ impl Consensus {
                 Ok(())
             }
             PaxosEvent::Bootstrap(why) => self.bootstrap(cx, &why),
-            PaxosEvent::DroppedFromQuorum => self.bootstrap(cx, "the leader dropped this monitor from the quorum"),
+            PaxosEvent::DroppedFromQuorum => {
+                self.bootstrap(cx, "the leader dropped this monitor from the quorum")
+            }
             PaxosEvent::LeaderSilent => self.leader_lost(cx, "the leader is silent"),
             PaxosEvent::PeonSilent(rank) => self.peon_lost(cx, rank),
             PaxosEvent::QuorumChanged(quorum) => {

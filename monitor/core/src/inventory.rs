@@ -16,5 +16,8 @@ pub fn subscriptions() -> impl Iterator<Item = &'static str> {
 
 /// Returns the admin socket commands, except those that only report that they are unsupported.
 pub fn admin_commands() -> impl Iterator<Item = &'static str> {
-    socket::all().iter().filter(|command| command.handled_by != HandledBy::Unsupported).map(|command| command.words)
+    socket::all()
+        .iter()
+        .filter(|command| command.handled_by != HandledBy::Unsupported)
+        .map(|command| command.words)
 }

@@ -40,7 +40,9 @@ impl Job {
         Self::new(move || Computed::Reply(work()))
     }
 
-    pub(crate) fn value_remainder(work: impl Fn() -> Result<Transaction, Halt> + Send + Sync + 'static) -> Self {
+    pub(crate) fn value_remainder(
+        work: impl Fn() -> Result<Transaction, Halt> + Send + Sync + 'static,
+    ) -> Self {
         Self { is_urgent: true, ..Self::new(move || Computed::ValueRemainder(work())) }
     }
 

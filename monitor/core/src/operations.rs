@@ -15,35 +15,35 @@
 //! whether that value was committed (`propose.rs`).
 
 mod admin;
-mod reply;
 mod audit;
+mod batch_delay;
 mod bundle;
 mod client;
+mod command_trace;
 mod daemon_watch;
 mod digest;
 mod failure_reports;
 mod forward;
-mod batch_delay;
-mod pending_bytes;
-mod op_history;
 mod mgr_client;
 mod mgr_proxy;
 mod mon_status;
-mod command_trace;
+mod op_history;
 mod operation;
 mod overview;
 mod pacing;
-mod quorum_timeout;
+mod parse_and_authorize;
 mod peer;
+mod pending_bytes;
 mod propose;
 mod publish;
+mod quorum_timeout;
 mod read;
+mod reply;
 mod reply_cache;
 mod scores;
 mod submit;
 mod subscribe;
 mod tell;
-mod parse_and_authorize;
 
 #[cfg(test)]
 mod tests;
@@ -59,8 +59,8 @@ use mon_types::kv::KvRead;
 use mon_types::monmap::MonMap;
 
 pub(crate) use self::digest::SUBSCRIPTION as DIGEST_SUBSCRIPTION;
-use self::pending_bytes::PendingBytes;
 use self::operation::{Operation, Origin};
+use self::pending_bytes::PendingBytes;
 use crate::bug::{self, Bug};
 use crate::command::table::Table;
 use crate::config::{Config, Identity, Settings};

@@ -27,13 +27,13 @@ pub(crate) mod kv;
 pub(crate) mod log;
 pub(crate) mod mgr;
 pub(crate) mod mgrstat;
-pub(crate) mod unsupported;
 pub(crate) mod monmap;
 pub(crate) mod osd;
 pub(crate) mod request;
 pub(crate) mod session;
 mod state;
 pub(crate) mod topic;
+pub(crate) mod unsupported;
 pub(crate) mod versions;
 
 use std::collections::BTreeMap;

@@ -1,13 +1,13 @@
 //! Daemon configuration: options from all sources, parsed into [`Settings`].
 
 pub mod address;
+mod address_settings;
 mod auth;
 pub mod backup;
 mod cluster_log;
 #[cfg(test)]
 mod config_test;
 mod network;
-mod address_settings;
 mod parse;
 
 use std::net::SocketAddr;
@@ -26,10 +26,10 @@ use mon_wire::auth::Mode;
 use mon_wire::limits::Limits;
 use tracing_subscriber::EnvFilter;
 
+pub use crate::config::address_settings::AddressSettings;
 pub use crate::config::auth::AuthSettings;
 pub use crate::config::cluster_log::{ChannelSettings, ClusterLogSettings, Severity};
-pub use crate::config::address_settings::AddressSettings;
-use crate::config::parse::{split_list, parse_cipher_policy, parse_modes, parse_pairs};
+use crate::config::parse::{parse_cipher_policy, parse_modes, parse_pairs, split_list};
 
 /// The validated settings of the daemon.
 #[derive(Debug, Clone)]
@@ -179,7 +179,11 @@ impl Settings {
         }
     }
 
-    fn read(options: &Options, foreground: bool, known: Option<&AddressSettings>) -> Result<Self, InvalidOption> {
+    fn read(
+        options: &Options,
+        foreground: bool,
+        known: Option<&AddressSettings>,
+    ) -> Result<Self, InvalidOption> {
         let who = options.who();
         check_name(&who.id)?;
         options.check()?;

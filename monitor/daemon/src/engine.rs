@@ -23,7 +23,7 @@ use std::sync::Arc;
 use arc_swap::ArcSwap;
 use mon_cephx::server::AuthView;
 use mon_core::driver::{Driver, DurabilityQueue};
-use mon_core::effect::{ReplyTarget, CommandReply, Effect, Halt, KvVersion, Level};
+use mon_core::effect::{CommandReply, Effect, Halt, KvVersion, Level, ReplyTarget};
 use mon_core::event::Event;
 use mon_core::mgr_client::MgrEffect;
 use mon_core::monitor::Monitor;
@@ -106,8 +106,10 @@ impl Engine {
                 continue;
             }
             let core_deadline = self.monitor.next_deadline().map(|at| self.clock.instant(at));
-            let deadline =
-                [core_deadline, self.storage.wake_at(), self.publishers.log_file.due()].into_iter().flatten().min();
+            let deadline = [core_deadline, self.storage.wake_at(), self.publishers.log_file.due()]
+                .into_iter()
+                .flatten()
+                .min();
             match self.next_event(events, deadline).await {
                 Some(event) => self.dispatch(event),
                 None if deadline == core_deadline => self.feed(Event::Deadline),
@@ -223,7 +225,9 @@ impl Driver for Engine {
             Effect::ProbeDaemon(probe) => self.net.probe_daemon(probe),
             Effect::GlobalId { request, id } => self.requests.complete_global_id(request, id),
             Effect::AdminReply { request, reply } => self.requests.complete_command(request, reply),
-            Effect::ProcessCommand { reply_target: asker, command: process::COMPACT, .. } => self.compact(asker),
+            Effect::ProcessCommand { reply_target: asker, command: process::COMPACT, .. } => {
+                self.compact(asker)
+            }
             Effect::ProcessCommand { reply_target: asker, command, arguments } => {
                 // `log flush` and `log reopen` rely on this flush.
                 self.publishers.log_file.flush();
@@ -251,7 +255,9 @@ impl Driver for Engine {
             Effect::Log(Level::Warn, text) => warn!("{text}"),
             Effect::Log(Level::Error, text) => error!("{text}"),
             Effect::KeepCopy => match self.storage.keep_copy() {
-                Ok(path) => warn!("a copy of the previous store is kept as {path}; remove it when it is no longer needed"),
+                Ok(path) => warn!(
+                    "a copy of the previous store is kept as {path}; remove it when it is no longer needed"
+                ),
                 Err(error) => self.halt = Some(Halt::StoreDamaged(error)),
             },
             Effect::Halt(halt) => self.halt = Some(halt),

@@ -14,7 +14,6 @@
 mod budget;
 mod bulk;
 mod client;
-mod throttled_log;
 mod config;
 mod dial;
 mod handshake;
@@ -26,6 +25,7 @@ mod peer;
 mod probe;
 mod registry;
 mod socket;
+mod throttled_log;
 mod transport;
 
 use std::io;
@@ -49,10 +49,10 @@ use crate::engine::clock::Clock;
 use crate::engine::queue::EventSender;
 use crate::engine::requests::Requests;
 use budget::Budget;
-use throttled_log::ThrottledLog;
 pub(crate) use config::NetConfig;
 pub(crate) use registry::Counts;
 use registry::Registry;
+use throttled_log::ThrottledLog;
 
 /// State shared by all network tasks.
 pub(crate) struct Shared {

@@ -48,7 +48,7 @@ pub use command_line::CommandLine;
 pub use conf::{BadConf, Conf, parse as parse_conf};
 pub use database::{Database, Effective, Entity, PREFIX, Setting};
 pub use flag::Flag;
-pub use layers::{InvalidOption, Options, MonName};
+pub use layers::{InvalidOption, MonName, Options};
 pub use lock_out::locks_out;
 pub use module::{ModuleOption, Schema};
 pub use opt::{Support, no_effect_notice, row, rows, support, without_effect};

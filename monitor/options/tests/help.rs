@@ -29,7 +29,9 @@ fn undescribed(option: OptionSpec<'_>) -> OptionSpec<'_> {
 
 fn json(option: OptionSpec<'_>) -> String {
     let mut out = Vec::new();
-    help_json(&undescribed(option)).serialize(&mut Serializer::with_formatter(&mut out, CephFloatFormatter)).unwrap();
+    help_json(&undescribed(option))
+        .serialize(&mut Serializer::with_formatter(&mut out, CephFloatFormatter))
+        .unwrap();
     String::from_utf8(out).unwrap()
 }
 

@@ -4,7 +4,7 @@
 use std::hint::black_box;
 use std::time::Instant;
 
-use mon_osdmap::osd::{OsdState, FixedWeight};
+use mon_osdmap::osd::{FixedWeight, OsdState};
 use mon_osdmap::{Incremental, OsdId, OsdMap, PgId, PoolId};
 use mon_types::addr::AddrVec;
 use mon_types::encode::{Decode, Encode};

@@ -13,7 +13,7 @@ use mon_types::id::{Fsid, MapEpoch};
 use mon_types::release::ReleaseNumber;
 use mon_types::time::UTime;
 
-use crate::blocklist::{BlocklistKey, Blocklist};
+use crate::blocklist::{Blocklist, BlocklistKey};
 use crate::crush::CrushMap;
 use crate::incremental::Incremental;
 use crate::map::{MAX_OSD_LIMIT, MapFlags, OsdMap};
@@ -254,7 +254,11 @@ fn set_flags(flags: &mut Arc<BTreeMap<i32, OsdState>>, new: &BTreeMap<i32, OsdSt
 }
 
 /// Applies blocklist changes. An address that is already blocklisted keeps its first expiry time.
-pub(crate) fn change_blocklist(list: &mut Blocklist, new: &BTreeMap<BlocklistKey, UTime>, old: &[EntityAddr]) {
+pub(crate) fn change_blocklist(
+    list: &mut Blocklist,
+    new: &BTreeMap<BlocklistKey, UTime>,
+    old: &[EntityAddr],
+) {
     for (addr, until) in new {
         if !list.contains_key(addr) {
             list.insert(*addr, *until);

@@ -88,7 +88,8 @@ impl OsdMap {
         }
         let average = pool.pg_num as f32 / count;
         let raw_score_stable = rounded(loads.values().map(|load| load.up_primaries).max()? as f32 / average);
-        let raw_score_acting = rounded(loads.values().map(|load| load.acting_primaries).max()? as f32 / average);
+        let raw_score_acting =
+            rounded(loads.values().map(|load| load.acting_primaries).max()? as f32 / average);
         let optimal_score = rounded(count / affinities.eligible_primaries as f32);
         Some(ReadBalance {
             score_acting: rounded(raw_score_acting / optimal_score),

@@ -9,7 +9,7 @@ use mon_types::release::Release;
 use mon_types::time::UTime;
 use serde_json::{Map, Value, json};
 
-use crate::blocklist::{BlocklistKey, Blocklist};
+use crate::blocklist::{Blocklist, BlocklistKey};
 use crate::map::OsdMap;
 use crate::osd::OsdState;
 use crate::shared::SharedMap;

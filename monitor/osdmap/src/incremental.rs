@@ -13,7 +13,7 @@ use mon_types::time::UTime;
 
 use crate::blocklist::BlocklistKey;
 use crate::map::{ErasureCodeProfile, MapFlags, OsdMap, StretchMode};
-use crate::osd::{OsdState, OsdXinfo, FixedWeight};
+use crate::osd::{FixedWeight, OsdState, OsdXinfo};
 use crate::pool::Pool;
 use crate::snaps::SnapSet;
 use crate::text::Text;

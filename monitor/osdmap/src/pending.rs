@@ -10,11 +10,11 @@ use mon_types::release::ReleaseNumber;
 use mon_types::time::UTime;
 
 use crate::apply::ApplyError;
-use crate::blocklist::{BlocklistKey, Blocklist, blocked_until};
+use crate::blocklist::{Blocklist, BlocklistKey, blocked_until};
 use crate::crush::CrushMap;
 use crate::incremental::Incremental;
 use crate::map::{ErasureCodeProfile, MapFlags, OsdMap};
-use crate::osd::{Osd, OsdState, FixedWeight};
+use crate::osd::{FixedWeight, Osd, OsdState};
 use crate::pool::Pool;
 use crate::text::Text;
 use mon_types::osd::{OsdId, PgId, PoolId};

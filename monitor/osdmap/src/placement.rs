@@ -8,13 +8,13 @@
 //! In replicated pools a missing OSD leaves no hole. In erasure-coded pools every shard has a fixed position, and
 //! [`NONE`] marks a missing one.
 
-mod by_map;
 mod all_pgs;
+mod by_map;
 
 use crate::crush::{Mapper, NONE, RuleMapper, hash2};
 
-pub use self::by_map::{Compiled, Placement, PoolPgs};
 pub use self::all_pgs::PgsByOsd;
+pub use self::by_map::{Compiled, Placement, PoolPgs};
 
 /// The state bit of an OSD that exists.
 pub(crate) const EXISTS: u32 = 1;

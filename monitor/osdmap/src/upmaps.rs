@@ -11,7 +11,7 @@ use mon_types::osd::{OsdId, PgId, PoolId};
 use crate::crush::RuleConstraints;
 use crate::incremental::Incremental;
 use crate::map::OsdMap;
-use crate::osd::{OsdState, FixedWeight};
+use crate::osd::{FixedWeight, OsdState};
 use crate::placement::{Placement, PoolShape};
 use crate::pool::Pool;
 
@@ -118,7 +118,10 @@ impl OsdMap {
         let chosen = self.pg_upmap_primaries.get(&pg).map(|osd| osd.0);
         let (_, members) = pgs.raw_and_upmapped(pg.seed);
         let position = members.iter().position(|osd| Some(*osd) == chosen);
-        self.has_pg(pg) && !is_merging(pool, pg.seed) && !has_changed && position.is_some_and(|position| position > 0)
+        self.has_pg(pg)
+            && !is_merging(pool, pg.seed)
+            && !has_changed
+            && position.is_some_and(|position| position > 0)
     }
 }
 

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use mon_osdmap::blocklist::BlocklistKey;
-use mon_osdmap::osd::{Osd, OsdState, OsdXinfo, FixedWeight};
+use mon_osdmap::osd::{FixedWeight, Osd, OsdState, OsdXinfo};
 use mon_osdmap::pool::Pool;
 use mon_osdmap::{ApplyError, Incremental, OsdId, OsdMap, Pending, PgId, PoolId, SnapSet};
 use mon_types::addr::AddrVec;
@@ -168,9 +168,11 @@ fn pools_are_found_by_their_pending_names() {
 fn new_osd_exists_whatever_weight_it_is_given() {
     let map = next(&cluster(), |inc| inc.new_max_osd = Some(8));
     let id = OsdId(7);
-    for weights in
-        [&[FixedWeight::ZERO][..], &[FixedWeight::ZERO, FixedWeight::ONE], &[FixedWeight::ZERO, FixedWeight::ONE, FixedWeight::ZERO]]
-    {
+    for weights in [
+        &[FixedWeight::ZERO][..],
+        &[FixedWeight::ZERO, FixedWeight::ONE],
+        &[FixedWeight::ZERO, FixedWeight::ONE, FixedWeight::ZERO],
+    ] {
         let mut inc = Incremental::after(&map);
         let mut pending = Pending::new(&map, &mut inc);
         assert!(!pending.exists(id));

@@ -105,5 +105,7 @@ fn run(content: &Content, waiting: &Receiver<KeyRange>, waiters: &Waiters) {
         }
     }
     let left = std::mem::take(&mut *waiters.lock().unwrap_or_else(PoisonError::into_inner));
-    left.into_iter().for_each(|done| done(Err(StoreError::Backend("the store was closed before the compaction ran".into()))));
+    left.into_iter().for_each(|done| {
+        done(Err(StoreError::Backend("the store was closed before the compaction ran".into())))
+    });
 }

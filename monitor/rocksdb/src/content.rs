@@ -16,13 +16,13 @@ use mon_types::kv::{KvRead, StoreError, Transaction};
 use rocksdb::DB;
 use rocksdb::checkpoint::Checkpoint;
 
-use crate::wal::{Appended, Wal, LOG_BYTES};
 use crate::net_effect::NetEffect;
-use crate::sst_writer::SstWriter;
 use crate::parked::Parked;
 use crate::raw::{self, to_store_error};
 use crate::recent::Recent;
 use crate::snapshot::Snapshot;
+use crate::sst_writer::SstWriter;
+use crate::wal::{Appended, LOG_BYTES, Wal};
 
 /// State shared by the threads of an open store.
 pub(crate) struct Content {
@@ -174,7 +174,10 @@ impl Content {
     }
 
     /// Runs `work` under the flush lock. A failure is permanent, and the next write reports it too.
-    fn with_flush_lock<T>(&self, work: impl FnOnce(Parking) -> Result<T, StoreError>) -> Result<T, StoreError> {
+    fn with_flush_lock<T>(
+        &self,
+        work: impl FnOnce(Parking) -> Result<T, StoreError>,
+    ) -> Result<T, StoreError> {
         let parking = lock(&self.flushing);
         if let Some(failure) = self.failure.get() {
             return Err(failure.clone());
@@ -207,10 +210,7 @@ impl Content {
         journal.copy_into(path).map_err(|error| StoreError::Backend(format!("{what}: {error}")))
     }
 
-    fn with_wal<T>(
-        &self,
-        work: impl FnOnce(&mut Wal) -> std::io::Result<T>,
-    ) -> Result<T, StoreError> {
+    fn with_wal<T>(&self, work: impl FnOnce(&mut Wal) -> std::io::Result<T>) -> Result<T, StoreError> {
         let mut journal = lock(&self.wal);
         if let Some(failure) = self.failure.get() {
             return Err(failure.clone());

@@ -20,7 +20,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use crate::batch::Batch;
-use crate::log_file::{UnknownFormat, LogFile};
+use crate::log_file::{LogFile, UnknownFormat};
 use crate::manifest::Manifest;
 use crate::mark::Synced;
 
@@ -248,7 +248,10 @@ mod tests {
         assert_eq!(check_logs(&manifest(), &logs, mark(5007, 5000)), whole);
         assert_eq!(check_logs(&manifest(), &logs[1..], mark(5007, 5005)), whole);
         assert_eq!(check_logs(&manifest(), &[], mark(5005, 5005)), whole);
-        assert!(is_broken(&check_logs(&manifest(), &logs[1..], mark(5007, 5000)), "5001 to 5005 are missing"));
+        assert!(is_broken(
+            &check_logs(&manifest(), &logs[1..], mark(5007, 5000)),
+            "5001 to 5005 are missing"
+        ));
         let part = [(7, log(&[(5001, 3)]))];
         assert!(is_broken(&check_logs(&manifest(), &part, mark(5005, 5005)), "ends with change 5003"));
         let older = mark(5005, 5005).map(|synced| Synced { manifest: MANIFEST - 1, ..synced });
@@ -258,7 +261,10 @@ mod tests {
     #[test]
     fn a_missing_log_is_noticed() {
         let logs = [(7, log(&[(701, 3)])), (9, log(&[(704, 2)])), (11, log(&[(706, 2)]))];
-        assert!(is_broken(&check_logs(&manifest(), &logs[1..], synced(705)), "changes 701 to 703 are missing"));
+        assert!(is_broken(
+            &check_logs(&manifest(), &logs[1..], synced(705)),
+            "changes 701 to 703 are missing"
+        ));
         let without = [logs[0].clone(), logs[2].clone()];
         assert!(is_broken(&check_logs(&manifest(), &without, None), "changes 704 to 705 are missing"));
         assert!(is_broken(&check_logs(&manifest(), &logs[..2], synced(707)), "ends with change 705"));
@@ -295,7 +301,8 @@ mod tests {
     fn wal_file_after_a_lost_tail_is_truncated() {
         let logs = [(7, log(&[(701, 10)])), (9, log(&[(721, 5)]))];
         let paths = logs.map(|(number, content)| (number, PathBuf::from(format!("{number}.log")), content));
-        let check = |synced| check_files((MANIFEST, PathBuf::new(), &manifest()), paths.clone(), synced).unwrap();
+        let check =
+            |synced| check_files((MANIFEST, PathBuf::new(), &manifest()), paths.clone(), synced).unwrap();
         let torn = vec![Tail { path: "9.log".into(), length: 0 }];
         assert_eq!(check(synced(710)), Integrity::Intact { torn });
         assert!(

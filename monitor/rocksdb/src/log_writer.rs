@@ -205,8 +205,11 @@ mod tests {
         log.append(b"before", u64::MAX).unwrap();
         let start = log.next_start();
         log.append(&batch, u64::MAX).unwrap();
-        let place =
-            |from: usize, to: usize| WalPosition { log: 7, start: start + from as u64, length: (to - from) as u32 };
+        let place = |from: usize, to: usize| WalPosition {
+            log: 7,
+            start: start + from as u64,
+            length: (to - from) as u32,
+        };
         let edges = [0, 1, PAYLOAD - 1, PAYLOAD, PAYLOAD + 1, 2 * PAYLOAD, 3 * PAYLOAD];
         for (from, to) in
             edges.into_iter().flat_map(|from| edges.map(|to| (from, to))).filter(|(from, to)| from < to)

@@ -7,9 +7,9 @@ use std::ops::Range;
 use foldhash::fast::RandomState;
 
 use crate::batch::{self, Entry, split_key};
-use crate::wal::Appended;
 use crate::log_writer::WalPosition;
 use crate::raw::merge_ranges;
+use crate::wal::Appended;
 
 /// Changes that have the effect of all records.
 #[derive(Debug)]
@@ -78,7 +78,11 @@ impl<'a> NetEffect<'a> {
             }
             begun.peek().is_none_or(|(time, _)| *time < set.time)
         });
-        Self { erased: merge_ranges(ranges.iter().map(|(start, end, _)| (*start, *end)).collect()), keys, sets }
+        Self {
+            erased: merge_ranges(ranges.iter().map(|(start, end, _)| (*start, *end)).collect()),
+            keys,
+            sets,
+        }
     }
 
     /// Returns prefix, start and end of the deleted ranges. Apply them before [`NetEffect::changes`].

@@ -10,8 +10,8 @@ use mon_types::kv::{KvRead, StoreError};
 use rocksdb::{DB, Options};
 use rustix::fs::{FlockOperation, fcntl_lock};
 
-use crate::integrity::{Integrity, Tail, log_files};
 use crate::in_use::InUse;
+use crate::integrity::{Integrity, Tail, log_files};
 use crate::mark::{Synced, SyncedMark};
 use crate::open_error::OpenError;
 use crate::options::{Setup, TableFormat, setup};
@@ -207,7 +207,9 @@ fn open_database(
         // store.
         let _lock = lock(folder, true)?;
         match check_integrity(folder)? {
-            Some(torn) => Integrity::truncate_tails(&torn).map_err(|error| OpenError::from_io(folder, &error))?,
+            Some(torn) => {
+                Integrity::truncate_tails(&torn).map_err(|error| OpenError::from_io(folder, &error))?
+            }
             None => drop(open_read_only(folder)?),
         }
     }
@@ -228,6 +230,7 @@ fn open_database(
 }
 
 fn is_last_log_empty(folder: &Path) -> io::Result<bool> {
-    let (_, last) = log_files(folder)?.pop().ok_or_else(|| io::Error::other("RocksDB created no WAL file"))?;
+    let (_, last) =
+        log_files(folder)?.pop().ok_or_else(|| io::Error::other("RocksDB created no WAL file"))?;
     Ok(last.metadata()?.len() == 0)
 }

@@ -10,9 +10,9 @@ use bytes::Bytes;
 use mon_store::Page;
 use mon_types::kv::{Key, StoreError};
 
-use crate::wal::log_path;
 use crate::log_writer::{WalPosition, read_at};
 use crate::net_effect::{Change, NetEffect};
+use crate::wal::log_path;
 
 /// Index of the parked values. They are newer than the values of the same keys in SST files.
 #[derive(Debug, Clone)]
@@ -154,7 +154,11 @@ mod tests {
     use crate::net_effect::tests::record;
 
     /// Applies a write to WAL file 1 and returns the keys that were not parked.
-    fn unparked_keys(parked: &mut Parked, before_log: u32, fill: impl FnOnce(&mut Transaction)) -> Vec<String> {
+    fn unparked_keys(
+        parked: &mut Parked,
+        before_log: u32,
+        fill: impl FnOnce(&mut Transaction),
+    ) -> Vec<String> {
         let mut write = Transaction::new();
         fill(&mut write);
         let records = [record(1, &write)];

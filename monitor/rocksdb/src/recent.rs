@@ -6,8 +6,8 @@ use mon_store::{Changes, Page};
 use mon_types::kv::StoreError;
 
 use crate::batch;
-use crate::wal::Appended;
 use crate::parked::Parked;
+use crate::wal::Appended;
 
 /// The changes that a read checks before RocksDB.
 pub(crate) struct Recent {

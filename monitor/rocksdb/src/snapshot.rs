@@ -5,8 +5,8 @@ use mon_store::{Changes, Page};
 use mon_types::kv::{KvRead, Op, StoreError};
 use rocksdb::{DB, ReadOptions};
 
-use crate::wal::Appended;
 use crate::parked::Parked;
+use crate::wal::Appended;
 use crate::{batch, raw};
 
 /// A snapshot of the store. It keeps SST files from being deleted, and holds the content of the WAL in memory.

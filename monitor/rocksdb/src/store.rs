@@ -14,9 +14,9 @@ use crate::compaction::Compactor;
 use crate::content::{Content, Parking, lock};
 use crate::flusher::Flusher;
 use crate::in_use::InUse;
-use crate::wal::Appended;
 use crate::raw::{KeyRange, key_range};
 use crate::snapshot::Snapshot;
+use crate::wal::Appended;
 
 /// An open store; dropping it closes it and releases its lock.
 pub struct RocksStore {

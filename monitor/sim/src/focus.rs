@@ -8,7 +8,7 @@ use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 
 use crate::fault::{Class, FaultMix};
-use crate::plan::{Plan, Latencies};
+use crate::plan::{Latencies, Plan};
 
 /// See the module documentation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -369,7 +369,8 @@ impl Invariants {
         changes: &[KvChange],
     ) -> Result<(), Violation> {
         let committed = std::mem::take(&mut self.committed);
-        let found = self.each(nodes, node, |invariant, at| invariant.notified_watchers(at, &committed, changes));
+        let found =
+            self.each(nodes, node, |invariant, at| invariant.notified_watchers(at, &committed, changes));
         self.committed = committed;
         found
     }

@@ -4,9 +4,9 @@
 //! chosen by the seed. The [`invariant`]s are checked after every event, and the clients' [`history`] at the end.
 //! docs/internals/testing.md explains how to read a failed run and how to extend the simulator.
 
-mod event_queue;
 pub mod clients;
 mod daemons;
+mod event_queue;
 pub mod fault;
 pub mod focus;
 mod hash;

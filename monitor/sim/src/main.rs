@@ -18,7 +18,10 @@ use mon_sim::run::{Report, capture_panics};
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 #[derive(Clone, Parser)]
-#[command(name = "mon-sim", about = "Simulate monitor clusters deterministically, in one thread and from one seed")]
+#[command(
+    name = "mon-sim",
+    about = "Simulate monitor clusters deterministically, in one thread and from one seed"
+)]
 struct Arguments {
     #[command(subcommand)]
     command: Option<Command>,
@@ -101,7 +104,9 @@ fn plant_named(arguments: &Arguments) -> bool {
             true
         }
         _ => {
-            eprintln!("--bug requires --seed, to replay one run with the bug, or `bugs`, to search for only that bug");
+            eprintln!(
+                "--bug requires --seed, to replay one run with the bug, or `bugs`, to search for only that bug"
+            );
             false
         }
     }

@@ -43,18 +43,18 @@
 //! Not covered: client reads and replies, full syncs of learners, ceph-mon members, random election backoffs (they
 //! come from a fixed seed), and anything that needs a larger budget.
 
-mod ledger;
 mod catalogue;
 mod facts;
+mod ledger;
 mod member;
+mod messages;
 mod queues;
 mod reduction;
-mod messages;
 mod scenario;
 mod search;
 mod state;
 
 pub use reduction::Reduction;
 pub use scenario::{Scenario, Start};
-pub use search::{SearchResult, Search, Verdict};
+pub use search::{Search, SearchResult, Verdict};
 pub use state::{Budget, Step};

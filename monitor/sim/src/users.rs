@@ -144,8 +144,14 @@ impl Users {
         self.next_session += 1;
         let session = SessionId(self.next_session);
         self.by_session.insert(session, user);
-        self.list[user].link =
-            Some(Link { session, node, incarnation: life, since: now, arrival_at_monitor: now, arrival_at_client: now });
+        self.list[user].link = Some(Link {
+            session,
+            node,
+            incarnation: life,
+            since: now,
+            arrival_at_monitor: now,
+            arrival_at_client: now,
+        });
         session
     }
 

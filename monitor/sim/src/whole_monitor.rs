@@ -45,7 +45,7 @@ impl Process for Monitor {
 
     fn outcome(action: Action, reply: &CommandReply) -> Option<Outcome> {
         match (action, reply.code) {
-            (Action::Read, 0) => parse_stat(&reply.output).map(|(held, _)| Outcome::Held(parse_stat)),
+            (Action::Read, 0) => parse_stat(&reply.output).map(|(held, _)| Outcome::Held(held)),
             // A failed read does not affect the history.
             (Action::Read, _) => None,
             (Action::Write(_) | Action::Remove, 0) => Some(Outcome::Written),

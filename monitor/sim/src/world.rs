@@ -4,7 +4,6 @@
 //! violation ends the run.
 
 mod ambush;
-mod requests;
 mod command_checks;
 mod daemons;
 mod disk;
@@ -12,10 +11,11 @@ mod drill;
 mod driver;
 mod failover;
 mod faults;
+mod learner_checks;
 mod lease_cut;
 mod muted_leader;
-mod learner_checks;
 mod refusal;
+mod requests;
 mod scripted;
 mod sessions;
 mod settle;
@@ -39,8 +39,8 @@ use mon_types::monmap::{MonInfo, MonMap};
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
-use crate::event_queue::EventQueue;
 use crate::clients::Clients;
+use crate::event_queue::EventQueue;
 use crate::fault::Class;
 use crate::invariant::{Invariants, Violation};
 use crate::net::Net;

@@ -134,5 +134,8 @@ fn two_checkers_agree() {
         assert_eq!(ours.is_ok(), theirs, "round {round}: {history:#?}");
         good += u32::from(theirs);
     }
-    assert!((2_000..18_000).contains(&good), "{good} of 20,000 were good: too few of one kind for a meaningful test");
+    assert!(
+        (2_000..18_000).contains(&good),
+        "{good} of 20,000 were good: too few of one kind for a meaningful test"
+    );
 }

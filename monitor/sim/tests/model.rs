@@ -1,6 +1,6 @@
 //! Explores the model's smallest scenarios completely. The larger ones are run by `cargo xtask model` and the gate.
 
-use mon_sim::model::{Budget, SearchResult, Reduction, Scenario, Search, Start, Verdict};
+use mon_sim::model::{Budget, Reduction, Scenario, Search, SearchResult, Start, Verdict};
 
 fn search(start: Start, budget: Budget, reduction: Reduction) -> SearchResult {
     Search { states_max: 100_000, reduction }.run(&Scenario { name: "test", start, budget })

@@ -120,7 +120,8 @@ fn next_write(waiting: &Receiver<Pending>) -> Option<Pending> {
 fn run(store: &dyn KvStore, waiting: &Receiver<Pending>, mut report: impl FnMut(Result<Round, WriteFailed>)) {
     while let Some(first) = next_write(waiting) {
         let mut batch = Vec::new();
-        let mut round = Round { last: first.id, writes: 0, bytes: 0, synced: false, duration: Duration::ZERO };
+        let mut round =
+            Round { last: first.id, writes: 0, bytes: 0, synced: false, duration: Duration::ZERO };
         let first_id = first.id;
         let mut next = Some(first);
         while let Some(Pending { id, transaction, sync }) = next {

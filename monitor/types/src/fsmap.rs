@@ -9,9 +9,9 @@
 
 mod daemon;
 mod feature_bits;
-mod initial;
 mod flags;
 mod health;
+mod initial;
 mod mdsmap;
 mod mirror;
 mod user;
@@ -20,9 +20,9 @@ use std::collections::BTreeMap;
 
 pub use self::daemon::{Gid, MdsInfo, MdsRank, MdsState};
 pub use self::feature_bits::FeatureBits;
-pub use self::initial::INLINE_DATA;
 pub use self::flags::FsFlags;
 pub use self::health::{MdsHealth, MdsMetric, MdsMetricKind};
+pub use self::initial::INLINE_DATA;
 pub use self::mdsmap::MdsMap;
 pub use self::mirror::{MirrorInfo, MirrorPeer, RemoteFs};
 pub use self::user::FsMapUser;

@@ -23,13 +23,13 @@ use crate::release::ReleaseNumber;
 use crate::tail::Tail;
 use crate::time::UTime;
 
+mod addr_validation;
 mod ciphers;
 mod legacy;
-mod addr_validation;
 mod strategy;
 
-pub use ciphers::{Cipher, CipherPolicy};
 pub use addr_validation::Unreachable;
+pub use ciphers::{Cipher, CipherPolicy};
 pub use strategy::ElectionStrategy;
 
 /// The map of monitors.

@@ -16,7 +16,7 @@ use crate::time::UTime;
 mod stats;
 
 pub use stats::{
-    Histogram, StoreLatency, ObjectStats, ObjectSum, OsdStats, PingTimes, PoolStats, StoreStatfs,
+    Histogram, ObjectStats, ObjectSum, OsdStats, PingTimes, PoolStats, StoreLatency, StoreStatfs,
 };
 
 /// Entries in the order in which they were written.

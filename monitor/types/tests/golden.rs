@@ -139,7 +139,10 @@ fn stored_values_are_byte_identical() {
     for release in RELEASES {
         for (name, bytes) in stored(release) {
             let (prefix, key) = name.split_once('_').unwrap();
-            assert!(check_value(&format!("{release} {prefix}/{key}"), prefix, key, &bytes), "{release} {name}");
+            assert!(
+                check_value(&format!("{release} {prefix}/{key}"), prefix, key, &bytes),
+                "{release} {name}"
+            );
         }
     }
 }

@@ -14,8 +14,8 @@
 //! ```
 //! After each event of the exchange, nothing more is read until the application responds.
 
-mod error;
 mod auth_exchange;
+mod error;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -256,7 +256,9 @@ impl Connection {
         let handshake = (!self.established).then(|| self.opened_at + self.limits.handshake_timeout);
         let silence = self.limits.idle_timeout.map(|max| self.received_at + max);
         let keepalive = match self.limits.keepalive_after {
-            Some(after) if self.established && self.keepalive_sent_at.is_none() => Some(self.received_at + after),
+            Some(after) if self.established && self.keepalive_sent_at.is_none() => {
+                Some(self.received_at + after)
+            }
             _ => None,
         };
         [handshake, silence, keepalive].into_iter().flatten().min()

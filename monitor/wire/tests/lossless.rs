@@ -181,7 +181,7 @@ fn long_disconnect_resets_session_on_both_sides() {
         pair.cut(link, [0, 0]);
         pair.deliver(link, 0, 0);
         pair.deliver(link, 1, 0);
-        pair.cannot_call(0, Duration::from_secs(absence));
+        pair.fail_dials_for(0, Duration::from_secs(absence));
         pair.nodes[0].session.send(pair.now, message(2)).unwrap();
         pair.finish();
         assert_eq!(pair.nodes[1].received, [2]);

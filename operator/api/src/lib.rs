@@ -32,13 +32,13 @@ pub use spec::{
     AdminSpec, AntiAffinity, AuthSpec, CephRelease, ClaimResources, ClaimTemplate, DeletionPolicy,
     DisruptionSpec, DrainPolicy, ExposeSpec, ExposeType, HealingMode, HealingSpec, ImageSpec, IpFamily,
     LogLevel, MSGR1_PORT, MonCluster, MonClusterSpec, NetworkSpec, PdbMode, PlacementSpec, PodTemplate,
-    Portability, PullPolicy, ReplaceAfter, Retention, SecretRef, StorageRequests, StorageSpec, TrafficPolicy,
-    UpdateSpec, UpdateStrategy, RetentionPolicy,
+    Portability, PullPolicy, ReplaceAfter, Retention, RetentionPolicy, SecretRef, StorageRequests,
+    StorageSpec, TrafficPolicy, UpdateSpec, UpdateStrategy,
 };
 pub use status::{
-    AuthStatus, Candidate, OutageCause, Condition, ConditionStatus, Endpoints, FinishedOperation, HealingStatus,
-    Hold, HoldReason, MemberSpec, MemberState, MemberStatus, MonClusterStatus, Operation, OperationKind,
-    OperationResult, PaxosStatus, QuorumState, QuorumStatus, Recovery, ReleaseStatus, ReplacementRecord,
-    RequestResult, RequestStatus, VersionStatus, Rollout, Step,
+    AuthStatus, Candidate, Condition, ConditionStatus, Endpoints, FinishedOperation, HealingStatus, Hold,
+    HoldReason, MemberSpec, MemberState, MemberStatus, MonClusterStatus, Operation, OperationKind,
+    OperationResult, OutageCause, PaxosStatus, QuorumState, QuorumStatus, Recovery, ReleaseStatus,
+    ReplacementRecord, RequestResult, RequestStatus, Rollout, Step, VersionStatus,
 };
 pub use validated::{Invalid, ValidatedCluster};

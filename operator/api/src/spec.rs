@@ -31,7 +31,7 @@ pub use self::placement::{AntiAffinity, PlacementSpec};
 pub use self::pod::{LogLevel, PodTemplate};
 pub use self::release::CephRelease;
 pub use self::storage::{
-    ClaimResources, ClaimTemplate, Portability, Retention, StorageRequests, StorageSpec, RetentionPolicy,
+    ClaimResources, ClaimTemplate, Portability, Retention, RetentionPolicy, StorageRequests, StorageSpec,
 };
 pub use self::update::{UpdateSpec, UpdateStrategy};
 

@@ -10,7 +10,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 pub use self::condition::{Condition, ConditionStatus};
-pub use self::member::{OutageCause, MemberState, MemberStatus, PaxosStatus};
+pub use self::member::{MemberState, MemberStatus, OutageCause, PaxosStatus};
 pub use self::operation::{FinishedOperation, Operation, OperationKind, OperationResult, Step};
 pub use self::quorum::{QuorumState, QuorumStatus};
 pub use self::rollout::{Hold, HoldReason, MemberSpec, Rollout};

@@ -21,7 +21,9 @@ pub enum Error {
     #[error("{0} has changed since it was observed")]
     Stale(String),
     /// The name is taken by an object that does not belong to this MonCluster.
-    #[error("{0} exists and does not belong to this MonCluster: delete it, or give the MonCluster another name")]
+    #[error(
+        "{0} exists and does not belong to this MonCluster: delete it, or give the MonCluster another name"
+    )]
     NameTaken(String),
     /// A monitor did not respond.
     #[error("mon.{0}: {1}")]
@@ -73,7 +75,10 @@ impl Error {
         match self {
             Self::Stale(_) | Self::Unknown(_) => true,
             Self::Api { source, .. } => is_status(source, 409),
-            Self::NameTaken(_) | Self::MonitorUnreachable(..) | Self::MonitorRejected(..) | Self::Certificate(_) => false,
+            Self::NameTaken(_)
+            | Self::MonitorUnreachable(..)
+            | Self::MonitorRejected(..)
+            | Self::Certificate(_) => false,
         }
     }
 }

@@ -21,7 +21,7 @@ use zeroize::Zeroizing;
 use crate::build::{self, BuildContext};
 use crate::error::{Error, api_error, is_status};
 use crate::keyring;
-use crate::monitors::{Response, Request};
+use crate::monitors::{Request, Response};
 use crate::object_cache::ObjectCache;
 use crate::observe::AdminKey;
 use crate::tls::Certificates;
@@ -88,7 +88,8 @@ impl Worker {
                 self.apply_stateful_set(scene, member, *role, fsid, address).await
             }
             Action::ShrinkMonmap { member, keep, moved, revision, fsid, address } => {
-                let set = build::shrink_monmap_stateful_set(scene, member, (keep, moved), revision, fsid, address);
+                let set =
+                    build::shrink_monmap_stateful_set(scene, member, (keep, moved), revision, fsid, address);
                 self.apply_member(scene, member, Role::Voter, fsid, address, &set).await
             }
             Action::DeleteStatefulSet { member, target } => {
@@ -100,7 +101,9 @@ impl Worker {
                 let cache = self.context.watches.pods.clone();
                 self.delete_if_unchanged(&cache, &self.names().pod(member), target).await
             }
-            Action::Monitor(call) => self.call_monitor(scene, &call.via, &Request::change(call)).await.map(drop),
+            Action::Monitor(call) => {
+                self.call_monitor(scene, &call.via, &Request::change(call)).await.map(drop)
+            }
             Action::SetMsgr1 { via, member, address, enabled } => {
                 let command =
                     json!({"prefix": "mon set-addrs", "name": member, "addrs": addrvec(address, *enabled)});
@@ -157,7 +160,11 @@ impl Worker {
                 self.apply(&watches.policies, &build::network_policy(scene, self.admin_ports())).await
             }
             SupportKind::DisruptionBudget => {
-                match build::disruption_budget(scene, &self.terminating_removed_members(scene), self.dead_but_ready(scene)) {
+                match build::disruption_budget(
+                    scene,
+                    &self.terminating_removed_members(scene),
+                    self.dead_but_ready(scene),
+                ) {
                     Some(budget) => self.apply(&watches.budgets, &budget).await,
                     None => Ok(()),
                 }
@@ -203,10 +210,16 @@ impl Worker {
             SupportKind::Tls => self.delete_secret(&names.tls()).await,
             SupportKind::ClientKeyring => self.delete_secret(&names.client_keyring()).await,
             SupportKind::MonConfig => self.delete_if_owned(&watches.config_maps, &names.mon_config()).await,
-            SupportKind::ClientConfig => self.delete_if_owned(&watches.config_maps, &names.client_config()).await,
-            SupportKind::NetworkPolicy => self.delete_if_owned(&watches.policies, &names.network_policy()).await,
+            SupportKind::ClientConfig => {
+                self.delete_if_owned(&watches.config_maps, &names.client_config()).await
+            }
+            SupportKind::NetworkPolicy => {
+                self.delete_if_owned(&watches.policies, &names.network_policy()).await
+            }
             SupportKind::DisruptionBudget => self.delete_if_owned(&watches.budgets, &names.budget()).await,
-            SupportKind::ClientService => self.delete_if_owned(&watches.services, &names.client_service()).await,
+            SupportKind::ClientService => {
+                self.delete_if_owned(&watches.services, &names.client_service()).await
+            }
         }
     }
 
@@ -345,10 +358,13 @@ impl Worker {
         let text = answer.body["output"].as_str().unwrap_or_default();
         let old = keyring::parse_admin_key(text);
         let old = old.ok_or_else(|| Error::Unknown("the key of client.admin".into()))?;
-        let new =
-            Zeroizing::new(text.replace(old.as_str(), &keyring::new_key_like(&old, self.context.clock.now())));
+        let new = Zeroizing::new(
+            text.replace(old.as_str(), &keyring::new_key_like(&old, self.context.clock.now())),
+        );
         self.state.admin_key = AdminKey::default();
-        self.call_monitor(scene, via, &Request::command(&json!({"prefix": "auth import"}), &new)).await.map(drop)
+        self.call_monitor(scene, via, &Request::command(&json!({"prefix": "auth import"}), &new))
+            .await
+            .map(drop)
     }
 
     async fn delete_secret(&mut self, name: &str) -> Result<(), Error> {

@@ -37,4 +37,4 @@ mod write;
 
 pub use error::Error;
 pub use preflight::{NotReady, preflight};
-pub use worker::{WorkerContext, Worker};
+pub use worker::{Worker, WorkerContext};

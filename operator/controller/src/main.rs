@@ -111,7 +111,9 @@ async fn wait_for_preflight(client: &kube::Client, namespaces: &[String]) {
     while let Err(missing) = preflight(client, namespaces).await {
         let text = missing.to_string();
         match missing {
-            NotReady::NoCrd | NotReady::Forbidden(_) | NotReady::ApiServerUnreachable(_) if text != last_logged => {
+            NotReady::NoCrd | NotReady::Forbidden(_) | NotReady::ApiServerUnreachable(_)
+                if text != last_logged =>
+            {
                 tracing::error!("{text}");
                 last_logged = text;
             }

@@ -4,7 +4,7 @@ mod https;
 mod status;
 
 pub use https::Https;
-pub use status::{parse_members, parse_monmap, parse_status, parse_monmap_release};
+pub use status::{parse_members, parse_monmap, parse_monmap_release, parse_status};
 
 use std::future::Future;
 use std::net::IpAddr;
@@ -99,7 +99,7 @@ impl Request {
         Self { method: Method::POST, path: "/v1/command".into(), body, timeout: CHANGE_TIMEOUT }
     }
 
-    /// Creates a request for a read-only monitor command. See [`Answer::output`].
+    /// Creates a request for a read-only monitor command. See [`Response::output`].
     pub fn query(mut command: Value) -> Self {
         command["format"] = "json".into();
         Self { timeout: STATUS_TIMEOUT, ..Self::command(&command, "") }

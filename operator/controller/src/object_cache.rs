@@ -253,11 +253,7 @@ mod tests {
         cache.record_write(object("x", 51));
         let list = || [Event::Init, Event::InitApply(object("x", 7)), Event::InitDone];
         list().into_iter().for_each(|event| cache.handle_event(0, event));
-        assert_eq!(
-            cached(&cache),
-            Some(("x".into(), "51".into())),
-            "the list may be older than the write"
-        );
+        assert_eq!(cached(&cache), Some(("x".into(), "51".into())), "the list may be older than the write");
         tokio::time::advance(LISTS_LAG_MAX).await;
         list().into_iter().for_each(|event| cache.handle_event(0, event));
         assert_eq!(cached(&cache), Some(("x".into(), "7".into())));

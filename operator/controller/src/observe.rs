@@ -1,12 +1,12 @@
 //! Collects an observation from Kubernetes, from each monitor, and from the quorum.
 
 mod ceph;
+mod free_volumes;
+mod missing_pods;
 pub(crate) mod node;
 mod objects;
-mod missing_pods;
 mod probe;
 mod recoveries;
-mod free_volumes;
 mod support;
 
 pub(crate) use self::ceph::AdminKey;
@@ -15,7 +15,7 @@ pub(crate) use self::missing_pods::MissingPod;
 use std::collections::{BTreeMap, BTreeSet};
 
 use moncluster_api::{MemberName, Moment, MonCluster, ValidatedCluster, label};
-use moncluster_plan::{Action, Caches, ClusterFacts, RandomIds, Observation};
+use moncluster_plan::{Action, Caches, ClusterFacts, Observation, RandomIds};
 use tokio::time::Duration;
 
 use crate::build::{self, BuildContext};
@@ -55,7 +55,8 @@ impl Worker {
             self.state.refusals = Refusals::default();
             self.state.missing_pods.clear();
         }
-        let to_probe = status.members.iter().map(|member| member.name.clone()).chain(services.keys().cloned());
+        let to_probe =
+            status.members.iter().map(|member| member.name.clone()).chain(services.keys().cloned());
         self.probe(cluster, to_probe.collect()).await?;
         let ceph = self.ceph_facts(cluster, &status).await?;
         let voters = self.voters(&status);
@@ -103,7 +104,13 @@ impl Worker {
         let mut refusals: Vec<_> = self.state.refusals.reportable().collect();
         refusals.extend(self.refused_pods(&sets, &pods).await);
         self.state.rejected_addresses.retain(|_, since| since.elapsed() < ADDRESS_RETRY_INTERVAL);
-        let refused: BTreeSet<_> = self.state.rejected_addresses.keys().cloned().chain(self.members_with_wrong_balancer_ip()).collect();
+        let refused: BTreeSet<_> = self
+            .state
+            .rejected_addresses
+            .keys()
+            .cloned()
+            .chain(self.members_with_wrong_balancer_ip())
+            .collect();
         let now = self.now();
         let behind = self.context.watches.lag();
         Ok(Observation {

@@ -15,7 +15,7 @@ use crate::metrics::Metrics;
 use crate::monitors::Monitors;
 use crate::object_cache::Key;
 use crate::watches::Watches;
-use crate::worker::{WorkerContext, Worker};
+use crate::worker::{Worker, WorkerContext};
 
 /// Settings of an operator.
 #[derive(Debug, Clone)]

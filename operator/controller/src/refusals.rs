@@ -43,7 +43,13 @@ impl Refusals {
                 let since = self.0.get(&key).map_or(now, |known| known.since);
                 self.0.insert(
                     key,
-                    Refused { text, is_taken: matches!(error, Error::NameTaken(_)), is_final, since, last: now },
+                    Refused {
+                        text,
+                        is_taken: matches!(error, Error::NameTaken(_)),
+                        is_final,
+                        since,
+                        last: now,
+                    },
                 );
             }
         }

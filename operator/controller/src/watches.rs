@@ -92,9 +92,23 @@ impl Watches {
         }
         let nodes = Api::all(client.clone());
         let anything = watcher::Config::default;
-        all.push(self.watch_filtered(next(), nodes, anything(), &self.nodes, node::has_relevant_change, node::strip_node));
+        all.push(self.watch_filtered(
+            next(),
+            nodes,
+            anything(),
+            &self.nodes,
+            node::has_relevant_change,
+            node::strip_node,
+        ));
         let volumes = Api::all(client.clone());
-        all.push(self.watch_filtered(next(), volumes, anything(), &self.volumes, |_, _| true, node::strip_volume));
+        all.push(self.watch_filtered(
+            next(),
+            volumes,
+            anything(),
+            &self.volumes,
+            |_, _| true,
+            node::strip_volume,
+        ));
         // An older chart does not install this CRD. Everything else works without it, so startup does not wait for
         // this watch.
         for (count, scope) in scopes.into_iter().enumerate() {

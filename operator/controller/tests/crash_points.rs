@@ -196,8 +196,9 @@ const RARELY_USED: [(&str, &str); 8] = [
 /// Checks that every permission is used. Every run already checks that the operator stays within its role.
 #[test]
 fn chart_role_has_no_unused_permission() {
-    let used =
-        SCENARIOS.iter().flat_map(|scenario| Run::without_faults(scenario).execute(&start(scenario.from)).rights);
+    let used = SCENARIOS
+        .iter()
+        .flat_map(|scenario| Run::without_faults(scenario).execute(&start(scenario.from)).rights);
     let used: BTreeSet<_> = used.collect();
     let idle = role::chart_permissions().difference(&used).map(ToString::to_string).collect::<BTreeSet<_>>();
     let known: BTreeSet<_> = RARELY_USED.iter().map(|(right, _)| (*right).to_owned()).collect();

@@ -29,7 +29,11 @@ pub(crate) enum RequestKind {
 }
 
 /// Sends the request.
-pub(crate) async fn send_request(access: &ClusterClient, kind: RequestKind, options: RequestOptions) -> Result<Next> {
+pub(crate) async fn send_request(
+    access: &ClusterClient,
+    kind: RequestKind,
+    options: RequestOptions,
+) -> Result<Next> {
     let cluster = access.cluster().await?;
     let now = Moment::from(Timestamp::now());
     let request = build_request(&cluster, &kind, now)?;
@@ -55,7 +59,10 @@ pub(crate) async fn send_request(access: &ClusterClient, kind: RequestKind, opti
     match options.wait {
         true => Ok(Next::FollowRequest(request)),
         false => {
-            println!("follow it with: kubectl moncluster status -w -n {} -c {}", access.namespace, access.name);
+            println!(
+                "follow it with: kubectl moncluster status -w -n {} -c {}",
+                access.namespace, access.name
+            );
             Ok(Next::Exit(ExitCode::SUCCESS))
         }
     }
@@ -155,7 +162,9 @@ pub(crate) async fn follow(access: &ClusterClient, request: &Request) -> Result<
                 }
             }
             None if started.elapsed() > PICKUP_TIMEOUT => {
-                bail!("the operator has not picked up the request: check that it is running, and run kubectl moncluster doctor")
+                bail!(
+                    "the operator has not picked up the request: check that it is running, and run kubectl moncluster doctor"
+                )
             }
             None => {}
         }
@@ -245,7 +254,10 @@ mod tests {
         let made = build_request(&cluster, &RequestKind::Replace("mon.b".into()), now).unwrap();
         assert_eq!(made.to_string(), format!("replace:b:{now}"));
         assert!(
-            build_request(&cluster, &RequestKind::Replace("x".into()), now).unwrap_err().to_string().contains("a, b, c")
+            build_request(&cluster, &RequestKind::Replace("x".into()), now)
+                .unwrap_err()
+                .to_string()
+                .contains("a, b, c")
         );
         let last = RequestStatus {
             asked: now,
@@ -273,7 +285,11 @@ mod tests {
         let replace = build_request(&cluster, &RequestKind::Replace("b".into()), now).unwrap();
         assert!(rejection_reasons(&cluster, &replace, now).is_empty());
         assert_eq!(rejection_reasons(&cluster, &replace, now.after(OPERATOR_TIMEOUT)).len(), 1);
-        assert_eq!(rejection_reasons(&cluster, &build_request(&cluster, &RequestKind::Retry, now).unwrap(), now).len(), 1);
+        assert_eq!(
+            rejection_reasons(&cluster, &build_request(&cluster, &RequestKind::Retry, now).unwrap(), now)
+                .len(),
+            1
+        );
         cluster.spec.paused = true;
         let status = cluster.status.as_mut().unwrap();
         status.quorum.state = QuorumState::AtRisk;

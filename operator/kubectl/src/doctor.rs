@@ -34,7 +34,8 @@ pub(crate) fn diagnose(screen: &Screen, readiness: &BTreeMap<String, String>) ->
     findings.extend(screen.status.members.iter().filter_map(|member| {
         let cause = member.out_cause?;
         let name = &member.name;
-        let own = readiness.get(name.as_str()).map_or_else(String::new, |text| format!("; it reports: {text}"));
+        let own =
+            readiness.get(name.as_str()).map_or_else(String::new, |text| format!("; it reports: {text}"));
         Some(Finding {
             grade: Severity::Warning,
             what: format!("mon.{name} is out of quorum: {cause}{own}"),
@@ -87,22 +88,26 @@ fn quorum(screen: &Screen) -> Finding {
         QuorumState::Unknown if !screen.status.bootstrapped => {
             (Severity::Warning, "the first monitor is being created: check the operation and its pod")
         }
-        QuorumState::Unknown => {
-            (Severity::Critical, "too few monitors answer the operator: check pods, nodes and network policies")
-        }
+        QuorumState::Unknown => (
+            Severity::Critical,
+            "too few monitors answer the operator: check pods, nodes and network policies",
+        ),
     };
     Finding { grade, what, advice: advice.into() }
 }
 
 fn operator(screen: &Screen) -> Finding {
     match screen.status.quorum.observed_time {
-        Some(at) if screen.now.since(at).as_secs() < 90 => {
-            Finding { grade: Severity::Ok, what: "the operator is updating the status".into(), advice: String::new() }
-        }
+        Some(at) if screen.now.since(at).as_secs() < 90 => Finding {
+            grade: Severity::Ok,
+            what: "the operator is updating the status".into(),
+            advice: String::new(),
+        },
         Some(at) => Finding {
             grade: Severity::Critical,
             what: format!("the operator has not updated the status for {}", screen.ago(at)),
-            advice: "check its Deployment: the monitors keep running without it, but nothing is healed".into(),
+            advice: "check its Deployment: the monitors keep running without it, but nothing is healed"
+                .into(),
         },
         None => Finding {
             grade: Severity::Critical,
@@ -188,6 +193,9 @@ mod tests {
     #[test]
     fn readiness_response_is_reported() {
         let readiness = BTreeMap::from([("b".to_owned(), "electing, not in quorum".to_owned())]);
-        assert!(report(&diagnose(&screen("replacing"), &readiness)).contains("it reports: electing, not in quorum"));
+        assert!(
+            report(&diagnose(&screen("replacing"), &readiness))
+                .contains("it reports: electing, not in quorum")
+        );
     }
 }

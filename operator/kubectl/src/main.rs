@@ -104,7 +104,9 @@ async fn run_command(access: &ClusterClient, command: Command) -> Result<Next> {
         Command::Replace { member, ask } => {
             return change::send_request(access, change::RequestKind::Replace(member), ask).await;
         }
-        Command::StepDown { ask } => return change::send_request(access, change::RequestKind::StepDown, ask).await,
+        Command::StepDown { ask } => {
+            return change::send_request(access, change::RequestKind::StepDown, ask).await;
+        }
         Command::Retry { ask } => return change::send_request(access, change::RequestKind::Retry, ask).await,
         Command::Recover { lost, new_addresses, ask } => {
             return recover::recover(access, &lost, new_addresses, ask).await;

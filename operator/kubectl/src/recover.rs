@@ -21,7 +21,12 @@ const POLL_INTERVAL: Duration = Duration::from_millis(500);
 const PICKUP_TIMEOUT: Duration = Duration::from_secs(90);
 
 /// Creates a MonRecovery. Without `lost` or `new_addresses`, only prints the recovery options.
-pub(crate) async fn recover(access: &ClusterClient, lost: &[String], new_addresses: bool, options: RequestOptions) -> Result<Next> {
+pub(crate) async fn recover(
+    access: &ClusterClient,
+    lost: &[String],
+    new_addresses: bool,
+    options: RequestOptions,
+) -> Result<Next> {
     let cluster = access.cluster().await?;
     if lost.is_empty() && !new_addresses {
         print!("{}", describe_options(&cluster));
@@ -31,7 +36,9 @@ pub(crate) async fn recover(access: &ClusterClient, lost: &[String], new_address
     let recovery = MonRecovery::new(&name, recovery_spec(&cluster, &access.name, lost, new_addresses)?);
     let params = PostParams { dry_run: options.dry_run, ..PostParams::default() };
     let created = access.recoveries().create(&params, &recovery).await;
-    created.context("cannot create the MonRecovery: check that its CRD is installed and that you may create one")?;
+    created.context(
+        "cannot create the MonRecovery: check that its CRD is installed and that you may create one",
+    )?;
     if options.dry_run {
         println!("monrecovery/{name} would be created");
         let mut doubts = change::inactivity_reasons(&cluster, Timestamp::now().into());
@@ -142,7 +149,9 @@ pub(crate) async fn follow(access: &ClusterClient, name: &str) -> Result<ExitCod
             Some(RecoveryPhase::Succeeded) => return Ok(ExitCode::SUCCESS),
             Some(RecoveryPhase::Failed) => return Ok(ExitCode::FAILURE),
             None if started.elapsed() > PICKUP_TIMEOUT => {
-                bail!("the operator has not picked up the MonRecovery: check that it is running, and run kubectl moncluster doctor")
+                bail!(
+                    "the operator has not picked up the MonRecovery: check that it is running, and run kubectl moncluster doctor"
+                )
             }
             Some(RecoveryPhase::Waiting | RecoveryPhase::Running) | None => {}
         }

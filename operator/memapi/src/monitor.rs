@@ -52,7 +52,9 @@ impl World {
         match fate {
             CallOutcome::DiesAfter => proxy.die().await,
             CallOutcome::AnswerLost => Err(Unreachable),
-            CallOutcome::Done | CallOutcome::NotSent | CallOutcome::Refused(_) | CallOutcome::DiesBefore => answer,
+            CallOutcome::Done | CallOutcome::NotSent | CallOutcome::Refused(_) | CallOutcome::DiesBefore => {
+                answer
+            }
         }
     }
 }

@@ -45,7 +45,8 @@ fn split(selector: &str) -> Vec<&str> {
 }
 
 fn label_matches(object: &Value, term: &str) -> bool {
-    let exists = |key: &str| object.lookup("/metadata/labels").is_some_and(|labels| labels.get(key).is_some());
+    let exists =
+        |key: &str| object.lookup("/metadata/labels").is_some_and(|labels| labels.get(key).is_some());
     if let Some(key) = term.strip_prefix('!') {
         return !exists(key);
     }

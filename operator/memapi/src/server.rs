@@ -8,7 +8,7 @@ use crate::kind::{PDBS, PODS, SERVICES, STATEFUL_SETS};
 use crate::object::{self, Lookup, set, text};
 use crate::request::Request;
 use crate::selector::{fields_match, labels_match};
-use crate::store::{Part, ApiError, Store};
+use crate::store::{ApiError, Part, Store};
 use crate::world::State;
 
 type Answer = Result<(u16, Value), ApiError>;

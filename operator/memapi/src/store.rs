@@ -99,7 +99,12 @@ impl Store {
         Key { group: kind.group, plural: kind.plural, namespace: namespace.into(), name: name.into() }
     }
 
-    pub(crate) fn create(&mut self, kind: Kind, key: &Key, mut object: Value) -> Result<Arc<Value>, ApiError> {
+    pub(crate) fn create(
+        &mut self,
+        kind: Kind,
+        key: &Key,
+        mut object: Value,
+    ) -> Result<Arc<Value>, ApiError> {
         if self.objects.contains_key(key) {
             let text = format!("{} \"{}\" already exists", key.plural, key.name);
             return Err(ApiError::new(409, "AlreadyExists", text));

@@ -258,8 +258,12 @@ impl World {
     pub fn add_external_voter(&self, name: &str) {
         self.change(|state| {
             let quorum = &mut state.quorum;
-            let disk =
-                Disk { name: name.into(), fsid: quorum.fsid.clone(), version: quorum.committed, monmap_edit: None };
+            let disk = Disk {
+                name: name.into(),
+                fsid: quorum.fsid.clone(),
+                version: quorum.committed,
+                monmap_edit: None,
+            };
             quorum.disks.insert(EXTERNAL.into(), disk);
             let process = Process {
                 name: name.into(),

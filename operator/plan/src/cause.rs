@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use moncluster_api::{OutageCause, MemberName, MemberStatus};
+use moncluster_api::{MemberName, MemberStatus, OutageCause};
 
 use crate::observation::{ClaimFact, ContainerState, MonState, PodFact};
 use crate::view::{View, is_running};
@@ -109,7 +109,8 @@ fn exited_with_bad_store(pod: &PodFact) -> bool {
 
 /// Returns whether a monitor is down after it exited with code 25, disk full (docs/reference/exit-codes.md).
 pub(crate) fn has_full_disk(view: &View<'_>, name: &MemberName) -> bool {
-    view.answer(name).is_none() && view.observation.pods.get(name).is_some_and(|pod| pod.exit_code == Some(25))
+    view.answer(name).is_none()
+        && view.observation.pods.get(name).is_some_and(|pod| pod.exit_code == Some(25))
 }
 
 /// A sync without progress for this long is stalled.

@@ -3,11 +3,11 @@
 
 mod add;
 mod bootstrap;
-mod removed_member;
 pub(crate) mod new_member;
 mod readdress;
 pub(crate) mod recover;
 mod remove;
+mod removed_member;
 mod replace;
 mod restart;
 mod step_down;
@@ -30,8 +30,10 @@ pub(crate) fn proceed(p: &mut Planner<'_>) -> Option<Choice> {
         OperationKind::Add => add::next(p, &operation),
         OperationKind::Remove => remove::next(p, &operation),
         OperationKind::Replace => replace::next(p, &operation),
-        OperationKind::Readdress => yield_to_healing::abort_for_healing(p, &operation, Reason::AddressChanged)
-            .unwrap_or_else(|| readdress::next(p, &operation)),
+        OperationKind::Readdress => {
+            yield_to_healing::abort_for_healing(p, &operation, Reason::AddressChanged)
+                .unwrap_or_else(|| readdress::next(p, &operation))
+        }
         OperationKind::Restart => yield_to_healing::abort_for_healing(p, &operation, Reason::RestartAborted)
             .unwrap_or_else(|| restart::next(p, &operation)),
         OperationKind::StepDown => yield_to_healing::abort_for_healing(p, &operation, Reason::StepDown)

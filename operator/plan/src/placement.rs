@@ -48,7 +48,10 @@ pub(crate) fn must_move(view: &View<'_>, name: &MemberName) -> bool {
 }
 
 /// Returns the nodes on which a member's volume can be used, except in failure domains that other members occupy.
-fn candidate_nodes<'v>(view: &'v View<'_>, name: &MemberName) -> impl Iterator<Item = &'v NodeFact> + use<'v> {
+fn candidate_nodes<'v>(
+    view: &'v View<'_>,
+    name: &MemberName,
+) -> impl Iterator<Item = &'v NodeFact> + use<'v> {
     let tied = view.store(name).and_then(|claim| claim.nodes.as_ref());
     let others = view.voters.iter().filter(|other| *other != name && view.cluster.spread_required());
     let taken: BTreeSet<&str> = others.filter_map(|other| domain_of(view, other)).collect();
@@ -78,7 +81,13 @@ pub(crate) fn blocking_retained_claim<'a>(view: &View<'a>) -> Option<&'a MemberN
 /// outgoing member, whose pod may still exist.
 fn spare<'v>(view: &'v View<'_>) -> impl Iterator<Item = (&'v String, &'v NodeFact)> {
     let taken: BTreeSet<&str> = match view.cluster.spread_required() {
-        true => view.observation.status.members.iter().filter_map(|member| domain_of(view, &member.name)).collect(),
+        true => view
+            .observation
+            .status
+            .members
+            .iter()
+            .filter_map(|member| domain_of(view, &member.name))
+            .collect(),
         false => BTreeSet::new(),
     };
     let nodes = view.observation.nodes.iter();

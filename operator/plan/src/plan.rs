@@ -46,7 +46,8 @@ pub fn plan(cluster: &ValidatedCluster, observation: &Observation) -> Decision {
 fn evaluate_remaining_rows(p: &mut Planner<'_>) -> Choice {
     let choice = row::first_match(&row::REMAINING_ROWS, p).unwrap_or_else(|| p.idle(Row::Idle));
     // Support objects can be corrected while an operation waits or the planner is idle.
-    let idle = choice.action.is_none() && choice.requeue != Requeue::Now && row::allows_support_updates(choice.row);
+    let idle =
+        choice.action.is_none() && choice.requeue != Requeue::Now && row::allows_support_updates(choice.row);
     match row::next_correction(p) {
         Some(action) if idle => {
             p.act(if choice.row == Row::Idle { Row::Prepare } else { choice.row }, action)
@@ -62,9 +63,8 @@ fn decide(mut p: Planner<'_>, choice: Choice) -> Decision {
     let Choice { row, action, requeue } = choice;
     // Some rows publish a more detailed event themselves.
     let action_event = action.as_ref().and_then(|action| action_event::event(row, action));
-    let is_published = |event: &Event| {
-        p.events.iter().any(|it| it.reason == event.reason && it.member == event.member)
-    };
+    let is_published =
+        |event: &Event| p.events.iter().any(|it| it.reason == event.reason && it.member == event.member);
     let action_event = action_event.filter(|event| !is_published(event));
     let status = suppress_noise(&p.view.observation.status, p.status);
     Decision { row, action, status, events: p.events, action_event, recovery: p.recovery, requeue }

@@ -130,7 +130,8 @@ impl Planner<'_> {
 
     /// Removes a replacement from the hourly count, if it was aborted because it was not needed.
     pub(crate) fn uncount_replacement(&mut self, operation: &Operation) {
-        let is_it = |done: &ReplacementRecord| done.member == operation.target && done.time == operation.started_time;
+        let is_it =
+            |done: &ReplacementRecord| done.member == operation.target && done.time == operation.started_time;
         self.status.healing.replacements.retain(|done| !is_it(done));
     }
 

@@ -131,12 +131,14 @@ fn endpoints(view: &View<'_>, status: &MonClusterStatus) -> Endpoints {
     let members = || view.voters.iter().filter_map(|name| status.member(name));
     // A member serves msgr1 once it was restarted with the address. Later rollouts do not interrupt that.
     let serves = |it: &MemberStatus| it.msgr1 && (status.endpoints.msgr1 || is_updated(view, &it.name));
-    let msgr1 =
-        view.cluster.wants_msgr1(&view.observation.status) && members().next().is_some() && members().all(serves);
+    let msgr1 = view.cluster.wants_msgr1(&view.observation.status)
+        && members().next().is_some()
+        && members().all(serves);
     let address = |name: &MemberName| {
         let (address, has_msgr1) = match view.is_external(name) {
             true => {
-                let voter = view.observation.committed.as_ref()?.voters.iter().find(|voter| voter.name == *name)?;
+                let voter =
+                    view.observation.committed.as_ref()?.voters.iter().find(|voter| voter.name == *name)?;
                 (&voter.address, voter.msgr1)
             }
             false => (status.member(name)?.address.as_ref()?, true),

@@ -5,7 +5,9 @@ use std::time::Duration;
 
 use moncluster_api::{MemberName, QuorumState, ValidatedCluster, majority};
 
-use crate::observation::{Answer, ClaimFact, ClaimPhase, CommittedMonmap, ContainerState, Observation, PodPhase};
+use crate::observation::{
+    Answer, ClaimFact, ClaimPhase, CommittedMonmap, ContainerState, Observation, PodPhase,
+};
 use crate::observation::{MonState, PodFact};
 use crate::report::is_managed;
 
@@ -55,7 +57,8 @@ impl<'a> View<'a> {
     /// Calls `evaluate` as if the alternative settings (the spec or `lastGood`) were in effect.
     pub(crate) fn with_alternative<T>(&self, evaluate: impl FnOnce(&View<'_>) -> T) -> Option<T> {
         let cluster = self.cluster.alternative()?;
-        let seen = Observation { nodes: self.observation.alternative_nodes.clone(), ..self.observation.clone() };
+        let seen =
+            Observation { nodes: self.observation.alternative_nodes.clone(), ..self.observation.clone() };
         Some(evaluate(&View::new(cluster, &seen)))
     }
 
@@ -180,7 +183,8 @@ impl<'a> View<'a> {
         let newcomer = status.operation.as_ref().map(|it| it.replacement.as_ref().unwrap_or(&it.target));
         let is_new = |name: &MemberName| {
             let since = status.member(name).and_then(|member| member.out_since);
-            newcomer == Some(name) || since.is_none_or(|since| self.observation.now.since(since) < JOINING_TIMEOUT)
+            newcomer == Some(name)
+                || since.is_none_or(|since| self.observation.now.since(since) < JOINING_TIMEOUT)
         };
         let arrives = |answer: &Answer| {
             let takes_part = match answer.state {

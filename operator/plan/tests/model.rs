@@ -30,7 +30,8 @@ use world::{Fault, World};
 /// Runs one scenario and prints the size of the state space. Fails if no fixed point with a full quorum was
 /// reached.
 fn check(name: &str, start: World, faults: &[Fault], faults_max: usize, states_max: usize) {
-    let Explored { states, transitions, fixed_points: rests, full } = explore(start, faults, faults_max, states_max);
+    let Explored { states, transitions, fixed_points: rests, full } =
+        explore(start, faults, faults_max, states_max);
     println!("{name}: {states} states, {transitions} transitions, {rests} fixed points, {full} of them full");
     assert!(rests > 0 && full > 0, "{name}: no fixed point with a full quorum");
 }

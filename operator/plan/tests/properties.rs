@@ -15,8 +15,8 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use moncluster_api::{
-    OutageCause, DrainPolicy, HealingMode, Hold, HoldReason, LogLevel, MemberName, Moment, MonClusterSpec,
-    MonRecoveryStatus, Operation, OperationKind, ReplacementRecord, Span, Step,
+    DrainPolicy, HealingMode, Hold, HoldReason, LogLevel, MemberName, Moment, MonClusterSpec,
+    MonRecoveryStatus, Operation, OperationKind, OutageCause, ReplacementRecord, Span, Step,
 };
 use moncluster_plan::{
     Action, ClaimPhase, ContainerState, Decision, MonState, Observation, Reason, RecoveryFact, Role, Row,
@@ -300,7 +300,11 @@ fn check_events(seen: &Observation, decision: &Decision) -> Result<(), TestCaseE
     };
     let mut of_it =
         decision.events.iter().chain(&decision.action_event).filter(|event| event.member.as_ref() == member);
-    prop_assert!(of_it.any(|event| reasons.contains(&event.reason)), "executed without an event: {:?}", decision);
+    prop_assert!(
+        of_it.any(|event| reasons.contains(&event.reason)),
+        "executed without an event: {:?}",
+        decision
+    );
     Ok(())
 }
 

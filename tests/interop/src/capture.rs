@@ -12,10 +12,10 @@ use anyhow::{Context, Result, anyhow};
 use rustix::process::Signal;
 
 use crate::case::{CEPH_MON_TRIO, plan};
+use crate::ceph_root::CephRoot;
 use crate::cluster::{Cluster, Plan};
 use crate::daemons::{Daemons, SETTINGS, active_ranks, rados, wait_for};
 use crate::port;
-use crate::ceph_root::CephRoot;
 use proxy::Recorder;
 
 const MONS: [&str; 3] = ["a", "b", "c"];

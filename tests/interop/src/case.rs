@@ -35,10 +35,10 @@ mod watch;
 use anyhow::Result;
 use serde_json::Value;
 
-use crate::cluster::{CommandReply, Cluster, Kind, Plan};
+use crate::ceph_root::CephRoot;
+use crate::cluster::{Cluster, CommandReply, Kind, Plan};
 use crate::differ;
 use crate::runner::{Case, World};
-use crate::ceph_root::CephRoot;
 
 const ALL_RELEASES: &[u8] = &[16, 18, 20];
 /// For cases that do not depend on the client's release.
@@ -131,9 +131,11 @@ const fn alone(name: &'static str, releases: &'static [u8], run: fn(&World) -> R
 }
 
 /// Three moncluster monitors.
-pub(crate) const MONCLUSTER_TRIO: &[(&str, Kind)] = &[("a", Kind::Ours), ("b", Kind::Ours), ("c", Kind::Ours)];
+pub(crate) const MONCLUSTER_TRIO: &[(&str, Kind)] =
+    &[("a", Kind::Ours), ("b", Kind::Ours), ("c", Kind::Ours)];
 /// Three ceph-mon daemons.
-pub(crate) const CEPH_MON_TRIO: &[(&str, Kind)] = &[("a", Kind::Stock), ("b", Kind::Stock), ("c", Kind::Stock)];
+pub(crate) const CEPH_MON_TRIO: &[(&str, Kind)] =
+    &[("a", Kind::Stock), ("b", Kind::Stock), ("c", Kind::Stock)];
 
 /// Returns a plan with the release's default key type.
 pub(crate) fn plan<'a>(mons: &'a [(&'a str, Kind)], stock: &CephRoot) -> Plan<'a> {
@@ -147,17 +149,25 @@ fn trio(world: &World) -> Result<Cluster> {
 
 /// Starts a moncluster trio and a ceph-mon trio. ceph-mon's election is slow, so both start concurrently.
 fn both_trios(world: &World) -> Result<(Cluster, Cluster)> {
-    let ceph_mon = Cluster::launch(&world.binary, &world.ceph_root, world.keep, plan(CEPH_MON_TRIO, &world.ceph_root))?;
+    let ceph_mon =
+        Cluster::launch(&world.binary, &world.ceph_root, world.keep, plan(CEPH_MON_TRIO, &world.ceph_root))?;
     let moncluster = trio(world)?;
     ceph_mon.wait_for_quorum(&["a", "b", "c"])?;
     Ok((moncluster, ceph_mon))
 }
 
 /// Sends the same commands to both clusters and returns their replies.
-fn run_on_both(moncluster: &Cluster, ceph_mon: &Cluster, commands: &[Value]) -> Result<(Vec<CommandReply>, Vec<CommandReply>)> {
+fn run_on_both(
+    moncluster: &Cluster,
+    ceph_mon: &Cluster,
+    commands: &[Value],
+) -> Result<(Vec<CommandReply>, Vec<CommandReply>)> {
     std::thread::scope(|scope| {
         let ceph_mon = scope.spawn(|| ceph_mon.rados(commands));
         let moncluster = moncluster.rados(commands)?;
-        Ok((moncluster, ceph_mon.join().map_err(|_| anyhow::anyhow!("the thread that queries ceph-mon panicked"))??))
+        Ok((
+            moncluster,
+            ceph_mon.join().map_err(|_| anyhow::anyhow!("the thread that queries ceph-mon panicked"))??,
+        ))
     })
 }

@@ -61,7 +61,9 @@ impl CephRoot {
     pub(crate) fn scratch(&self, keep: bool) -> Result<TempDir> {
         let mut builder = tempfile::Builder::new();
         builder.prefix("mi-").disable_cleanup(keep);
-        builder.tempdir_in(self.root.join("tmp")).context("cannot create a scratch directory in the Ceph root")
+        builder
+            .tempdir_in(self.root.join("tmp"))
+            .context("cannot create a scratch directory in the Ceph root")
     }
 
     /// Converts a host path to the path inside the chroot.

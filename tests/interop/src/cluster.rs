@@ -16,10 +16,10 @@ use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 use tempfile::TempDir;
 
+use crate::ceph_root::{CephRoot, release_name};
+use crate::outcome::RunOutcome;
 use crate::port;
 use crate::runner::note;
-use crate::outcome::RunOutcome;
-use crate::ceph_root::{CephRoot, release_name};
 
 /// Timeout for a quorum to form. ceph-mon needs 5 s for an election that not all answer, twice at worst.
 const QUORUM_TIMEOUT: Duration = Duration::from_secs(60);
@@ -152,7 +152,10 @@ impl Cluster {
 
     /// Writes both configuration files from the current list of monitors.
     pub(crate) fn write_configuration(&self) -> Result<()> {
-        fs::write(self.path("ceph.conf"), self.configuration(&self.ceph_root.chroot_path(self.folder.path())))?;
+        fs::write(
+            self.path("ceph.conf"),
+            self.configuration(&self.ceph_root.chroot_path(self.folder.path())),
+        )?;
         // moncluster presents the same release as the root's ceph-mon.
         let release = release_name(self.ceph_root.release);
         let conf = format!("{}mon release = {release}\n", self.configuration(self.folder.path()));
@@ -208,7 +211,10 @@ impl Cluster {
             RunOutcome::run(&mut tool, "")?.ok()?;
         }
         let mut import = self.ceph_root.tool("ceph-authtool");
-        import.arg(self.chroot_path("mon.keyring")).arg("--import-keyring").arg(self.chroot_path("admin.keyring"));
+        import
+            .arg(self.chroot_path("mon.keyring"))
+            .arg("--import-keyring")
+            .arg(self.chroot_path("admin.keyring"));
         RunOutcome::run(&mut import, "")?.ok().map(drop)
     }
 

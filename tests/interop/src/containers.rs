@@ -16,8 +16,8 @@ use rustix::process::{Pid, Signal, kill_process};
 
 use crate::cluster::{Cluster, Kind, Plan};
 use crate::daemons::DAEMON_TIMEOUT;
-use crate::runner::World;
 use crate::outcome::RunOutcome;
+use crate::runner::World;
 
 pub(crate) struct Containers {
     running: BTreeMap<String, Child>,

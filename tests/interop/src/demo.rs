@@ -8,10 +8,10 @@ use moncluster_wait as wait;
 use rustix::process::Signal;
 
 use crate::case;
+use crate::ceph_root::CephRoot;
 use crate::cluster::{Cluster, Kind, Plan};
 use crate::daemons::{Daemons, SETTINGS, active_ranks, is_clean, rados, wait_for};
 use crate::mount::Mount;
-use crate::ceph_root::CephRoot;
 use crate::writer::{Writer, Writes};
 
 /// Runs the demo. With KEEP set, the cluster stays up at the end until Enter is pressed.
@@ -89,10 +89,7 @@ pub(crate) fn demo(binary: &Path, stock: &Path, release: u8) -> Result<()> {
 
     if keep {
         println!("\nThe cluster stays up; its folder is {}", cluster.path("").display());
-        println!(
-            "  ceph -c {} -s     (inside the Ceph root)",
-            cluster.chroot_path("ceph.conf").display()
-        );
+        println!("  ceph -c {} -s     (inside the Ceph root)", cluster.chroot_path("ceph.conf").display());
         println!("Press Enter to stop it.");
         std::io::stdin().read_line(&mut String::new())?;
     }

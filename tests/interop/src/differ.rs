@@ -23,8 +23,8 @@ use self::coverage::Coverage;
 use self::generator::Generator;
 use self::pair::{Difference, Outcome, Pair, Setup};
 use self::step::Step;
-use crate::runner::{World, note};
 use crate::ceph_root::CephRoot;
+use crate::runner::{World, note};
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Options {

@@ -4,6 +4,7 @@
 mod browser;
 mod capture;
 mod case;
+mod ceph_root;
 mod cluster;
 mod containers;
 mod daemons;
@@ -11,12 +12,11 @@ mod demo;
 mod differ;
 mod guest;
 mod mount;
+mod outcome;
 mod port;
 mod program;
 mod runner;
-mod outcome;
 mod shape;
-mod ceph_root;
 mod writer;
 
 use std::path::PathBuf;

@@ -55,7 +55,10 @@ impl Shape {
     /// some.
     pub(crate) fn differences(moncluster: &Self, ceph_mon: &Self, path: &str, found: &mut Vec<String>) {
         if moncluster.kinds != ceph_mon.kinds {
-            found.push(format!("{path}: moncluster's is {:?}, ceph-mon's {:?}", moncluster.kinds, ceph_mon.kinds));
+            found.push(format!(
+                "{path}: moncluster's is {:?}, ceph-mon's {:?}",
+                moncluster.kinds, ceph_mon.kinds
+            ));
         }
         for key in ceph_mon.keys.keys().filter(|key| !moncluster.keys.contains_key(*key)) {
             found.push(format!("{path}.{key}: moncluster lacks it"));
@@ -80,7 +83,12 @@ mod tests {
     fn differences(moncluster: &Value, ceph_mon: &Value) -> Vec<String> {
         let is_map = |path: &str| path == ".versions";
         let mut found = Vec::new();
-        Shape::differences(&Shape::of(moncluster, "", &is_map), &Shape::of(ceph_mon, "", &is_map), "", &mut found);
+        Shape::differences(
+            &Shape::of(moncluster, "", &is_map),
+            &Shape::of(ceph_mon, "", &is_map),
+            "",
+            &mut found,
+        );
         found
     }
 

@@ -43,7 +43,8 @@ impl Cluster {
             "metadata": {"name": self.name, "namespace": self.namespace},
             "spec": spec,
         });
-        kube::run_with_input(self.kubectl().args(["apply", "-f", "-"]), object.to_string().as_bytes()).map(drop)
+        kube::run_with_input(self.kubectl().args(["apply", "-f", "-"]), object.to_string().as_bytes())
+            .map(drop)
     }
 
     /// Patches the spec.
@@ -112,7 +113,8 @@ impl Cluster {
         timeout: Duration,
         mut check: impl FnMut(&Value) -> Option<T>,
     ) -> Result<T> {
-        wait::until(what, timeout, || Ok(check(&self.status()?))).map_err(|error| self.with_diagnostics(&error))
+        wait::until(what, timeout, || Ok(check(&self.status()?)))
+            .map_err(|error| self.with_diagnostics(&error))
     }
 
     /// Returns the voting members.

@@ -23,7 +23,15 @@ pub(crate) fn demo(kube: &Kube) -> Result<()> {
 
     print_heading("helm install: the operator, two replicas");
     let mut install = kube.helm();
-    install.args(["upgrade", "--install", "moncluster", CHART, "-n", OPERATOR_NAMESPACE, "--create-namespace"]);
+    install.args([
+        "upgrade",
+        "--install",
+        "moncluster",
+        CHART,
+        "-n",
+        OPERATOR_NAMESPACE,
+        "--create-namespace",
+    ]);
     install.args(["--wait", "--timeout", "5m"]);
     if let Some(repository) = std::env::var_os("IMAGE_REPOSITORY") {
         install.arg("--set").arg(format!("image.repository={}", repository.display()));

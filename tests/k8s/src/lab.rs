@@ -87,7 +87,10 @@ impl Lab {
     pub(crate) fn up(&self, nodes: usize, images: &[PathBuf]) -> Result<()> {
         ensure!((1..=9).contains(&nodes), "a lab has 1 to 9 nodes");
         let Err(error) = self.start(nodes, images) else { return Ok(()) };
-        println!("the Kubernetes cluster did not come up: {error:#}\n{}\nretrying from scratch", self.diagnostics(nodes));
+        println!(
+            "the Kubernetes cluster did not come up: {error:#}\n{}\nretrying from scratch",
+            self.diagnostics(nodes)
+        );
         self.start(nodes, images)
     }
 

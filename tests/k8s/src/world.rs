@@ -106,7 +106,10 @@ impl World {
             let namespace = json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name, "labels": {
                 "pod-security.kubernetes.io/enforce": "restricted",
             }}});
-            kube::run_with_input(self.kube.kubectl().args(["apply", "-f", "-"]), namespace.to_string().as_bytes())?;
+            kube::run_with_input(
+                self.kube.kubectl().args(["apply", "-f", "-"]),
+                namespace.to_string().as_bytes(),
+            )?;
         }
         Ok(())
     }
@@ -230,7 +233,9 @@ impl World {
 
     /// Returns the pod that holds the operator's Lease, or an empty string.
     fn lease_holder(&self) -> Result<String> {
-        let lease = format!("/apis/coordination.k8s.io/v1/namespaces/{OPERATOR_NAMESPACE}/leases/moncluster-operator");
+        let lease = format!(
+            "/apis/coordination.k8s.io/v1/namespaces/{OPERATOR_NAMESPACE}/leases/moncluster-operator"
+        );
         let lease = self.kube.find(&lease)?.unwrap_or_default();
         Ok(lease["spec"]["holderIdentity"].as_str().unwrap_or_default().to_owned())
     }

@@ -14,7 +14,7 @@ use rand_chacha::ChaCha12Rng;
 
 use crate::cluster::{Cluster, Tools};
 use crate::fault::Class;
-use crate::round::{self, RoundFailure, Finals, RoundSummary};
+use crate::round::{self, Finals, RoundFailure, RoundSummary};
 
 /// The parameters of a campaign.
 #[derive(Debug, Clone)]

@@ -65,8 +65,15 @@ impl Cluster {
         let network = Network::create(number)?;
         let admin = CryptoKey::aes(now(), rand::random());
         let fsid = Fsid(uuid::Uuid::new_v4());
-        let mut cluster =
-            Self { network, members: Vec::new(), folder: folder.to_owned(), tools, fsid, admin, members_created: 0 };
+        let mut cluster = Self {
+            network,
+            members: Vec::new(),
+            folder: folder.to_owned(),
+            tools,
+            fsid,
+            admin,
+            members_created: 0,
+        };
         for _ in 0..size {
             let member = cluster.next_member()?;
             cluster.members.push(member);
@@ -102,7 +109,10 @@ impl Cluster {
         let admin = entity(self.admin.clone(), &["mon", "osd", "mds", "mgr"]);
         keyring.entities.insert(admin_name(), admin.clone());
         fs::write(self.folder.join("mon.keyring"), keyring.to_text().as_bytes())?;
-        fs::write(self.folder.join("admin.keyring"), Keyring::single(admin_name(), admin).to_text().as_bytes())?;
+        fs::write(
+            self.folder.join("admin.keyring"),
+            Keyring::single(admin_name(), admin).to_text().as_bytes(),
+        )?;
         let mut monmap = MonMap {
             fsid: self.fsid,
             created: now(),
@@ -299,7 +309,8 @@ impl Cluster {
     /// Kills all monitors at once and compares their stores.
     pub(crate) fn compare_stores(&mut self) -> Result<()> {
         /// The replicated prefixes. Each monitor's local state is under other prefixes.
-        const REPLICATED: [&str; 7] = ["auth", "health", "kv", "logm", "mon_config_key", "moncluster", "monmap"];
+        const REPLICATED: [&str; 7] =
+            ["auth", "health", "kv", "logm", "mon_config_key", "moncluster", "monmap"];
         const PAGE: usize = 10_000;
         self.members.iter().try_for_each(|member| member.signal(rustix::process::Signal::KILL))?;
         let mut stores = Vec::new();

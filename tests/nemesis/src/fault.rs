@@ -139,7 +139,8 @@ pub(crate) fn inject(class: Class, cluster: &mut Cluster, rng: &mut ChaCha12Rng)
         Class::OneWay => {
             let one = victim(cluster, rng);
             let deaf = rng.random();
-            let what = format!("{} {}", names(cluster, &[one]), if deaf { "cannot receive" } else { "cannot send" });
+            let what =
+                format!("{} {}", names(cluster, &[one]), if deaf { "cannot receive" } else { "cannot send" });
             cut(cluster, what, |from, to| if deaf { to == one } else { from == one })
         }
         Class::OneLink => {
@@ -183,7 +184,9 @@ impl Fault {
                 }
                 true
             }
-            State::ClockSkew(victims) => victims.iter().all(|(index, offset)| has_clock_offset(cluster, *index, *offset)),
+            State::ClockSkew(victims) => {
+                victims.iter().all(|(index, offset)| has_clock_offset(cluster, *index, *offset))
+            }
             State::Replaced => true,
         })
     }
@@ -272,7 +275,8 @@ fn pause(cluster: &mut Cluster, rng: &mut ChaCha12Rng) -> Result<Option<Fault>> 
     victims.iter().try_for_each(|index| cluster.members[*index].signal(Signal::STOP))?;
     let lasts = Duration::from_millis(rng.random_range(300..2500));
     let what = format!("{} stopped for {} ms", names(cluster, &victims), lasts.as_millis());
-    let fault = Fault { what, duration: lasts, served: lasts > FAILOVER_TIME, state: State::Stopped(victims) };
+    let fault =
+        Fault { what, duration: lasts, served: lasts > FAILOVER_TIME, state: State::Stopped(victims) };
     wait::until("stopped processes", Duration::from_secs(5), || Ok(fault.is_active(cluster)?.then_some(())))?;
     Ok(Some(fault))
 }
@@ -303,7 +307,8 @@ fn cut(cluster: &mut Cluster, what: String, apart: impl Fn(usize, usize) -> bool
 fn fill(cluster: &mut Cluster, rng: &mut ChaCha12Rng) -> Result<Option<Fault>> {
     let victims = minority(cluster, rng);
     let what = format!("disk full at {}", names(cluster, &victims));
-    let fault = Fault { what, duration: Duration::from_millis(1500), served: true, state: State::Full(victims) };
+    let fault =
+        Fault { what, duration: Duration::from_millis(1500), served: true, state: State::Full(victims) };
     if fault.is_active(cluster)? {
         return Ok(Some(fault));
     }

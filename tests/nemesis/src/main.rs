@@ -16,7 +16,7 @@ use std::process::{Command, ExitCode};
 use anyhow::{Context, Result, ensure};
 use clap::Parser;
 
-use crate::campaign::{Report, Campaign};
+use crate::campaign::{Campaign, Report};
 use crate::cluster::Tools;
 use crate::fault::Class;
 
@@ -148,10 +148,7 @@ fn classes(names: &[String]) -> Result<Vec<Class>> {
         return Ok(Class::ALL.to_vec());
     }
     let find = |name: &String| Class::ALL.into_iter().find(|class| class.name() == name);
-    names
-        .iter()
-        .map(|name| find(name).with_context(|| format!("unknown fault class {name}")))
-        .collect()
+    names.iter().map(|name| find(name).with_context(|| format!("unknown fault class {name}"))).collect()
 }
 
 /// Mounts private file systems that vanish with this process, for network namespace names and libfaketime's shared

@@ -88,7 +88,8 @@ impl Member {
     /// Waits for its process to exit.
     pub(crate) fn reap(&mut self) -> Result<ExitStatus> {
         let child = self.child.as_mut().with_context(|| format!("mon.{} does not run", self.name))?;
-        let ended = wait::until(&format!("mon.{} to exit", self.name), EXIT_TIMEOUT, || Ok(child.try_wait()?))?;
+        let ended =
+            wait::until(&format!("mon.{} to exit", self.name), EXIT_TIMEOUT, || Ok(child.try_wait()?))?;
         self.child = None;
         Ok(ended)
     }

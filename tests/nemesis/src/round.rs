@@ -63,7 +63,8 @@ pub(crate) fn run(
     let targets = (0..CLIENTS).map(|client| cluster.target(client)).collect();
     let load = Load::start(&runtime, targets, first_key, rng.random());
     let result = run_fault(cluster, class, &load, rng);
-    let (mut history, begun) = load.finish(&runtime).map_err(|why| RoundFailure { why, history: Vec::new() })?;
+    let (mut history, begun) =
+        load.finish(&runtime).map_err(|why| RoundFailure { why, history: Vec::new() })?;
     let checked = result.and_then(|(fault, ended)| {
         cluster.wait_until_settled()?;
         let healed = ended.elapsed();
@@ -143,7 +144,8 @@ fn check(history: &[Operation]) -> Result<()> {
 
 /// Checks that the registers of earlier rounds, which are no longer written, still hold their final values.
 fn check_finals(cluster: &Cluster, finals: &Finals) -> Result<()> {
-    let dump = cluster.command_ok(&json!({"prefix": "config-key dump", "key": "nemesis/", "format": "json"}))?;
+    let dump =
+        cluster.command_ok(&json!({"prefix": "config-key dump", "key": "nemesis/", "format": "json"}))?;
     let dump: serde_json::Value = serde_json::from_slice(&dump)?;
     for (key, held) in finals {
         let found = dump[load::name(*key)].as_str().and_then(|text| text.parse().ok()).map(Value);

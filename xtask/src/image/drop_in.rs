@@ -72,7 +72,10 @@ impl CephImage {
     fn read(path: &Path, scratch: &Path) -> Result<Self> {
         let base = Base::read(path, scratch)?;
         let mut files = base.files(&[CEPH, CEPH_MON, ORIGINAL_MON])?;
-        ensure!(!files.contains_key(ORIGINAL_MON), "it already has moncluster: start from an unmodified Ceph image");
+        ensure!(
+            !files.contains_key(ORIGINAL_MON),
+            "it already has moncluster: start from an unmodified Ceph image"
+        );
         let mut take = |path: &str| {
             let content = files.remove(path).filter(|content| !content.is_empty());
             content.with_context(|| format!("it is not a Ceph image: /{path} is missing, or a link"))

@@ -16,7 +16,8 @@ struct Rule {
 const IO_CRATES: &[&str] = &["tokio", "rustix", "socket2", "rocksdb", "axum", "tempfile"];
 
 /// Crates that pure decision logic must not use, including the Kubernetes client.
-const IO_AND_KUBE_CRATES: &[&str] = &["tokio", "rustix", "socket2", "rocksdb", "axum", "tempfile", "kube", "rand"];
+const IO_AND_KUBE_CRATES: &[&str] =
+    &["tokio", "rustix", "socket2", "rocksdb", "axum", "tempfile", "kube", "rand"];
 
 const RULES: &[Rule] = &[
     Rule { name: "mon-derive", may_use: &[], must_not_use: IO_CRATES },

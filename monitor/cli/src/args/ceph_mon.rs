@@ -37,7 +37,8 @@ pub(crate) fn parse(
     arguments: impl IntoIterator<Item = String>,
     variable: impl Fn(&str) -> Option<String>,
 ) -> Result<Invocation, Failed> {
-    let given = CommandLine::parse(&variable("CEPH_ARGS").unwrap_or_default(), arguments).map_err(usage_error)?;
+    let given =
+        CommandLine::parse(&variable("CEPH_ARGS").unwrap_or_default(), arguments).map_err(usage_error)?;
     if given.help {
         return Ok(Invocation::Help);
     }
@@ -79,7 +80,9 @@ mod tests {
 
     fn settings(line: &str) -> (Action, Settings) {
         match job(line).unwrap() {
-            Invocation::Perform { action, options } => (action, Settings::from_options(&options, true).unwrap()),
+            Invocation::Perform { action, options } => {
+                (action, Settings::from_options(&options, true).unwrap())
+            }
             other => panic!("{other:?}"),
         }
     }
@@ -168,7 +171,8 @@ mod tests {
     fn ceph_args_come_first() {
         let variable =
             |name: &str| (name == "CEPH_ARGS").then(|| "--id z -c /dev/null --mon-lease 4".to_owned());
-        let Invocation::Perform { options, .. } = parse(["--mon-lease=6".to_owned()], variable).unwrap() else {
+        let Invocation::Perform { options, .. } = parse(["--mon-lease=6".to_owned()], variable).unwrap()
+        else {
             panic!()
         };
         assert_eq!(options.who().id, "z");

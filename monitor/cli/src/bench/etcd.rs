@@ -10,7 +10,7 @@ use bytes::{BufMut, Bytes};
 use h2::client::SendRequest;
 use tokio::net::TcpStream;
 
-use super::load::{self, Operation, Plan, LoadClient};
+use super::load::{self, LoadClient, Operation, Plan};
 use super::{BenchError, QUORUM_TIMEOUT};
 
 /// A failure to benchmark etcd.
@@ -78,7 +78,8 @@ impl EtcdTrio {
             let (member, key, value) =
                 (index % self.members.len(), load::key(index), "x".repeat(plan.value_size));
             let put =
-                tokio::time::timeout(QUORUM_TIMEOUT, self.first_put(member, grpc_message(&[&key, &value]))).await;
+                tokio::time::timeout(QUORUM_TIMEOUT, self.first_put(member, grpc_message(&[&key, &value])))
+                    .await;
             let put = put.map_err(|_| self.not_ready())??;
             calls.push(match plan.operation {
                 Operation::Put => put,

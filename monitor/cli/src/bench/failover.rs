@@ -208,7 +208,10 @@ fn longest_around(log: &[Ack], happened: Instant) -> Duration {
     gap(log, last_before(log, happened), last)
 }
 
-pub(super) async fn choose_victim(client: &Client, victim: Victim) -> Result<(String, SocketAddr), BenchError> {
+pub(super) async fn choose_victim(
+    client: &Client,
+    victim: Victim,
+) -> Result<(String, SocketAddr), BenchError> {
     let quorum = Quorum::query(client).await?;
     let map = client.monmap().await?;
     let addrs: BTreeMap<String, SocketAddr> = map

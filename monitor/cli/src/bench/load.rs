@@ -250,7 +250,11 @@ impl Tally {
 }
 
 /// Records the latency of replies between `from` and `until`, and counts all errors.
-async fn closed_loop(mut client: impl LoadClient, from: Instant, until: Instant) -> Result<Tally, BenchError> {
+async fn closed_loop(
+    mut client: impl LoadClient,
+    from: Instant,
+    until: Instant,
+) -> Result<Tally, BenchError> {
     let (mut tally, mut sent) = (Tally::default(), Instant::now());
     while sent < until {
         let is_done = client.run_once().await?;

@@ -93,7 +93,8 @@ fn step_json(step: &Step) -> Value {
 /// Returns, per client count, the first cluster's throughput and p50 as multiples of the second's.
 fn ratios(results: &[(String, Vec<Step>)]) -> Vec<(usize, f64, f64)> {
     let [(_, first), (_, second)] = results else { return Vec::new() };
-    first.iter()
+    first
+        .iter()
         .zip(second)
         .map(|(first, second)| {
             let p50 = |step: &Step| step.latencies.quantile(0.5).as_secs_f64();
@@ -197,7 +198,10 @@ mod tests {
             [("measured".to_owned(), gap(50, Some(20))), ("ceph 20".to_owned(), gap(5000, Some(2000)))];
         let report = failover_json(&plan, &both);
         assert_eq!((&report["return_gap_ms"], &report["return_ratio"]), (&json!(20.0), &json!(0.01)));
-        assert_eq!((&report["ratio"], &report["clusters"][1]["return_gap_ms"]), (&json!(0.01), &json!(2000.0)));
+        assert_eq!(
+            (&report["ratio"], &report["clusters"][1]["return_gap_ms"]),
+            (&json!(0.01), &json!(2000.0))
+        );
         let table = failover_table(&both).to_string();
         assert!(table.contains("return gap ms") && table.contains("0.010x"), "{table}");
 

@@ -53,7 +53,9 @@ pub(super) fn run(endpoint: &Endpoint, args: &BackupArgs, out: &mut impl Write) 
     let secret = || args.backup_key_file.as_deref().map(Secret::read).transpose();
     let stored = match (&args.action, &args.to) {
         (Some(_), Some(_)) => {
-            return Err(CtlError::Usage("--to only applies to creating a backup; list and verify take a path instead"));
+            return Err(CtlError::Usage(
+                "--to only applies to creating a backup; list and verify take a path instead",
+            ));
         }
         (Some(Action::List { target }), None) => {
             let listed = match target {
@@ -77,9 +79,10 @@ pub(super) fn run(endpoint: &Endpoint, args: &BackupArgs, out: &mut impl Write) 
                 "--backup-key-file needs --to; otherwise the monitor uses its mon_backup_key_file",
             ));
         }
-        (None, None) => {
-            Client::new(endpoint)?.without_timeout().request(Method::POST, "/v1/backups", &[], None)?.json()?
-        }
+        (None, None) => Client::new(endpoint)?
+            .without_timeout()
+            .request(Method::POST, "/v1/backups", &[], None)?
+            .json()?,
     };
     print_backup(&stored, endpoint.output, out)
 }

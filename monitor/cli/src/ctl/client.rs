@@ -191,7 +191,8 @@ impl Client {
             request = request.header(*name, value);
         }
         let bad_response = |reason: String| CtlError::BadResponse { url: url.clone(), reason };
-        let request = request.body(body.unwrap_or_default()).map_err(|error| bad_response(error.to_string()))?;
+        let request =
+            request.body(body.unwrap_or_default()).map_err(|error| bad_response(error.to_string()))?;
         let sent =
             self.agent.run(self.agent.configure_request(request).timeout_recv_response(self.timeout).build());
         let response = sent.map_err(|source| transport_error(url.clone(), source))?;
@@ -261,7 +262,8 @@ impl HttpReply {
     pub(super) fn json<T: serde::de::DeserializeOwned>(self) -> Result<T, CtlError> {
         let url = self.url.clone();
         let bytes = self.bytes()?;
-        serde_json::from_slice(&bytes).map_err(|error| CtlError::BadResponse { url, reason: error.to_string() })
+        serde_json::from_slice(&bytes)
+            .map_err(|error| CtlError::BadResponse { url, reason: error.to_string() })
     }
 }
 

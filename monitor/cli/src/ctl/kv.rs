@@ -23,7 +23,8 @@ pub(super) fn run(client: &Client, action: KvAction, out: &mut impl Write) -> Re
         KvAction::Get { key } => get(client, &key, out),
         KvAction::Put { key, value, if_revision } => put(client, &key, value, if_revision, out),
         KvAction::Delete { key, if_revision } => {
-            let answer = client.request(Method::DELETE, &path(&key), &condition_headers(if_revision), None)?;
+            let answer =
+                client.request(Method::DELETE, &path(&key), &condition_headers(if_revision), None)?;
             // An unconditional delete also succeeds if the key did not exist.
             let what = if if_revision.is_some() { "removed" } else { "not there any more" };
             print_change(client, &answer.bytes()?, what, out)
@@ -78,7 +79,8 @@ fn list(client: &Client, prefix: &str, out: &mut impl Write) -> Result<(), CtlEr
     let mut all = Vec::new();
     let mut after = String::new();
     let version = loop {
-        let path = format!("/v1/kv?limit=10000&prefix={}&after={}", percent_encode(prefix), percent_encode(&after));
+        let path =
+            format!("/v1/kv?limit=10000&prefix={}&after={}", percent_encode(prefix), percent_encode(&after));
         let page: Keys = client.get(&path)?;
         all.extend(page.keys);
         match page.next {
@@ -100,8 +102,12 @@ fn list(client: &Client, prefix: &str, out: &mut impl Write) -> Result<(), CtlEr
 /// Prints events until the stream ends, one line each.
 fn watch(client: &Client, prefix: &str, after: Option<u64>, out: &mut impl Write) -> Result<(), CtlError> {
     let after = after.map(|after| format!("&after={after}")).unwrap_or_default();
-    let answer =
-        client.request(Method::GET, &format!("/v1/watch?prefix={}{after}", percent_encode(prefix)), &[], None)?;
+    let answer = client.request(
+        Method::GET,
+        &format!("/v1/watch?prefix={}{after}", percent_encode(prefix)),
+        &[],
+        None,
+    )?;
     let mut name = String::new();
     for line in BufReader::new(answer.reader()).lines() {
         let line = line?;

@@ -27,10 +27,17 @@ pub(super) fn status(client: &Client, out: &mut impl Write) -> Result<(), CtlErr
     writeln!(out, "paxos     {paxos}")?;
     if let Some(sync) = &status.sync {
         let kind = if sync.full { "full" } else { "recent" };
-        writeln!(out, "sync      {kind}, {} keys, {} from {}", sync.keys, format_size(sync.bytes), sync.provider)?;
+        writeln!(
+            out,
+            "sync      {kind}, {} keys, {} from {}",
+            sync.keys,
+            format_size(sync.bytes),
+            sync.provider
+        )?;
     }
     let disk = &status.disk;
-    let (store, free, total) = (format_size(disk.bytes_store), format_size(disk.bytes_available), format_size(disk.bytes_total));
+    let (store, free, total) =
+        (format_size(disk.bytes_store), format_size(disk.bytes_available), format_size(disk.bytes_total));
     writeln!(out, "store     {store}, {free} of {total} free")?;
     writeln!(out, "sessions  {}\n", status.sessions)?;
     members(out, &status.quorum)

@@ -131,7 +131,7 @@ mod tests {
     use super::*;
     use mon_daemon::config::Settings;
     use mon_daemon::config::ceph_conf::CephConf;
-    use mon_options::{Options, MonName};
+    use mon_options::{MonName, Options};
 
     #[test]
     fn generated_ceph_conf_parses() {

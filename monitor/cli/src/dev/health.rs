@@ -23,10 +23,7 @@ pub(crate) fn mute_key_types(cluster: &Cluster) -> Result<(), Failed> {
         return Ok(());
     }
     let failed = |error: &dyn std::fmt::Display| {
-        Failed::new(
-            Exit::Failure,
-            format!("the cluster is up, but muting its warnings failed: {error}"),
-        )
+        Failed::new(Exit::Failure, format!("the cluster is up, but muting its warnings failed: {error}"))
     };
     let admin = EntityName::new(EntityType::Client, "admin");
     let target = Target::from_conf(&cluster.conf(), admin, None).map_err(|error| failed(&error))?;

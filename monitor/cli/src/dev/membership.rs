@@ -11,7 +11,7 @@ use crate::dev::files::{self, file_error};
 use crate::dev::process::{self, POLL_INTERVAL, Signal};
 use crate::dev::progress::Step;
 use crate::dev::status::{MemberState, all_in_quorum, wait};
-use crate::dev::up::{initial_monmap, create_data_dir, start};
+use crate::dev::up::{create_data_dir, initial_monmap, start};
 use mon_daemon::startup::exit::{Exit, Failed};
 
 const STEP_TIMEOUT: Duration = Duration::from_secs(60);

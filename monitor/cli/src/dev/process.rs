@@ -88,7 +88,8 @@ pub(crate) fn running_pid(cluster: &Cluster, member: &Member) -> Option<Pid> {
     let conf = conf.as_os_str().as_encoded_bytes();
     let arguments: Vec<&[u8]> = line.split(|byte| *byte == 0).collect();
     // A process that has just started has no command line yet.
-    let is_member = line.is_empty() || arguments.contains(&conf) && arguments.contains(&member.name.as_bytes());
+    let is_member =
+        line.is_empty() || arguments.contains(&conf) && arguments.contains(&member.name.as_bytes());
     let stat = std::fs::read_to_string(proc.join("stat")).ok()?;
     let is_zombie = stat.rsplit_once(") ").is_some_and(|(_, state)| state.starts_with('Z'));
     // The state is that of the main thread. Ports and locks are held until the last thread has exited.

@@ -45,8 +45,8 @@ pub(crate) fn states(cluster: &Cluster) -> Vec<MemberState> {
 /// Queries one member.
 pub(crate) fn state_of(cluster: &Cluster, member: &Member) -> MemberState {
     let pid = running_pid(cluster, member).map(|pid| pid.as_raw_nonzero().get());
-    let answer =
-        pid.and_then(|_| admin_socket::query(&cluster.admin_socket(member), "mon_status", QUERY_TIMEOUT).ok());
+    let answer = pid
+        .and_then(|_| admin_socket::query(&cluster.admin_socket(member), "mon_status", QUERY_TIMEOUT).ok());
     let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
     let state = match (&answer, pid) {
         (Some(answer), _) => text(&answer["state"]),

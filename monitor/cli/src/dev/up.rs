@@ -156,7 +156,8 @@ pub(crate) fn create_data_dir(cluster: &Cluster, member: &Member, monmap: &MonMa
     let own_keyring = data.join("keyring");
     keyring_file::write(&own_keyring, &Keyring::single(EntityName::mon(), own))
         .map_err(|error| file_error("write", &own_keyring, &error))?;
-    host::write_creation_info(&data, cluster.release).map_err(|error| file_error("write in", &data, &error))?;
+    host::write_creation_info(&data, cluster.release)
+        .map_err(|error| file_error("write in", &data, &error))?;
     let store = mon_rocksdb::create(&data, TableFormat::for_release(cluster.release.number().0))?;
     store.apply(&[mon_core::mkfs::mkfs(monmap, &keyring)], true)?;
     drop(store);

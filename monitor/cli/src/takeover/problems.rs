@@ -159,7 +159,10 @@ mod tests {
             (problems_after(|facts| facts.monmap.min_mon_release = ReleaseNumber(15)), "at release 15"),
             (problems_after(|facts| facts.monmap.min_mon_release = ReleaseNumber(21)), "at release 21"),
             (problems_after(|facts| facts.monmap.persistent_features.0 |= 1 << 40), "(0x10000000000)"),
-            (problems_after(|facts| facts.versions["ceph version 20.2.4 (7f79)"] = 1.into()), "finish the upgrade"),
+            (
+                problems_after(|facts| facts.versions["ceph version 20.2.4 (7f79)"] = 1.into()),
+                "finish the upgrade",
+            ),
             (
                 problems_after(|facts| drop(facts.monmap.mons.insert("b".into(), v1_only))),
                 "mon.b has no msgr2 address",

@@ -97,7 +97,9 @@ impl Arguments {
                 }
                 None => continue,
                 Some(given) if param.repeated => parse_list(command, param, &given.to_json(), strict)?,
-                Some(RawArgument::Text(text)) if param.kind == Kind::Text && param.allows_characters(text) => {
+                Some(RawArgument::Text(text))
+                    if param.kind == Kind::Text && param.allows_characters(text) =>
+                {
                     Argument::Text(text.clone())
                 }
                 Some(given) => parse_value(command, param, &given.to_json(), strict)?,
@@ -243,7 +245,12 @@ impl Format {
     }
 }
 
-fn parse_list(command: &Signature, param: &Param, value: &Value, strict: bool) -> Result<Argument, CommandError> {
+fn parse_list(
+    command: &Signature,
+    param: &Param,
+    value: &Value,
+    strict: bool,
+) -> Result<Argument, CommandError> {
     match value {
         Value::Array(all) => {
             if strict && all.is_empty() && param.required {
@@ -259,7 +266,12 @@ fn parse_list(command: &Signature, param: &Param, value: &Value, strict: bool) -
 }
 
 /// Parses one value. Old clients send numbers and switches as text.
-fn parse_value(command: &Signature, param: &Param, value: &Value, strict: bool) -> Result<Argument, CommandError> {
+fn parse_value(
+    command: &Signature,
+    param: &Param,
+    value: &Value,
+    strict: bool,
+) -> Result<Argument, CommandError> {
     let wrong = |wanted| CommandError::Type { command: command.prefix(), name: param.name.clone(), wanted };
     let outside = |value: &dyn ToString, wanted: String| CommandError::Value {
         command: command.prefix(),

@@ -96,7 +96,11 @@ const COMMANDS: &[SocketCommand] = &[
         Once,
     )]),
     process("config get", "show an option").with(&[Param("var", "CephString", Once)]),
-    process("config help", "describe one option, or all options").with(&[Param("var", "CephString", Optional)]),
+    process("config help", "describe one option, or all options").with(&[Param(
+        "var",
+        "CephString",
+        Optional,
+    )]),
     process("config set", "override an option until the daemon exits")
         .with(&[Param("var", "CephString", Once), Param("val", "CephString", Many)])
         .mutating(),

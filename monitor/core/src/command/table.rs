@@ -380,7 +380,8 @@ mod tests {
     fn descriptions_match_ceph_mon() {
         for (release, expected) in RELEASES {
             let expected: Vec<Map<String, Value>> = serde_json::from_str(expected).unwrap();
-            let actual = Table::for_release(release).descriptions_json(Form::Text, |_| String::new(), |_| true);
+            let actual =
+                Table::for_release(release).descriptions_json(Form::Text, |_| String::new(), |_| true);
             let actual: Map<String, Value> = serde_json::from_str(&actual).unwrap();
             for (actual, expected) in actual.values().zip(&expected) {
                 let mut actual = actual.as_object().unwrap().clone();

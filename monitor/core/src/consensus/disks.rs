@@ -14,7 +14,7 @@ use mon_types::message::DiskStatus;
 
 use super::sync_times::SyncTimes;
 use crate::bug::{self, Bug};
-use crate::consensus::{Consensus, Role, AfterStepDown};
+use crate::consensus::{AfterStepDown, Consensus, Role};
 use crate::cx::Cx;
 use crate::effect::{Halt, Level, WriteId};
 use crate::quorum::QuorumView;
@@ -74,7 +74,8 @@ impl Consensus {
         let own = self.slack_for(self.disks.own.expected(now));
         let of_peer = |addrs| self.slack_for(sync_time(self.peer_disk(addrs, now)));
         let all = self.disks.peers.keys().map(of_peer).fold(own, Duration::max);
-        let leader = self.view.as_ref().filter(|view| !view.is_leader).map(|view| of_peer(&view.leader_addrs));
+        let leader =
+            self.view.as_ref().filter(|view| !view.is_leader).map(|view| of_peer(&view.leader_addrs));
         self.elector.slack = all;
         self.paxos.set_slack(leader.unwrap_or(all));
     }
@@ -115,7 +116,8 @@ impl Consensus {
         let is_member = |view: &QuorumView| {
             view.all_moncluster && self.members.rank_of(peer).is_some_and(|rank| view.members.contains(&rank))
         };
-        let is_moncluster = liveness.is_confirmed_moncluster(peer) || self.view.as_ref().is_some_and(is_member);
+        let is_moncluster =
+            liveness.is_confirmed_moncluster(peer) || self.view.as_ref().is_some_and(is_member);
         if !self.config.ceph_mon_rule && is_moncluster && liveness.is_reachable(peer, now) {
             cx.out.send(peer, self.own_disk(now), None);
         }

@@ -164,7 +164,13 @@ impl Consensus {
 
     /// Starts a comparison with a peer that has versions `first..=last`. Returns false if there is no common
     /// version.
-    pub(crate) fn start_comparison(&mut self, cx: &mut Cx<'_>, peer: &AddrVec, first: Version, last: Version) -> bool {
+    pub(crate) fn start_comparison(
+        &mut self,
+        cx: &mut Cx<'_>,
+        peer: &AddrVec,
+        first: Version,
+        last: Version,
+    ) -> bool {
         let now = cx.now.mono;
         if self.histories.is_comparing(peer, now) {
             return true;
@@ -222,7 +228,12 @@ impl Consensus {
     }
 
     /// Finishes a comparison and handles the messages held for it.
-    fn finish_comparison(&mut self, cx: &mut Cx<'_>, peer: &AddrVec, finding: ComparisonResult) -> Result<(), Halt> {
+    fn finish_comparison(
+        &mut self,
+        cx: &mut Cx<'_>,
+        peer: &AddrVec,
+        finding: ComparisonResult,
+    ) -> Result<(), Halt> {
         let Some(question) = self.histories.comparisons.remove(peer) else { return Ok(()) };
         self.record_comparison(cx, peer, finding);
         if let Some(m) = question.reply {
@@ -295,7 +306,12 @@ impl Consensus {
 
     /// Handles a probe reply from a diverged peer. An existing quorum always wins, because clients are using it.
     /// Without a quorum, no monitor discards its history unless the administrator forces a sync.
-    fn handle_diverged_probe_reply(&mut self, cx: &mut Cx<'_>, from: &AddrVec, m: &MMonProbe) -> Result<(), Halt> {
+    fn handle_diverged_probe_reply(
+        &mut self,
+        cx: &mut Cx<'_>,
+        from: &AddrVec,
+        m: &MMonProbe,
+    ) -> Result<(), Halt> {
         let is_probing = self.role == Role::Probing && self.leaving.is_none() && !self.exited;
         if !is_probing || self.forced_sync.rejected_recently(from, cx.now.mono, self.config.probe_interval) {
             return Ok(());

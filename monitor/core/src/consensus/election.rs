@@ -47,7 +47,7 @@ use crate::effect::WriteId;
 use classic::Priority;
 use connectivity::Scores;
 use peer_info::Received;
-pub(crate) use peer_info::{PeerInfo, CandidateStatus};
+pub(crate) use peer_info::{CandidateStatus, PeerInfo};
 
 /// Store prefix of the epoch and the scores.
 const PREFIX: &str = "monitor";
@@ -406,7 +406,8 @@ impl Elector {
         if !self.config.ceph_mon_rule {
             let standing = self.candidate_status(now);
             let (first, last, leases) = (input.first, input.last, input.leases);
-            PeerInfo { first, last, all_moncluster: all_ours, status: standing, leases, reads_packed: true }.put(&mut m.metadata);
+            PeerInfo { first, last, all_moncluster: all_ours, status: standing, leases, reads_packed: true }
+                .put(&mut m.metadata);
         }
     }
 

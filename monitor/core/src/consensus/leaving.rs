@@ -70,7 +70,11 @@ impl Consensus {
 
     /// Sends the monmap and the last committed version to a removed member, after an fsync. That member exits once
     /// enough of the remaining members have both, so the reply must only report state that survives a power loss.
-    pub(crate) fn send_durable_probe_reply(&mut self, cx: &mut Cx<'_>, to: &AddrVec) -> Result<(), StoreError> {
+    pub(crate) fn send_durable_probe_reply(
+        &mut self,
+        cx: &mut Cx<'_>,
+        to: &AddrVec,
+    ) -> Result<(), StoreError> {
         self.handover.waiting_peers.insert(to.clone());
         match self.handover.write {
             Some(_) => Ok(()),
@@ -142,7 +146,10 @@ impl Consensus {
         let Some(accepted) = self.paxos.uncommitted() else { return Ok(()) };
         cx.out.log(
             Level::Warn,
-            format!("committing {} alone: it removes the only other member from the monmap", accepted.version),
+            format!(
+                "committing {} alone: it removes the only other member from the monmap",
+                accepted.version
+            ),
         );
         self.paxos.learn(cx, &[(accepted.version, accepted.value)].into())?;
         self.run_until_idle(cx)
@@ -152,7 +159,9 @@ impl Consensus {
     /// lease.
     pub(super) fn survivor_deadline(&self) -> Option<Duration> {
         let out = self.role == Role::Probing && !self.exited && !self.marks.must_sync();
-        let (Some(since), Some(me), true) = (self.out_of_quorum_since, self.members.me(), out) else { return None };
+        let (Some(since), Some(me), true) = (self.out_of_quorum_since, self.members.me(), out) else {
+            return None;
+        };
         if self.members.size() != 2 && !bug::is_on(Bug::SurvivorOfMany) || !self.paxos.is_on_disk() {
             return None;
         }

@@ -143,7 +143,12 @@ impl Consensus {
         self.install_monmap(cx, map, false)
     }
 
-    pub(crate) fn install_monmap(&mut self, cx: &mut Cx<'_>, map: MonMap, from_store: bool) -> Result<(), Halt> {
+    pub(crate) fn install_monmap(
+        &mut self,
+        cx: &mut Cx<'_>,
+        map: MonMap,
+        from_store: bool,
+    ) -> Result<(), Halt> {
         check_release_step(&self.identity, self.config.follows_release, &map)?;
         check_release(&self.identity, &map)?;
         check_name(&self.identity, self.joined, &map)?;

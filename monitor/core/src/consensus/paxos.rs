@@ -14,6 +14,7 @@
 //! [`requirement`] defines when a value is chosen. [`read_index`] (moncluster-only quorums) and [`lease`] (quorums
 //! with a ceph-mon) keep reads up to date. See docs/internals/paxos.md for the proof.
 
+mod adaptive_timeout;
 mod begin;
 mod collect;
 mod commit;
@@ -22,7 +23,6 @@ mod heartbeats;
 mod lease;
 mod lease_wait;
 pub(crate) mod log;
-mod adaptive_timeout;
 mod read_index;
 mod requirement;
 mod term;

@@ -61,7 +61,8 @@ impl Liveness {
     pub(crate) fn down(&mut self, addrs: &AddrVec, now: Duration, refused: bool) {
         let talking = self.silence_max * 3 / 4;
         let peer = self.peers.entry(addrs.clone()).or_default();
-        peer.closed_while_active |= peer.connected && peer.last_seen.is_some_and(|heard| now < heard + talking);
+        peer.closed_while_active |=
+            peer.connected && peer.last_seen.is_some_and(|heard| now < heard + talking);
         if refused {
             peer.refused_at = Some(now);
         }

@@ -60,7 +60,9 @@ impl Consensus {
         let mut peers: Vec<AddrVec> = self.members.others().map(|(_, info)| info.addrs.clone()).collect();
         peers.extend(self.extra_peers.iter().cloned());
         for peer in peers {
-            if peer != self.identity.addrs && !peer.is_blank() && self.liveness.may_enqueue(&peer, cx.now.mono)
+            if peer != self.identity.addrs
+                && !peer.is_blank()
+                && self.liveness.may_enqueue(&peer, cx.now.mono)
             {
                 self.send_probe(cx, &peer)?;
             }
@@ -158,17 +160,19 @@ impl Consensus {
                 self.histories.hold_reply(from, m);
                 Ok(())
             }
-            ProbeOp::Reply if self.must_compare(from, &m) => match self.compare_checksums(cx.store, &m.past)? {
-                Some(finding) => {
-                    self.record_comparison(cx, from, finding);
-                    self.handle_compared_probe_reply(cx, from, finding, &m)
+            ProbeOp::Reply if self.must_compare(from, &m) => {
+                match self.compare_checksums(cx.store, &m.past)? {
+                    Some(finding) => {
+                        self.record_comparison(cx, from, finding);
+                        self.handle_compared_probe_reply(cx, from, finding, &m)
+                    }
+                    None if self.start_comparison(cx, from, first, last) => {
+                        self.histories.hold_reply(from, m);
+                        Ok(())
+                    }
+                    None => self.handle_probe_reply(cx, from, &m),
                 }
-                None if self.start_comparison(cx, from, first, last) => {
-                    self.histories.hold_reply(from, m);
-                    Ok(())
-                }
-                None => self.handle_probe_reply(cx, from, &m),
-            },
+            }
             ProbeOp::Reply => self.handle_probe_reply(cx, from, &m),
             ProbeOp::MissingFeatures => {
                 let features = mon_types::features::Features(m.required_features);
@@ -221,7 +225,9 @@ impl Consensus {
             Role::Electing => {
                 if let Some(rank) = self.members.rank_of(from) {
                     let last = m.paxos_last_version;
-                    self.with_elector(cx, |elector, cx, input| elector.record_last_committed(cx, input, rank, last));
+                    self.with_elector(cx, |elector, cx, input| {
+                        elector.record_last_committed(cx, input, rank, last)
+                    });
                 }
                 Ok(())
             }

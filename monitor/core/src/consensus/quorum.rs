@@ -77,9 +77,9 @@ impl Consensus {
             }
             ElectionEvent::Failed(why) => self.bootstrap(cx, &format!("the election failed: {why}")),
             ElectionEvent::Elected(elected) => self.begin_term(cx, elected),
-            ElectionEvent::FeaturesRejected => {
-                Err(Halt::FeaturesMissing("a peer rejects this monitor for lacking features that the monmap requires".into()))
-            }
+            ElectionEvent::FeaturesRejected => Err(Halt::FeaturesMissing(
+                "a peer rejects this monitor for lacking features that the monmap requires".into(),
+            )),
             ElectionEvent::LateAck(voter) => {
                 self.late_acks.insert(voter);
                 self.notify_late_voters(cx)?;

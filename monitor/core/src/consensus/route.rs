@@ -199,7 +199,9 @@ impl Consensus {
         let ours = self.identity.fsid;
         cx.out.log(
             Level::Warn,
-            format!("{who} at {from} belongs to cluster {fsid}, not {ours}: rejected; check its fsid and mon_host"),
+            format!(
+                "{who} at {from} belongs to cluster {fsid}, not {ours}: rejected; check its fsid and mon_host"
+            ),
         );
     }
 

@@ -175,7 +175,8 @@ impl Consensus {
         }
         let keys_max = usize::try_from(asked.num_keys).ok().filter(|keys| *keys > 0).unwrap_or(usize::MAX);
         let from = if starts_over(&asked.key) { &Default::default() } else { &asked.key };
-        if let Some(part) = checksum_chunk_at(cx.store, asked.version, !view.all_moncluster, from, keys_max)? {
+        if let Some(part) = checksum_chunk_at(cx.store, asked.version, !view.all_moncluster, from, keys_max)?
+        {
             let num_keys = i32::try_from(part.keys).unwrap_or(i32::MAX);
             let result =
                 MMonScrub { op: ScrubOp::Result, result: part.result, num_keys, key: part.last, ..asked };
@@ -197,7 +198,13 @@ impl Consensus {
             return Ok(());
         }
         let own = loop {
-            match checksum_chunk_at(cx.store, version, !view.all_moncluster, &running.from, keys_max as usize)? {
+            match checksum_chunk_at(
+                cx.store,
+                version,
+                !view.all_moncluster,
+                &running.from,
+                keys_max as usize,
+            )? {
                 Some(own) if starts_over(&own.last) && !own.is_end => keys_max += 1,
                 Some(own) => break own,
                 None => return Ok(()),
@@ -235,7 +242,12 @@ impl Consensus {
         for (member, theirs) in told.iter().filter(|(_, theirs)| **theirs != own.result) {
             if report.differences.len() < DIFFERENCES_MAX {
                 let (ours, theirs) = (differing(&own.result, theirs), differing(theirs, &own.result));
-                report.differences.push(Difference { leader: view.leader, member: *member, leader_result: ours, member_result: theirs });
+                report.differences.push(Difference {
+                    leader: view.leader,
+                    member: *member,
+                    leader_result: ours,
+                    member_result: theirs,
+                });
             }
         }
         running.from = own.last;

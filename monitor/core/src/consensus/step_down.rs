@@ -44,7 +44,8 @@ impl Consensus {
         if able {
             // A terminating process must not exceed its grace period.
             let slack = if then == AfterStepDown::Terminate { Duration::ZERO } else { self.elector.slack };
-            self.stepping = Some(Stepping { then, deadline: cx.now.mono + HANDOVER_TIMEOUT + slack, named: false });
+            self.stepping =
+                Some(Stepping { then, deadline: cx.now.mono + HANDOVER_TIMEOUT + slack, named: false });
             return self.continue_step_down(cx);
         }
         if then == AfterStepDown::TakePart {

@@ -25,7 +25,7 @@ pub(crate) use prefixes::PREFIXES;
 pub(crate) use provider::Provider;
 pub(crate) use requester::{Kind, Requester, chunk_values};
 
-use marks::{Preserved, PREFIX};
+use marks::{PREFIX, Preserved};
 use provider::SyncRequest;
 use requester::Stage;
 
@@ -101,7 +101,11 @@ impl Consensus {
             SyncOp::CookieRecent => self.open_provider(cx, from, Kind::Recent, &m),
             SyncOp::GetChunk => self.provide_chunk(cx, from, m.cookie),
             SyncOp::Cookie | SyncOp::Chunk | SyncOp::LastChunk | SyncOp::NoCookie => {
-                if self.handle_comparison_message(cx, from, &m)? { Ok(()) } else { self.handle_provider_reply(cx, from, &m) }
+                if self.handle_comparison_message(cx, from, &m)? {
+                    Ok(())
+                } else {
+                    self.handle_provider_reply(cx, from, &m)
+                }
             }
         }
     }
@@ -117,8 +121,9 @@ impl Consensus {
         let whole = self.may_provide();
         let epoch = self.elector.epoch();
         let request = SyncRequest { peer: to, kind, have: m.last_committed };
-        let opened =
-            whole.then(|| self.provider.open(&self.config, cx.now.mono, epoch, &request, &self.paxos)).flatten();
+        let opened = whole
+            .then(|| self.provider.open(&self.config, cx.now.mono, epoch, &request, &self.paxos))
+            .flatten();
         let Some((cookie, start)) = opened else {
             cx.out.send(to, MMonSync::new(SyncOp::NoCookie, m.cookie), None);
             return Ok(());
@@ -230,7 +235,8 @@ impl Consensus {
                 Ok(())
             }
             Stage::Finishing { write } if id >= write => {
-                let Some(mut complete) = requester::replay_transaction(cx.store, sync.start, sync.reached)? else {
+                let Some(mut complete) = requester::replay_transaction(cx.store, sync.start, sync.reached)?
+                else {
                     return self.bootstrap(cx, "the copy lacks a value");
                 };
                 self.marks.end(&mut complete, sync.reached)?;
@@ -246,7 +252,9 @@ impl Consensus {
                 self.outcomes.push(Outcome::StoreReplaced { anew });
                 self.bootstrap(cx, "the sync is done")
             }
-            Stage::Requesting | Stage::Copying { .. } | Stage::Finishing { .. } | Stage::Ending { .. } => Ok(()),
+            Stage::Requesting | Stage::Copying { .. } | Stage::Finishing { .. } | Stage::Ending { .. } => {
+                Ok(())
+            }
         }
     }
 

@@ -9,7 +9,7 @@ use mon_types::message::MMonCommand;
 use super::Operations;
 use super::operation::{Operation, Origin};
 use crate::cx::Cx;
-use crate::effect::{ReplyTarget, Halt};
+use crate::effect::{Halt, ReplyTarget};
 use crate::event::{AdminCommand, Caller, RequestId};
 use crate::service::request::Requester;
 

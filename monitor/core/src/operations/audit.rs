@@ -29,7 +29,7 @@ use super::operation::Operation;
 use crate::command::format;
 use crate::command::raw::RawCommand;
 use crate::cx::Cx;
-use crate::effect::{ReplyTarget, CommandReply};
+use crate::effect::{CommandReply, ReplyTarget};
 use crate::service::request::{Answer, Call, Errno, Requester};
 use crate::service::{find, log};
 
@@ -111,7 +111,10 @@ impl Operations {
                 None => return,
             },
         };
-        log::report_tell_command(&mut self.state.local_context(cx), format!("{from} cmd='{words}': dispatch"));
+        log::report_tell_command(
+            &mut self.state.local_context(cx),
+            format!("{from} cmd='{words}': dispatch"),
+        );
     }
 
     /// Logs a write that goes to the manager, whose own audit line names this monitor as the client.

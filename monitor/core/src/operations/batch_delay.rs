@@ -26,7 +26,8 @@ impl BatchDelay {
     /// Sets the next target after a commit that answered `answered` commands while `queued` other writes wait.
     pub(super) fn committed(&mut self, now: Duration, answered: usize, queued: usize) {
         let writers = answered + queued;
-        self.target = if self.pause > 0 { 0 } else { writers.min(SINGLE_BATCH_WRITERS_MAX).max(writers * 2 / 3) };
+        self.target =
+            if self.pause > 0 { 0 } else { writers.min(SINGLE_BATCH_WRITERS_MAX).max(writers * 2 / 3) };
         self.pause = self.pause.saturating_sub(1);
         self.until = now + WAIT_MAX;
     }

@@ -61,7 +61,8 @@ struct DaemonSession {
 impl DaemonWatch {
     pub(super) fn opened(&mut self, session: SessionId, client: &Requester) {
         if let (EntityType::Mgr | EntityType::Mds, Some(ip)) = (client.entity.kind, client.ip()) {
-            self.sessions.insert(session, DaemonSession { gid: client.global_id, ip, next_watch: Duration::ZERO });
+            self.sessions
+                .insert(session, DaemonSession { gid: client.global_id, ip, next_watch: Duration::ZERO });
             self.lost.remove(&client.global_id);
         }
     }
@@ -146,8 +147,7 @@ impl Operations {
             ProbeResult::Unknown | ProbeResult::Gone => {}
         }
         let reached = self.daemon_watch.reached.get(&probe.gid);
-        let was_reached = reached
-            .is_some_and(|(addrs, at)| *addrs == probe.addrs && now < *at + REACHED_TTL)
+        let was_reached = reached.is_some_and(|(addrs, at)| *addrs == probe.addrs && now < *at + REACHED_TTL)
             || bug::is_on(Bug::FirewallProvesDeath);
         let Some(quorum) = self.watching_quorum().filter(|_| was_reached && probe.op == DaemonProbeOp::Lost)
         else {
@@ -169,8 +169,10 @@ impl Operations {
             return;
         }
         self.daemon_watch.refusals.remove(&gid);
-        let text =
-            format!("daemon with gid {} is dead: no monitor in the quorum can reach it at its address", gid.0);
+        let text = format!(
+            "daemon with gid {} is dead: no monitor in the quorum can reach it at its address",
+            gid.0
+        );
         cx.out.log(Level::Info, text);
         let here = &mut self.state.local_context(cx);
         mgr::proven_dead(here, gid.0);

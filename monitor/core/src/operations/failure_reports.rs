@@ -35,7 +35,9 @@ impl Operations {
     pub(super) fn trim_failure_reports(&mut self) {
         let (sessions, map) = (&self.state.sessions, &self.state.maps.osd.map);
         let reports = &mut self.failure_reports.0;
-        reports.retain(|(session, _), (report, _)| sessions.find(*session).is_some() && is_target_up(map, report));
+        reports.retain(|(session, _), (report, _)| {
+            sessions.find(*session).is_some() && is_target_up(map, report)
+        });
     }
 
     pub(super) fn resend_failure_reports(&mut self, cx: &mut Cx<'_>) {

@@ -85,7 +85,8 @@ impl Operations {
     /// have been lost, so the operations are resent. They are not resent to a ceph-mon leader, which does not
     /// detect duplicates.
     pub fn peer_connected(&self, cx: &mut Cx<'_>, peer: &AddrVec) {
-        let leads = |quorum: &QuorumView| quorum.all_moncluster && !quorum.is_leader && quorum.leader_addrs == *peer;
+        let leads =
+            |quorum: &QuorumView| quorum.all_moncluster && !quorum.is_leader && quorum.leader_addrs == *peer;
         if self.state.quorum.as_ref().is_some_and(leads) {
             self.forwarded.values().for_each(|operation| self.send_forward(cx, operation));
         }

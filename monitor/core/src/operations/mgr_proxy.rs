@@ -14,8 +14,8 @@ use serde_json::Value;
 
 use super::mgr_client::emit;
 use super::operation::{Operation, Origin};
-use super::submit::OPERATION_BYTES;
 use super::parse_and_authorize::denied;
+use super::submit::OPERATION_BYTES;
 use super::{Operations, audit};
 use crate::command::parsed::Parsed;
 use crate::command::table::Flags;

@@ -63,7 +63,8 @@ impl OpHistory {
         if !enters && !is_slow {
             return;
         }
-        let ended = CompletedOp { arrived: operation.arrived, number, summary: OpSummary::of(now, operation) };
+        let ended =
+            CompletedOp { arrived: operation.arrived, number, summary: OpSummary::of(now, operation) };
         self.oldest = self.oldest.min(ended.arrived);
         if is_slow {
             self.slow.push_back(ended.clone());
@@ -132,7 +133,11 @@ impl From<Release> for DumpFormat {
 }
 
 /// Returns the output of `ops`: the operations that are not answered yet.
-pub(super) fn in_flight<'a>(now: Now, form: DumpFormat, waiting: impl Iterator<Item = &'a Operation>) -> Value {
+pub(super) fn in_flight<'a>(
+    now: Now,
+    form: DumpFormat,
+    waiting: impl Iterator<Item = &'a Operation>,
+) -> Value {
     let mut waiting: Vec<&Operation> = waiting.collect();
     waiting.sort_by_key(|operation| operation.arrived);
     let list: Vec<Value> = waiting

@@ -53,7 +53,17 @@ impl Operation {
         message: Message,
         arrived: Duration,
     ) -> Self {
-        Self { origin, requester, tid, message, call: None, redacted: None, arrived, forward_tid: 0, reservation: None }
+        Self {
+            origin,
+            requester,
+            tid,
+            message,
+            call: None,
+            redacted: None,
+            arrived,
+            forward_tid: 0,
+            reservation: None,
+        }
     }
 
     /// Returns the size of the input in bytes.

@@ -154,8 +154,10 @@ impl Operations {
                 break;
             }
             bytes += operation.size_bytes();
-            work +=
-                operation.call.as_ref().map_or(0.0, |call| osd::command_round_cost(self.osdmap(), call.name()));
+            work += operation
+                .call
+                .as_ref()
+                .map_or(0.0, |call| osd::command_round_cost(self.osdmap(), call.name()));
             self.audit(cx, &operation, matches!(prepared, Prepared::Changed(_)));
             let is_kept = cache.record(id, &prepared);
             match prepared {

@@ -13,7 +13,8 @@ impl Operations {
     /// Closes client sessions after too long without a quorum, so that clients try another monitor.
     pub(super) fn expire_waiting_operations(&mut self, cx: &mut Cx<'_>) {
         let without_quorum = cx.now.mono.saturating_sub(self.state.quorum_changed);
-        let late = |arrived: Duration| cx.now.mono.saturating_sub(arrived) > self.state.settings.quorum_timeout;
+        let late =
+            |arrived: Duration| cx.now.mono.saturating_sub(arrived) > self.state.settings.quorum_timeout;
         let mut to_close = BTreeSet::new();
         let mut failed = Vec::new();
         let (kept, expired): (VecDeque<_>, VecDeque<_>) =

@@ -150,7 +150,10 @@ impl Operations {
             Ok(None) => Answer::Nothing,
             Err(halt) => {
                 // The next read also detects the corruption, and stops the process.
-                cx.out.log(Level::Error, format!("cannot load OSD maps for {}: {halt}", operation.requester.entity));
+                cx.out.log(
+                    Level::Error,
+                    format!("cannot load OSD maps for {}: {halt}", operation.requester.entity),
+                );
                 Answer::Nothing
             }
         }

@@ -8,9 +8,9 @@
 //! Operation IDs outlive the client, so their results are stored separately, where a flood of writes does not evict
 //! them.
 
-mod highest_tids;
 mod by_operation_id;
 mod by_tid;
+mod highest_tids;
 mod packed;
 
 #[cfg(test)]
@@ -19,9 +19,9 @@ mod tests;
 use mon_types::kv::{KvRead, Transaction, format_key};
 use mon_types::message::Message;
 
-pub(super) use self::highest_tids::HighestTids;
 use self::by_operation_id::OperationId;
-use self::by_tid::{SenderTid, Segment};
+use self::by_tid::{Segment, SenderTid};
+pub(super) use self::highest_tids::HighestTids;
 use super::Operations;
 use super::operation::{Operation, Origin};
 use crate::bug::{self, Bug};
@@ -145,7 +145,10 @@ impl ReplyCache {
 
 impl Operations {
     pub(super) fn command_id(&self, operation: &Operation) -> CommandId {
-        CommandId { tid: self.sender_tid(operation), operation_id: operation.call.as_ref().and_then(OperationId::of) }
+        CommandId {
+            tid: self.sender_tid(operation),
+            operation_id: operation.call.as_ref().and_then(OperationId::of),
+        }
     }
 
     /// Returns the minimum number of results in a value for them to be packed.

@@ -52,7 +52,8 @@ impl Operations {
             return;
         }
         if operation.reservation.is_none() {
-            operation.reservation = Some(self.pending_bytes.reserve(OPERATION_BYTES + operation.size_bytes()));
+            operation.reservation =
+                Some(self.pending_bytes.reserve(OPERATION_BYTES + operation.size_bytes()));
         }
         let Some(quorum) = &self.state.quorum else {
             self.trace_command(cx, &operation, || "waits for a quorum");

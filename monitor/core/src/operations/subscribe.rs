@@ -114,7 +114,8 @@ impl Operations {
         let is_due = |name: &str, wanted: &Subscription| {
             topic(name).is_some_and(|(service, topic)| {
                 has_changed(service)
-                    && (topic.versions)(&self.state.maps).is_some_and(|available| wanted.next <= available.last)
+                    && (topic.versions)(&self.state.maps)
+                        .is_some_and(|available| wanted.next <= available.last)
             })
         };
         let sessions = self.state.sessions.subscribers(&has_changed);
@@ -190,7 +191,7 @@ impl Operations {
         }
         let osdmap_sent = messages.last().and_then(osd::last_epoch_in);
         let sent = osdmap_sent.map_or(available.last, |epoch| Version(epoch.0.into()));
-        if sent < there.last && !wanted.onetime {
+        if sent < available.last && !wanted.onetime {
             self.next_backlog.get_or_insert(cx.now.mono + BACKLOG_PAUSE);
         }
         for message in messages {

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 
 use super::operation::Operation;
 use super::propose::InFlight;
-use super::{Operations, op_history, mon_status, scores};
+use super::{Operations, mon_status, op_history, scores};
 use crate::command::arguments::Format;
 use crate::command::format;
 use crate::command::raw::RawCommand;
@@ -18,7 +18,7 @@ use crate::command::socket::{self, HandledBy, SocketCommand};
 use crate::command::table::Flags;
 use crate::command::xml::{self, Layout};
 use crate::cx::Cx;
-use crate::effect::{ReplyTarget, CommandReply, Effect, Halt};
+use crate::effect::{CommandReply, Effect, Halt, ReplyTarget};
 use crate::event::SessionId;
 use crate::quorum::{ConsensusCommand, QuorumView};
 use crate::service::cluster::{quorum, version};
@@ -206,7 +206,11 @@ impl Operations {
     }
 
     fn operations(&self, cx: &Cx<'_>) -> Value {
-        op_history::in_flight(cx.now, op_history::DumpFormat::from(self.state.identity.release), self.ops_in_flight())
+        op_history::in_flight(
+            cx.now,
+            op_history::DumpFormat::from(self.state.identity.release),
+            self.ops_in_flight(),
+        )
     }
 
     /// Returns all operations that have no reply yet.

@@ -15,7 +15,7 @@ use mon_types::message::{MMonGetVersion, MMonGetVersionReply, Message};
 use mon_types::release::Release;
 use serde_json::{Map, Value, json};
 
-use super::command::{Command, Xml, long_read, consensus_command, read};
+use super::command::{Command, Xml, consensus_command, long_read, read};
 use super::handler::Handler;
 use super::monmap::metadata::{counts, last_metadata};
 use super::request::{Call, Failure};

@@ -9,8 +9,8 @@
 //! their valid values, and which entities a setting applies to.
 
 mod change;
-mod origin;
 mod location;
+mod origin;
 mod query;
 mod settings;
 mod subscribe;
@@ -24,8 +24,8 @@ use mon_types::id::Version;
 use mon_types::kv::{KvRead, StoreError, Transaction};
 use mon_types::release::Release;
 
-pub(crate) use self::origin::Origin;
 pub(crate) use self::location::{CrushIndex, EntityLocation};
+pub(crate) use self::origin::Origin;
 pub use self::settings::stored_options;
 pub(crate) use self::settings::{own_values, settings};
 pub(crate) use self::subscribe::handle_get_config;

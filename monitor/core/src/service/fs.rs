@@ -11,7 +11,6 @@
 
 mod beacon;
 mod blocklist;
-mod standby;
 mod commands;
 mod filter;
 mod health;
@@ -21,6 +20,7 @@ mod pending;
 mod query;
 mod ranks;
 pub(crate) mod render;
+mod standby;
 mod subscribe;
 mod upkeep;
 
@@ -43,7 +43,7 @@ pub(crate) use self::upkeep::proven_dead;
 use super::command::Command;
 use super::handler::Handler;
 use super::topic::Topic;
-use super::versions::{Versions, read_required, read_optional};
+use super::versions::{Versions, read_optional, read_required};
 use super::{Changed, LocalContext, Round, Service};
 use crate::cx::Cx;
 use crate::effect::Halt;
@@ -89,7 +89,9 @@ impl Service for Fs {
     ];
     const MESSAGES: &'static [Handler] = &[
         handler!(Update, MdsBeacon, |round, from, told| Ok(beacon::handle_beacon(round, from, told))),
-        handler!(Update, MdsLoadTargets, |round, from, told| Ok(beacon::handle_load_targets(round, from, told))),
+        handler!(Update, MdsLoadTargets, |round, from, told| Ok(beacon::handle_load_targets(
+            round, from, told
+        ))),
     ];
     const TOPICS: &'static [Topic] = subscribe::TOPICS;
     type Map = Committed;

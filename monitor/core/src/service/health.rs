@@ -13,13 +13,13 @@
 mod changes;
 mod check;
 mod commands;
+mod evaluate;
 mod filestore;
+mod local;
 mod mute;
 mod netsplit;
 mod old_version;
-mod local;
 pub(crate) mod render;
-mod evaluate;
 mod stretch;
 
 use std::collections::BTreeMap;

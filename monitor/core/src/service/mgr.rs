@@ -45,7 +45,7 @@ use super::command::Command;
 use super::handler::Handler;
 use super::request::{Answer, Prepared};
 use super::topic::Topic;
-use super::versions::{Versions, read_required, read_optional};
+use super::versions::{Versions, read_optional, read_required};
 use super::{LocalContext, Round, Service};
 use crate::cx::Cx;
 use crate::effect::Halt;

@@ -36,7 +36,7 @@ use super::command::Command;
 use super::handler::Handler;
 use super::request::Failure;
 use super::topic::Topic;
-use super::versions::{FIRST_COMMITTED, LAST_COMMITTED, OWN_PREFIX, Versions, read_required, read_optional};
+use super::versions::{FIRST_COMMITTED, LAST_COMMITTED, OWN_PREFIX, Versions, read_optional, read_required};
 use super::{Changed, LocalContext, Round, Service};
 use crate::bug::{self, Bug};
 use crate::cx::Cx;

@@ -40,7 +40,7 @@ use mon_types::metadata::Metadata;
 use self::daemons::beacon::Beacon;
 use self::daemons::failure::Reports;
 use self::daemons::{beacon, boot, down_out, failure};
-use self::epoch::{load, recent, finalize, share, trim};
+use self::epoch::{finalize, load, recent, share, trim};
 use self::pg::creating::Creating;
 use self::pg::last_epoch_clean::LastEpochClean;
 use self::pg::{creating, pg_temp, prime};
@@ -58,7 +58,9 @@ pub(crate) use self::epoch::prune::pinned_epochs;
 pub(crate) use self::epoch::share::{is_catching_up, last_epoch_in, maps_from};
 pub(crate) use self::epoch::trim::clean_epochs;
 pub(crate) use self::pg::prime::install_index;
-pub(crate) use self::query::{all_metadata, count_by_property, osds_by_host, objectstore, summary, summary_json};
+pub(crate) use self::query::{
+    all_metadata, count_by_property, objectstore, osds_by_host, summary, summary_json,
+};
 pub(crate) use self::stretch::osds_in_other_sites;
 
 /// The OSD map service.
@@ -162,26 +164,42 @@ impl Service for Osd {
         restore::COMMANDS,
     ];
     const MESSAGES: &'static [Handler] = &[
-        handler!(Query, MonGetOsdMap, |read, requester, request| share::handle_get_osdmap(&read.view, requester, request)
-            .map(Some)),
-        handler!(Query, GetPurgedSnaps, |read, requester, request| match requester.may("osd", Access::READ) {
-            true => Ok(Some(snaps::handle_get_purged_snaps(&read.view, request)?.into())),
-            false => Ok(None),
-        }),
+        handler!(Query, MonGetOsdMap, |read, requester, request| share::handle_get_osdmap(
+            &read.view, requester, request
+        )
+        .map(Some)),
+        handler!(
+            Query,
+            GetPurgedSnaps,
+            |read, requester, request| match requester.may("osd", Access::READ) {
+                true => Ok(Some(snaps::handle_get_purged_snaps(&read.view, request)?.into())),
+                false => Ok(None),
+            }
+        ),
         handler!(Update, OsdBoot, |round, from, message| Ok(boot::handle_boot(round, from, message))),
-        handler!(Update, OsdFailure, |round, from, message| Ok(failure::handle_failure(round, from, message))),
+        handler!(Update, OsdFailure, |round, from, message| Ok(failure::handle_failure(
+            round, from, message
+        ))),
         handler!(Update, OsdAlive, |round, from, message| Ok(beacon::handle_alive(round, from, message))),
-        handler!(Update, OsdMarkMeDown, |round, from, message| Ok(failure::handle_mark_me_down(round, from, message))),
-        handler!(Update, OsdMarkMeDead, |round, from, message| Ok(failure::handle_mark_me_dead(round, from, message))),
+        handler!(Update, OsdMarkMeDown, |round, from, message| Ok(failure::handle_mark_me_down(
+            round, from, message
+        ))),
+        handler!(Update, OsdMarkMeDead, |round, from, message| Ok(failure::handle_mark_me_dead(
+            round, from, message
+        ))),
         handler!(Update, OsdFull, |round, from, message| Ok(beacon::handle_full(round, from, message))),
         handler!(Update, OsdBeacon, |round, from, message| Ok(beacon::handle_beacon(round, from, message))),
         handler!(Update, OsdPgTemp, |round, from, message| Ok(pg_temp::handle_pg_temp(round, from, message))),
-        handler!(Update, OsdPgCreated, |round, from, message| Ok(creating::handle_pg_created(round, from, message))),
+        handler!(Update, OsdPgCreated, |round, from, message| Ok(creating::handle_pg_created(
+            round, from, message
+        ))),
         handler!(Update, OsdPgReadyToMerge, |round, from, message| Ok(pg_temp::handle_ready_to_merge(
             round, from, message
         ))),
         handler!(Update, PoolOp, |round, from, request| pool::handle_pool_op(round, from, request)),
-        handler!(Update, RemoveSnaps, |round, from, request| snaps::handle_remove_snaps(round, from, request)),
+        handler!(Update, RemoveSnaps, |round, from, request| snaps::handle_remove_snaps(
+            round, from, request
+        )),
     ];
     const TOPICS: &'static [Topic] = &[share::OSDMAP, creating::TOPIC];
     type Map = Committed;

@@ -42,9 +42,9 @@ macro_rules! services {
             }
         }
 
-        impl Here<'_> {
-            fn refreshed(&mut self, changed: &Changed) -> Result<(), Halt> {
-                $(<$service>::refreshed(self, changed)?;)*
+        impl LocalContext<'_> {
+            fn after_refresh(&mut self, changed: &Changed) -> Result<(), Halt> {
+                $(<$service>::after_refresh(self, changed)?;)*
                 Ok(())
             }
 
@@ -56,8 +56,8 @@ macro_rules! services {
                 $(<$service>::tick(self);)*
             }
 
-            fn hear(&mut self, from: &AddrVec, message: &Message) -> bool {
-                $(<$service>::hear(self, from, message) ||)* false
+            fn handle_peer_message(&mut self, from: &AddrVec, message: &Message) -> bool {
+                $(<$service>::handle_peer_message(self, from, message) ||)* false
             }
         }
 
@@ -74,7 +74,7 @@ macro_rules! services {
 
             /// Returns the health checks of each service.
             fn checks(&self) -> BTreeMap<&'static str, HealthCheckMap> {
-                [$((<$service>::NAME, <$service>::checks(self)),)*].into()
+                [$((<$service>::NAME, <$service>::health_checks(self)),)*].into()
             }
         }
 

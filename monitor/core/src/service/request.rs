@@ -91,7 +91,10 @@ impl From<StoreError> for Failure {
 }
 
 /// Converts a rejection into an ordinary reply. Only a halt remains an error.
-pub(crate) fn rejection_to_reply<T>(result: Result<T, Failure>, refused: fn(CommandReply) -> T) -> Result<T, Halt> {
+pub(crate) fn rejection_to_reply<T>(
+    result: Result<T, Failure>,
+    refused: fn(CommandReply) -> T,
+) -> Result<T, Halt> {
     match result {
         Ok(answer) => Ok(answer),
         Err(Failure::Refused(errno, text)) => Ok(refused(CommandReply::refused(errno, text))),

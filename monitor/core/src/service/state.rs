@@ -16,7 +16,7 @@ use super::monmap::{self, Monmap};
 use super::osd::restore;
 use super::request::{Answer, Call, Failure, Prepared, Requester, rejection_to_reply};
 use super::session::Sessions;
-use super::{Changed, LocalContext, Live, Maps, Next, Read, Round, Service, View};
+use super::{Changed, Live, LocalContext, Maps, Next, Read, Round, Service, View};
 use crate::bug::{self, Bug};
 use crate::config::{Identity, Settings};
 use crate::consensus::sync::SyncMarks;
@@ -173,7 +173,7 @@ impl State {
     /// Loads committed or synced state, and notifies the services.
     pub(crate) fn refresh(&mut self, cx: &mut Cx<'_>) -> Result<Changed, Halt> {
         let changed = self.load(cx)?;
-        self.local_context(cx).refreshed(&changed)?;
+        self.local_context(cx).after_refresh(&changed)?;
         Ok(changed)
     }
 
@@ -191,7 +191,7 @@ impl State {
 
     /// Handles a message from another monitor. Returns false if no service handles it.
     pub(crate) fn handle_peer_message(&mut self, cx: &mut Cx<'_>, from: &AddrVec, message: &Message) -> bool {
-        self.local_context(cx).hear(from, message)
+        self.local_context(cx).handle_peer_message(from, message)
     }
 
     /// Answers a query from committed state.
@@ -236,7 +236,8 @@ impl State {
         // Frequent commands need no rollback copy: they validate everything before they change anything.
         let before = (!call.command.is_frequent).then(|| self.next.clone());
         let result = restore::guard(&mut self.round(cx), |round| run(round, call));
-        let prepared = rejection_to_reply(result.unwrap_or_else(|| Err(restore::rejection())), Prepared::unchanged)?;
+        let prepared =
+            rejection_to_reply(result.unwrap_or_else(|| Err(restore::rejection())), Prepared::unchanged)?;
         if let (Prepared::Unchanged(_), Some(before)) = (&prepared, before) {
             self.next = before;
         }

@@ -45,7 +45,10 @@ mod tests {
                 if find(&name).is_none() && !for_others.iter().any(|flag| desc.flags.contains(*flag)) {
                     assert!(reason(&name).is_some(), "'{name}' is neither served nor listed");
                     used.extend(
-                        UNSUPPORTED.iter().find(|(words, _)| starts_with_words(&name, words)).map(|(words, _)| *words),
+                        UNSUPPORTED
+                            .iter()
+                            .find(|(words, _)| starts_with_words(&name, words))
+                            .map(|(words, _)| *words),
                     );
                 }
             }

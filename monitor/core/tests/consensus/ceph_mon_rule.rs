@@ -73,7 +73,8 @@ fn a_quorum_with_one_ceph_mon_uses_the_ceph_mon_rule() {
 fn successors_of_a_leader_that_is_cut_off_commit_nothing_while_it_may_read() {
     let mut c = up(3);
     let config = config();
-    let leads = |c: &Cluster, node: usize| c.nodes[node].consensus().view().is_some_and(|view| view.is_leader);
+    let leads =
+        |c: &Cluster, node: usize| c.nodes[node].consensus().view().is_some_and(|view| view.is_leader);
     let cut_off = (0..3).find(|node| leads(&c, *node)).unwrap();
     c.isolate(cut_off);
     let successor = |c: &Cluster| (0..3).find(|node| *node != cut_off && leads(c, *node));

@@ -295,8 +295,11 @@ impl Cluster {
 
     fn persist(&mut self, node: usize, id: WriteId, transaction: Transaction, sync: bool) {
         let slow = self.nodes[node].sync_us;
-        let takes =
-            if sync { self.random_duration(slow.unwrap_or(self.latencies.sync_us)) } else { self.random_duration((10, 100)) };
+        let takes = if sync {
+            self.random_duration(slow.unwrap_or(self.latencies.sync_us))
+        } else {
+            self.random_duration((10, 100))
+        };
         let life = self.nodes[node].incarnation;
         let queue = &mut self.nodes[node].disk;
         let at = queue.back().map_or(self.time, |(at, ..)| (*at).max(self.time)) + takes;
@@ -371,7 +374,11 @@ impl Cluster {
     ) -> Duration {
         let start = self.time;
         while !holds(self) {
-            assert!(self.time < start + within, "timed out after {within:?} waiting for {what}: {}", self.describe());
+            assert!(
+                self.time < start + within,
+                "timed out after {within:?} waiting for {what}: {}",
+                self.describe()
+            );
             assert!(self.step(), "no events left while waiting for {what}");
         }
         self.time - start

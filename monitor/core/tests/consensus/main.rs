@@ -1,6 +1,7 @@
 //! Clusters of `Consensus` on a simulated network and disk, stepped in virtual time from a seed.
 #![allow(clippy::unwrap_used, reason = "what cannot fail in the simulation fails the test")]
 
+mod ceph_mon_rule;
 mod cluster;
 mod durability;
 mod failover;
@@ -12,5 +13,4 @@ mod regressions;
 mod scrub;
 mod short_commits;
 mod slow_disks;
-mod ceph_mon_rule;
 mod sync;

@@ -113,7 +113,11 @@ fn a_monitor_of_another_cluster_is_rejected_and_logged_once() {
     }
     let warnings = &c.nodes[0].warnings;
     assert!(warnings.len() == 1 && warnings[0].contains("99999999"), "{warnings:?}");
-    assert_eq!((c.messages, c.nodes[0].quorum_losses), (before, losses), "it gets no answer and changes nothing");
+    assert_eq!(
+        (c.messages, c.nodes[0].quorum_losses),
+        (before, losses),
+        "it gets no answer and changes nothing"
+    );
     assert!(!c.nodes[0].peers.contains(&addrs(7)));
 }
 

@@ -1,9 +1,9 @@
 //! Minimal regression tests for bugs found by the simulator (docs/internals/testing.md).
 
+mod divergence;
 mod elections;
 mod forced_sync;
 mod leaving;
-mod divergence;
 mod ranks;
 mod scores;
 mod sync;

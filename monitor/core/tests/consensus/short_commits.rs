@@ -2,8 +2,8 @@
 
 use mon_core::config::Config;
 
-use crate::cluster::{Cluster, ms};
 use crate::ceph_mon_rule::wait_for_stable_quorum;
+use crate::cluster::{Cluster, ms};
 
 /// Writes ten values, and returns the number of commits with and without a value.
 fn commits(c: &mut Cluster) -> [u64; 2] {
@@ -11,7 +11,10 @@ fn commits(c: &mut Cluster) -> [u64; 2] {
     (0..10).for_each(|_| c.write());
     c.run(ms(10));
     let last = c.nodes[0].consensus().last_committed();
-    assert!(c.nodes.iter().all(|node| node.consensus().last_committed() == last), "no member had to catch up");
+    assert!(
+        c.nodes.iter().all(|node| node.consensus().last_committed() == last),
+        "no member had to catch up"
+    );
     c.commits
 }
 

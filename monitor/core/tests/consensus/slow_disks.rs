@@ -55,7 +55,8 @@ fn a_leader_with_a_slow_disk_hands_over_once() {
     for seed in seeds(2) {
         let mut cluster = idle(seed);
         let slow = cluster.leader().unwrap();
-        let is_reported_slow = |c: &Cluster| c.nodes[slow].consensus.as_ref().unwrap().slow_sync(c.time).is_some();
+        let is_reported_slow =
+            |c: &Cluster| c.nodes[slow].consensus.as_ref().unwrap().slow_sync(c.time).is_some();
         cluster.nodes[slow].sync_us = Some((1_000_000, 1_000_000));
         cluster.write_with_retry(ms(5000));
         cluster.run_until("another leader", ms(40_000), |c| c.leader().is_some_and(|leader| leader != slow));

@@ -140,21 +140,21 @@ fn since_start(readings: &Readings) -> Vec<Counter> {
     let (paxos, disk) = (&status.paxos, &status.disk);
     vec![
         size("cluster", "num_mon", "monitors in the monmap", voters).with_nick("", DEBUG_ONLY),
-        size("cluster", "num_mon_quorum", "monitors in quorum", status.quorum.len()).with_nick("", DEBUG_ONLY),
+        size("cluster", "num_mon_quorum", "monitors in quorum", status.quorum.len())
+            .with_nick("", DEBUG_ONLY),
         size("messenger", "connections_clients", "authenticated clients", connections.clients),
         size("messenger", "connections_peers", "other monitors", connections.peers),
         size("messenger", "connections_unauthenticated", "not authenticated yet", connections.handshakes),
         gauge("mon", "num_sessions", "open client sessions", status.sessions).with_nick("sess", USEFUL),
         count("mon", "session_add", "session_add", "client sessions opened").with_nick("sadd", INTERESTING),
         count("mon", "session_rm", "session_rm", "client sessions closed").with_nick("srm", INTERESTING),
-        count("mon", "session_trim", "session_trim", "client sessions that timed out").with_nick("strm", USEFUL),
-        count("mon", "num_elections", "election_call", "elections participated in")
-            .with_nick("ecnt", USEFUL),
+        count("mon", "session_trim", "session_trim", "client sessions that timed out")
+            .with_nick("strm", USEFUL),
+        count("mon", "num_elections", "election_call", "elections participated in").with_nick("ecnt", USEFUL),
         count("mon", "election_call", "election_call", "elections participated in")
             .with_nick("estt", INTERESTING),
         count("mon", "election_win", "election_win", "elections won").with_nick("ewon", INTERESTING),
-        count("mon", "election_lose", "election_lose", "elections lost")
-            .with_nick("elst", INTERESTING),
+        count("mon", "election_lose", "election_lose", "elections lost").with_nick("elst", INTERESTING),
         count("paxos", "start_leader", "election_win", "terms as the leader"),
         count("paxos", "start_peon", "election_lose", "terms as a peon"),
         gauge("paxos", "first_committed", "oldest retained Paxos version", paxos.first_committed.0),

@@ -150,9 +150,10 @@ impl OptionCommands {
         }
         match unknown.is_empty() {
             true => Ok(changed),
-            false => {
-                Err(error_reply(EINVAL, format!(" failed to parse arguments: {}\n{changed}", unknown.join(","))))
-            }
+            false => Err(error_reply(
+                EINVAL,
+                format!(" failed to parse arguments: {}\n{changed}", unknown.join(",")),
+            )),
         }
     }
 

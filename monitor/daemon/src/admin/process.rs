@@ -53,7 +53,7 @@ impl Process {
         DaemonConfig { values: set.collect(), ignored: options.ignored_database() }
     }
 
-    /// Handles a command of the kind `About::Process`.
+    /// Handles a command of the kind `HandledBy::Process`.
     pub fn handle_command(
         &mut self,
         command: &str,
@@ -119,7 +119,7 @@ mod tests {
 
     use super::*;
     use crate::net::Counts;
-    use mon_options::{Options, MonName};
+    use mon_options::{MonName, Options};
 
     fn process() -> Process {
         let options = Options::new(MonName { id: "a".into(), cluster: "ceph".into() });
@@ -190,6 +190,9 @@ mod tests {
             run_command("perf dump", &[("logger", "store"), ("counter", "bytes")]),
             Ok(json!({"store": {"bytes": 0}}))
         );
-        assert_eq!(run_command("counter dump", &[]).unwrap()["messenger"][0]["counters"]["connections_peers"], 4);
+        assert_eq!(
+            run_command("counter dump", &[]).unwrap()["messenger"][0]["counters"]["connections_peers"],
+            4
+        );
     }
 }

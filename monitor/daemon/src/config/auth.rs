@@ -37,7 +37,10 @@ impl AuthSettings {
                 opt::AUTH_CLUSTER_REQUIRED,
                 "any host that reaches the port can pose as a monitor and change everything",
             )?,
-            service_cephx: cephx(opt::AUTH_SERVICE_REQUIRED, "any client that reaches the port has full access")?,
+            service_cephx: cephx(
+                opt::AUTH_SERVICE_REQUIRED,
+                "any client that reaches the port has full access",
+            )?,
             emergency_allowed_ciphers: options
                 .parse_optional(opt::MON_AUTH_EMERGENCY_ALLOWED_CIPHERS, parse_ciphers)?
                 .unwrap_or_default(),

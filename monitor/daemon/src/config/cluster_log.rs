@@ -167,7 +167,7 @@ fn per_channel<T>(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use mon_options::{Source, MonName};
+    use mon_options::{MonName, Source};
 
     fn read(release: Release, given: &[(&str, &str)]) -> Result<ClusterLogSettings, InvalidOption> {
         let mut options = Options::new(MonName { id: "a".into(), cluster: "ceph".into() });

@@ -26,13 +26,7 @@ fn option_defaults_match_component_defaults() {
 #[test]
 fn mon_host_duplicates_are_merged() {
     let hosts = |text: &str| -> Vec<String> {
-        settings(&[("mon_host", text)])
-            .unwrap()
-            .addresses
-            .mon_host
-            .iter()
-            .map(ToString::to_string)
-            .collect()
+        settings(&[("mon_host", text)]).unwrap().addresses.mon_host.iter().map(ToString::to_string).collect()
     };
     let both = "[v2:10.0.0.1:3300/0,v1:10.0.0.1:6789/0]";
     for text in [

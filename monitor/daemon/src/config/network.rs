@@ -34,7 +34,8 @@ impl FromStr for Network {
 
     /// Parses `IP/PREFIX`. The IP may be any address in the network.
     fn from_str(text: &str) -> Result<Self, Self::Err> {
-        let bad = || format!("'{text}' is not a valid network: use IP/PREFIX, such as 10.0.0.0/24 or fd00::/64");
+        let bad =
+            || format!("'{text}' is not a valid network: use IP/PREFIX, such as 10.0.0.0/24 or fd00::/64");
         let (ip, prefix) = text.split_once('/').ok_or_else(bad)?;
         let ip: IpAddr = ip.trim_matches(['[', ']']).parse().map_err(|_| bad())?;
         let prefix: u8 = prefix.parse().map_err(|_| bad())?;

@@ -67,7 +67,11 @@ impl CoreHandle {
     }
 
     /// Runs a monitor command with full caps.
-    pub async fn command(&self, command: serde_json::Value, input: Bytes) -> Result<CommandReply, RequestError> {
+    pub async fn command(
+        &self,
+        command: serde_json::Value,
+        input: Bytes,
+    ) -> Result<CommandReply, RequestError> {
         let (command, caller) = (command.to_string(), self.caller.clone());
         self.request(AdminCommand::Monitor { command, input, caller }, REPLY_TIMEOUT).await
     }

@@ -78,7 +78,10 @@ impl Requests {
 
     /// Allocates a request ID. Its entry is removed when the task ends, with or without a reply.
     fn register(&self) -> PendingRequest<'_> {
-        PendingRequest { requests: self, request: RequestId(self.shared.last.fetch_add(1, Ordering::Relaxed) + 1) }
+        PendingRequest {
+            requests: self,
+            request: RequestId(self.shared.last.fetch_add(1, Ordering::Relaxed) + 1),
+        }
     }
 
     fn waiting<T>(&self, access: impl FnOnce(&mut Waiting) -> T) -> T {

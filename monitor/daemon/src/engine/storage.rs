@@ -108,7 +108,8 @@ impl Storage {
         self.wake_writer();
         while self.last_stored < self.last_queued {
             let next = self.recorded.recv();
-            self.last_stored = next.map_err(|_| StoreError::Backend("the writer thread has exited".into()))?;
+            self.last_stored =
+                next.map_err(|_| StoreError::Backend("the writer thread has exited".into()))?;
         }
         self.store.keep_copy()
     }

@@ -98,10 +98,9 @@ impl Access {
                 "send the token from the monitor's token file as 'Authorization: Bearer TOKEN'",
             )),
             Self::Loopback if is_local(headers) => Ok(()),
-            Self::Loopback => Err(Problem::new(
-                StatusCode::FORBIDDEN,
-                "without a token only local programs are allowed",
-            )),
+            Self::Loopback => {
+                Err(Problem::new(StatusCode::FORBIDDEN, "without a token only local programs are allowed"))
+            }
         }
     }
 
@@ -265,7 +264,8 @@ mod tests {
 
     #[test]
     fn without_a_token_web_pages_and_other_names_are_kept_out() {
-        let admits = |pairs: &[(header::HeaderName, &str)]| Access::Loopback.check_headers(&headers(pairs)).is_ok();
+        let admits =
+            |pairs: &[(header::HeaderName, &str)]| Access::Loopback.check_headers(&headers(pairs)).is_ok();
         assert!(admits(&[(header::HOST, "127.0.0.1:9300")]));
         assert!(admits(&[(header::HOST, "localhost")]));
         assert!(admits(&[(header::HOST, "[::1]:9300")]));

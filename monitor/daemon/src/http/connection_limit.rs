@@ -185,8 +185,11 @@ where
                 accepted = tokio::time::timeout(timeout, inside) => accepted.map_err(|_| client_timed_out())??,
                 _ = &mut slot.evicted => return Err(too_many_connections()),
             };
-            let service =
-                CountingService { inner: service, connections: slot.connections.clone(), number: slot.number };
+            let service = CountingService {
+                inner: service,
+                connections: slot.connections.clone(),
+                number: slot.number,
+            };
             let reading = Box::pin(sleep(timeout));
             Ok((LimitedStream { stream, slot, is_evicted: false, reading, writing: None }, service))
         })

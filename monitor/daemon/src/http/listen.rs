@@ -37,7 +37,7 @@ const RELOAD_INTERVAL: Duration = Duration::from_secs(10);
 
 /// Opens the endpoint and serves it in the background.
 pub async fn serve(config: &HttpConfig, state: AppState) -> Result<Listening, HttpError> {
-    let HttpConfig { listen, tls, token_file, read_token_file, connections_max, timeout: patience: timeout } = config;
+    let HttpConfig { listen, tls, token_file, read_token_file, connections_max, timeout } = config;
     if !listen.ip().is_loopback() && (tls.is_none() || token_file.is_none()) {
         return Err(HttpError::Unprotected(*listen));
     }
@@ -118,7 +118,9 @@ async fn reload(files: TlsFiles, certificates: RustlsConfig, metrics: Arc<Metric
                 loaded = present;
             }
             // Certificate and key are separate files, so the other one may be updated shortly.
-            Err(error) => tracing::warn!(%error, "cannot reload the tls certificate, keeping the previous one"),
+            Err(error) => {
+                tracing::warn!(%error, "cannot reload the tls certificate, keeping the previous one")
+            }
         }
     }
 }

@@ -213,13 +213,25 @@ impl Collector for Snapshot {
         out.gauge("moncluster_learners", "Learners", (status.members.len() - voters) as u64)?;
         out.gauge("moncluster_election_epoch", "Election epoch", status.election_epoch.0.into())?;
         out.gauge("moncluster_monmap_epoch", "Monmap epoch", status.monmap_epoch.0.into())?;
-        out.gauge("moncluster_paxos_first_committed", "Oldest retained Paxos version", status.paxos.first_committed.0)?;
-        out.gauge("moncluster_paxos_last_committed", "Newest committed Paxos version", status.paxos.last_committed.0)?;
+        out.gauge(
+            "moncluster_paxos_first_committed",
+            "Oldest retained Paxos version",
+            status.paxos.first_committed.0,
+        )?;
+        out.gauge(
+            "moncluster_paxos_last_committed",
+            "Newest committed Paxos version",
+            status.paxos.last_committed.0,
+        )?;
         out.gauge("moncluster_sessions", "Open client sessions", status.sessions)?;
         out.gauge("moncluster_sessions_msgr1", "Open client sessions over msgr1", status.sessions_msgr1)?;
         out.gauge("moncluster_store_size_bytes", "Size of the store", status.disk.bytes_store)?;
         out.gauge("moncluster_disk_size_bytes", "Size of the store's file system", status.disk.bytes_total)?;
-        out.gauge("moncluster_disk_available_bytes", "Free space for the store", status.disk.bytes_available)?;
+        out.gauge(
+            "moncluster_disk_available_bytes",
+            "Free space for the store",
+            status.disk.bytes_available,
+        )?;
         let state = StateLabel { state: status.state.as_str() };
         out.family("moncluster_state", "State of the monitor", MetricType::Gauge, &[(state, 1)])?;
         for (name, count) in &status.counters {
@@ -247,7 +259,12 @@ impl Collector for Snapshot {
             ("ceph_mon_election_lose", "election_lose"),
         ] {
             let count = status.counters.get(counter).copied().unwrap_or(0);
-            out.family(ceph_name, "Same as the ceph-mon perf counter", MetricType::Unknown, &[(own(), count)])?;
+            out.family(
+                ceph_name,
+                "Same as the ceph-mon perf counter",
+                MetricType::Unknown,
+                &[(own(), count)],
+            )?;
         }
         Ok(())
     }
@@ -259,7 +276,9 @@ fn encode_cluster_metrics(status: &Status, out: &mut MetricWriter<'_, '_>) -> st
         .members
         .iter()
         .filter(|member| member.rank.is_some())
-        .map(|member| (DaemonLabel { ceph_daemon: format!("mon.{}", member.name) }, u64::from(member.in_quorum)))
+        .map(|member| {
+            (DaemonLabel { ceph_daemon: format!("mon.{}", member.name) }, u64::from(member.in_quorum))
+        })
         .collect();
     out.family("ceph_mon_quorum_status", "Monitors in quorum", MetricType::Gauge, &in_quorum)?;
     let metadata: Vec<_> = status

@@ -110,7 +110,8 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn large_replies_wait_for_their_turn_and_keep_their_place() {
         let turns = Arc::new(Semaphore::new(1));
-        let (mut first, mut second) = (queued_maps(&[LARGE_BYTES], &turns), queued_maps(&[1, LARGE_BYTES, 1], &turns));
+        let (mut first, mut second) =
+            (queued_maps(&[LARGE_BYTES], &turns), queued_maps(&[1, LARGE_BYTES, 1], &turns));
         assert_eq!([next_tid(&mut first).await, next_tid(&mut second).await], [Some(0), Some(0)]);
         assert_eq!(next_tid(&mut second).await, None);
         assert!(second.try_next().is_none(), "a small one must not overtake");

@@ -14,10 +14,10 @@ use tracing::debug;
 
 use super::Shared;
 use super::bulk::Replies;
-use super::throttled_log::Reason;
 use super::handshake::Established;
 use super::mailbox;
 use super::socket::Socket;
+use super::throttled_log::Reason;
 use super::transport::Transport;
 use crate::engine::alarm::Alarm;
 use crate::engine::queue::Stopping;

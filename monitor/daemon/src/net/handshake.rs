@@ -9,8 +9,8 @@ use mon_wire::auth::{AuthBadMethod, AuthMethod, AuthRequest, Mode};
 use mon_wire::{Connection, ConnectionError, Event, Secret, SessionFrame};
 
 use super::Shared;
-use super::throttled_log::{self, Reason};
 use super::socket::Socket;
+use super::throttled_log::{self, Reason};
 
 /// A failure to establish a session.
 #[derive(Debug, thiserror::Error)]
@@ -75,7 +75,10 @@ pub(super) async fn next_event(
         if let Some(event) = event {
             return Ok(event);
         }
-        socket.read_or_write(|bytes| connection.handle_bytes(shared.clock.mono(), bytes)).await?.transpose()?;
+        socket
+            .read_or_write(|bytes| connection.handle_bytes(shared.clock.mono(), bytes))
+            .await?
+            .transpose()?;
     }
 }
 
@@ -91,7 +94,10 @@ async fn flush(
             let Some(bytes) = connection.poll_transmit() else { return Ok(()) };
             socket.write(bytes);
         }
-        socket.read_or_write(|bytes| connection.handle_bytes(shared.clock.mono(), bytes)).await?.transpose()?;
+        socket
+            .read_or_write(|bytes| connection.handle_bytes(shared.clock.mono(), bytes))
+            .await?
+            .transpose()?;
     }
 }
 

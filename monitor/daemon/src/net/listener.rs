@@ -12,9 +12,9 @@ use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::sync::oneshot;
 use tracing::debug;
 
-use super::throttled_log::Reason;
 use super::handshake::{self, Established, HandshakeError};
 use super::socket::Socket;
+use super::throttled_log::Reason;
 use super::{Shared, client, peer};
 
 /// The listen backlog.

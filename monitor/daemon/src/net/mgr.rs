@@ -12,9 +12,9 @@ use tokio::sync::mpsc;
 use tracing::debug;
 
 use super::Shared;
-use super::throttled_log::Reason;
 use super::dial::dial_mgr;
 use super::handshake::HandshakeError;
+use super::throttled_log::Reason;
 use crate::engine::alarm::Alarm;
 
 /// Messages for the manager. Dropping it closes the connection.

@@ -22,9 +22,9 @@ use tokio::net::TcpStream;
 use tokio::sync::oneshot;
 use tracing::debug;
 
-use super::throttled_log::Reason;
-use super::handshake::{HandshakeError, Authenticator};
+use super::handshake::{Authenticator, HandshakeError};
 use super::socket::Socket;
+use super::throttled_log::Reason;
 use super::{NetConfig, Shared, client};
 
 /// The error code for a kernel client if msgr1 is not served.
@@ -168,19 +168,21 @@ impl<'a> Login<'a> {
         self.reply = MAuthReply { protocol: method, global_id, ..MAuthReply::default() };
         let server = &mut ServerHandshake::new();
         let mode = Some(Mode::Crc);
-        let mut step =
-            Authenticator { shared, server }.step(mode, |server, context| server.hello(context, method, hello));
+        let mut step = Authenticator { shared, server }
+            .step(mode, |server, context| server.hello(context, method, hello));
         loop {
             step = match step {
                 Step::More(challenge) => {
                     self.send_auth_reply(0, challenge)?;
                     let proof = self.next_auth().await?.auth_payload;
-                    Authenticator { shared, server }.step(mode, |server, context| server.more(context, &proof))
+                    Authenticator { shared, server }
+                        .step(mode, |server, context| server.more(context, &proof))
                 }
                 Step::NeedGlobalId => {
                     // A client that is not served never gets its tickets, so any ID is enough to check its caps.
                     let id = if is_served { global_id } else { GlobalId(u64::MAX) };
-                    Authenticator { shared, server }.step(mode, |server, context| server.global_id(context, Some(id)))
+                    Authenticator { shared, server }
+                        .step(mode, |server, context| server.global_id(context, Some(id)))
                 }
                 Step::Done(authenticated) => return Ok(Ok(authenticated)),
                 Step::Rejected(refusal) => return Ok(Err(refusal)),
@@ -214,8 +216,9 @@ impl<'a> Login<'a> {
                 }
                 None => {
                     self.fill_socket();
-                    let turn =
-                        self.socket.read_or_write(|bytes| self.session.handle_bytes(self.shared.clock.mono(), bytes));
+                    let turn = self
+                        .socket
+                        .read_or_write(|bytes| self.session.handle_bytes(self.shared.clock.mono(), bytes));
                     turn.await.map_err(HandshakeError::from)?;
                 }
             }

@@ -15,11 +15,11 @@ use tokio::sync::{mpsc, oneshot};
 use tracing::{debug, error, warn};
 
 use super::Shared;
-use super::throttled_log::{self, Reason};
 use super::dial::dial;
 use super::handshake::{self, HandshakeError};
 use super::registry::PeerEntry;
 use super::socket::Socket;
+use super::throttled_log::{self, Reason};
 use crate::engine::alarm::Alarm;
 use crate::engine::queue::Stopping;
 
@@ -290,7 +290,10 @@ impl Peer {
         }
     }
 
-    async fn handle_dial_result(&mut self, result: Result<(Connection, Socket), HandshakeError>) -> Result<(), Stopping> {
+    async fn handle_dial_result(
+        &mut self,
+        result: Result<(Connection, Socket), HandshakeError>,
+    ) -> Result<(), Stopping> {
         match result {
             Ok((connection, socket)) => {
                 if self.session.attach_outgoing(connection, rand::random()) {
@@ -323,7 +326,8 @@ impl Peer {
                 Err(error) => {
                     // The same bytes would arrive again after a reconnect: skip them, and log an error.
                     let peer = self.session.peer();
-                    let text = format_args!("cannot decode message {} from monitor {peer}: {error}", raw.kind);
+                    let text =
+                        format_args!("cannot decode message {} from monitor {peer}: {error}", raw.kind);
                     self.shared.throttled_log.log(self.host(), Reason::Unreadable, text);
                     Ok(())
                 }

@@ -26,9 +26,9 @@ const MSGR1_BANNER: &[u8] = b"ceph v027";
 
 pub(super) async fn run(shared: Arc<Shared>, probe: DaemonProbe) {
     let result = match shared.probes.try_acquire() {
-        Ok(_permit) => {
-            tokio::time::timeout(TIMEOUT, probe_with_retries(&probe.addrs)).await.unwrap_or(ProbeResult::Unknown)
-        }
+        Ok(_permit) => tokio::time::timeout(TIMEOUT, probe_with_retries(&probe.addrs))
+            .await
+            .unwrap_or(ProbeResult::Unknown),
         Err(_) => ProbeResult::Unknown,
     };
     let _stopping = shared.events.internal(Event::DaemonProbed { probe, result });

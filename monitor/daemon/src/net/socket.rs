@@ -51,7 +51,10 @@ impl Socket {
     ///
     /// # Errors
     /// The socket failed or the peer closed it.
-    pub(crate) async fn read_or_write<T>(&mut self, mut receive: impl FnMut(&[u8]) -> T) -> io::Result<Option<T>> {
+    pub(crate) async fn read_or_write<T>(
+        &mut self,
+        mut receive: impl FnMut(&[u8]) -> T,
+    ) -> io::Result<Option<T>> {
         std::future::poll_fn(|cx| {
             if !self.is_written() && self.poll_write(cx)?.is_ready() {
                 return Poll::Ready(Ok(None));

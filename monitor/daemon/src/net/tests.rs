@@ -1,8 +1,8 @@
+mod auth_none;
+mod ceph_mon;
 mod mon_key;
 mod msgr1;
 mod refusals;
-mod ceph_mon;
-mod auth_none;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
@@ -221,7 +221,8 @@ impl Client {
             match connection.poll_transmit() {
                 Some(bytes) => socket.write(bytes),
                 None => {
-                    let turn = socket.read_or_write(|bytes| connection.handle_bytes(clock.now().mono, bytes).unwrap());
+                    let turn = socket
+                        .read_or_write(|bytes| connection.handle_bytes(clock.now().mono, bytes).unwrap());
                     turn.await.map_err(|_| CUT_OFF)?;
                 }
             }

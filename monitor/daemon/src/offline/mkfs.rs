@@ -20,7 +20,7 @@ use mon_types::monmap::{ElectionStrategy, MonInfo, MonMap};
 use mon_types::release::Release;
 use mon_types::time::UTime;
 
-use crate::config::{Settings, AddressSettings};
+use crate::config::{AddressSettings, Settings};
 use crate::offline::monmap_store;
 use crate::startup::check;
 use crate::startup::exit::{Exit, Failed};
@@ -177,7 +177,8 @@ fn initial_members(settings: &Settings) -> Vec<(String, AddrVec)> {
         .iter()
         .enumerate()
         .map(|(index, addrs)| {
-            let name = if is_own(addrs) { own_name.clone() } else { format!("noname-{}", letter_name(index)) };
+            let name =
+                if is_own(addrs) { own_name.clone() } else { format!("noname-{}", letter_name(index)) };
             (name, addrs.clone())
         })
         .chain(named.iter().cloned())
@@ -212,7 +213,7 @@ pub fn letter_name(index: usize) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use mon_options::{Options, Source, MonName};
+    use mon_options::{MonName, Options, Source};
 
     fn members(name: &str, given: &[(&str, &str)]) -> Vec<String> {
         let mut options = Options::new(MonName { id: name.into(), cluster: "ceph".into() });

@@ -101,7 +101,10 @@ pub fn replace_transaction(store: &dyn KvRead, monmap: MonMap) -> Result<Transac
 }
 
 /// Returns the transaction that makes `monmap` the newest. Its epoch becomes the next version.
-pub fn inject_transaction(store: &dyn KvRead, mut monmap: MonMap) -> Result<(MonMap, Transaction), StoreError> {
+pub fn inject_transaction(
+    store: &dyn KvRead,
+    mut monmap: MonMap,
+) -> Result<(MonMap, Transaction), StoreError> {
     let version = store.read_version("monmap", "last_committed")?.next();
     // Monmap versions are epochs, which never exhaust a u32.
     monmap.epoch = MapEpoch(version.0 as u32);

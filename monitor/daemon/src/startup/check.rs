@@ -120,7 +120,10 @@ mod tests {
         let found = fsid_of(1);
         let wanted = fsid_of(2);
         let store = new_store(Release::Reef);
-        assert_eq!(check(&store, Some(wanted), Release::Reef), Err(StoreCheckError::WrongFsid { found, wanted }));
+        assert_eq!(
+            check(&store, Some(wanted), Release::Reef),
+            Err(StoreCheckError::WrongFsid { found, wanted })
+        );
         let release = StoreCheckError::Release { required: "reef", shown: Release::Pacific };
         assert_eq!(check(&store, None, Release::Pacific), Err(release));
         assert_eq!(check(&MemoryStore::new(), None, Release::Reef), Err(StoreCheckError::Empty));

@@ -38,7 +38,10 @@ pub fn write_creation_info(data: &Path, release: Release) -> std::io::Result<()>
         return Ok(());
     }
     let contents = [version_text(release), format!("{:.6}", jiff::Timestamp::now())];
-    CREATION_FILES.iter().zip(contents).try_for_each(|(name, text)| std::fs::write(data.join(name), text + "\n"))
+    CREATION_FILES
+        .iter()
+        .zip(contents)
+        .try_for_each(|(name, text)| std::fs::write(data.join(name), text + "\n"))
 }
 
 /// Reads the creation time and version of a data directory. Directories of older releases have neither.

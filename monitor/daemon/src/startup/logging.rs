@@ -229,7 +229,7 @@ mod tests {
     use crate::config::Settings;
     use crate::engine::cluster_log::ClusterLogQueue;
     use crate::testing::log_line;
-    use mon_options::{Options, Source, MonName};
+    use mon_options::{MonName, Options, Source};
 
     fn settings(cluster_file: &Path, level: &str) -> LogSettings {
         let mut options = Options::new(MonName { id: "a".into(), cluster: "ceph".into() });

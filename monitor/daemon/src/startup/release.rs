@@ -100,7 +100,7 @@ mod tests {
     use mon_types::id::MapEpoch;
 
     use super::*;
-    use mon_options::{Options, Source, MonName};
+    use mon_options::{MonName, Options, Source};
 
     fn presented(configured: &str, epoch: u32, cluster: u8) -> Option<(u8, bool)> {
         let mut options = Options::new(MonName { id: "a".into(), cluster: "ceph".into() });

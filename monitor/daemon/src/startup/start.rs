@@ -13,7 +13,7 @@ use mon_types::id::Fsid;
 use mon_types::kv::KvRead;
 use mon_types::monmap::MonMap;
 
-use crate::config::{Settings, AddressSettings};
+use crate::config::{AddressSettings, Settings};
 use crate::offline::mkfs;
 use crate::offline::monmap_store;
 use crate::startup::check;
@@ -170,7 +170,7 @@ mod tests {
     use mon_types::monmap::MonInfo;
 
     use super::*;
-    use mon_options::{Options, Source, MonName};
+    use mon_options::{MonName, Options, Source};
 
     fn addrs(given: &[(&str, &str)], monmap: &MonMap) -> Result<String, Exit> {
         let mut options = Options::new(MonName { id: "a".into(), cluster: "ceph".into() });

@@ -39,7 +39,10 @@ fn module_options_are_known_once_a_manager_reports_them() {
     let error = normalize(&iterations, "251", Release::Reef).unwrap_err();
     assert_eq!(error.to_string(), "error parsing value: Value '251' exceeds maximum 250");
     let without_default = options.find("mgr/selftest/rwoption2").unwrap();
-    assert_eq!((without_default.default_for(false).as_str(), without_default.can_update_at_runtime()), ("0", false));
+    assert_eq!(
+        (without_default.default_for(false).as_str(), without_default.can_update_at_runtime()),
+        ("0", false)
+    );
 
     for name in ["mgr/balancer", "mgr/balancer/none", "mgr/", "balancer/active"] {
         assert!(options.find(name).is_none(), "{name}");

@@ -80,7 +80,8 @@ fn dump_args(args: &ChooseArgs) -> Value {
 fn dump_arg(slot: u32, arg: &ChooseArg) -> Value {
     let mut out = Map::new();
     out.insert("bucket_id".into(), (-1 - i64::from(slot)).into());
-    let weights = |weights: &Vec<u32>| weights.iter().map(|weight| weight_to_json(*weight)).collect::<Value>();
+    let weights =
+        |weights: &Vec<u32>| weights.iter().map(|weight| weight_to_json(*weight)).collect::<Value>();
     if !arg.weight_set.is_empty() {
         out.insert("weight_set".into(), arg.weight_set.iter().map(weights).collect());
     }

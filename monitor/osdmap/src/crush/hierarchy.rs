@@ -101,7 +101,12 @@ impl CrushMap {
     }
 
     /// Returns the depth and node count of an item's subtree. `level` bounds the recursion.
-    fn measure(&self, item: i32, level: u32, measures: &mut [VisitState]) -> Result<(u32, u64), HierarchyError> {
+    fn measure(
+        &self,
+        item: i32,
+        level: u32,
+        measures: &mut [VisitState],
+    ) -> Result<(u32, u64), HierarchyError> {
         let (Some(slot), Some(bucket)) = (slot(item), self.bucket(item)) else {
             return Ok((0, 1));
         };

@@ -3,7 +3,7 @@
 use mon_types::addr::{AddrType, AddrVec, EntityAddr};
 use serde_json::{Value, json};
 
-use super::{number, format_stamp};
+use super::{format_stamp, number};
 use crate::osd::Osd;
 use mon_types::osd::OsdId;
 

@@ -6,7 +6,7 @@ use mon_types::id::MapEpoch;
 use mon_types::release::Release;
 use serde_json::{Map, Value, json};
 
-use super::{number, format_stamp};
+use super::{format_stamp, number};
 use crate::balance::ReadBalance;
 use crate::map::OsdMap;
 use crate::pool::{

@@ -9,7 +9,7 @@ use mon_types::release::Release;
 use super::format_stamp;
 use crate::blocklist::Blocklist;
 use crate::map::OsdMap;
-use crate::osd::{Osd, FixedWeight};
+use crate::osd::{FixedWeight, Osd};
 use crate::pool::{CacheMode, HitSet, OptionValue, Pool, PoolFlags, PoolType};
 use crate::shared::SharedMap;
 use mon_types::osd::{OsdId, PoolId};
@@ -122,7 +122,9 @@ fn primary_lines(what: &str, entries: &SharedMap<mon_types::osd::PgId, OsdId>, l
 }
 
 fn blocklist_lines(what: &str, entries: &Blocklist, lines: &mut Vec<String>) {
-    lines.extend(entries.iter().map(|(addr, until)| format!("{what} {} expires {}", addr.0, format_stamp(*until))));
+    lines.extend(
+        entries.iter().map(|(addr, until)| format!("{what} {} expires {}", addr.0, format_stamp(*until))),
+    );
 }
 
 impl Osd {

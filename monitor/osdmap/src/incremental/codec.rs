@@ -172,7 +172,12 @@ impl Incremental {
     }
 }
 
-fn encode_addr_map(by_osd: &BTreeMap<OsdId, AddrVec>, has_vectors: bool, features: Features, out: &mut Vec<u8>) {
+fn encode_addr_map(
+    by_osd: &BTreeMap<OsdId, AddrVec>,
+    has_vectors: bool,
+    features: Features,
+    out: &mut Vec<u8>,
+) {
     encode_map(out, by_osd.len(), by_osd.iter(), |addrs, out| {
         encode_addrs(addrs, has_vectors, features, out)
     });

@@ -16,7 +16,7 @@ use super::{MAX_OSD_LIMIT, OsdMap};
 use crate::addrs::{encode_addrs, encode_blocklist};
 use crate::crush::CrushMap;
 use crate::features::{self, SERVER_MIMIC, SERVER_NAUTILUS, SERVER_REEF, encode_map};
-use crate::osd::{Osd, OsdAddrs, OsdXinfo, FixedWeight};
+use crate::osd::{FixedWeight, Osd, OsdAddrs, OsdXinfo};
 use crate::shared::{SharedList, SharedMap};
 use mon_types::osd::PoolId;
 
@@ -75,7 +75,9 @@ impl OsdMap {
             (self.osds.len() as u32).encode(out);
             encode_per_osd(&self.osds, out, |osd, out| osd.state.encode(out));
             encode_per_osd(&self.osds, out, |osd, out| osd.weight.encode(out));
-            encode_per_osd(&self.osds, out, |osd, out| encode_addrs(&osd.addrs.client, version >= 8, features, out));
+            encode_per_osd(&self.osds, out, |osd, out| {
+                encode_addrs(&osd.addrs.client, version >= 8, features, out)
+            });
             encode_shared(&self.pg_temp, out);
             encode_shared(&self.primary_temp, out);
             if self.has_primary_affinity {
@@ -117,7 +119,9 @@ impl OsdMap {
             });
             encode_per_osd(&self.osds, out, |osd, out| osd.info.encode(out));
             encode_blocklist(self.blocklist.len(), self.blocklist.iter(), features, out);
-            encode_per_osd(&self.osds, out, |osd, out| encode_addrs(&osd.addrs.cluster, version >= 7, features, out));
+            encode_per_osd(&self.osds, out, |osd, out| {
+                encode_addrs(&osd.addrs.cluster, version >= 7, features, out)
+            });
             self.cluster_snapshot_epoch.encode(out);
             self.cluster_snapshot.encode(out);
             encode_per_osd(&self.osds, out, |osd, out| osd.fsid.encode(out));
@@ -261,7 +265,9 @@ impl OsdMap {
         if version < 5 {
             return Err(DecodeError::Invalid { what: "OSDMap version for OSDs", value: version.into() });
         }
-        decode_per_osd(&mut osds, input, |osd, value| set_addrs(osd, value, |addrs| &mut addrs.heartbeat_back))?;
+        decode_per_osd(&mut osds, input, |osd, value| {
+            set_addrs(osd, value, |addrs| &mut addrs.heartbeat_back)
+        })?;
         decode_per_osd(&mut osds, input, |osd, value| osd.info = value)?;
         self.blocklist = decode_shared(input, Decode::decode)?;
         decode_per_osd(&mut osds, input, |osd, value| set_addrs(osd, value, |addrs| &mut addrs.cluster))?;
@@ -269,7 +275,9 @@ impl OsdMap {
         self.cluster_snapshot = Decode::decode(input)?;
         decode_per_osd(&mut osds, input, |osd, value| osd.fsid = value)?;
         decode_per_osd(&mut osds, input, |osd, value: OsdXinfo| osd.xinfo = value)?;
-        decode_per_osd(&mut osds, input, |osd, value| set_addrs(osd, value, |addrs| &mut addrs.heartbeat_front))?;
+        decode_per_osd(&mut osds, input, |osd, value| {
+            set_addrs(osd, value, |addrs| &mut addrs.heartbeat_front)
+        })?;
         self.osds = osds.into_iter().collect();
         self.nearfull_ratio = Decode::decode(input)?;
         self.full_ratio = Decode::decode(input)?;

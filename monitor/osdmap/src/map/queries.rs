@@ -7,7 +7,7 @@ use mon_types::time::UTime;
 
 use super::{MapFlags, OsdMap};
 use crate::blocklist::blocked_until;
-use crate::osd::{Osd, OsdAddrs, OsdState, FixedWeight};
+use crate::osd::{FixedWeight, Osd, OsdAddrs, OsdState};
 use crate::pool::Pool;
 use crate::text::Text;
 use mon_types::osd::{OsdId, PgId, PoolId};

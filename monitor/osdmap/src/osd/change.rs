@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use super::{Osd, OsdAddrs, OsdState, FixedWeight};
+use super::{FixedWeight, Osd, OsdAddrs, OsdState};
 use crate::incremental::Incremental;
 use mon_types::osd::OsdId;
 

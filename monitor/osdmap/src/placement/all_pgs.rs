@@ -74,7 +74,10 @@ impl PgsByOsd {
     #[must_use]
     pub fn is_valid_for(&self, map: &OsdMap) -> bool {
         let pools = |map: &OsdMap| {
-            map.pools.iter().map(|(id, pool)| (PoolShape::from_pool(*id, pool), pool.pg_num)).collect::<Vec<_>>()
+            map.pools
+                .iter()
+                .map(|(id, pool)| (PoolShape::from_pool(*id, pool), pool.pg_num))
+                .collect::<Vec<_>>()
         };
         let weights = |map: &OsdMap| map.existing().map(|(id, osd)| (id, osd.weight)).collect::<Vec<_>>();
         let own = &self.map;

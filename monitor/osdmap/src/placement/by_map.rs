@@ -5,7 +5,7 @@ use std::sync::Arc;
 use crate::crush::Mapper;
 use crate::map::OsdMap;
 use crate::osd::FixedWeight;
-use crate::placement::{PgOverrides, Osds, PgMapping, PoolPlacement, PoolShape};
+use crate::placement::{Osds, PgMapping, PgOverrides, PoolPlacement, PoolShape};
 use crate::pool::{Pool, PoolFlags, PoolType};
 use mon_types::osd::{OsdId, PgId, PoolId};
 
@@ -108,7 +108,8 @@ impl PoolPgs<'_> {
         let items = self.map.pg_upmap_items.get(&pg);
         let items: Vec<_> =
             items.into_iter().flat_map(|items| items.iter()).map(|(from, to)| (from.0, to.0)).collect();
-        let exceptions = PgOverrides { upmap: upmap.as_deref(), upmap_items: &items, ..PgOverrides::default() };
+        let exceptions =
+            PgOverrides { upmap: upmap.as_deref(), upmap_items: &items, ..PgOverrides::default() };
         let raw = self.placement.raw_osds(seed);
         let mut upmapped = raw.clone();
         self.placement.apply_upmaps(&mut upmapped, &exceptions);

@@ -12,7 +12,7 @@ use std::path::PathBuf;
 use std::str::FromStr;
 
 use mon_osdmap::crush::{CrushMap, Mapper};
-use mon_osdmap::placement::{PgOverrides, Osds, PoolPlacement, PoolShape};
+use mon_osdmap::placement::{Osds, PgOverrides, PoolPlacement, PoolShape};
 use mon_types::encode::Decode;
 
 fn list<T: FromStr>(text: &str) -> Vec<T> {

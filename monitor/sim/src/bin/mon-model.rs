@@ -9,7 +9,10 @@ use mon_core::bug::Bug;
 use mon_sim::model::{Reduction, Scenario, Search, Verdict};
 
 #[derive(Parser)]
-#[command(name = "cargo xtask model", about = "Model-check the consensus core with three members and small fault budgets")]
+#[command(
+    name = "cargo xtask model",
+    about = "Model-check the consensus core with three members and small fault budgets"
+)]
 struct Arguments {
     /// Maximum number of states per scenario.
     #[arg(long, default_value_t = 1_500_000)]

@@ -54,7 +54,9 @@ impl Program for MetadataServer {
 
     fn handle_message(&mut self, turn: &mut Turn<'_>, envelope: Envelope) -> CheckResult {
         let map = match envelope.message {
-            Message::MdsMap(message) => MdsMap::from_bytes(&message.encoded).map_err(|error| error.to_string())?,
+            Message::MdsMap(message) => {
+                MdsMap::from_bytes(&message.encoded).map_err(|error| error.to_string())?
+            }
             Message::MdsBeacon(_) => return Ok(()),
             other => return Err(format!("{} was not requested", other.name())),
         };

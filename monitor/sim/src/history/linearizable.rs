@@ -164,7 +164,13 @@ impl<'a> Search<'a> {
                 if let Some(next) = next
                     && tried.insert((taken.sum, next, then_without))
                 {
-                    order.push(Choice { call: at, held, unknowns, without, is_forced: is_read_only(operation) });
+                    order.push(Choice {
+                        call: at,
+                        held,
+                        unknowns,
+                        without,
+                        is_forced: is_read_only(operation),
+                    });
                     held = next;
                     unknowns = false;
                     without = then_without;

@@ -6,7 +6,7 @@ use mon_types::id::Version;
 use mon_types::kv::KvRead;
 
 use super::disks::hash;
-use super::{Disk, CheckResult, Invariant, Subject};
+use super::{CheckResult, Disk, Invariant, Subject};
 
 /// See the module documentation.
 #[derive(Debug, Default)]
@@ -34,7 +34,9 @@ impl Invariant for Agreement {
             let value = hash(&value);
             let chosen = *self.chosen.entry(version).or_insert(value);
             if chosen != value {
-                return Err(format!("commits a different value for version {version} than was chosen before"));
+                return Err(format!(
+                    "commits a different value for version {version} than was chosen before"
+                ));
             }
         }
         Ok(())

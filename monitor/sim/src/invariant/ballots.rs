@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use mon_types::id::{Pn, Version};
 
-use super::{Disk, CheckResult, Invariant, Subject};
+use super::{CheckResult, Disk, Invariant, Subject};
 
 /// See the module documentation.
 #[derive(Debug, Default)]

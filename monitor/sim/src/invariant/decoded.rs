@@ -9,7 +9,7 @@ use mon_types::encode::Decode;
 use mon_types::kv::KvRead;
 
 use super::committed_log::SERVICES;
-use super::{Disk, CheckResult, Invariant, Subject};
+use super::{CheckResult, Disk, Invariant, Subject};
 use crate::register::stored_map;
 
 /// See the module documentation.

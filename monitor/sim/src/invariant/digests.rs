@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use mon_store::KvStore;
 use mon_types::id::Version;
 
-use super::{Disk, CheckResult, Invariant, Subject};
+use super::{CheckResult, Disk, Invariant, Subject};
 
 /// Replicated prefixes that are small enough to compare after each commit.
 const PREFIXES: [&str; 11] = [

@@ -3,7 +3,7 @@
 
 use mon_types::message::{Envelope, MMonPaxos, Message, PaxosOp, SyncOp};
 
-use super::{Facts, CheckResult, Invariant, Subject};
+use super::{CheckResult, Facts, Invariant, Subject};
 
 /// See the module documentation.
 #[derive(Debug, Default)]

@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 use mon_core::consensus::Role;
 use mon_types::id::{Epoch, MapEpoch};
 
-use super::{Disk, CheckResult, Invariant, Subject};
+use super::{CheckResult, Disk, Invariant, Subject};
 use crate::node::name;
 
 /// See the module documentation.

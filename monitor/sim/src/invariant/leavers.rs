@@ -9,7 +9,7 @@ use mon_types::message::{Envelope, Message, ProbeOp};
 use mon_types::monmap::MonMap;
 
 use super::disks::hash;
-use super::{Disk, CheckResult, Invariant, Subject};
+use super::{CheckResult, Disk, Invariant, Subject};
 use crate::node::index_of;
 
 /// See the module documentation.

@@ -10,7 +10,7 @@ use mon_types::message::{Envelope, Message, PaxosOp};
 use mon_types::monmap::MonMap;
 
 use super::disks::hash;
-use super::{Disk, Disks, CheckResult, Invariant, Subject};
+use super::{CheckResult, Disk, Disks, Invariant, Subject};
 use crate::node::index_of;
 
 /// See the module documentation.

@@ -3,7 +3,7 @@
 
 use mon_types::kv::KvRead;
 
-use super::{Disk, CheckResult, Invariant, Subject};
+use super::{CheckResult, Disk, Invariant, Subject};
 
 /// See the module documentation.
 #[derive(Debug, Default)]

@@ -27,9 +27,13 @@ impl Invariant for OsdChecksums {
         for (epoch, stored) in &chosen.daemon_maps.osd {
             let step = Incremental::from_bytes(&stored.incremental).map_err(|error| error.to_string())?;
             let before = committed.daemon_maps.osdmap().cloned().unwrap_or_default();
-            let made = before.apply(&step).map_err(|error| format!("the incremental for osdmap {epoch}: {error}"))?;
+            let made = before
+                .apply(&step)
+                .map_err(|error| format!("the incremental for osdmap {epoch}: {error}"))?;
             if step.full_crc != stored.checksum || checksum(&made) != Some(stored.checksum) {
-                return Err(format!("the incremental for osdmap {epoch} does not lead to the map that is stored"));
+                return Err(format!(
+                    "the incremental for osdmap {epoch} does not lead to the map that is stored"
+                ));
             }
             self.committed.insert(*epoch, stored.checksum);
         }

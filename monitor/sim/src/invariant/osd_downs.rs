@@ -49,7 +49,11 @@ impl Invariant for OsdDowns {
     fn daemon_sent(&mut self, daemon: &ClientInfo, message: &Message) {
         match message {
             Message::OsdBoot(boot) => {
-                self.reports.entry(boot.superblock.whoami).or_default().booted_at.insert(daemon.addrs.clone());
+                self.reports
+                    .entry(boot.superblock.whoami)
+                    .or_default()
+                    .booted_at
+                    .insert(daemon.addrs.clone());
             }
             Message::OsdMarkMeDown(stop) => {
                 self.reports.entry(stop.target).or_default().stopped_at.insert(stop.target_addrs.clone());

@@ -1,7 +1,7 @@
 //! Promises and election epochs on a disk never decrease: neither by a write, nor by a power loss below what was
 //! fsynced.
 
-use super::{Disk, Facts, CheckResult, Invariant, Subject};
+use super::{CheckResult, Disk, Facts, Invariant, Subject};
 
 /// See the module documentation.
 #[derive(Debug, Default)]

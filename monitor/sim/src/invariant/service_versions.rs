@@ -36,7 +36,8 @@ impl Invariant for ServiceVersions {
             }
         }
         let in_delta: Vec<&String> = chosen.kv.iter().flat_map(|(_, delta)| delta.keys()).collect();
-        if in_delta.len() != chosen.touched.len() || in_delta.iter().any(|key| !chosen.touched.contains(*key)) {
+        if in_delta.len() != chosen.touched.len() || in_delta.iter().any(|key| !chosen.touched.contains(*key))
+        {
             return Err(format!(
                 "value {value} changes {:?}, but its delta has {in_delta:?}",
                 chosen.touched

@@ -10,7 +10,7 @@ use mon_types::id::Version;
 use mon_types::kv::KvRead;
 use mon_types::message::{ElectionOp, Envelope, Message, PaxosOp, SyncOp};
 
-use super::{Disk, Facts, CheckResult, Invariant, Subject};
+use super::{CheckResult, Disk, Facts, Invariant, Subject};
 use crate::node::name;
 
 /// See the module documentation.
@@ -58,10 +58,9 @@ impl Invariant for Syncs {
         }
         self.first = self.first.max(now.first);
         match (before.in_sync, now.in_sync) {
-            (false, true) if !before.forced && self.first <= before.last.next() => Err(format!(
-                "wipes a store at version {}, although no peer has trimmed past it",
-                before.last
-            )),
+            (false, true) if !before.forced && self.first <= before.last.next() => {
+                Err(format!("wipes a store at version {}, although no peer has trimmed past it", before.last))
+            }
             (false, true) => keeps_accepted(&before, &now),
             (true, false) => restores_accepted(at, &before, &now),
             (false, false) | (true, true) => Ok(()),

@@ -25,7 +25,12 @@ impl Invariant for Watchers {
         Ok(())
     }
 
-    fn notified_watchers(&mut self, at: &Subject<'_>, committed: &CommittedLog, changes: &[KvChange]) -> CheckResult {
+    fn notified_watchers(
+        &mut self,
+        at: &Subject<'_>,
+        committed: &CommittedLog,
+        changes: &[KvChange],
+    ) -> CheckResult {
         let mut versions: BTreeMap<u64, Delta> = BTreeMap::new();
         for change in changes {
             versions.entry(change.version.0).or_default().insert(change.key.clone(), change.value.clone());

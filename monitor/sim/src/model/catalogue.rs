@@ -9,13 +9,13 @@ use std::time::Duration;
 use mon_core::event::{Event, RequestId};
 use mon_types::message::Envelope;
 
-use super::ledger::{Ledger, Values};
 use super::facts::{self, Disk, Facts};
-use super::member::{StepEffects, Member};
-use super::queues::Queues;
+use super::ledger::{Ledger, Values};
+use super::member::{Member, StepEffects};
 use super::messages;
+use super::queues::Queues;
 use super::state::MEMBERS_MAX;
-use crate::hash::{Map, FastHasher};
+use crate::hash::{FastHasher, Map};
 use crate::history::{Action, Key, Value};
 use crate::node::{addrs, index_of_addrs};
 use crate::process::{Change, Request};

@@ -62,7 +62,9 @@ impl Ledger {
         for (version, value) in facts.seen.values.iter().filter(|(version, _)| committed.contains(version)) {
             match self.chosen.get(version) {
                 Some(chosen) if chosen.value == *value => {}
-                Some(_) => return Err(format!("{} has a different value for version {version}", name(index))),
+                Some(_) => {
+                    return Err(format!("{} has a different value for version {version}", name(index)));
+                }
                 None => self.choose(*version, *value, values),
             }
         }

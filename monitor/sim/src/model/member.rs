@@ -146,10 +146,9 @@ impl Member {
     pub(super) fn facts(&self) -> Facts {
         let mut facts = Facts::read(self.index, self.consensus(), &self.store);
         facts.writes = !self.writes.is_empty();
-        facts.holds_termless_message = self
-            .durability
-            .waiting()
-            .any(|effect| matches!(effect, Effect::Send { message, .. } if messages::term(message).is_none()));
+        facts.holds_termless_message = self.durability.waiting().any(
+            |effect| matches!(effect, Effect::Send { message, .. } if messages::term(message).is_none()),
+        );
         facts
     }
 
@@ -183,7 +182,11 @@ impl Member {
     fn record_send(&self, effect: Effect, done: &mut StepEffects) {
         let Effect::Send { to, message, .. } = effect else { return };
         if messages::implies_durable_state(&message)
-            && let Some(why) = messages::durability_violation(&Disk::after_cut(&self.store), self.pending_promise(), &message)
+            && let Some(why) = messages::durability_violation(
+                &Disk::after_cut(&self.store),
+                self.pending_promise(),
+                &message,
+            )
         {
             done.broken.get_or_insert_with(|| format!("member {} {why}", self.index));
         }
@@ -206,7 +209,10 @@ impl Member {
         self.process = None;
         self.writes.clear();
         let fine = matches!(halt, Halt::Terminated | Halt::Removed);
-        StepEffects { broken: (!fine).then(|| format!("member {} stopped: {halt}", self.index)), ..StepEffects::default() }
+        StepEffects {
+            broken: (!fine).then(|| format!("member {} stopped: {halt}", self.index)),
+            ..StepEffects::default()
+        }
     }
 }
 

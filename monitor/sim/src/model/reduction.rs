@@ -61,8 +61,7 @@ impl State {
         for step in steps {
             let next = self.after(catalogue, step).map_err(|why| Broken { step, why })?;
             if leader.is_some() && leader != next.calm_leader(catalogue) {
-                let why =
-                    "the quorum changed in a calm state: see monitor/sim/src/model.rs, \"calm\"";
+                let why = "the quorum changed in a calm state: see monitor/sim/src/model.rs, \"calm\"";
                 return Err(Broken { step, why: why.into() });
             }
             all.push((step, next));

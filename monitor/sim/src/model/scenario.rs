@@ -7,8 +7,8 @@ use mon_core::consensus::{Consensus, Role};
 use mon_types::id::MapEpoch;
 use mon_types::monmap::{MonInfo, MonMap};
 
-use super::ledger::Ledger;
 use super::catalogue::{Catalogue, ModelEvent};
+use super::ledger::Ledger;
 use super::member::Member;
 use super::state::{Budget, State, Step};
 use crate::node::{addrs, fsid, name};

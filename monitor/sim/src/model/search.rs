@@ -94,8 +94,14 @@ impl Search {
     }
 
     fn search_from(self, catalogue: &mut Catalogue, start: State, order: u64) -> SearchResult {
-        let mut found =
-            SearchResult { states: 1, steps: 0, depth: 0, members: 0, core_runs: 0, verdict: Verdict::Complete };
+        let mut found = SearchResult {
+            states: 1,
+            steps: 0,
+            depth: 0,
+            members: 0,
+            core_runs: 0,
+            verdict: Verdict::Complete,
+        };
         let mut seen: Seen = HashSet::default();
         let mut way: Vec<Step> = Vec::new();
         let mut open: Vec<Open> = Vec::new();

@@ -55,8 +55,8 @@ impl Users {
         let Action::Swap(..) = action else { return Ok(()) };
         let revision = swapped_at(&ack.output).ok_or("a swap is acknowledged without its revision")?;
         let held = committed.kv.get(&revision).and_then(|delta| delta.get(&name)?.as_ref());
-        match parse_stat {
-            Some(held) if parse_stat == text(*value).as_bytes() => Ok(()),
+        match held {
+            Some(held) if held == text(*value).as_bytes() => Ok(()),
             _ => Err(format!("{name} is said to hold {} at revision {revision}: {held:?}", text(*value))),
         }
     }
@@ -148,8 +148,7 @@ impl Users {
         committed: &CommittedLog,
     ) -> Result<(), String> {
         let this = &mut self.list[user];
-        let asks =
-            |asked: &OpenRequest| matches!(&asked.message, Message::MonGetVersion(m) if m.handle == reply.handle);
+        let asks = |asked: &OpenRequest| matches!(&asked.message, Message::MonGetVersion(m) if m.handle == reply.handle);
         let Some(tid) = this.open.iter().find(|(_, asked)| asks(asked)).map(|(tid, _)| *tid) else {
             return Err(format!("unexpected version reply with handle {}", reply.handle));
         };

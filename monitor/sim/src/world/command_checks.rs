@@ -136,7 +136,11 @@ impl<P: Process> World<P> {
         );
         let dump = json!({"prefix": "config-key dump", "key": "exam/", "format": "json"});
         ask(self, dump, Expect::JsonAt("", json!({"exam/1": "a", "exam/2": "b", "exam/3": "c"})));
-        ask(self, json!({"prefix": "config-key ls", "format": "json"}), Expect::Contains("\"exam/3\"".into()));
+        ask(
+            self,
+            json!({"prefix": "config-key ls", "format": "json"}),
+            Expect::Contains("\"exam/3\"".into()),
+        );
         let before = ask(self, stat(), Expect::JsonAt("/text", "a".into()));
         let before: Json = serde_json::from_slice(&before.output).unwrap_or_default();
         let swap = |val: &str| {
@@ -251,7 +255,12 @@ impl<P: Process> World<P> {
         }
     }
 
-    fn try_check_command(&mut self, node: usize, command: Json, must: &Expect) -> Result<CommandReply, String> {
+    fn try_check_command(
+        &mut self,
+        node: usize,
+        command: Json,
+        must: &Expect,
+    ) -> Result<CommandReply, String> {
         let text = command.to_string();
         let Some(reply) = self.run_command(node, command) else {
             return Err(format!("{} does not answer {text}", name(node)));
@@ -283,7 +292,8 @@ impl<P: Process> World<P> {
         }
         let id = self.send_request(node, Request::Command(command));
         self.command_checks = CommandCheck { waits_for: Some(id), reply: None };
-        let _late = self.wait_for(REPLY_TIMEOUT, |world| world.command_checks.waits_for.map(|_| String::new()));
+        let _late =
+            self.wait_for(REPLY_TIMEOUT, |world| world.command_checks.waits_for.map(|_| String::new()));
         self.command_checks.waits_for = None;
         self.command_checks.reply.take()
     }

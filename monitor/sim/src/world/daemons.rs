@@ -90,7 +90,10 @@ impl<P: Process> World<P> {
     fn connect_daemon(&mut self, host: usize) {
         if let Some(link) = &self.daemons.hosts[host].link {
             let machine = &self.nodes[link.node];
-            if machine.incarnation == link.incarnation && machine.process.is_some() && self.is_member(link.node) {
+            if machine.incarnation == link.incarnation
+                && machine.process.is_some()
+                && self.is_member(link.node)
+            {
                 return;
             }
             self.disconnect_daemon(host);
@@ -108,8 +111,16 @@ impl<P: Process> World<P> {
             this.daemon.start(*processes_started)
         });
         *sessions_opened += 1;
-        let (session, life, now) = (SessionId(SESSIONS + *sessions_opened), self.nodes[node].incarnation, self.now);
-        this.link = Some(Link { session, node, incarnation: life, since: now, arrival_at_monitor: now, arrival_at_client: now });
+        let (session, life, now) =
+            (SessionId(SESSIONS + *sessions_opened), self.nodes[node].incarnation, self.now);
+        this.link = Some(Link {
+            session,
+            node,
+            incarnation: life,
+            since: now,
+            arrival_at_monitor: now,
+            arrival_at_client: now,
+        });
         let client = me.clone();
         self.send_as_daemon(host, |session| Event::ClientOpened { session, client: client.into() });
         self.run_daemon(host, |program, turn| {
@@ -151,7 +162,14 @@ impl<P: Process> World<P> {
             return;
         };
         let maps = &self.invariants.committed().daemon_maps;
-        let mut turn = Turn { me, maps, rng: &mut self.rng, faults_ended: self.faults_ended, outbox: Vec::new(), exits: false };
+        let mut turn = Turn {
+            me,
+            maps,
+            rng: &mut self.rng,
+            faults_ended: self.faults_ended,
+            outbox: Vec::new(),
+            exits: false,
+        };
         if let Err(what) = step(program.as_mut(), &mut turn) {
             let what = format!("{}: {what}", me.entity);
             return self.violate("daemons", what);
@@ -170,7 +188,8 @@ impl<P: Process> World<P> {
         let delay = self.random_duration(self.plan.latencies.delay);
         let Some(link) = &mut self.daemons.hosts[host].link else { return };
         link.arrival_at_monitor = link.arrival_at_monitor.max(self.now + delay);
-        let (node, life, at, event) = (link.node, link.incarnation, link.arrival_at_monitor, event(link.session).into());
+        let (node, life, at, event) =
+            (link.node, link.incarnation, link.arrival_at_monitor, event(link.session).into());
         self.schedule(at, SimEvent::Session { node, incarnation: life, event });
     }
 

@@ -101,8 +101,7 @@ impl<P: Process> World<P> {
     fn apply(&mut self, node: usize, write: &Write) {
         let applied = self.nodes[node].store.apply(std::slice::from_ref(&write.transaction), write.sync);
         if let Err(error) = applied {
-            return self
-                .violate("disk", format!("unexpected error from a simulated disk: {error}"));
+            return self.violate("disk", format!("unexpected error from a simulated disk: {error}"));
         }
         self.check(|invariants, nodes| invariants.wrote(nodes, node, &write.transaction, write.sync));
     }

@@ -223,7 +223,8 @@ impl<P: Process> World<P> {
                 };
                 let left = (begun + bounds.peon_silent + SHORT).saturating_sub(self.now);
                 if self.wait_for(left, leads).is_some() {
-                    return self.fail_drill(drill, format!("{} still leads without a majority", name(leader)));
+                    return self
+                        .fail_drill(drill, format!("{} still leads without a majority", name(leader)));
                 }
             }
             Drill::LeaderDies => {
@@ -260,7 +261,12 @@ impl<P: Process> World<P> {
                 );
             }
             Drill::DistantSites => {
-                self.rejoin_in(drill, Latencies { delay: (50_000, 50_000), ..Latencies::FAST }, standing, peon);
+                self.rejoin_in(
+                    drill,
+                    Latencies { delay: (50_000, 50_000), ..Latencies::FAST },
+                    standing,
+                    peon,
+                );
             }
             Drill::Blackout => {
                 let obeys = (0..count).any(|node| self.has_forced_sync(node));
@@ -306,7 +312,10 @@ impl<P: Process> World<P> {
         let is_quick = self.plan.strategy == ElectionStrategy::Connectivity
             || formed.as_ref().is_some_and(|formed| formed.epoch.0 <= standing.epoch.0 + 2 * elections);
         if !is_quick || self.stable_quorum() != formed {
-            self.fail_drill(drill, format!("{standing:?} became {formed:?}, then {:?}", self.stable_quorum()));
+            self.fail_drill(
+                drill,
+                format!("{standing:?} became {formed:?}, then {:?}", self.stable_quorum()),
+            );
         }
     }
 

@@ -107,8 +107,7 @@ impl<P: Process> World<P> {
             Class::Blackout => {
                 let mut any = false;
                 for node in 0..count {
-                    any |=
-                        self.kill_until(node, true, end + Duration::from_millis(rng.random_range(0..500)));
+                    any |= self.kill_until(node, true, end + Duration::from_millis(rng.random_range(0..500)));
                 }
                 any
             }
@@ -123,7 +122,8 @@ impl<P: Process> World<P> {
             Class::CutOneWay => node != other && self.cut(vec![(node, other)], end),
             Class::CutLink => node != other && self.cut(both_directions(node, other), end),
             Class::Isolate => {
-                let links = (0..count).filter(|other| *other != node).flat_map(|other| both_directions(node, other));
+                let links =
+                    (0..count).filter(|other| *other != node).flat_map(|other| both_directions(node, other));
                 self.cut(links.collect(), end)
             }
             Class::Partition => {
@@ -144,7 +144,8 @@ impl<P: Process> World<P> {
                 up
             }
             Class::FalseDown => {
-                let up = node != other && self.has_session(node, other) && self.net.passes_both_ways(node, other);
+                let up =
+                    node != other && self.has_session(node, other) && self.net.passes_both_ways(node, other);
                 if up && self.wire.is_some() {
                     self.wire_break(node, other);
                 } else if up {

@@ -55,7 +55,8 @@ impl<P: Process> World<P> {
         let id = self.next_request;
         let (leader, count) = (self.leader(), self.nodes.len());
         let (node, key, action) = self.clients.begin(client, id, self.now, count, leader, &mut self.rng);
-        let (life, at) = (self.nodes[node].incarnation, self.now + self.random_duration(self.plan.latencies.delay));
+        let (life, at) =
+            (self.nodes[node].incarnation, self.now + self.random_duration(self.plan.latencies.delay));
         let request = Box::new(Request::Client(key, action));
         self.schedule(at, SimEvent::Request { node, incarnation: life, id, request });
         // After this time the client continues, and its request remains open.

@@ -63,7 +63,9 @@ impl<P: Process> World<P> {
                 }
             }
             SimEvent::Connect { from, to } => self.connect(from, to),
-            SimEvent::Request { node, incarnation: life, id, request } => self.deliver_request(node, life, id, *request),
+            SimEvent::Request { node, incarnation: life, id, request } => {
+                self.deliver_request(node, life, id, *request)
+            }
             SimEvent::Reply { id, reply } => self.deliver_reply(id, &reply),
             SimEvent::Client { client, after } => self.client_turn(client, after),
             SimEvent::User { user, turn } => self.user_turn(user, turn),
@@ -71,7 +73,9 @@ impl<P: Process> World<P> {
             SimEvent::Daemon { host } => self.daemon_turn(host),
             SimEvent::ToDaemon { session, delivery: word } => self.deliver_to_daemon(session, *word),
             SimEvent::WireTimer { node, peer, incarnation: life } => self.wire_timer(node, peer, life),
-            SimEvent::WireCall { from, to, incarnation: life, attempt } => self.wire_call(from, to, life, attempt),
+            SimEvent::WireCall { from, to, incarnation: life, attempt } => {
+                self.wire_call(from, to, life, attempt)
+            }
             SimEvent::WireStall { line } => self.wire_stall(line),
             SimEvent::WireArrival { line, end } => self.wire_arrival(line, end),
             SimEvent::Fault(fault) => self.handle_fault(*fault),

@@ -83,7 +83,8 @@ impl<P: Process> World<P> {
         match succession.stage {
             Stage::Prelude => {
                 let leader = self.leader().filter(|leader| self.paxos_state(*leader) == "active");
-                if let Some(leader) = leader.filter(|leader| !self.full_moncluster_quorum(*leader).is_empty()) {
+                if let Some(leader) = leader.filter(|leader| !self.full_moncluster_quorum(*leader).is_empty())
+                {
                     self.write_to_muted_leader(leader, &succession.members);
                     (succession.first, succession.stage) = (leader, Stage::Offered);
                 }

@@ -33,7 +33,10 @@ impl<P: Process> World<P> {
     /// Begins the fault. Returns false if that is impossible now.
     pub(super) fn begin_sync_cut(&mut self, node: usize, mercy: Duration) -> bool {
         let Some(leader) = self.leader() else { return false };
-        if node == leader || !self.full_moncluster_quorum(leader).contains(&node) || !self.nodes[node].is_live() {
+        if node == leader
+            || !self.full_moncluster_quorum(leader).contains(&node)
+            || !self.nodes[node].is_live()
+        {
             return false;
         }
         self.send_request(node, Request::Consensus(ConsensusCommand::SyncForce));

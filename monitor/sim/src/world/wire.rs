@@ -151,8 +151,10 @@ impl<P: Process> World<P> {
                 match decoded {
                     Ok(message) => Event::PeerMessage { peer: addrs(peer), message: message.into() },
                     Err(what) => {
-                        return self
-                            .violate("frames", format!("{} receives from {}: {what}", name(node), name(peer)));
+                        return self.violate(
+                            "frames",
+                            format!("{} receives from {}: {what}", name(node), name(peer)),
+                        );
                     }
                 }
             }
@@ -166,7 +168,8 @@ impl<P: Process> World<P> {
     }
 
     fn dial(&mut self, from: usize, to: usize) {
-        let (at, life) = (self.now + self.random_duration(self.plan.latencies.delay) * 3, self.nodes[from].incarnation);
+        let (at, life) =
+            (self.now + self.random_duration(self.plan.latencies.delay) * 3, self.nodes[from].incarnation);
         let Some(wire) = &mut self.wire else { return };
         let attempt = wire.next_id();
         if let Some(peer) = wire.peers.get_mut(&(from, to)) {

@@ -92,7 +92,9 @@ impl<'a> Cursor<'a> {
         self.attempt(|cursor| {
             cursor.after_spaces("network")?;
             cursor.spaces()?;
-            cursor.take_while(|c| c.is_ascii_hexdigit() || "/.:[]".contains(c)).map(|text| Network(text.into()))
+            cursor
+                .take_while(|c| c.is_ascii_hexdigit() || "/.:[]".contains(c))
+                .map(|text| Network(text.into()))
         })
     }
 

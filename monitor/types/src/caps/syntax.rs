@@ -196,11 +196,7 @@ mod tests {
     fn errors_say_what_is_wrong() {
         let message = |service, text| check(service, text).unwrap_err().to_string();
         assert!(message("nfs", "allow *").starts_with("unknown cap type 'nfs'"));
-        assert!(
-            message("osd", "allow rw pool").contains("at 'pool'"),
-            "{}",
-            message("osd", "allow rw pool")
-        );
+        assert!(message("osd", "allow rw pool").contains("at 'pool'"), "{}", message("osd", "allow rw pool"));
         assert!(message("mgr", "profile x").contains("unknown profile 'x'"));
     }
 }

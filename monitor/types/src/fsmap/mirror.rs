@@ -53,7 +53,10 @@ impl Decode for MirrorInfo {
         input.envelope("MirrorInfo", 1, |_, input| {
             let is_on = Decode::decode(input)?;
             let peers: Vec<MirrorPeer> = Decode::decode(input)?;
-            Ok(Self { is_enabled: is_on, peers: peers.into_iter().map(|peer| (peer.uuid, peer.remote)).collect() })
+            Ok(Self {
+                is_enabled: is_on,
+                peers: peers.into_iter().map(|peer| (peer.uuid, peer.remote)).collect(),
+            })
         })
     }
     const SIZE_MIN: usize = 11;

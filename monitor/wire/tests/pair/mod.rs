@@ -242,7 +242,8 @@ impl Pair {
             for link in 0..self.links.len() {
                 for node in 0..2 {
                     let l = &self.links[link];
-                    if matches!(l.ends[node], End::Closed) || (l.inbound[node].is_empty() && !l.closed[node]) {
+                    if matches!(l.ends[node], End::Closed) || (l.inbound[node].is_empty() && !l.closed[node])
+                    {
                         continue;
                     }
                     idle = false;

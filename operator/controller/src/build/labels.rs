@@ -7,7 +7,12 @@ use serde_json::{Map, Value, json};
 use super::BuildContext;
 
 /// Builds `metadata`: name, labels and, if the object is `owned` by the MonCluster, an owner reference.
-pub(super) fn metadata(scene: &BuildContext<'_>, name: &str, member: Option<&MemberName>, owned: bool) -> Value {
+pub(super) fn metadata(
+    scene: &BuildContext<'_>,
+    name: &str,
+    member: Option<&MemberName>,
+    owned: bool,
+) -> Value {
     let mut metadata = json!({
         "name": name,
         "namespace": scene.cluster.namespace(),

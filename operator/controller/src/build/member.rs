@@ -50,7 +50,13 @@ pub fn service(
 
 /// Turns a Service into a LoadBalancer Service. Its external IP is also the member's address inside the Kubernetes
 /// cluster: nodes route it directly, without the load balancer.
-fn set_load_balancer(scene: &BuildContext<'_>, member: &MemberName, ip: Option<&str>, head: &mut Value, spec: &mut Value) {
+fn set_load_balancer(
+    scene: &BuildContext<'_>,
+    member: &MemberName,
+    ip: Option<&str>,
+    head: &mut Value,
+    spec: &mut Value,
+) {
     spec["type"] = "LoadBalancer".into();
     // The HTTP endpoint is not exposed: the operator and Prometheus connect to pods directly.
     spec["ports"] = ceph_ports(scene, Some(member)).into();
@@ -125,7 +131,13 @@ pub fn claim(
 
 /// Builds a member's single-replica StatefulSet. It guarantees at most one pod per identity and recreates the pod
 /// without the operator. Changes apply to the next pod.
-pub fn stateful_set(scene: &BuildContext<'_>, member: &MemberName, role: Role, fsid: &str, address: &str) -> Value {
+pub fn stateful_set(
+    scene: &BuildContext<'_>,
+    member: &MemberName,
+    role: Role,
+    fsid: &str,
+    address: &str,
+) -> Value {
     let revision = super::revision(scene, member, fsid, address);
     let names = scene.cluster.names();
     let mut head = labels::metadata(scene, &names.member(member), Some(member), true);

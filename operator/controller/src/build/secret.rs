@@ -37,7 +37,14 @@ pub fn token(scene: &BuildContext<'_>) -> Value {
 
 /// Builds the Secret with the CA and the certificate of the HTTP endpoints.
 pub fn tls(scene: &BuildContext<'_>, certificates: &Certificates) -> Value {
-    let Certificates { ca_bundle: authorities, ca_key: authority_key, renew_ca_at: authority_until, certificate, key, renew_at: until } = certificates;
+    let Certificates {
+        ca_bundle: authorities,
+        ca_key: authority_key,
+        renew_ca_at: authority_until,
+        certificate,
+        key,
+        renew_at: until,
+    } = certificates;
     let content: [(&str, &str); 4] =
         [("ca.crt", authorities), ("ca.key", authority_key), ("tls.crt", certificate), ("tls.key", key)];
     let mut secret = secret(scene, &scene.cluster.names().tls(), true, &content);

@@ -14,7 +14,7 @@ use tokio::net::TcpStream;
 use tokio::sync::Mutex;
 use tokio_rustls::TlsConnector;
 
-use super::{Response, RequestError, ResponseFuture, Endpoint, Monitors, Request};
+use super::{Endpoint, Monitors, Request, RequestError, Response, ResponseFuture};
 
 /// Maximum size of a response body. No monitor sends more.
 const BODY_BYTES_MAX: usize = 4 << 20;

@@ -41,7 +41,8 @@ impl Worker {
             return Ok(facts);
         };
         let monitors = self.context.monitors.clone();
-        let query = async |command: Value| monitors.send_request(&endpoint, &Request::query(command)).await.ok();
+        let query =
+            async |command: Value| monitors.send_request(&endpoint, &Request::query(command)).await.ok();
         let is_rotating =
             cluster.spec().auth.admin_key_generation.unwrap_or(0) > status.auth.admin_key_generation;
         let known = &mut self.state.admin_key;

@@ -46,7 +46,8 @@ impl Worker {
             known.last_checked = Some(Instant::now());
             let why = self.failure_to_create(name, &set.uid).await;
             // The reason is only informational, so the observation continues without it.
-            let why = why.inspect_err(|error| tracing::warn!(%error, "cannot determine why a pod is missing"));
+            let why =
+                why.inspect_err(|error| tracing::warn!(%error, "cannot determine why a pod is missing"));
             if let Some(known) = self.state.missing_pods.get_mut(name) {
                 known.why = why.ok().flatten();
             }

@@ -168,7 +168,9 @@ fn tolerates(toleration: &Toleration, taint: &Taint) -> bool {
 
 fn matches(term: &NodeSelectorTerm, node: &Node) -> bool {
     let labels = labels(node);
-    let of_label = |requirement: &NodeSelectorRequirement| satisfies_requirement(requirement, labels.get(&requirement.key));
+    let of_label = |requirement: &NodeSelectorRequirement| {
+        satisfies_requirement(requirement, labels.get(&requirement.key))
+    };
     let name = node.metadata.name.as_ref();
     let of_field = |requirement: &NodeSelectorRequirement| {
         satisfies_requirement(requirement, name.filter(|_| requirement.key == "metadata.name"))
@@ -303,7 +305,10 @@ mod tests {
         assert!(has_relevant_change(&before, &seen("Unknown", "2026-01-01T00:00:00Z")));
         let taint = json!([{"key": "k", "effect": "NoSchedule"}]);
         assert!(has_relevant_change(&node("n", json!({}), json!([])), &node("n", json!({}), taint)));
-        assert!(has_relevant_change(&node("n", json!({}), json!([])), &node("n", json!({"zone": "b"}), json!([]))));
+        assert!(has_relevant_change(
+            &node("n", json!({}), json!([])),
+            &node("n", json!({"zone": "b"}), json!([]))
+        ));
     }
 
     #[test]

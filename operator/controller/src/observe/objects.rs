@@ -70,8 +70,7 @@ impl Worker {
     /// dead node.
     pub(crate) fn terminating_removed_members(&self, scene: &BuildContext<'_>) -> BTreeSet<MemberName> {
         let (pods, sets) = (&self.context.watches.pods, &self.context.watches.stateful_sets);
-        let going =
-            pods.filter(|pod| self.owns(&pod.metadata) && pod.metadata.deletion_timestamp.is_some());
+        let going = pods.filter(|pod| self.owns(&pod.metadata) && pod.metadata.deletion_timestamp.is_some());
         let members = going.iter().filter_map(|pod| member_of(&pod.metadata));
         let is_left = |member: &MemberName| {
             !scene.voters.is_empty()
@@ -91,9 +90,7 @@ impl Worker {
     /// Counts the voters that are unreachable and out of quorum but whose pods are Ready. A pod on a dead node
     /// stays Ready for a minute.
     pub(crate) fn dead_but_ready(&self, scene: &BuildContext<'_>) -> u32 {
-        use moncluster_api::OutageCause::{
-            Drained, NodeDeleted, NodeUnreachable, OutOfService, Partitioned,
-        };
+        use moncluster_api::OutageCause::{Drained, NodeDeleted, NodeUnreachable, OutOfService, Partitioned};
         let pods = self.pods();
         let members = scene.object.status.iter().flat_map(|status| &status.members);
         let dead = members.filter(|member| {
@@ -140,7 +137,12 @@ impl Worker {
     }
 
     /// Returns whether a member's Service differs from the desired one at its current address.
-    pub(super) fn is_outdated(&self, scene: &BuildContext<'_>, member: &MemberName, service: &ServiceFact) -> bool {
+    pub(super) fn is_outdated(
+        &self,
+        scene: &BuildContext<'_>,
+        member: &MemberName,
+        service: &ServiceFact,
+    ) -> bool {
         let present = self.context.watches.services.get(self.namespace(), &self.names().member(member));
         let asked = present.as_deref().and_then(balancer_of).and_then(|balancer| balancer.requested_ip);
         let ip = asked.as_ref().or(service.ip.as_ref()).map(String::as_str);

@@ -10,7 +10,7 @@ use tokio::time::Instant;
 
 use crate::build;
 use crate::error::Error;
-use crate::monitors::{self, Credentials, RequestError, Endpoint, Request};
+use crate::monitors::{self, Credentials, Endpoint, Request, RequestError};
 use crate::worker::Worker;
 
 /// Upper bound on the delay of a response.
@@ -95,14 +95,15 @@ impl Worker {
             tracing::debug!(%via, map = map.status, learners = learners.status, "cannot read the monmap from the quorum");
             return;
         };
-        // A lower epoch is normally a delayed response. After `ANSWERS_LATE_MAX` it is accepted, because a recovery
+        // A lower epoch is normally a delayed response. After `RESPONSE_DELAY_MAX` it is accepted, because a recovery
         // discards epochs that only the lost members had.
         let now = self.now();
         let is_older = |known: &CommittedMonmap| {
             known.fsid == fsid && known.epoch > epoch && now.since(known.at) < RESPONSE_DELAY_MAX
         };
         if !self.state.committed.as_ref().is_some_and(is_older) {
-            self.state.committed = Some(CommittedMonmap { at: now, via, epoch, fsid, voters, learners, release });
+            self.state.committed =
+                Some(CommittedMonmap { at: now, via, epoch, fsid, voters, learners, release });
         }
     }
 

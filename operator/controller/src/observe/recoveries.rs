@@ -29,7 +29,11 @@ impl Worker {
     }
 
     /// Writes the status of a MonRecovery. One that was deleted is ignored.
-    pub(crate) async fn write_recovery_status(&self, name: &str, status: &MonRecoveryStatus) -> Result<(), Error> {
+    pub(crate) async fn write_recovery_status(
+        &self,
+        name: &str,
+        status: &MonRecoveryStatus,
+    ) -> Result<(), Error> {
         let change = Patch::Merge(json!({ "status": status }));
         match self.api::<MonRecovery>().patch_status(name, &PatchParams::default(), &change).await {
             Ok(updated) => {

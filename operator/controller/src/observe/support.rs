@@ -36,9 +36,7 @@ impl Worker {
             SupportKind::Tls,
             match tls.map(|secret| build::read_certificates(&secret)) {
                 None => SupportState::Missing,
-                Some(Some(known)) if now < known.renew_at && now < known.renew_ca_at => {
-                    SupportState::Current
-                }
+                Some(Some(known)) if now < known.renew_at && now < known.renew_ca_at => SupportState::Current,
                 Some(_) => SupportState::Differs,
             },
         );
@@ -53,15 +51,24 @@ impl Worker {
         );
         let budget = watches.budgets.get(here, &names.budget());
         let owned = |budget: &PodDisruptionBudget| build::owned_by_cluster(&budget.metadata, self.name());
-        match build::disruption_budget(scene, &self.terminating_removed_members(scene), self.dead_but_ready(scene)) {
-            Some(wanted) => put(SupportKind::DisruptionBudget, self.compare_with_desired(&wanted, budget.as_deref())),
+        match build::disruption_budget(
+            scene,
+            &self.terminating_removed_members(scene),
+            self.dead_but_ready(scene),
+        ) {
+            Some(wanted) => {
+                put(SupportKind::DisruptionBudget, self.compare_with_desired(&wanted, budget.as_deref()))
+            }
             None if budget.as_deref().is_some_and(owned) => {
                 put(SupportKind::DisruptionBudget, SupportState::Unwanted);
             }
             None => {}
         }
         let service = watches.services.get(here, &names.client_service());
-        put(SupportKind::ClientService, self.compare_with_desired(&build::client_service(scene), service.as_deref()));
+        put(
+            SupportKind::ClientService,
+            self.compare_with_desired(&build::client_service(scene), service.as_deref()),
+        );
         put(
             SupportKind::ClientConfig,
             match build::client_config(scene) {
@@ -115,9 +122,9 @@ impl Worker {
             (None, None, true) => SupportState::Unusable(format!(
                 "Secret {name} does not exist: create it, with a keyring under 'keyring'"
             )),
-            (None, Some(_), _) => SupportState::Unusable(format!(
-                "Secret {name} has no key of mon. under 'keyring': add it"
-            )),
+            (None, Some(_), _) => {
+                SupportState::Unusable(format!("Secret {name} has no key of mon. under 'keyring': add it"))
+            }
         };
         Ok((state, keyring.as_ref().and_then(|keyring| keyring::parse_admin_key(keyring))))
     }

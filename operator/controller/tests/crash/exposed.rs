@@ -106,7 +106,8 @@ pub(crate) const EXPOSED: &[Scenario] = &[
                 // Waits for the operator to see the deletions; otherwise it would start a replacement.
                 sleep(Duration::from_secs(10)).await;
                 patch_spec(&world, json!({"network": {"expose": {"type": "LoadBalancer"}}}));
-                wait_for_message(&world, "Healing", "network.expose has changed: add or uncordon a node").await;
+                wait_for_message(&world, "Healing", "network.expose has changed: add or uncordon a node")
+                    .await;
                 wait_for_message(&world, "Ready", "network.expose has changed").await;
                 assert_eq!(world.in_quorum().len(), 3);
                 world.add_node(&spare[0]);

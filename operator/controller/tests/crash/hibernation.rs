@@ -49,7 +49,10 @@ pub(crate) const HIBERNATION: &[Scenario] = &[
         act: |world| {
             Box::pin(async move {
                 hibernate(&world).await;
-                patch_spec(&world, json!({"hibernate": false, "placement": {"nodeSelector": {"disk": "sdd"}}}));
+                patch_spec(
+                    &world,
+                    json!({"hibernate": false, "placement": {"nodeSelector": {"disk": "sdd"}}}),
+                );
                 wait_for_message(&world, "Healing", "keeps running until it can be replaced").await;
                 assert_eq!(world.in_quorum().len(), 3);
                 patch_spec(&world, json!({"placement": null}));

@@ -9,9 +9,9 @@ use jiff::Timestamp;
 use moncluster_controller::clock::Clock;
 use moncluster_controller::defaults::Defaults;
 use moncluster_controller::metrics::Metrics;
-use moncluster_controller::monitors::{Response, RequestError, ResponseFuture, Endpoint, Monitors, Request};
+use moncluster_controller::monitors::{Endpoint, Monitors, Request, RequestError, Response, ResponseFuture};
 use moncluster_controller::operator::{self, Config};
-use moncluster_memapi::{Crash, FaultProxy, Faults, Random, Permission, Side, Snapshot, World};
+use moncluster_memapi::{Crash, FaultProxy, Faults, Permission, Random, Side, Snapshot, World};
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 
@@ -86,7 +86,12 @@ impl<'a> Run<'a> {
     }
 
     /// Runs with a crash before `call`. The part that would repeat the recorded run is skipped where possible.
-    pub(crate) fn run_with_crash_at(scenario: &'a Scenario, call: u64, start: &Snapshot, plain: &Outcome) -> Outcome {
+    pub(crate) fn run_with_crash_at(
+        scenario: &'a Scenario,
+        call: u64,
+        start: &Snapshot,
+        plain: &Outcome,
+    ) -> Outcome {
         let run = Self::with_crash(scenario, Crash { call, side: Side::Before });
         match plain
             .snapshots
@@ -261,8 +266,10 @@ impl Monitors for Simulated {
         Box::pin(async move {
             let body = request.body.clone().unwrap_or(Value::Null);
             let ip = at.ip.to_string();
-            let answer =
-                self.world.call_monitor(&self.proxy, &ip, request.method.as_str(), &request.path, &body).await;
+            let answer = self
+                .world
+                .call_monitor(&self.proxy, &ip, request.method.as_str(), &request.path, &body)
+                .await;
             match answer {
                 Ok((status, body)) if self.world.listens(&ip, at.port) => Ok(Response { status, body }),
                 Ok(_) | Err(_) => Err(RequestError::Failed("connection refused".into())),

@@ -51,8 +51,12 @@ pub(crate) const NEIGHBOURS: &[Scenario] = &[
                     ("configmaps", "test-client"),
                 ] {
                     let theirs = world.get(kind, NAMESPACE, name);
-                    wait_for_message(&world, "ObjectsApplied", &format!("{name} exists and does not belong to"))
-                        .await;
+                    wait_for_message(
+                        &world,
+                        "ObjectsApplied",
+                        &format!("{name} exists and does not belong to"),
+                    )
+                    .await;
                     assert_eq!(condition(&world, "ObjectsApplied")["reason"], "NameTaken");
                     assert_eq!(world.get(kind, NAMESPACE, name), theirs, "{kind} {name} was changed");
                     world.delete(kind, NAMESPACE, name);

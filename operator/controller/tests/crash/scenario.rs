@@ -76,7 +76,9 @@ pub(crate) const SCENARIOS: &[Scenario] = &[
     Scenario {
         name: "another_image",
         from: Origin::Three,
-        act: |world| now(|| patch_spec(&world, json!({"image": {"repository": "moncluster", "tag": "next"}}))),
+        act: |world| {
+            now(|| patch_spec(&world, json!({"image": {"repository": "moncluster", "tag": "next"}})))
+        },
         done: |world| {
             is_settled(world, 3)?;
             let images = every_pod(world, "/spec/containers/0/image");

@@ -8,7 +8,7 @@ use tokio::time::sleep;
 
 use crate::lab::{CLUSTER, NAMESPACE, Origin, cluster};
 use crate::scenario::*;
-use crate::waiting::{wait_for_message, wait_until_settled, wait_until, wait_with_min_running};
+use crate::waiting::{wait_for_message, wait_until, wait_until_settled, wait_with_min_running};
 
 macro_rules! typo {
     ($name:literal, $check:ident, $typo:tt, $correction:tt) => {
@@ -244,7 +244,8 @@ pub(crate) const CHANGES: &[Scenario] = &[
 /// Checks that one member is out until the operator rolls back, and that the typo has no further effect.
 async fn is_rolled_back(world: World, typo: Value, correction: Value) {
     patch_spec(&world, typo);
-    wait_with_min_running(&world, 2, "the rollback", || condition(&world, "Ready")["reason"] == "RolledBack").await;
+    wait_with_min_running(&world, 2, "the rollback", || condition(&world, "Ready")["reason"] == "RolledBack")
+        .await;
     lose_member_then_correct(&world, correction).await;
 }
 

@@ -45,7 +45,12 @@ pub(crate) async fn wait_until(what: &str, seconds: u32, holds: impl Fn() -> boo
 }
 
 /// Waits for a predicate, and asserts meanwhile that at least `running` voters run.
-pub(crate) async fn wait_with_min_running(world: &World, running: usize, what: &str, holds: impl Fn() -> bool) {
+pub(crate) async fn wait_with_min_running(
+    world: &World,
+    running: usize,
+    what: &str,
+    holds: impl Fn() -> bool,
+) {
     let runs = |name: &&String| {
         let pod = world.get("pods", NAMESPACE, &pod_of(name)).unwrap_or_default();
         // The kubelet may report a start only after the monitor has joined.

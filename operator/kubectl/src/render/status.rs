@@ -108,7 +108,8 @@ pub(crate) fn alerts(screen: &Screen) -> Vec<String> {
     let mut alerts = Vec::new();
     let silent = screen.status.quorum.observed_time.filter(|at| screen.now.since(*at).as_secs() >= 90);
     if let Some(at) = silent {
-        alerts.push(format!("the operator has not updated the status for {}: is it running?", screen.ago(at)));
+        alerts
+            .push(format!("the operator has not updated the status for {}: is it running?", screen.ago(at)));
     }
     if screen.paused {
         alerts.push("paused: nothing is healed or changed".into());

@@ -58,7 +58,11 @@ fn choose(state: &State, pod: &Value) -> Option<String> {
             let tainted =
                 array(node, "/spec/taints").iter().any(|taint| text(taint, "/effect").starts_with("No"));
             let home_fits = home.as_ref().is_none_or(|home| *home == key.name);
-            !closed && !tainted && home_fits && matches_node_selector(pod, node) && has_volumes(state, pod, &key.name)
+            !closed
+                && !tainted
+                && home_fits
+                && matches_node_selector(pod, node)
+                && has_volumes(state, pod, &key.name)
         })
         .map(|(key, _)| (neighbours(state, pod, &key.name), key.name.clone()))
         .collect();

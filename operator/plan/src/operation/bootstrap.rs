@@ -66,7 +66,11 @@ fn abandon_claim(p: &mut Planner<'_>, name: &MemberName) -> Option<Choice> {
     let seen = p.view.observation;
     let claim = seen.claims.get(name).filter(|_| p.can_begin())?;
     if claim.retired_until.is_some() {
-        return Some(retry_with_next_name(p, name, &format!("the PVC of mon.{name} had another size or class")));
+        return Some(retry_with_next_name(
+            p,
+            name,
+            &format!("the PVC of mon.{name} had another size or class"),
+        ));
     }
     if !new_member::has_obsolete_claim(p, name) {
         return None;

@@ -3,7 +3,7 @@
 use std::ops::ControlFlow::{self, Break, Continue};
 use std::time::Duration;
 
-use moncluster_api::{OutageCause, ExposeType, MemberName, Moment, Operation, Step};
+use moncluster_api::{ExposeType, MemberName, Moment, Operation, OutageCause, Step};
 
 use crate::action::{Action, Role, Verb};
 use crate::cause::{cause, is_volume_failure};
@@ -13,7 +13,11 @@ use crate::report::is_managed;
 use crate::template;
 
 /// Creates the Service, the PVC, the learner entry and the StatefulSet. Then waits until the member has caught up.
-pub(super) fn provision(p: &mut Planner<'_>, operation: &Operation, name: &MemberName) -> ControlFlow<Choice> {
+pub(super) fn provision(
+    p: &mut Planner<'_>,
+    operation: &Operation,
+    name: &MemberName,
+) -> ControlFlow<Choice> {
     let seen = p.view.observation;
     let address = match find_address(p, name) {
         Continue(address) => address,

@@ -62,7 +62,8 @@ fn reason_to_abort(p: &Planner<'_>, operation: &Operation) -> Option<String> {
 /// Aborts the recovery. Only Kubernetes objects were changed, and `Row::QuorumUnknown` and `Row::QuorumLost`
 /// recreate them.
 fn abort(p: &mut Planner<'_>, operation: &Operation, why: &str) -> Choice {
-    for member in p.status.members.iter_mut().filter(|member| is_declared_lost(Some(operation), &member.name)) {
+    for member in p.status.members.iter_mut().filter(|member| is_declared_lost(Some(operation), &member.name))
+    {
         member.fenced = false;
     }
     p.finish(OperationResult::Aborted, Reason::RecoveryAborted, format!("nothing was changed: {why}"))
@@ -185,7 +186,11 @@ fn start(p: &mut Planner<'_>, operation: &Operation) -> Option<Choice> {
 }
 
 /// Deletes a survivor's pod that has an old template.
-fn delete_outdated_pod(p: &Planner<'_>, operation: &Operation, is_old: impl Fn(&str) -> bool) -> Option<Action> {
+fn delete_outdated_pod(
+    p: &Planner<'_>,
+    operation: &Operation,
+    is_old: impl Fn(&str) -> bool,
+) -> Option<Action> {
     operation.survivors.iter().find_map(|name| {
         let pod = p.view.observation.pods.get(name).filter(|pod| is_old(&pod.revision) && !pod.deleting)?;
         Some(Action::DeletePod { member: name.clone(), target: target(&pod.uid, &pod.resource_version) })
@@ -194,7 +199,9 @@ fn delete_outdated_pod(p: &Planner<'_>, operation: &Operation, is_old: impl Fn(&
 
 fn settle(p: &mut Planner<'_>, operation: &Operation) -> Choice {
     let lost: Vec<_> = p.status.members.iter().map(|member| member.name.clone()).collect();
-    lost.iter().filter(|name| is_declared_lost(Some(operation), name)).for_each(|name| p.remove_from_status(name));
+    lost.iter()
+        .filter(|name| is_declared_lost(Some(operation), name))
+        .for_each(|name| p.remove_from_status(name));
     let names: Vec<_> = operation.survivors.iter().map(|name| format!("mon.{name}")).collect();
     let text = match operation.reason == ADDRESSES_LOST {
         true => format!("{} have a quorum, at new addresses", names.join(", ")),

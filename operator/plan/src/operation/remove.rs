@@ -3,7 +3,7 @@
 use std::ops::ControlFlow::Break;
 use std::time::Duration;
 
-use moncluster_api::{Operation, OperationResult, Step, RetentionPolicy};
+use moncluster_api::{Operation, OperationResult, RetentionPolicy, Step};
 
 use super::removed_member;
 use crate::action::Verb;

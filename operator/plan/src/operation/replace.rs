@@ -9,9 +9,9 @@
 
 use std::ops::ControlFlow::Break;
 
-use moncluster_api::{OutageCause, MemberName, Operation, OperationResult, Step};
+use moncluster_api::{MemberName, Operation, OperationResult, OutageCause, Step};
 
-use super::{removed_member, new_member, yield_to_healing};
+use super::{new_member, removed_member, yield_to_healing};
 use crate::action::{Action, Role, Verb};
 use crate::cause::{cause, is_volume_failure};
 use crate::decision::Reason;
@@ -69,11 +69,12 @@ fn reason_to_abort(p: &Planner<'_>, operation: &Operation, new: &MemberName) -> 
             return Some("it is no longer needed".into());
         }
     }
-    let is_unreachable =
-        operation.reason == OutageCause::AddressLost.to_string() && !p.has_its_address(old);
+    let is_unreachable = operation.reason == OutageCause::AddressLost.to_string() && !p.has_its_address(old);
     match view.in_quorum.contains(old) {
         true if is_voluntary(&operation.reason) || is_unreachable => {
-            yield_to_healing::member_to_replace_first(p, operation).as_ref().map(yield_to_healing::abort_message)
+            yield_to_healing::member_to_replace_first(p, operation)
+                .as_ref()
+                .map(yield_to_healing::abort_message)
         }
         true => Some(format!("mon.{old} is back in quorum")),
         // This operation is itself a repair.
@@ -139,7 +140,9 @@ fn commit(p: &mut Planner<'_>, operation: &Operation, old: &MemberName, new: &Me
         };
     }
     match p.monitor_call(operation, Verb::Replace { voter: old.clone(), learner: new.clone() }) {
-        Some(action) => p.step(Step::Commit, format!("replacing mon.{old} with mon.{new} in the monmap"), action),
+        Some(action) => {
+            p.step(Step::Commit, format!("replacing mon.{old} with mon.{new} in the monmap"), action)
+        }
         None => p.wait(Step::Commit, "waiting for the committed monmap"),
     }
 }

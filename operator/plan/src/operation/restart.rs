@@ -17,8 +17,9 @@ pub(super) fn next(p: &mut Planner<'_>, operation: &Operation) -> Choice {
         return p.finish(OperationResult::Aborted, Reason::RestartAborted, text);
     }
     if p.now() > operation.deadline_time {
-        let text =
-            format!("mon.{name} did not rejoin in time; no other pod is restarted: check its pod and its log");
+        let text = format!(
+            "mon.{name} did not rejoin in time; no other pod is restarted: check its pod and its log"
+        );
         return p.finish(OperationResult::Aborted, Reason::RestartAborted, text);
     }
     if let Some(why) = reason_to_keep_pod(p, operation) {

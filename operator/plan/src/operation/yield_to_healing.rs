@@ -2,7 +2,7 @@
 //! until its timeout. So it is aborted in favour of that member's replacement, as long as the monmap has not
 //! changed. Its row restarts it when all members are back.
 
-use moncluster_api::{OutageCause, MemberName, Operation, OperationResult};
+use moncluster_api::{MemberName, Operation, OperationResult, OutageCause};
 
 use crate::decision::Reason;
 use crate::planner::{Choice, Planner};
@@ -31,7 +31,11 @@ pub(super) fn member_to_replace_first(p: &Planner<'_>, operation: &Operation) ->
 }
 
 /// Aborts an operation that needs no rollback, if a replacement must go first.
-pub(super) fn abort_for_healing(p: &mut Planner<'_>, operation: &Operation, reason: Reason) -> Option<Choice> {
+pub(super) fn abort_for_healing(
+    p: &mut Planner<'_>,
+    operation: &Operation,
+    reason: Reason,
+) -> Option<Choice> {
     let name = member_to_replace_first(p, operation)?;
     Some(p.finish(OperationResult::Aborted, reason, abort_message(&name)))
 }

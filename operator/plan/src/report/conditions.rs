@@ -85,7 +85,12 @@ fn mask_on_split_brain(now: ConditionValue, blocked: Option<&Blocked>) -> Condit
     }
 }
 
-fn condition(kind: &'static str, status: ConditionStatus, reason: &str, message: impl Into<String>) -> ConditionValue {
+fn condition(
+    kind: &'static str,
+    status: ConditionStatus,
+    reason: &str,
+    message: impl Into<String>,
+) -> ConditionValue {
     ConditionValue { kind, status, reason: reason.into(), message: message.into() }
 }
 
@@ -204,10 +209,7 @@ fn ready(view: &View<'_>, status: &MonClusterStatus, blocked: Option<&Blocked>) 
             kind,
             ConditionStatus::False,
             "Updating",
-            format!(
-                "{} of {} monitors are up to date{waits}",
-                status.updated_replicas, status.replicas
-            ),
+            format!("{} of {} monitors are up to date{waits}", status.updated_replicas, status.replicas),
         ),
         QuorumState::Full if status.members.iter().any(|member| !view.is_exposed_as_wanted(&member.name)) => {
             let text = format!("network.expose has changed: members are replaced one by one{waits}");

@@ -13,7 +13,8 @@ pub(super) fn pending(view: &View<'_>, status: &MonClusterStatus) -> Option<(&'s
         return Some(("ReleaseRefused", format!("spec.release is rejected: {why}")));
     }
     if let Some(wanted) = spec.release.filter(|wanted| status.release.current != Some(*wanted)) {
-        let text = format!("the cluster is upgraded to {wanted} once all monitors, external ones too, run with it");
+        let text =
+            format!("the cluster is upgraded to {wanted} once all monitors, external ones too, run with it");
         return Some(("Upgrading", text));
     }
     // This observation compared the pods with the previous target.

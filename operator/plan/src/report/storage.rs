@@ -1,6 +1,6 @@
 //! The `StorageHealthy` condition: problems with the members' volumes.
 
-use moncluster_api::{OutageCause, MemberName, MonClusterStatus};
+use moncluster_api::{MemberName, MonClusterStatus, OutageCause};
 
 use crate::cause::has_full_disk;
 use crate::decision::Reason;

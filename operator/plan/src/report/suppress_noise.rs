@@ -10,7 +10,11 @@ pub(crate) fn suppress_noise(old: &MonClusterStatus, new: MonClusterStatus) -> M
         (Some(old), Some(new)) => new.since(old) < REFRESH_AFTER && old <= new,
         _ => false,
     };
-    if young && without_volatile_fields(old.clone()) == without_volatile_fields(new.clone()) { old.clone() } else { new }
+    if young && without_volatile_fields(old.clone()) == without_volatile_fields(new.clone()) {
+        old.clone()
+    } else {
+        new
+    }
 }
 
 /// Returns the status without its volatile fields.

@@ -13,7 +13,8 @@ pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
     if !p.status.bootstrapped || !p.view.cluster.spread_required() {
         return None;
     }
-    let (member, newcomer) = p.view.voters.iter().find_map(|name| Some((name.clone(), blocking_member(p, name)?)))?;
+    let (member, newcomer) =
+        p.view.voters.iter().find_map(|name| Some((name.clone(), blocking_member(p, name)?)))?;
     let set = p.view.observation.stateful_sets.get(&newcomer).filter(|set| !set.deleting)?;
     let action = Action::DeleteStatefulSet {
         member: newcomer.clone(),

@@ -47,7 +47,11 @@ fn stop(p: &mut Planner<'_>) -> Choice {
 /// meanwhile.
 fn wake(p: &mut Planner<'_>) -> Choice {
     p.status.hibernated_since = None;
-    p.emit_event(Reason::HibernationEnded, None, "starting the monitors: spec.hibernate is no longer set".into());
+    p.emit_event(
+        Reason::HibernationEnded,
+        None,
+        "starting the monitors: spec.hibernate is no longer set".into(),
+    );
     if p.view.cluster.alternative().is_some() {
         let message = "members start with the last good settings, and the spec is rolled out afterwards";
         rollback::write_hold(p, HoldReason::HealingWithLastGood, message.into());

@@ -29,7 +29,11 @@ pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
         return None;
     }
     let newcomer = p.allocate_member();
-    p.emit_event(Reason::ReplaceStarted, Some(&name), format!("replacing mon.{name} with mon.{newcomer}: {why}"));
+    p.emit_event(
+        Reason::ReplaceStarted,
+        Some(&name),
+        format!("replacing mon.{name} with mon.{newcomer}: {why}"),
+    );
     let start = Start {
         kind: OperationKind::Replace,
         target: name,

@@ -93,8 +93,8 @@ fn support(p: &Planner<'_>) -> Option<Action> {
 /// Returns the support objects that must and can be corrected.
 fn due<'a>(p: &Planner<'a>) -> impl Iterator<Item = &'a SupportFact> + use<'a> {
     // Once there is data, a new key would lock all clients out of it.
-    let has_data =
-        p.status.fsid.is_some() || p.view.observation.claims.values().any(|claim| claim.retired_until.is_none());
+    let has_data = p.status.fsid.is_some()
+        || p.view.observation.claims.values().any(|claim| claim.retired_until.is_none());
     p.view.observation.support.iter().filter(move |fact| match &fact.state {
         SupportState::Missing => !(fact.kind.is_identity() && has_data),
         SupportState::Differs | SupportState::Unwanted => !fact.kind.is_identity(),

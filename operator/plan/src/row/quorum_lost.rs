@@ -28,6 +28,7 @@ pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
 
 fn recreate_outdated_pod(p: &Planner<'_>) -> Option<Action> {
     let members = p.status.members.iter().map(|member| &member.name);
-    let mut mine = members.filter(|name| recreate::is_remaining_voter(p, name) && p.view.store(name).is_some());
+    let mut mine =
+        members.filter(|name| recreate::is_remaining_voter(p, name) && p.view.store(name).is_some());
     mine.find_map(|name| template::update_if_not_running(p, name))
 }

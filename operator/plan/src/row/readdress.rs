@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use moncluster_api::{OutageCause, MemberName, OperationKind, QuorumState};
+use moncluster_api::{MemberName, OperationKind, OutageCause, QuorumState};
 
 use crate::decision::{Reason, Row};
 use crate::planner::{Choice, Planner, Start};
@@ -20,10 +20,17 @@ pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
         return super::replace::begin(p, name, OutageCause::AddressLost);
     }
     let name = drifted(p)?;
-    if !p.view.others_in_quorum(&name) || p.view.observation.addresses_refused.contains(&name) || !p.can_begin() {
+    if !p.view.others_in_quorum(&name)
+        || p.view.observation.addresses_refused.contains(&name)
+        || !p.can_begin()
+    {
         return None;
     }
-    p.emit_event(Reason::AddressChanged, Some(&name), format!("the Service of mon.{name} has another address"));
+    p.emit_event(
+        Reason::AddressChanged,
+        Some(&name),
+        format!("the Service of mon.{name} has another address"),
+    );
     let start = Start {
         kind: OperationKind::Readdress,
         target: name,

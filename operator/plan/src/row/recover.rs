@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use moncluster_api::{
-    Candidate, OutageCause, MemberName, MonRecoveryStatus, OperationKind, OperationResult, RecoveryPhase,
+    Candidate, MemberName, MonRecoveryStatus, OperationKind, OperationResult, OutageCause, RecoveryPhase,
     majority,
 };
 
@@ -37,9 +37,15 @@ pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
                     return Some(p.finish(OperationResult::Aborted, Reason::RecoveryStarted, text));
                 }
                 Ok(survivors) => return Some(begin(p, request, survivors)),
-                Err(CannotStart::Waiting(why)) => set_recovery_status(p, request, RecoveryPhase::Waiting, why),
+                Err(CannotStart::Waiting(why)) => {
+                    set_recovery_status(p, request, RecoveryPhase::Waiting, why)
+                }
                 Err(CannotStart::Failed(why)) => {
-                    p.emit_event(Reason::RecoveryAborted, None, format!("MonRecovery {}: {why}", request.name));
+                    p.emit_event(
+                        Reason::RecoveryAborted,
+                        None,
+                        format!("MonRecovery {}: {why}", request.name),
+                    );
                     set_recovery_status(p, request, RecoveryPhase::Failed, why);
                 }
             }
@@ -107,7 +113,9 @@ fn survivors(p: &Planner<'_>, request: &RecoveryFact) -> Result<Vec<MemberName>,
         return Err(CannotStart::Failed("the cluster has never had a quorum: nothing can be lost".into()));
     }
     if view.quorum_source.is_some() {
-        return Err(CannotStart::Failed("there is a quorum: the operator replaces lost members automatically".into()));
+        return Err(CannotStart::Failed(
+            "there is a quorum: the operator replaces lost members automatically".into(),
+        ));
     }
     if !request.new_addresses && !request.lost.iter().any(|name| view.is_voter(name)) {
         let text = format!("none of {} is a member: members are {}", list(&request.lost), list(&view.voters));

@@ -1,12 +1,12 @@
 //! `Row::Repair`: a voter's pod fails, and the spec was corrected or rolled back since the pod was created. Recreating
 //! it costs nothing, so it waits for no operation and no timeout.
 
-use moncluster_api::{OutageCause, OperationKind};
+use moncluster_api::{OperationKind, OutageCause};
 
 use crate::decision::Row;
 use crate::placement;
 use crate::planner::{Choice, Planner};
-use crate::template::{update_if_not_running, scheduling_failure, start_failure};
+use crate::template::{scheduling_failure, start_failure, update_if_not_running};
 
 pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
     if p.status.operation.as_ref().is_some_and(|operation| operation.kind == OperationKind::Recover) {

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use moncluster_api::{OutageCause, MemberName, OperationKind};
+use moncluster_api::{MemberName, OperationKind, OutageCause};
 
 use super::backoff;
 use crate::cause::{is_volume_failure, replace_timeout};

@@ -28,7 +28,12 @@ pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
     };
     let asked = request.requested_at;
     if p.now().since(asked) > Request::AGE_MAX || asked.since(p.now()) > Request::AGE_MAX {
-        return Some(reject(p, asked, text, "its timestamp is too old or in the future: send it again".into()));
+        return Some(reject(
+            p,
+            asked,
+            text,
+            "its timestamp is too old or in the future: send it again".into(),
+        ));
     }
     let start = match &request.verb {
         Verb::Replace(name) => replace(p, name),

@@ -8,7 +8,7 @@
 use std::time::Duration;
 
 use moncluster_api::{
-    OutageCause, ClaimTemplate, Hold, HoldReason, MemberName, MemberSpec, Operation, OperationKind,
+    ClaimTemplate, Hold, HoldReason, MemberName, MemberSpec, Operation, OperationKind, OutageCause,
     QuorumState,
 };
 
@@ -57,7 +57,11 @@ pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
     let is_healed = p.view.state == QuorumState::Full && p.view.observation.addresses_refused.is_empty();
     (hold.is_some() && operation.is_none() && is_healed).then(|| {
         p.status.rollout.hold = None;
-        p.emit_event(Reason::RolloutResumed, None, "all members are in quorum: the spec is in effect again".into());
+        p.emit_event(
+            Reason::RolloutResumed,
+            None,
+            "all members are in quorum: the spec is in effect again".into(),
+        );
         Choice { row: Row::Rollback, action: None, requeue: Requeue::Now }
     })
 }

@@ -19,7 +19,8 @@ pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
     let now = p.now();
     let mut replacements = p.status.healing.replacements.iter();
     let lately = replacements.any(|done| done.reason == SPREAD && now.since(done.time) < HOUR);
-    if lately || backoff::replacement_blocker(p).is_some() || !placement::has_spare(&p.view) || !p.can_begin() {
+    if lately || backoff::replacement_blocker(p).is_some() || !placement::has_spare(&p.view) || !p.can_begin()
+    {
         return None;
     }
     p.count_replacement(&name, SPREAD);

@@ -68,7 +68,8 @@ fn claims(p: &mut Planner<'_>) -> Option<Choice> {
     let action = match claim.retired_until {
         None => Action::RetireClaim { member, target, until: p.now().after(keep) },
         Some(_) => {
-            let early = if due(claim.retired_until) { "" } else { ": no other node has one for a new member" };
+            let early =
+                if due(claim.retired_until) { "" } else { ": no other node has one for a new member" };
             let text = format!("deleting the volume of former member mon.{member}{early}");
             p.emit_event(Reason::VolumeDeleted, Some(&member), text);
             Action::DeleteClaim { member, target }
@@ -80,9 +81,17 @@ fn claims(p: &mut Planner<'_>) -> Option<Choice> {
 /// Returns the member whose retained PVC holds the only volume for a new member. A size or class that no member has
 /// yet may be a mistake, and does not justify a deletion.
 fn blocking_retained_claim(view: &View<'_>) -> Option<MemberName> {
-    let find = |view: &View<'_>| placement::blocking_retained_claim(view).filter(|_| !placement::has_spare(view)).cloned();
+    let find = |view: &View<'_>| {
+        placement::blocking_retained_claim(view).filter(|_| !placement::has_spare(view)).cloned()
+    };
     let template = &view.cluster.spec().storage.volume_claim_template;
-    match view.observation.status.rollout.last_good.as_ref().is_some_and(|it| it.volume_claim_template != *template)
+    match view
+        .observation
+        .status
+        .rollout
+        .last_good
+        .as_ref()
+        .is_some_and(|it| it.volume_claim_template != *template)
     {
         true => view.with_alternative(find).flatten(),
         false => find(view),

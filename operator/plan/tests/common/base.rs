@@ -6,9 +6,9 @@ use moncluster_api::{
     MemberName, MemberStatus, MonCluster, MonClusterSpec, MonClusterStatus, ValidatedCluster,
 };
 use moncluster_plan::{
-    Answer, Caches, CephFacts, ClaimFact, ClaimPhase, ClusterFacts, CommittedMonmap, ContainerState, RandomIds,
-    MapMember, MonState, NodeFact, Observation, PodFact, PodPhase, Probe, Role, ServiceFact, StatefulSetFact,
-    SupportFact, SupportKind, SupportState, Voter, plan,
+    Answer, Caches, CephFacts, ClaimFact, ClaimPhase, ClusterFacts, CommittedMonmap, ContainerState,
+    MapMember, MonState, NodeFact, Observation, PodFact, PodPhase, Probe, RandomIds, Role, ServiceFact,
+    StatefulSetFact, SupportFact, SupportKind, SupportState, Voter, plan,
 };
 
 pub(crate) const FSID: &str = "11111111-2222-3333-4444-555555555555";

@@ -4,8 +4,9 @@ use std::collections::BTreeMap;
 
 use moncluster_api::{MemberName, MonCluster, MonClusterSpec, ValidatedCluster};
 use moncluster_plan::{
-    Answer, Caches, ClaimFact, ClaimPhase, ClusterFacts, CommittedMonmap, ContainerState, RandomIds, MapMember,
-    MonState, NodeFact, Observation, PodFact, PodPhase, Probe, ServiceFact, StatefulSetFact, Voter,
+    Answer, Caches, ClaimFact, ClaimPhase, ClusterFacts, CommittedMonmap, ContainerState, MapMember,
+    MonState, NodeFact, Observation, PodFact, PodPhase, Probe, RandomIds, ServiceFact, StatefulSetFact,
+    Voter,
 };
 
 use crate::edit::Edit;

@@ -23,7 +23,8 @@ pub(crate) fn check(before: &World, decision: &Decision, after: &World) {
     }
     // I4: the operator never takes the quorum below a majority. One or two monitors have no slack, so a requested
     // restart is an outage.
-    let is_requested_outage = operation.is_some_and(|o| o.kind == OperationKind::Restart) && voters(before) <= 2;
+    let is_requested_outage =
+        operation.is_some_and(|o| o.kind == OperationKind::Restart) && voters(before) <= 2;
     if before.has_quorum() && !is_requested_outage {
         assert!(after.has_quorum(), "the operator caused a loss of quorum: {}", context());
     }

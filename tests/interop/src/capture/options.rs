@@ -32,7 +32,8 @@ pub(super) fn record(cluster: &Cluster, workspace: &Path) -> Result<()> {
         cluster.rados(&[json!({"prefix": "config ls"})])?[0].2.lines().map(Into::into).collect();
     // The log levels are options too, but not listed.
     let shown =
-        RunOutcome::run(cluster.ceph_root.tool("ceph-conf").args(["-c", "/dev/null", "--show-config"]), "")?.ok()?;
+        RunOutcome::run(cluster.ceph_root.tool("ceph-conf").args(["-c", "/dev/null", "--show-config"]), "")?
+            .ok()?;
     let levels =
         shown.lines().filter_map(|line| line.split(' ').next()).filter(|name| name.starts_with("debug_"));
     let names: BTreeSet<&str> = listed.iter().map(String::as_str).chain(levels).collect();

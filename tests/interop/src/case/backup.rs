@@ -10,12 +10,12 @@ use serde_json::{Value, json};
 
 use crate::case::{MONCLUSTER_TRIO, plan};
 use crate::cluster::{Cluster, Kind, Plan};
-use crate::daemons::{Daemons, DAEMON_TIMEOUT, SETTINGS, active_ranks, is_clean, rados, wait_for};
+use crate::daemons::{DAEMON_TIMEOUT, Daemons, SETTINGS, active_ranks, is_clean, rados, wait_for};
 use crate::mount::Mount;
+use crate::outcome::RunOutcome;
 use crate::port;
 use crate::program::Program;
 use crate::runner::{World, note};
-use crate::outcome::RunOutcome;
 
 const OSDS: [&str; 3] = ["osd.0", "osd.1", "osd.2"];
 const OBJECTS: usize = 8;
@@ -216,7 +216,10 @@ fn restore(cluster: &Cluster, name: &str, arguments: &[&str]) -> Result<RunOutco
 
 /// Runs a client command of `mon` against mon.a.
 fn mon(cluster: &Cluster, arguments: &[&str]) -> Result<RunOutcome> {
-    RunOutcome::run(Command::new(cluster.binary()).args(arguments).arg("--url").arg(http_url(cluster, "a")?), "")
+    RunOutcome::run(
+        Command::new(cluster.binary()).args(arguments).arg("--url").arg(http_url(cluster, "a")?),
+        "",
+    )
 }
 
 pub(super) fn http_url(cluster: &Cluster, name: &str) -> Result<String> {

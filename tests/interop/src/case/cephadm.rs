@@ -11,9 +11,9 @@ use serde_json::json;
 use crate::case::mixed::QUICK;
 use crate::cluster::{Cluster, Kind};
 use crate::containers::Containers;
-use crate::daemons::{Daemons, DAEMON_TIMEOUT, wait_for};
-use crate::runner::World;
+use crate::daemons::{DAEMON_TIMEOUT, Daemons, wait_for};
 use crate::outcome::RunOutcome;
+use crate::runner::World;
 
 /// The options of every ceph-mon container.
 const COMMON: &str = "--setuser root --setgroup root --default-log-to-file=false --default-log-to-journald=true \

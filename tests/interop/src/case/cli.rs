@@ -8,10 +8,10 @@ use moncluster_wait as wait;
 use rustix::process::Signal;
 use serde_json::Value;
 
-use crate::case::{run_on_both, both_trios, trio};
-use crate::cluster::{CommandReply, Cluster, Kind};
-use crate::runner::{World, note};
+use crate::case::{both_trios, run_on_both, trio};
+use crate::cluster::{Cluster, CommandReply, Kind};
 use crate::outcome::{KILLED, RunOutcome};
+use crate::runner::{World, note};
 
 /// The command lines. `~` is a space inside a word, and `-i` is followed by the input's content.
 const STEPS: &[&str] = &[
@@ -135,9 +135,15 @@ fn differences(moncluster: &[CommandReply], ceph_mon: &[CommandReply]) -> Vec<St
     for (step, (moncluster, ceph_mon)) in STEPS.iter().zip(moncluster.iter().zip(ceph_mon)) {
         let (message, ceph_message) = (&moncluster.1, &ceph_mon.1);
         if moncluster.0 != ceph_mon.0 {
-            found.push(format!("{step}: moncluster {} ({message}), ceph-mon {} ({ceph_message})", moncluster.0, ceph_mon.0));
+            found.push(format!(
+                "{step}: moncluster {} ({message}), ceph-mon {} ({ceph_message})",
+                moncluster.0, ceph_mon.0
+            ));
         } else if std::env::var_os("INTEROP_SHOW").is_some() {
-            println!("{step}: {}\n  moncluster: {message}\n{}\n  ceph-mon: {ceph_message}\n{}", moncluster.0, moncluster.2, ceph_mon.2);
+            println!(
+                "{step}: {}\n  moncluster: {message}\n{}\n  ceph-mon: {ceph_message}\n{}",
+                moncluster.0, moncluster.2, ceph_mon.2
+            );
         }
     }
     found

@@ -4,9 +4,9 @@ use anyhow::{Context, Result, bail, ensure};
 use moncluster_wait as wait;
 use rustix::process::Signal;
 
-use crate::case::{MONCLUSTER_TRIO, CEPH_MON_TRIO, plan};
+use crate::case::{CEPH_MON_TRIO, MONCLUSTER_TRIO, plan};
 use crate::cluster::{Cluster, Kind, Plan};
-use crate::daemons::{Daemons, DAEMON_TIMEOUT, SETTINGS, active_ranks, wait_for};
+use crate::daemons::{DAEMON_TIMEOUT, Daemons, SETTINGS, active_ranks, wait_for};
 use crate::mount::{Filled, Mount};
 use crate::runner::{Skip, World, note};
 
@@ -145,7 +145,8 @@ impl Volume {
 
     fn wait_until_second_rank_has(&self, folder: &str) -> Result<()> {
         wait::until("the second rank to serve a folder", DAEMON_TIMEOUT, || {
-            let socket = self.cluster.chroot_path(&format!("mds.{}/asok", self.active_mds(1)?)).display().to_string();
+            let socket =
+                self.cluster.chroot_path(&format!("mds.{}/asok", self.active_mds(1)?)).display().to_string();
             let subtrees = self.cluster.ceph(&["daemon", &socket, "get", "subtrees"])?.json()?;
             let mut subtrees = subtrees.as_array().into_iter().flatten();
             Ok(subtrees.any(|tree| tree["dir"]["path"] == folder && tree["is_auth"] == true).then_some(()))

@@ -7,8 +7,8 @@ use crate::case::{MONCLUSTER_TRIO, msgr1, plan};
 use crate::cluster::{Cluster, Plan};
 use crate::daemons::{Daemons, SETTINGS, active_ranks, wait_for};
 use crate::guest::Guest;
-use crate::runner::World;
 use crate::outcome::RunOutcome;
+use crate::runner::World;
 
 const ALL: [&str; 3] = ["a", "b", "c"];
 /// Values of `ms_mode`. Without one the kernel speaks msgr1.
@@ -57,8 +57,11 @@ fn use_cluster(
 ) -> Result<()> {
     let mut rbd = cluster.ceph_root.tool("rbd");
     rbd.arg("-c").arg(cluster.chroot_path("ceph.conf"));
-    RunOutcome::run(rbd.args(["create", "--size=16M", "--image-feature=layering,exclusive-lock", image]), "")?
-        .ok()?;
+    RunOutcome::run(
+        rbd.args(["create", "--size=16M", "--image-feature=layering,exclusive-lock", image]),
+        "",
+    )?
+    .ok()?;
     let map = format!("echo '{mons} {options} rbd {image} -' >/sys/bus/rbd/add_single_major");
     guest.run(&map)?;
     guest.run(&format!("mount -t ceph {mons}:/ /mnt -o {options},noshare"))?;

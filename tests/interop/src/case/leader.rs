@@ -5,7 +5,9 @@ use std::time::Instant;
 use anyhow::{Result, ensure};
 use rustix::process::Signal;
 
-use crate::case::mixed::{QUICK, check_logs, check_quiet, check_stores, form_quorum, paxos_counter, ceph_via};
+use crate::case::mixed::{
+    QUICK, ceph_via, check_logs, check_quiet, check_stores, form_quorum, paxos_counter,
+};
 use crate::cluster::{Cluster, Kind};
 use crate::runner::{World, note};
 

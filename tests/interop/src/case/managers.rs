@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 use crate::case::{MONCLUSTER_TRIO, plan};
 use crate::cluster::{Cluster, Plan};
-use crate::daemons::{Daemons, DAEMON_TIMEOUT, SETTINGS, is_clean, wait_for};
+use crate::daemons::{DAEMON_TIMEOUT, Daemons, SETTINGS, is_clean, wait_for};
 use crate::port;
 use crate::runner::{World, note};
 
@@ -43,7 +43,9 @@ pub(crate) fn scale_and_balance(world: &World) -> Result<()> {
     wait_for(&cluster, "a standby", |status| status["mgrmap"]["num_standbys"] == 1)?;
     let before = cluster.ceph(&["mgr", "dump"])?.json()?;
     cluster.ceph(&["mgr", "fail"])?.ok()?;
-    cluster.ceph(&["osd", "blocklist", "ls"])?.prints(before["active_addr"].as_str().context("no address")?)?;
+    cluster
+        .ceph(&["osd", "blocklist", "ls"])?
+        .prints(before["active_addr"].as_str().context("no address")?)?;
     wait_for(&cluster, "the next manager to see clean PGs", is_clean)?;
     let after = cluster.ceph(&["mgr", "dump"])?.json()?;
     ensure!(after["active_name"] != before["active_name"], "the standby did not take over");

@@ -4,7 +4,7 @@ use anyhow::{Result, ensure};
 use rustix::process::Signal;
 use serde_json::{Value, json};
 
-use crate::case::mixed::{QUICK, check_logs, form_quorum, ceph_via};
+use crate::case::mixed::{QUICK, ceph_via, check_logs, form_quorum};
 use crate::case::plan;
 use crate::cluster::{Cluster, Kind, Plan};
 use crate::runner::World;
@@ -13,7 +13,8 @@ use crate::runner::World;
 /// reads.
 pub(crate) fn groups_in_a_queue(world: &World) -> Result<()> {
     let mons = [("a", Kind::Stock), ("b", Kind::Stock), ("c", Kind::Ours)];
-    let mut cluster = form_quorum(world, &mons, &["a", "b"], &format!("{QUICK}\nmon osd max creating pgs = 4"))?;
+    let mut cluster =
+        form_quorum(world, &mons, &["a", "b"], &format!("{QUICK}\nmon osd max creating pgs = 4"))?;
     cluster.ceph(&["osd", "pool", "create", "large", "16"])?.ok()?;
     cluster.ceph(&["osd", "set", "noout"])?.ok()?;
     ensure!(cluster.is_running("c")?, "moncluster has exited:\n{}", cluster.log_tails());

@@ -8,8 +8,8 @@ use serde_json::{Value, json};
 
 use crate::case::plan;
 use crate::cluster::{Cluster, Kind, Plan};
-use crate::runner::World;
 use crate::outcome::RunOutcome;
+use crate::runner::World;
 
 /// Short timeouts for ceph-mon, for cases that are not about its timing.
 pub(super) const QUICK: &str =
@@ -17,7 +17,12 @@ pub(super) const QUICK: &str =
 
 /// Forms a quorum of `first`, then starts the other monitors. An initial quorum may have only one release, and
 /// moncluster counts as a different one.
-pub(super) fn form_quorum(world: &World, mons: &[(&str, Kind)], first: &[&str], settings: &str) -> Result<Cluster> {
+pub(super) fn form_quorum(
+    world: &World,
+    mons: &[(&str, Kind)],
+    first: &[&str],
+    settings: &str,
+) -> Result<Cluster> {
     let plan = Plan { settings, ..plan(mons, &world.ceph_root) };
     let mut cluster = Cluster::create(&world.binary, &world.ceph_root, world.keep, plan)?;
     first.iter().try_for_each(|name| cluster.start(name))?;

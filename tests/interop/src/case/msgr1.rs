@@ -6,9 +6,9 @@ use rustix::process::Signal;
 
 use crate::case::plan;
 use crate::cluster::{Cluster, Kind, Plan};
+use crate::outcome::RunOutcome;
 use crate::port;
 use crate::runner::World;
-use crate::outcome::RunOutcome;
 
 const EACCES: i32 = 13;
 
@@ -19,8 +19,11 @@ pub(super) fn cluster(world: &World, plan: Plan<'_>) -> Result<(Cluster, Vec<u16
     for (mon, v1_port) in cluster.mons.iter().zip(&ports) {
         let addrs = format!("[v2:127.0.0.1:{},v1:127.0.0.1:{v1_port}]", mon.port);
         for change in [&["--rm", &mon.name][..], &["--addv", &mon.name, &addrs]] {
-            RunOutcome::run(cluster.ceph_root.tool("monmaptool").args(change).arg(cluster.chroot_path("monmap")), "")?
-                .ok()?;
+            RunOutcome::run(
+                cluster.ceph_root.tool("monmaptool").args(change).arg(cluster.chroot_path("monmap")),
+                "",
+            )?
+            .ok()?;
         }
     }
     let names: Vec<&str> = plan.mons.iter().map(|(name, _)| *name).collect();

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Result, ensure};
 use rustix::process::Signal;
 
-use crate::case::{MONCLUSTER_TRIO, CEPH_MON_TRIO, plan};
+use crate::case::{CEPH_MON_TRIO, MONCLUSTER_TRIO, plan};
 use crate::cluster::{Cluster, Kind, Plan};
 use crate::daemons::{Daemons, SETTINGS, is_clean, rados, up, wait_for};
 use crate::runner::{World, note};
@@ -35,7 +35,10 @@ pub(crate) fn keep_data(world: &World) -> Result<()> {
         {
             ensure!(rados(&cluster, &["get", object, "-"], "")?.contains(text), "{object} is lost");
         }
-        ensure!(up(3)(&cluster.ceph(&["status", "-f", "json"])?.json()?), "an OSD went down with the monitor");
+        ensure!(
+            up(3)(&cluster.ceph(&["status", "-f", "json"])?.json()?),
+            "an OSD went down with the monitor"
+        );
     }
     cluster.reap("a").map(drop)
 }
@@ -61,8 +64,11 @@ pub(crate) fn on_bluestore(world: &World) -> Result<()> {
 /// One report that a dead OSD's port is closed marks it down, although two reporters and an hour's grace are
 /// configured.
 pub(crate) fn down_at_the_first_report(world: &World) -> Result<()> {
-    let (moncluster, ceph_mon) = (time_until_down(world, MONCLUSTER_TRIO)?, time_until_down(world, CEPH_MON_TRIO)?);
-    note(format!("from kill -9 until `ceph -s` shows it down: moncluster {moncluster:.2?}, ceph-mon {ceph_mon:.2?}"));
+    let (moncluster, ceph_mon) =
+        (time_until_down(world, MONCLUSTER_TRIO)?, time_until_down(world, CEPH_MON_TRIO)?);
+    note(format!(
+        "from kill -9 until `ceph -s` shows it down: moncluster {moncluster:.2?}, ceph-mon {ceph_mon:.2?}"
+    ));
     Ok(())
 }
 

@@ -3,7 +3,7 @@
 use anyhow::Result;
 use rustix::process::Signal;
 
-use crate::case::mixed::{QUICK, check_logs, check_quiet, check_stores, form_quorum, ceph_via, write_many};
+use crate::case::mixed::{QUICK, ceph_via, check_logs, check_quiet, check_stores, form_quorum, write_many};
 use crate::cluster::{Cluster, Kind};
 use crate::runner::World;
 

@@ -9,11 +9,11 @@ use rustix::process::Signal;
 use serde_json::Value;
 
 use crate::case::{ALL_RELEASES, MONCLUSTER_TRIO, plan};
+use crate::ceph_root::CephRoot;
 use crate::cluster::{Cluster, Kind, Plan};
 use crate::daemons::{Daemons, SETTINGS, is_clean, rados, up, wait_for};
-use crate::runner::{World, note};
 use crate::outcome::RunOutcome;
-use crate::ceph_root::CephRoot;
+use crate::runner::{World, note};
 use crate::writer::{Writer, Writes};
 
 const ALL: [&str; 3] = ["a", "b", "c"];

@@ -3,7 +3,7 @@
 use anyhow::{Result, ensure};
 use rustix::process::Signal;
 
-use crate::case::mixed::{QUICK, check_logs, ceph_via};
+use crate::case::mixed::{QUICK, ceph_via, check_logs};
 use crate::case::plan;
 use crate::cluster::{Cluster, Kind, Plan};
 use crate::runner::World;

@@ -13,9 +13,9 @@ use rustix::process::Signal;
 
 use crate::case::plan;
 use crate::cluster::{Cluster, Kind};
+use crate::outcome::RunOutcome;
 use crate::port;
 use crate::runner::World;
-use crate::outcome::RunOutcome;
 
 const ONE: &[(&str, Kind)] = &[("a", Kind::Ours)];
 
@@ -87,7 +87,8 @@ pub(crate) fn monitor_of_another_cluster(world: &World) -> Result<()> {
     let address = format!("[v2:127.0.0.1:{}]", cluster.mon("a")?.port);
     for kind in [Kind::Ours, Kind::Stock] {
         let mons = [("x", kind)];
-        let mut other = Cluster::create(&world.binary, &world.ceph_root, world.keep, plan(&mons, &world.ceph_root))?;
+        let mut other =
+            Cluster::create(&world.binary, &world.ceph_root, world.keep, plan(&mons, &world.ceph_root))?;
         fs::copy(cluster.path("mon.keyring"), other.path("mon.keyring"))?;
         let mut tool = other.ceph_root.tool("monmaptool");
         RunOutcome::run(tool.args(["--addv", "a", &address]).arg(other.chroot_path("monmap")), "")?.ok()?;

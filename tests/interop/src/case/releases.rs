@@ -5,11 +5,11 @@ use anyhow::{Result, ensure};
 use serde_json::{Value, json};
 
 use crate::case::plan;
+use crate::ceph_root::release_name;
 use crate::cluster::{Cluster, Kind, Plan};
 use crate::daemons::{Daemons, SETTINGS, active_ranks, rados, wait_for};
-use crate::runner::World;
 use crate::outcome::RunOutcome;
-use crate::ceph_root::release_name;
+use crate::runner::World;
 
 /// moncluster presents the release before the root's. It encodes the OSD map as the root's ceph-mon does for that
 /// release, the root's OSD and MDS run against it, and that ceph-mon upgrades its store.
@@ -22,7 +22,8 @@ pub(crate) fn one_older(world: &World) -> Result<()> {
     let held = format!("{settings}mon debug no require {newer} = true\n");
     let ceph_mon = Plan { settings: &held, ..plan(&[("a", Kind::Stock)], &world.ceph_root) };
     let ceph_mon = Cluster::launch(&world.binary, &world.ceph_root, world.keep, ceph_mon)?;
-    let moncluster = Plan { settings: &settings, key_type: "aes", ..plan(&[("a", Kind::Ours)], &world.ceph_root) };
+    let moncluster =
+        Plan { settings: &settings, key_type: "aes", ..plan(&[("a", Kind::Ours)], &world.ceph_root) };
     let mut moncluster = Cluster::create(&world.binary, &world.ceph_root, world.keep, moncluster)?;
     moncluster.create_one_release_older()?;
     moncluster.start("a")?;
@@ -60,7 +61,8 @@ fn osdmap(cluster: &Cluster) -> Result<(u64, Value)> {
     }
     let file = cluster.chroot_path("osdmap").display().to_string();
     cluster.ceph(&["osd", "getmap", "-o", &file])?.ok()?;
-    let mut map = RunOutcome::run(cluster.ceph_root.tool("osdmaptool").args([&file, "--dump", "json"]), "")?.json()?;
+    let mut map =
+        RunOutcome::run(cluster.ceph_root.tool("osdmaptool").args([&file, "--dump", "json"]), "")?.json()?;
     for key in ["fsid", "epoch", "created", "modified"] {
         map[key].take();
     }

@@ -11,8 +11,8 @@ use serde_json::json;
 use crate::case::mixed::QUICK;
 use crate::cluster::{Cluster, Kind};
 use crate::containers::Containers;
-use crate::runner::{World, note};
 use crate::outcome::RunOutcome;
+use crate::runner::{World, note};
 use crate::writer::{Writer, Writes};
 
 /// A cluster is created on the drop-in image, fails over, changes to Ceph's image and back, and rotates the key of
@@ -136,7 +136,8 @@ impl Rook {
         let expected = json!({image.trim(): self.members.len()});
         ensure!(versions["mon"] == expected && versions["overall"] == expected, "{versions}");
         for metadata in cluster.ceph(&["mon", "metadata"])?.json()?.as_array().into_iter().flatten() {
-            let is_moncluster = cluster.mon(metadata["name"].as_str().unwrap_or_default())?.kind == Kind::Ours;
+            let is_moncluster =
+                cluster.mon(metadata["name"].as_str().unwrap_or_default())?.kind == Kind::Ours;
             ensure!(metadata["moncluster_version"].is_string() == is_moncluster, "{metadata}");
         }
         Ok(())

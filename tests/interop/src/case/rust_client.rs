@@ -5,8 +5,8 @@ use std::process::Command;
 use anyhow::Result;
 
 use crate::case::trio;
-use crate::runner::{Skip, World};
 use crate::outcome::RunOutcome;
+use crate::runner::{Skip, World};
 
 /// Checks that client's own implementation of connecting, authentication, the monmap and commands.
 pub(crate) fn commands(world: &World) -> Result<()> {

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use anyhow::{Result, ensure};
 use serde_json::{Value, json};
 
-use crate::case::{run_on_both, both_trios};
+use crate::case::{both_trios, run_on_both};
 use crate::cluster::Cluster;
 use crate::runner::World;
 use crate::shape::Shape;
@@ -223,9 +223,17 @@ fn compare(prefix: &str, moncluster: &str, ceph_mon: &str) -> Result<(), Vec<Str
     };
     let mut found = Vec::new();
     // ceph-mon reads /proc and the environment, which are missing or different in a test root.
-    let (moncluster, ceph_mon) =
-        if prefix == "mon metadata" { (without_host(moncluster), without_host(ceph_mon)) } else { (moncluster, ceph_mon) };
-    Shape::differences(&Shape::of(&moncluster, "", &whole), &Shape::of(&ceph_mon, "", &whole), "", &mut found);
+    let (moncluster, ceph_mon) = if prefix == "mon metadata" {
+        (without_host(moncluster), without_host(ceph_mon))
+    } else {
+        (moncluster, ceph_mon)
+    };
+    Shape::differences(
+        &Shape::of(&moncluster, "", &whole),
+        &Shape::of(&ceph_mon, "", &whole),
+        "",
+        &mut found,
+    );
     if found.is_empty() { Ok(()) } else { Err(found) }
 }
 

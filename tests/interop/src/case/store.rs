@@ -6,8 +6,8 @@ use serde_json::{Value, json};
 
 use crate::case::plan;
 use crate::cluster::{Cluster, Kind};
-use crate::runner::World;
 use crate::outcome::RunOutcome;
+use crate::runner::World;
 
 const ONE_MONCLUSTER: &[(&str, Kind)] = &[("a", Kind::Ours)];
 const ONE_CEPH_MON: &[(&str, Kind)] = &[("a", Kind::Stock)];
@@ -53,7 +53,8 @@ fn check(cluster: &Cluster, key: &str) -> Result<()> {
 
 /// `ceph-kvstore-tool` and `ceph-monstore-tool` read what moncluster wrote.
 pub(crate) fn tools_read_ours(world: &World) -> Result<()> {
-    let mut cluster = Cluster::up(&world.binary, &world.ceph_root, world.keep, plan(ONE_MONCLUSTER, &world.ceph_root))?;
+    let mut cluster =
+        Cluster::up(&world.binary, &world.ceph_root, world.keep, plan(ONE_MONCLUSTER, &world.ceph_root))?;
     fill(&cluster)?;
     cluster.stop("a", Signal::TERM)?;
     let data = cluster.chroot_path("mon.a");
@@ -78,14 +79,16 @@ pub(crate) fn tools_read_ours(world: &World) -> Result<()> {
 
 /// moncluster starts on a directory that `ceph-mon --mkfs` created, and on one that ceph-mon has run on.
 pub(crate) fn stock_mkfs_runs_under_ours(world: &World) -> Result<()> {
-    let mut fresh = Cluster::create(&world.binary, &world.ceph_root, world.keep, plan(ONE_CEPH_MON, &world.ceph_root))?;
+    let mut fresh =
+        Cluster::create(&world.binary, &world.ceph_root, world.keep, plan(ONE_CEPH_MON, &world.ceph_root))?;
     fresh.set_kind("a", Kind::Ours)?;
     fresh.start("a")?;
     fresh.wait_for_quorum(&["a"])?;
     let key = fill(&fresh)?;
     check(&fresh, &key)?;
     drop(fresh);
-    let mut used = Cluster::up(&world.binary, &world.ceph_root, world.keep, plan(ONE_CEPH_MON, &world.ceph_root))?;
+    let mut used =
+        Cluster::up(&world.binary, &world.ceph_root, world.keep, plan(ONE_CEPH_MON, &world.ceph_root))?;
     let key = fill(&used)?;
     used.stop("a", Signal::TERM)?;
     used.set_kind("a", Kind::Ours)?;
@@ -96,7 +99,8 @@ pub(crate) fn stock_mkfs_runs_under_ours(world: &World) -> Result<()> {
 
 /// ceph-mon takes over a directory that moncluster has run on, and moncluster takes it back.
 pub(crate) fn stock_takes_over_ours(world: &World) -> Result<()> {
-    let mut cluster = Cluster::up(&world.binary, &world.ceph_root, world.keep, plan(ONE_MONCLUSTER, &world.ceph_root))?;
+    let mut cluster =
+        Cluster::up(&world.binary, &world.ceph_root, world.keep, plan(ONE_MONCLUSTER, &world.ceph_root))?;
     let key = fill(&cluster)?;
     for kind in [Kind::Stock, Kind::Ours] {
         cluster.stop("a", Signal::TERM)?;

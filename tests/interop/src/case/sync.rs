@@ -6,11 +6,11 @@
 use anyhow::{Result, ensure};
 use rustix::process::Signal;
 
-use crate::case::mixed::{QUICK, check_logs, form_quorum, ceph_via, write_many};
+use crate::case::mixed::{QUICK, ceph_via, check_logs, form_quorum, write_many};
 use crate::case::peon::MONCLUSTER_PEON;
 use crate::cluster::{Cluster, Kind};
-use crate::runner::World;
 use crate::outcome::RunOutcome;
+use crate::runner::World;
 
 /// At debug level 10, ceph-mon logs which kind of sync it starts.
 const FEW_VALUES: &str = "paxos min = 20\npaxos trim min = 5\npaxos trim max = 100\n\

@@ -9,8 +9,8 @@ use serde_json::json;
 use crate::case::mixed::QUICK;
 use crate::case::plan;
 use crate::cluster::{Cluster, Kind, Plan};
-use crate::runner::World;
 use crate::outcome::RunOutcome;
+use crate::runner::World;
 
 pub(crate) fn is_checked(world: &World) -> Result<()> {
     let plan = Plan { settings: QUICK, ..plan(&[("a", Kind::Stock)], &world.ceph_root) };

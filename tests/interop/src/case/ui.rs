@@ -13,9 +13,9 @@ use crate::browser::Browser;
 use crate::case::backup::{HTTP, http_url};
 use crate::case::{MONCLUSTER_TRIO, plan};
 use crate::cluster::{Cluster, Plan};
-use crate::daemons::{Daemons, DAEMON_TIMEOUT, SETTINGS};
-use crate::runner::{World, note};
+use crate::daemons::{DAEMON_TIMEOUT, Daemons, SETTINGS};
 use crate::outcome::RunOutcome;
+use crate::runner::{World, note};
 
 const READ_TOKEN: &str = "read-0123456789abcdef";
 const MARKUP: &str = "<b id=injected>markup stays text</b>";
@@ -39,7 +39,8 @@ pub(crate) fn follows_the_leader(world: &World) -> Result<()> {
         )?;
     }
     let leader = cluster.wait_for_quorum(&["a", "b", "c"])?;
-    let peons: Vec<&str> = MONCLUSTER_TRIO.iter().map(|(name, _)| *name).filter(|name| *name != leader).collect();
+    let peons: Vec<&str> =
+        MONCLUSTER_TRIO.iter().map(|(name, _)| *name).filter(|name| *name != leader).collect();
     // In Debian's packages this module fails to load, which would fill the screenshot.
     cluster.ceph(&["mgr", "module", "disable", "restful"])?.ok()?;
     let _daemons = Daemons::start_mgr_and_osds(&cluster)?;

@@ -10,10 +10,10 @@ use serde_json::{Value, json};
 
 use crate::case::mixed::{QUICK, check_stores};
 use crate::case::{MONCLUSTER_TRIO, plan};
-use crate::cluster::{Cluster, Kind, Plan};
-use crate::daemons::{Daemons, DAEMON_TIMEOUT, SETTINGS, is_clean, up, wait_for};
-use crate::runner::{Skip, World, note};
 use crate::ceph_root::release_name;
+use crate::cluster::{Cluster, Kind, Plan};
+use crate::daemons::{DAEMON_TIMEOUT, Daemons, SETTINGS, is_clean, up, wait_for};
+use crate::runner::{Skip, World, note};
 use crate::writer::{Writer, Writes};
 
 const MONS: [&str; 3] = ["a", "b", "c"];
@@ -21,8 +21,9 @@ const MONS: [&str; 3] = ["a", "b", "c"];
 /// Upgrades from 16 through 18 to 20 as docs/guides/upgrade.md describes, and then to ceph-mon 20. The client stays
 /// at 16.
 pub(crate) fn across_releases(world: &World) -> Result<()> {
-    let root =
-        |release| world.ceph_root.other_release(release).ok_or_else(|| Skip(format!("no Ceph {release} here")));
+    let root = |release| {
+        world.ceph_root.other_release(release).ok_or_else(|| Skip(format!("no Ceph {release} here")))
+    };
     let (root_18, root_20) = (root(18)?, root(20)?);
     let (mut pacific, mut daemons) = begin(world, &world.binary)?;
     daemons.new_manager(&pacific, "x")?;
@@ -47,8 +48,15 @@ pub(crate) fn across_releases(world: &World) -> Result<()> {
         Ok((insecure_auth(&ceph_mon)? != moncluster).then_some(()))
     })?;
     ceph_mon.ceph(&["auth", "rm", "client.probe"])?.ok()?;
-    if wait::until("equal health", DAEMON_TIMEOUT, || Ok((insecure_auth(&ceph_mon)? == moncluster).then_some(()))).is_err() {
-        bail!("health after the upgrade:\nmoncluster {moncluster:?}\nceph-mon   {:?}", insecure_auth(&ceph_mon)?);
+    if wait::until("equal health", DAEMON_TIMEOUT, || {
+        Ok((insecure_auth(&ceph_mon)? == moncluster).then_some(()))
+    })
+    .is_err()
+    {
+        bail!(
+            "health after the upgrade:\nmoncluster {moncluster:?}\nceph-mon   {:?}",
+            insecure_auth(&ceph_mon)?
+        );
     }
     note(format!("moncluster and ceph-mon raise {:?}", moncluster.keys()));
 

@@ -7,8 +7,8 @@ use anyhow::Result;
 use rustix::process::Signal;
 
 use super::{Cluster, Kind, Mon};
-use crate::outcome::RunOutcome;
 use crate::ceph_root::{CephRoot, release_name};
+use crate::outcome::RunOutcome;
 
 impl Cluster {
     /// Returns the same cluster in a new directory, for another Ceph root and another build of moncluster. It runs

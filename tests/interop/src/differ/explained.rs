@@ -84,6 +84,7 @@ pub(super) fn has_own_output(prefix: &str) -> bool {
 
 pub(super) fn is_rejected_on_purpose(step: &Step, moncluster: &Reply) -> bool {
     let name = step.name();
-    let applies = |(start, message): &(&str, &str)| name.starts_with(start) && moncluster.message.contains(message);
+    let applies =
+        |(start, message): &(&str, &str)| name.starts_with(start) && moncluster.message.contains(message);
     moncluster.code != 0 && REJECTED_ON_PURPOSE.iter().any(applies)
 }

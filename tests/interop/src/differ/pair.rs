@@ -13,9 +13,9 @@ use super::side::{Failed, Side};
 use super::state::{self, Mismatch, State};
 use super::step::Step;
 use super::{explained, live};
+use crate::ceph_root::CephRoot;
 use crate::cluster::Kind;
 use crate::daemons::DAEMON_TIMEOUT;
-use crate::ceph_root::CephRoot;
 
 /// Without daemons, only ceph-mon's health checks may lag behind a reply.
 const SETTLE_TIMEOUT: Duration = Duration::from_secs(8);
@@ -55,7 +55,12 @@ impl Difference {
         let path: String = self.mismatch.path.chars().filter(|letter| !letter.is_ascii_digit()).collect();
         let code =
             |shown: &str| shown.split(' ').next().filter(|_| path == "code").unwrap_or_default().to_owned();
-        format!("{}: {path} {} {}", self.step.name(), code(&self.mismatch.moncluster), code(&self.mismatch.ceph_mon))
+        format!(
+            "{}: {path} {} {}",
+            self.step.name(),
+            code(&self.mismatch.moncluster),
+            code(&self.mismatch.ceph_mon)
+        )
     }
 }
 
@@ -192,7 +197,8 @@ impl Pair {
         Ok(match (live::activity(&mut self.moncluster)?, live::activity(&mut self.ceph_mon)?) {
             (None, None) => None,
             (moncluster, ceph_mon) => {
-                let [moncluster, ceph_mon] = [moncluster, ceph_mon].map(|busy| busy.unwrap_or_else(|| "none".into()));
+                let [moncluster, ceph_mon] =
+                    [moncluster, ceph_mon].map(|busy| busy.unwrap_or_else(|| "none".into()));
                 Some(Mismatch { path: "activity".into(), moncluster, ceph_mon })
             }
         })
@@ -201,7 +207,8 @@ impl Pair {
 
 fn compare(step: &Step, moncluster: &Reply, ceph_mon: &Reply) -> Option<Mismatch> {
     if moncluster.code != ceph_mon.code {
-        let [moncluster, ceph_mon] = [moncluster, ceph_mon].map(|reply| format!("{} {}", reply.code, reply.message));
+        let [moncluster, ceph_mon] =
+            [moncluster, ceph_mon].map(|reply| format!("{} {}", reply.code, reply.message));
         return Some(Mismatch { path: "code".into(), moncluster, ceph_mon });
     }
     let name = step.name();

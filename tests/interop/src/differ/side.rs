@@ -14,7 +14,7 @@ use super::state::State;
 use super::step::{Event, Step, USERS};
 use crate::case::plan;
 use crate::cluster::{Cluster, Kind, Plan};
-use crate::daemons::{Daemons, DAEMON_TIMEOUT};
+use crate::daemons::{DAEMON_TIMEOUT, Daemons};
 
 /// Settings with which ceph-mon commits at once instead of once a second, and pools can be deleted.
 const SETTINGS: &str = "paxos propose interval = 0.001\npaxos min wait = 0.001\nmon allow pool delete = true\n\
@@ -49,7 +49,8 @@ impl Side {
         let settings = format!("{SETTINGS}{}", if setup.is_live { live::settings() } else { String::new() });
         let mons = [("a", kind)];
         let plan = Plan { settings: &settings, ..plan(&mons, setup.ceph_root) };
-        let cluster = Cluster::launch(setup.binary, setup.ceph_root, std::env::var_os("KEEP").is_some(), plan)?;
+        let cluster =
+            Cluster::launch(setup.binary, setup.ceph_root, std::env::var_os("KEEP").is_some(), plan)?;
         let client = Client::start(&cluster)?;
         let mut side = Self { client, daemons: Daemons::default(), cluster, state: State::default() };
         for (user, mon, osd) in USERS {

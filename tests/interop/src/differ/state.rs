@@ -77,7 +77,9 @@ impl State {
 
     /// Returns the first field that differs from ceph-mon's state.
     pub(super) fn mismatch(&self, ceph_mon: &Self) -> Option<Mismatch> {
-        Self::COMMANDS.into_iter().find_map(|command| mismatch(command, self.of(command), ceph_mon.of(command)))
+        Self::COMMANDS
+            .into_iter()
+            .find_map(|command| mismatch(command, self.of(command), ceph_mon.of(command)))
     }
 }
 
@@ -184,7 +186,11 @@ pub(super) fn mismatch(path: &str, moncluster: &Value, ceph_mon: &Value) -> Opti
         _ => None,
     };
     inner.or_else(|| {
-        Some(Mismatch { path: path.to_owned(), moncluster: moncluster.to_string(), ceph_mon: ceph_mon.to_string() })
+        Some(Mismatch {
+            path: path.to_owned(),
+            moncluster: moncluster.to_string(),
+            ceph_mon: ceph_mon.to_string(),
+        })
     })
 }
 
@@ -205,6 +211,9 @@ mod tests {
         let ceph_mon = state(&dump(7, 0.949_999_988, 3));
         assert!(state(&dump(9, 0.95, 3)).mismatch(&ceph_mon).is_none());
         let found = state(&dump(7, 0.95, 2)).mismatch(&ceph_mon).unwrap();
-        assert_eq!((&*found.path, &*found.moncluster, &*found.ceph_mon), ("osd dump.pools[0].size", "2", "3"));
+        assert_eq!(
+            (&*found.path, &*found.moncluster, &*found.ceph_mon),
+            ("osd dump.pools[0].size", "2", "3")
+        );
     }
 }

@@ -43,7 +43,8 @@ pub(super) fn recycle(lab: &Lab) -> Result<()> {
         volumes["items"].as_array().into_iter().flatten().filter(|v| v["status"]["phase"] == "Released")
     {
         let name = released["metadata"]["name"].as_str().context("a volume without a name")?;
-        let (node, disk) = name.split_once("-disk").with_context(|| format!("volume {name} does not belong to the lab"))?;
+        let (node, disk) =
+            name.split_once("-disk").with_context(|| format!("volume {name} does not belong to the lab"))?;
         empty(&folder(lab, name)?)?;
         super::run(lab.kubectl().args(["delete", "pv", name, "--wait=true"]))?;
         again.push(volume(lab, node_number(node)?, disk.parse()?)?);

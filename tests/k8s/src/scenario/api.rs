@@ -24,8 +24,9 @@ pub(super) fn good_and_bad_objects(world: &World) -> Result<()> {
     } else {
         kube::ok(world.kube.kubectl().args(["apply", "--server-side", "-f", DEFINITION]))?;
     }
-    let outcome =
-        wait_established(world, definition).and_then(|()| world.create_namespaces()).and_then(|()| corpus(world));
+    let outcome = wait_established(world, definition)
+        .and_then(|()| world.create_namespaces())
+        .and_then(|()| corpus(world));
     if installed {
         scale_operator(world, 2)?;
     } else {
@@ -76,14 +77,18 @@ fn rejection(world: &World, text: &str) -> Result<Option<String>> {
     let outcome = apply(world, last, true);
     for document in before {
         let mut delete = world.kube.kubectl();
-        kube::run_with_input(delete.args(["delete", "-n", MON_NAMESPACE, "--wait=true", "-f", "-"]), document.as_bytes())?;
+        kube::run_with_input(
+            delete.args(["delete", "-n", MON_NAMESPACE, "--wait=true", "-f", "-"]),
+            document.as_bytes(),
+        )?;
     }
     Ok(outcome.err().map(|error| format!("{error:#}")))
 }
 
 fn scale_operator(world: &World, count: usize) -> Result<()> {
     let count = format!("--replicas={count}");
-    let deployment = ["-n", OPERATOR_NAMESPACE, "scale", "deployment", "moncluster-operator", "--timeout=60s", &count];
+    let deployment =
+        ["-n", OPERATOR_NAMESPACE, "scale", "deployment", "moncluster-operator", "--timeout=60s", &count];
     kube::ok(world.kube.kubectl().args(deployment)).map(drop)
 }
 

@@ -15,7 +15,10 @@ use crate::world::{CHART, MON_NAMESPACE, OPERATOR_NAMESPACE, TIMEOUT, World};
 pub(super) fn chart_sample_and_ceph_s(world: &World) -> Result<()> {
     world.restore_nodes()?;
     world.install()?;
-    println!("{}", indented(&kube::ok(world.kube.helm().args(["test", "moncluster", "-n", OPERATOR_NAMESPACE]))?, 4));
+    println!(
+        "{}",
+        indented(&kube::ok(world.kube.helm().args(["test", "moncluster", "-n", OPERATOR_NAMESPACE]))?, 4)
+    );
 
     let cluster = Cluster::new(&world.kube, MON_NAMESPACE, "ceph");
     let start = Instant::now();
@@ -65,7 +68,11 @@ pub(super) fn upgrade_and_uninstall(world: &World) -> Result<()> {
     upgrade.args(["upgrade", "moncluster", CHART, "-n", OPERATOR_NAMESPACE, "--wait", "--timeout", "3m"]);
     kube::ok(upgrade.args(["--set", "log.format=json", "--set", "podAnnotations.example=changed"]))?;
     cluster.wait_full(3, TIMEOUT)?;
-    ensure!(pods(&cluster)? == before, "the upgrade of the operator restarted monitors: {}", cluster.diagnostics());
+    ensure!(
+        pods(&cluster)? == before,
+        "the upgrade of the operator restarted monitors: {}",
+        cluster.diagnostics()
+    );
 
     kube::ok(world.kube.helm().args([
         "uninstall",
@@ -86,7 +93,11 @@ pub(super) fn upgrade_and_uninstall(world: &World) -> Result<()> {
 
     world.install()?;
     cluster.wait_full(3, TIMEOUT)?;
-    ensure!(pods(&cluster)? == before, "the operator that came back restarted monitors: {}", cluster.diagnostics());
+    ensure!(
+        pods(&cluster)? == before,
+        "the operator that came back restarted monitors: {}",
+        cluster.diagnostics()
+    );
     world.finish(load)
 }
 

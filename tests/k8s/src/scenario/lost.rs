@@ -48,7 +48,11 @@ pub(super) fn two_of_three(world: &World) -> Result<()> {
     let start = Instant::now();
     wait::until("some time without a change", TIMEOUT, || {
         let now = cluster.status()?;
-        ensure!(now["operation"].is_null(), "an operation was started without a quorum: {}", now["operation"]);
+        ensure!(
+            now["operation"].is_null(),
+            "an operation was started without a quorum: {}",
+            now["operation"]
+        );
         Ok((start.elapsed() > Duration::from_secs(20)).then_some(()))
     })?;
     let now = cluster.kubectl().args(["get", "pvc", "-o", "name"]).output()?.stdout;
@@ -153,7 +157,8 @@ pub(super) fn the_addresses(world: &World) -> Result<()> {
         status["recovery"]["advice"].as_str()?.contains("--new-addresses").then_some(())
     })?;
     // kubectl takes no flags before a plugin's name.
-    let recover = ["moncluster", "recover", "-n", MON_NAMESPACE, "-c", &cluster.name, "--new-addresses", "--wait"];
+    let recover =
+        ["moncluster", "recover", "-n", MON_NAMESPACE, "-c", &cluster.name, "--new-addresses", "--wait"];
     println!("    {}", kube::ok(world.kube.kubectl().args(recover))?.trim().replace('\n', "\n    "));
     cluster.wait_full(3, TIMEOUT)?;
     let after: Vec<_> = cluster.members()?.into_iter().map(|member| member.name).collect();

@@ -75,8 +75,11 @@ pub(super) fn services_come_back_elsewhere(world: &World) -> Result<()> {
                 service["metadata"][field] = Value::Null;
             }
             kube::ok(cluster.kubectl().args(["delete", "service", &name]))?;
-            kube::run_with_input(cluster.kubectl().args(["create", "-f", "-"]), service.to_string().as_bytes())
-                .map(drop)
+            kube::run_with_input(
+                cluster.kubectl().args(["create", "-f", "-"]),
+                service.to_string().as_bytes(),
+            )
+            .map(drop)
         })
     })?;
     wait::until("the Services to have their addresses again", TIMEOUT, || {
@@ -104,7 +107,8 @@ pub(super) fn put(cluster: &Cluster, kind: &str, name: &str, mut object: Value) 
     object["apiVersion"] = "v1".into();
     object["kind"] = kind.into();
     object["metadata"] = json!({ "name": name });
-    kube::run_with_input(cluster.kubectl().args(["create", "-f", "-"]), object.to_string().as_bytes()).map(drop)
+    kube::run_with_input(cluster.kubectl().args(["create", "-f", "-"]), object.to_string().as_bytes())
+        .map(drop)
 }
 
 pub(super) fn get(cluster: &Cluster, kind: &str, name: &str) -> Result<Value> {

@@ -26,11 +26,7 @@ pub(super) fn footprint(world: &World) -> Result<()> {
         Ok(fields.iter().sum())
     };
     let (before, start) = (ticks()?, Instant::now());
-    wait::until(
-        "30 idle seconds",
-        TIMEOUT,
-        || Ok((start.elapsed().as_secs() >= 30).then_some(())),
-    )?;
+    wait::until("30 idle seconds", TIMEOUT, || Ok((start.elapsed().as_secs() >= 30).then_some(())))?;
     // A tick is a hundredth of a second on all known Linux systems.
     let share = (ticks()? - before) as f64 / start.elapsed().as_secs_f64();
     let status = fs::read_to_string(format!("/proc/{process}/status"))?;

@@ -46,7 +46,10 @@ pub(super) fn every_store_lost(world: &World) -> Result<()> {
             (condition(status, "Available")["reason"] == "QuorumLost").then(|| status.clone())
         })?;
         println!("    {}", status["recovery"]["advice"]);
-        ensure!(status["fsid"] == fsid && status["operation"].is_null(), "an operation was started: {status}");
+        ensure!(
+            status["fsid"] == fsid && status["operation"].is_null(),
+            "an operation was started: {status}"
+        );
         ensure!(cluster.names()? == ["a", "b", "c"], "members {:?}", cluster.names());
         Ok(())
     })
@@ -75,9 +78,7 @@ pub(super) fn drain_beside_a_dead_node(world: &World) -> Result<()> {
         cluster.run(&["uncordon", &spare[0]])?;
         drain("--timeout=180s")?;
         let since = load.now();
-        wait::until("writes without the drained member", TIMEOUT, || {
-            Ok(load.writes_after(since).map(drop))
-        })?;
+        wait::until("writes without the drained member", TIMEOUT, || Ok(load.writes_after(since).map(drop)))?;
         cluster.run(&["uncordon", &other.node])?;
         wait_replaced(cluster, &dead, TIMEOUT)?;
         world.finish(load)

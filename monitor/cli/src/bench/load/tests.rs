@@ -54,7 +54,8 @@ async fn alternating_turns_measure_the_same_throughput_as_one_step() {
 #[tokio::test(start_paused = true)]
 async fn a_machine_that_becomes_slow_does_not_favour_the_first() {
     let [first, second] = clusters([2, 2], Duration::from_secs(6));
-    let (first, second) = run_steps_alternating(&first, &second, &plan(&[4]), &ProgressBar::hidden()).await.unwrap();
+    let (first, second) =
+        run_steps_alternating(&first, &second, &plan(&[4]), &ProgressBar::hidden()).await.unwrap();
     let ratio = first[0].throughput() / second[0].throughput();
     assert!((1.0..1.15).contains(&ratio), "{ratio}");
 }

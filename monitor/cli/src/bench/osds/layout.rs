@@ -6,7 +6,7 @@ use mon_osdmap::crush::{CrushMap, Location};
 use mon_types::crypto_key::CryptoKey;
 use serde_json::json;
 
-use super::{BenchError, command, osdmap, run_limited, bad_reply};
+use super::{BenchError, bad_reply, command, osdmap, run_limited};
 
 const OSDS_PER_HOST: u16 = 10;
 pub(super) const OSDS_PER_RACK: u16 = 40;

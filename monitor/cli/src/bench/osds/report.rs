@@ -7,10 +7,15 @@ use crate::bench::Output;
 use crate::bench::report::{ms, table};
 
 pub(in crate::bench) fn print(output: Output, plan: Plan, results: &[(String, Measurements)]) {
-    let mut columns: Vec<_> = results.iter().map(|(name, figures)| (name.as_str(), named_values(figures))).collect();
+    let mut columns: Vec<_> =
+        results.iter().map(|(name, figures)| (name.as_str(), named_values(figures))).collect();
     let ratios = match columns.as_slice() {
         [(_, first), (_, second)] => Some(
-            first.iter().zip(second).map(|((key, first), (_, second))| (key.clone(), first / second)).collect(),
+            first
+                .iter()
+                .zip(second)
+                .map(|((key, first), (_, second))| (key.clone(), first / second))
+                .collect(),
         ),
         _ => None::<Vec<_>>,
     };

@@ -6,7 +6,7 @@ use std::time::Duration;
 use mon_types::connection_tracker::{ConnectionReport, ConnectionTracker};
 use mon_types::id::{Epoch, Rank};
 
-use super::{Reaction, CandidateStatus};
+use super::{CandidateStatus, Reaction};
 
 /// This monitor's connection scores and those reported by its peers.
 #[derive(Debug, Clone)]
@@ -207,7 +207,11 @@ const ABSTAINS: f64 = -1.0;
 const BARRED: f64 = -2.0;
 
 /// Returns how well the others reach a member, or `BARRED` if it may not lead.
-pub(crate) fn candidate_score(tracker: &ConnectionTracker, rank: Rank, may_lead: &dyn Fn(Rank) -> bool) -> f64 {
+pub(crate) fn candidate_score(
+    tracker: &ConnectionTracker,
+    rank: Rank,
+    may_lead: &dyn Fn(Rank) -> bool,
+) -> f64 {
     if may_lead(rank) { score(tracker, rank) } else { BARRED }
 }
 
@@ -277,9 +281,18 @@ mod tests {
             Reaction::Counter,
             "nobody reaches 0"
         );
-        assert_eq!(s.react(candidate(2), candidate(1), None, None, false, &moncluster_only(&all)), Reaction::Defer);
-        assert_eq!(s.react(candidate(2), candidate(1), None, Some(candidate(0)), false, &moncluster_only(&all)), Reaction::Defer);
-        assert_eq!(s.react(candidate(2), candidate(0), None, Some(candidate(1)), false, &moncluster_only(&all)), Reaction::Ignore);
+        assert_eq!(
+            s.react(candidate(2), candidate(1), None, None, false, &moncluster_only(&all)),
+            Reaction::Defer
+        );
+        assert_eq!(
+            s.react(candidate(2), candidate(1), None, Some(candidate(0)), false, &moncluster_only(&all)),
+            Reaction::Defer
+        );
+        assert_eq!(
+            s.react(candidate(2), candidate(0), None, Some(candidate(1)), false, &moncluster_only(&all)),
+            Reaction::Ignore
+        );
         assert_eq!(
             s.react(candidate(2), candidate(1), None, None, false, &moncluster_only(&|r: Rank| r.0 != 1)),
             Reaction::Counter
@@ -293,11 +306,23 @@ mod tests {
         let all = |_: Rank| true;
         let (s, gone) = (scores_with_dead(0, 3), CandidateStatus { led: true, abstains: true });
         let abstains = |rank: u32| Candidate { rank: Rank(rank), status: gone };
-        assert_eq!(s.react(abstains(0), candidate(2), None, None, true, &moncluster_only(&all)), Reaction::Defer);
-        assert_eq!(s.react(candidate(2), abstains(0), None, None, true, &moncluster_only(&all)), Reaction::Ignore);
-        assert_eq!(s.react(abstains(2), abstains(0), None, None, true, &moncluster_only(&all)), Reaction::Defer);
+        assert_eq!(
+            s.react(abstains(0), candidate(2), None, None, true, &moncluster_only(&all)),
+            Reaction::Defer
+        );
+        assert_eq!(
+            s.react(candidate(2), abstains(0), None, None, true, &moncluster_only(&all)),
+            Reaction::Ignore
+        );
+        assert_eq!(
+            s.react(abstains(2), abstains(0), None, None, true, &moncluster_only(&all)),
+            Reaction::Defer
+        );
         let none = |rank: Rank| rank != Rank(0);
-        assert_eq!(s.react(abstains(2), candidate(0), None, None, true, &moncluster_only(&none)), Reaction::Ignore);
+        assert_eq!(
+            s.react(abstains(2), candidate(0), None, None, true, &moncluster_only(&none)),
+            Reaction::Ignore
+        );
     }
 
     #[test]
@@ -305,7 +330,10 @@ mod tests {
         let all = |_: Rank| true;
         let (s, led) = (scores_with_dead(0, 3), Candidate { rank: Rank(2), status: LED });
         assert_eq!(s.react(candidate(0), led, None, None, true, &moncluster_only(&all)), Reaction::Defer);
-        assert_eq!(s.react(candidate(1), candidate(0), None, Some(led), false, &moncluster_only(&all)), Reaction::Ignore);
+        assert_eq!(
+            s.react(candidate(1), candidate(0), None, Some(led), false, &moncluster_only(&all)),
+            Reaction::Ignore
+        );
         assert_eq!(s.react(led, candidate(0), None, None, false, &moncluster_only(&all)), Reaction::Counter);
     }
 
@@ -337,7 +365,10 @@ mod tests {
         ours.freeze();
         theirs.freeze();
         let view = theirs.stable();
-        assert_eq!(ours.react(candidate(2), candidate(1), Some(view), None, true, &moncluster_only(&all)), Reaction::Defer);
+        assert_eq!(
+            ours.react(candidate(2), candidate(1), Some(view), None, true, &moncluster_only(&all)),
+            Reaction::Defer
+        );
         let compare = Compare { with_ceph_mon: true, may_lead: &all };
         let exact = ours.react(candidate(2), candidate(1), Some(view), None, true, &compare);
         assert_eq!(exact, Reaction::NewRound, "exact comparison, as in ceph-mon");

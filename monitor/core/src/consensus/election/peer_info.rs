@@ -48,7 +48,14 @@ pub(super) struct Received<'a> {
 
 impl PeerInfo {
     pub(crate) fn put(self, metadata: &mut BTreeMap<String, String>) {
-        let Self { first, last, all_moncluster: all_ours, status: CandidateStatus { led, abstains }, leases, reads_packed } = self;
+        let Self {
+            first,
+            last,
+            all_moncluster: all_ours,
+            status: CandidateStatus { led, abstains },
+            leases,
+            reads_packed,
+        } = self;
         let [all_ours, led, abstains, leases, packed] =
             [all_ours, led, abstains, leases, reads_packed].map(u8::from);
         metadata
@@ -82,12 +89,12 @@ mod tests {
 
     #[test]
     fn round_trips_and_rejects_invalid_text() {
-        let standing = CandidateStatus { led: true, abstains: true };
+        let status = CandidateStatus { led: true, abstains: true };
         let peer_info = PeerInfo {
             first: Version(3),
             last: Version(90),
             all_moncluster: true,
-            status: standing,
+            status,
             leases: true,
             reads_packed: true,
         };
@@ -98,7 +105,7 @@ mod tests {
         // Older encodings, without the fields for previous leader, abstention, leases and packed results.
         for (text, led) in [("1 3 90 1", false), ("1 3 90 1 1", true)] {
             metadata.insert(KEY.to_owned(), text.to_owned());
-            let standing = CandidateStatus { led, abstains: false };
+            let status = CandidateStatus { led, abstains: false };
             assert_eq!(
                 PeerInfo::take(&mut metadata),
                 Some(PeerInfo { status, leases: false, reads_packed: false, ..peer_info })

@@ -112,7 +112,12 @@ impl Elector {
 
     /// Records the successor named by the leader. Its proposal may have arrived first and been ignored, like that
     /// of a peon that alone has lost the leader.
-    pub(crate) fn expect_successor(&mut self, cx: &mut Cx<'_>, input: &mut ElectionInput<'_>, successor: Rank) {
+    pub(crate) fn expect_successor(
+        &mut self,
+        cx: &mut Cx<'_>,
+        input: &mut ElectionInput<'_>,
+        successor: Rank,
+    ) {
         self.successor = Some((self.epoch, successor));
         let oldest = cx.now.mono.saturating_sub(self.config.election_timeout);
         if let Some(IgnoredProposal { from, addrs, peer_info, message, at }) = self.ignored_proposal.take()
@@ -205,7 +210,8 @@ impl Elector {
         if m.strategy == ElectionStrategy::Connectivity as u8 && !we_lead && !quorum.contains(&from) {
             let may = |rank| may_lead(input, rank);
             let tracker = self.scores.tracker();
-            let best = quorum.iter().map(|rank| candidate_score(tracker, *rank, &may)).fold(f64::MIN, f64::max);
+            let best =
+                quorum.iter().map(|rank| candidate_score(tracker, *rank, &may)).fold(f64::MIN, f64::max);
             let leads = input.leader.map_or(f64::MIN, |leader| candidate_score(tracker, leader, &may));
             return input.leader_alive
                 && best - leads < self.config.elector_ignore_propose_margin

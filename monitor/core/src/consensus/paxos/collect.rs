@@ -212,7 +212,8 @@ impl Paxos {
                 // A value unknown to a majority was never chosen, unless that majority was restored from a backup.
                 // Wait for a member that still has it, and continue from there.
                 let newest = self.log.last().next();
-                let knows_more = |rank: &Rank| term.last_committed_by_rank.get(rank).is_some_and(|last| *last > newest);
+                let knows_more =
+                    |rank: &Rank| term.last_committed_by_rank.get(rank).is_some_and(|last| *last > newest);
                 promised.len() + usize::from(bug::is_on(Bug::CollectFromMinority)) >= term.majority()
                     && !term.quorum.difference(&promised).any(knows_more)
             }

@@ -46,7 +46,12 @@ impl Paxos {
     }
 
     /// Sends a peon the committed values that it lacks, unless they have been trimmed.
-    pub(super) fn send_missing_to_peon(&mut self, cx: &mut Cx<'_>, to: Rank, have: Version) -> Result<(), Halt> {
+    pub(super) fn send_missing_to_peon(
+        &mut self,
+        cx: &mut Cx<'_>,
+        to: Rank,
+        have: Version,
+    ) -> Result<(), Halt> {
         let Some(addrs) = self.term.as_ref().and_then(|term| term.addrs.get(&to)).cloned() else {
             return Ok(());
         };

@@ -318,8 +318,9 @@ impl Paxos {
         }
         if was_paused {
             // Messages that the leader sent during the pause are still unread, so restart the timeout.
-            self.heartbeats
-                .record_leader_message(now.saturating_sub(self.heartbeats.jitter.silence_max(&self.config) / 2));
+            self.heartbeats.record_leader_message(
+                now.saturating_sub(self.heartbeats.jitter.silence_max(&self.config) / 2),
+            );
         }
         if is_silent {
             self.events.push(PaxosEvent::LeaderSilent);

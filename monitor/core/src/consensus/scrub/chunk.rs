@@ -32,7 +32,8 @@ pub(super) fn checksum_chunk(
     from: &(String, String),
     keys_max: usize,
 ) -> Result<ScrubChunk, StoreError> {
-    let is_left_out = |prefix: &str| prefix == PAXOS_PREFIX || (with_ceph_mon && SKIPPED_BY_CEPH_MON.contains(&prefix));
+    let is_left_out =
+        |prefix: &str| prefix == PAXOS_PREFIX || (with_ceph_mon && SKIPPED_BY_CEPH_MON.contains(&prefix));
     let mut part = ScrubChunk { last: from.clone(), ..ScrubChunk::default() };
     for prefix in PREFIXES.iter().filter(|prefix| **prefix >= from.0.as_str() && !is_left_out(prefix)) {
         // The key right after the last one.

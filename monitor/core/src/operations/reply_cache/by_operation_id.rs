@@ -53,7 +53,10 @@ impl OperationId {
 }
 
 /// Returns the first request with the same ID, and its result.
-pub(super) fn read(store: &dyn KvRead, name: &OperationId) -> Result<Option<(OperationId, CommandReply)>, Halt> {
+pub(super) fn read(
+    store: &dyn KvRead,
+    name: &OperationId,
+) -> Result<Option<(OperationId, CommandReply)>, Halt> {
     let Some((code, message)) = read_optional(store, OWN_PREFIX, &result_key(&name.id))? else {
         return Ok(None);
     };

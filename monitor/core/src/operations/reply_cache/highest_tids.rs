@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use mon_types::kv::{Key, KvRead, StoreError};
 
-use super::by_tid::{SenderTid, Segment};
+use super::by_tid::{Segment, SenderTid};
 use super::packed::{self, Stripe};
 
 /// The highest tids by sender. Valid only while this leader proposes every value.
@@ -50,9 +50,9 @@ impl HighestTids {
         }
         let single = segment.has_sender(store, &number.sender)?;
         let complete_from = if single { segment.index + 2 } else { 0 };
-        let packed = packed::find_up_to(store, segment, &number.sender, u64::MAX)?.map_or(0, |found| found.tid);
-        self.0
-            .insert(number.sender.clone(), Sender { tid: number.tid, complete_from, packed, stripe: None });
+        let packed =
+            packed::find_up_to(store, segment, &number.sender, u64::MAX)?.map_or(0, |found| found.tid);
+        self.0.insert(number.sender.clone(), Sender { tid: number.tid, complete_from, packed, stripe: None });
         Ok(Places { single, packed: number.tid <= packed })
     }
 

@@ -16,7 +16,7 @@ use mon_types::encode::{Decode, Encode};
 use mon_types::kv::{KvRead, StoreError, Transaction};
 use mon_types::results::{CommandResult, pack, unpack};
 
-use super::by_tid::{SenderTid, Segment, key};
+use super::by_tid::{Segment, SenderTid, key};
 use crate::effect::CommandReply;
 use crate::service::versions::OWN_PREFIX;
 

@@ -43,7 +43,8 @@ fn finds_exactly_the_retained_results() {
                 assert_eq!(found.as_ref(), kept.map(|(_, reply)| reply), "seed {seed}: {number:?}");
                 if found.is_some() {
                     packed_found += usize::from(cache.segment.read(&store, &number).unwrap().is_none());
-                    let other = CommandId { tid: Some(SenderTid { checksum: 8, ..number }), operation_id: None };
+                    let other =
+                        CommandId { tid: Some(SenderTid { checksum: 8, ..number }), operation_id: None };
                     assert_eq!(cache.find(&store, &mut highest, &other).unwrap(), None);
                     continue;
                 }

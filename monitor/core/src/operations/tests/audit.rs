@@ -127,6 +127,7 @@ fn a_command_can_be_followed_in_the_debug_log() {
     world.client_send(admin, 9, super::harness::command_message(&set));
     let trace = lines(&mut world);
     assert!(
-        trace[1].contains("command 9 of client.admin (client.4101 ") && trace[1].contains("forwarded to the leader")
+        trace[1].contains("command 9 of client.admin (client.4101 ")
+            && trace[1].contains("forwarded to the leader")
     );
 }

@@ -42,7 +42,9 @@ fn bundles_preserve_replies_and_their_order() {
     let [bundled, routed] = [true, false].map(|takes_bundles| {
         let mut peon = peon();
         let session = peon.open_session(1, "client.admin", "allow *");
-        (1..).zip(commands()).for_each(|(tid, command)| peon.client_send(session, tid, command_message(&command)));
+        (1..)
+            .zip(commands())
+            .for_each(|(tid, command)| peon.client_send(session, tid, command_message(&command)));
         let mut forwards = forwards(&mut peon);
         if !takes_bundles {
             // As sent by ceph-mon, or by an earlier moncluster version.

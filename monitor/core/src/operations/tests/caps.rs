@@ -16,7 +16,11 @@ const EINVAL: i32 = -22;
 const EPERM: i32 = -1;
 
 fn is_tell_denied(world: &mut World, session: SessionId, command: &Value) -> bool {
-    world.client_send(session, 9, MCommand { fsid: fsid(), cmd: vec![command.to_string()], ..Default::default() });
+    world.client_send(
+        session,
+        9,
+        MCommand { fsid: fsid(), cmd: vec![command.to_string()], ..Default::default() },
+    );
     let reply = world.take_replies(session).pop().map(|envelope| envelope.message);
     matches!(reply, Some(Message::CommandReply(reply)) if reply.code == EACCES)
 }

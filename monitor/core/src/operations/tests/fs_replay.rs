@@ -100,9 +100,13 @@ fn file_system_commands_match_ceph_mon() {
         assert!(recorded.len() > 100);
         for (epoch, expected) in recorded {
             let (actual, expected) = (stored(&world, epoch), Some(without_timestamps(expected)));
-            assert!(actual == expected, "{release:?}: the map of epoch {epoch} is {actual:#?}, not {expected:#?}");
+            assert!(
+                actual == expected,
+                "{release:?}: the map of epoch {epoch} is {actual:#?}, not {expected:#?}"
+            );
         }
     }
-    let known: BTreeSet<u64> = KNOWN_DIFFERENCES.iter().flat_map(|(steps, _)| steps.iter().copied()).collect();
+    let known: BTreeSet<u64> =
+        KNOWN_DIFFERENCES.iter().flat_map(|(steps, _)| steps.iter().copied()).collect();
     assert_eq!(differs, known);
 }

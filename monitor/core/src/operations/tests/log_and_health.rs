@@ -262,7 +262,11 @@ fn elections_are_in_the_log_with_the_next_change_or_soon() {
     let count = |lines: &[String], text: &str| lines.iter().filter(|line| line.ends_with(text)).count();
     assert_eq!(count(&lines, "mon.a calling monitor election"), 3);
     assert_eq!(count(&lines, "mon.a is new leader, mons a,c in quorum (ranks 0,2)"), 3);
-    assert!(world.values <= before + 2, "{} values: health and the batched log entries", world.values - before);
+    assert!(
+        world.values <= before + 2,
+        "{} values: health and the batched log entries",
+        world.values - before
+    );
     let before = world.values;
     election(&mut world);
     assert_eq!(world.values, before, "nothing is committed before it is due");

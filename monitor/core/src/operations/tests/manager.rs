@@ -260,8 +260,9 @@ fn subscribers_follow_the_maps() {
     let client = world.open_session(9, "client.a", "allow r");
     world.client_send(client, 0, subscribe("mgrmap"));
     world.client_send(client, 0, subscribe("servicemap"));
-    let names =
-        |world: &mut World| world.take_replies(client).iter().map(|reply| reply.message.name()).collect::<Vec<_>>();
+    let names = |world: &mut World| {
+        world.take_replies(client).iter().map(|reply| reply.message.name()).collect::<Vec<_>>()
+    };
     assert_eq!(names(&mut world), ["MgrMap", "ServiceMap"]);
     world.client_send(x, 0, report(11));
     let service_map = mon_types::service_map::ServiceMap { epoch: 99, ..Default::default() };
@@ -341,8 +342,9 @@ fn a_manager_gets_its_first_map_after_a_confirmed_read() {
         world.with(|services, cx| services.client_message(cx, session, subscribe, None).unwrap());
     }
     let maps = |world: &mut World| {
-        sessions
-            .map(|id| world.take_replies(id).iter().filter(|it| matches!(it.message, Message::MgrMap(_))).count())
+        sessions.map(|id| {
+            world.take_replies(id).iter().filter(|it| matches!(it.message, Message::MgrMap(_))).count()
+        })
     };
     assert_eq!(maps(&mut world), [0, 0]);
     world.settle();
@@ -358,6 +360,8 @@ fn a_dropped_manager_that_claims_to_be_active_is_restarted() {
     }
     world.client_send(x, 0, available("x", 11));
     assert_eq!((map(&world).active_gid, map(&world).standbys.len()), (0, 0));
-    let Some(Message::MgrMap(sent)) = world.take_replies(x).pop().map(|envelope| envelope.message) else { panic!() };
+    let Some(Message::MgrMap(sent)) = world.take_replies(x).pop().map(|envelope| envelope.message) else {
+        panic!()
+    };
     assert_eq!(MgrMap::from_bytes(&sent.map.0).map(|map| (map.epoch.0, map.active_gid)), Ok((u32::MAX, 0)));
 }

@@ -48,7 +48,10 @@ impl Mds {
         world.client_send(session, 0, MMonSubscribe { what, hostname: String::new() });
         assert_eq!(mds.receive(world), [Map(None)]);
         let received = mds.send_beacon(world, MdsState::BOOT);
-        assert!(received.starts_with(&[Map(Some(MdsState::STANDBY)), Answer(MdsState::BOOT)]), "{received:?}");
+        assert!(
+            received.starts_with(&[Map(Some(MdsState::STANDBY)), Answer(MdsState::BOOT)]),
+            "{received:?}"
+        );
         mds
     }
 
@@ -169,7 +172,11 @@ fn beacon_replies_match_ceph_mon() {
     create_fs(&mut world, "f");
     assert_eq!(a.receive(&mut world), [Map(Some(MdsState::CREATING))]);
     let newest = std::mem::replace(&mut a.epoch, 1);
-    assert_eq!(a.send_beacon(&mut world, MdsState::ACTIVE), [Answer(MdsState::ACTIVE)], "its map is outdated");
+    assert_eq!(
+        a.send_beacon(&mut world, MdsState::ACTIVE),
+        [Answer(MdsState::ACTIVE)],
+        "its map is outdated"
+    );
     a.epoch = newest;
     a.become_active(&mut world);
     let slow = |message: &str| MdsMetric {
@@ -190,7 +197,11 @@ fn beacon_replies_match_ceph_mon() {
         assert_eq!(health.contains("1 MDSs behind on trimming"), line.is_some(), "{health}");
         assert!(line.is_none_or(|line| health.contains(&line)), "{health}");
     }
-    assert_eq!(a.send_beacon(&mut world, MdsState::REPLAY), [Map(None), Null], "active to replay is an invalid transition");
+    assert_eq!(
+        a.send_beacon(&mut world, MdsState::REPLAY),
+        [Map(None), Null],
+        "active to replay is an invalid transition"
+    );
     assert_eq!(blocklisted(&world), 1);
     assert_eq!(fs(&world).failed.len(), 1);
     assert_eq!(fs(&world).last_failure_osd_epoch, world.services.state.maps.osd.map.epoch.0);
@@ -246,7 +257,10 @@ fn no_mds_is_blocklisted_when_all_are_silent() {
     assert!(map(&world).daemons().all(|info| info.is_laggy()));
     assert_eq!((map(&world).daemons().count(), blocklisted(&world)), (2, 0));
     a.receive(&mut world);
-    assert_eq!(a.send_beacon(&mut world, MdsState::ACTIVE), [Map(Some(MdsState::ACTIVE)), Answer(MdsState::ACTIVE)]);
+    assert_eq!(
+        a.send_beacon(&mut world, MdsState::ACTIVE),
+        [Map(Some(MdsState::ACTIVE)), Answer(MdsState::ACTIVE)]
+    );
     assert!(!map(&world).daemon(Gid(11)).unwrap().is_laggy());
 }
 
@@ -342,7 +356,11 @@ fn mds_health_and_metadata_survive_a_leader_change() {
     world.form_quorum();
     let health = world.text(&json!({"prefix": "health", "detail": "detail"}));
     assert!(health.contains("mds.a(mds.0): large limit: 1"), "{health}");
-    assert_eq!(world.run(&json!({"prefix": "mds fail", "role_or_gid": "a"})).code, -1, "recovery would take long");
+    assert_eq!(
+        world.run(&json!({"prefix": "mds fail", "role_or_gid": "a"})).code,
+        -1,
+        "recovery would take long"
+    );
     assert_eq!(world.json(json!({"prefix": "mds metadata", "who": "a"}))["hostname"], "host1");
     assert_eq!(world.json(json!({"prefix": "node ls", "type": "mds"}))["host1"], json!(["a", "b"]));
     ok(&mut world, json!({"prefix": "mds fail", "role_or_gid": "a", "yes_i_really_mean_it": true}));

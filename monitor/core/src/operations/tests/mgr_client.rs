@@ -81,7 +81,8 @@ fn a_command_goes_to_the_manager_and_its_reply_to_the_client() {
         assert_eq!((sent, &input[..]), (&command, &b"in"[..]));
         reply(&mut world, connection, *tid);
         reply(&mut world, connection, *tid);
-        let [Envelope { tid: 5, message: Message::MonCommandAck(ack) }] = &world.take_replies(admin)[..] else {
+        let [Envelope { tid: 5, message: Message::MonCommandAck(ack) }] = &world.take_replies(admin)[..]
+        else {
             panic!()
         };
         assert_eq!(

@@ -136,7 +136,11 @@ fn a_monitor_moves_to_another_host_only_while_enough_others_are_up() {
     let set = |name: &str, addrs: &str| json!({"prefix": "mon set-addrs", "name": name, "addrs": addrs});
     let mut world = with_quorum(&[0, 1]);
     assert_eq!(world.run(&set("a", "v2:10.0.0.1:3300")).code, -16);
-    assert_eq!(world.run(&set("c", "v2:10.0.0.3:3300")).code, 0, "moving a down monitor cannot break the quorum");
+    assert_eq!(
+        world.run(&set("c", "v2:10.0.0.3:3300")).code,
+        0,
+        "moving a down monitor cannot break the quorum"
+    );
     let mut world = with_quorum(&[0, 1, 2]);
     assert_eq!(world.run(&set("b", "v2:10.0.0.1:3300")).code, 0);
 }

@@ -195,7 +195,9 @@ pub(super) fn differences(
             && reply.message.contains(&format!("'{}'", prefix(step)));
         for (field, actual) in actual {
             let plain = |value: &Value| match value {
-                Value::String(text) => json!(sort_entries(prefix(step), normalizer.normalize(text).trim_end())),
+                Value::String(text) => {
+                    json!(sort_entries(prefix(step), normalizer.normalize(text).trim_end()))
+                }
                 // The recordings omit the field if there is no new FSMap.
                 Value::Null if field == "fsmap" => json!(0),
                 other => other.clone(),
@@ -310,7 +312,8 @@ fn replies_match_ceph_mon() {
                 );
                 step["inp"] = json!("");
             }
-            let recorded_epochs = ["plain", "json"].iter().filter_map(|format| step[format]["osdmap"].as_i64());
+            let recorded_epochs =
+                ["plain", "json"].iter().filter_map(|format| step[format]["osdmap"].as_i64());
             behind += recorded_epochs.sum::<i64>();
             if find(prefix(&step)).is_some() {
                 let before = epoch(&world);
@@ -325,9 +328,14 @@ fn replies_match_ceph_mon() {
                     changes.get(number.to_string().as_str()).map(|all| all.split('|').collect::<Vec<_>>());
                 // The number of incrementals is compared together with the replies.
                 if let Some(expected) = expected.filter(|expected| expected.len() == actual.len()) {
-                    let is_known =
-                        KNOWN_INCREMENTAL_DIFFERENCES.iter().any(|known| (known.0, known.1) == (release, number));
-                    assert_eq!(actual == expected, !is_known, "{release:?} #{number}: {actual:?}, ceph-mon {expected:?}");
+                    let is_known = KNOWN_INCREMENTAL_DIFFERENCES
+                        .iter()
+                        .any(|known| (known.0, known.1) == (release, number));
+                    assert_eq!(
+                        actual == expected,
+                        !is_known,
+                        "{release:?} #{number}: {actual:?}, ceph-mon {expected:?}"
+                    );
                     written += 1;
                 }
                 count += 1;
@@ -344,7 +352,8 @@ fn replies_match_ceph_mon() {
         }
         println!("{release:?}: {same} of {count} served steps match");
     }
-    let known: BTreeSet<u64> = KNOWN_DIFFERENCES.iter().flat_map(|(steps, _)| steps.iter().copied()).collect();
+    let known: BTreeSet<u64> =
+        KNOWN_DIFFERENCES.iter().flat_map(|(steps, _)| steps.iter().copied()).collect();
     assert_eq!(differs, known);
     assert!(written > 1200, "{written}");
 }

@@ -102,7 +102,11 @@ fn failures_up_thru_fencing_and_other_services_do_not_wait() {
     let (target, flags) = (OsdId(3), FailureFlags(FailureFlags::FAILED.0 | FailureFlags::IMMEDIATE.0));
     let target_addrs = world.services.osdmap().addrs(target).unwrap().client.clone();
     let (fsid, at) = (fsid(), MapEpoch(before));
-    world.client_send(osd, 0, MOSDFailure { fsid, target, target_addrs, epoch: at, flags, ..Default::default() });
+    world.client_send(
+        osd,
+        0,
+        MOSDFailure { fsid, target, target_addrs, epoch: at, flags, ..Default::default() },
+    );
     assert_eq!(world.run(&json!({"prefix": "mgr fail"})).code, 0);
     assert_eq!(world.run(&json!({"prefix": "config-key set", "key": "k", "val": "v"})).code, 0);
     assert_eq!((epoch(&world), world.services.pacer.held.len()), (before + 3, held));

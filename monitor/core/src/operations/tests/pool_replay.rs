@@ -87,8 +87,9 @@ fn replay(recordings: [(Release, &[u8]); 3]) {
                 if !same(actual, expected) {
                     let command = &step["cmd"];
                     let (actual, expected) = (only(actual, expected), only(expected, actual));
-                    differences
-                        .push(format!("{release:?} #{number} {command} {field}: {actual}, ceph-mon: {expected}"));
+                    differences.push(format!(
+                        "{release:?} #{number} {command} {field}: {actual}, ceph-mon: {expected}"
+                    ));
                 }
             }
         }

@@ -45,7 +45,11 @@ fn acting_sets_are_preserved_when_osds_go_out_and_in() {
 
     run(&mut world, &json!({"prefix": "osd down", "ids": ["3"]}));
     let left = |served: &Vec<i32>| served.iter().copied().filter(|osd| *osd != 3).collect::<Vec<_>>();
-    assert_eq!(up_and_acting(&world).1, acting.iter().map(left).collect::<Vec<_>>(), "a down OSD is in no acting set");
+    assert_eq!(
+        up_and_acting(&world).1,
+        acting.iter().map(left).collect::<Vec<_>>(),
+        "a down OSD is in no acting set"
+    );
 }
 
 #[test]

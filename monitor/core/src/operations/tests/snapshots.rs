@@ -41,7 +41,11 @@ fn queued(world: &World, id: i64) -> Vec<(u64, u64)> {
 
 fn pool_op(world: &mut World, pool: u32, op: u32, snapid: u64) -> i32 {
     let session = world.open_session(1, "client.admin", "allow *");
-    world.client_send(session, 1, MPoolOp { fsid: fsid(), pool, op, snapid, name: "s".into(), ..Default::default() });
+    world.client_send(
+        session,
+        1,
+        MPoolOp { fsid: fsid(), pool, op, snapid, name: "s".into(), ..Default::default() },
+    );
     match world.take_replies(session).pop().map(|envelope| envelope.message) {
         Some(Message::PoolOpReply(reply)) => reply.code,
         other => panic!("no reply: {other:?}"),

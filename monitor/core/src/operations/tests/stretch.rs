@@ -145,7 +145,12 @@ fn enabling_stretch_mode_checks_its_preconditions() {
     let text = "Could not find location entry for datacenter on monitor a";
     assert_rejected(Some(connectivity), enable("c", "spread"), -22, text);
     assert_rejected(Some(set_location("a", "dc1")), enable("c", "nosuch"), -2, "unrecognized crush rule -2");
-    assert_rejected(Some(set_location("b", "dc2")), enable("nomon", "spread"), -2, "mon nomondoes not seem to exist");
+    assert_rejected(
+        Some(set_location("b", "dc2")),
+        enable("nomon", "spread"),
+        -2,
+        "mon nomondoes not seem to exist",
+    );
     let text = "The named tiebreaker monitor c is in the same CRUSH bucket dc2 as other monitors";
     assert_rejected(Some(set_location("c", "dc2")), enable("c", "spread"), -22, text);
     run_all(&mut world, &[set_location("c", "dc3"), enable("c", "spread")]);

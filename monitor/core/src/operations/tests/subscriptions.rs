@@ -138,10 +138,11 @@ fn later_log_subscription_replaces_the_earlier() {
         world.client_send(session, 0, subscribe(names));
         world.take_replies(session);
         world.run(&json!({"prefix": "log", "logtext": [line]}));
-        let received = world.take_replies(session).into_iter().filter_map(|envelope| match envelope.message {
-            Message::Log(log) => Some(log.entries.iter().filter(|entry| entry.message == line).count()),
-            _ => None,
-        });
+        let received =
+            world.take_replies(session).into_iter().filter_map(|envelope| match envelope.message {
+                Message::Log(log) => Some(log.entries.iter().filter(|entry| entry.message == line).count()),
+                _ => None,
+            });
         received.collect::<Vec<_>>()
     };
     assert_eq!(received_after(&[("log-info", 0, 0)], "second"), [1]);

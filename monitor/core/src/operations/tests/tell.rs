@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use super::harness::{World, fsid};
 use crate::command::socket;
 use crate::config::HistoryLimits;
-use crate::effect::{ReplyTarget, CommandReply, Effect};
+use crate::effect::{CommandReply, Effect, ReplyTarget};
 use crate::event::{AdminCommand, RequestId, SessionId};
 use crate::quorum::ConsensusCommand;
 
@@ -144,7 +144,11 @@ fn ops_and_history_show_pending_and_completed_operations() {
     let kept = operations(&mut world, "dump_historic_ops", "ops");
     let descriptions: Vec<_> = kept.iter().map(|one| one["description"].as_str().unwrap()).collect();
     let describe = |key: &str| format!(r#"mon_command({{"prefix": "config-key set", "key": "{key}"}} v 0)"#);
-    assert_eq!(descriptions, [describe("slow"), describe("k3"), describe("k4")], "the longest, in order of arrival");
+    assert_eq!(
+        descriptions,
+        [describe("slow"), describe("k3"), describe("k4")],
+        "the longest, in order of arrival"
+    );
     assert!(!kept.iter().any(|one| one.to_string().contains("secret")));
     let slow = &kept[0];
     assert_eq!((&slow["duration"], &slow["initiated_at"]), (&json!(12.0), &json!("2000000.000005")));

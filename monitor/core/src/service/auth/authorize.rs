@@ -165,8 +165,11 @@ fn merge_caps(
         |grant: &&MdsGrant| fs.is_none() || grant.fs_name.is_none() || grant.fs_name.as_ref() == fs;
     let still_writes = new_mds.as_ref().unwrap_or(&mds).iter().filter(is_for_fs).any(MdsGrant::allows_write);
     let new_osd = merge_osd_grants(&osd, fs, wanted.iter().any(MdsGrant::allows_write), still_writes);
-    let changes =
-        [("mds", new_mds.map(|grants| joined(&grants))), ("osd", new_osd), ("mon", merge_mon_grants(&mon, fs))];
+    let changes = [
+        ("mds", new_mds.map(|grants| joined(&grants))),
+        ("osd", new_osd),
+        ("mon", merge_mon_grants(&mon, fs)),
+    ];
     all.extend(changes.into_iter().filter_map(|(service, text)| Some((service.to_owned(), text?))));
     Ok(all)
 }
@@ -196,7 +199,12 @@ fn merge_mds_grants(before: &[MdsGrant], wanted: &[MdsGrant]) -> Option<Vec<MdsG
 
 /// Adds or updates the grant for the data pools. Write access stays while any path of the file system is writable, and is
 /// added only if a new grant `writes`. Returns `None` if nothing changes.
-fn merge_osd_grants(before: &[OsdGrant], fs: Option<&String>, writes: bool, still_writes: bool) -> Option<String> {
+fn merge_osd_grants(
+    before: &[OsdGrant],
+    fs: Option<&String>,
+    writes: bool,
+    still_writes: bool,
+) -> Option<String> {
     let tag = PoolTag {
         application: "cephfs".into(),
         key: "data".into(),

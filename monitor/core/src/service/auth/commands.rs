@@ -8,7 +8,10 @@ use mon_types::crypto_key::CryptoKey;
 use mon_types::entity::EntityName;
 use mon_types::release::Release;
 
-use super::entity::{check_changeable, require_entity, given_caps, has_verbose_replies, key_kind, first_mismatched_cap, lookup_entity};
+use super::entity::{
+    check_changeable, first_mismatched_cap, given_caps, has_verbose_replies, key_kind, lookup_entity,
+    require_entity,
+};
 use super::import::read_keyring;
 use super::{keys, render};
 use crate::effect::CommandReply;

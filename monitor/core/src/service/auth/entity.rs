@@ -13,7 +13,10 @@ use crate::service::Round;
 use crate::service::request::{Call, Errno, Failure};
 
 /// Returns the entity that a command names, with its current key and caps if it exists.
-pub(super) fn lookup_entity(round: &Round<'_>, call: &Call) -> Result<(EntityName, Option<EntityAuth>), Failure> {
+pub(super) fn lookup_entity(
+    round: &Round<'_>,
+    call: &Call,
+) -> Result<(EntityName, Option<EntityAuth>), Failure> {
     let text = call.arguments.text("entity").unwrap_or_default();
     let name: EntityName =
         text.parse().map_err(|_| Failure::refused(Errno::EINVAL, "bad entity name".to_owned()))?;

@@ -16,7 +16,7 @@ use mon_types::message::MMonGlobalID;
 use self::share::GlobalIds;
 use crate::effect::Effect;
 use crate::event::RequestId;
-use crate::service::{LocalContext, Live, Round};
+use crate::service::{Live, LocalContext, Round};
 
 /// The IDs that this monitor may allocate, and the handshakes that wait for one.
 #[derive(Debug, Default)]

@@ -14,7 +14,7 @@ use super::mon_key;
 use crate::effect::Effect;
 use crate::now::Now;
 use crate::service::request::Requester;
-use crate::service::{LocalContext, Live, View};
+use crate::service::{Live, LocalContext, View};
 
 #[derive(Debug, Default)]
 pub(super) struct Published {
@@ -88,9 +88,10 @@ pub(crate) fn renew(
 ) -> MAuthReply {
     let Some(view) = &live.auth.published.view else { return MAuthReply::default() };
     let principal = Principal { entity: &requester.entity, global_id: requester.global_id };
-    let (result, result_bl, result_msg) = match handle_request(view, principal, &auth.auth_payload, now.wall, rng) {
-        Ok(payload) => (0, payload, String::new()),
-        Err(refusal) => (refusal.code(), bytes::Bytes::new(), refusal.to_string()),
-    };
+    let (result, result_bl, result_msg) =
+        match handle_request(view, principal, &auth.auth_payload, now.wall, rng) {
+            Ok(payload) => (0, payload, String::new()),
+            Err(refusal) => (refusal.code(), bytes::Bytes::new(), refusal.to_string()),
+        };
     MAuthReply { protocol: auth.protocol, result, global_id: requester.global_id, result_bl, result_msg }
 }

@@ -36,8 +36,9 @@ pub(super) fn check(round: &Round<'_>, changes: &[Change]) -> Result<(), Failure
     let is_now =
         |name: &EntityName| keys.secrets.get(name).is_some_and(|auth| is_administrator(&policy, name, auth));
     let Some((lost, _)) = changes.iter().find(|(name, _)| is_now(name)) else { return Ok(()) };
-    let stays =
-        changes.iter().any(|(name, auth)| auth.as_ref().is_some_and(|auth| is_administrator(&policy, name, auth)));
+    let stays = changes
+        .iter()
+        .any(|(name, auth)| auth.as_ref().is_some_and(|auth| is_administrator(&policy, name, auth)));
     let changed = |name: &EntityName| changes.iter().any(|(other, _)| other == name);
     if stays || keys.secrets.keys().any(|name| !changed(name) && is_now(name)) {
         return Ok(());
@@ -65,6 +66,7 @@ fn is_administrator(policy: &CipherPolicy, name: &EntityName, auth: &EntityAuth)
 
 /// Whether every member can read aes256k keys. ceph-mon before 20.2.4 crashes on one.
 fn reads_aes256k(view: &View<'_>) -> bool {
-    view.quorum
-        .is_none_or(|quorum| quorum.all_moncluster || quorum.mon_features.contains(MonFeatures::CEPHX_AUTH_AES256K))
+    view.quorum.is_none_or(|quorum| {
+        quorum.all_moncluster || quorum.mon_features.contains(MonFeatures::CEPHX_AUTH_AES256K)
+    })
 }

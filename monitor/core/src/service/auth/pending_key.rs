@@ -12,7 +12,7 @@ use mon_types::key_server::KeyServerData;
 use mon_types::message::MMonUsedPendingKeys;
 use mon_types::release::Release;
 
-use super::entity::{check_changeable, require_entity, key_kind};
+use super::entity::{check_changeable, key_kind, require_entity};
 use super::{commands, keys, render};
 use crate::effect::CommandReply;
 use crate::service::command::{Command, write};

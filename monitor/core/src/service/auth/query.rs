@@ -56,7 +56,11 @@ fn find(
 fn get(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
     let (name, auth) = find(read, call, |name| format!("failed to find {name} in keyring"))?;
     let reply = CommandReply::output(keyring(call.arguments.format(), &name, &auth));
-    Ok(if has_verbose_replies(read) { reply.with_message(format!("exported keyring for {name}")) } else { reply })
+    Ok(if has_verbose_replies(read) {
+        reply.with_message(format!("exported keyring for {name}"))
+    } else {
+        reply
+    })
 }
 
 fn print_key(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {

@@ -23,7 +23,10 @@ pub(super) const COMMANDS: &[Command] = &[write(
 pub(super) fn rotate_if_due(round: &mut Round<'_>) {
     let wall = round.now.wall;
     let mut rotating = keys::current(round).rotating.clone();
-    if SERVICES.into_iter().all(|service| rotating.get(&service).is_some_and(|has| !is_rotation_due(has, wall))) {
+    if SERVICES
+        .into_iter()
+        .all(|service| rotating.get(&service).is_some_and(|has| !is_rotation_due(has, wall)))
+    {
         return;
     }
     let kind = policy(round).service.0;

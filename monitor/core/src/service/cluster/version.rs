@@ -19,7 +19,11 @@ fn fsid(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
 }
 
 fn version(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
-    Ok(single_value_reply(call, "version", read.identity.metadata.get("ceph_version").map_or("", String::as_str)))
+    Ok(single_value_reply(
+        call,
+        "version",
+        read.identity.metadata.get("ceph_version").map_or("", String::as_str),
+    ))
 }
 
 fn single_value_reply(call: &Call, key: &str, text: &str) -> CommandReply {

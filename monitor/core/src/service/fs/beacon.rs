@@ -194,7 +194,11 @@ fn boot(round: &mut Round<'_>, requester: &Requester, beacon: &MMDSBeacon) -> Pr
 }
 
 /// Records the ranks to which an MDS exports directories. No reply is sent.
-pub(super) fn handle_load_targets(round: &mut Round<'_>, requester: &Requester, told: &MMDSLoadTargets) -> Prepared {
+pub(super) fn handle_load_targets(
+    round: &mut Round<'_>,
+    requester: &Requester,
+    told: &MMDSLoadTargets,
+) -> Prepared {
     let known = current(round).daemon(told.gid);
     let is_news = known.is_some_and(|info| info.state.holds_rank() && info.export_targets != told.targets);
     if !requester.may("mds", Access::EXECUTE) || !is_news {
@@ -242,7 +246,11 @@ fn beacon_ack(beacon: &MMDSBeacon, epoch: MapEpoch) -> Answer {
 /// Builds the reply for an MDS that is not in the map. The MDS then respawns with a new global ID.
 fn removed_reply(view: &View<'_>) -> Answer {
     let map = MdsMap { epoch: MapEpoch(u32::MAX), ..empty_mds_map(view) };
-    Answer::Message(Box::new(mds_map_message(view, &map, mon_types::features::Features::all(Release::Tentacle))))
+    Answer::Message(Box::new(mds_map_message(
+        view,
+        &map,
+        mon_types::features::Features::all(Release::Tentacle),
+    )))
 }
 
 /// Returns an MDS map without a file system or daemons.
@@ -252,7 +260,11 @@ pub(super) fn empty_mds_map(view: &View<'_>) -> MdsMap {
 }
 
 /// Encodes a file system's map for a peer with the features `reader`.
-pub(super) fn mds_map_message(view: &View<'_>, map: &MdsMap, reader: mon_types::features::Features) -> Message {
+pub(super) fn mds_map_message(
+    view: &View<'_>,
+    map: &MdsMap,
+    reader: mon_types::features::Features,
+) -> Message {
     let named = view.identity.release < Release::Reef;
     MMDSMap {
         fsid: view.identity.fsid,

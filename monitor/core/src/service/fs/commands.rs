@@ -1,26 +1,26 @@
 //! Commands that change file systems and the roles of MDS daemons.
 
 mod compat;
+mod create;
 mod daemons;
-mod teardown;
 mod features;
 mod mirror;
 mod names;
-mod create;
 mod pools;
 mod ranks;
 mod set;
+mod teardown;
 
 pub(super) use self::compat::COMMANDS as COMPAT;
+pub(super) use self::create::COMMANDS as NEW;
 pub(super) use self::daemons::COMMANDS as DAEMONS;
-pub(super) use self::teardown::COMMANDS as END;
 pub(super) use self::features::{CLIENT_FEATURES, COMMANDS as FEATURES, name_of as client_feature};
 pub(super) use self::mirror::COMMANDS as MIRROR;
 pub(super) use self::names::COMMANDS as NAMES;
-pub(super) use self::create::COMMANDS as NEW;
 pub(super) use self::pools::COMMANDS as POOLS;
 pub(super) use self::ranks::COMMANDS as RANKS;
 pub(super) use self::set::COMMANDS as SET;
+pub(super) use self::teardown::COMMANDS as END;
 
 use mon_types::fsmap::{Filesystem, FsId, FsMap, Gid, MdsInfo, MdsMetricKind, MdsRank};
 use mon_types::release::Release;
@@ -39,7 +39,11 @@ fn refused(errno: Errno, text: impl Into<String>) -> Failure {
 }
 
 /// Returns the file system that an argument names, if the client may change it.
-fn writable_fs<'a>(round: &'a Round<'_>, call: &Call, argument: &str) -> Result<(FsId, &'a Filesystem), Failure> {
+fn writable_fs<'a>(
+    round: &'a Round<'_>,
+    call: &Call,
+    argument: &str,
+) -> Result<(FsId, &'a Filesystem), Failure> {
     let name = text(call, argument);
     let found = current(round).find_by_name(name);
     let found = found.ok_or_else(|| refused(Errno::ENOENT, format!("Filesystem not found: '{name}'")))?;
@@ -90,7 +94,8 @@ fn parse_role(map: &FsMap, text: &str) -> Result<(FsId, MdsRank), Failure> {
 
 /// Finds a daemon by its role if a daemon holds that role, otherwise by global ID or name.
 pub(super) fn find_daemon<'a>(map: &'a FsMap, text: &str) -> Option<&'a MdsInfo> {
-    let by_role = parse_role(map, text).ok().and_then(|(id, rank)| map.filesystems.get(&id)?.mds_map.holder(rank));
+    let by_role =
+        parse_role(map, text).ok().and_then(|(id, rank)| map.filesystems.get(&id)?.mds_map.holder(rank));
     by_role.or_else(|| match text.parse() {
         Ok(gid) => map.daemon(Gid(gid)),
         Err(_) => map.daemons().find(|info| info.name == text),

@@ -3,9 +3,9 @@
 use mon_types::fsmap::{FsFlags, FsId, FsMap, MdsMap, MdsState};
 use mon_types::health::{HealthCheckMap, Severity};
 
-use super::standby::find_replacement;
 use super::metrics;
 use super::pending::current;
+use super::standby::find_replacement;
 use crate::service::Round;
 use crate::service::health::DETAIL_MAX;
 
@@ -18,7 +18,8 @@ pub(super) fn checks(round: &Round<'_>) -> HealthCheckMap {
 
 /// A health check: code, severity, singular and plural summary, and a function that returns an affected file
 /// system's detail.
-type CheckDef = (&'static str, Severity, &'static str, &'static str, fn(&FsMap, FsId, &MdsMap) -> Option<String>);
+type CheckDef =
+    (&'static str, Severity, &'static str, &'static str, fn(&FsMap, FsId, &MdsMap) -> Option<String>);
 
 const CHECKS: &[CheckDef] = &[
     ("FS_DEGRADED", Severity::Warning, "filesystem is degraded", "filesystems are degraded", |_, _, fs| {

@@ -36,7 +36,8 @@ pub(super) const COMMANDS: &[Command] = &[
 /// Returns the file system that the `fs_name` argument names, from a map already filtered for the client.
 fn require_fs<'a>(map: &'a FsMap, call: &Call) -> Result<(FsId, &'a Filesystem), Failure> {
     let name = call.arguments.text("fs_name").unwrap_or_default();
-    map.find_by_name(name).ok_or_else(|| Failure::refused(Errno::ENOENT, format!("filesystem '{name}' not found")))
+    map.find_by_name(name)
+        .ok_or_else(|| Failure::refused(Errno::ENOENT, format!("filesystem '{name}' not found")))
 }
 
 fn list(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {

@@ -9,7 +9,7 @@ use mon_types::id::Version;
 use mon_types::message::opaque::Rest;
 use mon_types::message::{MFSMap, MFSMapUser, Message};
 
-use super::beacon::{mds_map_message, empty_mds_map};
+use super::beacon::{empty_mds_map, mds_map_message};
 use super::filter::visible;
 use crate::effect::Halt;
 use crate::service::View;

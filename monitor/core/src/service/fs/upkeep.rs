@@ -12,9 +12,9 @@ use mon_types::log::{CHANNEL_CLUSTER, Priority};
 
 use super::beacon::edit_daemon;
 use super::blocklist::fail;
-use super::standby::{find_standby, find_replacement};
 use super::pending::{current, edit, edit_fs};
 use super::ranks;
+use super::standby::{find_replacement, find_standby};
 use crate::service::gone::is_still_dead;
 use crate::service::{LocalContext, Round, log};
 
@@ -95,8 +95,9 @@ fn check_beacon_timeouts(round: &mut Round<'_>) {
     let down_grace = mon_down_grace(round);
     let live = &mut round.live.fs;
     live.last_beacon.retain(|gid, _| all.iter().any(|info| info.gid == *gid));
-    live.dead
-        .retain(|gid, at| all.iter().any(|info| info.gid == *gid) && is_still_dead(*at, live.last_beacon.get(gid)));
+    live.dead.retain(|gid, at| {
+        all.iter().any(|info| info.gid == *gid) && is_still_dead(*at, live.last_beacon.get(gid))
+    });
     // Daemons whose monitor is down must first reconnect to another.
     let since = live.first_upkeep.map_or(Duration::ZERO, |since| now.saturating_sub(since));
     let is_whole = round.view.quorum.is_some_and(|quorum| quorum.members.len() >= round.view.monmap().size());
@@ -104,7 +105,8 @@ fn check_beacon_timeouts(round: &mut Round<'_>) {
         grace = grace.max(down_grace);
     }
     // A daemon that has sent this leader no beacon yet gets the full grace period.
-    let mut late = |info: &MdsInfo| now.saturating_sub(*live.last_beacon.entry(info.gid).or_insert(now)) >= grace;
+    let mut late =
+        |info: &MdsInfo| now.saturating_sub(*live.last_beacon.entry(info.gid).or_insert(now)) >= grace;
     let silent: Vec<MdsInfo> =
         all.into_iter().filter(|info| late(info) || live.dead.contains_key(&info.gid)).collect();
     let has_recent_beacon = live.last_beacon.values().any(|heard| now.saturating_sub(*heard) < recent);
@@ -168,7 +170,11 @@ fn enforce_affinity(round: &mut Round<'_>, id: FsId) {
         return;
     }
     let has_better = |info: &&MdsInfo| {
-        let other = if info.state.holds_rank() { find_replacement(map, id, info.rank) } else { find_standby(map, id) };
+        let other = if info.state.holds_rank() {
+            find_replacement(map, id, info.rank)
+        } else {
+            find_standby(map, id)
+        };
         other.and_then(|gid| map.daemon(gid)).is_some_and(|other| {
             other.join_fs == id || (other.join_fs == FsId::NONE && info.join_fs != FsId::NONE)
         })

@@ -95,6 +95,8 @@ impl Pending {
 
 /// Returns the non-empty service checks. These are compared in full, because their details name an OSD, a module or
 /// the like.
-fn non_empty_checks(services: &BTreeMap<String, HealthCheckMap>) -> impl Iterator<Item = (&String, &HealthCheckMap)> {
+fn non_empty_checks(
+    services: &BTreeMap<String, HealthCheckMap>,
+) -> impl Iterator<Item = (&String, &HealthCheckMap)> {
     services.iter().filter(|(_, checks)| !checks.0.is_empty())
 }

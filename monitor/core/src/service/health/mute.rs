@@ -61,7 +61,9 @@ pub(super) fn expire(mutes: &mut HealthMutes, checks: &HealthCheckMap, wall: UTi
     let mut lines = Vec::new();
     mutes.0.retain(|code, mute| {
         let reason = match checks.0.get(code) {
-            _ if !mute.ttl.is_zero() && mute.ttl <= wall => format!("passed TTL {}", timestamp::text(mute.ttl)),
+            _ if !mute.ttl.is_zero() && mute.ttl <= wall => {
+                format!("passed TTL {}", timestamp::text(mute.ttl))
+            }
             _ if mute.sticky => return true,
             None => "health alert cleared".to_owned(),
             Some(check) if mute.count == 0 && check.summary != mute.summary => "summary changed".to_owned(),

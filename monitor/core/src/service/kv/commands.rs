@@ -31,8 +31,12 @@ pub(super) const COMMANDS: &[Command] = &[
     write("config-key put", "deprecated alias of config-key set", put).secret(&["val"]),
     write("config-key rm", "remove a key", remove),
     write("config-key del", "deprecated alias of config-key rm", remove),
-    write("config-key cas", "compare and swap: set a key only if it is unchanged since a revision", compare_and_swap)
-        .secret(&["val"]),
+    write(
+        "config-key cas",
+        "compare and swap: set a key only if it is unchanged since a revision",
+        compare_and_swap,
+    )
+    .secret(&["val"]),
 ];
 
 fn key(call: &Call) -> &str {

@@ -1,6 +1,6 @@
 //! `mgr fail`, `mgr gone` and `mgr set`.
 
-use super::failover::{drop_active, drop_standby, promote, check_beacon_timeouts};
+use super::failover::{check_beacon_timeouts, drop_active, drop_standby, promote};
 use super::{current, edit};
 use crate::effect::CommandReply;
 use crate::service::Round;

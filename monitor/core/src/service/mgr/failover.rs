@@ -67,7 +67,9 @@ fn is_dead_with_standby(round: &Round<'_>, active: u64) -> bool {
     let BeaconTracker { beacons, dead, .. } = &round.live.mgr;
     let last_beacon = current(round).standbys.keys().next().and_then(|standby| beacons.get(standby));
     dead.is_some_and(|(gid, at)| gid == active && is_still_dead(at, beacons.get(&gid)))
-        && last_beacon.is_some_and(|last_beacon| round.now.mono < *last_beacon + round.option(opt::MGR_TICK_PERIOD) * 5 / 2)
+        && last_beacon.is_some_and(|last_beacon| {
+            round.now.mono < *last_beacon + round.option(opt::MGR_TICK_PERIOD) * 5 / 2
+        })
 }
 
 fn replace_unresponsive(round: &mut Round<'_>) {

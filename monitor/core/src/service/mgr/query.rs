@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use super::modules::always_on_for_release;
 use super::{Mgr, render};
 use crate::command::arguments::Format;
-use crate::command::columns::{TextTable, Align};
+use crate::command::columns::{Align, TextTable};
 use crate::command::format;
 use crate::effect::CommandReply;
 use crate::service::command::{Command, Xml, read};

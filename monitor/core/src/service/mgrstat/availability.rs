@@ -12,7 +12,7 @@ use mon_types::time::UTime;
 use serde_json::{Value, json};
 
 use super::report::{availability, set_availability};
-use crate::command::columns::{TextTable, Align};
+use crate::command::columns::{Align, TextTable};
 use crate::command::format::{number, six_digits, text_or_json};
 use crate::effect::CommandReply;
 use crate::service::command::{Command, read, write};

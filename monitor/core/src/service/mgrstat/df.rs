@@ -11,7 +11,7 @@ use serde_json::{Map, Value, json};
 use super::pools::{Pool, pools};
 use super::usage::Usage;
 use crate::command::arguments::Format;
-use crate::command::columns::{TextTable, Align};
+use crate::command::columns::{Align, TextTable};
 use crate::command::{format, units};
 use crate::effect::{CommandReply, Halt};
 use crate::service::command::{Command, Xml, read};
@@ -31,7 +31,10 @@ fn df(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
 }
 
 /// Returns the pools that the manager has reported, with their usage.
-fn pool_usages<'a>(digest: &'a PgMapDigest, pools: &'a [Pool]) -> impl Iterator<Item = (&'a Pool, Usage<'a>)> {
+fn pool_usages<'a>(
+    digest: &'a PgMapDigest,
+    pools: &'a [Pool],
+) -> impl Iterator<Item = (&'a Pool, Usage<'a>)> {
     pools.iter().filter_map(|pool| Some((pool, Usage::of(digest, pool)?)))
 }
 
@@ -46,7 +49,8 @@ fn value(digest: &PgMapDigest, pools: &[Pool], detail: bool) -> Value {
         stats.insert(key.into(), count.into());
     }
     let classes = digest.osd_sum_by_class.iter();
-    let classes: Map<_, _> = classes.map(|(name, sum)| (name.clone(), capacity_json(&sum.statfs).into())).collect();
+    let classes: Map<_, _> =
+        classes.map(|(name, sum)| (name.clone(), capacity_json(&sum.statfs).into())).collect();
     let pools = pool_usages(digest, pools)
         .map(|(pool, usage)| json!({ "name": pool.name, "id": pool.id, "stats": usage.json(pool, detail) }));
     json!({ "stats": stats, "stats_by_class": classes, "pools": pools.collect::<Vec<_>>() })

@@ -39,7 +39,8 @@ const STATE_NAMES: [(u64, &str); 33] = [
 
 /// Formats a PG state, such as `active+clean`.
 pub(super) fn text(state: u64) -> String {
-    let words: Vec<&str> = STATE_NAMES.iter().filter(|(bit, _)| state & bit != 0).map(|(_, word)| *word).collect();
+    let words: Vec<&str> =
+        STATE_NAMES.iter().filter(|(bit, _)| state & bit != 0).map(|(_, word)| *word).collect();
     if words.is_empty() { "unknown".into() } else { words.join("+") }
 }
 
@@ -52,6 +53,9 @@ mod tests {
         assert_eq!(text(0), "unknown");
         assert_eq!(text(0b110), "active+clean");
         assert_eq!(text(1 << 1 | 1 << 5 | 1 << 10 | 1 << 18), "active+recovery_unfound+degraded+remapped");
-        assert_eq!(STATE_NAMES.iter().fold(0, |all, (bit, _)| all + bit), ((1 << 35) - 1) & !(1 << 3) & !(1 << 9));
+        assert_eq!(
+            STATE_NAMES.iter().fold(0, |all, (bit, _)| all + bit),
+            ((1 << 35) - 1) & !(1 << 3) & !(1 << 9)
+        );
     }
 }

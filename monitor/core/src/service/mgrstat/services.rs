@@ -64,7 +64,8 @@ fn summary(service: &Service) -> String {
     if service.daemons.is_empty() {
         return "no daemons active".into();
     }
-    let values_of = |key: &str| service.daemons.values().filter_map(|daemon| daemon.metadata.get(key)).collect();
+    let values_of =
+        |key: &str| service.daemons.values().filter_map(|daemon| daemon.metadata.get(key)).collect();
     let kind: Vec<&String> = values_of("daemon_type");
     let kind = kind.last().map_or("daemon", |kind| kind.as_str());
     let plural = if service.daemons.len() > 1 { "s" } else { "" };

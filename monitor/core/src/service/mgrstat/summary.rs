@@ -47,7 +47,8 @@ pub(crate) fn data(digest: &PgMapDigest) -> String {
     }));
     let states = by_state(digest);
     let width = states.iter().map(|(count, _)| count.to_string().len()).max().unwrap_or(1);
-    pg_lines.extend(states.iter().map(|(count, state)| format!("{count:<width$} {}", pg_state::text(*state))));
+    pg_lines
+        .extend(states.iter().map(|(count, state)| format!("{count:<width$} {}", pg_state::text(*state))));
     format!(
         "    pools:   {} pools, {} pgs\n    objects: {} objects, {}\n    usage:   {} used, {} / {} avail\n    pgs:     {}\n",
         digest.pools.len(),

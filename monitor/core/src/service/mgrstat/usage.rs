@@ -50,7 +50,11 @@ impl<'a> Usage<'a> {
 
     /// Returns the logical size in bytes, as clients see it.
     fn stored_data(&self) -> u64 {
-        if self.per_pool { self.raw_to_logical(self.stats.store_stats.data_stored) } else { self.stored_by_clients() }
+        if self.per_pool {
+            self.raw_to_logical(self.stats.store_stats.data_stored)
+        } else {
+            self.stored_by_clients()
+        }
     }
 
     fn stored_omap(&self) -> u64 {

@@ -5,14 +5,16 @@ use std::net::SocketAddr;
 
 use mon_types::addr::{AddrType, AddrVec, BadAddr, EntityAddr, PORT_LEGACY, PORT_MSGR2};
 
-use super::change::{Change, require_mon, run_change, refused};
+use super::change::{Change, refused, require_mon, run_change};
 use super::{current, edit, guard};
 use crate::service::Round;
 use crate::service::command::{Command, write};
 use crate::service::request::{Call, Errno, Failure};
 
 pub(super) const COMMANDS: &[Command] = &[
-    write("mon set-addrs", "set the addresses of a monitor", |round, call| run_change(round, call, set_addrs)),
+    write("mon set-addrs", "set the addresses of a monitor", |round, call| {
+        run_change(round, call, set_addrs)
+    }),
     write(
         "mon enable-msgr2",
         "add a msgr2 address to monitors that have only a msgr1 address",
@@ -68,7 +70,9 @@ fn set_addrs(round: &mut Round<'_>, call: &Call) -> Result<Change, Failure> {
     if there.msgr2_socket() == addrs.msgr2_socket() {
         return Ok(Change::Done(String::new()));
     }
-    if guard::is_needed_for_quorum(&round.view, current(round), name) && !call.arguments.switch("yes_i_really_mean_it") {
+    if guard::is_needed_for_quorum(&round.view, current(round), name)
+        && !call.arguments.switch("yes_i_really_mean_it")
+    {
         let text = format!(
             "the others are not enough for a quorum: nothing would be served until mon.{name} is started again at \
              {addrs}. Start those that are down first, or add --yes-i-really-mean-it"

@@ -22,7 +22,9 @@ use crate::service::{LocalContext, Read, Round, log};
 pub(super) const COMMANDS: &[Command] = &[
     read("mon feature ls", "list the supported and the required monitor features", ls)
         .xml(Xml::Root("features")),
-    write("mon feature set", "add a persistent feature to the monmap", |round, call| run_change(round, call, set)),
+    write("mon feature set", "add a persistent feature to the monmap", |round, call| {
+        run_change(round, call, set)
+    }),
 ];
 
 /// Raises the requirements when a complete quorum meets them, as in Ceph. A new cluster starts with those of its first

@@ -85,8 +85,7 @@ fn check_stretch(before: &MonMap, next: &MonMap) -> Result<(), Failure> {
         return Ok(());
     }
     if before.mons.contains_key(tiebreaker) && !next.mons.contains_key(tiebreaker) {
-        let text =
-            format!("mon.{tiebreaker} is the tiebreaker of stretch mode: set a new tiebreaker first");
+        let text = format!("mon.{tiebreaker} is the tiebreaker of stretch mode: set a new tiebreaker first");
         return Err(Failure::refused(Errno::EINVAL, text));
     }
     let had_none = |name: &str| before.mons.get(name).is_some_and(|info| info.crush_location.is_empty());

@@ -6,7 +6,7 @@ use mon_types::addr::AddrVec;
 use mon_types::monmap::MonInfo;
 use serde_json::json;
 
-use super::change::{Change, require_mon, run_membership_change, run_change, refused};
+use super::change::{Change, refused, require_mon, run_change, run_membership_change};
 use super::{address, edit as edit_map, member, render};
 use crate::bug::{self, Bug};
 use crate::command::format;

@@ -5,16 +5,20 @@ use std::collections::BTreeMap;
 use mon_types::addr::AddrVec;
 use mon_types::monmap::MonInfo;
 
-use super::change::{Change, run_membership_change, refused};
+use super::change::{Change, refused, run_membership_change};
 use super::{address, current, edit, guard, learner};
 use crate::service::Round;
 use crate::service::command::{Command, write};
 use crate::service::request::{Call, Errno, Failure};
 
 pub(super) const COMMANDS: &[Command] = &[
-    write("mon add", "add a voting monitor at an address", |round, call| run_membership_change(round, call, add)),
+    write("mon add", "add a voting monitor at an address", |round, call| {
+        run_membership_change(round, call, add)
+    }),
     write("mon rm", "remove a monitor", |round, call| run_membership_change(round, call, remove)),
-    write("mon remove", "deprecated alias of mon rm", |round, call| run_membership_change(round, call, remove)),
+    write("mon remove", "deprecated alias of mon rm", |round, call| {
+        run_membership_change(round, call, remove)
+    }),
 ];
 
 /// Parses a CRUSH location: `TYPE=NAME ...`.

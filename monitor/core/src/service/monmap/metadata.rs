@@ -32,7 +32,9 @@ pub(super) fn store(view: &View<'_>, value: &mut Transaction) -> Result<(), Halt
     let mut metadata: BTreeMap<i32, _> =
         stored.0.clone().into_iter().filter(|(rank, _)| in_map(*rank)).collect();
     let reported = quorum.metadata.iter();
-    metadata.extend(reported.filter_map(|(rank, reported)| Some((i32::try_from(rank.0).ok()?, reported.clone()))));
+    metadata.extend(
+        reported.filter_map(|(rank, reported)| Some((i32::try_from(rank.0).ok()?, reported.clone()))),
+    );
     if metadata != stored.0 {
         value.put("monitor_store", "last_metadata", LastMetadata(metadata).to_bytes());
     }

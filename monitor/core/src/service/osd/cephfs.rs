@@ -48,7 +48,8 @@ pub(crate) fn check_pool(
         return Err(Failure::refused(Errno::ENOENT, format!("pool id '{id}' does not exist")));
     };
     let invalid = |text: String| Err(Failure::refused(Errno::EINVAL, text));
-    if let Some(text) = describe_owner(&name, pool).filter(|_| release >= Release::Reef && !force && !overlay) {
+    if let Some(text) = describe_owner(&name, pool).filter(|_| release >= Release::Reef && !force && !overlay)
+    {
         return invalid(text);
     }
     if !pool.snaps.is_empty() {

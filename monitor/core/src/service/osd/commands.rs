@@ -3,8 +3,8 @@
 
 pub(super) mod blocklist;
 pub(super) mod flags;
-pub(super) mod marks;
 pub(super) mod lifecycle;
+pub(super) mod marks;
 pub(super) mod requirements;
 mod secrets;
 pub(super) mod temporary;

@@ -3,20 +3,20 @@
 
 mod classes;
 mod erasure;
+mod get_set_map;
 mod items;
 mod query;
 mod rules;
 mod tunables;
 mod weight_sets;
-mod get_set_map;
 
 pub(super) use self::classes::COMMANDS as CLASSES;
+pub(super) use self::get_set_map::COMMANDS as WHOLE;
 pub(super) use self::items::COMMANDS as PLACES;
 pub(super) use self::query::COMMANDS as QUERY;
 pub(super) use self::rules::COMMANDS as RULES;
 pub(super) use self::tunables::COMMANDS as TUNABLES;
 pub(super) use self::weight_sets::COMMANDS as WEIGHT_SETS;
-pub(super) use self::get_set_map::COMMANDS as WHOLE;
 
 pub(super) use self::erasure::add_rule as add_erasure_rule;
 

@@ -22,7 +22,7 @@ use self::profile::Profile;
 use crate::command::format::text_or_json;
 use crate::effect::CommandReply;
 use crate::service::command::{Command, read, write};
-use crate::service::osd::epoch::pending::{request_epoch, changed};
+use crate::service::osd::epoch::pending::{changed, request_epoch};
 use crate::service::request::{Call, Errno, Failure, Prepared};
 use crate::service::{Read, Round, View};
 
@@ -157,7 +157,10 @@ pub(super) fn restore_default(round: &mut Round<'_>, name: &str, normalized: boo
 /// Loads the erasure code of a profile in the pending map.
 pub(super) fn load_code(round: &mut Round<'_>, name: &str) -> Result<Code, Failure> {
     let release = round.identity.release;
-    Code::from_stored(release, round.next_osdmap().erasure_code_profile(name).unwrap_or(&ErasureCodeProfile::new()))
+    Code::from_stored(
+        release,
+        round.next_osdmap().erasure_code_profile(name).unwrap_or(&ErasureCodeProfile::new()),
+    )
 }
 
 /// Merges `key=value` words into the configured default profile. Its settings do not apply to another plugin.

@@ -3,10 +3,10 @@
 mod application;
 mod create;
 mod erasure_coded;
-mod pg_num;
 mod operation;
 mod options;
 mod permission;
+mod pg_num;
 mod query;
 mod quota;
 mod remove;
@@ -41,7 +41,11 @@ pub(super) fn unrecognized_pool(name: &str) -> Failure {
 }
 
 /// Returns the pool that an argument names, with this round's pending changes.
-pub(super) fn pool_arg(round: &mut Round<'_>, call: &Call, argument: &str) -> Result<(PoolId, Pool), Failure> {
+pub(super) fn pool_arg(
+    round: &mut Round<'_>,
+    call: &Call,
+    argument: &str,
+) -> Result<(PoolId, Pool), Failure> {
     let name = call.arguments.text(argument).unwrap_or_default();
     let map = round.next_osdmap();
     let found = map.pool_named(name).and_then(|id| Some((id, map.pool(id)?.clone())));

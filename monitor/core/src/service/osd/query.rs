@@ -10,9 +10,9 @@ pub(super) use self::maps::COMMANDS as MAPS;
 pub(super) use self::metadata::COMMANDS as METADATA;
 pub(super) use self::overview::COMMANDS as OVERVIEW;
 pub(super) use self::placement::COMMANDS as PLACEMENT;
-pub(super) use self::tree::{COMMANDS as TREE, begin_row, label, format_weight};
+pub(super) use self::tree::{COMMANDS as TREE, begin_row, format_weight, label};
 
-pub(crate) use self::metadata::{all_metadata, count_by_property, osds_by_host, objectstore};
+pub(crate) use self::metadata::{all_metadata, count_by_property, objectstore, osds_by_host};
 pub(crate) use self::overview::{summary, summary_json};
 
 use mon_osdmap::{OsdId, OsdMap};

@@ -115,7 +115,10 @@ pub(super) fn propagate_to_tiers(map: &OsdMap, inc: &mut Incremental) {
     }
 }
 
-pub(super) fn handle_get_purged_snaps(view: &View<'_>, request: &MMonGetPurgedSnaps) -> Result<MMonGetPurgedSnapsReply, Halt> {
+pub(super) fn handle_get_purged_snaps(
+    view: &View<'_>,
+    request: &MMonGetPurgedSnaps,
+) -> Result<MMonGetPurgedSnapsReply, Halt> {
     let newest = view.maps.osd.map.epoch;
     let mut last = request.last.min(newest);
     let mut purged_snaps = BTreeMap::new();
@@ -129,7 +132,8 @@ pub(super) fn handle_get_purged_snaps(view: &View<'_>, request: &MMonGetPurgedSn
             Decode::from_bytes(&value).map_err(|error| StoreError::undecodable(PREFIX, &key, &error))?;
         purged_snaps.insert(epoch, pools);
     }
-    if let Some(last_sent) = purged_snaps.keys().next_back().filter(|_| is_cut && purged_snaps.len() == EPOCHS_MAX)
+    if let Some(last_sent) =
+        purged_snaps.keys().next_back().filter(|_| is_cut && purged_snaps.len() == EPOCHS_MAX)
     {
         last = *last_sent;
     }

@@ -102,7 +102,8 @@ impl Cluster {
             self.write_with_retry(ms(20_000));
         }
         self.run_until("the same log everywhere", ms(20_000), |c| {
-            let lasts: BTreeSet<u64> = c.nodes.iter().filter(|n| n.is_running()).map(|n| n.committed).collect();
+            let lasts: BTreeSet<u64> =
+                c.nodes.iter().filter(|n| n.is_running()).map(|n| n.committed).collect();
             lasts.len() == 1
         });
         for node in self.nodes.iter().filter(|node| node.is_running()) {

@@ -74,7 +74,11 @@ fn diverged_cluster(seed: u64, newer: usize, lost: usize, since: usize) -> Clust
 fn all_agree_with_the_quorum(c: &mut Cluster, newer: usize) {
     c.heal_and_check();
     for node in &c.nodes {
-        assert!(node.is_running() && has(&node.store, "since") && !has(&node.store, "lost"), "{}", c.describe());
+        assert!(
+            node.is_running() && has(&node.store, "since") && !has(&node.store, "lost"),
+            "{}",
+            c.describe()
+        );
     }
     let kept = c.nodes[newer].kept_copy.as_ref().unwrap();
     assert!(has(kept, "lost") && !has(kept, "since"));

@@ -10,7 +10,7 @@ use mon_types::kv::KvRead;
 use mon_types::message::{MMonProbe, MMonSync, ProbeOp, SyncOp};
 
 use super::elections::feed_proposal;
-use super::{SLOW, is_wiped, monmap_committed_only_on_a, mark_half_synced};
+use super::{SLOW, is_wiped, mark_half_synced, monmap_committed_only_on_a};
 use crate::cluster::{Cluster, monmap, ms, seeds};
 use crate::node::{addrs, fsid};
 

@@ -172,7 +172,7 @@ mod tests {
     use super::*;
     use crate::config::Settings;
     use crate::testing::log_line;
-    use mon_options::{Options, Source, MonName};
+    use mon_options::{MonName, Options, Source};
 
     /// Files and sockets are all in `folder`.
     fn outputs(folder: &Path, given: &[(&str, &str)]) -> Outputs {

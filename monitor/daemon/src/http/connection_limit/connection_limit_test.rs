@@ -122,7 +122,8 @@ async fn streams_leave_room_for_probes_and_outlive_the_timeout() {
     }
     drop(streams.pop());
     // The slot is freed once the server notices the close.
-    let freed = async { while !http_get(endpoint.address, "/v1/status").await.starts_with("HTTP/1.1 200") {} };
+    let freed =
+        async { while !http_get(endpoint.address, "/v1/status").await.starts_with("HTTP/1.1 200") {} };
     tokio::time::timeout(TIMEOUT, freed).await.expect("room again");
     endpoint.stop();
 }
@@ -144,7 +145,8 @@ async fn only_http_1_is_supported() {
 #[tokio::test(flavor = "multi_thread")]
 async fn unread_stream_times_out_and_frees_its_slot() {
     let (core, feed) = ScriptedCore::new().on("mon_status", 0, "", "{}").with_log();
-    let config = HttpConfig { connections_max: 4, timeout: Duration::from_millis(300), ..plain_http_config() };
+    let config =
+        HttpConfig { connections_max: 4, timeout: Duration::from_millis(300), ..plain_http_config() };
     let endpoint = serve(&config, state(core)).await.unwrap();
     let mut unread = Vec::new();
     for _ in 0..3 {

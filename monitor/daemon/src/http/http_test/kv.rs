@@ -25,7 +25,8 @@ async fn keys_are_read_with_their_revision() {
     let page = r#"{"prefix":"config-key page","key":"a/","after":"a/a","limit":2,"format":"json"}"#;
     assert_eq!(asked.borrow().last().map(|text| text.trim().to_owned()).as_deref(), Some(page));
     let last = r#"{"keys":["a/b"],"more":false}"#;
-    let core = ScriptedCore::new().on("config-key stat", 0, "", stat).on("config-key page", 0, "", last).handle();
+    let core =
+        ScriptedCore::new().on("config-key stat", 0, "", stat).on("config-key page", 0, "", last).handle();
     assert_eq!(get(&core, "/v1/kv").await.json(), json!({"version": 9, "keys": ["a/b"]}));
 
     let absent = r#"{"key":"x","revision":0,"exists":false,"size":0,"text":null,"version":9}"#;
@@ -36,7 +37,8 @@ async fn keys_are_read_with_their_revision() {
 #[tokio::test]
 async fn binary_values_are_read_between_two_equal_revisions() {
     let stat = r#"{"key":"k","revision":7,"exists":true,"size":1,"text":null,"version":9}"#;
-    let core = ScriptedCore::new().on("config-key stat", 0, "", stat).on("config-key get", 0, "", "\u{1}").handle();
+    let core =
+        ScriptedCore::new().on("config-key stat", 0, "", stat).on("config-key get", 0, "", "\u{1}").handle();
     assert_eq!(get(&core, "/v1/kv/k").await.body.as_ref(), [1]);
 }
 

@@ -61,9 +61,7 @@ pub(super) fn last_event_id(headers: &HeaderMap) -> Result<Option<u64>, Problem>
     let Some(id) = headers.get("last-event-id") else { return Ok(None) };
     match id.to_str().ok().and_then(|id| id.trim().parse().ok()) {
         Some(id) => Ok(Some(id)),
-        None => {
-            Err(Problem::new(StatusCode::BAD_REQUEST, "Last-Event-ID must be a numeric event ID"))
-        }
+        None => Err(Problem::new(StatusCode::BAD_REQUEST, "Last-Event-ID must be a numeric event ID")),
     }
 }
 

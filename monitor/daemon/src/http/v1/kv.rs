@@ -374,9 +374,6 @@ fn kv_event(change: &KvChange) -> Event {
 
 fn parse<T: serde::de::DeserializeOwned>(value: Value) -> Result<T, Problem> {
     serde_json::from_value(value).map_err(|error| {
-        Problem::new(
-            StatusCode::INTERNAL_SERVER_ERROR,
-            format!("unexpected reply from the monitor: {error}"),
-        )
+        Problem::new(StatusCode::INTERNAL_SERVER_ERROR, format!("unexpected reply from the monitor: {error}"))
     })
 }

@@ -42,7 +42,10 @@ async fn refusals_do_not_fill_the_log() {
     let logged = lines(&mon);
     let wrong_key = Reason::Login(discriminant(&Rejection::WrongKey));
     // One line, or more if the logins took longer than the suppression interval.
-    assert!((1..=3).contains(&logged.len()) && logged.iter().all(|(why, _)| *why == wrong_key), "{logged:#?}");
+    assert!(
+        (1..=3).contains(&logged.len()) && logged.iter().all(|(why, _)| *why == wrong_key),
+        "{logged:#?}"
+    );
     assert!(logged[0].1.starts_with("client.admin from v2:127.0.0.1:"), "{logged:?}");
     assert!(logged[0].1.ends_with(" refused: the peer does not have the key"), "{logged:?}");
 

@@ -107,7 +107,8 @@ impl<'a> RuleMapper<'a> {
             // In a uniform bucket, tries that are a multiple of its size apart would hit the same item again.
             let even = node.is_uniform() && node.items.len().is_multiple_of(search.wanted);
             let stride = search.wanted as u32 + u32::from(even);
-            let r = (position as u32).wrapping_add(search.parent_r).wrapping_add(stride.wrapping_mul(attempt));
+            let r =
+                (position as u32).wrapping_add(search.parent_r).wrapping_add(stride.wrapping_mul(attempt));
             let Some(item) = self.choose_in(node, search.x, r, range.start) else {
                 return false;
             };

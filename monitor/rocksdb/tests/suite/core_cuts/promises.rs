@@ -61,7 +61,11 @@ impl Promises {
     pub(crate) fn check_stored(&self, store: &dyn KvRead) -> Result<(), String> {
         let number = |prefix, key: &str| number(store, prefix, key);
         let least = |what: &str, stored: u64, promised: u64| {
-            if stored < promised { Err(format!("{what}: {promised} was promised, {stored} is stored")) } else { Ok(()) }
+            if stored < promised {
+                Err(format!("{what}: {promised} was promised, {stored} is stored"))
+            } else {
+                Ok(())
+            }
         };
         least("election epoch", number("monitor", "election_epoch")?, self.epoch)?;
         least("promise", number("paxos", "accepted_pn")?, self.promised)?;

@@ -91,7 +91,11 @@ fn nothing_acknowledged_is_lost_wherever_the_power_is_cut() {
                 reused += u64::from(matches!(&call, Call::Rename { from, .. } if from.ends_with("SPARE")));
                 cutter.replay(&call);
             }
-            assert_eq!(cutter.disk.all(), folder::read(&data).unwrap(), "the replayed files differ from the real ones");
+            assert_eq!(
+                cutter.disk.all(),
+                folder::read(&data).unwrap(),
+                "the replayed files differ from the real ones"
+            );
         }
         assert!(reused > 0, "no WAL file was reused");
         assert_eq!(cutter.acknowledged, writes - writes % 3);

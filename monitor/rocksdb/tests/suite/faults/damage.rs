@@ -253,7 +253,10 @@ fn try_all(
             }
             Err(why) => {
                 folder::restore(&damaged, place);
-                let kept = keep_for_inspection(place, &format!("{}-{damage:?}", path.replace('/', "_")).replace(' ', ""));
+                let kept = keep_for_inspection(
+                    place,
+                    &format!("{}-{damage:?}", path.replace('/', "_")).replace(' ', ""),
+                );
                 let what = format!("{path} ({} bytes), {damage:?}: {why}; {}", content.len(), kept.display());
                 failures.lock().unwrap().push(what);
             }

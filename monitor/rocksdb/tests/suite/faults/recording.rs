@@ -190,9 +190,9 @@ impl Reader {
             }
             "rmdir" => self.string_path(&arguments[0]).map(|path| Call::RemoveFolder { path }),
             "mkdir" => self.string_path(&arguments[0]).map(|path| Call::MakeFolder { path }),
-            "ftruncate" => {
-                self.descriptor_path(&arguments[0]).map(|path| Call::SetLength { path, length: number(&arguments[1]) })
-            }
+            "ftruncate" => self
+                .descriptor_path(&arguments[0])
+                .map(|path| Call::SetLength { path, length: number(&arguments[1]) }),
             // Preallocating beyond the end of the file changes no readable data.
             "fallocate" if arguments[1].contains("KEEP_SIZE") => None,
             "mmap" => {
@@ -202,7 +202,9 @@ impl Reader {
                 None
             }
             _ => {
-                let below_root = arguments.iter().any(|a| self.descriptor_path(a).is_some() || self.string_path(a).is_some());
+                let below_root = arguments
+                    .iter()
+                    .any(|a| self.descriptor_path(a).is_some() || self.string_path(a).is_some());
                 assert!(!below_root, "a call that the recording does not understand: {text}");
                 None
             }

@@ -6,7 +6,7 @@ use serde_json::json;
 
 use super::super::harness::{World, addrs};
 use super::super::manager::available;
-use super::{map, ok, active_and_standby, blocklisted};
+use super::{active_and_standby, blocklisted, map, ok};
 use crate::effect::Effect;
 use crate::event::{ProbeResult, SessionId};
 

@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use super::{World, fs, create_fs, ok};
+use super::{World, create_fs, fs, ok};
 
 fn set(world: &mut World, variable: &str, value: &str) -> i32 {
     let confirm = "--yes-i-am-really-a-mds";

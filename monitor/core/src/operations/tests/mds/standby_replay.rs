@@ -3,7 +3,7 @@
 use mon_types::fsmap::{Gid, MdsRank, MdsState};
 use serde_json::json;
 
-use super::{Mds, World, fs, create_fs, map, ok, active_and_standby, blocklisted};
+use super::{Mds, World, active_and_standby, blocklisted, create_fs, fs, map, ok};
 
 const EBUSY: i32 = -16;
 

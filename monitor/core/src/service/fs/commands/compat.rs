@@ -2,7 +2,7 @@
 
 use mon_types::compat_set::FeatureSet;
 
-use super::{writable_fs, refused, text};
+use super::{refused, text, writable_fs};
 use crate::service::Round;
 use crate::service::command::{Command, write};
 use crate::service::fs::pending::{current, done, edit, edit_fs};

@@ -112,9 +112,7 @@ fn choose_fscid(round: &Round<'_>, call: &Call, force: bool) -> Result<FsId, Fai
     let map = current(round);
     let Some(wanted) = call.arguments.int("fscid") else {
         let next = i32::try_from(map.next_filesystem_id);
-        return next
-            .map(FsId)
-            .map_err(|_| refused(Errno::EINVAL, "no file system IDs are left"));
+        return next.map(FsId).map_err(|_| refused(Errno::EINVAL, "no file system IDs are left"));
     };
     if !force {
         return Err(refused(Errno::EINVAL, "Pass --force to create a file system with a specific ID"));

@@ -4,7 +4,9 @@ use std::collections::BTreeSet;
 
 use mon_types::fsmap::{FsId, FsMap, Gid, MdsInfo, MdsState};
 
-use super::{require_confirmation, find_daemon, has_slow_failover_warning, daemon_not_found, refused, parse_bool, text};
+use super::{
+    daemon_not_found, find_daemon, has_slow_failover_warning, parse_bool, refused, require_confirmation, text,
+};
 use crate::effect::CommandReply;
 use crate::service::command::{Command, read, write};
 use crate::service::fs::beacon::edit_daemon;
@@ -89,7 +91,9 @@ fn remove(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
 fn freeze(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     let who = text(call, "role_or_gid");
     let map = filtered(current(round), &call.requester);
-    let gid = find_daemon(&map, who).map(|info| info.gid).ok_or_else(|| refused(Errno::EINVAL, daemon_not_found(who)))?;
+    let gid = find_daemon(&map, who)
+        .map(|info| info.gid)
+        .ok_or_else(|| refused(Errno::EINVAL, daemon_not_found(who)))?;
     may_change_daemon(call, &map, gid)?;
     let on = parse_bool(text(call, "val"))?;
     let now = round.now.wall;

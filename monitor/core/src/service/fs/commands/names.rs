@@ -3,7 +3,7 @@
 use mon_types::fsmap::{FsFlags, FsId, MdsMap};
 use mon_types::release::Release;
 
-use super::{require_confirmation, refused, text};
+use super::{refused, require_confirmation, text};
 use crate::service::Round;
 use crate::service::command::{Command, write};
 use crate::service::fs::filter::{may_change, may_name};
@@ -132,7 +132,8 @@ fn swap(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
 /// Checks that both file systems are offline and refuse client sessions.
 fn check_swappable(both: [(&str, &MdsMap); 2]) -> Result<(), Failure> {
     let must = "Before swapping CephFS names, flag 'refuse_client_session' must be set. See `ceph fs set`.";
-    let accepting: Vec<&str> = both.iter().filter(|(_, fs)| !refuses_clients(fs)).map(|(name, _)| *name).collect();
+    let accepting: Vec<&str> =
+        both.iter().filter(|(_, fs)| !refuses_clients(fs)).map(|(name, _)| *name).collect();
     let text = match accepting[..] {
         [] => None,
         [one] => Some(format!("CephFS '{one}' doesn't refuse clients. {must}")),

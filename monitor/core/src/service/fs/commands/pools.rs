@@ -2,7 +2,7 @@
 
 use mon_types::osd::PoolId;
 
-use super::{writable_fs, refused, text};
+use super::{refused, text, writable_fs};
 use crate::effect::CommandReply;
 use crate::service::Round;
 use crate::service::command::{Command, write};

@@ -1,6 +1,6 @@
 //! Commands for failed and damaged ranks.
 
-use super::{require_confirmation, refused, parse_role, text};
+use super::{parse_role, refused, require_confirmation, text};
 use crate::service::Round;
 use crate::service::command::{Command, write};
 use crate::service::fs::filter::{filtered, may_change_id};

@@ -3,7 +3,7 @@
 use mon_types::fsmap::{FeatureBits, FsFlags, MdsMap};
 use mon_types::release::{Release, ReleaseNumber};
 
-use super::{writable_fs, refused, parse_bool, text};
+use super::{parse_bool, refused, text, writable_fs};
 use crate::service::Round;
 use crate::service::command::{Command, write};
 use crate::service::fs::pending::{done, edit, edit_fs};
@@ -43,7 +43,8 @@ fn set(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
             return Err(refused(Errno::EPERM, text));
         }
     }
-    let SetResult { text, is_changed: is_news } = set_value(release, &mut fs, variable, text(call, "val"), call)?;
+    let SetResult { text, is_changed: is_news } =
+        set_value(release, &mut fs, variable, text(call, "val"), call)?;
     if is_news && let Some(next) = edit_fs(round, id) {
         let (epoch, modified) = (next.epoch, next.modified);
         *next = MdsMap { epoch, modified, ..fs };

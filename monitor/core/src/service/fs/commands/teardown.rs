@@ -3,7 +3,7 @@
 use mon_types::fsmap::{FsFlags, FsId, MdsInfo, MdsMap, MdsRank};
 use mon_types::release::Release;
 
-use super::{require_confirmation, has_slow_failover_warning, writable_fs, refused, text};
+use super::{has_slow_failover_warning, refused, require_confirmation, text, writable_fs};
 use crate::service::Round;
 use crate::service::command::{Command, write};
 use crate::service::fs::blocklist;

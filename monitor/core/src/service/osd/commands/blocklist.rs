@@ -1,7 +1,7 @@
 //! The `osd blocklist` commands. OSDs reject blocklisted clients.
 
 use mon_options::opt;
-use mon_osdmap::blocklist::{BlocklistKey, Blocklist};
+use mon_osdmap::blocklist::{Blocklist, BlocklistKey};
 use mon_types::addr::{AddrType, EntityAddr};
 use mon_types::time::UTime;
 use serde_json::{Value, json};
@@ -10,7 +10,7 @@ use crate::command::arguments::Format;
 use crate::command::timestamp;
 use crate::effect::CommandReply;
 use crate::service::command::{Command, Xml, read, write};
-use crate::service::osd::epoch::pending::{request_epoch, changed};
+use crate::service::osd::epoch::pending::{changed, request_epoch};
 use crate::service::request::{Call, Errno, Failure, Prepared};
 use crate::service::{Read, Round};
 

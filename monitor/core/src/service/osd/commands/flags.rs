@@ -9,14 +9,18 @@ use super::parse_osd;
 use crate::effect::CommandReply;
 use crate::service::Round;
 use crate::service::command::{Command, write};
-use crate::service::osd::epoch::pending::{request_epoch, changed};
+use crate::service::osd::epoch::pending::{changed, request_epoch};
 use crate::service::request::{Call, Errno, Failure, Prepared};
 
 pub(in crate::service::osd) const COMMANDS: &[Command] = &[
     write("osd set", "set a cluster-wide OSD map flag, such as noout", set),
     write("osd unset", "clear a cluster-wide OSD map flag, such as noout", unset),
-    write("osd pause", "pause all client reads and writes", |round, _| Ok(change_map_flags(round, PAUSE, true))),
-    write("osd unpause", "resume client reads and writes", |round, _| Ok(change_map_flags(round, PAUSE, false))),
+    write("osd pause", "pause all client reads and writes", |round, _| {
+        Ok(change_map_flags(round, PAUSE, true))
+    }),
+    write("osd unpause", "resume client reads and writes", |round, _| {
+        Ok(change_map_flags(round, PAUSE, false))
+    }),
     write(
         "osd set-group",
         "set noup, nodown, noin or noout on OSDs, CRUSH nodes or device classes",
@@ -118,7 +122,12 @@ fn unset_group(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> 
     change_group_flags(round, &call.arguments.texts("who"), flags, false)
 }
 
-fn change_osd_flag(round: &mut Round<'_>, call: &Call, flags: OsdState, on: bool) -> Result<Prepared, Failure> {
+fn change_osd_flag(
+    round: &mut Round<'_>,
+    call: &Call,
+    flags: OsdState,
+    on: bool,
+) -> Result<Prepared, Failure> {
     change_group_flags(round, &call.arguments.texts("ids"), flags, on)
 }
 
@@ -133,7 +142,12 @@ fn parse_group_flags(call: &Call) -> Result<OsdState, Failure> {
     })
 }
 
-fn change_group_flags(round: &mut Round<'_>, who: &[&str], flags: OsdState, on: bool) -> Result<Prepared, Failure> {
+fn change_group_flags(
+    round: &mut Round<'_>,
+    who: &[&str],
+    flags: OsdState,
+    on: bool,
+) -> Result<Prepared, Failure> {
     if who.is_empty() {
         let text = "must specify at least one or more targets to set/unset";
         return Err(Failure::refused(Errno::EINVAL, text));

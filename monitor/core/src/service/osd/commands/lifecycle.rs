@@ -7,7 +7,7 @@ use bytes::Bytes;
 use mon_options::opt;
 use mon_osdmap::crush::EditError;
 use mon_osdmap::map::MAX_OSD_LIMIT;
-use mon_osdmap::osd::{Osd, OsdState, FixedWeight};
+use mon_osdmap::osd::{FixedWeight, Osd, OsdState};
 use mon_osdmap::{OsdId, Pending};
 use mon_types::crypto_key::CryptoKey;
 use mon_types::entity::{EntityName, EntityType};
@@ -15,13 +15,13 @@ use mon_types::id::Fsid;
 use serde_json::json;
 
 use super::secrets::Secrets;
-use super::{OsdSelection, existing_osd, parse_osd_list, no_such_osd, osd_arg};
+use super::{OsdSelection, existing_osd, no_such_osd, osd_arg, parse_osd_list};
 use crate::command::arguments::Format;
 use crate::command::format;
 use crate::effect::CommandReply;
 use crate::service::auth::daemons::{self, Daemon};
 use crate::service::command::{Command, write};
-use crate::service::osd::epoch::pending::{request_epoch, changed, changed_with_output, set_crush};
+use crate::service::osd::epoch::pending::{changed, changed_with_output, request_epoch, set_crush};
 use crate::service::request::{Call, Errno, Failure, Prepared};
 use crate::service::{Round, kv};
 

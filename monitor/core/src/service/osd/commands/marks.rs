@@ -3,14 +3,14 @@
 use std::collections::BTreeMap;
 
 use mon_osdmap::OsdId;
-use mon_osdmap::osd::{Osd, OsdState, FixedWeight};
+use mon_osdmap::osd::{FixedWeight, Osd, OsdState};
 use mon_types::log::{CHANNEL_CLUSTER, Priority};
 
 use super::{OsdSelection, existing_osd, parse_osd_list, require_firefly};
 use crate::command::lenient;
 use crate::effect::CommandReply;
 use crate::service::command::{Command, write};
-use crate::service::osd::epoch::pending::{request_epoch, changed};
+use crate::service::osd::epoch::pending::{changed, request_epoch};
 use crate::service::request::{Call, Errno, Failure, Prepared};
 use crate::service::{Round, log};
 

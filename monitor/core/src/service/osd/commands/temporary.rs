@@ -4,7 +4,7 @@ use mon_osdmap::pool::PoolFlags;
 use mon_osdmap::{OsdId, PgId};
 use mon_types::release::Release;
 
-use super::{existing_osd, existing_pg, require_firefly, no_such_osd};
+use super::{existing_osd, existing_pg, no_such_osd, require_firefly};
 use crate::effect::CommandReply;
 use crate::service::Round;
 use crate::service::command::{Command, write};

@@ -3,7 +3,7 @@
 use mon_osdmap::OsdId;
 use mon_types::release::ReleaseNumber;
 
-use super::temporary::{check_count, check_exists, osd_id_args, format_osds};
+use super::temporary::{check_count, check_exists, format_osds, osd_id_args};
 use super::{existing_osd, existing_pg};
 use crate::service::Round;
 use crate::service::command::{Command, write};
@@ -20,7 +20,11 @@ pub(in crate::service::osd) const COMMANDS: &[Command] = &[
         next.old_pg_upmap.insert(pg);
         Ok(changed(round, format!("clear {pg} pg_upmap mapping")))
     }),
-    write("osd pg-upmap-items", "replace OSDs in the mapping of a PG, given as from-to pairs", set_upmap_items),
+    write(
+        "osd pg-upmap-items",
+        "replace OSDs in the mapping of a PG, given as from-to pairs",
+        set_upmap_items,
+    ),
     write("osd rm-pg-upmap-items", "remove the pg-upmap-items entry of a PG", |round, call| {
         require_client_release(round, LUMINOUS, "pg-upmap")?;
         let pg = existing_pg(&round.view, call)?;

@@ -5,13 +5,13 @@ use mon_osdmap::{OsdMap, PoolId};
 use serde_json::{Value, json};
 
 use super::always_json;
-use crate::command::columns::{TextTable, Align};
+use crate::command::columns::{Align, TextTable};
 use crate::command::format::text_or_json;
 use crate::effect::CommandReply;
 use crate::job::Job;
 use crate::service::Read;
 use crate::service::command::{Command, long_read, read};
-use crate::service::osd::query::{begin_row, label, format_weight};
+use crate::service::osd::query::{begin_row, format_weight, label};
 use crate::service::request::{Call, Errno, Failure};
 
 pub(in crate::service::osd) const COMMANDS: &[Command] = &[

@@ -90,7 +90,7 @@ fn add(round: &mut Round<'_>, call: &Call, class: &str, indep: bool) -> Result<P
             failure_domain: text("type"),
             class,
             rule_type: RuleType::REPLICATED,
-            is_indep: in_places: indep,
+            is_indep: indep,
             failure_domains: 0,
             devices_per_failure_domain: 0,
             sizes,

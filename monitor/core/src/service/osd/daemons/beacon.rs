@@ -13,7 +13,7 @@ use mon_types::message::{MOSDAlive, MOSDBeacon, MOSDFull};
 use mon_types::time::UTime;
 
 use crate::service::osd::daemons::down_out;
-use crate::service::osd::epoch::pending::{request_epoch, changed_sending_maps};
+use crate::service::osd::epoch::pending::{changed_sending_maps, request_epoch};
 use crate::service::request::{Answer, Prepared, Requester};
 use crate::service::{LocalContext, Round, log};
 
@@ -46,7 +46,11 @@ pub(in crate::service::osd) fn is_booted_instance(map: &OsdMap, id: OsdId, reque
 
 /// Replies to a message without a [`sender_if_up`]. An OSD that was marked down while running may have no peer left
 /// to notify it, and boots again only after it has seen that map.
-pub(in crate::service::osd) fn send_maps_if_down(map: &OsdMap, requester: &Requester, has: MapEpoch) -> Prepared {
+pub(in crate::service::osd) fn send_maps_if_down(
+    map: &OsdMap,
+    requester: &Requester,
+    has: MapEpoch,
+) -> Prepared {
     let is_osd = requester.entity.kind == EntityType::Osd && requester.may("osd", Access::READ);
     Prepared::Unchanged(if is_osd && has < map.epoch { Answer::OsdMaps(has.next()) } else { Answer::Nothing })
 }
@@ -84,7 +88,9 @@ pub(in crate::service::osd) fn handle_alive(
     requester: &Requester,
     message: &MOSDAlive,
 ) -> Prepared {
-    let Some(id) = sender_if_up(round.osdmap(), requester) else { return Prepared::Unchanged(Answer::Nothing) };
+    let Some(id) = sender_if_up(round.osdmap(), requester) else {
+        return Prepared::Unchanged(Answer::Nothing);
+    };
     // The map may already have the requested `up_thru`.
     let has = MapEpoch(u32::try_from(message.paxos.version.0).unwrap_or(u32::MAX));
     let up_thru = round.next_osdmap().osd(id).map(|osd| osd.info.up_thru).unwrap_or_default();
@@ -104,8 +110,11 @@ pub(in crate::service::osd) fn handle_full(
     message: &MOSDFull,
 ) -> Prepared {
     let map = round.osdmap();
-    let is_current = |id: &OsdId| map.exists(*id) && map.is_up(*id) == is_booted_instance(map, *id, requester);
-    let Some(id) = sender_osd(requester).filter(is_current) else { return Prepared::Unchanged(Answer::Nothing) };
+    let is_current =
+        |id: &OsdId| map.exists(*id) && map.is_up(*id) == is_booted_instance(map, *id, requester);
+    let Some(id) = sender_osd(requester).filter(is_current) else {
+        return Prepared::Unchanged(Answer::Nothing);
+    };
     let full_states = OsdState::FULL.with(OsdState::BACKFILLFULL).with(OsdState::NEARFULL);
     let reported = OsdState(message.state & full_states.0);
     let from = message.map_epoch.next();

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use mon_options::opt;
 use mon_osdmap::map::MapFlags;
-use mon_osdmap::osd::{LaggyProbability, Osd, OsdState, OsdXinfo, FixedWeight};
+use mon_osdmap::osd::{FixedWeight, LaggyProbability, Osd, OsdState, OsdXinfo};
 use mon_osdmap::{OsdId, Pending};
 use mon_types::caps::Access;
 use mon_types::entity::EntityType;

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use mon_options::opt;
 use mon_osdmap::map::MapFlags;
-use mon_osdmap::osd::{OsdState, FixedWeight};
+use mon_osdmap::osd::{FixedWeight, OsdState};
 use mon_osdmap::{OsdId, OsdMap};
 use mon_types::id::MapEpoch;
 use mon_types::log::{CHANNEL_CLUSTER, Priority};

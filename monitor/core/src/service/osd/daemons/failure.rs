@@ -14,9 +14,11 @@ use mon_types::message::osd::FailureFlags;
 use mon_types::message::{MOSDFailure, MOSDMarkMeDead, MOSDMarkMeDown};
 
 use crate::bug::{self, Bug};
-use crate::service::osd::daemons::beacon::{is_booted_instance, laggy_secs, sender_osd, sender_if_up, send_maps_if_down};
+use crate::service::osd::daemons::beacon::{
+    is_booted_instance, laggy_secs, send_maps_if_down, sender_if_up, sender_osd,
+};
 use crate::service::osd::daemons::boot::has_flag;
-use crate::service::osd::epoch::pending::{request_epoch, changed_sending_maps};
+use crate::service::osd::epoch::pending::{changed_sending_maps, request_epoch};
 use crate::service::request::{Answer, Prepared, Requester};
 use crate::service::{Round, View, log};
 
@@ -44,7 +46,8 @@ pub(in crate::service::osd) fn handle_failure(
     let nothing = Prepared::Unchanged(Answer::Nothing);
     // An OSD that was marked down itself may still cancel its reports.
     let is_cancel = !message.flags.contains(FailureFlags::FAILED);
-    let cancels = sender_osd(requester).filter(|id| is_cancel && is_booted_instance(round.osdmap(), *id, requester));
+    let cancels =
+        sender_osd(requester).filter(|id| is_cancel && is_booted_instance(round.osdmap(), *id, requester));
     let Some(reporter) = sender_if_up(round.osdmap(), requester).or(cancels) else {
         return send_maps_if_down(round.osdmap(), requester, message.epoch);
     };
@@ -108,7 +111,8 @@ fn check_failure(round: &mut Round<'_>, target: OsdId) -> bool {
         let is_level = |item: &i32| map.crush.bucket(*item).map(|bucket| i32::from(bucket.type_id)) == level;
         ancestors.into_iter().find(is_level).unwrap_or(reporter.0)
     };
-    let reporter_subtrees: BTreeSet<i32> = reports.since.keys().filter(|id| map.exists(**id)).map(subtree_of).collect();
+    let reporter_subtrees: BTreeSet<i32> =
+        reports.since.keys().filter(|id| map.exists(**id)).map(subtree_of).collect();
     let Some(last) = reports.since.values().max() else { return false };
     let failed_for = now.saturating_sub(*last);
     let mut grace = round.option(opt::OSD_HEARTBEAT_GRACE).as_secs_f64();
@@ -125,7 +129,9 @@ fn check_failure(round: &mut Round<'_>, target: OsdId) -> bool {
         grace += laggy_secs(round, osd, failed_for) + reporters_lag / reports.since.len() as f64;
     }
     let wanted = usize::try_from(round.option(opt::MON_OSD_MIN_DOWN_REPORTERS)).unwrap_or(usize::MAX);
-    if failed_for.as_secs_f64() < grace || (reporter_subtrees.len() < wanted && !bug::is_on(Bug::OneReporterSuffices)) {
+    if failed_for.as_secs_f64() < grace
+        || (reporter_subtrees.len() < wanted && !bug::is_on(Bug::OneReporterSuffices))
+    {
         return false;
     }
     let (count, secs) = (reporter_subtrees.len(), failed_for.as_secs_f64());

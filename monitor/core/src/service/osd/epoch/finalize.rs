@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use mon_options::opt;
 use mon_osdmap::crush::CrushMap;
-use mon_osdmap::osd::{OsdState, FixedWeight};
+use mon_osdmap::osd::{FixedWeight, OsdState};
 use mon_osdmap::{ApplyError, Incremental, OsdMap, PgId};
 use mon_types::encode::Encode;
 use mon_types::features::Features;
@@ -36,7 +36,10 @@ struct Draft {
     is_new_term: bool,
 }
 
-pub(in crate::service::osd) fn finalize_epoch(round: &mut Round<'_>, value: &mut Transaction) -> Result<(), Halt> {
+pub(in crate::service::osd) fn finalize_epoch(
+    round: &mut Round<'_>,
+    value: &mut Transaction,
+) -> Result<(), Halt> {
     let base = &round.view.maps.osd;
     if base.versions.last.0 == 0 {
         let inc = first::initial_incremental(round)?;

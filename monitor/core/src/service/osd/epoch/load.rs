@@ -13,7 +13,7 @@ use crate::effect::Halt;
 use crate::service::Service;
 use crate::service::osd::epoch::recent::IncrementalCache;
 use crate::service::osd::{Committed, Osd};
-use crate::service::versions::{Versions, read_required, read_optional};
+use crate::service::versions::{Versions, read_optional, read_required};
 
 pub(in crate::service::osd) fn refresh(map: &mut Arc<Committed>, cx: &mut Cx<'_>) -> Result<bool, Halt> {
     let versions = Versions::read(cx.store, Osd::NAME)?;

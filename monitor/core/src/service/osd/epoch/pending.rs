@@ -60,7 +60,10 @@ pub(in crate::service::osd) fn changed_with_output(
 
 /// Requests a new epoch for a message that changed the pending map. Its sender receives the maps from epoch `from`
 /// on.
-pub(in crate::service::osd) fn changed_sending_maps(round: &mut Round<'_>, from: mon_types::id::MapEpoch) -> Prepared {
+pub(in crate::service::osd) fn changed_sending_maps(
+    round: &mut Round<'_>,
+    from: mon_types::id::MapEpoch,
+) -> Prepared {
     request_epoch(round);
     Prepared::Changed(Answer::OsdMaps(from))
 }

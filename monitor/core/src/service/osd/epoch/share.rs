@@ -86,7 +86,11 @@ pub(crate) fn is_catching_up(map: &OsdMap, from: MapEpoch, sent: MapEpoch) -> bo
 
 /// Builds one message of incrementals from `next` on, and returns it with its last epoch. If `next` is trimmed, the
 /// message contains the oldest full map instead.
-fn build_incremental_message(view: &View<'_>, reader: Features, next: Version) -> Result<(MOSDMap, Version), Halt> {
+fn build_incremental_message(
+    view: &View<'_>,
+    reader: Features,
+    next: Version,
+) -> Result<(MOSDMap, Version), Halt> {
     let versions = view.maps.osd.versions;
     let mut message = empty_message(view);
     if next < versions.first {

@@ -80,9 +80,10 @@ fn load_kml(release: Release, profile: &Profile, k: i64, m: i64, l: i64) -> Resu
 
 fn load_explicit_layers(release: Release, profile: &Profile) -> Result<Code, Failure> {
     let steps = match profile.get("crush-steps") {
-        Some(text) => {
-            parse_arrays("crush-steps", text)?.iter().map(|step| parse_step(step)).collect::<Result<_, _>>()?
-        }
+        Some(text) => parse_arrays("crush-steps", text)?
+            .iter()
+            .map(|step| parse_step(step))
+            .collect::<Result<_, _>>()?,
         // The plugin does not read crush-failure-domain in this form of a profile.
         None => vec![step(true, "host", 0)],
     };

@@ -128,7 +128,8 @@ impl<'a> Hierarchy<'a> {
             all += count;
             let (_, name) = self.type_and_name(*bucket);
             // A root has no location to print.
-            let location = if kind == "root" { String::new() } else { format!(" ({})", self.format_location(*bucket)) };
+            let location =
+                if kind == "root" { String::new() } else { format!(" ({})", self.format_location(*bucket)) };
             format!("{kind} {name}{location} ({count} osds) is down")
         });
         let lines: Vec<String> = lines.collect();

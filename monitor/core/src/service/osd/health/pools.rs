@@ -45,7 +45,9 @@ pub(super) fn checks(checks: &mut HealthCheckMap, map: &OsdMap, options: &Option
             format!("{count} pool(s) have no replicas configured")
         });
     }
-    add_check(checks, "POOL_FULL", Severity::Warning, lines(&full_detail), |count| format!("{count} pool(s) full"));
+    add_check(checks, "POOL_FULL", Severity::Warning, lines(&full_detail), |count| {
+        format!("{count} pool(s) full")
+    });
     for (code, flag, word, about) in [
         ("POOL_BACKFILLFULL", PoolFlags::BACKFILLFULL, "backfillfull", "is backfillfull"),
         ("POOL_NEARFULL", PoolFlags::NEARFULL, "nearfull", "is nearfull"),
@@ -53,7 +55,9 @@ pub(super) fn checks(checks: &mut HealthCheckMap, map: &OsdMap, options: &Option
         let has_flag = |pool: &Pool| {
             (pool.flags.contains(flag) && !pool.flags.contains(PoolFlags::FULL)).then_some(about)
         };
-        add_check(checks, code, Severity::Warning, lines(&has_flag), |count| format!("{count} pool(s) {word}"));
+        add_check(checks, code, Severity::Warning, lines(&has_flag), |count| {
+            format!("{count} pool(s) {word}")
+        });
     }
 }
 

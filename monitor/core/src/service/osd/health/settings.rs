@@ -12,7 +12,8 @@ use super::{Options, add_check};
 use crate::service::osd::commands::flags::SETTABLE;
 
 /// The flags on OSDs, CRUSH nodes and device classes that raise a warning.
-const WARNED_OSD_FLAGS: OsdState = OsdState::NOUP.with(OsdState::NODOWN).with(OsdState::NOIN).with(OsdState::NOOUT);
+const WARNED_OSD_FLAGS: OsdState =
+    OsdState::NOUP.with(OsdState::NODOWN).with(OsdState::NOIN).with(OsdState::NOOUT);
 
 pub(super) fn checks(checks: &mut HealthCheckMap, map: &OsdMap, options: &Options) {
     let worth_a_warning = SETTABLE.into_iter().filter(|flag| *flag != MapFlags::NOAUTOSCALE);
@@ -55,9 +56,13 @@ fn check_unreachable(checks: &mut HealthCheckMap, map: &OsdMap, options: &Option
         osd.is_up() && addrs.len() >= 2 && addrs.iter().take(2).any(is_outside)
     });
     let line = |id| format!("osd.{id}'s public address is not in '{}' subnet", options.public_network);
-    add_check(checks, "OSD_UNREACHABLE", Severity::Error, outside.map(|(id, _)| line(id)).collect(), |count| {
-        format!("{count} osds(s) {} not reachable", if count == 1 { "is" } else { "are" })
-    });
+    add_check(
+        checks,
+        "OSD_UNREACHABLE",
+        Severity::Error,
+        outside.map(|(id, _)| line(id)).collect(),
+        |count| format!("{count} osds(s) {} not reachable", if count == 1 { "is" } else { "are" }),
+    );
 }
 
 /// Reports degraded or recovering stretch mode.
@@ -91,7 +96,9 @@ fn flag_details(map: &OsdMap) -> Vec<String> {
         let kind = crush.bucket(*id).and_then(|bucket| crush.types.get(&bucket.type_id.into()));
         lines.push(format!("{} {name} has flags {}", kind.map_or("osd", String::as_str), set(*state)));
     }
-    for (class, state) in map.device_class_flags.iter().filter(|(_, state)| state.intersects(WARNED_OSD_FLAGS)) {
+    for (class, state) in
+        map.device_class_flags.iter().filter(|(_, state)| state.intersects(WARNED_OSD_FLAGS))
+    {
         let name = crush.class_names.get(class).map_or("", String::as_str);
         lines.push(format!("device class '{name}' has flags {}", set(*state)));
     }
@@ -106,7 +113,9 @@ fn check_tunables(checks: &mut HealthCheckMap, map: &OsdMap, options: &Options) 
             format!("crush map has legacy tunables (require {least}, min is {})", options.required_tunables);
         let check = checks.add("OLD_CRUSH_TUNABLES", Severity::Warning, summary);
         check.count = 0;
-        check.detail.push("see 'ceph osd crush tunables': newer profiles place data better, but move it".into());
+        check
+            .detail
+            .push("see 'ceph osd crush tunables': newer profiles place data better, but move it".into());
     }
     if options.straw_version && map.crush.tunables.straw_calc_version == 0 {
         let summary = "crush map has straw_calc_version=0";

@@ -26,7 +26,8 @@ pub(in crate::service::osd) fn remove_obsolete_temps(next: &OsdMap, inc: &mut In
         inc.new_pg_temp.insert(*pg, Vec::new());
     }
     for (pg, osd) in next.primary_temp.iter() {
-        let is_obsolete = !next.has_pg(*pg) || !next.is_up(*osd) || is_primary_temp_redundant(&placement, *pg);
+        let is_obsolete =
+            !next.has_pg(*pg) || !next.is_up(*osd) || is_primary_temp_redundant(&placement, *pg);
         if !is_obsolete {
             continue;
         }

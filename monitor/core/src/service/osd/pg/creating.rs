@@ -151,7 +151,8 @@ impl Creating {
             let listed = groups.range(PgId::new(*id, 0)..=PgId::new(*id, u32::MAX)).count() as u64;
             let end = queued.end.min(queued.start + room.max(LISTED_PER_POOL_MIN.saturating_sub(listed)));
             for seed in queued.start as u32..end as u32 {
-                groups.insert(PgId::new(*id, seed), Arc::new(CreatingPg::new(epoch, stamp, pool.place(seed))));
+                groups
+                    .insert(PgId::new(*id, seed), Arc::new(CreatingPg::new(epoch, stamp, pool.place(seed))));
             }
             queued.start = end;
             end < queued.end
@@ -277,7 +278,8 @@ pub(in crate::service::osd) fn handle_pg_created(
     requester: &Requester,
     message: &MOSDPGCreated,
 ) -> Prepared {
-    let is_known = round.maps.osd.creating.contains(message.pg) && !round.next.osd.created.contains(&message.pg);
+    let is_known =
+        round.maps.osd.creating.contains(message.pg) && !round.next.osd.created.contains(&message.pg);
     if !is_known || sender_osd(requester).is_none() {
         return Prepared::Unchanged(Answer::Nothing);
     }

@@ -14,7 +14,7 @@ use mon_osdmap::{Incremental, OsdId, OsdMap, PgId};
 use crate::effect::Effect;
 use crate::job::{Computed, Job};
 use crate::service::osd::pg::creating::Creating;
-use crate::service::{LocalContext, Live};
+use crate::service::{Live, LocalContext};
 
 /// The maximum number of PGs checked per epoch, because writes wait meanwhile. For the rest, OSDs request `pg_temp`
 /// themselves.
@@ -60,7 +60,8 @@ pub(in crate::service::osd) fn prime_pg_temps(
     }
     let (before, after) = (base.placement(), next.placement());
     for pg in candidates(base, index, inc) {
-        if !base.has_pg(pg) || !next.has_pg(pg) || creating.contains(pg) || inc.new_pg_temp.contains_key(&pg) {
+        if !base.has_pg(pg) || !next.has_pg(pg) || creating.contains(pg) || inc.new_pg_temp.contains_key(&pg)
+        {
             continue;
         }
         let (Some(was), Some(placed), Some(pool)) = (before.place(pg), after.place(pg), next.pool(pg.pool))

@@ -85,7 +85,11 @@ fn disable(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
 }
 
 /// Returns the metadata of an application, which must be enabled.
-fn app_metadata<'a>(pool: &'a mut Pool, name: &str, app: &str) -> Result<&'a mut BTreeMap<Text, Text>, Failure> {
+fn app_metadata<'a>(
+    pool: &'a mut Pool,
+    name: &str,
+    app: &str,
+) -> Result<&'a mut BTreeMap<Text, Text>, Failure> {
     let metadata = pool.application_metadata.get_mut(app.as_bytes());
     metadata.ok_or_else(|| refused(Errno::ENOENT, not_enabled(app, name)))
 }
@@ -141,7 +145,12 @@ fn remove(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     if app_metadata(&mut pool, name, app)?.remove(key.as_bytes()).is_none() {
         return Ok(Prepared::unchanged(CommandReply::done(no_key(app, name, key))));
     }
-    store_with_last_change(round, id, pool, format!("removed application '{app}' key '{key}' on pool '{name}'"))
+    store_with_last_change(
+        round,
+        id,
+        pool,
+        format!("removed application '{app}' key '{key}' on pool '{name}'"),
+    )
 }
 
 fn get(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
@@ -165,8 +174,8 @@ fn get(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
         return Ok(CommandReply::output(to_json(form, &apps(pool))));
     }
     let metadata = pool.application_metadata.get(app.as_bytes());
-    let metadata =
-        metadata.ok_or_else(|| refused(Errno::ENOENT, format!("pool '{name}' has no application '{app}'")))?;
+    let metadata = metadata
+        .ok_or_else(|| refused(Errno::ENOENT, format!("pool '{name}' has no application '{app}'")))?;
     if key.is_empty() {
         return Ok(CommandReply::output(to_json(form, &json(metadata))));
     }

@@ -6,8 +6,8 @@ use mon_osdmap::crush::RuleType;
 use mon_osdmap::pool::{AutoscaleMode, OptionValue, Pool, PoolFlags, PoolOption, PoolType};
 use mon_types::release::Release;
 
-use super::pg_num::{check_pg_num, check_pgs_per_osd};
 use super::options::parse_int;
+use super::pg_num::{check_pg_num, check_pgs_per_osd};
 use super::{erasure_coded, refused};
 use crate::bug::{self, Bug};
 use crate::effect::CommandReply;
@@ -92,7 +92,9 @@ fn create(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
         crimson: round.identity.release >= Release::Reef
             && (call.arguments.switch("crimson") || round.option(opt::OSD_POOL_DEFAULT_CRIMSON)),
     };
-    let Some((id, mut pool)) = build_pool_with(round, &wanted, &modes)? else { return Ok(Prepared::NextRound) };
+    let Some((id, mut pool)) = build_pool_with(round, &wanted, &modes)? else {
+        return Ok(Prepared::NextRound);
+    };
     pool.expected_num_objects = expected_objects;
     set_options(&mut pool, call);
     add_pool(round, id, name, pool);
@@ -116,7 +118,10 @@ pub(super) fn check_name(name: &str) -> Result<(), Failure> {
 
 /// Builds a pool and chooses its ID. Returns `None` after creating the profile or the rule that the pool needs:
 /// each takes its own epoch, and the request is prepared again in the next round.
-pub(super) fn build_pool(round: &mut Round<'_>, wanted: &PoolSpec<'_>) -> Result<Option<(PoolId, Pool)>, Failure> {
+pub(super) fn build_pool(
+    round: &mut Round<'_>,
+    wanted: &PoolSpec<'_>,
+) -> Result<Option<(PoolId, Pool)>, Failure> {
     build_pool_with(round, wanted, &ExtraParams::default())
 }
 

@@ -74,7 +74,9 @@ pub(super) fn set(
             Some(parse_float_option(name, text)?).filter(|number| *number != 0.0).map(OptionValue::Float)
         }
         "dedup_tier" => Some(OptionValue::Int(dedup_tier(round, pool_name, pool, text)?)),
-        _ => Some(parse_int_option(round, pool, name, text)?).filter(|number| *number != 0).map(OptionValue::Int),
+        _ => Some(parse_int_option(round, pool, name, text)?)
+            .filter(|number| *number != 0)
+            .map(OptionValue::Int),
     };
     match value {
         Some(value) => pool.options.0.insert(option, value),
@@ -96,7 +98,8 @@ fn parse_string_option(name: &str, text: &str) -> Result<Option<OptionValue>, Fa
 
 fn parse_float_option(name: &str, text: &str) -> Result<f64, Failure> {
     let is_ratio = name == "compression_required_ratio";
-    let number = if is_ratio { map_parse_error("float value", text, float(text))? } else { parse_float(text)? };
+    let number =
+        if is_ratio { map_parse_error("float value", text, float(text))? } else { parse_float(text)? };
     match name {
         _ if is_ratio && !(0.0..=1.0).contains(&number) => {
             Err(invalid(format!("compression_required_ratio is out of range (0-1): '{text}'")))

@@ -6,11 +6,11 @@ use mon_osdmap::PoolId;
 use mon_osdmap::pool::{CacheMode, HitSet, Pool, PoolFlags, PoolType};
 use mon_types::release::Release;
 
-use super::create::{parse_autoscale_mode, check_rule, default_min_size};
+use super::create::{check_rule, default_min_size, parse_autoscale_mode};
+use super::options::{self, int_value, map_parse_error, parse_bool, parse_float, parse_int};
 use super::pg_num::{check_pg_num, check_pgs_per_osd};
-use super::options::{self, parse_float, int_value, map_parse_error, parse_bool, parse_int};
 use super::tier::hit_set;
-use super::variables::{FLAGS, CACHE_TIER_ONLY};
+use super::variables::{CACHE_TIER_ONLY, FLAGS};
 use super::{erasure_coded, pool_arg, refused, store_with_last_change};
 use crate::service::Round;
 use crate::service::command::{Command, write};
@@ -270,8 +270,8 @@ fn set_cache(round: &Round<'_>, pool: &mut Pool, var: &str, val: &str) -> Result
     match var {
         "hit_set_type" => pool.hit_set = hit_set(round, val)?,
         "hit_set_period" | "hit_set_count" => {
-            let number =
-                u32::try_from(parse_int(val)?).map_err(|_| invalid(format!("{var} should be non-negative")))?;
+            let number = u32::try_from(parse_int(val)?)
+                .map_err(|_| invalid(format!("{var} should be non-negative")))?;
             match var {
                 "hit_set_period" => pool.hit_set_period = number,
                 _ => pool.hit_set_count = number,
@@ -291,9 +291,12 @@ fn set_cache(round: &Round<'_>, pool: &mut Pool, var: &str, val: &str) -> Result
             Ok(true) => pool.use_gmt_hitset = true,
             Ok(false) | Err(_) => return Err(invalid("expecting value 'true' or '1'")),
         },
-        "target_max_objects" => pool.target_max_objects = map_parse_error("int", val, count::<i64>(val))? as u64,
+        "target_max_objects" => {
+            pool.target_max_objects = map_parse_error("int", val, count::<i64>(val))? as u64
+        }
         "target_max_bytes" => {
-            pool.target_max_bytes = map_parse_error("int", val, size::<i64>(round.identity.release, val))? as u64;
+            pool.target_max_bytes =
+                map_parse_error("int", val, size::<i64>(round.identity.release, val))? as u64;
         }
         "cache_target_dirty_ratio" => pool.cache_target_dirty_ratio = ratio(val)?,
         "cache_target_dirty_high_ratio" => pool.cache_target_dirty_high_ratio = ratio(val)?,

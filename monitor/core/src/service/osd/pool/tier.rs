@@ -165,7 +165,8 @@ fn add(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
         return unchanged(done);
     }
     if usage(round, tier.0).objects != 0 && !call.arguments.switch("force_nonempty") {
-        let text = format!("tier pool '{}' is not empty; --force-nonempty to force", text_arg(call, "tierpool"));
+        let text =
+            format!("tier pool '{}' is not empty; --force-nonempty to force", text_arg(call, "tierpool"));
         return Err(refused(Errno::ENOTEMPTY, text));
     }
     check_content(round, call, &tier.1)?;

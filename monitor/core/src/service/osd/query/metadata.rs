@@ -7,7 +7,7 @@ use mon_types::metadata::Metadata;
 use serde_json::{Map, Value, json};
 
 use super::requested_osd;
-use crate::command::columns::{TextTable, Align};
+use crate::command::columns::{Align, TextTable};
 use crate::command::format::{json as to_json, text_or_json};
 use crate::effect::{CommandReply, Halt};
 use crate::service::command::{Command, Xml, read};
@@ -20,7 +20,11 @@ pub(in crate::service::osd) const COMMANDS: &[Command] = &[
     read("osd count-metadata", "count OSDs by a metadata field", count)
         .xml(Xml::Argument("property", "osd count-metadata")),
     read("osd versions", "count OSDs by version", versions).xml(Xml::Root("ceph_version")),
-    read("osd numa-status", "print the NUMA nodes of each OSD's network, storage and CPU affinity", numa_status),
+    read(
+        "osd numa-status",
+        "print the NUMA nodes of each OSD's network, storage and CPU affinity",
+        numa_status,
+    ),
     read("osd find", "print the address, host and CRUSH location of an OSD", find),
 ];
 
@@ -53,7 +57,8 @@ pub(crate) fn count_by_property(view: &View<'_>, property: &str) -> Result<BTree
     // As in Ceph, only running OSDs count: upgrades wait until `ceph versions` shows one version.
     for (id, _) in view.maps.osd.map.existing().filter(|(id, _)| view.maps.osd.map.is_up(*id)) {
         if let Some(fields) = load(view, id)? {
-            *counts.entry(fields.get(property).cloned().unwrap_or_else(|| "unknown".into())).or_default() += 1;
+            *counts.entry(fields.get(property).cloned().unwrap_or_else(|| "unknown".into())).or_default() +=
+                1;
         }
     }
     Ok(counts)

@@ -91,7 +91,8 @@ fn stat(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
 
 /// Reports the distribution of PGs over OSDs, from the manager's statistics.
 fn utilization(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
-    let reported: BTreeMap<i32, u32> = read.maps.mgrstat.stat.digest.num_pg_by_osd.iter().map(acting_pg_count).collect();
+    let reported: BTreeMap<i32, u32> =
+        read.maps.mgrstat.stat.digest.num_pg_by_osd.iter().map(acting_pg_count).collect();
     let running = read.maps.osd.map.existing().filter(|(_, osd)| osd.is_up() && osd.is_in());
     let loads: Vec<(i32, u32)> =
         running.map(|(id, _)| (id.0, reported.get(&id.0).copied().unwrap_or_default())).collect();
@@ -105,7 +106,8 @@ fn utilization(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
     // The standard deviation of a random placement.
     let expected = (average * (1.0 - 1.0 / count)).sqrt();
     let text = || {
-        let share = |pg_count: u32| if average > 0.0 { six_digits(f64::from(pg_count) / average) } else { 0.0 };
+        let share =
+            |pg_count: u32| if average > 0.0 { six_digits(f64::from(pg_count) / average) } else { 0.0 };
         let line = |word: &str, (id, pg_count): &(i32, u32)| {
             format!("{word} osd.{id} with {pg_count} pgs ({} * mean)\n", share(*pg_count))
         };

@@ -73,8 +73,13 @@ fn map_pg(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
     let pgid = object::raw_pg_to_pg(raw, pool);
     let PgMapping { up, acting, .. } = map.placement().place(pgid).unwrap_or_default();
     let epoch = map.epoch;
-    let text =
-        || format!("osdmap e{epoch} pg {raw} ({pgid}) -> up {} acting {}\n", format_osds(&up), format_osds(&acting));
+    let text = || {
+        format!(
+            "osdmap e{epoch} pg {raw} ({pgid}) -> up {} acting {}\n",
+            format_osds(&up),
+            format_osds(&acting)
+        )
+    };
     let json = || {
         json!({
             "epoch": epoch,

@@ -3,13 +3,13 @@
 use std::collections::BTreeSet;
 
 use mon_osdmap::crush::{CrushMap, TreeNode};
-use mon_osdmap::osd::{Osd, OsdState, FixedWeight};
+use mon_osdmap::osd::{FixedWeight, Osd, OsdState};
 use mon_osdmap::{OsdId, OsdMap, PoolId};
 use serde_json::{Value, json};
 
-use super::requested_map;
 use super::maps::format_ids;
-use crate::command::columns::{TextTable, Align};
+use super::requested_map;
+use crate::command::columns::{Align, TextTable};
 use crate::command::format::text_or_json;
 use crate::effect::CommandReply;
 use crate::job::Job;
@@ -65,8 +65,9 @@ fn filter_nodes(map: &OsdMap, from: Option<i32>, wanted: &StateFilter) -> (Vec<T
     let mut nodes = map.crush.tree(from, false);
     let placed: BTreeSet<i32> = nodes.iter().map(|node| node.id).collect();
     if !wanted.matches_all() {
-        let is_shown =
-            |item: i32| map.crush.devices_under(item).into_iter().any(|osd| wanted.matches(map.osd(OsdId(osd))));
+        let is_shown = |item: i32| {
+            map.crush.devices_under(item).into_iter().any(|osd| wanted.matches(map.osd(OsdId(osd))))
+        };
         nodes.retain(|node| is_shown(node.id));
         nodes.iter_mut().for_each(|node| node.children.retain(|child| is_shown(*child)));
     }

@@ -15,6 +15,7 @@ pub(crate) fn osds_in_other_sites(view: &View<'_>) -> BTreeSet<OsdId> {
     };
     let own_site = monmap.mons.get(&view.identity.name).and_then(|info| info.crush_location.get(kind));
     let sites = map.crush.all_buckets().filter(|bucket| i32::from(bucket.type_id) == map.stretch.bucket);
-    let others = sites.filter(|site| !map.crush.is_shadow(site.id) && map.crush.names.get(&site.id) != own_site);
+    let others =
+        sites.filter(|site| !map.crush.is_shadow(site.id) && map.crush.names.get(&site.id) != own_site);
     others.flat_map(|site| map.crush.devices_under(site.id)).map(OsdId).collect()
 }
