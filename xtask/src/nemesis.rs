@@ -16,7 +16,7 @@ const UNSHARE_OPTIONS: [&[&str]; 2] = [
 ];
 
 /// Enough rounds for each fault class once on each of the two clusters.
-const GATE_ROUNDS: &str = "20";
+const GATE_ROUNDS: &str = "22";
 
 /// Runs the nemesis's part of the gate.
 pub(crate) fn gate(build: Build<'_>, report: &mut Report) -> Result<()> {

@@ -25,6 +25,8 @@ mod peer_liveness;
 mod ping;
 mod probe;
 mod quorum;
+mod reelection;
+mod round_trips;
 mod route;
 mod scrub;
 mod settings;
@@ -83,6 +85,8 @@ pub struct Consensus {
     pub(crate) elector: Elector,
     pub(crate) liveness: Liveness,
     pub(crate) disks: disks::Disks,
+    pub(crate) round_trips: round_trips::RoundTrips,
+    pub(crate) reelection: Option<reelection::Reelection>,
     pub(crate) probe: Probe,
     pub(crate) sync: Option<Requester>,
     pub(crate) provider: Provider,
@@ -143,6 +147,8 @@ impl Consensus {
             foreign_monitors: BTreeSet::new(),
             liveness: Liveness::new(config.ping_timeout),
             disks: disks::Disks::default(),
+            round_trips: round_trips::RoundTrips::default(),
+            reelection: None,
             probe: Probe::default(),
             sync: None,
             provider: Provider::default(),
@@ -355,10 +361,21 @@ impl Consensus {
         self.elector.scores.tracker()
     }
 
-    /// Returns the sync provider and the version reached, during a store sync.
+    /// Returns the progress of a running store sync.
     #[must_use]
-    pub fn sync_progress(&self) -> Option<(&AddrVec, Version)> {
-        self.sync.as_ref().map(|sync| (sync.provider(), sync.reached()))
+    pub fn sync_status(&self) -> Option<crate::status::SyncStatus> {
+        self.sync.as_ref().map(Requester::status)
+    }
+
+    /// Returns the cookie and start version of a running store sync.
+    pub(crate) fn sync_session(&self) -> Option<(u64, Version)> {
+        self.sync.as_ref().map(Requester::session)
+    }
+
+    /// Returns the highest proposal number that this monitor has promised.
+    #[must_use]
+    pub fn accepted_pn(&self) -> mon_types::id::Pn {
+        self.paxos.accepted_pn()
     }
 
     /// Returns the leader's latest clock check of the quorum.

@@ -228,6 +228,7 @@ pub fn identity(index: usize) -> Identity {
         release: Release::Tentacle,
         features: Features::all(Release::Tentacle),
         mon_features: MonFeatures::all(Release::Tentacle),
+        enables_point_release_features: false,
         crush_location: BTreeMap::new(),
         metadata: [("hostname".to_owned(), name(index))].into(),
         command_table: bytes::Bytes::from_static(b"table"),

@@ -124,7 +124,12 @@ fn available_classes(campaign: &Campaign, cluster: &Cluster, account: &mut Repor
         missing.insert(Class::Clock, "libfaketime is not installed (apt-get install faketime)");
     }
     if !cluster.members.iter().all(|member| member.disk.can_freeze()) {
-        missing.insert(Class::DiskSlow, "no loop device with ext4 can be mounted");
+        missing.extend(
+            [Class::DiskSlow, Class::AllSlow].map(|class| (class, "no loop device with ext4 can be mounted")),
+        );
+    }
+    if !cluster.network.can_delay() {
+        missing.insert(Class::Distant, "the kernel has no VXLAN");
     }
     let (impossible, possible): (Vec<Class>, Vec<Class>) =
         campaign.classes.iter().partition(|class| missing.contains_key(class));

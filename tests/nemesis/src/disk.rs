@@ -22,8 +22,7 @@ pub(crate) struct Disk {
 }
 
 const SIZE_MB: u64 = 64;
-/// How long a slow disk is frozen, and how long it runs between freezes.
-const FROZEN_TIME: Duration = Duration::from_millis(250);
+/// How long a slow disk runs between freezes.
 const THAWED_TIME: Duration = Duration::from_millis(50);
 
 impl Disk {
@@ -78,15 +77,15 @@ impl Disk {
         }
     }
 
-    /// Blocks all writes most of the time, until the result is dropped.
-    pub(crate) fn slow(&self) -> Slow {
+    /// Blocks all writes for `frozen_time` again and again, until the result is dropped.
+    pub(crate) fn slow(&self, frozen_time: Duration) -> Slow {
         let stop = Arc::new(AtomicBool::new(false));
         let (ended, mount) = (Arc::clone(&stop), self.mount.clone());
         let thread = std::thread::spawn(move || -> Result<u32> {
             let mut times = 0;
             while !ended.load(Ordering::Relaxed) {
                 run(Command::new("fsfreeze").arg("-f").arg(&mount))?;
-                wait::hold(FROZEN_TIME);
+                wait::hold(frozen_time);
                 run(Command::new("fsfreeze").arg("-u").arg(&mount))?;
                 times += 1;
                 wait::hold(THAWED_TIME);

@@ -17,7 +17,8 @@ use serde_json::{Value, json};
 use crate::cluster::Cluster;
 use crate::disk::Slow;
 use crate::member::was_killed;
-use crate::network::Link;
+use crate::network::{LINK_DELAY, Link};
+use crate::rejoin;
 
 /// A class of faults.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -42,10 +43,14 @@ pub(crate) enum Class {
     Replace,
     /// All are killed at once.
     PowerCut,
+    /// Round trips between all monitors take 100 ms, and a peon restarts.
+    Distant,
+    /// All disks are frozen for 2 s at a time, and a peon restarts.
+    AllSlow,
 }
 
 impl Class {
-    pub(crate) const ALL: [Self; 10] = [
+    pub(crate) const ALL: [Self; 12] = [
         Self::Kill,
         Self::Pause,
         Self::Partition,
@@ -56,6 +61,8 @@ impl Class {
         Self::Clock,
         Self::Replace,
         Self::PowerCut,
+        Self::Distant,
+        Self::AllSlow,
     ];
 
     /// Returns the name used on the command line and in reports.
@@ -71,6 +78,8 @@ impl Class {
             Self::Clock => "clock",
             Self::Replace => "replace",
             Self::PowerCut => "power-cut",
+            Self::Distant => "distant",
+            Self::AllSlow => "all-slow",
         }
     }
 }
@@ -103,6 +112,9 @@ enum State {
     Slow(Vec<(usize, Slow)>),
     ClockSkew(Vec<(usize, i64)>),
     Replaced,
+    Distant,
+    /// A peon was restarted during another fault, after this election epoch.
+    Rejoined(Box<Fault>, u64),
 }
 
 /// A leader that is paused for less than this is not replaced.
@@ -151,7 +163,22 @@ pub(crate) fn inject(class: Class, cluster: &mut Cluster, rng: &mut ChaCha12Rng)
             cut(cluster, what, |from, to| [from, to] == [one, other] || [from, to] == [other, one])
         }
         Class::DiskFull => fill(cluster, rng),
-        Class::DiskSlow => slow(cluster, rng),
+        Class::DiskSlow => {
+            let victims = minority(cluster, rng);
+            slow(cluster, victims, Duration::from_millis(250))
+        }
+        Class::AllSlow => {
+            let all = (0..cluster.members.len()).collect();
+            let fault = slow(cluster, all, Duration::from_secs(2))?;
+            fault.map(|fault| restart_peon(cluster, rng, fault, Duration::from_secs(10))).transpose()
+        }
+        Class::Distant => {
+            let slots = slots(cluster);
+            cluster.network.delay_links(&slots)?;
+            let what = format!("round trips of {} ms", 2 * LINK_DELAY.as_millis());
+            let fault = Fault { what, duration: Duration::ZERO, served: true, state: State::Distant };
+            restart_peon(cluster, rng, fault, Duration::from_secs(2)).map(Some)
+        }
         Class::Clock => set_clocks(cluster, rng),
         Class::Replace => replace(cluster, rng),
     }
@@ -188,6 +215,11 @@ impl Fault {
                 victims.iter().all(|(index, offset)| has_clock_offset(cluster, *index, *offset))
             }
             State::Replaced => true,
+            State::Distant => {
+                let start = Instant::now();
+                dead_links(cluster)?.is_empty() && start.elapsed() >= LINK_DELAY
+            }
+            State::Rejoined(during, _) => during.is_active(cluster)?,
         })
     }
 
@@ -234,6 +266,11 @@ impl Fault {
                 Ok(())
             }
             State::Replaced => Ok(()),
+            State::Distant => cluster.network.restore_links(&slots(cluster)),
+            State::Rejoined(during, epoch) => {
+                rejoin::check_elections(cluster, epoch)?;
+                during.heal(cluster)
+            }
         }
     }
 }
@@ -283,8 +320,24 @@ fn pause(cluster: &mut Cluster, rng: &mut ChaCha12Rng) -> Result<Option<Fault>> 
 
 /// Returns the blocked links between members.
 fn dead_links(cluster: &mut Cluster) -> Result<BTreeSet<Link>> {
-    let slots: Vec<usize> = cluster.members.iter().map(|member| member.slot).collect();
+    let slots = slots(cluster);
     cluster.network.dead_links(&slots)
+}
+
+fn slots(cluster: &Cluster) -> Vec<usize> {
+    cluster.members.iter().map(|member| member.slot).collect()
+}
+
+/// Restarts a peon during a fault. The quorum must then last for `duration`.
+fn restart_peon(
+    cluster: &mut Cluster,
+    rng: &mut ChaCha12Rng,
+    during: Fault,
+    duration: Duration,
+) -> Result<Fault> {
+    let (peon, epoch) = rejoin::restart_peon(cluster, rng)?;
+    let what = format!("{}, {} restarted", during.what, names(cluster, &[peon]));
+    Ok(Fault { what, duration, served: true, state: State::Rejoined(during.into(), epoch) })
 }
 
 fn cut(cluster: &mut Cluster, what: String, apart: impl Fn(usize, usize) -> bool) -> Result<Option<Fault>> {
@@ -316,10 +369,10 @@ fn fill(cluster: &mut Cluster, rng: &mut ChaCha12Rng) -> Result<Option<Fault>> {
     Ok(None)
 }
 
-fn slow(cluster: &mut Cluster, rng: &mut ChaCha12Rng) -> Result<Option<Fault>> {
-    let victims = minority(cluster, rng);
+fn slow(cluster: &mut Cluster, victims: Vec<usize>, frozen_time: Duration) -> Result<Option<Fault>> {
     let what = format!("slow disk at {}", names(cluster, &victims));
-    let slow = victims.into_iter().map(|index| (index, cluster.members[index].disk.slow())).collect();
+    let slow =
+        victims.into_iter().map(|index| (index, cluster.members[index].disk.slow(frozen_time))).collect();
     let fault = Fault { what, duration: Duration::from_millis(1000), served: true, state: State::Slow(slow) };
     if fault.is_active(cluster)? {
         return Ok(Some(fault));

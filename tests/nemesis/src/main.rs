@@ -3,11 +3,13 @@
 
 mod campaign;
 mod cluster;
+mod delay;
 mod disk;
 mod fault;
 mod load;
 mod member;
 mod network;
+mod rejoin;
 mod round;
 
 use std::path::{Path, PathBuf};
@@ -45,7 +47,7 @@ struct Arguments {
     #[arg(long)]
     keep: bool,
     /// Inject only faults of this class (kill, pause, partition, one-way, one-link, disk-full, disk-slow, clock,
-    /// replace, power-cut). Can be repeated.
+    /// replace, power-cut, distant, all-slow). Can be repeated. Default: all but all-slow, which takes a minute.
     #[arg(long)]
     class: Vec<String>,
     /// Sizes of the clusters, which run in parallel.
@@ -145,7 +147,7 @@ fn report(arguments: &Arguments, folder: &Path, accounts: &[Report]) -> bool {
 
 fn classes(names: &[String]) -> Result<Vec<Class>> {
     if names.is_empty() {
-        return Ok(Class::ALL.to_vec());
+        return Ok(Class::ALL.into_iter().filter(|class| *class != Class::AllSlow).collect());
     }
     let find = |name: &String| Class::ALL.into_iter().find(|class| class.name() == name);
     names.iter().map(|name| find(name).with_context(|| format!("unknown fault class {name}"))).collect()

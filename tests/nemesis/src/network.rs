@@ -20,6 +20,8 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, ensure};
 use rustix::thread::{LinkNameSpaceType, move_into_link_name_space};
 
+use crate::delay::{Relay, VXLAN_PORT};
+
 /// A directed link from one slot to another.
 pub(crate) type Link = (usize, usize);
 
@@ -30,6 +32,8 @@ pub(crate) struct Network {
     slots: Vec<Namespace>,
     blocked: BTreeSet<Link>,
     nonce: u64,
+    /// Started by the first call of `delay_links`.
+    relay: Option<Relay>,
 }
 
 type Job = Box<dyn FnOnce() + Send>;
@@ -45,6 +49,8 @@ pub(crate) struct Namespace {
 
 /// UDP port for the link probes in each monitor's namespace.
 const PROBE_PORT: u16 = 9;
+/// One-way delay of delayed links.
+pub(crate) const LINK_DELAY: Duration = Duration::from_millis(50);
 /// Timeout for a probe packet. It allows for a busy machine.
 const PROBE_TIMEOUT: Duration = Duration::from_millis(500);
 
@@ -57,7 +63,7 @@ impl Network {
              addr add 10.{number}.0.1/24 dev br{number}\n\
              link set br{number} up\n"
         ))?;
-        Ok(Self { number, slots: Vec::new(), blocked: BTreeSet::new(), nonce: 0 })
+        Ok(Self { number, slots: Vec::new(), blocked: BTreeSet::new(), nonce: 0, relay: None })
     }
 
     /// Adds a namespace and returns its slot.
@@ -109,6 +115,47 @@ impl Network {
             &self.slots[from].name,
             &format!("neigh replace {} lladdr {mac} dev eth0 nud permanent\n", self.address(to)),
         )
+    }
+
+    /// Returns whether the kernel supports [`Network::delay_links`].
+    pub(crate) fn can_delay(&self) -> bool {
+        let batch = format!("link add vx0 type vxlan id 1 dstport {VXLAN_PORT}\nlink del vx0\n");
+        self.slots.first().is_some_and(|slot| in_namespace(&slot.name, &batch).is_ok())
+    }
+
+    /// Delays all links between these slots by [`LINK_DELAY`].
+    pub(crate) fn delay_links(&mut self, slots: &[usize]) -> Result<()> {
+        let bridge = Ipv4Addr::new(10, self.number, 0, 1);
+        if self.relay.is_none() {
+            self.relay = Some(Relay::start(bridge, LINK_DELAY)?);
+        }
+        for slot in slots {
+            // The relay cannot split a GSO packet.
+            let (mac, address) = (self.mac(*slot), self.address(*slot));
+            let batch = format!(
+                "link add vx0 address {mac} type vxlan id 1 remote {bridge} dstport {VXLAN_PORT} \
+                 dev eth0 nolearning noudpcsum\n\
+                 addr add {address}/32 dev vx0\n\
+                 link set vx0 gso_max_segs 1 up\n"
+            );
+            in_namespace(&self.slots[*slot].name, &batch)?;
+        }
+        for from in slots {
+            let route = |to: &usize| {
+                let (mac, address) = (self.mac(*to), self.address(*to));
+                format!(
+                    "neigh add {address} lladdr {mac} dev vx0 nud permanent\nroute add {address} dev vx0\n"
+                )
+            };
+            let batch: String = slots.iter().filter(|to| *to != from).map(route).collect();
+            in_namespace(&self.slots[*from].name, &batch)?;
+        }
+        Ok(())
+    }
+
+    /// Undoes [`Network::delay_links`]. Packets in flight are lost.
+    pub(crate) fn restore_links(&self, slots: &[usize]) -> Result<()> {
+        slots.iter().try_for_each(|slot| in_namespace(&self.slots[*slot].name, "link del vx0\n"))
     }
 
     /// Sends a packet over every link between these slots, and returns the links over which none arrived.

@@ -23,8 +23,10 @@ use crate::quorum::QuorumView;
 const SLOW_SYNC_MIN: Duration = Duration::from_millis(100);
 /// Maximum consecutive fsyncs within one timeout: epoch and promise, on the leader and then on a peon.
 const SYNCS_PER_TIMEOUT: u32 = 4;
-/// Number of ping intervals for which a peer's disk status stays valid.
-const STATUS_TTL_PINGS: u32 = 3;
+/// Maximum consecutive round trips within one timeout: a proposal, the counter-proposal, and its ack.
+const ROUND_TRIPS_PER_TIMEOUT: u32 = 2;
+/// Number of ping intervals for which a peer's disk status and round-trip time stay valid.
+pub(super) const STATUS_TTL_PINGS: u32 = 3;
 /// A slow leader hands over only to a peer whose disk is faster by this factor.
 const HANDOVER_SPEEDUP_MIN: u32 = 4;
 const HANDOVER_INTERVAL: Duration = Duration::from_secs(30);
@@ -67,7 +69,7 @@ impl Consensus {
         self.disks.own.persisted(cx.now.mono, id, self.config.sync_time_warn);
     }
 
-    /// Starts timing new fsyncs, and extends the timeouts according to the known latencies.
+    /// Starts timing new fsyncs, and extends the timeouts according to the known fsync and network latencies.
     pub(super) fn adapt_timeouts(&mut self, cx: &Cx<'_>) {
         let now = cx.now.mono;
         self.disks.own.started(now, cx.out.last_sync());
@@ -76,8 +78,22 @@ impl Consensus {
         let all = self.disks.peers.keys().map(of_peer).fold(own, Duration::max);
         let leader =
             self.view.as_ref().filter(|view| !view.is_leader).map(|view| of_peer(&view.leader_addrs));
+        let rtt = self.round_trips.longest(now);
+        let all = all + rtt * ROUND_TRIPS_PER_TIMEOUT;
         self.elector.slack = all;
-        self.paxos.set_slack(leader.unwrap_or(all));
+        // Half of the slack is the two fsyncs that a better candidate needs to answer a proposal with its own.
+        self.elector.vote_delay = if own.is_zero() { own } else { (own + self.config.election_timeout) / 2 };
+        // Distance delays a leader's heartbeats, but does not widen the gaps between them.
+        self.paxos.set_slack(leader.unwrap_or(all), rtt);
+        self.review_reelection(now);
+    }
+
+    /// Whether a write is still in progress, on a disk that does not count as hung.
+    pub(super) fn is_worth_awaiting(&self, write: WriteId, now: Duration) -> bool {
+        let own = &self.disks.own;
+        !own.is_persisted(write)
+            && own.expected(now) < self.config.sync_time_max
+            && !bug::is_on(Bug::SlowDisksTimeOut)
     }
 
     /// Returns the timeout extension for an fsync latency. A disk slower than `sync_time_max` counts as hung and

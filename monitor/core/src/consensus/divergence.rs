@@ -10,9 +10,9 @@
 //! requested:
 //!
 //! ```text
-//! we --- sync: values after n - 4 ---> peer      any monitor understands that, stock ones too
-//!    <-- values n - 3 ... n ----------
-//!    the same: go on      others: the quorum that stands is right, and whoever is outside of it copies everything
+//! monitor --- sync: values after n - 4 ---> peer      ceph-mon serves this request too
+//!         <-- values n - 3 ... n ----------
+//! equal: continue      different: the existing quorum's history wins, and a monitor outside it does a full sync
 //! ```
 
 use std::collections::{BTreeMap, BTreeSet};

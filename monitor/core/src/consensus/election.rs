@@ -175,8 +175,10 @@ pub(crate) struct Elector {
     successor: Option<(Epoch, Rank)>,
     /// The last proposal that was ignored to protect the current leader.
     ignored_proposal: Option<IgnoredProposal>,
-    /// Timeout extension for slow disks.
+    /// Timeout extension for slow disks and links.
     pub(crate) slack: Duration,
+    /// How long a vote waits for a better candidate. Zero unless the local disk is slow.
+    pub(crate) vote_delay: Duration,
     pub(crate) scores: Scores,
     events: Vec<ElectionEvent>,
 }
@@ -205,6 +207,8 @@ struct Deferred {
     to: Rank,
     status: CandidateStatus,
     deadline: Duration,
+    /// When the ack is sent, if it is delayed for a better candidate.
+    vote_at: Option<Duration>,
 }
 
 /// The contents of an election ack.
@@ -258,6 +262,7 @@ impl Elector {
             successor: None,
             ignored_proposal: None,
             slack: Duration::ZERO,
+            vote_delay: Duration::ZERO,
             scores: Scores::new(scores, half_life_s),
             events: Vec::new(),
         })
@@ -265,6 +270,10 @@ impl Elector {
 
     pub(crate) fn epoch(&self) -> Epoch {
         self.epoch
+    }
+
+    pub(crate) fn is_candidate(&self) -> bool {
+        self.candidacy.is_some()
     }
 
     pub(crate) fn take_events(&mut self) -> Vec<ElectionEvent> {
@@ -337,6 +346,10 @@ impl Elector {
                 input.members.addrs_of(deferred.to).is_none_or(|addrs| input.liveness.is_dead(addrs, now));
             if dead || now >= deferred.deadline + self.slack * 2 {
                 self.fail(format!("timed out waiting for a victory from rank {}", deferred.to));
+            } else if deferred.vote_at.is_some_and(|at| now >= at)
+                && let Some(addrs) = input.members.addrs_of(deferred.to)
+            {
+                self.vote(cx, input, deferred, addrs);
             }
         }
     }
@@ -344,7 +357,8 @@ impl Elector {
     /// Returns when `tick` is next due.
     pub(crate) fn next_deadline(&self) -> Option<Duration> {
         let candidacy = self.candidacy.as_ref().map(|c| c.deadline + self.slack);
-        candidacy.into_iter().chain(self.deferred.map(|d| d.deadline + self.slack * 2)).min()
+        let vote = self.deferred.and_then(|d| d.vote_at);
+        candidacy.into_iter().chain(vote).chain(self.deferred.map(|d| d.deadline + self.slack * 2)).min()
     }
 
     /// Persists the scores if they have changed enough.

@@ -232,6 +232,10 @@ impl Paxos {
         self.store_values(cx, values)
     }
 
+    pub(crate) fn accepted_pn(&self) -> Pn {
+        self.log.accepted_pn()
+    }
+
     pub(crate) fn first_committed(&self) -> Version {
         self.log.first()
     }

@@ -8,6 +8,7 @@ use mon_types::encode::{Decode, Encode};
 use mon_types::id::Rank;
 use mon_types::message::{MMonPing, MTimeCheck2, MonPingOp};
 
+use crate::consensus::disks::STATUS_TTL_PINGS;
 use crate::consensus::members::Members;
 use crate::consensus::{Consensus, Role};
 use crate::cx::Cx;
@@ -22,6 +23,9 @@ impl Consensus {
         self.next_ping = now + self.config.ping_interval;
         let tracker = self.elector.scores.tracker().to_bytes();
         let ping = MMonPing { op: MonPingOp::Ping, stamp: cx.now.wall, tracker };
+        if !self.config.sync_time_max.is_zero() {
+            self.round_trips.ping_sent(ping.stamp, now);
+        }
         let mut lives = Vec::new();
         for (rank, info) in self.members.others() {
             if self.liveness.is_reachable(&info.addrs, now) && self.may_ping(&info.addrs) {
@@ -62,7 +66,11 @@ impl Consensus {
                 let reply = MMonPing { op: MonPingOp::PingReply, stamp: m.stamp, tracker };
                 cx.out.send(from, reply, None);
             }
-            MonPingOp::PingReply => {}
+            MonPingOp::PingReply if self.members.rank_of(from).is_none() => {}
+            MonPingOp::PingReply => {
+                let valid_for = self.config.ping_interval * STATUS_TTL_PINGS;
+                self.round_trips.reply_received(from, m.stamp, cx.now.mono, valid_for);
+            }
         }
     }
 

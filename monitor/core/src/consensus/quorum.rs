@@ -67,6 +67,7 @@ impl Consensus {
             }
             ElectionEvent::Electing => {
                 self.election_cause.record("a monitor called an election");
+                self.reelection = self.paxos.reelection().or_else(|| self.reelection.take());
                 self.leave_quorum(cx);
                 self.role = Role::Electing;
                 Ok(())

@@ -68,6 +68,8 @@ impl Consensus {
             wiped: bug::is_on(Bug::WipeBeforeConsent),
             discards_history: false,
             deadline: cx.now.mono + self.config.sync_timeout,
+            keys: 0,
+            bytes: 0,
         });
         cx.out.send(provider, ask, None);
         Ok(())
@@ -172,6 +174,7 @@ impl Consensus {
             }
             (SyncOp::Chunk | SyncOp::LastChunk, Stage::Copying { cookie, .. }) if cookie == m.cookie => {
                 sync.reached = m.last_committed;
+                sync.bytes += m.chunk.len();
                 return match sync.kind {
                     Kind::Full => self.handle_full_chunk(cx, m),
                     Kind::Recent => self.handle_recent_chunk(cx, from, m),
@@ -191,9 +194,11 @@ impl Consensus {
         if !wiped {
             self.wipe(cx)?;
         }
+        let keys = copies.ops().len();
         // No fsync needed: until the sync is marked complete, a crash invalidates all of it.
         let write = cx.out.persist(copies, false);
         if let Some(sync) = &mut self.sync {
+            sync.keys += keys;
             sync.stage = match m.op {
                 SyncOp::LastChunk => Stage::Finishing { write },
                 _ => Stage::Copying { cookie: m.cookie, stored: Some(write) },
@@ -212,6 +217,9 @@ impl Consensus {
             return self.bootstrap(cx, "the provider's history has diverged");
         }
         self.paxos.learn(cx, &values)?;
+        if let Some(sync) = &mut self.sync {
+            sync.keys += values.len();
+        }
         if m.op == SyncOp::LastChunk {
             return self.bootstrap(cx, "the sync is done");
         }

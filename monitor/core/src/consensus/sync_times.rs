@@ -54,6 +54,10 @@ impl SyncTimes {
         self.samples[0].max(self.samples[1]).max(self.pending(now))
     }
 
+    pub(super) fn is_persisted(&self, write: WriteId) -> bool {
+        write <= self.persisted
+    }
+
     pub(super) fn is_slow(&self, now: Duration) -> bool {
         self.pending(now) >= SLOW_FOR
             || self.slow.is_some_and(|(since, count)| count >= SLOW_SYNCS && self.since >= since + SLOW_FOR)

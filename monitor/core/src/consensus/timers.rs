@@ -19,6 +19,7 @@ const NO_DEADLINE: fn(&Consensus) -> Option<Duration> = |_| None;
 /// Timers that may end the term.
 const TERM_TIMERS: &[Timer] = &[
     Timer { due: Consensus::ping_deadline, tick: Consensus::tick_ping },
+    Timer { due: Consensus::reelection_deadline, tick: Consensus::tick_reelection },
     Timer { due: Consensus::step_down_deadline, tick: Consensus::tick_step_down },
     Timer {
         due: NO_DEADLINE,

@@ -6,6 +6,7 @@ use crate::cluster::{Cluster, Latencies, ms, seeds};
 
 const SLOW_DISKS: Latencies = Latencies { delay_us: (50, 400), sync_us: (1_900_000, 2_000_000) };
 const DISTANT: Latencies = Latencies { delay_us: (50_000, 55_000), sync_us: (200, 2000) };
+const VERY_DISTANT: Latencies = Latencies { delay_us: (700_000, 750_000), sync_us: (200, 2000) };
 
 fn epoch(cluster: &Cluster) -> u32 {
     cluster.nodes[cluster.leader().unwrap()].consensus.as_ref().unwrap().epoch().0
@@ -23,8 +24,8 @@ fn assert_quorum_forms(cluster: &mut Cluster, size: usize, epoch_before: u32) {
     cluster.run_until("a quorum", ms(60_000), |c| c.quorum_size() == size && c.leader().is_some());
     cluster.write_with_retry(ms(30_000));
     let formed = epoch(cluster);
-    // An election takes two epochs, and four if a voter has to call a better candidate into the next one.
-    assert!(formed <= epoch_before + 6, "{epoch_before} became {formed}: {}", cluster.describe());
+    // An election takes two epochs.
+    assert!(formed <= epoch_before + 4, "{epoch_before} became {formed}: {}", cluster.describe());
     cluster.run(ms(40_000));
     cluster.write_with_retry(ms(10_000));
     assert_eq!((epoch(cluster), cluster.quorum_size()), (formed, size));
@@ -37,7 +38,9 @@ fn a_quorum_forms_and_stays_with_slow_disks_and_between_distant_sites() {
         let mut cluster = Cluster::new(seed, count, count, &Config::default());
         cluster.latencies = weather;
         (0..count).for_each(|node| cluster.start(node));
-        assert_quorum_forms(&mut cluster, count, 0);
+        // At a cold start all monitors propose at once, and none knows its round-trip times yet. A voter that has to
+        // move a better candidate into the next epoch adds two epochs to the same election.
+        assert_quorum_forms(&mut cluster, count, 2);
         let leader = cluster.leader().unwrap();
         for victim in [(leader + 1) % count, leader] {
             let before = epoch(&cluster);
@@ -47,6 +50,48 @@ fn a_quorum_forms_and_stays_with_slow_disks_and_between_distant_sites() {
             cluster.start(victim);
             assert_quorum_forms(&mut cluster, count, before);
         }
+    }
+}
+
+#[test]
+fn one_election_admits_a_peon_when_the_disks_of_an_old_quorum_have_become_slow() {
+    for seed in seeds(2) {
+        let mut cluster = Cluster::up(seed, 5);
+        cluster.run(ms(40_000));
+        let (leader, before) = (cluster.leader().unwrap(), epoch(&cluster));
+        cluster.kill((leader + 1) % 5);
+        cluster.run(ms(1000));
+        cluster.latencies = SLOW_DISKS;
+        cluster.start((leader + 1) % 5);
+        assert_quorum_forms(&mut cluster, 5, before);
+        assert_eq!((cluster.leader(), epoch(&cluster)), (Some(leader), before + 2));
+    }
+}
+
+#[test]
+fn a_leader_whose_disk_hangs_in_its_own_election_is_replaced() {
+    let mut cluster = Cluster::up(1, 5);
+    cluster.run(ms(40_000));
+    let leader = cluster.leader().unwrap();
+    cluster.kill((leader + 1) % 5);
+    cluster.run(ms(1000));
+    cluster.nodes[leader].sync_us = Some((600_000_000, 600_000_000));
+    cluster.start((leader + 1) % 5);
+    cluster.run_until("another leader", ms(12_000), |c| c.leader().is_some_and(|new| new != leader));
+}
+
+#[test]
+fn timeouts_follow_a_round_trip_time_above_the_election_timeout() {
+    for seed in seeds(2) {
+        let mut cluster = idle(seed);
+        cluster.latencies = VERY_DISTANT;
+        cluster.run(ms(30_000));
+        let (leader, before) = (cluster.leader().unwrap(), epoch(&cluster));
+        cluster.kill(leader);
+        assert_quorum_forms(&mut cluster, 2, before);
+        let before = epoch(&cluster);
+        cluster.start(leader);
+        assert_quorum_forms(&mut cluster, 3, before);
     }
 }
 

@@ -54,6 +54,18 @@ fn a_full_sync_brings_everything() {
 }
 
 #[test]
+fn a_full_sync_reports_its_progress() {
+    let mut c = behind(1);
+    c.start(2);
+    c.run_until("the first chunk", ms(2000), |c| {
+        c.nodes[2].consensus().sync_status().is_some_and(|sync| sync.full && sync.keys > 0 && sync.bytes > 0)
+    });
+    c.run_until("a quorum of three", ms(10_000), |c| c.quorum_size() == 3);
+    assert_eq!(c.nodes[2].consensus().sync_status(), None);
+    assert!(c.nodes[0].consensus().accepted_pn().0 > 0);
+}
+
+#[test]
 fn a_recent_sync_brings_what_is_missing() {
     let mut c = Cluster::up(4, 3);
     c.kill(2);

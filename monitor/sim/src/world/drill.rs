@@ -44,7 +44,7 @@ enum Drill {
     Blackout,
     /// Every sync takes 2 s, and a peon restarts.
     SlowDisks,
-    /// A round trip takes 100 ms, and a peon restarts.
+    /// A round trip takes 100 ms, and a peon restarts. Then the same with 1.5 s, which exceeds the election timeout.
     DistantSites,
 }
 
@@ -267,6 +267,9 @@ impl<P: Process> World<P> {
                     standing,
                     peon,
                 );
+                if self.plan.strategy != ElectionStrategy::Connectivity {
+                    self.rejoin_far_away(drill);
+                }
             }
             Drill::Blackout => {
                 let obeys = (0..count).any(|node| self.has_forced_sync(node));
@@ -290,10 +293,9 @@ impl<P: Process> World<P> {
     }
 
     /// Restarts a peon under high latency. The quorum must admit it within two elections, and then stay stable.
-    ///
-    /// Slow disks can cost a third: peons call their own election while the leader's proposal waits for its sync.
     fn rejoin_in(&mut self, drill: Drill, weather: Latencies, standing: &FullQuorum, peon: usize) {
         const LIMIT: Duration = Duration::from_secs(60);
+        const ELECTIONS_MAX: u32 = 2;
         if self.has_forced_sync(peon) {
             return;
         }
@@ -308,15 +310,28 @@ impl<P: Process> World<P> {
         self.plan.latencies = Latencies::FAST;
         let _in_flight = self.wait_for(ELECTION_BACKOFF_MAX, Self::lacks_quorum);
         // With connection scores, rounds between competing candidates have no bound yet.
-        let elections = if drill == Drill::SlowDisks { 3 } else { 2 };
         let is_quick = self.plan.strategy == ElectionStrategy::Connectivity
-            || formed.as_ref().is_some_and(|formed| formed.epoch.0 <= standing.epoch.0 + 2 * elections);
+            || formed.as_ref().is_some_and(|formed| formed.epoch.0 <= standing.epoch.0 + 2 * ELECTIONS_MAX);
         if !is_quick || self.stable_quorum() != formed {
             self.fail_drill(
                 drill,
                 format!("{standing:?} became {formed:?}, then {:?}", self.stable_quorum()),
             );
         }
+    }
+
+    /// Raises the round-trip time to 1.5 s, and restarts a peon. It rises in steps, because a jump looks like a
+    /// silent leader.
+    fn rejoin_far_away(&mut self, drill: Drill) {
+        let Some(quorum) = self.stable_quorum().filter(|_| self.violation.is_none()) else { return };
+        let Some(peon) = quorum.peons.first().copied().filter(|peon| !self.has_forced_sync(*peon)) else {
+            return;
+        };
+        for delay in (50_000..=750_000).step_by(100_000) {
+            self.plan.latencies = Latencies { delay: (delay, delay), ..Latencies::FAST };
+            self.run_for(SHORT);
+        }
+        self.rejoin_in(drill, self.plan.latencies, &quorum, peon);
     }
 
     /// Checks that another member leads in time and accepts a write.

@@ -301,17 +301,55 @@ impl Elector {
             // ceph-mon waits for its full election timeout when a member is missing.
             self.config.election_timeout_ceph_mon + self.config.election_timeout * 2
         };
-        let until = cx.now.mono + timeout;
+        let now = cx.now.mono;
+        let deferred = Deferred { to, status: standing, deadline: now + timeout, vote_at: None };
         if bound && is_moncluster && !bug::is_on(Bug::VoteTwice) {
             // The vote for this epoch is already cast. Move the better candidate to the next epoch, and the others
             // follow.
             self.enter_epoch(cx, self.epoch.next().next());
-            self.deferred = Some(Deferred { to, status: standing, deadline: until });
-            send(cx, addrs, self.proposal(cx.now.mono, input), self.epoch_write);
+            self.deferred = Some(deferred);
+            send(cx, addrs, self.proposal(now, input), self.epoch_write);
             return;
         }
         self.candidacy = None;
-        self.deferred = Some(Deferred { to, status: standing, deadline: until });
+        let vote_at = self.deferred.and_then(|earlier| earlier.vote_at).unwrap_or(now + self.vote_delay);
+        if is_moncluster && now < vote_at && self.expects_better_candidate(now, input, deferred) {
+            self.deferred = Some(Deferred { vote_at: Some(vote_at), ..deferred });
+        } else {
+            self.vote(cx, input, deferred, addrs);
+        }
+    }
+
+    /// Whether a live member is likely to beat this candidate. An early vote would then cost another epoch, which
+    /// takes seconds on slow disks. The candidate waits for that member's ack anyway.
+    fn expects_better_candidate(
+        &self,
+        now: Duration,
+        input: &ElectionInput<'_>,
+        candidate: Deferred,
+    ) -> bool {
+        let has_voted = self.voted.as_ref().is_some_and(|(epoch, _)| *epoch == self.epoch);
+        let is_successor =
+            self.successor.is_some_and(|(epoch, rank)| epoch.next() == self.epoch && rank == candidate.to);
+        let is_by_rank = input.strategy() != ElectionStrategy::Connectivity && !input.has_ceph_mon(now);
+        is_by_rank
+            && !has_voted
+            && !is_successor
+            && !candidate.status.led
+            && input.members.others().any(|(rank, info)| {
+                rank < candidate.to && may_lead(input, rank) && !input.liveness.is_dead(&info.addrs, now)
+            })
+    }
+
+    /// Acks a candidate, which binds this monitor for the epoch.
+    pub(super) fn vote(
+        &mut self,
+        cx: &mut Cx<'_>,
+        input: &ElectionInput<'_>,
+        candidate: Deferred,
+        addrs: &AddrVec,
+    ) {
+        self.deferred = Some(Deferred { vote_at: None, ..candidate });
         self.voted = Some((self.epoch, addrs.clone()));
         let after = self.epoch_write.filter(|_| !bug::is_on(Bug::VoteBeforeSync));
         send(cx, addrs, self.message(cx.now.mono, input, ElectionOp::Ack), after);

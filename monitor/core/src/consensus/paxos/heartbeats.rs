@@ -8,8 +8,9 @@ use mon_types::id::{Epoch, Pn, Rank, Version};
 use mon_types::message::{Heartbeat, HeartbeatAck};
 
 use super::adaptive_timeout::{self, HeartbeatJitter};
-use super::{Paxos, PaxosEvent, Phase};
+use super::{Paxos, PaxosEvent, Phase, Rule, Term};
 use crate::bug::{self, Bug};
+use crate::consensus::reelection::Reelection;
 use crate::cx::Cx;
 use crate::effect::Halt;
 
@@ -28,9 +29,11 @@ pub(super) struct Heartbeats {
     jitter: HeartbeatJitter,
     /// Time of the last tick. A long gap means that the process was paused.
     last_tick: Duration,
-    /// When the term began, and the timeout extension for slow disks that applies early in the term.
+    /// When the term began, and the timeout extension for slow disks and links that applies early in the term.
     started: Duration,
     slack: Duration,
+    /// The round-trip time to the most distant peer. Nothing is resent before its reply can arrive.
+    rtt: Duration,
 }
 
 /// Heartbeats and their acks wait for the fsyncs of phase 1, which are assumed to finish within this time.
@@ -147,20 +150,35 @@ impl Paxos {
         Some(self.heartbeats.peons.get(&rank)?.lag.stuck_at?.0)
     }
 
-    /// Sends a heartbeat to peons and learners. Returns its round.
-    pub(super) fn send_heartbeat(&mut self, cx: &mut Cx<'_>) -> u64 {
-        self.heartbeats.round += 1;
-        self.heartbeats.next_heartbeat = cx.now.mono + self.config.heartbeat_interval;
-        let Some(term) = &self.term else { return self.heartbeats.round };
-        let heartbeat = Heartbeat {
+    fn heartbeat(&self, term: &Term, round: u64) -> Heartbeat {
+        Heartbeat {
             epoch: term.epoch,
-            round: self.heartbeats.round,
+            round,
             leader: term.leader,
             pn: self.log.accepted_pn(),
             quorum: term.quorum.clone(),
             first_committed: self.log.first(),
             last_committed: self.log.last(),
-        };
+        }
+    }
+
+    /// Returns the heartbeats that may outlast this term, if this monitor leads a moncluster-only quorum.
+    pub(crate) fn reelection(&self) -> Option<Reelection> {
+        let term = self.term.as_ref().filter(|term| term.is_leader() && term.rule == Rule::Majority)?;
+        Some(Reelection {
+            heartbeat: self.heartbeat(term, 0),
+            peons: term.others().map(|(_, addrs)| addrs.clone()).collect(),
+            after: self.promise_write,
+            next_heartbeat: self.heartbeats.next_heartbeat,
+        })
+    }
+
+    /// Sends a heartbeat to peons and learners. Returns its round.
+    pub(super) fn send_heartbeat(&mut self, cx: &mut Cx<'_>) -> u64 {
+        self.heartbeats.round += 1;
+        self.heartbeats.next_heartbeat = cx.now.mono + self.config.heartbeat_interval;
+        let Some(term) = &self.term else { return self.heartbeats.round };
+        let heartbeat = self.heartbeat(term, self.heartbeats.round);
         // After the promise: a heartbeat must not overtake the victory and the collect of its term.
         for addrs in term.others().map(|(_, addrs)| addrs).chain(self.followers.addrs()) {
             cx.out.send(addrs, heartbeat.clone(), self.promise_write);
@@ -221,7 +239,8 @@ impl Paxos {
         m: &HeartbeatAck,
     ) -> Result<(), Halt> {
         let (now, last) = (cx.now.mono, self.log.last());
-        let timeout = self.config.heartbeat_interval.max(self.config.resend_interval / 2);
+        let timeout =
+            self.config.heartbeat_interval.max(self.config.resend_interval / 2) + self.heartbeats.rtt;
         let Some(term) = &self.term else { return Ok(()) };
         let rank = term.rank_of(from);
         let Some(peon) = rank.and_then(|rank| self.heartbeats.peons.get_mut(&rank)) else {
@@ -270,8 +289,12 @@ impl Paxos {
         heartbeats.silent_from(heartbeats.leader_last_seen) + heartbeats.jitter.silence_max(&self.config)
     }
 
-    pub(crate) fn set_slack(&mut self, slack: Duration) {
-        self.heartbeats.slack = slack;
+    pub(crate) fn set_slack(&mut self, slack: Duration, rtt: Duration) {
+        (self.heartbeats.slack, self.heartbeats.rtt) = (slack, rtt);
+    }
+
+    fn resend_interval(&self) -> Duration {
+        self.config.resend_interval + self.heartbeats.rtt
     }
 
     pub(super) fn tick_leading(&mut self, cx: &mut Cx<'_>) -> Result<(), Halt> {
@@ -296,7 +319,7 @@ impl Paxos {
             }
         }
         self.followers.expire(now, self.config.ping_timeout * 2);
-        let again = self.config.resend_interval;
+        let again = self.resend_interval();
         match &self.phase {
             Phase::Recovering(collect) if now >= collect.sent + again => self.resend_collect(cx, None),
             Phase::Proposing(proposal) if now >= proposal.sent + again => self.resend_begin(cx, None),
@@ -324,7 +347,7 @@ impl Paxos {
         }
         if is_silent {
             self.events.push(PaxosEvent::LeaderSilent);
-        } else if self.reads.request_sent_at().is_some_and(|sent| now >= sent + self.config.resend_interval) {
+        } else if self.reads.request_sent_at().is_some_and(|sent| now >= sent + self.resend_interval()) {
             self.resend_index_request(cx);
         }
         Ok(())

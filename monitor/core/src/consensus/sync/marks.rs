@@ -5,7 +5,7 @@
 //! mon_sync/force_sync             asked for by the administrator
 //! mon_sync/last_committed_floor   what we once had: peers that have less than the value before it are no source
 //! mon_sync/floor_value            its value: a peer that accepted it may have lost the record of its commit
-//! mon_sync/latest_monmap          the newest map that we know of while the committed one in our store is older, or wiped
+//! mon_sync/latest_monmap          the newest known monmap, while the committed one in the store is older or wiped
 //! mon_sync/accepted_v, accepted_pn, accepted_value
 //!                                 what we had accepted: others may count on it, so it outlives the wipe
 //! ```

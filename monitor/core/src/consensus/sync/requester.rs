@@ -22,6 +22,7 @@ use super::prefixes::{KEY_END, PREFIXES};
 use crate::bug::{self, Bug};
 use crate::consensus::paxos::log;
 use crate::effect::WriteId;
+use crate::status::SyncStatus;
 
 /// The kind of sync.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -46,6 +47,10 @@ pub(crate) struct Requester {
     /// Full sync: whether the local history is discarded because it diverged from the quorum's.
     pub(crate) discards_history: bool,
     pub(super) deadline: Duration,
+    /// The keys or Paxos values received so far.
+    pub(super) keys: usize,
+    /// The size of the chunks received so far.
+    pub(super) bytes: usize,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -65,13 +70,22 @@ impl Requester {
         &self.provider
     }
 
+    pub(crate) fn status(&self) -> SyncStatus {
+        let (keys, bytes) = (self.keys as u64, self.bytes as u64);
+        SyncStatus { full: self.kind == Kind::Full, keys, bytes, provider: self.provider.to_string() }
+    }
+
+    /// Returns the provider's cookie, 0 outside the copy, and the version at which the copy started.
+    pub(crate) fn session(&self) -> (u64, Version) {
+        match self.stage {
+            Stage::Copying { cookie, .. } => (cookie, self.start),
+            Stage::Requesting | Stage::Finishing { .. } | Stage::Ending { .. } => (0, self.start),
+        }
+    }
+
     /// Whether the provider has sent everything, so that only local writes remain.
     pub(super) fn has_all(&self) -> bool {
         matches!(self.stage, Stage::Finishing { .. } | Stage::Ending { .. })
-    }
-
-    pub(crate) fn reached(&self) -> Version {
-        self.reached
     }
 }
 
