@@ -18,6 +18,7 @@ use std::time::Duration;
 pub use mon_client::ceph_conf;
 use mon_core::config::Config as CoreConfig;
 use mon_options::{InvalidOption, Options, Source, opt};
+use mon_rocksdb::WalWriter;
 use mon_types::crypto_key::CryptoKey;
 use mon_types::id::Fsid;
 use mon_types::monmap::CipherPolicy;
@@ -40,6 +41,8 @@ pub struct Settings {
     pub fsid: Option<Fsid>,
     /// The data directory.
     pub data: PathBuf,
+    /// Who writes the store's WAL.
+    pub wal: WalWriter,
     /// The keyring with the key of `mon.`.
     pub keyring: PathBuf,
     /// The key of `mon.` itself, for mkfs without a keyring.
@@ -212,6 +215,10 @@ impl Settings {
             addresses: whereabouts,
             mon_initial_members: split_list(options.text(opt::MON_INITIAL_MEMBERS)),
             mkfs_if_empty: options.get(opt::MON_MKFS_IF_EMPTY),
+            wal: match options.get(opt::MON_STORE_ROCKSDB_WAL) {
+                true => WalWriter::RocksDb,
+                false => WalWriter::Moncluster { park_time: options.get(opt::MON_STORE_PARK_TIME) },
+            },
             crush_location: options.parse_optional(opt::CRUSH_LOCATION, parse_pairs)?.unwrap_or_default(),
             release,
             ciphers: options.parse(opt::MON_CIPHERS, parse_cipher_policy)?,

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use mon_store::CompactionCallback;
 use mon_types::kv::StoreError;
-use rocksdb::CompactOptions;
+use rocksdb::{CompactOptions, DB};
 
 use crate::content::Content;
 use crate::raw::{KeyRange, merge_ranges};
@@ -27,24 +27,19 @@ pub(crate) struct Compactor {
     thread: Option<JoinHandle<()>>,
     waiters: Waiters,
     last_hint: Mutex<Instant>,
-    content: Arc<Content>,
+    db: Arc<DB>,
 }
 
 impl Compactor {
-    pub(crate) fn start(content: Arc<Content>) -> std::io::Result<Self> {
+    /// Starts the thread. `content` holds changes that RocksDB has not seen yet; with RocksDB's WAL there is none.
+    pub(crate) fn start(db: Arc<DB>, content: Option<Arc<Content>>) -> std::io::Result<Self> {
         let (hints, waiting) = sync_channel(QUEUED_HINTS_MAX);
         let waiters = Waiters::default();
-        let (worker, ordered) = (Arc::clone(&content), Arc::clone(&waiters));
+        let (worker, ordered) = (Arc::clone(&db), Arc::clone(&waiters));
         let thread = std::thread::Builder::new()
             .name("compaction".into())
-            .spawn(move || run(&worker, &waiting, &ordered))?;
-        Ok(Self {
-            hints: Some(hints),
-            thread: Some(thread),
-            waiters,
-            last_hint: Instant::now().into(),
-            content,
-        })
+            .spawn(move || run(&worker, content.as_deref(), &waiting, &ordered))?;
+        Ok(Self { hints: Some(hints), thread: Some(thread), waiters, last_hint: Instant::now().into(), db })
     }
 
     /// Returns whether `HINT_INTERVAL` has passed since the last hint.
@@ -73,7 +68,7 @@ impl Drop for Compactor {
     fn drop(&mut self) {
         self.hints = None;
         // Cancels a running compaction. RocksDB does the remaining work later.
-        self.content.db.cancel_all_background_work(true);
+        self.db.cancel_all_background_work(true);
         if let Some(thread) = self.thread.take() {
             // The panic hook has already reported a panic of the thread; continue closing.
             let _ = thread.join();
@@ -81,7 +76,7 @@ impl Drop for Compactor {
     }
 }
 
-fn run(content: &Content, waiting: &Receiver<KeyRange>, waiters: &Waiters) {
+fn run(db: &DB, content: Option<&Content>, waiting: &Receiver<KeyRange>, waiters: &Waiters) {
     let mut options = CompactOptions::default();
     // Otherwise memtable flushes would wait for the compaction, and writes would wait for the flushes.
     options.set_exclusive_manual_compaction(false);
@@ -89,10 +84,10 @@ fn run(content: &Content, waiting: &Receiver<KeyRange>, waiters: &Waiters) {
         let mut ranges: Vec<KeyRange> = std::iter::once(first).chain(waiting.try_iter()).collect();
         let served = std::mem::take(&mut *waiters.lock().unwrap_or_else(PoisonError::into_inner));
         // Flush first: RocksDB has not seen the recent deletes yet.
-        let flushed = content.flush();
+        let flushed = content.map_or(Ok(()), Content::flush);
         if !served.is_empty() {
-            let flushed = flushed.and_then(|()| content.retire_all());
-            content.db.compact_range_opt(None::<&[u8]>, None::<&[u8]>, &options);
+            let flushed = flushed.and_then(|()| content.map_or(Ok(()), Content::retire_all));
+            db.compact_range_opt(None::<&[u8]>, None::<&[u8]>, &options);
             served.into_iter().for_each(|done| done(flushed.clone()));
             continue;
         }
@@ -101,7 +96,7 @@ fn run(content: &Content, waiting: &Receiver<KeyRange>, waiters: &Waiters) {
         // An empty range is only the wake-up for a waiter that has already been served.
         ranges.retain(|(_, end)| !end.is_empty());
         for (start, end) in merge_ranges(ranges) {
-            content.db.compact_range_opt(Some(start), Some(end), &options);
+            db.compact_range_opt(Some(start), Some(end), &options);
         }
     }
     let left = std::mem::take(&mut *waiters.lock().unwrap_or_else(PoisonError::into_inner));

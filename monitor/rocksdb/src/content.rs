@@ -29,7 +29,7 @@ pub(crate) struct Content {
     // Dropped before the database, which holds the lock on the directory.
     wal: Mutex<Wal>,
     recent: Mutex<Recent>,
-    pub(crate) db: DB,
+    pub(crate) db: Arc<DB>,
     /// Held while SST files are written. Lock it before the other mutexes.
     flushing: Mutex<Parking>,
     /// Time of the last successful free-space check, and the bytes appended since.
@@ -47,7 +47,8 @@ pub(crate) struct Parking {
 }
 
 /// Ceph's 750 Paxos values fill 20 WAL files when each holds the writes of a hundred clients.
-const PARKING: Parking = Parking { time: Duration::from_secs(10), logs_max: 32 };
+const PARKING: Parking = Parking { time: PARK_TIME, logs_max: 32 };
+pub(crate) const PARK_TIME: Duration = Duration::from_secs(10);
 /// A WAL file is retired early if its live values are at most its size divided by this: flushing them to an SST
 /// file costs less than creating a new WAL file.
 const EARLY_RETIRE_DIVISOR: u64 = 64;
@@ -63,7 +64,7 @@ const SPACE_CHECK_INTERVAL: Duration = Duration::from_millis(20);
 
 impl Content {
     /// Starts a new WAL. Everything replayed from old WAL files must already be in SST files.
-    pub(crate) fn new(db: DB, path: PathBuf) -> std::io::Result<Self> {
+    pub(crate) fn new(db: Arc<DB>, path: PathBuf) -> std::io::Result<Self> {
         let journal = Wal::start(&path, db.latest_sequence_number())?.into();
         Ok(Self {
             wal: journal,
@@ -74,6 +75,11 @@ impl Content {
             failure: OnceLock::new(),
             path,
         })
+    }
+
+    /// Sets how long values stay parked. Zero disables parking.
+    pub(crate) fn set_park_time(&self, time: Duration) {
+        *lock(&self.flushing) = Parking { time, logs_max: if time.is_zero() { 0 } else { PARKING.logs_max } };
     }
 
     pub(crate) fn set_limits(&self, log_bytes: u64, parking: Parking) {
@@ -204,7 +210,7 @@ impl Content {
         self.check_free_space(0)?;
         let (_flushing, journal) = (lock(&self.flushing), lock(&self.wal));
         let what = format!("copying the store to {}", path.display());
-        Checkpoint::new(&self.db)
+        Checkpoint::new(&*self.db)
             .and_then(|checkpoint| checkpoint.create_checkpoint(path))
             .map_err(|error| to_store_error(&what, &error))?;
         journal.copy_into(path).map_err(|error| StoreError::Backend(format!("{what}: {error}")))
@@ -225,24 +231,28 @@ impl Content {
         work(&mut journal).map_err(|error| self.failure.get_or_init(|| failure(error)).clone())
     }
 
-    /// Fails if the disk is nearly full. Debian's RocksDB aborts the process when an append finds the disk full, so
-    /// the monitor exits before that, with its own message and exit code.
     fn check_free_space(&self, bytes: usize) -> Result<(), StoreError> {
-        let measured = DiskSpace::measure(&self.path);
-        let free = measured.map_err(|error| StoreError::Backend(format!("measuring the disk: {error}")))?;
-        let needed = RESERVE_BYTES + bytes as u64;
-        let has_space = free.bytes_available >= needed;
-        *lock(&self.last_space_check) = has_space.then(|| (Instant::now(), 0));
-        if has_space {
-            return Ok(());
-        }
-        Err(StoreError::NoSpace(format!(
-            "{} has {} kB of space left and needs {}",
-            self.path.display(),
-            free.bytes_available >> 10,
-            needed >> 10
-        )))
+        let checked = check_free_space(&self.path, bytes);
+        *lock(&self.last_space_check) = checked.is_ok().then(|| (Instant::now(), 0));
+        checked
     }
+}
+
+/// Fails if the disk is nearly full. Debian's RocksDB aborts the process when an append finds the disk full, so the
+/// monitor exits before that, with its own message and exit code.
+pub(crate) fn check_free_space(path: &Path, bytes: usize) -> Result<(), StoreError> {
+    let measured = DiskSpace::measure(path);
+    let free = measured.map_err(|error| StoreError::Backend(format!("measuring the disk: {error}")))?;
+    let needed = RESERVE_BYTES + bytes as u64;
+    if free.bytes_available >= needed {
+        return Ok(());
+    }
+    Err(StoreError::NoSpace(format!(
+        "{} has {} kB of space left and needs {}",
+        path.display(),
+        free.bytes_available >> 10,
+        needed >> 10
+    )))
 }
 
 /// RocksDB only receives frozen or parked changes, and those shadow it for as long as a reader holds the lock.

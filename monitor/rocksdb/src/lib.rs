@@ -30,13 +30,14 @@ mod options;
 mod parked;
 mod raw;
 mod recent;
+mod rocksdb_wal;
 mod snapshot;
 mod sst_writer;
 mod wal;
 
 pub use mark::SYNCED_FILE;
-pub use open::{ReadOnlyStore, create, open, peek, store_exists};
+pub use open::{ReadOnlyStore, create, open, open_with, peek, store_exists};
 pub use open_error::OpenError;
-pub use options::TableFormat;
+pub use options::{TableFormat, WalWriter};
 pub use snapshot::Snapshot;
 pub use store::RocksStore;

@@ -14,7 +14,7 @@ use crate::in_use::InUse;
 use crate::integrity::{Integrity, Tail, log_files};
 use crate::mark::{Synced, SyncedMark};
 use crate::open_error::OpenError;
-use crate::options::{Setup, TableFormat, setup};
+use crate::options::{Setup, TableFormat, WalWriter, setup};
 use crate::raw;
 use crate::store::RocksStore;
 
@@ -44,7 +44,7 @@ pub fn create(data: &Path, format: TableFormat) -> Result<RocksStore, OpenError>
     }
     // Sync the parent: if a power cut lost the directory entry, all synced files inside would be lost too.
     File::open(data).and_then(|names| names.sync_all()).map_err(io)?;
-    open_database(data, &folder, format, true)
+    open_database(data, &folder, format, true, WalWriter::default())
 }
 
 /// Opens the store of a data directory for reading and writing, and locks it against other processes.
@@ -52,8 +52,16 @@ pub fn create(data: &Path, format: TableFormat) -> Result<RocksStore, OpenError>
 /// # Errors
 /// [`OpenError`] gives the cause and the remedy.
 pub fn open(data: &Path, format: TableFormat) -> Result<RocksStore, OpenError> {
+    open_with(data, format, WalWriter::default())
+}
+
+/// Like [`open`], with a choice of who writes the WAL.
+///
+/// # Errors
+/// As [`open`].
+pub fn open_with(data: &Path, format: TableFormat, wal: WalWriter) -> Result<RocksStore, OpenError> {
     let folder = existing_folder(data)?;
-    open_database(data, &folder, format, false)
+    open_database(data, &folder, format, false, wal)
 }
 
 /// A store opened read-only. Nothing is written, not even by RocksDB's background work.
@@ -195,6 +203,7 @@ fn open_database(
     folder: &Path,
     format: TableFormat,
     create: bool,
+    wal: WalWriter,
 ) -> Result<RocksStore, OpenError> {
     let in_use = InUse::mark(folder)?;
     // RocksDB writes its info log while it opens a store, and must not run out of space there: see options.rs.
@@ -221,8 +230,8 @@ fn open_database(
         options.create_if_missing(create);
         let db = DB::open_cf_descriptors(&options, folder, families)
             .map_err(|error| OpenError::from_rocksdb(folder, &error))?;
-        if is_last_log_empty(folder).map_err(io)? {
-            return RocksStore::new(db, folder.into(), in_use).map_err(io);
+        if wal == WalWriter::RocksDb || is_last_log_empty(folder).map_err(io)? {
+            return RocksStore::new(db, folder.into(), in_use, wal).map_err(io);
         }
     }
     let why = "this RocksDB writes to its WAL when it opens a store; use another RocksDB version".into();

@@ -4,10 +4,30 @@
 //! are given in that format.
 
 use std::path::Path;
+use std::time::Duration;
 
 use rocksdb::{Cache, ColumnFamilyDescriptor, Env, Options};
 
+use crate::content::PARK_TIME;
 use crate::open_error::OpenError;
+
+/// Who writes the WAL. The files have the same format, so a store can be opened with either.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum WalWriter {
+    /// The monitor, which is faster.
+    Moncluster {
+        /// How long large values may stay in the WAL before they go to an SST file. Zero disables parking.
+        park_time: Duration,
+    },
+    /// RocksDB, as in ceph-mon.
+    RocksDb,
+}
+
+impl Default for WalWriter {
+    fn default() -> Self {
+        Self::Moncluster { park_time: PARK_TIME }
+    }
+}
 
 /// The format of new SST files. All formats can be read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

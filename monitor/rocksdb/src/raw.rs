@@ -9,7 +9,16 @@ use rocksdb::{DB, ErrorKind, ReadOptions};
 pub(crate) type KeyRange = (Vec<u8>, Vec<u8>);
 
 pub(crate) fn read(db: &DB, prefix: &str, key: &str) -> Result<Option<Bytes>, StoreError> {
-    match db.get_pinned(raw_key(prefix, key)) {
+    read_with(db, &ReadOptions::default(), prefix, key)
+}
+
+pub(crate) fn read_with(
+    db: &DB,
+    options: &ReadOptions,
+    prefix: &str,
+    key: &str,
+) -> Result<Option<Bytes>, StoreError> {
+    match db.get_pinned_opt(raw_key(prefix, key), options) {
         Ok(value) => Ok(value.map(|bytes| Bytes::copy_from_slice(&bytes))),
         Err(error) => Err(to_store_error(&format!("{prefix}/{key}"), &error)),
     }

@@ -14,32 +14,61 @@ use crate::compaction::Compactor;
 use crate::content::{Content, Parking, lock};
 use crate::flusher::Flusher;
 use crate::in_use::InUse;
+use crate::options::WalWriter;
 use crate::raw::{KeyRange, key_range};
+use crate::rocksdb_wal::RocksDbWal;
 use crate::snapshot::Snapshot;
 use crate::wal::Appended;
 
 /// An open store; dropping it closes it and releases its lock.
 pub struct RocksStore {
-    // Dropped before `content`, which their threads hold until then.
-    flusher: Flusher,
+    // Dropped first: the last flush needs RocksDB's background threads, which the compactor stops.
+    backend: Backend,
     compactor: Compactor,
-    content: Arc<Content>,
-    /// Batches that are in the WAL but not yet visible to readers, oldest first, with their compaction hints.
-    hidden: Mutex<VecDeque<(Appended, Vec<KeyRange>)>>,
+    db: Arc<DB>,
+    path: PathBuf,
+    /// The compaction hints of each batch that is in the WAL but not yet visible to readers, oldest first.
+    hints: Mutex<VecDeque<Vec<KeyRange>>>,
     /// Keeps batches in the same order in the WAL and in memory.
     applying: Mutex<()>,
     // Dropped last, after the database is closed.
     _in_use: InUse,
 }
 
+/// The write path for each [`WalWriter`].
+enum Backend {
+    Moncluster {
+        // Dropped before `content`, which its thread holds until then.
+        flusher: Flusher,
+        content: Arc<Content>,
+        /// Batches that are in the WAL but not yet visible to readers, oldest first.
+        hidden: Mutex<VecDeque<Appended>>,
+    },
+    RocksDb(RocksDbWal),
+}
+
 impl RocksStore {
-    pub(crate) fn new(db: DB, path: PathBuf, in_use: InUse) -> std::io::Result<Self> {
-        let content = Arc::new(Content::new(db, path)?);
+    pub(crate) fn new(db: DB, path: PathBuf, in_use: InUse, wal: WalWriter) -> std::io::Result<Self> {
+        let db = Arc::new(db);
+        let (backend, content) = match wal {
+            WalWriter::Moncluster { park_time } => {
+                let content = Arc::new(Content::new(db.clone(), path.clone())?);
+                content.set_park_time(park_time);
+                let flusher = Flusher::start(content.clone())?;
+                (
+                    Backend::Moncluster { flusher, content: content.clone(), hidden: Mutex::default() },
+                    Some(content),
+                )
+            }
+            WalWriter::RocksDb => (Backend::RocksDb(RocksDbWal::new(db.clone(), path.clone())?), None),
+        };
+        let compactor = Compactor::start(db.clone(), content)?;
         Ok(Self {
-            flusher: Flusher::start(content.clone())?,
-            compactor: Compactor::start(content.clone())?,
-            content,
-            hidden: Mutex::default(),
+            backend,
+            compactor,
+            db,
+            path,
+            hints: Mutex::default(),
             applying: Mutex::default(),
             _in_use: in_use,
         })
@@ -48,7 +77,7 @@ impl RocksStore {
     /// Returns the database directory (`store.db`).
     #[must_use]
     pub fn path(&self) -> &Path {
-        &self.content.path
+        &self.path
     }
 
     /// Takes a snapshot as of the last write that readers see.
@@ -56,14 +85,19 @@ impl RocksStore {
     /// # Errors
     /// If a WAL file cannot be read.
     pub fn snapshot(&self) -> Result<Snapshot<'_>, StoreError> {
-        self.content.snapshot()
+        match &self.backend {
+            Backend::Moncluster { content, .. } => content.snapshot(),
+            Backend::RocksDb(wal) => Ok(Snapshot::of_db(&self.db, wal.visible())),
+        }
     }
 
     /// For tests: finishes WAL files after `pages` pages of 4 KiB instead of 8 MiB, and keeps two of them
     /// regardless of age, so that a test can cut the power at each step of WAL rotation.
     #[must_use]
     pub fn with_log_pages(self, pages: u64) -> Self {
-        self.content.set_limits(pages << 12, Parking { time: Duration::MAX, logs_max: 2 });
+        if let Backend::Moncluster { content, .. } = &self.backend {
+            content.set_limits(pages << 12, Parking { time: Duration::MAX, logs_max: 2 });
+        }
         self
     }
 }
@@ -76,11 +110,17 @@ impl std::fmt::Debug for RocksStore {
 
 impl KvRead for RocksStore {
     fn read(&self, prefix: &str, key: &str) -> Result<Option<Bytes>, StoreError> {
-        self.content.read(prefix, key)
+        match &self.backend {
+            Backend::Moncluster { content, .. } => content.read(prefix, key),
+            Backend::RocksDb(wal) => wal.visible().read(prefix, key),
+        }
     }
 
     fn scan(&self, prefix: &str, start: &str, limit: usize) -> Result<Page, StoreError> {
-        self.content.scan(prefix, start, limit)
+        match &self.backend {
+            Backend::Moncluster { content, .. } => content.scan(prefix, start, limit),
+            Backend::RocksDb(wal) => wal.visible().scan(prefix, start, limit),
+        }
     }
 }
 
@@ -93,7 +133,13 @@ impl KvStore for RocksStore {
     }
 
     fn record(&self, batch: Vec<Arc<Transaction>>, sync: bool) -> Result<(), StoreError> {
-        let appended = self.content.append(&batch, sync)?;
+        match &self.backend {
+            Backend::Moncluster { content, hidden, .. } => {
+                let appended = content.append(&batch, sync)?;
+                lock(hidden).push_back(appended);
+            }
+            Backend::RocksDb(wal) => wal.append(&batch, sync)?,
+        }
         let hints = batch.iter().flat_map(|write| write.ops()).filter_map(|op| match op {
             // Ceph requests this after each trim. Under load that is several times a second, and each compaction
             // would rewrite most of the store. RocksDB's automatic compaction is enough.
@@ -101,17 +147,23 @@ impl KvStore for RocksStore {
             Op::Compact { prefix, range } => Some(key_range(prefix, range.as_ref())),
             Op::Put { .. } | Op::Erase { .. } | Op::EraseRange { .. } => None,
         });
-        let hidden = (appended, hints.collect());
-        lock(&self.hidden).push_back(hidden);
+        let hints = hints.collect();
+        lock(&self.hints).push_back(hints);
         Ok(())
     }
 
     fn reveal(&self) {
-        let Some((appended, hints)) = lock(&self.hidden).pop_front() else { return };
-        let finishes_log = appended.finishes_log;
-        self.content.add(appended);
-        if finishes_log {
-            self.flusher.wake();
+        let Some(hints) = lock(&self.hints).pop_front() else { return };
+        match &self.backend {
+            Backend::Moncluster { flusher, content, hidden } => {
+                let Some(appended) = lock(hidden).pop_front() else { return };
+                let finishes_log = appended.finishes_log;
+                content.add(appended);
+                if finishes_log {
+                    flusher.wake();
+                }
+            }
+            Backend::RocksDb(wal) => wal.reveal(),
         }
         hints.into_iter().for_each(|range| self.compactor.hint(range));
     }
@@ -127,7 +179,10 @@ impl KvStore for RocksStore {
             (1..).map(|n| self.path().with_extension(format!("db.old-{n}"))).find(|path| !path.exists());
         let path =
             path.ok_or_else(|| StoreError::Backend("no name is left for a copy of the store".into()))?;
-        self.content.copy_to(&path)?;
+        match &self.backend {
+            Backend::Moncluster { content, .. } => content.copy_to(&path)?,
+            Backend::RocksDb(wal) => wal.copy_to(&path)?,
+        }
         Ok(path.display().to_string())
     }
 

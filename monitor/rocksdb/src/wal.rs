@@ -212,7 +212,7 @@ pub(crate) fn log_path(folder: &Path, number: u32) -> PathBuf {
     folder.join(format!("{number:06}.log"))
 }
 
-fn remove_spare(folder: &Path) -> io::Result<()> {
+pub(crate) fn remove_spare(folder: &Path) -> io::Result<()> {
     ignore_not_found(std::fs::remove_file(folder.join(SPARE_FILE)))
 }
 

@@ -101,7 +101,7 @@ pub(crate) fn prepare(settings: &Settings) -> Result<Prepared, Failed> {
         Err(_) if !settings.auth.needs_keyring() => CryptoKey::default(),
         key => key?,
     };
-    let store = mon_rocksdb::open(&settings.data, table_format)?;
+    let store = mon_rocksdb::open_with(&settings.data, table_format, settings.wal)?;
     let mut notes: Vec<String> = settings.database_warnings().cloned().collect();
     if !enabled.is_empty() {
         store.apply(&[monmap_store::replace_transaction(&store, monmap)?], true)?;

@@ -41,6 +41,10 @@ options! {
     RUN_DIR: String = ceph("run_dir", "Directory of the admin socket").of(Path).local();
     ADMIN_SOCKET: String = ceph("admin_socket", "Path of the admin socket; empty disables the socket").of(Path).local();
     MON_COMPACT_ON_START: bool = ceph("mon_compact_on_start", "Compact the store in the background at startup").restart();
+    MON_STORE_ROCKSDB_WAL: bool = own("mon_store_rocksdb_wal", "false",
+        "Let RocksDB write the store's WAL, as in ceph-mon, instead of the monitor's own WAL writer. It can be changed at any restart").restart();
+    MON_STORE_PARK_TIME: Duration = own("mon_store_park_time", "10",
+        "Seconds that large values may stay in the WAL before they are written to an SST file; 0 writes them with the next flush").restart();
     MON_TICK_INTERVAL: Duration = ceph("mon_tick_interval", "Seconds between periodic checks of timeouts, health and trimming").min("1");
     MON_THREADS: i64 = own("mon_threads", "0", "Worker threads; 0: one thread on up to two CPUs, otherwise one per CPU, up to 8").restart();
     MON_POLL_TIME: Duration = own("mon_poll_time", "0.0006",

@@ -8,7 +8,7 @@ use crate::integrity::log_files;
 
 /// Creates a store in which each value fills a WAL file.
 fn content(folder: &Path, time: Duration) -> Content {
-    let content = Content::new(DB::open_default(folder).unwrap(), folder.into()).unwrap();
+    let content = Content::new(DB::open_default(folder).unwrap().into(), folder.into()).unwrap();
     content.set_limits(4096, Parking { time, logs_max: 2 });
     content
 }
@@ -77,4 +77,18 @@ fn damaged_parked_value_is_an_error_and_its_wal_file_is_kept() {
     assert!(matches!(content.retire_all(), Err(StoreError::Damaged { .. })));
     assert_eq!(finished_logs(&content), 1);
     assert!(content.append(&[], true).is_err());
+}
+
+#[test]
+fn nothing_is_parked_with_a_park_time_of_zero() {
+    let folder = tempfile::tempdir().unwrap();
+    let content = content(folder.path(), Duration::MAX);
+    content.set_park_time(Duration::ZERO);
+    for fill in 1..4 {
+        put_and_flush(&content, "changes", fill);
+        assert_eq!(
+            (raw::read(&content.db, "p", "changes"), finished_logs(&content)),
+            (Ok(Some(value(fill))), 0)
+        );
+    }
 }

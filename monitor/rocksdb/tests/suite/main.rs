@@ -9,6 +9,7 @@ mod faults;
 mod folder;
 mod log_damage;
 mod released;
+mod rocksdb_wal;
 mod stock;
 mod store;
 mod wal;

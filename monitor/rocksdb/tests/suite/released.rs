@@ -30,6 +30,7 @@ fn store_of_format_1_keeps_its_content() {
         release,
         features: Features::all(release),
         mon_features: MonFeatures::all(release),
+        enables_point_release_features: false,
         crush_location: Default::default(),
         metadata: Default::default(),
         command_table: Default::default(),

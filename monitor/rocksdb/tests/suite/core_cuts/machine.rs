@@ -66,6 +66,7 @@ impl Machine {
                 release: Release::Tentacle,
                 features: Features::all(Release::Tentacle),
                 mon_features: MonFeatures::all(Release::Tentacle),
+                enables_point_release_features: false,
                 crush_location: BTreeMap::new(),
                 metadata: [("hostname".to_owned(), name(node))].into(),
                 command_table: bytes::Bytes::from_static(b"table"),

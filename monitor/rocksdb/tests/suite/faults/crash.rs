@@ -8,7 +8,7 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 
-use mon_rocksdb::{RocksStore, TableFormat, create};
+use mon_rocksdb::{RocksStore, TableFormat, WalWriter, create};
 use mon_store::KvStore;
 use rand::SeedableRng;
 use rand_chacha::ChaCha8Rng;
@@ -22,8 +22,8 @@ use crate::folder;
 /// Environment variable with the number of recorded writes. More writes give more crash points.
 const WRITES: &str = "MON_CRASH_WRITES";
 const WRITES_DEFAULT: u64 = 560;
-/// Environment variable for the recorded process: directory, first write, end of the range, and whether it exits
-/// cleanly.
+/// Environment variable for the recorded process: directory, first write, end of the range, whether it exits
+/// cleanly, and the WAL writer.
 const CHILD: &str = "MON_CRASH_CHILD";
 
 /// Maximum cuts per write, at sector boundaries. In large writes they are evenly spaced.
@@ -39,7 +39,8 @@ fn child() {
     let mut orders = orders.split('|');
     let mut next = || orders.next().unwrap();
     let (data, from, to, exit) = (PathBuf::from(next()), next(), next(), next());
-    workload::run(&data, from.parse().unwrap(), to.parse().unwrap(), exit == "well");
+    let wal = if next() == "rocksdb" { WalWriter::RocksDb } else { WalWriter::default() };
+    workload::run(&data, from.parse().unwrap(), to.parse().unwrap(), exit == "well", wal);
 }
 
 /// A crash point: the remaining files, and the last acknowledged write.
@@ -80,13 +81,21 @@ fn nothing_acknowledged_is_lost_wherever_the_power_is_cut() {
             let place = scratch.path().join(format!("cut-{worker}"));
             scope.spawn(move || check_all(waiting, &place, contents, counts));
         }
-        // Four runs: a fresh store with a clean exit, a crash, a crash after recovery, and a clean exit.
+        // A fresh store with a clean exit, a crash, a crash after recovery, a crash with RocksDB's WAL, and a clean exit.
         let (a, b, c) = (writes / 4, writes / 2, writes * 3 / 4);
         let (mut cutter, mut reused) = (Cutter::new(points), 0);
-        for (from, to, ends) in [(1, a, "well"), (a, b, "dead"), (b, c, "dead"), (c, writes + 1, "well")] {
+        let d = c + writes / 12;
+        let runs = [
+            (1, a, "well", "own"),
+            (a, b, "dead", "own"),
+            (b, c, "dead", "own"),
+            (c, d, "dead", "rocksdb"),
+            (d, writes + 1, "well", "own"),
+        ];
+        for (from, to, ends, wal) in runs {
             let mut child = Command::new(std::env::current_exe().unwrap());
             child.args(["--exact", "faults::crash::child", "--nocapture"]);
-            child.env(CHILD, format!("{}|{from}|{to}|{ends}", data.display()));
+            child.env(CHILD, format!("{}|{from}|{to}|{ends}|{wal}", data.display()));
             for call in recording::record(&data, &child, ends == "well") {
                 reused += u64::from(matches!(&call, Call::Rename { from, .. } if from.ends_with("SPARE")));
                 cutter.replay(&call);

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::mpsc::channel;
 use std::time::{Duration, Instant};
 
-use mon_rocksdb::{TableFormat, create, open, store_exists};
+use mon_rocksdb::{TableFormat, WalWriter, create, open_with, store_exists};
 use mon_store::{Digest, KvStore, MemoryStore, Writer};
 use mon_types::kv::{KvRead, Op, StoreError, Transaction};
 
@@ -50,9 +50,12 @@ fn text(n: u64, length: usize) -> Vec<u8> {
 }
 
 /// Performs writes `from..to` as the daemon does, then exits cleanly or kills itself.
-pub(crate) fn run(data: &Path, from: u64, to: u64, exits_cleanly: bool) {
-    let store =
-        if store_exists(data) { open(data, TableFormat::Reef) } else { create(data, TableFormat::Reef) };
+pub(crate) fn run(data: &Path, from: u64, to: u64, exits_cleanly: bool, wal: WalWriter) {
+    let store = if store_exists(data) {
+        open_with(data, TableFormat::Reef, wal)
+    } else {
+        create(data, TableFormat::Reef)
+    };
     let store = Arc::new(store.unwrap().with_log_pages(LOG_PAGES));
     let (reports, reported) = channel();
     let writer = Writer::start(store.clone(), move |round| reports.send(round.unwrap()).unwrap()).unwrap();
