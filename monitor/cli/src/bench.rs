@@ -11,6 +11,7 @@ mod listener;
 mod load;
 mod osds;
 mod report;
+mod waits;
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -44,8 +45,12 @@ pub(crate) enum BenchError {
     Etcd(#[from] etcd::EtcdError),
     #[error("only put and get can be compared with etcd; use --peer ceph")]
     NotForEtcd,
-    #[error("fake OSDs stay in the map, so this needs a new cluster: create one with 'mon dev up'")]
+    #[error(
+        "the benchmark's OSDs stay in the map, so this needs a new cluster: create one with 'mon dev up'"
+    )]
     NotDisposable,
+    #[error("interrupted")]
+    Interrupted,
     #[error("'{0}' did not finish within {1:?}; see the monitors' logs")]
     TimedOut(&'static str, Duration),
     #[error("cannot parse the reply to '{command}': {why}")]
@@ -126,6 +131,13 @@ pub(crate) async fn run(args: BenchArgs) -> Result<(), BenchError> {
         {
             Err(BenchError::NotForEtcd)
         }
+        Benchmark::Waits(cluster) if cluster.peer == Some(Peer::Etcd) => Err(BenchError::NotForEtcd),
+        // Cancelling the measurement stops its daemons.
+        Benchmark::Waits(cluster) => tokio::select! {
+            biased;
+            Ok(()) = tokio::signal::ctrl_c() => Err(BenchError::Interrupted),
+            result = waits(cluster) => result,
+        },
         Benchmark::Osds(args) => osds(&args).await,
         Benchmark::Put(args) => load(&args, load::Operation::Put).await,
         Benchmark::Get(args) => load(&args, load::Operation::Get).await,
@@ -206,6 +218,31 @@ async fn osds(args: &OsdsArgs) -> Result<(), BenchError> {
     }
     progress.finish_and_clear();
     osds::print(args.cluster.output, plan, &results);
+    Ok(())
+}
+
+async fn waits(mut args: ClusterArgs) -> Result<(), BenchError> {
+    let root = mon_client::stock::root_of(args.peer_release)?;
+    let mut temporary = match &args.conf {
+        Some(conf) if dev::is_dev_cluster(conf)? => None,
+        Some(_) => return Err(BenchError::NotDisposable),
+        None => Some(waits::TemporaryCluster::start(args.peer_release)?),
+    };
+    args.conf = temporary.as_ref().map(waits::TemporaryCluster::conf).or(args.conf);
+    let progress = report::progress(args.output, waits::TICKS * args.cluster_count());
+    let mut results = Vec::new();
+    for which in args.sources() {
+        let subject = args.open_cluster(which)?;
+        progress.set_prefix(subject.name.clone());
+        wait_for_quorum(&subject.target).await?;
+        results.push((subject.name, waits::measure(&subject.target, &root, &progress).await?));
+        // Its monitors must not take CPU time from the peer.
+        drop(temporary.take());
+    }
+    progress.finish_and_clear();
+    let columns = results.iter().map(|(name, figures)| (name.as_str(), figures.clone())).collect();
+    let document = serde_json::json!({"operation": "waits", "release": args.peer_release});
+    osds::print_columns(args.output, &format!("Ceph {} daemons", args.peer_release), document, columns);
     Ok(())
 }
 

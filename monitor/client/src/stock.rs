@@ -69,14 +69,7 @@ impl StockTrio {
     /// # Errors
     /// Fails if the release has no root file system, or if one of its programs fails.
     pub fn start(release: u8) -> Result<Self, StockError> {
-        let folder = roots_folder();
-        let root = folder.join(release.to_string());
-        if !root.join("usr/bin/ceph-mon").exists() {
-            return Err(StockError::NoRoot { release, folder });
-        }
-        if !rustix::process::geteuid().is_root() {
-            return Err(StockError::NotRoot);
-        }
+        let root = root_of(release)?;
         let temporary = root.join("tmp");
         let folder = tempfile::Builder::new()
             .prefix("mon-trio-")
@@ -244,6 +237,22 @@ impl Drop for StockTrio {
             let _ = child.wait();
         }
     }
+}
+
+/// Returns the root file system of a release.
+///
+/// # Errors
+/// Fails if the release is not installed, or if this process cannot chroot into it.
+pub fn root_of(release: u8) -> Result<PathBuf, StockError> {
+    let folder = roots_folder();
+    let root = folder.join(release.to_string());
+    if !root.join("usr/bin/ceph-mon").exists() {
+        return Err(StockError::NoRoot { release, folder });
+    }
+    if !rustix::process::geteuid().is_root() {
+        return Err(StockError::NotRoot);
+    }
+    Ok(root)
 }
 
 /// Returns the folder that holds the root file systems of all releases.

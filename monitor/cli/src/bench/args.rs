@@ -34,6 +34,14 @@ pub(super) enum Benchmark {
         mon bench osds --conf /tmp/cluster/ceph.conf --count 10000\n  \
         mon bench osds --conf /tmp/cluster/ceph.conf --peer ceph    against ceph-mon")]
     Osds(OsdsArgs),
+    /// Measure manager, MDS and OSD failover, snapshots and OSD map churn with real Ceph daemons; needs root
+    #[command(
+        after_help = "The daemons are those of --peer-release, installed by `cargo xtask stock RELEASE`.\n\n\
+        Examples:\n  \
+        mon bench waits --peer ceph                      a temporary cluster, against ceph-mon\n  \
+        mon bench waits --conf /tmp/cluster/ceph.conf    a new `mon dev` cluster"
+    )]
+    Waits(ClusterArgs),
 }
 
 /// The cluster to measure and the output format.

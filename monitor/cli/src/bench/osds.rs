@@ -17,7 +17,8 @@ use serde_json::{Value, json};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
-pub(super) use self::report::print;
+pub(super) use self::report::{print, print_columns};
+pub(super) use self::usage::cpu_time;
 
 use self::fake::FakeOsd;
 use self::layout::OSDS_PER_RACK;
@@ -196,7 +197,7 @@ async fn run_limited<T: Send + 'static>(
 }
 
 /// Returns one numeric field of `osd stat`.
-async fn stat(admin: &Client, name: &str) -> Result<u64, BenchError> {
+pub(super) async fn stat(admin: &Client, name: &str) -> Result<u64, BenchError> {
     let output = command(admin, "osd stat", json!({"format": "json"}), Bytes::new()).await?;
     let stat: Value = serde_json::from_slice(&output).map_err(|error| bad_reply("osd stat", &error))?;
     stat[name].as_u64().ok_or_else(|| bad_reply("osd stat", &format!("no {name}")))
@@ -208,7 +209,7 @@ async fn osdmap(admin: &Client) -> Result<OsdMap, BenchError> {
 }
 
 /// Runs a command that must succeed, and returns its output.
-async fn command(
+pub(super) async fn command(
     admin: &Client,
     prefix: &'static str,
     mut arguments: Value,
@@ -222,6 +223,6 @@ async fn command(
     }
 }
 
-fn bad_reply(command: &'static str, why: &dyn std::fmt::Display) -> BenchError {
+pub(super) fn bad_reply(command: &'static str, why: &dyn std::fmt::Display) -> BenchError {
     BenchError::BadReply { command, why: why.to_string() }
 }

@@ -104,6 +104,10 @@ async fn run_session(client: Client, mut epoch: MapEpoch) {
                     while update.incremental_maps.contains_key(&epoch.next().0) {
                         epoch = epoch.next();
                     }
+                    // Like a real OSD, request the maps that a message has skipped.
+                    if update.incremental_maps.keys().any(|received| *received > epoch.0) {
+                        asked_after = MapEpoch(0);
+                    }
                 }
                 Some(Message::OsdPgCreate2(order)) => {
                     for shard in order.pgs.keys() {

@@ -7,8 +7,22 @@ use crate::bench::Output;
 use crate::bench::report::{ms, table};
 
 pub(in crate::bench) fn print(output: Output, plan: Plan, results: &[(String, Measurements)]) {
-    let mut columns: Vec<_> =
-        results.iter().map(|(name, figures)| (name.as_str(), named_values(figures))).collect();
+    let columns = results.iter().map(|(name, figures)| (name.as_str(), named_values(figures))).collect();
+    print_columns(
+        output,
+        &format!("{} OSDs", plan.count),
+        json!({"operation": "osds", "osds": plan.count}),
+        columns,
+    );
+}
+
+/// Prints named values for each cluster. The table gets `title`, and the JSON is added to `document`.
+pub(in crate::bench) fn print_columns(
+    output: Output,
+    title: &str,
+    mut document: Value,
+    mut columns: Vec<(&str, Vec<(String, f64)>)>,
+) {
     let ratios = match columns.as_slice() {
         [(_, first), (_, second)] => Some(
             first
@@ -28,17 +42,15 @@ pub(in crate::bench) fn print(output: Output, plan: Plan, results: &[(String, Me
                 .into_iter()
                 .map(|(name, all)| json!({"name": name, "figures": object(all)}))
                 .collect();
-            let ratios = ratios.map(object);
-            println!(
-                "{:#}",
-                json!({"operation": "osds", "osds": plan.count, "clusters": clusters, "ratios": ratios})
-            );
+            document["clusters"] = clusters;
+            document["ratios"] = json!(ratios.map(object));
+            println!("{document:#}");
         }
         Output::Table => {
             columns.extend(ratios.map(|ratios| ("ratio", ratios)));
-            let title = format!("{} OSDs", plan.count);
+
             let header: Vec<&str> =
-                [title.as_str()].into_iter().chain(columns.iter().map(|(name, _)| *name)).collect();
+                [title].into_iter().chain(columns.iter().map(|(name, _)| *name)).collect();
             let mut table = table(&header);
             for (row, (key, _)) in columns.iter().take(1).flat_map(|(_, all)| all).enumerate() {
                 let cells = columns.iter().map(|(_, all)| format_value(all[row].1));

@@ -22,11 +22,7 @@ impl Usage {
 
     /// Returns the user and system time of all threads.
     pub(super) fn cpu(&self) -> Result<Duration, BenchError> {
-        self.read("stat", |stat| {
-            // The preceding program name may contain spaces.
-            let times = stat.rsplit_once(") ")?.1.split(' ').skip(11).take(2);
-            times.map(|ticks| Some(TICK * ticks.parse().ok()?)).sum()
-        })
+        self.read("stat", parse_cpu_time)
     }
 
     pub(super) fn resident_bytes_max(&self) -> Result<u64, BenchError> {
@@ -40,4 +36,15 @@ impl Usage {
         let text = std::fs::read_to_string(format!("/proc/{}/{file}", self.pid.as_raw_nonzero()));
         text.ok().and_then(|text| parse(&text)).ok_or(BenchError::NoProcess(self.addr))
     }
+}
+
+/// Returns the user and system time of all threads of a process.
+pub(in crate::bench) fn cpu_time(pid: u32) -> Option<Duration> {
+    parse_cpu_time(&std::fs::read_to_string(format!("/proc/{pid}/stat")).ok()?)
+}
+
+fn parse_cpu_time(stat: &str) -> Option<Duration> {
+    // The preceding program name may contain spaces.
+    let times = stat.rsplit_once(") ")?.1.split(' ').skip(11).take(2);
+    times.map(|ticks| Some(TICK * ticks.parse().ok()?)).sum()
 }
