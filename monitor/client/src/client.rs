@@ -310,7 +310,7 @@ impl Task {
                 if let Message::MonMap(map) = &message {
                     self.handle_monmap(link, &map.monmap)?;
                 }
-                self.advance_subscription(&message);
+                advance_subscriptions(&mut self.subscriptions, &message);
                 self.subscribers.retain(|subscriber| subscriber.send(message.clone()).is_ok());
             }
         }
@@ -330,19 +330,6 @@ impl Task {
         Ok(())
     }
 
-    /// Advances a subscription's start version, so that it resumes there after a reconnect.
-    fn advance_subscription(&mut self, message: &Message) {
-        let (name, version) = match message {
-            Message::OsdMap(maps) => ("osdmap".to_owned(), u64::from(maps.newest_map)),
-            Message::KvData(data) => (format!("kv:{}", data.prefix), data.version.0),
-            Message::FsMap(map) => ("fsmap".to_owned(), u64::from(map.epoch)),
-            _ => return,
-        };
-        if let Some(item) = self.subscriptions.get_mut(&name) {
-            item.start = item.start.max(Version(version + 1));
-        }
-    }
-
     fn complete_request(&mut self, tid: u64, reply: CommandReply) {
         // A request that was sent twice may be answered twice.
         let found = self.pending.binary_search_by_key(&tid, |pending| pending.message.tid);
@@ -357,5 +344,49 @@ impl Task {
             // The caller may have stopped waiting.
             let _ = pending.answer.send(Err(error.clone()));
         }
+    }
+}
+
+/// Advances the start version of the subscription that `message` serves, so that it resumes there after a reconnect.
+fn advance_subscriptions(subscriptions: &mut BTreeMap<String, SubscribeItem>, message: &Message) {
+    for (name, item) in subscriptions {
+        let received = match message {
+            // `newest_map` is the monitor's epoch; a long backlog arrives in several messages.
+            Message::OsdMap(maps) if name == "osdmap" => {
+                maps.maps.keys().chain(maps.incremental_maps.keys()).max().map(|epoch| u64::from(*epoch))
+            }
+            Message::KvData(data) if name.strip_prefix("kv:") == Some(&data.prefix) => Some(data.version.0),
+            Message::FsMap(map) if name == "fsmap" => Some(u64::from(map.epoch)),
+            Message::Log(log) if name.starts_with("log-") => Some(log.paxos.version.0),
+            _ => None,
+        };
+        if let Some(version) = received {
+            item.start = item.start.max(Version(version.saturating_add(1)));
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use mon_types::message::{MLog, MOSDMap};
+
+    use super::*;
+
+    fn start_after(name: &str, message: &Message) -> u64 {
+        let mut subscriptions =
+            BTreeMap::from([(name.to_owned(), SubscribeItem { start: Version(5), ..Default::default() })]);
+        advance_subscriptions(&mut subscriptions, message);
+        subscriptions[name].start.0
+    }
+
+    #[test]
+    fn subscriptions_resume_after_the_last_version_received() {
+        let incremental_maps = [(5, Bytes::new()), (6, Bytes::new())].into();
+        let maps = Message::OsdMap(MOSDMap { incremental_maps, newest_map: 900, ..MOSDMap::default() });
+        assert_eq!(start_after("osdmap", &maps), 7);
+        assert_eq!(start_after("fsmap", &maps), 5);
+        let mut log = MLog::default();
+        log.paxos.version = Version(40);
+        assert_eq!(start_after("log-info", &Message::Log(log)), 41);
     }
 }

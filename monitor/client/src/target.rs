@@ -106,7 +106,15 @@ impl Target {
             return Err(TargetError::NoMonitors(path.to_owned()));
         }
         let key = find_key(&conf, path, &entity, keyring)?;
-        let fsid = conf.value("fsid", &entity).and_then(|fsid| fsid.parse().ok());
+        let invalid = |fsid: &str| BadConf::Unreadable {
+            path: path.into(),
+            why: format!("fsid '{fsid}' is not a UUID"),
+        };
+        let fsid = conf
+            .value("fsid", &entity)
+            .filter(|fsid| !fsid.is_empty())
+            .map(|fsid| fsid.parse().map_err(|_| invalid(&fsid)))
+            .transpose()?;
         Ok(Self { fsid, ..Self::new(monitors, entity, key) })
     }
 }
@@ -144,4 +152,19 @@ fn find_key(
 
 fn read(path: &Path) -> Result<String, TargetError> {
     std::fs::read_to_string(path).map_err(|error| TargetError::Read { path: path.to_owned(), error })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn invalid_fsid_is_rejected() {
+        let folder = tempfile::tempdir().unwrap();
+        let (conf, keyring) = (folder.path().join("ceph.conf"), folder.path().join("keyring"));
+        std::fs::write(&conf, "[global]\nfsid = 1234\nmon_host = 127.0.0.1\n").unwrap();
+        std::fs::write(&keyring, "[client.admin]\nkey = AQAAAAAAAAAAABAAAAAAAAAAAAAAAAAAAAAAAA==\n").unwrap();
+        let error = Target::from_conf(&conf, "client.admin".parse().unwrap(), Some(&keyring)).unwrap_err();
+        assert!(error.to_string().ends_with("fsid '1234' is not a UUID"), "{error}");
+    }
 }
