@@ -89,8 +89,8 @@ impl Database {
                 database.repairs.insert(key.clone(), None);
                 continue;
             };
-            // Ceph 20 does not move a key without a section.
-            let moved = who.is_empty() && options.release() < Release::Tentacle;
+            // Ceph 19 and later do not move a key without a section.
+            let moved = who.is_empty() && options.release() < Release::Squid;
             if name != given_name || moved {
                 let section = if who.is_empty() { GLOBAL } else { who };
                 let place = format!("{section}/{name}");

@@ -63,8 +63,8 @@ impl Features {
     /// Release 20.
     pub const SERVER_TENTACLE: Self = Self(INCARNATION_3 | 1 << 50);
 
-    /// Returns all features that a release advertises. Quincy's set is `CEPH_FEATURES_ALL` of its source. Squid's
-    /// is Reef's plus its server bit and `CRUSH_MSR` (38).
+    /// Returns all features that a release advertises. Those of Quincy and Squid are `CEPH_FEATURES_ALL` of their
+    /// source.
     #[must_use]
     pub fn all(release: Release) -> Self {
         Self(match release {
@@ -81,6 +81,7 @@ impl Features {
     pub fn required_in_quorum(persistent: MonFeatures) -> Self {
         let gates = [
             (MonFeatures::QUINCY, Self::SERVER_QUINCY),
+            (MonFeatures::REEF, Self::SERVER_REEF),
             (MonFeatures::SQUID, Self::SERVER_SQUID),
             (MonFeatures::TENTACLE, Self::SERVER_TENTACLE),
         ];
@@ -276,6 +277,20 @@ mod tests {
             let required = Features::required_in_quorum(MonFeatures::all(release));
             assert!(Features::all(release).contains(required), "{release}");
         }
+    }
+
+    /// `required_con` in ceph-mon's `mon_status`. The values of 17 and 19 are from outputs in public bug reports.
+    #[test]
+    fn required_features_match_ceph_mon() {
+        let required = Release::ALL.map(|release| Features::required_in_quorum(MonFeatures::all(release)).0);
+        let expected = [
+            0x2200_0080_1031_4004,
+            2_449_958_755_906_961_412,
+            2_449_958_758_054_445_060,
+            2_450_521_708_007_866_372,
+            2_451_647_607_914_708_996,
+        ];
+        assert_eq!(required, expected);
     }
 
     #[test]

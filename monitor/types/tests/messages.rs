@@ -319,19 +319,17 @@ proptest! {
 
     #[test]
     fn arbitrary_bytes_never_panic_and_what_decodes_round_trips(
-        kind in prop::sample::select(KINDS),
+        kind in prop::sample::select(kinds()),
         front in prop::collection::vec(prop_oneof![Just(0u8), Just(1u8), any::<u8>()], 0..160),
     ) {
         check_round_trip(&RawMessage { kind, front: front.into(), ..RawMessage::default() })?;
     }
 }
 
-/// The type numbers to test with arbitrary bytes.
-const KINDS: &[u16] = &[
-    2, 4, 5, 6, 13, 14, 15, 16, 17, 18, 19, 20, 21, 41, 45, 46, 47, 48, 49, 50, 51, 52, 53, 54, 58, 59, 60,
-    62, 63, 64, 65, 66, 67, 68, 69, 97, 98, 100, 103, 140, 141, 0x20a, 0x608, 0x609, 0x703, 0x704, 0x705,
-    0x706, 0x707, 0x700, 0x701, 0x702, 0x709, 0x70a, 0x70b, 0x6d01, 0x6d02, 0x6d03, 0x6d04, 0x6d05,
-];
+/// Returns the number of every message type.
+fn kinds() -> Vec<u16> {
+    Message::TYPES.iter().map(|(_, _, kind)| *kind).collect()
+}
 
 fn small_samples() -> &'static Vec<RawMessage> {
     static SAMPLES: std::sync::OnceLock<Vec<RawMessage>> = std::sync::OnceLock::new();

@@ -59,9 +59,9 @@ fn invalid_and_renamed_keys_are_repaired() {
         "-mon/mon_osd_blacklist_default_expire",
         "-osd/mon_mds_blacklist_interval",
     ];
-    for release in [Release::Pacific, Release::Reef, Release::Tentacle] {
+    for release in Release::ALL {
         let mut expected = vec!["-bogus/debug_ms"];
-        if release < Release::Tentacle {
+        if release < Release::Squid {
             expected.extend(["-debug_ms", "global/debug_ms=2/2"]);
         }
         expected.extend(common);

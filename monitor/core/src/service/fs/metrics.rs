@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use mon_types::fsmap::{MdsInfo, MdsMetric};
+use mon_types::fsmap::{MdsInfo, MdsMetric, MdsMetricKind};
 use mon_types::health::{HealthCheckMap, Severity};
 use mon_types::release::Release;
 
@@ -43,7 +43,7 @@ const KINDS: &[Kind] = &[
     (11, Release::Pacific, "MDS_CACHE_OVERSIZED", "MDSs report oversized cache"),
     (12, Release::Pacific, "MDS_SLOW_METADATA_IO", "MDSs report slow metadata IOs"),
     (13, Release::Pacific, "MDS_CLIENTS_LAGGY", "client(s) laggy due to laggy OSDs"),
-    (14, Release::Tentacle, "MDS_CLIENTS_LAGGY_MANY", "MDSs have clients laggy due to laggy OSDs"),
+    (14, Release::Squid, "MDS_CLIENTS_LAGGY_MANY", "MDSs have clients laggy due to laggy OSDs"),
     (
         15,
         Release::Reef,
@@ -68,10 +68,7 @@ pub(super) fn checks(round: &Round<'_>, checks: &mut HealthCheckMap) {
                 1 => Severity::Warning,
                 _ => Severity::Ok,
             };
-            let known = KINDS
-                .iter()
-                .find(|(number, since, ..)| *number == metric.kind.0 && *since <= round.identity.release);
-            let (code, words) = known.map_or(UNKNOWN, |(_, _, code, words)| (*code, *words));
+            let (code, words) = check_of(metric.kind, round.identity.release);
             let (worst, _, lines) = found.entry(code).or_insert((severity, words, Vec::new()));
             *worst = worst.worst(severity);
             lines.push(line(info, metric));
@@ -92,8 +89,25 @@ pub(super) fn checks(round: &Round<'_>, checks: &mut HealthCheckMap) {
     }
 }
 
+/// Returns the code and summary of the check that a release raises for a metric.
+fn check_of(kind: MdsMetricKind, release: Release) -> (&'static str, &'static str) {
+    let known = KINDS.iter().find(|(number, since, ..)| *number == kind.0 && *since <= release);
+    known.map_or(UNKNOWN, |(_, _, code, words)| (*code, *words))
+}
+
 fn line(info: &MdsInfo, metric: &MdsMetric) -> String {
     let more: Vec<String> = metric.metadata.iter().map(|(key, value)| format!("{key}: {value}")).collect();
     let space = if more.is_empty() { "" } else { " " };
     format!("mds.{}(mds.{}): {}{space}{}", info.name, info.rank, metric.message, more.join(", "))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn squid_knows_many_laggy_clients() {
+        assert_eq!(check_of(MdsMetricKind(14), Release::Reef), UNKNOWN);
+        assert_eq!(check_of(MdsMetricKind(14), Release::Squid).0, "MDS_CLIENTS_LAGGY_MANY");
+    }
 }

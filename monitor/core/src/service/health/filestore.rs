@@ -1,4 +1,4 @@
-//! `OSD_FILESTORE`: OSDs with the deprecated backend. Monitors of 16 and 20 have no such check.
+//! `OSD_FILESTORE`: OSDs with the deprecated backend. Only ceph-mon 17 and 18 have this check.
 
 use std::collections::BTreeMap;
 
@@ -23,7 +23,7 @@ pub(super) struct Backends {
 
 pub(super) fn check(round: &mut Round<'_>, checks: &mut HealthCheckMap) -> Result<(), Halt> {
     let (view, known) = (round.view, &mut round.live.health.backends);
-    if !(Release::Quincy..=Release::Squid).contains(&view.identity.release)
+    if !(Release::Quincy..=Release::Reef).contains(&view.identity.release)
         || !view.option(opt::MON_WARN_ON_FILESTORE_OSDS)
     {
         return Ok(());

@@ -240,7 +240,7 @@ fn set_pg_counts(round: &Round<'_>, pool: &mut Pool, wanted: &PoolSpec<'_>) -> R
 }
 
 fn set_crimson(round: &Round<'_>, pool: &mut Pool) -> Result<(), Failure> {
-    let problem = if pool.kind == PoolType::Erasure && round.identity.release < Release::Tentacle {
+    let problem = if pool.kind == PoolType::Erasure && round.identity.release < Release::Squid {
         "crimson-osd only supports replicated pools"
     } else if pool.pg_autoscale_mode != AutoscaleMode::Off {
         "crimson-osd does not support changing pg_num or pgp_num, pg_autoscale_mode must be set to 'off'"
