@@ -24,6 +24,8 @@ pub struct Identity {
     pub features: Features,
     /// The advertised monitor features.
     pub mon_features: MonFeatures,
+    /// Whether this monitor replaces a ceph-mon of 19.2.6, 20.2.4 or later, and so enables their features as that one would.
+    pub enables_point_release_features: bool,
     /// The CRUSH location, such as datacenter=a. It is submitted to the monmap once after startup.
     pub crush_location: BTreeMap<String, String>,
     /// The metadata that `mon metadata` shows.

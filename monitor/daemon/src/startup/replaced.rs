@@ -25,6 +25,8 @@ pub struct Replaced {
     /// The version number, such as `20.2.4` or `18.2.1-229.el9cp`.
     pub number: String,
     pub release: Release,
+    /// Whether this version has the monitor feature `cephx_auth_aes256k`.
+    pub has_aes256k: bool,
 }
 
 /// Looks for a replaced ceph-mon beside this binary, and remembers its version for the rest of the process.
@@ -68,7 +70,8 @@ impl Replaced {
         if release == Release::Tentacle && patch < 4 {
             return Err(format!("Ceph {number} lacks the feature cephx_auth_aes256k: use 20.2.4 or later"));
         }
-        Ok(Self { text: text.into(), number: number.into(), release })
+        let has_aes256k = (major, patch) >= (19, 6);
+        Ok(Self { text: text.into(), number: number.into(), release, has_aes256k })
     }
 }
 
@@ -81,6 +84,14 @@ mod tests {
         let replaced = Replaced::parse(&text)?;
         assert_eq!((replaced.text, replaced.number.as_str()), (text, number));
         Ok(replaced.release)
+    }
+
+    #[test]
+    fn aes256k_begins_with_19_2_6() {
+        for (number, has) in [("18.2.7", false), ("19.2.5", false), ("19.2.6", true), ("20.2.4", true)] {
+            let replaced = Replaced::parse(&format!("ceph version {number} (7f79) name (stable)")).unwrap();
+            assert_eq!(replaced.has_aes256k, has, "{number}");
+        }
     }
 
     #[test]

@@ -58,6 +58,7 @@ use crate::startup::host;
 use crate::startup::logging::{self, Logs};
 use crate::startup::panics;
 use crate::startup::release;
+use crate::startup::replaced;
 use crate::startup::start::{self, PidFile, Prepared};
 use crate::startup::user;
 
@@ -235,6 +236,8 @@ fn identity(settings: &Settings, prepared: &Prepared) -> Identity {
         release,
         features: Features::all(release),
         mon_features: MonFeatures::all(release),
+        enables_point_release_features: replaced::of_release(release)
+            .is_some_and(|replaced| replaced.has_aes256k),
         metadata,
         command_table: monitor::command_table(release),
         extra_probe_peers: prepared.seeds.clone(),

@@ -8,9 +8,11 @@ use mon_types::message::MOSDBoot;
 use mon_types::release::Release;
 use serde_json::{Value, json};
 
-use super::harness::{World, fsid};
+use super::harness::{World, fsid, identity};
 use super::stretch::run_all;
 use crate::command::table::Table;
+use crate::config::{Config, Identity};
+use crate::operations::Operations;
 use crate::service::versions::read_optional;
 
 const UUID: &str = "00000009-0000-4000-8000-000000000009";
@@ -79,6 +81,18 @@ fn each_release_can_be_required_of_osds() {
 }
 
 #[test]
+fn upgraded_osds_raise_a_warning_with_the_count_of_ceph_mon() {
+    let mut world = World::of_release(Release::Reef);
+    world.services.state.identity.release = Release::Tentacle;
+    assert!(boots(&mut world, Release::Tentacle));
+    let message = "all OSDs are running tentacle or later but require_osd_release < tentacle";
+    assert_eq!(
+        health(&mut world)["OSD_UPGRADE_FINISHED"]["summary"],
+        json!({"message": message, "count": 0})
+    );
+}
+
+#[test]
 fn a_quincy_osd_is_not_taken_for_reef() {
     assert_eq!(releases(|release| boots(&mut World::of_release(release), Release::Quincy)), [16, 17]);
 }
@@ -131,6 +145,18 @@ fn squid_requires_aes256k_only_when_asked() {
     run_all(&mut world, &[require]);
     assert!(health(&mut world).get("AUTH_INSECURE_SERVICE_TICKETS").is_some());
     run_all(&mut world, &[set_cipher]);
+    assert_eq!(world.json(json!({"prefix": "mon dump"}))["auth_service_cipher"]["name"], "aes256k");
+}
+
+/// Rook sets the key types in every reconcile, and expects the feature from the image's version.
+#[test]
+fn drop_in_image_of_19_2_6_requires_aes256k() {
+    let mut world = World::of_release(Release::Squid);
+    let identity = Identity { enables_point_release_features: true, ..identity("a", Release::Squid) };
+    world.services = Operations::new(&identity, &Config::default(), [9; 32], &world.store).unwrap();
+    world.form_quorum();
+    world.advance_secs(10);
+    run_all(&mut world, &[json!({"prefix": "mon set", "name": "auth_service_cipher", "value": "aes256k"})]);
     assert_eq!(world.json(json!({"prefix": "mon dump"}))["auth_service_cipher"]["name"], "aes256k");
 }
 

@@ -42,7 +42,9 @@ pub(super) fn raise_requirements(round: &mut Round<'_>) {
     // Taking over a cluster of an earlier point release must not lock out its ceph-mon. A ceph-mon in the quorum that has
     // these features would require them too.
     let enters_tentacle = release >= Release::Tentacle.number() && (is_new || release > map.min_mon_release);
-    if quorum.all_moncluster && !enters_tentacle && !(is_new && map.ciphers.is_some()) {
+    let is_wanted =
+        enters_tentacle || (is_new && map.ciphers.is_some()) || round.identity.enables_point_release_features;
+    if quorum.all_moncluster && !is_wanted {
         common = common.without(MonFeatures::OF_POINT_RELEASES);
     }
     let persistent = map.persistent_features | common;
