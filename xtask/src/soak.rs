@@ -6,7 +6,7 @@ use anyhow::{Result, ensure};
 use crate::gate::{self, build_now};
 use crate::report::Report;
 use crate::sim::{self, Effort};
-use crate::{disk_space, dist, interop, k8s, native, nemesis, stock};
+use crate::{ceph_test, disk_space, dist, interop, k8s, native, nemesis, stock};
 
 /// Number of nemesis rounds.
 const ROUNDS: &str = "200";
@@ -23,8 +23,10 @@ pub(crate) fn soak(report: &mut Report) -> Result<()> {
         interop::differ(&["--release", &release, "--seeds", "100"], report)?;
         interop::differ(&["--release", &release, "--live", "--steps", "200"], report)?;
     }
+    ceph_test::run(report)?;
     dist::test("dist", &build_now, report)?;
     nemesis::run(&["--rounds", ROUNDS].map(str::to_owned), &build_now, report)?;
+    nemesis::run(&["--class", "all-slow", "--rounds", "4"].map(str::to_owned), &build_now, report)?;
     k8s::soak(report)?;
     sim::check(Effort::Soak, report)
 }

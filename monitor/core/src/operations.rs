@@ -27,6 +27,7 @@ mod forward;
 mod mgr_client;
 mod mgr_proxy;
 mod mon_status;
+mod old_maps;
 mod op_history;
 mod operation;
 mod overview;
@@ -101,6 +102,7 @@ pub struct Operations {
     failure_reports: failure_reports::FailureReports,
     /// The time at which lagging subscribers are sent their next OSD maps.
     next_backlog: Option<Duration>,
+    old_maps: old_maps::OldMaps,
     in_flight: Option<propose::InFlight>,
     unproposed: Option<propose::Unproposed>,
     /// Values that were in flight when the quorum was lost. Whether they were committed is not known yet.
@@ -124,8 +126,7 @@ pub struct Operations {
     consensus_commands: Vec<ConsensusCommand>,
     /// A larger clock skew is a health warning.
     clock_drift_allowed: Duration,
-    /// Without a quorum: the members that were found so far, this one included.
-    outside_quorum: BTreeSet<String>,
+    bootstrap: mon_status::Bootstrap,
     connection_scores: ConnectionTracker,
     next_tick: Duration,
     started: Option<Duration>,
@@ -155,6 +156,7 @@ impl Operations {
             daemon_watch: daemon_watch::DaemonWatch::default(),
             failure_reports: failure_reports::FailureReports::default(),
             next_backlog: None,
+            old_maps: old_maps::OldMaps::default(),
             in_flight: None,
             unproposed: None,
             uncertain: Vec::new(),
@@ -171,7 +173,7 @@ impl Operations {
             unhandled: BTreeSet::new(),
             consensus_commands: Vec::new(),
             clock_drift_allowed: config.clock_drift_allowed,
-            outside_quorum: BTreeSet::new(),
+            bootstrap: mon_status::Bootstrap::default(),
             connection_scores: ConnectionTracker::default(),
             next_tick: Duration::ZERO,
             started: None,
@@ -367,6 +369,7 @@ impl Operations {
             self.batch_delay.deadline(self.queue.len()),
             self.pacer.deadline(),
             self.next_backlog,
+            self.old_maps.deadline(),
             self.mgr.deadline(),
         ]
         .into_iter()

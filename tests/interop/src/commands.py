@@ -12,16 +12,16 @@ import rados
 from ceph_argparse import parse_json_funcsigs, validate_command
 
 INVALID = 22
-PATIENCE = 90  # seconds: a stock quorum on a busy machine takes several elections
+TIMEOUT = 90  # seconds: a ceph-mon quorum on a busy machine takes several elections
 
 cluster = rados.Rados(conffile=sys.argv[1], name="client.admin")
-cluster.connect(timeout=PATIENCE)
+cluster.connect(timeout=TIMEOUT)
 
 
 def ask(command, data=b""):
     print(f"asks {command['prefix']}", end="", file=sys.stderr, flush=True)
     start = time.monotonic()
-    code, output, message = cluster.mon_command(json.dumps(command), data, timeout=PATIENCE)
+    code, output, message = cluster.mon_command(json.dumps(command), data, timeout=TIMEOUT)
     print(f": {code} after {time.monotonic() - start:.1f} s", file=sys.stderr)
     return {"code": code, "message": message, "output": output.decode("utf-8", "replace")}
 

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::fmt::Display;
 
+use mon_options::opt;
 use mon_types::entity::{EntityName, EntityType};
 use mon_types::features::Features;
 use mon_types::message::{Envelope, MMonMap, MPing, Message};
@@ -13,7 +14,7 @@ use super::operation::{Operation, Origin};
 use crate::command::parsed::Parsed;
 use crate::cx::Cx;
 use crate::effect::{Effect, Halt, Level};
-use crate::event::{ClientInfo, SessionId};
+use crate::event::{ClientInfo, IdOrigin, SessionId};
 use crate::service::cluster::features::session_opened;
 use crate::service::handler::find_handler;
 use crate::service::request::Requester;
@@ -101,6 +102,11 @@ impl Operations {
         envelope: Envelope,
         parsed: Option<Box<Parsed>>,
     ) -> Result<(), Halt> {
+        let Some(found) = self.state.sessions.find(session) else { return Ok(()) };
+        if found.requester.id_origin == IdOrigin::NewToLegacy && self.must_reconnect(cx, &envelope.message) {
+            self.close_session(cx, session);
+            return Ok(());
+        }
         let Some(found) = self.state.sessions.find_mut(session) else { return Ok(()) };
         found.last_seen = cx.now.mono;
         if found.operations >= self.state.settings.session_operations_max {
@@ -149,6 +155,14 @@ impl Operations {
         };
         cx.out.reply(session, answer.with_tid(tid), None);
         Ok(())
+    }
+
+    /// Whether a client without the fix for CVE-2021-20288 must reconnect before this message is served. It then
+    /// reclaims its global ID, so it is reported or rejected now, and not at the next failover. It gets the monmap
+    /// first, because it may need that to reconnect.
+    fn must_reconnect(&self, cx: &Cx<'_>, message: &Message) -> bool {
+        !matches!(message, Message::MonGetMap(_) | Message::Auth(_) | Message::Ping(_) | Message::Command(_))
+            && self.state.read(cx).view.option(opt::AUTH_EXPOSE_INSECURE_GLOBAL_ID_RECLAIM)
     }
 
     /// Counts a message that no service handles, and warns of the first one of each type.

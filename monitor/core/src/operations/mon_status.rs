@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use mon_types::addr::{AddrVec, EntityAddr};
 use mon_types::features::{Features, MonFeatures};
+use mon_types::id::Version;
 use mon_types::monmap::MonMap;
 use mon_types::release::Release;
 use serde_json::{Map, Value, json};
@@ -17,6 +18,17 @@ use crate::service::monmap::render;
 use crate::service::session::Sessions;
 use crate::status::Status;
 
+/// The state of probing and store sync, as last published.
+#[derive(Debug, Default)]
+pub(super) struct Bootstrap {
+    /// Without a quorum: the members that were found so far, this one included.
+    pub(super) outside_quorum: BTreeSet<String>,
+    /// The addresses that are probed in addition to the monmap's.
+    pub(super) extra_probe_peers: BTreeSet<AddrVec>,
+    /// The cookie and start version of a running sync.
+    pub(super) sync_session: (u64, Version),
+}
+
 /// The inputs of [`mon_status`].
 pub(super) struct State<'a> {
     pub(super) published: &'a Status,
@@ -24,7 +36,7 @@ pub(super) struct State<'a> {
     pub(super) quorum_age: Duration,
     pub(super) uptime: Duration,
     pub(super) sessions: &'a Sessions,
-    pub(super) outside_quorum: &'a BTreeSet<String>,
+    pub(super) bootstrap: &'a Bootstrap,
 }
 
 /// Returns the output of `ceph tell mon.X mon_status`.
@@ -38,7 +50,8 @@ pub(super) fn mon_status(identity: &Identity, map: &MonMap, state: &State<'_>) -
     put("state", state.published.state.as_str().into());
     put("election_epoch", state.published.election_epoch.0.into());
     if identity.release >= Release::Reef {
-        put("uptime", state.uptime.as_secs().into());
+        // In milliseconds, unlike `quorum_age`.
+        put("uptime", u64::try_from(state.uptime.as_millis()).unwrap_or(u64::MAX).into());
     }
     put("quorum", ranks.into());
     if state.quorum.is_some() {
@@ -56,12 +69,19 @@ pub(super) fn mon_status(identity: &Identity, map: &MonMap, state: &State<'_>) -
             "quorum_mon": render::features(mon_features),
         }),
     );
-    put("outside_quorum", json!(state.outside_quorum));
+    put("outside_quorum", json!(state.bootstrap.outside_quorum));
     let outside = |addrs: &&AddrVec| map.rank_of_addrs(addrs).is_none();
-    let hints = identity.extra_probe_peers.iter().filter(outside).map(render::addrvec);
+    let hints = state.bootstrap.extra_probe_peers.iter().filter(outside).map(render::addrvec);
     put("extra_probe_peers", hints.collect());
-    let sync = state.published.sync.as_ref();
-    put("sync_provider", sync.map(|sync| json!({ "mon": sync.provider })).into_iter().collect());
+    // ceph-mon lists the syncs that it serves here.
+    put("sync_provider", json!([]));
+    if let Some(sync) = &state.published.sync {
+        let (cookie, start) = state.bootstrap.sync_session;
+        put(
+            "sync",
+            json!({"sync_provider": sync.provider, "sync_cookie": cookie, "sync_start_version": start.0}),
+        );
+    }
     put("monmap", render::json(map, identity.release).into());
     put("feature_map", features::json(identity, &features::local(identity, state.sessions)));
     put("stretch_mode", map.stretch_mode.into());
@@ -89,7 +109,7 @@ pub(super) fn sessions(sessions: &Sessions, by: Release) -> Value {
             "authenticated": true,
             "global_id": requester.global_id,
             "global_id_status": requester.id_origin.as_str(),
-            "osd_epoch": 0,
+            "osd_epoch": session.osdmap_sent.0,
             "remote_host": session.hostname,
         })
     });

@@ -1,6 +1,7 @@
 //! Group commit on the leader: all queued writes are batched into one Paxos value.
 
 use mon_types::kv::Transaction;
+use mon_types::message::Message;
 
 use super::Operations;
 use super::operation::{Operation, Origin};
@@ -12,6 +13,10 @@ use crate::service::command::Run;
 use crate::service::request::{Answer, Errno, Prepared};
 use crate::service::versions::OWN_PREFIX;
 use crate::service::{log, osd};
+
+/// This many `MOSDPGCreated` count as one operation of a value. They are tiny, but each value with one costs an OSD
+/// map epoch, and new pools send one per PG.
+const PG_REPORTS_PER_OPERATION: usize = 8;
 
 /// A value that was proposed, with the operations that wait for it.
 #[derive(Debug)]
@@ -125,8 +130,11 @@ impl Operations {
         let (operations_max, bytes_max) =
             (self.state.settings.value_operations_max, self.state.settings.value_bytes_max);
         let mut waiters: Vec<(Operation, Answer)> = Vec::with_capacity(self.queue.len().min(operations_max));
-        let (mut bytes, mut work) = (0, 0.0);
-        while waiters.len() < operations_max && bytes < bytes_max && work < 1.0 {
+        let (mut bytes, mut work, mut pg_reports) = (0, 0.0, 0);
+        while waiters.len() - pg_reports + pg_reports / PG_REPORTS_PER_OPERATION < operations_max
+            && bytes < bytes_max
+            && work < 1.0
+        {
             let Some(operation) = self.queue.pop_front() else { break };
             if !self.has_waiting_requester(&operation) {
                 continue;
@@ -161,7 +169,10 @@ impl Operations {
             self.audit(cx, &operation, matches!(prepared, Prepared::Changed(_)));
             let is_kept = cache.record(id, &prepared);
             match prepared {
-                Prepared::Changed(answer) => waiters.push((operation, answer)),
+                Prepared::Changed(answer) => {
+                    pg_reports += usize::from(matches!(operation.message, Message::OsdPgCreated(_)));
+                    waiters.push((operation, answer));
+                }
                 // The reply may depend on a change of this round, or is itself stored by it.
                 Prepared::Unchanged(answer) if is_kept || !waiters.is_empty() => {
                     waiters.push((operation, answer));

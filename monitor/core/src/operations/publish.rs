@@ -12,7 +12,7 @@ use crate::cx::Cx;
 use crate::effect::Effect;
 use crate::service::Service;
 use crate::service::health::{self, ClockSkews, Health};
-use crate::status::{Member, Status, SyncStatus};
+use crate::status::{Member, Status};
 
 /// Minimum interval between snapshots that differ only in their numbers.
 const PUBLISH_INTERVAL: Duration = Duration::from_millis(200);
@@ -44,9 +44,10 @@ impl Operations {
         status.counters.clone_from(&self.counters);
         status.paxos.first_committed = consensus.first_committed();
         status.paxos.last_committed = consensus.last_committed();
-        status.sync = consensus
-            .sync_progress()
-            .map(|(provider, _)| SyncStatus { provider: provider.to_string(), ..SyncStatus::default() });
+        status.paxos.accepted_pn = consensus.accepted_pn();
+        status.sync = consensus.sync_status();
+        self.bootstrap.sync_session = consensus.sync_session().unwrap_or_default();
+        self.bootstrap.extra_probe_peers.clone_from(&consensus.extra_peers);
         let last = consensus.last_committed().0;
         for (name, has) in consensus.following_learners() {
             let behind = Some(last.saturating_sub(has.0));
@@ -59,7 +60,7 @@ impl Operations {
             self.connection_scores.clone_from(scores);
             self.state.live.health.links.update(scores);
         }
-        self.outside_quorum = match self.state.quorum {
+        self.bootstrap.outside_quorum = match self.state.quorum {
             Some(_) => BTreeSet::new(),
             None => consensus.outside_quorum(),
         };

@@ -1,6 +1,6 @@
 //! Serves reads from committed state, and routes each reply to the origin of its operation.
 
-use mon_types::id::MapEpoch;
+use mon_types::id::{MapEpoch, Version};
 use mon_types::message::{
     EmbeddedMessage, EntityInst, Envelope, MCommandReply, MMonCommandAck, MRoute, Message,
 };
@@ -140,8 +140,17 @@ impl Operations {
         if sent.is_some_and(|sent| osd::is_catching_up(self.osdmap(), from, sent)) {
             return Answer::Nothing;
         }
+        let is_old =
+            osd::is_old_epoch(&self.state.read(cx).view, &operation.requester, Version(from.0.into()));
+        // A daemon that gets only the newest map subscribes to the ones before it, and then waits for its turn.
+        let must_wait = is_old && !self.old_maps.may_read(cx.now.mono);
+        let from = if must_wait { self.osdmap().epoch } else { from };
         match osd::maps_from(&self.state.read(cx).view, &operation.requester, from) {
+            Ok(Some(maps)) if must_wait => Answer::Message(Box::new(maps)),
             Ok(Some(maps)) => {
+                if is_old {
+                    self.old_maps.record(cx.now.mono, &maps);
+                }
                 if let Some(found) = session.and_then(|id| self.state.sessions.find_mut(id)) {
                     found.osdmap_sent = osd::last_epoch_in(&maps).unwrap_or(found.osdmap_sent);
                 }

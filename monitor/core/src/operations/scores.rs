@@ -9,16 +9,13 @@ use serde_json::{Value, json};
 use crate::command::arguments::Format;
 use crate::command::format;
 
-/// Number of changes after which scores are stored, as in Ceph.
-const PERSIST_INTERVAL: u64 = 10;
-
 #[derive(Debug, serde::Serialize)]
 struct Scores {
     rank: i32,
     epoch: u32,
     version: u64,
     half_life: f64,
-    persist_interval: u64,
+    persist_interval: i64,
     reports: Entries<Report>,
 }
 
@@ -46,7 +43,12 @@ impl<T: Serialize> Serialize for Entries<T> {
     }
 }
 
-pub(crate) fn dump(tracker: &ConnectionTracker, release: Release, form: Format) -> Bytes {
+pub(crate) fn dump(
+    tracker: &ConnectionTracker,
+    persist_interval: i64,
+    release: Release,
+    form: Format,
+) -> Bytes {
     let key = |key| (release < Release::Reef).then_some(key);
     let reports = tracker.reports.values().map(|report| {
         let scores = report.history.iter().map(|(peer, score)| {
@@ -65,7 +67,7 @@ pub(crate) fn dump(tracker: &ConnectionTracker, release: Release, form: Format) 
         epoch: tracker.epoch,
         version: tracker.version,
         half_life: tracker.half_life_s,
-        persist_interval: PERSIST_INTERVAL,
+        persist_interval,
         reports: Entries { key: key("report"), all: reports.collect() },
     };
     format::serialized(form, &scores)

@@ -130,11 +130,14 @@ impl Operations {
         Ok(())
     }
 
-    /// Continues with subscribers that lacked more OSD maps than one batch holds.
+    /// Continues with subscribers that lacked more OSD maps than one batch holds, or that wait for old maps.
     ///
     /// # Errors
     /// If the store is damaged.
     pub fn send_backlogs(&mut self, cx: &mut Cx<'_>) -> Result<(), Halt> {
+        while let Some(id) = self.old_maps.dequeue(cx.now.mono) {
+            self.send_update(cx, id, osd::OSDMAP_TOPIC)?;
+        }
         match self.next_backlog.take_if(|at| *at <= cx.now.mono) {
             Some(_) => self.notify_subscribers(cx, |service| service == osd::Osd::NAME),
             None => Ok(()),
@@ -168,6 +171,24 @@ impl Operations {
     }
 
     fn update_subscriber(&mut self, cx: &mut Cx<'_>, id: SessionId, name: &str) -> Result<(), Halt> {
+        if !self.old_maps.may_read(cx.now.mono) && self.needs_old_maps(cx, id, name) {
+            self.old_maps.enqueue(id);
+            return Ok(());
+        }
+        self.send_update(cx, id, name)
+    }
+
+    fn needs_old_maps(&self, cx: &Cx<'_>, id: SessionId, name: &str) -> bool {
+        name == osd::OSDMAP_TOPIC
+            && self.state.sessions.find(id).is_some_and(|session| {
+                let next = session.subscriptions.get(name).map(|wanted| wanted.next);
+                next.is_some_and(|next| {
+                    next.0 > 0 && osd::is_old_epoch(&self.state.read(cx).view, &session.requester, next)
+                })
+            })
+    }
+
+    fn send_update(&mut self, cx: &mut Cx<'_>, id: SessionId, name: &str) -> Result<(), Halt> {
         let Some((_, topic)) = topic(name) else { return Ok(()) };
         let Some(session) = self.state.sessions.find(id) else { return Ok(()) };
         let wanted = session.subscriptions.get(name).copied();
@@ -188,6 +209,9 @@ impl Operations {
             } else if let Some(session) = self.state.sessions.find_mut(id) {
                 session.last_sent.insert(topic.name, messages.clone());
             }
+        }
+        if self.needs_old_maps(cx, id, name) {
+            messages.iter().for_each(|message| self.old_maps.record(cx.now.mono, message));
         }
         let osdmap_sent = messages.last().and_then(osd::last_epoch_in);
         let sent = osdmap_sent.map_or(available.last, |epoch| Version(epoch.0.into()));

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use mon_options::opt;
 use mon_types::addr::AddrVec;
 use mon_types::caps::{self, Access};
 use mon_types::message::{MCommand, MCommandReply, Message};
@@ -146,15 +147,14 @@ impl Operations {
                 order(self, ConsensusCommand::QuorumExit, "stopped responding to quorum")
             }
             "sync_force" => {
-                if !is_sure() {
+                // Ceph 16 calls the flag `validate`, and later releases still accept that.
+                if !is_sure() && arguments.get("validate").is_none_or(|flag| flag != "--yes-i-really-mean-it")
+                {
                     let text = "this discards the store's content: add --yes-i-really-mean-it";
                     return CommandReply::refused(Errno::EPERM, text);
                 }
-                order(
-                    self,
-                    ConsensusCommand::SyncForce,
-                    "the store will be synced from the other monitors at the next start",
-                )
+                self.consensus_commands.push(ConsensusCommand::SyncForce);
+                output(&json!({"ret": 0, "msg": "forcing store sync the next time the monitor starts"}))
             }
             "add_bootstrap_peer_hint" | "add_bootstrap_peer_hintv" => {
                 let text = arguments.get("addr").or_else(|| arguments.get("addrv")).and_then(Value::as_str);
@@ -170,7 +170,8 @@ impl Operations {
                 // In XML each entry of the list has a name in every release, in JSON only in 16.
                 let in_xml = Layout::of_argument(arguments.get("format")).is_some();
                 let release = if in_xml { Release::Tentacle } else { self.state.identity.release };
-                CommandReply::output(scores::dump(&self.connection_scores, release, form))
+                let interval = self.state.read(cx).view.option(opt::MON_CON_TRACKER_PERSIST_INTERVAL);
+                CommandReply::output(scores::dump(&self.connection_scores, interval, release, form))
             }
             "connection scores reset" => order(self, ConsensusCommand::ResetConnectionScores, ""),
             "sessions" => output(&mon_status::sessions(&self.state.sessions, self.state.identity.release)),
@@ -200,7 +201,7 @@ impl Operations {
             quorum_age: cx.now.mono.saturating_sub(self.state.quorum_changed),
             uptime: cx.now.mono.saturating_sub(self.started.unwrap_or(cx.now.mono)),
             sessions: &self.state.sessions,
-            outside_quorum: &self.outside_quorum,
+            bootstrap: &self.bootstrap,
         };
         mon_status::mon_status(&self.state.identity, self.monmap(), &state)
     }

@@ -48,6 +48,7 @@ mod purged_snaps;
 mod releases;
 mod restore;
 mod snapshots;
+mod squid;
 mod stretch;
 mod subscriptions;
 mod tell;

@@ -55,7 +55,7 @@ use crate::quorum::QuorumView;
 
 pub(crate) use self::commands::blocklist::blocklist_addrs;
 pub(crate) use self::epoch::prune::pinned_epochs;
-pub(crate) use self::epoch::share::{is_catching_up, last_epoch_in, maps_from};
+pub(crate) use self::epoch::share::{OSDMAP_TOPIC, is_catching_up, is_old_epoch, last_epoch_in, maps_from};
 pub(crate) use self::epoch::trim::clean_epochs;
 pub(crate) use self::pg::prime::install_index;
 pub(crate) use self::query::{

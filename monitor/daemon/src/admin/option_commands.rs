@@ -93,7 +93,7 @@ impl OptionCommands {
         };
         let name = normal_name(&given);
         let found = match command {
-            "config get" => options.show(&name).map(|value| json!({ &name: value })),
+            "config get" => options.show(&name).map(|value| json!({ &given: value })),
             "config diff get" => options.diff(&name).map(|diff| json!({ "diff": { &name: diff } })),
             _ => help(&name).map(|help| json!({ "option": help })),
         };

@@ -42,10 +42,6 @@ pub(crate) const NO_EFFECT: &[(&str, &[&str])] = &[
         &["mon_osd_prime_pg_temp_max_time", "mon_osd_prime_pg_temp_max_estimate"],
     ),
     (
-        "legacy clients are never forced to reconnect to expose an insecure global_id reclaim (as if false)",
-        &["auth_expose_insecure_global_id_reclaim"],
-    ),
-    (
         "msgr1 clients always need cephx version 2, and monitors connect to each other over msgr2",
         &["cephx_require_version", "cephx_cluster_require_version", "cephx_service_require_version"],
     ),

@@ -13,12 +13,14 @@ options! {
     MON_HEALTH_DETAIL_TO_CLOG: bool = ceph("mon_health_detail_to_clog", "Include health detail in the summaries in the cluster log");
     MON_HEALTH_LOG_UPDATE_PERIOD: Duration = ceph("mon_health_log_update_period",
         "Minimum seconds between cluster log entries about one health check");
+    AUTH_EXPOSE_INSECURE_GLOBAL_ID_RECLAIM: bool = ceph("auth_expose_insecure_global_id_reclaim",
+        "Make clients without the fix for CVE-2021-20288 reconnect after login, so that they are reported or rejected at once");
     MON_HEALTH_MAX_DETAIL: i64 = ceph("mon_health_max_detail", "Maximum clients that AUTH_INSECURE_GLOBAL_ID_RECLAIM lists");
     MON_DATA_SIZE_WARN: i64 = ceph("mon_data_size_warn", "Store size above which MON_DISK_BIG is raised").of(Size);
     MON_DOWN_MKFS_GRACE: Duration = ceph("mon_down_mkfs_grace", "Seconds after cluster creation during which MON_DOWN is not raised");
     MON_NETSPLIT_GRACE_PERIOD: Duration = ceph("mon_netsplit_grace_period", "Seconds that a netsplit must last before MON_NETSPLIT is raised");
     MON_WARN_ON_DEGRADED_STRETCH_MODE: bool = ceph("mon_warn_on_degraded_stretch_mode", "Raise DEGRADED_STRETCH_MODE and RECOVERING_STRETCH_MODE");
-    MON_WARN_ON_FILESTORE_OSDS: bool = ceph("mon_warn_on_filestore_osds", "Raise OSD_FILESTORE at releases 17 to 19");
+    MON_WARN_ON_FILESTORE_OSDS: bool = ceph("mon_warn_on_filestore_osds", "Raise OSD_FILESTORE at releases 17 and 18");
     MON_WARN_ON_OLDER_VERSION: bool = ceph("mon_warn_on_older_version", "Raise DAEMON_OLD_VERSION when daemons run different versions");
     MON_WARN_OLDER_VERSION_DELAY: Duration = ceph("mon_warn_older_version_delay",
         "Seconds that versions must differ before DAEMON_OLD_VERSION is raised");
@@ -60,7 +62,7 @@ options! {
     MDS_BEACON_GRACE: Duration = ceph("mds_beacon_grace", "Seconds without a beacon after which an MDS is laggy and may be replaced");
     MDS_BEACON_INTERVAL: Duration = ceph("mds_beacon_interval", "Seconds between MDS beacons");
     MDS_BEACON_MON_DOWN_GRACE: Duration = ceph("mds_beacon_mon_down_grace",
-        "Extra seconds of MDS beacon grace after an election while a monitor is down");
+        "Minimum MDS beacon grace in seconds while a monitor is down, and for as long after an election");
     MDS_ENFORCE_UNIQUE_NAME: bool = ceph("mds_enforce_unique_name", "Fail an MDS when another MDS boots with the same name");
     MON_MAX_MDSMAP_EPOCHS: i64 = ceph("mon_max_mdsmap_epochs", "FSMap epochs to keep").min("1");
     MON_MDS_BLOCKLIST_INTERVAL: Duration = ceph("mon_mds_blocklist_interval", "Seconds that a failed MDS stays blocklisted");

@@ -100,7 +100,7 @@ pub(crate) fn monitor_of_another_cluster(world: &World) -> Result<()> {
         fs::remove_dir_all(other.data("x"))?;
         other.mkfs(other.mon("x")?)?;
         other.start("x")?;
-        let message = format!("of cluster {}", other.fsid);
+        let message = format!("belongs to cluster {}", other.fsid);
         wait::until("a log line about the foreign monitor", Duration::from_secs(60), || {
             Ok(cluster.log("a").contains(&message).then_some(()))
         })?;

@@ -82,9 +82,6 @@ fn is_map(path: &str) -> bool {
         .any(|ending| path.ends_with(ending))
 }
 
-/// Commands that may fail with EOPNOTSUPP as long as the file system service does not implement them.
-const MAY_BE_UNSUPPORTED: [&str; 1] = ["fs dump"];
-
 /// Compares all shapes and result codes.
 pub(crate) fn json(world: &World) -> Result<()> {
     let (moncluster, ceph_mon) = both_trios(world)?;
@@ -96,9 +93,6 @@ pub(crate) fn json(world: &World) -> Result<()> {
         let prefix = command["prefix"].as_str().unwrap_or_default();
         if std::env::var_os("INTEROP_SHOW").is_some() {
             println!("{what}: {}\n  moncluster: {}\n  ceph-mon: {}", ceph_mon.0, moncluster.2, ceph_mon.2);
-        }
-        if MAY_BE_UNSUPPORTED.contains(&prefix) && moncluster.0 == -libc_eopnotsupp() {
-            continue;
         }
         if moncluster.0 != ceph_mon.0 {
             found.push(format!(
@@ -163,10 +157,6 @@ pub(crate) fn xml(world: &World) -> Result<()> {
     let (moncluster, ceph_mon) = run_on_both(&moncluster, &ceph_mon, &commands)?;
     let mut found = Vec::new();
     for (command, (moncluster, ceph_mon)) in commands.iter().zip(moncluster.iter().zip(&ceph_mon)) {
-        let prefix = command["prefix"].as_str().unwrap_or_default();
-        if MAY_BE_UNSUPPORTED.contains(&prefix) && moncluster.0 == -libc_eopnotsupp() {
-            continue;
-        }
         let [moncluster, ceph_mon] = [moncluster, ceph_mon].map(|answer| (answer.0, elements(&answer.2)));
         if moncluster != ceph_mon {
             let only = |one: &BTreeSet<_>, other| one.difference(other).cloned().collect::<Vec<String>>();
@@ -203,11 +193,6 @@ fn elements(xml: &str) -> BTreeSet<String> {
         }
     }
     all
-}
-
-/// EOPNOTSUPP of Linux.
-fn libc_eopnotsupp() -> i32 {
-    rustix::io::Errno::OPNOTSUPP.raw_os_error()
 }
 
 fn compare(prefix: &str, moncluster: &str, ceph_mon: &str) -> Result<(), Vec<String>> {

@@ -82,6 +82,13 @@ pub(super) fn has_own_output(prefix: &str) -> bool {
     is_listed(OWN_OUTPUT, prefix)
 }
 
+/// Whether ceph-mon's output is wrong. When ceph-mon 20 lists an entity's options, each row has the section, mask and
+/// flags of another row. The config database is still compared after the step.
+pub(super) fn is_garbled(step: &Step, release: u8) -> bool {
+    let Step::Command { command, .. } = step else { return false };
+    release >= 20 && command["prefix"] == "config get" && command["key"].as_str().is_none_or(str::is_empty)
+}
+
 pub(super) fn is_rejected_on_purpose(step: &Step, moncluster: &Reply) -> bool {
     let name = step.name();
     let applies =

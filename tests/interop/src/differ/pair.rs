@@ -76,12 +76,14 @@ pub(super) struct Pair {
     moncluster: Side,
     ceph_mon: Side,
     is_live: bool,
+    release: u8,
 }
 
 impl Pair {
     pub(super) fn start(setup: Setup<'_>) -> Result<Self> {
         let (ceph_mon, moncluster) = (Side::start(setup, Kind::Stock)?, Side::start(setup, Kind::Ours)?);
-        let mut pair = Self { moncluster, ceph_mon, is_live: setup.is_live };
+        let mut pair =
+            Self { moncluster, ceph_mon, is_live: setup.is_live, release: setup.ceph_root.release };
         if setup.is_live {
             live::deploy([&mut pair.ceph_mon, &mut pair.moncluster], setup.ceph_root.release)?;
         }
@@ -149,7 +151,7 @@ impl Pair {
             Err(error) if error.is::<Failed>() => return Ok(Outcome::CephMonCrashed),
             Err(error) => return Err(error),
         };
-        let replies = compare(step, &moncluster, &ceph_mon);
+        let replies = compare(step, self.release, &moncluster, &ceph_mon);
         // If the step succeeded on only one side, waiting for equal states is pointless.
         let states = match (moncluster.code == 0) == (ceph_mon.code == 0) {
             true => self.settle(),
@@ -205,14 +207,14 @@ impl Pair {
     }
 }
 
-fn compare(step: &Step, moncluster: &Reply, ceph_mon: &Reply) -> Option<Mismatch> {
+fn compare(step: &Step, release: u8, moncluster: &Reply, ceph_mon: &Reply) -> Option<Mismatch> {
     if moncluster.code != ceph_mon.code {
         let [moncluster, ceph_mon] =
             [moncluster, ceph_mon].map(|reply| format!("{} {}", reply.code, reply.message));
         return Some(Mismatch { path: "code".into(), moncluster, ceph_mon });
     }
     let name = step.name();
-    if moncluster.code != 0 || explained::has_own_output(&name) {
+    if moncluster.code != 0 || explained::has_own_output(&name) || explained::is_garbled(step, release) {
         return None;
     }
     let [moncluster, ceph_mon] = [moncluster, ceph_mon].map(|reply| match state::parse(&reply.output) {

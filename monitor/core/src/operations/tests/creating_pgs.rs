@@ -30,3 +30,24 @@ fn force_create_pg_recreates_a_lost_pg() {
     world.client_send(osd, 2, created);
     assert!(!is_creating(&mut world));
 }
+
+#[test]
+fn reports_of_created_pgs_share_few_epochs() {
+    let mut world = World::new();
+    assert_eq!(world.run(&json!({"prefix": "osd pool create", "pool": "data", "pg_num": 32})).code, 0);
+    let osd = world.open_session(1, "osd.0", "allow profile osd");
+    world.services.state.settings.value_operations_max = 4;
+    let before = world.services.osdmap().epoch.0;
+    world.commits = false;
+    for seed in 0..32 {
+        world.client_send(osd, 0, MOSDPGCreated { pg: PgId::new(PoolId(1), seed), ..Default::default() });
+    }
+    world.commits = true;
+    world.settle();
+    assert!(!is_creating(&mut world));
+    assert_eq!(
+        world.services.osdmap().epoch.0 - before,
+        2,
+        "the first report, and all that queued behind it"
+    );
+}

@@ -61,7 +61,7 @@ pub(super) fn fsid() -> Fsid {
     "11111111-2222-3333-4444-555555555555".parse().unwrap()
 }
 
-fn identity(name: &str, release: Release) -> Identity {
+pub(super) fn identity(name: &str, release: Release) -> Identity {
     let version = "ceph version 20.2.4 (0123456789abcdef) tentacle (stable)";
     let metadata = [("ceph_version", version), ("ceph_version_short", "20.2.4"), ("hostname", "host1")];
     Identity {
@@ -71,6 +71,7 @@ fn identity(name: &str, release: Release) -> Identity {
         release,
         features: Features::all(release),
         mon_features: MonFeatures::all(release),
+        enables_point_release_features: false,
         crush_location: BTreeMap::new(),
         metadata: metadata.into_iter().map(|(k, v)| (k.into(), v.into())).collect(),
         command_table: Bytes::new(),

@@ -24,7 +24,7 @@ pub(super) fn check(world: &mut World, code: &str) -> Vec<String> {
     lines.filter_map(|line| line["message"].as_str()).map(String::from).collect()
 }
 
-fn logged(world: &mut World, part: &str) -> Vec<String> {
+pub(super) fn logged(world: &mut World, part: &str) -> Vec<String> {
     let entries = world.json(json!({"prefix": "log last", "num": 1000}));
     let messages = entries.as_array().unwrap().iter().filter_map(|entry| entry["message"].as_str());
     messages.filter(|line| line.starts_with(part)).map(String::from).collect()
@@ -146,4 +146,16 @@ fn updates_of_a_check_are_logged_once_per_period() {
     }
     world.advance_secs(60);
     assert_eq!(logged(&mut world, "Health check cleared: OSDMAP_FLAGS"), [""; 0]);
+}
+
+/// The summary is that of ceph-mon 20.2.4.
+#[test]
+fn emergency_ciphers_are_a_warning() {
+    let mut world = World::new();
+    let mut settings = world.services.state.settings.clone();
+    settings.emergency_allowed_ciphers.push(mon_types::crypto_key::CryptoKind::Aes);
+    world.services.state.set_settings(settings);
+    let lines =
+        ["Monitors are configured to use emergency allowed ciphers", "mon.a accepts keys of type aes"];
+    assert_eq!(check(&mut world, "AUTH_EMERGENCY_CIPHERS_SET"), lines);
 }

@@ -1,5 +1,6 @@
 //! MDS boot, rank assignment, beacon timeouts and failover.
 
+mod departure;
 mod fast_failover;
 mod settings;
 mod standby_replay;

@@ -8,6 +8,7 @@ use mon_types::release::Release;
 use serde_json::{Value, json};
 
 use super::harness::World;
+use super::restore::restore;
 use crate::effect::Effect;
 
 fn published(world: &World) -> Arc<AuthView> {
@@ -70,4 +71,19 @@ fn older_releases_keep_the_key_in_the_file() {
     let mut world = World::of_release(Release::Reef);
     let reply = world.run(&json!({"prefix": "auth caps", "entity": "mon.", "caps": ["mon", "allow r"]}));
     assert!(reply.code == -22 && reply.message.contains("keyring file"), "{reply:?}");
+}
+
+/// A backup has the keyring file, which a rotation does not change.
+#[test]
+fn a_restored_monitor_uses_the_rotated_key() {
+    let mut world = World::new();
+    let of_file = published(&world).mon.key.clone();
+    let rotated = world.json(of_mon("auth rotate"));
+    world.effects.clear();
+    let mut world = restore(world);
+    let view = published(&world);
+    assert_ne!(view.mon.key, of_file);
+    assert_eq!(rotated[0]["key"], view.mon.key.to_base64().as_str());
+    assert_eq!(view.mon_fallback, None);
+    assert_eq!(world.json(of_mon("auth get")), rotated);
 }

@@ -76,3 +76,22 @@ fn commands_are_described_in_the_form_of_the_client() {
         assert_eq!(serde_json::from_str::<Value>(&all).unwrap()["cmd000"]["sig"][2], expected, "{form:?}");
     }
 }
+
+#[test]
+fn an_unpatched_client_must_reconnect_after_it_has_the_monmap() {
+    for (expose, origin, is_served) in [
+        ("true", IdOrigin::NewToLegacy, false),
+        ("false", IdOrigin::NewToLegacy, true),
+        ("true", IdOrigin::ReclaimedInsecurely, true),
+    ] {
+        let mut world =
+            World::with_options(Release::Reef, &[("auth_expose_insecure_global_id_reclaim", expose)]);
+        world.id_origin = origin;
+        let session = world.open_session(1, "client.old", "allow r");
+        world.client_send(session, 0, MMonGetMap::default());
+        assert_eq!(monmap_versions(&mut world, session).len(), 1);
+        let what = [("monmap".to_owned(), SubscribeItem { start: Version(0), flags: 0 })].into();
+        world.client_send(session, 0, MMonSubscribe { what, hostname: String::new() });
+        assert_eq!(world.services.state.sessions.find(session).is_some(), is_served, "{expose} {origin:?}");
+    }
+}

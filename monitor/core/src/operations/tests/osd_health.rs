@@ -13,13 +13,17 @@ use crate::effect::Effect;
 const UUID: &str = "7d5b1b1e-5f0e-4c55-8d2c-0c2f5a1f3e10";
 
 fn with_osd(release: Release, addrs: &str, objectstore: &str) -> World {
+    with_metadata(release, addrs, &[("osd_objectstore", objectstore)])
+}
+
+fn with_metadata(release: Release, addrs: &str, metadata: &[(&str, &str)]) -> World {
     let mut world = World::of_release(release);
     run(&mut world, json!({"prefix": "osd new", "uuid": UUID}));
     let session = world.open_session_at("osd.0", "allow profile osd", addrs);
     let mut boot = MOSDBoot { osd_features: Features::all(release).0, ..Default::default() };
     (boot.superblock.cluster, boot.superblock.whoami) = (fsid(), OsdId(0));
     boot.superblock.osd = UUID.parse().unwrap();
-    boot.metadata.insert("osd_objectstore".into(), objectstore.into());
+    boot.metadata.extend(metadata.iter().map(|(key, value)| ((*key).into(), (*value).into())));
     world.client_send(session, 1, boot);
     assert_eq!(world.json(json!({"prefix": "osd stat"}))["num_up_osds"], 1);
     world
@@ -83,4 +87,45 @@ fn required_features_follow_the_map() {
     let mut map = world.services.osdmap().clone();
     map.pg_upmap_primaries.insert("1.0".parse().unwrap(), OsdId(0));
     assert_eq!(map.required_features().0, 0x2200_0000_9000_0000);
+}
+
+#[test]
+fn numa_status_shows_the_nodes_of_network_storage_and_affinity() {
+    let metadata = [
+        ("hostname", "7"),
+        ("network_numa_node", "1"),
+        ("network_numa_nodes", "1"),
+        ("objectstore_numa_nodes", "0,1"),
+        ("numa_node", "1"),
+        ("numa_node_cpus", "2-4,9"),
+    ];
+    let mut world = with_metadata(Release::Reef, "v2:127.0.0.1:6800/1", &metadata);
+    let command = json!({"prefix": "osd numa-status"});
+    let text = world.text(&command);
+    let row: Vec<_> = text.lines().nth(1).unwrap().split_whitespace().collect();
+    assert_eq!(row, ["0", "7", "1", "0,1", "1", "2-4,9"]);
+    let expected = json!([{
+        "osd": 0, "host": "7", "network_numa_node": 1, "numa_node": 1,
+        "network_numa_nodes": [1], "objectstore_numa_nodes": [0, 1], "numa_node_cpus": [2, 3, 4, 9],
+    }]);
+    assert_eq!(world.json(command), expected);
+}
+
+#[test]
+fn group_flags_apply_to_the_targets_before_all() {
+    let mut world = with_osd(Release::Reef, "v2:127.0.0.1:6800/1", "bluestore");
+    for host in ["before", "after"] {
+        run(&mut world, json!({"prefix": "osd crush add-bucket", "name": host, "type": "host"}));
+    }
+    run(&mut world, json!({"prefix": "osd add-noout", "ids": ["before", "all", "after"]}));
+    assert_eq!(check(&mut world, "OSD_FLAGS")[1..], ["osd.0 has flags noout", "host before has flags noout"]);
+}
+
+/// In ceph-mon, `mon_health_max_detail` limits only the PG checks and `AUTH_INSECURE_GLOBAL_ID_RECLAIM`.
+#[test]
+fn health_detail_lists_more_osds_than_mon_health_max_detail() {
+    let mut world = World::new();
+    (0..60).for_each(|_| run(&mut world, json!({"prefix": "osd create"})));
+    run(&mut world, json!({"prefix": "osd add-noout", "ids": ["all"]}));
+    assert_eq!(check(&mut world, "OSD_FLAGS")[1..].len(), 60);
 }

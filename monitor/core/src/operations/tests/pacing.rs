@@ -166,3 +166,32 @@ fn a_backlog_of_maps_is_sent_once_and_in_pieces() {
     assert_eq!(received_epochs(&mut world, osd), [0u32; 0], "these were already sent");
     assert_eq!(subscribe(&mut world, osd, 1).len(), 40, "an explicit subscription is served");
 }
+
+#[test]
+fn old_maps_are_read_in_bounded_turns_however_many_osds_are_behind() {
+    let mut world = two_sites();
+    churn(&mut world, 100);
+    // A new process has no incrementals in memory.
+    world.services = world.restarted().unwrap();
+    world.form_quorum();
+    let sessions: Vec<SessionId> = (0..30).map(|n| client(&mut world, 50 + n)).collect();
+    for session in &sessions {
+        let what = [("osdmap".to_owned(), SubscribeItem { start: Version(2), flags: 0 })].into();
+        world.client_send(*session, 0, MMonSubscribe { what, hostname: String::new() });
+    }
+    let osd = world.open_session(100, "osd.0", "allow profile osd");
+    world.take_replies(osd);
+    world.client_send(osd, 0, MOSDAlive { paxos: PaxosServiceMessage::at(Version(1)), want: MapEpoch(0) });
+    assert!(received_epochs(&mut world, osd).len() <= 1, "a reply does not bypass the limit");
+
+    let mut received = vec![Vec::new(); sessions.len()];
+    for _ in 0..100 {
+        let before: usize = received.iter().map(Vec::len).sum();
+        for (session, epochs) in sessions.iter().zip(&mut received) {
+            epochs.extend(received_epochs(&mut world, *session));
+        }
+        assert!(received.iter().map(Vec::len).sum::<usize>() - before < 200);
+        pass_ms(&mut world, 1);
+    }
+    assert_eq!(received, vec![(2..=epoch(&world)).collect::<Vec<_>>(); sessions.len()]);
+}

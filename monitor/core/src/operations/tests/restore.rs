@@ -18,14 +18,14 @@ use crate::event::SessionId;
 
 const EPERM: i32 = -1;
 const EBUSY: i32 = -16;
-const EEXIST: i32 = -17;
 const EINVAL: i32 = -22;
+const EEXIST: i32 = -17;
 
 fn epoch(world: &World) -> u32 {
     world.services.osdmap().epoch.0
 }
 
-fn restore(mut world: World) -> World {
+pub(super) fn restore(mut world: World) -> World {
     let write = crate::restore::complete(&world.store, Transaction::new()).unwrap();
     world.store.apply(&[write], true).unwrap();
     world.services = world.restarted().unwrap();
@@ -150,6 +150,7 @@ fn resuming_without_an_osd_needs_its_id_and_keeps_it_down() {
     let mut resume = |ids: &[i32], sure: bool| {
         world.run(&json!({"prefix": "osd restore resume", "ids": ids, "yes_i_really_mean_it": sure})).code
     };
+    assert_eq!([resume(&[2, 3], true), resume(&[3, 99], true), resume(&[-1, 3], true)], [EINVAL; 3]);
     assert_eq!([resume(&[2], true), resume(&[3], false), resume(&[3], true)], [EBUSY, EPERM, 0]);
     let state = world.services.osdmap().state(OsdId(3));
     assert!(state.contains(OsdState::NOUP) && !state.contains(OsdState::UP));

@@ -8,13 +8,14 @@ use mon_types::encode::Encode;
 use mon_types::features::Features;
 use mon_types::id::{Rank, Version};
 use mon_types::message::osd::Superblock;
-use mon_types::message::{MMgrBeacon, MMonMgrReport, MOSDBoot, PaxosServiceMessage};
+use mon_types::message::{MMgrBeacon, MMonJoin, MMonMgrReport, MOSDBoot, PaxosServiceMessage};
 use mon_types::pgmap::PgMapDigest;
 use mon_types::release::Release;
 use serde_json::{Value, json};
 
 use super::failover::{become_peon, forwards};
 use super::harness::{World, addrs, fsid};
+use super::health_checks::logged;
 use super::manager::{available, report};
 use crate::effect::Effect;
 use crate::event::SessionId;
@@ -255,4 +256,13 @@ fn health_warns_of_uneven_sites_and_of_a_third_one() {
     assert_eq!(after(reweight(1.5)), ["Stretch mode buckets differ in weight by more than 10%"]);
     let third = json!({"prefix": "osd crush add-bucket", "name": "dc9", "type": "datacenter"});
     assert_eq!(after(third), ["Stretch mode buckets != 2"]);
+}
+
+#[test]
+fn a_monitor_without_a_location_is_rejected_in_the_cluster_log() {
+    let mut world = stretched();
+    let join = MMonJoin { fsid: fsid(), name: "x".into(), addrs: addrs(3309), ..Default::default() };
+    world.peer_send(&addrs(3309), join);
+    assert!(!world.services.monmap().mons.contains_key("x"));
+    assert_eq!(logged(&mut world, "x attempted to join").len(), 1);
 }

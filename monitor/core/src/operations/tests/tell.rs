@@ -1,19 +1,21 @@
 //! Commands to one monitor: over the admin socket and with `ceph tell`.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::time::Duration;
 
-use mon_types::id::Rank;
-use mon_types::message::{MCommand, Message};
+use mon_types::id::{Rank, Version};
+use mon_types::message::{MCommand, MMonSubscribe, Message, SubscribeItem};
 use mon_types::release::Release;
 use serde_json::{Value, json};
 
-use super::harness::{World, fsid};
+use super::harness::{World, addrs, fsid};
 use crate::command::socket;
 use crate::config::HistoryLimits;
 use crate::effect::{CommandReply, Effect, ReplyTarget};
 use crate::event::{AdminCommand, RequestId, SessionId};
 use crate::quorum::ConsensusCommand;
+use crate::status::SyncStatus;
 
 /// Sends a command as `ceph tell` does, and returns the immediate reply, if any.
 fn tell(world: &mut World, session: SessionId, command: &Value) -> Option<CommandReply> {
@@ -178,7 +180,7 @@ fn mon_status_lists_monitors_outside_the_quorum() {
     assert_eq!(outside(&mut world), json!([]));
     world.lose_quorum();
     // The members that probing would find.
-    world.services.outside_quorum = BTreeSet::from(["a".to_owned(), "c".to_owned()]);
+    world.services.bootstrap.outside_quorum = BTreeSet::from(["a".to_owned(), "c".to_owned()]);
     assert_eq!(outside(&mut world), json!(["a", "c"]));
 }
 
@@ -237,4 +239,51 @@ fn socket_and_tell_commands_are_audited() {
         assert_eq!(text.matches(line).count(), 1, "{line}: {text}");
     }
     assert!(!text.contains("mon_status") && !text.contains("secret"), "{text}");
+}
+
+#[test]
+fn mon_status_has_the_units_and_sections_of_ceph_mon() {
+    let mut world = World::new();
+    let status = |world: &mut World| json_of(Some(socket(world, "mon_status")));
+    world.services.started = Some(world.now.mono);
+    world.now.mono += Duration::from_secs(3);
+    assert_eq!((&status(&mut world)["uptime"], status(&mut world).get("sync")), (&json!(3000), None));
+
+    let sync = SyncStatus { provider: addrs(3301).to_string(), ..SyncStatus::default() };
+    Arc::make_mut(&mut world.services.published).sync = Some(sync);
+    world.services.bootstrap.sync_session = (7, Version(90));
+    world.services.bootstrap.extra_probe_peers.insert(addrs(3309));
+    let shown = status(&mut world);
+    let sync = json!({"sync_provider": addrs(3301).to_string(), "sync_cookie": 7, "sync_start_version": 90});
+    assert_eq!((&shown["sync"], &shown["sync_provider"]), (&sync, &json!([])));
+    assert_eq!(shown["extra_probe_peers"][0]["addrvec"][0]["addr"], "127.0.0.1:3309");
+}
+
+#[test]
+fn sync_force_accepts_the_flag_of_every_release() {
+    let mut world = World::new();
+    let admin = world.open_session(1, "client.admin", "allow *");
+    assert_eq!(tell(&mut world, admin, &json!({"prefix": "sync_force", "validate": "x"})).unwrap().code, -1);
+    for (name, value) in
+        [("validate", json!("--yes-i-really-mean-it")), ("yes_i_really_mean_it", json!(true))]
+    {
+        let reply = json_of(tell(&mut world, admin, &json!({"prefix": "sync_force", name: value})));
+        assert_eq!(reply, json!({"ret": 0, "msg": "forcing store sync the next time the monitor starts"}));
+    }
+}
+
+#[test]
+fn connection_scores_show_the_configured_persist_interval() {
+    let mut world = World::with_options(Release::Reef, &[("mon_con_tracker_persist_interval", "25")]);
+    assert_eq!(json_of(Some(socket(&mut world, "connection scores dump")))["persist_interval"], 25);
+}
+
+#[test]
+fn sessions_show_the_last_osd_map_sent() {
+    let mut world = World::new();
+    let client = world.open_session(1, "client.admin", "allow *");
+    let what = [("osdmap".to_owned(), SubscribeItem { start: Version(1), flags: 0 })].into();
+    world.client_send(client, 0, MMonSubscribe { what, hostname: String::new() });
+    let epoch = world.services.osdmap().epoch.0;
+    assert_eq!(json_of(Some(socket(&mut world, "sessions")))[0]["osd_epoch"], epoch);
 }

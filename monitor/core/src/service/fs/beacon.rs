@@ -39,13 +39,15 @@ pub(super) fn handle_beacon(round: &mut Round<'_>, requester: &Requester, beacon
             (_, None) => Prepared::Unchanged(removed_reply(&round.view)),
         };
     };
-    if beacon.state == MdsState::BOOT || beacon.seq < known.state_seq {
+    // An MDS that exits sends one last beacon, which counts whatever map it has seen.
+    let is_exiting = beacon.state == MdsState::DNE;
+    if beacon.state == MdsState::BOOT || (beacon.seq < known.state_seq && !is_exiting) {
         return nothing;
     }
     round.live.fs.last_beacon.insert(gid, round.view.now.mono);
     let epoch = epoch_of(committed, gid);
     let ignored = Prepared::Unchanged(beacon_ack(beacon, epoch));
-    if beacon.paxos.version.0 != u64::from(epoch.0) {
+    if beacon.paxos.version.0 != u64::from(epoch.0) && !is_exiting {
         return ignored;
     }
     let join_fs = committed.find_by_name(&beacon.join_fs).map_or(FsId::NONE, |(id, _)| id);
@@ -62,6 +64,8 @@ pub(super) fn handle_beacon(round: &mut Round<'_>, requester: &Requester, beacon
     }
     if known.compat.incompat.mask() != beacon.compat.incompat.mask() {
         fail(round, gid);
+        let text = format!("daemon mds.{} compat changed unexpectedly", known.name);
+        log::write(round, Priority::WARN, CHANNEL_CLUSTER, text);
         return Prepared::Changed(removed_reply(&round.view));
     }
     if !is_health_unchanged {
@@ -101,9 +105,15 @@ fn apply_beacon(round: &mut Round<'_>, known: &MdsInfo, beacon: &MMDSBeacon, joi
         }
         MdsState::STOPPED => {
             let fs = fs_name(current(round), gid);
+            let map = current(round);
+            let own = map.roles.get(&gid).and_then(|id| map.filesystems.get(id));
+            let left = own.map_or(0, |fs| fs.mds_map.in_ranks.len().saturating_sub(1));
             ranks::mark_stopped(edit(round), gid, now);
             round.live.fs.last_beacon.remove(&gid);
-            let text = format!("daemon mds.{} finished stopping rank {} in {fs}", known.name, known.rank);
+            let text = format!(
+                "daemon mds.{} finished stopping rank {} in {fs} (now has {left} ranks)",
+                known.name, known.rank
+            );
             log::write(round, Priority::INFO, CHANNEL_CLUSTER, text);
             Prepared::Changed(removed_reply(&round.view))
         }

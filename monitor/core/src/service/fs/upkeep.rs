@@ -129,10 +129,10 @@ fn mon_down_grace(round: &Round<'_>) -> Duration {
 
 fn replace_laggy(round: &mut Round<'_>, info: &MdsInfo) {
     let name = &info.name;
+    let removed = format!("MDS daemon mds.{name} is removed because it is dead or otherwise unavailable.");
     if !info.state.holds_rank() {
         fail(round, info.gid);
-        let text = format!("MDS daemon mds.{name} is removed because it is dead or otherwise unavailable.");
-        log::write(round, Priority::INFO, CHANNEL_CLUSTER, text);
+        log::write(round, Priority::INFO, CHANNEL_CLUSTER, removed);
         return;
     }
     let map = current(round);
@@ -149,6 +149,7 @@ fn replace_laggy(round: &mut Round<'_>, info: &MdsInfo) {
     let text =
         format!("Replacing daemon mds.{name} as rank {} with standby daemon mds.{successor}", info.rank);
     log::write(round, Priority::WARN, CHANNEL_CLUSTER, text);
+    log::write(round, Priority::INFO, CHANNEL_CLUSTER, removed);
 }
 
 /// Whether a file system is neither degraded nor resizing, in both the committed and the pending map.

@@ -24,8 +24,8 @@ pub(crate) struct ClockSkews {
     pub(crate) round: u64,
 }
 
-/// Maximum number of detail lines (`mon_health_max_detail`).
-pub(crate) const DETAIL_MAX: usize = 50;
+/// Maximum number of detail lines of a check. ceph-mon has no limit, but the lines are stored again with each change.
+pub(crate) const DETAIL_MAX: usize = 1000;
 
 /// Merges all checks.
 pub(super) fn merge(

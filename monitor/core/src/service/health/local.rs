@@ -87,11 +87,11 @@ fn local_checks(here: &LocalContext<'_>) -> HealthCheckMap {
         check.detail.push(format!("mon.{name} has auth_allow_insecure_global_id_reclaim set to true"));
     }
     if !settings.emergency_allowed_ciphers.is_empty() {
-        let summary = "mon%plurals% %names% %hasorhave% auth_emergency_allowed_ciphers set";
+        let summary = "Monitors are configured to use emergency allowed ciphers";
         let check = checks.add("AUTH_EMERGENCY_CIPHERS_SET", Severity::Warning, summary);
         let ciphers: Vec<String> =
             settings.emergency_allowed_ciphers.iter().map(ToString::to_string).collect();
-        check.detail.push(format!("mon.{name} lets in keys of type {}", ciphers.join(", ")));
+        check.detail.push(format!("mon.{name} accepts keys of type {}", ciphers.join(", ")));
     }
     checks
 }
@@ -99,11 +99,11 @@ fn local_checks(here: &LocalContext<'_>) -> HealthCheckMap {
 /// Warns of a cluster without authentication. Ceph does not.
 fn check_auth_disabled(checks: &mut HealthCheckMap, name: &str, settings: &Settings) {
     let open = [
-        (settings.allow_none, "auth_service_required", "whoever reaches its port may do anything"),
+        (settings.allow_none, "auth_service_required", "any client that reaches its port has all rights"),
         (
             settings.allow_unauthenticated_monitors,
             "auth_cluster_required",
-            "whoever reaches its port may pass for a monitor",
+            "any peer that reaches its port can act as a monitor",
         ),
     ];
     let lines = open.iter().filter(|(is_open, ..)| *is_open);

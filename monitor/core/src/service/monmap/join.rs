@@ -2,22 +2,32 @@
 
 use std::collections::BTreeMap;
 
+use mon_types::log::{CHANNEL_CLUSTER, Priority};
 use mon_types::message::MMonJoin;
 use mon_types::monmap::MonInfo;
 
 use super::{LocalState, change, current, edit, guard};
 use crate::service::request::{Answer, Errno, Failure, Prepared};
-use crate::service::{LocalContext, Round, View};
+use crate::service::{LocalContext, Round, View, log};
 
 /// Adds a monitor to the map, or changes its entry.
 pub(super) fn prepare(round: &mut Round<'_>, message: &MMonJoin) -> Prepared {
     if change::has_pending_membership_change(round) {
         return Prepared::NextRound;
     }
-    match join(round, message) {
-        true => Prepared::Changed(Answer::Nothing),
-        false => Prepared::Unchanged(Answer::Nothing),
+    if join(round, message) {
+        return Prepared::Changed(Answer::Nothing);
     }
+    let (map, MMonJoin { name, addrs, crush_loc, .. }) = (current(round), message);
+    if map.stretch_mode && crush_loc.is_empty() && !map.mons.contains_key(name) {
+        // The monitor gets no reply, so only the cluster log shows why it stays outside.
+        let text = format!(
+            "{name} attempted to join from {name} {addrs}; but lacks a crush_location for stretch mode"
+        );
+        log::write(round, Priority::INFO, CHANNEL_CLUSTER, text);
+        return Prepared::Changed(Answer::Nothing);
+    }
+    Prepared::Unchanged(Answer::Nothing)
 }
 
 /// Applies a join request. An existing location is replaced only if `force_loc` is set

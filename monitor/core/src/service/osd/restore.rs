@@ -233,6 +233,11 @@ fn resume(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
         let text = format!("still waiting for OSDs {}: start them, or name all of them here", ids.join(" "));
         return Err(Failure::refused(Errno::EBUSY, text));
     }
+    if let Some(id) = given.iter().find(|id| !awaited.keys().any(|osd| i64::from(osd.0) == **id)) {
+        let text =
+            format!("not waiting for osd.{id}: name only the OSDs that `ceph osd restore status` lists");
+        return Err(Failure::refused(Errno::EINVAL, text));
+    }
     if !call.arguments.switch("yes_i_really_mean_it") {
         let text = "an OSD that has a newer map than the monitors must be wiped before it runs again, and its data is \
                     lost. Pass --yes-i-really-mean-it to continue";

@@ -45,7 +45,7 @@ fn options_are_shown_with_their_sources() {
     let shown = ["name", "mon_lease", "mon_allow_pool_delete", "osd_max_backfills", "mon_release"]
         .map(|name| &all[name]);
     assert_eq!(shown, ["mon.a", "7.000000", "false", "1", ""]);
-    assert_eq!(run(commands, "config get|mon lease"), Ok(json!({"mon_lease": "7.000000"})));
+    assert_eq!(run(commands, "config get|mon lease"), Ok(json!({"mon lease": "7.000000"})));
     let lease = json!({"default": 5.0, "mon": 8.0, "cmdline": 7.0, "final": 7.0});
     assert_eq!(run(commands, "config diff").unwrap()["diff"]["mon_lease"], lease);
     assert_eq!(run(commands, "config diff get|mon_lease"), Ok(json!({"diff": {"mon_lease": lease}})));

@@ -155,11 +155,12 @@ fn change_group_flags(
     let (set, clear) = if on { (flags, OsdState::default()) } else { (OsdState::default(), flags) };
     let changed_by = |now: OsdState| now.with(set).without(clear);
     let (mut text, mut has_good, mut has_changed) = (String::new(), false, false);
-    let is_all = who.iter().any(|word| ["any", "all", "*"].contains(word));
-    let all: Vec<String> = match is_all {
-        true => round.osdmap().existing().map(|(id, _)| id.to_string()).collect(),
-        false => who.iter().map(|word| (*word).to_owned()).collect(),
-    };
+    // As in Ceph, the targets before `all` apply too, and those after it are not read.
+    let named = who.iter().take_while(|word| !["any", "all", "*"].contains(word));
+    let mut all: Vec<String> = named.map(|word| (*word).to_owned()).collect();
+    if all.len() < who.len() {
+        all.extend(round.osdmap().existing().map(|(id, _)| id.to_string()));
+    }
     for word in &all {
         if let Ok(id) = parse_osd(word) {
             has_good = true;

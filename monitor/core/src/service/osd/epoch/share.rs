@@ -18,8 +18,10 @@ use crate::service::session::Session;
 use crate::service::topic::Topic;
 use crate::service::{Service, View};
 
+pub(crate) const OSDMAP_TOPIC: &str = "osdmap";
+
 pub(in crate::service::osd) const OSDMAP: Topic = Topic {
-    name: "osdmap",
+    name: OSDMAP_TOPIC,
     allows: |requester, _| requester.may("osd", Access::READ),
     versions: |maps| Some(maps.osd.versions),
     is_always_sent: false,
@@ -35,7 +37,7 @@ const MESSAGES_MAX: usize = 4;
 
 /// Returns the newest map for a subscription from 0, or else the incrementals from `next` on. A one-time
 /// subscription gets only one message of incrementals: an OSD resubscribes after each, and would otherwise receive
-/// its whole backlog repeatedly.
+/// its whole backlog repeatedly. So does a subscriber that needs old maps.
 fn update(view: &View<'_>, session: &Session, name: &str, next: Version) -> Result<Vec<Message>, Halt> {
     let reader = Features(session.requester.features);
     let last = view.maps.osd.versions.last;
@@ -47,9 +49,10 @@ fn update(view: &View<'_>, session: &Session, name: &str, next: Version) -> Resu
     let mut messages = Vec::new();
     let mut next = next;
     let is_onetime = session.subscriptions.get(name).is_some_and(|wanted| wanted.onetime);
+    let is_limited = is_onetime || is_old_epoch(view, &session.requester, next);
     while next <= last && messages.len() < MESSAGES_MAX {
         let (message, reached) = build_incremental_message(view, reader, next)?;
-        let is_enough = is_onetime && !message.incremental_maps.is_empty();
+        let is_enough = is_limited && !message.incremental_maps.is_empty();
         next = reached.next();
         messages.push(message.into());
         if is_enough {
@@ -70,6 +73,14 @@ pub(crate) fn maps_from(
         return Ok(None);
     }
     Ok(Some(build_incremental_message(view, Features(requester.features), from)?.0.into()))
+}
+
+/// Whether the maps from this epoch on are expensive to send, because they must be read from the store or
+/// re-encoded. The newest epoch never counts as old.
+pub(crate) fn is_old_epoch(view: &View<'_>, requester: &Requester, epoch: Version) -> bool {
+    let is_cached =
+        can_send_as_stored(view, Features(requester.features)) && view.maps.osd.recent.find(epoch).is_some();
+    epoch < view.maps.osd.versions.last && !is_cached
 }
 
 /// Returns the newest epoch in an `MOSDMap` message.

@@ -133,6 +133,7 @@ fn check_upgrade_finished(checks: &mut HealthCheckMap, map: &OsdMap, options: &O
     if map.require_osd_release < release {
         let summary = format!("all OSDs are running {release} or later but require_osd_release < {release}");
         let check = checks.add("OSD_UPGRADE_FINISHED", Severity::Warning, summary.clone());
+        check.count = 0;
         check.detail.push(summary);
     }
 }

@@ -1,6 +1,6 @@
 //! Commands that show OSD metadata.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use mon_osdmap::OsdId;
 use mon_types::metadata::Metadata;
@@ -99,29 +99,44 @@ const NUMA_COLUMNS: [(&str, Align); 6] = [
     ("CPUS", Align::Left),
 ];
 
+/// The metadata keys that list the NUMA nodes of an OSD's network interfaces and of its disks.
+const NUMA_NODE_LISTS: [&str; 2] = ["network_numa_nodes", "objectstore_numa_nodes"];
+/// The number of CPUs that Linux's `cpu_set_t` holds.
+const CPUS_MAX: u16 = 1024;
+
+/// Parses a CPU list such as `0-3,8`.
+fn parse_cpu_list(list: &str) -> Option<BTreeSet<u16>> {
+    let mut cpus = BTreeSet::new();
+    for range in list.split(',').filter(|range| !range.is_empty()) {
+        let (first, last) = range.split_once('-').unwrap_or((range, range));
+        cpus.extend(first.parse::<u16>().ok()?..=last.parse::<u16>().ok()?.min(CPUS_MAX - 1));
+    }
+    Some(cpus)
+}
+
 fn numa_status(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
     let (mut table, mut all) = (TextTable::new(&NUMA_COLUMNS), Vec::new());
     for (id, _) in read.maps.osd.map.existing() {
         let Some(fields) = load(&read.view, id)? else { continue };
-        let mut one = Map::from_iter([("osd".to_owned(), Value::from(id.0))]);
-        let mut row = vec![id.to_string()];
-        for (key, property) in [
-            ("host", "hostname"),
-            ("front_iface", ""),
-            ("objectstore_numa_node", "objectstore_numa_node"),
-            ("numa_node", "numa_node"),
-            ("numa_node_cpus", "numa_node_cpus"),
-        ] {
-            let value = fields.get(property);
-            if let Some(value) = value {
-                one.insert(
-                    key.into(),
-                    value.parse::<i64>().map_or_else(|_| value.clone().into(), Value::from),
-                );
-            }
-            row.push(value.cloned().unwrap_or_else(|| "-".into()));
+        let field = |key: &str| fields.get(key).map(String::as_str);
+        let host = field("hostname").unwrap_or_default();
+        let (node, cpus) = field("numa_node").zip(field("numa_node_cpus")).unwrap_or(("-", "-"));
+        let [network, storage] = NUMA_NODE_LISTS.map(|key| field(key).unwrap_or("-"));
+        table.row([id.to_string().as_str(), host, network, storage, node, cpus].map(String::from));
+
+        let number = |text: &str| Value::from(text.trim().parse::<i64>().unwrap_or_default());
+        let mut one =
+            Map::from_iter([("osd".to_owned(), Value::from(id.0)), ("host".to_owned(), host.into())]);
+        for key in ["network_numa_node", "objectstore_numa_node", "numa_node"] {
+            one.extend(field(key).map(|node| (key.to_owned(), number(node))));
         }
-        table.row(row);
+        for key in NUMA_NODE_LISTS {
+            let nodes =
+                |list: &str| list.split(',').filter(|node| !node.is_empty()).map(number).collect::<Value>();
+            one.extend(field(key).map(|list| (key.to_owned(), nodes(list))));
+        }
+        let cpus = field("numa_node_cpus").and_then(parse_cpu_list);
+        one.extend(cpus.map(|cpus| ("numa_node_cpus".to_owned(), json!(cpus))));
         all.push(one.into());
     }
     let form = call.arguments.format();

@@ -1,0 +1,47 @@
+//! An MDS leaves the map: it exits, stops its rank, or times out.
+
+use super::*;
+use crate::operations::tests::health_checks::logged;
+
+#[test]
+fn an_mds_that_exits_with_an_outdated_map_is_replaced_at_once() {
+    let (mut world, mut a, _b) = active_and_standby();
+    (a.epoch, a.seq) = (1, 0);
+    a.send_beacon(&mut world, MdsState::DNE);
+    assert!(map(&world).daemon(Gid(11)).is_none());
+    assert_eq!(map(&world).daemon(Gid(12)).unwrap().state, MdsState::REPLAY);
+    assert_eq!(blocklisted(&world), 1);
+}
+
+#[test]
+fn a_stopped_rank_is_logged_with_the_ranks_that_remain() {
+    let (mut world, mut a, _b) = active_and_standby();
+    ok(&mut world, json!({"prefix": "fs set", "fs_name": "f", "var": "down", "val": "true"}));
+    a.receive(&mut world);
+    a.send_beacon(&mut world, MdsState::STOPPED);
+    assert_eq!(
+        logged(&mut world, "daemon mds.a finished"),
+        ["daemon mds.a finished stopping rank 0 in filesystem f (now has 0 ranks)"]
+    );
+}
+
+#[test]
+fn a_replaced_mds_is_logged_as_removed() {
+    let (mut world, _a, mut b) = active_and_standby();
+    while map(&world).daemon(Gid(11)).is_some() {
+        b.send_periodic_beacon(&mut world);
+        world.advance_secs(4);
+    }
+    assert_eq!(logged(&mut world, "MDS daemon mds.a is removed because").len(), 1);
+}
+
+#[test]
+fn an_mds_whose_features_change_is_failed_with_a_warning() {
+    let (mut world, mut a, _b) = active_and_standby();
+    // The simulated MDS reports the default features.
+    ok(&mut world, json!({"prefix": "mds compat rm_incompat", "feature": 8}));
+    a.receive(&mut world);
+    a.send_beacon(&mut world, MdsState::STOPPING);
+    assert!(map(&world).daemon(Gid(11)).is_none());
+    assert_eq!(logged(&mut world, "daemon mds.a compat changed unexpectedly").len(), 1);
+}
