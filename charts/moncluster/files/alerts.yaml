@@ -62,6 +62,13 @@ groups:
         annotations:
           summary: "the certificate of {{ $labels.namespace }}/{{ $labels.pod }} expires in less than 30 days: the operator will then be unable to probe this monitor"
           action: "check why the operator does not renew it: its log, and whether it may change Secrets in {{ $labels.namespace }}"
+      - alert: MonBackupTooOld
+        expr: moncluster_cluster_backup_age_seconds > 2 * (moncluster_cluster_backup_interval_seconds > 0)
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.namespace }}/{{ $labels.cluster }} has had no successful backup for more than two intervals"
+          action: "check the BackedUp condition: kubectl moncluster doctor -c {{ $labels.cluster }} -n {{ $labels.namespace }}"
       - alert: MonOperatorDown
         expr: absent(moncluster_operator_leader == 1)
         for: 5m

@@ -98,9 +98,10 @@ seccompProfile:
 - apiGroups: [moncluster.io]
   resources: [monclusters/finalizers]
   verbs: [update]
+# The only pods that the operator creates itself take, verify and restore backups.
 - apiGroups: [""]
   resources: [pods]
-  verbs: [get, list, watch, delete]
+  verbs: [get, list, watch, create, delete]
 - apiGroups: [""]
   resources: [pods/eviction]
   verbs: [create]

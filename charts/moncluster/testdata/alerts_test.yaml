@@ -137,3 +137,20 @@ tests:
             exp_annotations:
               summary: "the certificate of a/ceph-mon-a-0 expires in less than 30 days: the operator will then be unable to probe this monitor"
               action: "check why the operator does not renew it: its log, and whether it may change Secrets in a"
+  - name: backups stop, and a cluster without a schedule is not reported
+    interval: 1m
+    input_series:
+      - {series: 'moncluster_cluster_backup_age_seconds{namespace="a", cluster="ceph"}', values: '0+60x150 0x10'}
+      - {series: 'moncluster_cluster_backup_interval_seconds{namespace="a", cluster="ceph"}', values: '3600x160'}
+      - {series: 'moncluster_cluster_backup_age_seconds{namespace="a", cluster="manual"}', values: '0+60x160'}
+      - {series: 'moncluster_cluster_backup_interval_seconds{namespace="a", cluster="manual"}', values: '0x160'}
+    alert_rule_test:
+      - {eval_time: 130m, alertname: MonBackupTooOld, exp_alerts: []}
+      - eval_time: 140m
+        alertname: MonBackupTooOld
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: a, cluster: ceph}
+            exp_annotations:
+              summary: "a/ceph has had no successful backup for more than two intervals"
+              action: "check the BackedUp condition: kubectl moncluster doctor -c ceph -n a"
+      - {eval_time: 155m, alertname: MonBackupTooOld, exp_alerts: []}

@@ -117,9 +117,10 @@ rules:
   - apiGroups: [moncluster.io]
     resources: [monclusters/finalizers]
     verbs: [update]
+  # The only pods that the operator creates itself take, verify and restore backups.
   - apiGroups: [""]
     resources: [pods]
-    verbs: [get, list, watch, delete]
+    verbs: [get, list, watch, create, delete]
   - apiGroups: [""]
     resources: [pods/eviction]
     verbs: [create]

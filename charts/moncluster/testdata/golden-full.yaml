@@ -490,9 +490,10 @@ rules:
   - apiGroups: [moncluster.io]
     resources: [monclusters/finalizers]
     verbs: [update]
+  # The only pods that the operator creates itself take, verify and restore backups.
   - apiGroups: [""]
     resources: [pods]
-    verbs: [get, list, watch, delete]
+    verbs: [get, list, watch, create, delete]
   - apiGroups: [""]
     resources: [pods/eviction]
     verbs: [create]
@@ -547,9 +548,10 @@ rules:
   - apiGroups: [moncluster.io]
     resources: [monclusters/finalizers]
     verbs: [update]
+  # The only pods that the operator creates itself take, verify and restore backups.
   - apiGroups: [""]
     resources: [pods]
-    verbs: [get, list, watch, delete]
+    verbs: [get, list, watch, create, delete]
   - apiGroups: [""]
     resources: [pods/eviction]
     verbs: [create]
@@ -944,6 +946,13 @@ spec:
           annotations:
             summary: "the certificate of {{ $labels.namespace }}/{{ $labels.pod }} expires in less than 30 days: the operator will then be unable to probe this monitor"
             action: "check why the operator does not renew it: its log, and whether it may change Secrets in {{ $labels.namespace }}"
+        - alert: MonBackupTooOld
+          expr: moncluster_cluster_backup_age_seconds > 2 * (moncluster_cluster_backup_interval_seconds > 0)
+          for: 15m
+          labels: {severity: warning}
+          annotations:
+            summary: "{{ $labels.namespace }}/{{ $labels.cluster }} has had no successful backup for more than two intervals"
+            action: "check the BackedUp condition: kubectl moncluster doctor -c {{ $labels.cluster }} -n {{ $labels.namespace }}"
         - alert: MonOperatorDown
           expr: absent(moncluster_operator_leader == 1)
           for: 5m

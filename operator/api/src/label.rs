@@ -18,6 +18,8 @@ pub const EXPOSE: &str = "moncluster.io/expose";
 pub const RETIRED_UNTIL: &str = "moncluster.io/retired-until";
 /// Annotation of a MonCluster: a [`crate::Request`].
 pub const REQUEST: &str = "moncluster.io/request";
+/// Annotation of a MonCluster: each new value requests one backup.
+pub const BACKUP_REQUEST: &str = "moncluster.io/backup-request";
 /// The finalizer of a MonCluster.
 pub const FINALIZER: &str = "moncluster.io/cleanup";
 /// The operator's field manager for server-side apply.

@@ -29,16 +29,17 @@ pub use recovery::{MonRecovery, MonRecoverySpec, MonRecoveryStatus, RecoveryPhas
 pub use request::{BadRequest, Request, Verb};
 pub use span::{BadSpan, Span};
 pub use spec::{
-    AdminSpec, AntiAffinity, AuthSpec, CephRelease, ClaimResources, ClaimTemplate, DeletionPolicy,
-    DisruptionSpec, DrainPolicy, ExposeSpec, ExposeType, HealingMode, HealingSpec, ImageSpec, IpFamily,
-    LogLevel, MSGR1_PORT, MonCluster, MonClusterSpec, NetworkSpec, PdbMode, PlacementSpec, PodTemplate,
-    Portability, PullPolicy, ReplaceAfter, Retention, RetentionPolicy, SecretRef, StorageRequests,
-    StorageSpec, TrafficPolicy, UpdateSpec, UpdateStrategy,
+    AdminSpec, AntiAffinity, AuthSpec, BackupClaim, BackupRetention, BackupS3, BackupSpec, CephRelease,
+    ClaimResources, ClaimTemplate, DeletionPolicy, DisruptionSpec, DrainPolicy, ExposeSpec, ExposeType,
+    HealingMode, HealingSpec, ImageSpec, IpFamily, LogLevel, MSGR1_PORT, MonCluster, MonClusterSpec,
+    NetworkSpec, PdbMode, PlacementSpec, PodTemplate, Portability, PullPolicy, ReplaceAfter, Retention,
+    RetentionPolicy, SecretRef, StorageRequests, StorageSpec, TrafficPolicy, UpdateSpec, UpdateStrategy,
 };
 pub use status::{
-    AuthStatus, Candidate, Condition, ConditionStatus, Endpoints, FinishedOperation, HealingStatus, Hold,
-    HoldReason, MemberSpec, MemberState, MemberStatus, MonClusterStatus, Operation, OperationKind,
-    OperationResult, OutageCause, PaxosStatus, QuorumState, QuorumStatus, Recovery, ReleaseStatus,
-    ReplacementRecord, RequestResult, RequestStatus, Rollout, Step, VersionStatus,
+    AuthStatus, BackupFile, BackupStatus, Candidate, Condition, ConditionStatus, Endpoints,
+    FinishedOperation, HealingStatus, Hold, HoldReason, MemberSpec, MemberState, MemberStatus,
+    MonClusterStatus, Operation, OperationKind, OperationResult, OutageCause, PaxosStatus, QuorumState,
+    QuorumStatus, Recovery, ReleaseStatus, ReplacementRecord, RequestResult, RequestStatus, Rollout,
+    RunningBackup, Step, VersionStatus,
 };
 pub use validated::{Invalid, ValidatedCluster};

@@ -16,7 +16,7 @@ pub struct MemberName(String);
 
 /// Error for an invalid monitor name.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("'{0}' is not a valid monitor name: use letters, digits, dots and dashes, 63 at most")]
+#[error("'{0}' is not a valid monitor name: use letters, digits, dots, dashes and underscores, 63 at most")]
 pub struct BadMemberName(String);
 
 impl MemberName {
@@ -148,6 +148,16 @@ impl ObjectNames<'_> {
         format!("{}-mon-token", self.cluster)
     }
 
+    /// The Secret with the read-only token and the CA certificate, for the status page.
+    pub fn read_token(self) -> String {
+        format!("{}-mon-read-token", self.cluster)
+    }
+
+    /// A pod that takes, verifies or restores a backup. The end of `id` makes the name unique.
+    pub fn backup_pod(self, task: &str, id: &str) -> String {
+        format!("{}-{task}-{}", self.cluster, id.get(id.len().saturating_sub(8)..).unwrap_or(id))
+    }
+
     /// The Secret with the CA and the certificate of the monitors' HTTP endpoint.
     pub fn tls(self) -> String {
         format!("{}-mon-tls", self.cluster)
@@ -185,5 +195,6 @@ mod tests {
         assert_eq!("zzzzzzzzzzzz".parse::<MemberName>().unwrap().index(), None);
         assert_eq!("node1".parse::<MemberName>().unwrap().index(), None);
         assert!("".parse::<MemberName>().is_err() && "a/b".parse::<MemberName>().is_err());
+        assert!("a_b".parse::<MemberName>().is_ok());
     }
 }

@@ -20,7 +20,7 @@ use crate::status::Candidate;
     category = "ceph",
     status = "MonRecoveryStatus",
     derive = "PartialEq",
-    doc = "Restores the quorum of a MonCluster that has permanently lost a majority of its monitors, or all of their addresses.",
+    doc = "Restores the quorum of a MonCluster that has permanently lost a majority of its monitors, all of their stores, or all of their addresses.",
     printcolumn(name = "Cluster", type_ = "string", json_path = ".spec.cluster"),
     printcolumn(name = "Lost", type_ = "string", json_path = ".spec.lost"),
     printcolumn(name = "Phase", type_ = "string", json_path = ".status.phase"),
@@ -48,6 +48,11 @@ pub struct MonRecoverySpec {
     /// with the new addresses.
     #[serde(default)]
     pub new_addresses: bool,
+    /// File name of the backup to restore, in the PVC or S3 bucket of the MonCluster's `spec.backup`. `lost` must
+    /// name all members. Changes after the backup are lost, except for the OSD maps that you import from the OSDs.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 255))]
+    pub backup: Option<String>,
 }
 
 /// Progress and result of a recovery.

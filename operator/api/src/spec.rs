@@ -4,6 +4,7 @@
 //! `kubectl scale`. Each message states the fix. Every field is bounded, because the API server would otherwise
 //! reject the rules as too costly.
 
+mod backup;
 mod disruption;
 mod healing;
 mod image;
@@ -21,6 +22,7 @@ use kube::{CustomResource, KubeSchema};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+pub use self::backup::{BackupClaim, BackupRetention, BackupS3, BackupSpec};
 pub use self::disruption::{DisruptionSpec, DrainPolicy, PdbMode};
 pub use self::healing::{HealingMode, HealingSpec, ReplaceAfter};
 pub use self::image::{ImageSpec, PullPolicy};
@@ -118,6 +120,10 @@ use crate::status::MonClusterStatus;
         .message("admin.port and network.msgr2Port are on the same address: choose different ports"),
     validation = Rule::new("!has(self.network.msgr1) || !self.network.msgr1 || (self.network.msgr2Port != 6789 && self.admin.port != 6789 && (!('ms_bind_msgr1' in self.config) || self.config['ms_bind_msgr1'] == 'true') && (!('ms_mon_service_mode' in self.config) || self.config['ms_mon_service_mode'].contains('crc')))")
         .message("network.msgr1 needs port 6789 for itself, ms_bind_msgr1, and crc in ms_mon_service_mode: change those, or set network.msgr1: false"),
+    validation = Rule::new("!has(self.backup) || (has(self.backup.s3) ? !has(self.backup.persistentVolumeClaim) && self.backup.s3.url.startsWith('s3://') : has(self.backup.persistentVolumeClaim))")
+        .message("backup: set either persistentVolumeClaim or s3, with a URL like s3://BUCKET/PREFIX"),
+    validation = Rule::new("!has(self.backup) || duration(self.backup.interval) == duration('0s') || duration(self.backup.interval) >= duration('1m')")
+        .message("backup.interval: choose at least 1m, or 0s for backups only on request"),
     validation = Rule::new("!has(self.release) || !('mon_release' in self.config)")
         .message("release and config.mon_release exclude each other: remove config.mon_release"),
     validation = Rule::new("duration(self.healing.probeInterval) >= duration('1s') && duration(self.healing.probeInterval) <= duration('1m')")
@@ -187,6 +193,9 @@ pub struct MonClusterSpec {
     /// Rolling restarts after a change of the spec.
     #[serde(default)]
     pub update: UpdateSpec,
+    /// Backups of the monitor store. If unset, none are taken.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub backup: Option<BackupSpec>,
     /// Monitor options by name, as listed in docs/reference/options.md.
     #[serde(default)]
     #[schemars(schema_with = "bounded::config")]
@@ -247,6 +256,7 @@ impl Default for MonClusterSpec {
             healing: HealingSpec::default(),
             disruption: DisruptionSpec::default(),
             update: UpdateSpec::default(),
+            backup: None,
             config: BTreeMap::new(),
             resources: None,
             pod_template: PodTemplate::default(),

@@ -1,5 +1,6 @@
 //! The MonCluster status. It is also the operator's only persistent state.
 
+mod backup;
 mod condition;
 mod member;
 mod operation;
@@ -9,6 +10,7 @@ mod rollout;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+pub use self::backup::{BackupFile, BackupStatus, RunningBackup};
 pub use self::condition::{Condition, ConditionStatus};
 pub use self::member::{MemberState, MemberStatus, OutageCause, PaxosStatus};
 pub use self::operation::{FinishedOperation, Operation, OperationKind, OperationResult, Step};
@@ -75,6 +77,13 @@ pub struct MonClusterStatus {
     /// Recovery advice after a loss of quorum.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub recovery: Option<Recovery>,
+    /// State of backups. Absent without `spec.backup`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub backup: Option<BackupStatus>,
+    /// Addresses of lost members, as `IP:PORT`, that new members take over after a restore.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 9), inner(length(max = 64)))]
+    pub reserved_addresses: Vec<String>,
     /// Connection details for clients.
     pub endpoints: Endpoints,
     /// Conditions.

@@ -107,6 +107,9 @@ fn pull_policy(text: &str) -> Result<PullPolicy, String> {
 const DEFAULT_IMAGE: &str = concat!("moncluster:", env!("CARGO_PKG_VERSION"));
 
 #[cfg(test)]
+mod docs_test;
+
+#[cfg(test)]
 mod tests {
     use clap::CommandFactory;
 

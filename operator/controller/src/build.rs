@@ -3,6 +3,7 @@
 //! Objects are JSON for server-side apply, with exactly the fields that the operator owns. [`differs`] compares one
 //! with the live object, to which the API server and other controllers may have added fields.
 
+mod backup;
 mod client;
 mod config;
 mod labels;
@@ -12,6 +13,7 @@ mod policy;
 mod revision;
 mod secret;
 
+pub use backup::{BACKUP_COMPONENT, backup_pod, restore_pod, verify_pod};
 pub use client::{client_config, client_service};
 pub use config::{member_config, mon_config};
 pub use labels::{can_be_pruned, no_prune_patch, owned_by_cluster, selector};
@@ -20,8 +22,8 @@ pub use pod::node_selector;
 pub use policy::{disruption_budget, network_policy};
 pub use revision::revision;
 pub use secret::{
-    CertificateSecret, client_key_of, client_keyring, keyring_of, mon_keyring, read_certificates, tls,
-    tls_names, token, token_of,
+    CertificateSecret, client_key_of, client_keyring, keyring_of, mon_keyring, read_certificates, read_token,
+    tls, tls_names, token, token_of,
 };
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -276,6 +278,42 @@ mod tests {
             assert_eq!(objects(&new), [true; 5]);
             assert_ne!(revision(&old, &member, "fsid", "x"), revision(&new, &member, "fsid", "x"));
         });
+    }
+
+    #[test]
+    fn backup_settings_reach_only_the_backup_pod() {
+        with_context(|scene| {
+            let spec: moncluster_api::BackupSpec = serde_json::from_value(json!({
+                "s3": {"url": "s3://ceph/mon/", "configSecretRef": {"name": "store"}},
+                "encryptionKeySecretRef": {"name": "key"},
+            }))
+            .unwrap();
+            let mut object = scene.object.clone();
+            object.spec.backup = Some(spec.clone());
+            let cluster = ValidatedCluster::try_from(&object).unwrap();
+            let member = "a".parse().unwrap();
+            let with_backup = BuildContext { cluster: &cluster, object: &object, ..*scene };
+            assert_eq!(revision(scene, &member, "fsid", "x"), revision(&with_backup, &member, "fsid", "x"));
+            let pod = verify_pod(&with_backup, &spec, "verify", "one.backup");
+            let arguments = [
+                "backup",
+                "verify",
+                "s3://ceph/mon/one.backup",
+                "--backup-s3-config-file=/secrets/s3/store/config",
+                "--backup-key-file=/secrets/encryption/key/key",
+            ];
+            assert_eq!(pod["spec"]["containers"][0]["args"], json!(arguments));
+            assert_eq!(pod["metadata"]["labels"]["app.kubernetes.io/component"], "backup");
+        });
+    }
+
+    /// The monitor has the same value in its own test.
+    #[test]
+    fn the_read_only_token_is_derived_as_the_monitor_does() {
+        assert_eq!(
+            *crate::keyring::read_token("0123456789abcdef"),
+            "d28475a1455108e0636708f52451305fa204be1bfba678d8174e56c90f572e69"
+        );
     }
 
     #[test]

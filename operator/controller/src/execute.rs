@@ -110,6 +110,10 @@ impl Worker {
                 self.call_monitor(scene, via, &Request::command(&command, "")).await.map(drop)
             }
             Action::RotateAdminKey { via } => self.rotate_admin_key(scene, via).await,
+            Action::CreateBackupPod { pod, task } => self.create_backup_pod(scene, pod, task).await,
+            Action::DeleteBackupPod { pod, target } => {
+                self.delete_if_unchanged(&self.context.watches.pods, pod, target).await
+            }
         }
     }
 
@@ -155,6 +159,12 @@ impl Worker {
                     Some(certificates) => self.put_secret(&build::tls(scene, &certificates), present).await,
                 }
             }
+            SupportKind::ReadToken => {
+                let wanted = self.read_token_secret(scene).await?;
+                let wanted = wanted.ok_or_else(|| Error::Unknown("the monitors' token".into()))?;
+                let present = self.live_secret(&scene.cluster.names().read_token()).await?;
+                self.put_secret(&wanted, present).await
+            }
             SupportKind::MonConfig => self.apply(&watches.config_maps, &build::mon_config(scene)).await,
             SupportKind::NetworkPolicy => {
                 self.apply(&watches.policies, &build::network_policy(scene, self.admin_ports())).await
@@ -184,29 +194,13 @@ impl Worker {
         }
     }
 
-    /// Generates the cluster's keys, unless they exist.
-    async fn ensure_keyring(&mut self, scene: &BuildContext<'_>, now: jiff::Timestamp) -> Result<(), Error> {
-        let name = scene.cluster.names().mon_keyring();
-        let Some(present) = self.live_secret(&name).await? else {
-            return self.create_secret(&build::mon_keyring(scene, now)).await;
-        };
-        if build::can_be_pruned(&present.metadata, self.name()) {
-            let mut change = build::no_prune_patch();
-            change["metadata"]["resourceVersion"] = json!(present.metadata.resource_version);
-            let params = PatchParams::default();
-            let changed = self.api::<Secret>().patch(&name, &params, &Patch::Merge(change)).await;
-            changed.map_err(api_error(format!("cannot change Secret {name}")))?;
-        }
-        self.state.secrets.remove(&name);
-        Ok(())
-    }
-
     async fn delete_support(&mut self, scene: &BuildContext<'_>, kind: SupportKind) -> Result<(), Error> {
         let names = scene.cluster.names();
         let watches = self.context.watches.clone();
         match kind {
             SupportKind::MonKeyring => self.delete_secret(&names.mon_keyring()).await,
             SupportKind::Token => self.delete_secret(&names.token()).await,
+            SupportKind::ReadToken => self.delete_secret(&names.read_token()).await,
             SupportKind::Tls => self.delete_secret(&names.tls()).await,
             SupportKind::ClientKeyring => self.delete_secret(&names.client_keyring()).await,
             SupportKind::MonConfig => self.delete_if_owned(&watches.config_maps, &names.mon_config()).await,

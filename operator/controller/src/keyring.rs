@@ -61,6 +61,24 @@ pub fn parse_admin_key(keyring: &str) -> Option<Zeroizing<String>> {
     (!key.is_empty()).then(|| Zeroizing::new(key.to_owned()))
 }
 
+/// Returns the keyring with this key for `mon.`, or `None` if it has that key already.
+pub fn with_mon_key(keyring: &str, key: &str) -> Option<Zeroizing<String>> {
+    let section = keyring.split("[mon.]").nth(1)?.split('[').next()?;
+    let old = section
+        .lines()
+        .find_map(|line| line.trim().strip_prefix("key")?.trim_start().strip_prefix('='))?
+        .trim();
+    (old != key && !old.is_empty()).then(|| Zeroizing::new(keyring.replacen(old, key, 1)))
+}
+
+/// Derives the read-only token that monitors accept beside an admin token (docs/reference/http.md). It needs no
+/// option or file in their pods.
+pub fn read_token(admin_token: &str) -> Zeroizing<String> {
+    let token = admin_token.lines().next().unwrap_or_default().trim();
+    let digest = Sha256::new().chain_update("read-only:").chain_update(token).finalize();
+    Zeroizing::new(digest.iter().map(|byte| format!("{byte:02x}")).collect())
+}
+
 /// Generates a token for the monitors' HTTP endpoint.
 pub fn new_token() -> Zeroizing<String> {
     let mut bytes = Zeroizing::new([0u8; 32]);
@@ -91,5 +109,7 @@ mod tests {
         assert_eq!(parse_admin_key(&keyring).unwrap().as_str(), "ADMINKEY==");
         assert!(parse_admin_key("[mon.]\n\tkey = x\n").is_none());
         assert!(new_token().len() >= 32);
+        assert_eq!(with_mon_key(&keyring, "NEW=="), Some(mon_keyring("NEW==", "ADMINKEY==")));
+        assert_eq!(with_mon_key(&keyring, "MONKEY=="), None);
     }
 }

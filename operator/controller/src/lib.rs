@@ -11,6 +11,7 @@
 //! another operator could not read from the cluster.
 
 pub mod args;
+mod backups;
 pub mod build;
 pub mod check;
 pub mod clock;
@@ -32,6 +33,7 @@ mod observe;
 mod preflight;
 mod reconcile;
 mod refusals;
+mod secrets;
 mod worker;
 mod write;
 

@@ -11,6 +11,7 @@ mod support;
 
 pub(crate) use self::ceph::AdminKey;
 pub(crate) use self::missing_pods::MissingPod;
+pub(crate) use self::objects::pod_fact;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -158,6 +159,7 @@ impl Worker {
             addresses_refused: refused.into_iter().collect(),
             claims_taken: self.state.claims_taken.iter().cloned().collect(),
             recoveries: self.recoveries(),
+            backup: self.backup_facts(object),
             refusals,
         })
     }

@@ -62,6 +62,10 @@ pub(crate) struct WorkerState {
     /// of the pods.
     pub(crate) settings: Option<(i64, bool, Option<CephRelease>)>,
     pub(crate) admin_key: AdminKey,
+    /// The key of `mon.`, only in the reconcile that has read it: an older one must never overwrite the Secret.
+    pub(crate) mon_key: Option<zeroize::Zeroizing<String>>,
+    /// The last backup pod that the API server rejected, and its message.
+    pub(crate) rejected_backup: Option<(String, String)>,
     /// Published events, with their time.
     pub(crate) published_events: BTreeMap<String, Instant>,
     /// Storage classes with the time they were read; `None` if a class does not exist.

@@ -8,6 +8,8 @@
 //! faults with up to three crashes, before or after a call. A failure prints the command that reproduces it.
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "helpers of tests")]
 
+#[path = "crash/backups.rs"]
+mod backups;
 #[path = "crash/documented.rs"]
 mod documented;
 #[path = "crash/exposed.rs"]
@@ -40,6 +42,7 @@ use std::io::Write;
 use std::sync::{Mutex, OnceLock};
 use std::time::{Duration, Instant};
 
+use backups::{BACKUPS, RESTORE};
 use documented::DOCUMENTED;
 use exposed::EXPOSED;
 use external::EXTERNAL;
@@ -72,6 +75,8 @@ fn scenario(name: &str) {
         .chain(EXTERNAL)
         .chain(HIBERNATION)
         .chain(PROTOCOLS)
+        .chain(BACKUPS)
+        .chain(RESTORE)
         .find(|it| it.name == name)
         .unwrap();
     // `CRASH_RUN='calls:17'` or `CRASH_RUN='seed:3'` repeats one run.
@@ -198,6 +203,7 @@ const RARELY_USED: [(&str, &str); 8] = [
 fn chart_role_has_no_unused_permission() {
     let used = SCENARIOS
         .iter()
+        .chain(RESTORE)
         .flat_map(|scenario| Run::without_faults(scenario).execute(&start(scenario.from)).rights);
     let used: BTreeSet<_> = used.collect();
     let idle = role::chart_permissions().difference(&used).map(ToString::to_string).collect::<BTreeSet<_>>();
@@ -257,6 +263,16 @@ fn clusters_hibernate_and_wake() {
 #[test]
 fn msgr1_release_and_keys_change() {
     run_with_and_without_faults(PROTOCOLS);
+}
+
+#[test]
+fn backups_are_taken_and_restored() {
+    run_with_and_without_faults(BACKUPS);
+}
+
+#[test]
+fn a_backup_is_restored() {
+    scenario("a_backup_is_restored");
 }
 
 #[test]

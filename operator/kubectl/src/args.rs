@@ -83,7 +83,7 @@ pub(crate) enum Command {
         #[command(flatten)]
         ask: RequestOptions,
     },
-    /// Restore quorum after a majority of the members, or all of their addresses, are permanently lost.
+    /// Restore quorum after a majority of the members, all stores, or all addresses are permanently lost.
     ///
     /// Without --lost, this lists the surviving members and changes nothing. Members named in --lost must never run
     /// again, and writes that only they acknowledged are lost. The operator then adds new members to restore the
@@ -91,6 +91,7 @@ pub(crate) enum Command {
     #[command(after_help = "Examples:\n  \
         kubectl moncluster recover                     list the survivors and the command to run\n  \
         kubectl moncluster recover --lost b,c --wait   wait until quorum is restored\n  \
+        kubectl moncluster recover --lost a,b,c --backup NAME.backup   after every store is lost\n  \
         kubectl moncluster recover --new-addresses     after volumes were moved to another Kubernetes cluster")]
     Recover {
         /// Comma-separated names of the permanently lost members.
@@ -99,9 +100,30 @@ pub(crate) enum Command {
         /// Assign new addresses to the members, if Kubernetes cannot restore the old ones.
         #[arg(long)]
         new_addresses: bool,
+        /// Restore this backup, as named by `backup list`. --lost must name all members.
+        #[arg(long, value_name = "NAME", requires = "lost")]
+        backup: Option<String>,
         #[command(flatten)]
         ask: RequestOptions,
     },
+    /// Take a backup now, into the PVC or S3 bucket of spec.backup, or list the backups.
+    #[command(
+        args_conflicts_with_subcommands = true,
+        after_help = "Examples:\n  \
+        kubectl moncluster backup --wait    print the backup's name; exit code 1 if it failed\n  \
+        kubectl moncluster backup list"
+    )]
+    Backup {
+        #[command(subcommand)]
+        command: Option<BackupCommand>,
+        #[command(flatten)]
+        ask: RequestOptions,
+    },
+    /// Open a monitor's read-only status page in a browser. It works without a quorum.
+    #[command(after_help = "Examples:\n  \
+        kubectl moncluster ui\n  \
+        kubectl moncluster ui --member b --port 8480 --no-browser")]
+    Ui(UiOptions),
     /// Pause reconciliation: the operator keeps reporting status but changes nothing.
     #[command(
         after_help = "Sets spec.paused. Where a manifest is applied by GitOps, set it there instead.\n\n\
@@ -177,6 +199,32 @@ pub(crate) enum Command {
         kubectl moncluster doctor\n  \
         kubectl moncluster doctor -n ceph -c sample")]
     Doctor,
+}
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum BackupCommand {
+    /// List the newest 32 backups that existed after the last successful one, oldest first.
+    #[command(after_help = "Examples:\n  \
+        kubectl moncluster backup list\n  \
+        kubectl moncluster backup list -o json | jq -r 'last.name'")]
+    List {
+        /// Output format.
+        #[arg(long, short, value_enum, default_value = "text")]
+        output: Output,
+    },
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct UiOptions {
+    /// The member's name, without `mon.`; defaults to the leader, or else to any running member.
+    #[arg(long)]
+    pub(crate) member: Option<String>,
+    /// Local port; defaults to any free one.
+    #[arg(long, default_value_t = 0, hide_default_value = true)]
+    pub(crate) port: u16,
+    /// Only print the URL.
+    #[arg(long)]
+    pub(crate) no_browser: bool,
 }
 
 /// Options of commands that send a request to the operator.

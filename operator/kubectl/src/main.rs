@@ -4,14 +4,18 @@
 //! operator: the plugin never changes the members itself.
 
 mod args;
+mod backup;
 mod change;
 mod cluster;
+#[cfg(test)]
+mod docs_test;
 mod doctor;
 mod export;
 mod recover;
 mod render;
 mod screen;
 mod timeout;
+mod ui;
 
 use std::io::{IsTerminal, Write};
 use std::process::ExitCode;
@@ -22,7 +26,7 @@ use clap::Parser;
 use jiff::Timestamp;
 use moncluster_api::Request;
 
-use crate::args::{Arguments, Command, Output};
+use crate::args::{Arguments, BackupCommand, Command, Output};
 use crate::cluster::ClusterClient;
 use crate::screen::Screen;
 use crate::timeout::with_api_timeout;
@@ -58,6 +62,8 @@ enum Next {
     FollowRequest(Request),
     /// A MonRecovery, by name.
     FollowRecovery(String),
+    FollowBackup,
+    Serve(Box<ui::Page>),
 }
 
 async fn run(arguments: Arguments) -> Result<ExitCode> {
@@ -74,6 +80,8 @@ async fn run(arguments: Arguments) -> Result<ExitCode> {
         Next::Watch(output) => watch(&access, output).await,
         Next::FollowRequest(request) => change::follow(&access, &request).await,
         Next::FollowRecovery(name) => recover::follow(&access, &name).await,
+        Next::FollowBackup => backup::follow(&access).await,
+        Next::Serve(page) => ui::serve(&access, arguments.context.as_deref(), *page).await,
     }
 }
 
@@ -108,9 +116,14 @@ async fn run_command(access: &ClusterClient, command: Command) -> Result<Next> {
             return change::send_request(access, change::RequestKind::StepDown, ask).await;
         }
         Command::Retry { ask } => return change::send_request(access, change::RequestKind::Retry, ask).await,
-        Command::Recover { lost, new_addresses, ask } => {
-            return recover::recover(access, &lost, new_addresses, ask).await;
+        Command::Recover { lost, new_addresses, backup, ask } => {
+            return recover::recover(access, &lost, new_addresses, backup, ask).await;
         }
+        Command::Backup { command: None, ask } => return backup::request(access, ask).await,
+        Command::Backup { command: Some(BackupCommand::List { output }), .. } => {
+            print!("{}", backup::list(&access.cluster().await?, output)?)
+        }
+        Command::Ui(options) => return Ok(Next::Serve(Box::new(ui::prepare(access, options).await?))),
         Command::Pause { dry_run } => change::pause(access, true, dry_run).await?,
         Command::Export { consumer, to } => {
             let namespace = to.as_ref().unwrap_or(&access.namespace);

@@ -25,6 +25,7 @@ pub(crate) async fn recover(
     access: &ClusterClient,
     lost: &[String],
     new_addresses: bool,
+    backup: Option<String>,
     options: RequestOptions,
 ) -> Result<Next> {
     let cluster = access.cluster().await?;
@@ -33,7 +34,8 @@ pub(crate) async fn recover(
         return Ok(Next::Exit(ExitCode::SUCCESS));
     }
     let name = format!("{}-{}", access.name, Timestamp::now().strftime("%Y%m%d-%H%M%S"));
-    let recovery = MonRecovery::new(&name, recovery_spec(&cluster, &access.name, lost, new_addresses)?);
+    let spec = recovery_spec(&cluster, &access.name, lost, new_addresses)?;
+    let recovery = MonRecovery::new(&name, MonRecoverySpec { backup, ..spec });
     let params = PostParams { dry_run: options.dry_run, ..PostParams::default() };
     let created = access.recoveries().create(&params, &recovery).await;
     created.context(
@@ -80,7 +82,7 @@ fn recovery_spec(
         )
     };
     let lost = lost.iter().map(known).collect::<Result<_>>()?;
-    Ok(MonRecoverySpec { cluster: name.into(), lost, new_addresses })
+    Ok(MonRecoverySpec { cluster: name.into(), lost, new_addresses, backup: None })
 }
 
 /// Describes the members' state and the recovery options for the administrator.
@@ -117,6 +119,15 @@ fn describe_options(cluster: &MonCluster) -> String {
         text.push_str(
             "Cannot distinguish lost from surviving members: restore nodes and volumes, and run kubectl moncluster doctor\n",
         );
+        if let Some(newest) =
+            status.backup.as_ref().and_then(|it| it.backups.last()).filter(|_| left.is_empty())
+        {
+            out.extend(cluster.spec.external_members.iter().map(ToString::to_string));
+            text.push_str(&format!(
+        "Only if every store is permanently lost, restore a backup (docs/guides/runbook.md):\n  kubectl moncluster recover --lost {} --backup {} --wait\n",
+        out.join(","), newest.name
+    ));
+        }
         return text;
     }
     for name in &cluster.spec.external_members {

@@ -17,6 +17,7 @@
 )]
 
 mod apply;
+mod backups;
 mod controllers;
 mod faults;
 mod kind;

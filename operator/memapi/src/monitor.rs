@@ -112,6 +112,10 @@ fn answer(
 fn command(quorum: &mut Quorum, body: &Value) -> MonitorResponse {
     let key = quorum.admin_key.as_deref().unwrap_or("AQAAAAAAAAAAABAAAAAAAAAAAAAAAAAAAAAAAA==");
     let output = match text(body, "/command/prefix") {
+        "auth get-key" if text(body, "/command/entity") == "mon." => match &quorum.mon_key {
+            Some(key) => json!({ "key": key }).to_string(),
+            None => return problem(404, "failed to find mon. in keyring"),
+        },
         "auth get-key" => json!({ "key": key }).to_string(),
         "auth get" => format!("[client.admin]\n\tkey = {key}\n"),
         "auth import" => {

@@ -21,6 +21,10 @@ pub(crate) struct Quorum {
     pub(crate) msgr1: BTreeSet<String>,
     /// The key of client.admin.
     pub(crate) admin_key: Option<String>,
+    /// The key of `mon.`, once it was rotated.
+    pub(crate) mon_key: Option<String>,
+    /// Backups by file name.
+    pub(crate) backups: BTreeMap<String, crate::backups::Backup>,
     pub(crate) ever_voted: BTreeSet<String>,
     /// Request and result of each completed operation, by operation ID.
     pub(crate) done: BTreeMap<String, (String, String)>,
@@ -44,6 +48,8 @@ pub(crate) struct Disk {
     pub(crate) version: u64,
     /// An edit of its monmap that the other remaining stores do not have yet.
     pub(crate) monmap_edit: Option<MonmapEdit>,
+    /// Address and monmap epoch of a store that was restored from a backup and has not run yet.
+    pub(crate) restored: Option<(String, u64)>,
 }
 
 /// An offline edit of the monmap in a store.
@@ -148,6 +154,7 @@ impl Quorum {
             self.disks
                 .insert(claim.into(), Disk { name: name.clone(), fsid: fsid.clone(), ..Disk::default() });
         }
+        violations.extend(self.start_restored(claim));
         let disk = &self.disks[claim];
         if disk.fsid != fsid {
             return Started::Exits(23);

@@ -263,6 +263,7 @@ impl World {
                 fsid: quorum.fsid.clone(),
                 version: quorum.committed,
                 monmap_edit: None,
+                restored: None,
             };
             quorum.disks.insert(EXTERNAL.into(), disk);
             let process = Process {

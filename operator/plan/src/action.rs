@@ -16,8 +16,8 @@ pub enum Action {
     AddFinalizer,
     /// Remove the finalizer: the MonCluster is deleted, with everything that it owns.
     RemoveFinalizer,
-    /// Apply a cluster-wide support object. For an existing key Secret (`MonKeyring`, `Token`), only the labels are
-    /// changed.
+    /// Apply a cluster-wide support object. An existing key Secret (`MonKeyring`, `Token`) never gets a newly
+    /// generated key.
     ApplySupport { kind: SupportKind },
     /// Delete a support object, with the MonCluster or because the spec no longer needs it.
     DeleteSupport { kind: SupportKind },
@@ -144,11 +144,30 @@ pub enum Action {
         address: String,
         enabled: bool,
     },
+    /// Create a pod that runs one backup command. Fails if the name is taken.
+    CreateBackupPod { pod: String, task: BackupTask },
+    DeleteBackupPod {
+        pod: String,
+        /// The exact object to act on.
+        target: Target,
+    },
     /// Give `client.admin` a new key of the same type.
     RotateAdminKey {
         /// The monitor that receives the command.
         via: MemberName,
     },
+}
+
+/// The command of a backup pod. `backup` is a file name in the PVC or S3 bucket of `spec.backup`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub enum BackupTask {
+    /// Download a backup from this member.
+    Take { member: MemberName },
+    /// Check that a backup is intact.
+    Verify { backup: String },
+    /// Create a member's store from a backup, with that member as the only voter at `address` (`IP:PORT`).
+    Restore { backup: String, member: MemberName, fsid: String, address: String },
 }
 
 /// Identifies an object. It is reread before it is modified, and must still match.
@@ -254,6 +273,8 @@ pub enum SupportKind {
     Token,
     /// Secret: CA and certificate of the monitors' HTTP endpoint.
     Tls,
+    /// Secret: the read-only token and the CA certificate.
+    ReadToken,
     /// ConfigMap: options of the monitors.
     MonConfig,
     /// NetworkPolicy.
@@ -275,6 +296,7 @@ impl SupportKind {
             Self::MonKeyring => true,
             Self::Token
             | Self::Tls
+            | Self::ReadToken
             | Self::MonConfig
             | Self::NetworkPolicy
             | Self::DisruptionBudget

@@ -65,6 +65,10 @@ pub enum Reason {
     AdminKeyRotation,
     /// The members of a lost MonCluster were adopted.
     Adopted,
+    /// A backup failed.
+    BackupFailed,
+    /// A backup was written and verified.
+    BackupSucceeded,
     /// The first monitor is being created.
     BootstrapStarted,
     /// The first monitor leads.
@@ -165,6 +169,7 @@ impl Reason {
     pub const fn kind(self) -> EventKind {
         match self {
             Self::AddressChanged
+            | Self::BackupFailed
             | Self::CircuitOpen
             | Self::ClockSkew
             | Self::HealingSuspended
@@ -188,6 +193,7 @@ impl Reason {
             | Self::UnknownMember => EventKind::Warning,
             Self::AdminKeyRotation
             | Self::Adopted
+            | Self::BackupSucceeded
             | Self::BootstrapStarted
             | Self::BootstrapSucceeded
             | Self::HibernationStarted
@@ -284,6 +290,8 @@ pub enum Row {
     Resize,
     /// Objects belong to no member.
     Sweep,
+    /// A backup is due, or a backup pod has finished.
+    Backup,
     /// There is nothing to do.
     Idle,
 }

@@ -29,11 +29,12 @@ mod row;
 mod template;
 mod view;
 
-pub use action::{Action, MonitorCall, Role, SupportKind, Target, Verb};
+pub use action::{Action, BackupTask, MonitorCall, Role, SupportKind, Target, Verb};
 pub use decision::{Decision, Event, EventKind, Reason, Requeue, Row};
 pub use observation::{
-    Answer, Caches, CephFacts, ClaimFact, ClaimPhase, ClusterFacts, CommittedMonmap, ContainerState,
-    MapMember, MonState, NodeFact, Observation, OsdRelease, PodFact, PodPhase, Probe, RandomIds,
-    RecoveryFact, Refusal, ServiceFact, StatefulSetFact, SupportFact, SupportState, Voter,
+    Answer, BackupFacts, BackupPodFact, BackupPodState, Caches, CephFacts, ClaimFact, ClaimPhase,
+    ClusterFacts, CommittedMonmap, ContainerState, MapMember, MonState, NodeFact, Observation, OsdRelease,
+    PodFact, PodPhase, Probe, RandomIds, RecoveryFact, Refusal, ServiceFact, StatefulSetFact, SupportFact,
+    SupportState, Voter,
 };
 pub use plan::plan;

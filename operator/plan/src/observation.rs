@@ -1,5 +1,6 @@
 //! The planner's input, with timestamps. Nothing else can influence a decision.
 
+mod backups;
 mod monitors;
 mod objects;
 
@@ -8,6 +9,7 @@ use std::collections::BTreeMap;
 use moncluster_api::{MemberName, Moment, MonClusterStatus, MonRecoveryStatus};
 use serde::{Deserialize, Serialize};
 
+pub use self::backups::{BackupFacts, BackupPodFact, BackupPodState};
 pub use self::monitors::{Answer, CephFacts, CommittedMonmap, MapMember, MonState, OsdRelease, Probe, Voter};
 pub use self::objects::{
     ClaimFact, ClaimPhase, ContainerState, NodeFact, PodFact, PodPhase, Refusal, ServiceFact,
@@ -78,6 +80,9 @@ pub struct Observation {
     /// Other rejections by the API server.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub refusals: Vec<Refusal>,
+    /// Backup pods, and the request for a backup.
+    #[serde(default)]
+    pub backup: BackupFacts,
 }
 
 /// A MonRecovery.
@@ -91,6 +96,9 @@ pub struct RecoveryFact {
     /// Whether the survivors get new addresses.
     #[serde(default)]
     pub new_addresses: bool,
+    /// The backup to restore.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub backup: Option<String>,
     /// The MonRecovery's status.
     #[serde(default)]
     pub status: MonRecoveryStatus,

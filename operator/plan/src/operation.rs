@@ -10,6 +10,7 @@ mod remove;
 mod removed_member;
 mod replace;
 mod restart;
+pub(crate) mod restore;
 mod step_down;
 mod yield_to_healing;
 

@@ -1,6 +1,7 @@
 //! Computes the observed part of the status: members, quorum and endpoints. The rows add the operations.
 
 pub(crate) mod action_event;
+pub(crate) mod backup;
 pub(crate) mod conditions;
 mod member;
 mod pending;
@@ -46,6 +47,13 @@ pub(crate) fn observed(view: &View<'_>) -> (MonClusterStatus, Vec<Event>) {
         target: Some(view.observation.cluster.image.clone()).filter(|image| !image.is_empty()),
     };
     status.endpoints = endpoints(view, &status);
+    if let Some(map) = view.map {
+        let is_complete = view.replicas() >= view.cluster.replicas();
+        status
+            .reserved_addresses
+            .retain(|it| !is_complete && map.voters.iter().all(|voter| voter.address != *it));
+    }
+    let backup_event = backup::update(view, &mut status);
     status.recovery =
         (status.bootstrapped && view.state == QuorumState::Lost).then(|| recovery(view, &status));
     if status.hibernated_since.is_some() {
@@ -58,6 +66,7 @@ pub(crate) fn observed(view: &View<'_>) -> (MonClusterStatus, Vec<Event>) {
         return (status, Vec::new());
     }
     let mut events = change_events(view, &status);
+    events.extend(backup_event);
     events.extend(release::events(&view.observation.status.release, &status.release));
     (status, events)
 }

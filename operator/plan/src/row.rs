@@ -1,6 +1,7 @@
 //! The decision table of docs/reference/operator.md. Each row is a file, and rows are tried in the order below.
 
 pub(crate) mod backoff;
+pub(crate) mod backup;
 pub(crate) mod migrate;
 pub(crate) mod replace;
 pub(crate) mod unknown_member;
@@ -25,6 +26,7 @@ mod repair;
 mod request;
 mod resize;
 mod restart;
+mod restore;
 mod rollback;
 mod rotate_key;
 mod shrink;
@@ -116,6 +118,7 @@ pub(crate) const fn allows_support_updates(row: Row) -> bool {
         | Row::RotateKey
         | Row::Resize
         | Row::Sweep
+        | Row::Backup
         | Row::Idle => true,
     }
 }

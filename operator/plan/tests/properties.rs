@@ -164,8 +164,14 @@ fn apply(spec: &mut MonClusterSpec, seen: &mut Observation, size: usize, (kind, 
             uid: if number % 4 == 0 { "before".into() } else { format!("recovery-{number}") },
             lost: (0..=number as usize % 4).map(|more| base::name((target + more) % (size + 1))).collect(),
             new_addresses: number % 5 == 0,
+            backup: (number % 3 == 0).then(|| format!("time_{}_mon.a.backup", base::FSID)),
             status: MonRecoveryStatus::default(),
         }),
+        46 if number % 2 == 0 => {
+            let claim = Some(moncluster_api::BackupClaim { claim_name: "backups".into() });
+            spec.backup =
+                Some(moncluster_api::BackupSpec { persistent_volume_claim: claim, ..Default::default() });
+        }
         46 => spec.external_members = vec![name],
         47 => spec.log_level = LogLevel::Debug,
         48 => {
@@ -274,6 +280,7 @@ fn check_events(seen: &Observation, decision: &Decision) -> Result<(), TestCaseE
         Action::AddFinalizer | Action::ApplySupport { .. } => (None, &[Reason::ObjectApplied]),
         Action::RemoveFinalizer | Action::DeleteSupport { .. } => (None, &[Reason::ObjectDeleted]),
         Action::RotateAdminKey { .. } => (None, &[Reason::AdminKeyRotation]),
+        Action::CreateBackupPod { .. } | Action::DeleteBackupPod { .. } => return Ok(()),
         _ if decision.row == Row::Operation => return Ok(()),
         Action::SetMsgr1 { member, .. } => (Some(member), &[Reason::Msgr1Changed]),
         Action::ApplyService { member, .. } => {
@@ -382,6 +389,12 @@ fn check_action(
             prop_assert!(operation.kind == OperationKind::Recover && operation.survivors == *keep);
             prop_assert!(keep.contains(member));
         }
+        Action::CreateBackupPod { pod, task } => {
+            prop_assert!(!seen.backup.pods.contains_key(pod));
+            let restores = operation.is_some_and(|operation| operation.kind == OperationKind::Recover);
+            prop_assert_eq!(restores, !matches!(task, moncluster_plan::BackupTask::Take { .. }));
+        }
+        Action::DeleteBackupPod { pod, target } => prop_assert_eq!(&target.uid, &seen.backup.pods[pod].uid),
         Action::DeleteService { member, target } => prop_assert_eq!(&target.uid, &seen.services[member].uid),
         Action::ResizeClaim { member, target, .. }
         | Action::ReaddressClaim { member, target, .. }

@@ -244,7 +244,7 @@ fn expect(decision: &Decision) -> Expect {
     }
 }
 
-const ALL: [Row; 33] = [
+const ALL: [Row; 34] = [
     Row::Deletion,
     Row::NotInCharge,
     Row::Fence,
@@ -277,5 +277,6 @@ const ALL: [Row; 33] = [
     Row::RotateKey,
     Row::Resize,
     Row::Sweep,
+    Row::Backup,
     Row::Idle,
 ];

@@ -81,7 +81,9 @@ impl Kube {
             }
         };
         let path = std::env::var_os("PATH").unwrap_or_default();
-        let path = std::iter::once(self.places.plugins.clone()).chain(std::env::split_paths(&path));
+        let path = [self.places.plugins.clone(), self.places.programs.clone()]
+            .into_iter()
+            .chain(std::env::split_paths(&path));
         if let Ok(path) = std::env::join_paths(path) {
             command.env("PATH", path);
         }

@@ -11,6 +11,7 @@
 //! No route leaves the namespaces, so nothing in them is reachable from outside. There is no cluster DNS, which
 //! moncluster does not need. Pod disks are directories, provided as local volumes.
 
+mod ceph_image;
 mod cgroup;
 mod control_plane;
 mod disk;

@@ -140,10 +140,13 @@ impl Load {
         long.map(|(moment, gap)| format!("{:.2} s from {}", gap.as_secs_f64(), began(moment))).collect()
     }
 
-    /// Returns the time from `moment` to the next acknowledged write, or `None` if there is none yet.
+    /// Returns the time from `moment` to the first acknowledgement of a write that was sent after it, or `None` if
+    /// there is none yet.
     pub(crate) fn writes_after(&self, moment: Duration) -> Option<Duration> {
         let seen = self.shared.seen();
-        seen.acks.iter().find(|ack| **ack > moment).map(|ack| *ack - moment)
+        let later =
+            seen.history.iter().filter(|it| it.invoked > moment && matches!(it.outcome, Outcome::Written));
+        later.map(|write| write.returned - moment).min()
     }
 
     fn join(&mut self) -> Result<()> {

@@ -1,6 +1,7 @@
 //! The scenarios. In each, clients continuously write and read, and their history is checked at the end.
 
 mod api;
+mod backup;
 mod change;
 mod drain;
 mod identity;
@@ -115,6 +116,10 @@ pub(crate) const ALL: &[Scenario] = &[
     on_nodes("mistakes::operator_deleted_first", mistakes::operator_deleted_first),
     on_nodes("outage::everything_returns", outage::everything_returns),
     on_nodes("outage::every_store_lost", outage::every_store_lost),
+    Scenario {
+        needs_ceph_cli: true,
+        ..on_nodes("backup::restores_with_an_osd", backup::restores_with_an_osd)
+    },
     on_nodes("outage::drain_beside_a_dead_node", outage::drain_beside_a_dead_node),
     on_nodes("shortage::one_spare_volume", shortage::one_spare_volume),
     on_nodes("shortage::volumes_on_one_node", shortage::volumes_on_one_node),

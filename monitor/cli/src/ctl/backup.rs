@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use clap::{Args, Subcommand};
 use comfy_table::Table;
-use mon_backup::{Listed, Name, Reader, Secret, Target, Writer};
+use mon_backup::{Listed, Name, Reader, Retention, Secret, Target, Writer};
 use mon_daemon::backup::Stored;
 use mon_types::kv::KvRead;
 use serde_json::{Value, json};
@@ -18,6 +18,18 @@ pub(crate) struct BackupArgs {
     /// Download the backup to this directory or s3://BUCKET/PREFIX, instead of the monitor's mon_backup_path
     #[arg(long, value_name = "TARGET")]
     to: Option<String>,
+    /// After --to, delete this cluster's backups there except for this many newest ones; by default all are kept
+    #[arg(long, value_name = "N", requires = "to", value_parser = clap::value_parser!(u16).range(1..))]
+    keep_last: Option<u16>,
+    /// With --keep-last, also keep the newest backup of this many hours
+    #[arg(long, value_name = "N", requires = "keep_last")]
+    keep_hourly: Option<u16>,
+    /// With --keep-last, also keep the newest backup of this many days (UTC)
+    #[arg(long, value_name = "N", requires = "keep_last")]
+    keep_daily: Option<u16>,
+    /// After --to, write the name and size of each of this cluster's backups there to a file, oldest first
+    #[arg(long, value_name = "FILE", requires = "to")]
+    list_file: Option<PathBuf>,
     /// File with the encryption key, for --to and verify
     #[arg(long, env = "MON_BACKUP_KEY_FILE", value_name = "FILE", global = true)]
     backup_key_file: Option<PathBuf>,
@@ -72,7 +84,10 @@ pub(super) fn run(endpoint: &Endpoint, args: &BackupArgs, out: &mut impl Write) 
             }
         }
         (None, Some(to)) => {
-            download(&Client::new(endpoint)?, &Target::new(to, s3_config)?, secret()?.as_ref())?
+            let target = Target::new(to, s3_config)?;
+            let stored = download(&Client::new(endpoint)?, &target, secret()?.as_ref())?;
+            apply_retention(&target, &Name::of(&stored.summary.manifest), args)?;
+            stored
         }
         (None, None) if args.backup_key_file.is_some() => {
             return Err(CtlError::Usage(
@@ -96,6 +111,31 @@ fn download(client: &Client, target: &Target, secret: Option<&Secret>) -> Result
     let summary = writer.finish()?;
     target.commit(upload, &summary, secret)?;
     Ok(Stored { path: target.path_of(&name.to_string()), summary })
+}
+
+/// Deletes expired backups, and writes the list of the others. Backups of all monitors count as one series, because
+/// the source changes and replaced monitors never return.
+fn apply_retention(target: &Target, new: &Name, args: &BackupArgs) -> Result<(), CtlError> {
+    if args.keep_last.is_none() && args.list_file.is_none() {
+        return Ok(());
+    }
+    let count = |flag: Option<u16>| usize::from(flag.unwrap_or(0));
+    let last = args.keep_last.map_or(usize::MAX, usize::from);
+    let retention = Retention { last, hourly: count(args.keep_hourly), daily: count(args.keep_daily) };
+    let in_series = |name: &Name| Name { monitor: new.monitor.clone(), ..name.clone() };
+    let mut all = target.list()?;
+    all.retain(|entry| entry.name.fsid == new.fsid);
+    let expired = retention.expired(all.iter().map(|entry| in_series(&entry.name)), new);
+    let mut list = String::new();
+    for entry in all {
+        // The new backup is good even if the target forbids deletions.
+        let warn = |error: &mon_backup::Error| eprintln!("mon: warning: {error}");
+        if !expired.contains(&in_series(&entry.name)) || target.remove(&entry.name).inspect_err(warn).is_err()
+        {
+            list.push_str(&format!("{} {}\n", entry.name, entry.bytes));
+        }
+    }
+    Ok(args.list_file.iter().try_for_each(|file| std::fs::write(file, &list))?)
 }
 
 fn print_backup(stored: &Stored, output: Output, out: &mut impl Write) -> Result<(), CtlError> {
@@ -175,4 +215,35 @@ pub(super) fn restore_maps(client: &Client, store: &Path, out: &mut impl Write) 
         writeln!(out, "waiting for {} OSDs; `ceph osd restore status` lists them", osds.len())?;
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn retention_spans_the_monitors_of_one_cluster() {
+        let directory = tempfile::tempdir().unwrap();
+        let names = ["1.000Z_f_mon.a", "2.000Z_other_mon.a", "3.000Z_f_mon.b", "4.000Z_f_mon.c"];
+        let names = names.map(|name| format!("20260101T12000{name}.backup"));
+        names.iter().for_each(|name| std::fs::write(directory.path().join(name), "x").unwrap());
+        let list = directory.path().join("list");
+        let args = BackupArgs {
+            to: None,
+            keep_last: Some(2),
+            keep_hourly: None,
+            keep_daily: None,
+            list_file: Some(list.clone()),
+            backup_key_file: None,
+            backup_s3_config_file: None,
+            action: None,
+        };
+        let target = Target::new(directory.path().to_str().unwrap(), None).unwrap();
+        apply_retention(&target, &Name::parse(&names[3]).unwrap(), &args).unwrap();
+        assert_eq!(
+            names.each_ref().map(|name| directory.path().join(name).exists()),
+            [false, true, true, true]
+        );
+        assert_eq!(std::fs::read_to_string(list).unwrap(), format!("{} 1\n{} 1\n", names[2], names[3]));
+    }
 }

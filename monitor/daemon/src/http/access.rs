@@ -79,14 +79,23 @@ impl Access {
 
     /// Authorizes a request that has the read-only token. Returns `None` for any other request.
     fn authorize_reader(&self, request: &Request, peer: &Peer) -> Option<Result<Caller, Problem>> {
-        let Self::WithReader { reader, .. } = self else { return None };
         let is_readable = request.method() == Method::GET && READABLE.contains(&request.uri().path());
-        reader.matches_header(request.headers()).then(|| match is_readable {
+        self.is_read_token(request.headers()).then(|| match is_readable {
             true => Ok(Caller { name: "http-read-token".into(), ip: peer.ip() }),
             false => {
                 Err(Problem::new(StatusCode::FORBIDDEN, "the read-only token does not allow this request"))
             }
         })
+    }
+
+    fn is_read_token(&self, headers: &HeaderMap) -> bool {
+        match self {
+            Self::WithReader { reader, admin } => {
+                reader.matches_header(headers) || admin.is_read_token(headers)
+            }
+            Self::Token(token) => token.matches(headers, derive_read_token),
+            Self::Loopback => false,
+        }
     }
 
     fn check_headers(&self, headers: &HeaderMap) -> Result<(), Problem> {
@@ -174,6 +183,11 @@ impl TokenFile {
     }
 
     fn matches_header(&self, headers: &HeaderMap) -> bool {
+        self.matches(headers, |token| Zeroizing::new(token.into()))
+    }
+
+    /// Returns whether the request has the bearer token that `expected` computes from the file's token.
+    fn matches(&self, headers: &HeaderMap, expected: fn(&str) -> Zeroizing<String>) -> bool {
         let sent = headers.get(header::AUTHORIZATION).and_then(|value| value.to_str().ok());
         let Some((scheme, sent)) = sent.and_then(|value| value.split_once(' ')) else { return false };
         // RFC 9110, 11.1: schemes are compared without regard to case.
@@ -188,8 +202,16 @@ impl TokenFile {
         {
             *known = (stamp, token);
         }
-        known.1.as_bytes().ct_eq(sent.trim().as_bytes()).into()
+        expected(&known.1).as_bytes().ct_eq(sent.trim().as_bytes()).into()
     }
+}
+
+/// Returns the read-only token that belongs to an admin token. It needs no option, so the operator can hand one out
+/// without restarting monitors.
+fn derive_read_token(admin_token: &str) -> Zeroizing<String> {
+    let input = Zeroizing::new(format!("read-only:{admin_token}"));
+    let digest = ring::digest::digest(&ring::digest::SHA256, input.as_bytes());
+    Zeroizing::new(digest.as_ref().iter().map(|byte| format!("{byte:02x}")).collect())
 }
 
 fn read_token(file: &Path) -> Result<Zeroizing<String>, String> {
@@ -246,6 +268,20 @@ mod tests {
         std::fs::File::options().write(true).open(&file).unwrap().set_modified(later).unwrap();
         assert!(bearer("Bearer fedcba9876543210"));
         assert!(!bearer("Bearer 0123456789abcdef"));
+    }
+
+    /// The operator has the same value in its own test.
+    #[test]
+    fn the_derived_token_can_only_read() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(&file, "0123456789abcdef\n").unwrap();
+        let access = Access::new(Some(file.path())).unwrap();
+        let derived = headers(&[(
+            header::AUTHORIZATION,
+            "Bearer d28475a1455108e0636708f52451305fa204be1bfba678d8174e56c90f572e69",
+        )]);
+        assert!(access.is_read_token(&derived) && access.check_headers(&derived).is_err());
+        assert!(!access.is_read_token(&headers(&[(header::AUTHORIZATION, "Bearer 0123456789abcdef")])));
     }
 
     #[tokio::test]

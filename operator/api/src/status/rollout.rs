@@ -135,6 +135,6 @@ impl MemberSpec {
 }
 
 /// The values were validated in the spec. Repeating their schema would double the size of the CRD.
-fn any_object(_: &mut SchemaGenerator) -> Schema {
+pub(super) fn any_object(_: &mut SchemaGenerator) -> Schema {
     json_schema!({"type": "object", "x-kubernetes-preserve-unknown-fields": true})
 }

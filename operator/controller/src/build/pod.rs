@@ -15,7 +15,7 @@ pub(super) const STATE_DIR: &str = "/var/lib/ceph";
 pub(super) const SECRETS_DIR: &str = "/etc/moncluster/secret";
 pub(super) const RUN_DIR: &str = "/run/ceph";
 const MEMBER_CONFIG: &str = "/etc/moncluster/member";
-const CLUSTER_CONFIG: &str = "/etc/moncluster/cluster";
+pub(super) const CLUSTER_CONFIG: &str = "/etc/moncluster/cluster";
 
 /// Builds a member's pod template. `role` is only a label: the member's config file controls its startup behaviour.
 pub(super) fn template(scene: &BuildContext<'_>, member: &MemberName, role: Role, revision: &str) -> Value {

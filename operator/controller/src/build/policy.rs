@@ -58,7 +58,7 @@ pub fn disruption_budget(
 }
 
 /// Builds the NetworkPolicy. The Ceph ports are open to all, because cephx protects them. The HTTP endpoint is open
-/// to the operator, members and Prometheus; kubelets are always allowed. `admin_ports` are the ports that pods
+/// to the operator, members, backup pods and Prometheus; kubelets are always allowed. `admin_ports` are the ports that pods
 /// still listen on.
 pub fn network_policy(scene: &BuildContext<'_>, mut admin_ports: BTreeSet<u16>) -> Value {
     admin_ports.insert(scene.cluster.spec().admin.port);
@@ -82,6 +82,10 @@ pub fn network_policy(scene: &BuildContext<'_>, mut admin_ports: BTreeSet<u16>) 
                     "ports": admin_ports,
                     "from": [
                         {"podSelector": {"matchLabels": labels::match_labels(scene, None)}},
+                        {"podSelector": {"matchLabels": {
+                            label::CLUSTER: scene.cluster.name(),
+                            "app.kubernetes.io/component": super::BACKUP_COMPONENT,
+                        }}},
                         from_pods("app.kubernetes.io/component", "operator"),
                         from_pods("app.kubernetes.io/name", "prometheus"),
                     ],

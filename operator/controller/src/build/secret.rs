@@ -35,6 +35,12 @@ pub fn token(scene: &BuildContext<'_>) -> Value {
     secret(scene, &scene.cluster.names().token(), true, &[("token", &keyring::new_token())])
 }
 
+/// Builds the Secret for the status page. It is separate, so that RBAC can grant it without the admin token.
+pub fn read_token(scene: &BuildContext<'_>, admin_token: &str, ca_bundle: &str) -> Value {
+    let content: [(&str, &str); 2] = [("token", &keyring::read_token(admin_token)), ("ca.crt", ca_bundle)];
+    secret(scene, &scene.cluster.names().read_token(), true, &content)
+}
+
 /// Builds the Secret with the CA and the certificate of the HTTP endpoints.
 pub fn tls(scene: &BuildContext<'_>, certificates: &Certificates) -> Value {
     let Certificates {

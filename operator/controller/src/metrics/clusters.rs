@@ -76,6 +76,13 @@ impl Clusters {
                     (now - operation.started_time.unix_seconds()).max(0),
                 );
             }
+            if let Some(backup) = &status.backup {
+                let since =
+                    backup.last_success_time.or(backup.enabled_time).map_or(now, |it| it.unix_seconds());
+                let interval = i64::try_from(backup.settings.interval.0.as_secs()).unwrap_or(i64::MAX);
+                samples.put("backup_age_seconds", with(&[]), (now - since).max(0));
+                samples.put("backup_interval_seconds", with(&[]), interval);
+            }
             for condition in &status.conditions {
                 let labels =
                     with(&[("condition", condition.kind.clone()), ("status", condition.status.to_string())]);
@@ -112,6 +119,8 @@ fn help(name: &str) -> &'static str {
         "member_out_seconds" => "seconds since a member left the quorum",
         "operation_active" => "1 for the operation in progress",
         "operation_seconds" => "seconds since the current operation started",
+        "backup_age_seconds" => "seconds since the last successful backup, or since spec.backup was set",
+        "backup_interval_seconds" => "spec.backup.interval; 0 without a schedule",
         "condition" => "1 for the current status of a condition",
         _ => "1 while healing is not possible or not allowed",
     }

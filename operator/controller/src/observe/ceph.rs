@@ -1,4 +1,4 @@
-//! Facts read through monitor commands: the key of `client.admin`, and the OSDs' release before an upgrade.
+//! Facts read through monitor commands: the keys of `client.admin` and `mon.`, and the OSDs' release before an upgrade.
 
 use moncluster_api::{CephRelease, MonClusterStatus, ValidatedCluster};
 use moncluster_plan::{CephFacts, OsdRelease};
@@ -29,6 +29,7 @@ impl Worker {
         cluster: &ValidatedCluster,
         status: &MonClusterStatus,
     ) -> Result<CephFacts, Error> {
+        self.state.mon_key = None;
         let mut facts = CephFacts { no_commands: self.state.admin_key.no_commands, ..CephFacts::default() };
         let access = self.credentials().await?;
         let now = self.now();
@@ -54,6 +55,13 @@ impl Worker {
                     AdminKey { key, read_at: Some(Instant::now()), no_commands: answer.is_unknown_route() };
                 facts.no_commands = known.no_commands;
                 facts.admin_key = known.key.as_ref().map(|key| keyring::fingerprint(key));
+            }
+            if !facts.no_commands && cluster.spec().auth.keyring_secret_ref.is_none() {
+                let output = query(json!({"prefix": "auth get-key", "entity": "mon."}))
+                    .await
+                    .and_then(|it| it.output());
+                let key = output.and_then(|output| Some(Zeroizing::new(output["key"].as_str()?.to_owned())));
+                self.state.mon_key = key.filter(|key| !key.is_empty());
             }
         }
         let wanted = cluster.spec().release;

@@ -327,7 +327,7 @@ const START_ERRORS: [&str; 7] = [
     "RunContainerError",
 ];
 
-fn pod_fact(pod: &Pod) -> PodFact {
+pub(crate) fn pod_fact(pod: &Pod) -> PodFact {
     let status = pod.status.as_ref();
     let phase = match status.and_then(|status| status.phase.as_deref()) {
         Some("Running") => PodPhase::Running,

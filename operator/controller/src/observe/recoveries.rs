@@ -23,6 +23,7 @@ impl Worker {
             uid: one.uid().unwrap_or_default(),
             lost: one.spec.lost.clone(),
             new_addresses: one.spec.new_addresses,
+            backup: one.spec.backup.clone(),
             status: one.status.clone().unwrap_or_default(),
         };
         found.iter().map(|one| fact(one)).collect()

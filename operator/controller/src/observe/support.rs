@@ -40,6 +40,12 @@ impl Worker {
                 Some(_) => SupportState::Differs,
             },
         );
+        let present = self.own_secret(&names.read_token()).await?;
+        let wanted = self.read_token_secret(scene).await?;
+        put(
+            SupportKind::ReadToken,
+            wanted.map_or(SupportState::Waiting, |it| self.compare_with_desired(&it, present.as_ref())),
+        );
         let watches = &self.context.watches;
         let here = self.namespace();
         let config = watches.config_maps.get(here, &names.mon_config());
@@ -116,6 +122,9 @@ impl Worker {
         let is_ours = given.is_none();
         let prunable = |secret: &Secret| is_ours && build::can_be_pruned(&secret.metadata, self.name());
         let state = match (&keyring, &secret, given.is_some()) {
+            (Some(_), Some(secret), false) if self.keyring_after_rotation(secret).is_some() => {
+                SupportState::Differs
+            }
             (Some(_), Some(secret), _) if prunable(secret) => SupportState::Prunable,
             (Some(_), ..) => SupportState::Current,
             (None, None, false) => SupportState::Missing,

@@ -61,6 +61,13 @@ pub(crate) fn status(screen: &Screen) -> String {
         Some(count) => format!("{count} pod(s) may be evicted now"),
     };
     line("Budget", budget);
+    if let Some(backup) = &status.backup {
+        let last = backup.last_success_time.zip(backup.location.as_ref());
+        line(
+            "Backup",
+            last.map_or_else(|| "none yet".into(), |(at, to)| format!("{} ago, to {to}", screen.ago(at))),
+        );
+    }
     let alerts = alerts(screen);
     if alerts.is_empty() {
         line("Alerts", "none".into());

@@ -29,6 +29,8 @@ pub(super) fn step(state: &mut State) {
         } else if is_deleted(&pod) {
             state.quorum.processes.remove(uid(&pod));
             state.store.remove(PODS, &key);
+        } else if text(&pod, "/spec/restartPolicy") == "Never" {
+            crate::backups::run(state, &key, &pod);
         } else {
             run(state, &key, &pod);
         }

@@ -119,12 +119,13 @@ fn has_required_anti_affinity(pod: &Value) -> bool {
     !array(pod, "/spec/affinity/podAntiAffinity/requiredDuringSchedulingIgnoredDuringExecution").is_empty()
 }
 
-/// Counts the other pods of the same cluster on `node`.
+/// Counts the other monitor pods of the same cluster on `node`.
 fn neighbours(state: &State, pod: &Value, node: &str) -> usize {
     let cluster = label(pod, "moncluster.io/cluster");
     let same = |other: &Value| {
         text(other, "/spec/nodeName") == node
             && label(other, "moncluster.io/cluster") == cluster
+            && label(other, "app.kubernetes.io/component") == "monitor"
             && text(other, "/metadata/name") != text(pod, "/metadata/name")
     };
     state.store.list(PODS).filter(|(_, other)| same(other)).count()

@@ -11,6 +11,7 @@ use crate::observation::{ClaimPhase, MonState, ServiceFact};
 use crate::planner::{Choice, Planner, target};
 use crate::report::is_managed;
 use crate::template;
+use crate::view::ip_of;
 
 /// Creates the Service, the PVC, the learner entry and the StatefulSet. Then waits until the member has caught up.
 pub(super) fn provision(
@@ -62,7 +63,8 @@ pub(super) fn find_address(p: &mut Planner<'_>, name: &MemberName) -> ControlFlo
     // A Service without an address follows spec changes, because it might otherwise never get one.
     let differs = |service: &ServiceFact| service.expose != expose || service.outdated;
     if service.is_none_or(|service| service.ip.is_none() && differs(service) && !service.deleting) {
-        let action = Action::ApplyService { member: name.clone(), ip: None, expose, fenced: false };
+        let ip = reserved_ip(p, name)?;
+        let action = Action::ApplyService { member: name.clone(), ip, expose, fenced: false };
         return Break(p.step(Step::Provision, format!("creating the Service of mon.{name}"), action));
     }
     match p.address(name).filter(|_| service.is_some_and(|service| service.ip.is_some())) {
@@ -73,6 +75,30 @@ pub(super) fn find_address(p: &mut Planner<'_>, name: &MemberName) -> ControlFlo
             Break(p.wait(Step::Provision, text))
         }
     }
+}
+
+/// Returns the IP that a new member takes over after a restore, once the lost member's Service is deleted. An
+/// address that another Service has taken meanwhile is skipped.
+fn reserved_ip(p: &mut Planner<'_>, name: &MemberName) -> ControlFlow<Choice, Option<String>> {
+    let seen = p.view.observation;
+    if seen.addresses_refused.contains(name) && !p.status.reserved_addresses.is_empty() {
+        p.status.reserved_addresses.remove(0);
+    }
+    let is_same_type =
+        p.status.members.iter().any(|it| it.address.is_some() && it.expose == p.view.cluster.expose());
+    let Some(ip) = p.status.reserved_addresses.first().filter(|_| is_same_type).and_then(|it| ip_of(it))
+    else {
+        return Continue(None);
+    };
+    let holder =
+        seen.services.iter().find(|(other, service)| *other != name && service.ip.as_ref() == Some(&ip));
+    let Some((member, service)) = holder else { return Continue(Some(ip)) };
+    let text = format!("moving the address of mon.{member} to mon.{name}");
+    let target = target(&service.uid, &service.resource_version);
+    Break(match service.deleting {
+        true => p.wait(Step::Provision, text),
+        false => p.step(Step::Provision, text, Action::DeleteService { member: member.clone(), target }),
+    })
 }
 
 /// Returns the type of a new member's external exposure, if any.

@@ -2,7 +2,7 @@
 //!
 //! ```text
 //!   Plan -> Fence -> (Provision) -> Commit -> Restore -> Confirm -> done
-//!       \________________________/      in all stores, before anybody starts again
+//!       \________________________/      in all stores, before any monitor restarts
 //!         Abort: as long as no store has been changed
 //! ```
 //! The members' own StatefulSets do the work: with another template, their pods edit the store instead of running
@@ -50,7 +50,7 @@ pub(crate) fn is_declared_lost(operation: Option<&Operation>, name: &MemberName)
     operation.is_some_and(|operation| !operation.survivors.is_empty() && !operation.survivors.contains(name))
 }
 
-fn reason_to_abort(p: &Planner<'_>, operation: &Operation) -> Option<String> {
+pub(super) fn reason_to_abort(p: &Planner<'_>, operation: &Operation) -> Option<String> {
     if !p.view.observation.recoveries.iter().any(|recovery| recovery.uid == operation.id) {
         return Some("its MonRecovery was deleted".into());
     }
@@ -70,7 +70,7 @@ fn abort(p: &mut Planner<'_>, operation: &Operation, why: &str) -> Choice {
 }
 
 /// Deletes the lost members' StatefulSets, so that they cannot start again. `Row::Fence` takes care of the Services.
-fn fence(p: &mut Planner<'_>, operation: &Operation) -> Option<Choice> {
+pub(super) fn fence(p: &mut Planner<'_>, operation: &Operation) -> Option<Choice> {
     let mut sets = p.view.observation.stateful_sets.iter();
     let (member, set) = sets.find(|(name, set)| is_declared_lost(Some(operation), name) && !set.deleting)?;
     let action =
@@ -80,7 +80,7 @@ fn fence(p: &mut Planner<'_>, operation: &Operation) -> Option<Choice> {
 
 /// Returns a lost member that may still run. For a member on an unreachable node, the administrator's confirmation
 /// counts.
-fn lost_member_still_running(p: &Planner<'_>, operation: &Operation) -> Option<MemberName> {
+pub(super) fn lost_member_still_running(p: &Planner<'_>, operation: &Operation) -> Option<MemberName> {
     let seen = p.view.observation;
     let node_is_up = |name: &MemberName| {
         let node = seen.pods.get(name).and_then(|pod| seen.nodes.get(pod.node.as_ref()?));

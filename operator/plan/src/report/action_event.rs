@@ -14,6 +14,8 @@ pub(crate) fn event(row: Row, action: &Action) -> Option<Event> {
         Action::RemoveFinalizer => (Reason::ObjectDeleted, None, "the finalizer is removed".to_owned()),
         Action::ApplySupport { kind } => (Reason::ObjectApplied, None, format!("{kind:?} is applied")),
         Action::DeleteSupport { kind } => (Reason::ObjectDeleted, None, format!("{kind:?} is deleted")),
+        // A backup has one event, with its result.
+        Action::CreateBackupPod { .. } | Action::DeleteBackupPod { .. } => return None,
         Action::RotateAdminKey { .. } => {
             (Reason::AdminKeyRotation, None, "the key of client.admin is replaced".to_owned())
         }
@@ -98,6 +100,8 @@ fn member_event(row: Row, action: &Action) -> Option<(Reason, &MemberName, Strin
         },
         Action::ShrinkMonmap { .. }
         | Action::RotateAdminKey { .. }
+        | Action::CreateBackupPod { .. }
+        | Action::DeleteBackupPod { .. }
         | Action::AddFinalizer
         | Action::RemoveFinalizer
         | Action::ApplySupport { .. }

@@ -11,7 +11,7 @@ use crate::decision::Reason;
 use crate::observation::{SupportFact, SupportState};
 use crate::placement;
 use crate::planner::Blocked;
-use crate::report::{is_managed, pending::pending, refusal, storage};
+use crate::report::{backup, is_managed, pending::pending, refusal, storage};
 use crate::view::View;
 
 /// A condition without its transition time and generation.
@@ -44,7 +44,7 @@ pub(crate) fn conditions(
 }
 
 fn running(view: &View<'_>, status: &MonClusterStatus, blocked: Option<&Blocked>) -> Vec<ConditionValue> {
-    vec![
+    let always = [
         available(view, status),
         ready(view, status, blocked),
         progressing(view, status),
@@ -56,7 +56,24 @@ fn running(view: &View<'_>, status: &MonClusterStatus, blocked: Option<&Blocked>
         clocks(view),
         storage(view, status),
         objects(view),
-    ]
+    ];
+    always.into_iter().chain(backed_up(view, status)).collect()
+}
+
+/// Returns `None` without `spec.backup`. A failed backup does not affect `Ready`.
+fn backed_up(view: &View<'_>, status: &MonClusterStatus) -> Option<ConditionValue> {
+    let (kind, backup) = ("BackedUp", status.backup.as_ref()?);
+    let waiting = backup.running.as_ref().and_then(|running| running.waiting.as_ref());
+    let succeeded = backup.last_success_time.filter(|_| backup.location == backup.settings.location());
+    Some(match (backup::blocker(view, &backup.settings), backup.failure.as_ref(), waiting, succeeded) {
+        (Some(why), ..) => condition(kind, ConditionStatus::False, "Blocked", why),
+        (_, Some(why), ..) => condition(kind, ConditionStatus::False, "BackupFailed", why),
+        (_, _, Some(why), _) => condition(kind, ConditionStatus::Unknown, "PodPending", why),
+        (.., Some(time)) => {
+            condition(kind, ConditionStatus::True, "BackupSucceeded", format!("last backup at {time}"))
+        }
+        (.., None) => condition(kind, ConditionStatus::Unknown, "NoBackup", "no backup has been taken yet"),
+    })
 }
 
 /// Returns the conditions of a hibernated cluster. The others do not apply to stopped monitors.

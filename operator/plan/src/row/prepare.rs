@@ -23,7 +23,8 @@ pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
         };
         let budget = is_urgent.then_some(SupportKind::DisruptionBudget);
         let options = (is_urgent || p.view.cluster.is_fallback()).then_some(SupportKind::MonConfig);
-        let kind = budget.into_iter().chain(options).find(differs)?;
+        // No new monitor can join with an outdated key of `mon.`.
+        let kind = budget.into_iter().chain(options).chain([SupportKind::MonKeyring]).find(differs)?;
         return Some(p.act(Row::Prepare, Action::ApplySupport { kind }));
     }
     if let Some(action) = support(p) {
@@ -97,8 +98,8 @@ fn due<'a>(p: &Planner<'a>) -> impl Iterator<Item = &'a SupportFact> + use<'a> {
         || p.view.observation.claims.values().any(|claim| claim.retired_until.is_none());
     p.view.observation.support.iter().filter(move |fact| match &fact.state {
         SupportState::Missing => !(fact.kind.is_identity() && has_data),
-        SupportState::Differs | SupportState::Unwanted => !fact.kind.is_identity(),
-        SupportState::Prunable => true,
+        SupportState::Unwanted => !fact.kind.is_identity(),
+        SupportState::Differs | SupportState::Prunable => true,
         SupportState::Current | SupportState::Waiting | SupportState::Unusable(_) => false,
     })
 }

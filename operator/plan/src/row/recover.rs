@@ -11,7 +11,7 @@ use moncluster_api::{
 use crate::cause::cause;
 use crate::decision::{Reason, Row};
 use crate::observation::RecoveryFact;
-use crate::operation::recover;
+use crate::operation::{recover, restore};
 use crate::planner::{Choice, Planner, Start};
 use crate::report::candidates;
 use crate::view::LEADERLESS_TIMEOUT;
@@ -32,11 +32,24 @@ pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
             set_recovery_status(p, request, phase, message);
         } else {
             match survivors(p, request) {
+                // A restore first removes its new member.
+                Ok(_) if under_way.is_some_and(|it| it.reason == restore::STORES_LOST) => {
+                    if under_way.is_some_and(|it| it.abort.is_none()) {
+                        return Some(restore::fail(p, &format!("MonRecovery {} replaces it", request.name)));
+                    }
+                }
                 Ok(_) if operation.is_some() => {
                     let text = "aborted for a recovery, because members are permanently lost".to_owned();
                     return Some(p.finish(OperationResult::Aborted, Reason::RecoveryStarted, text));
                 }
-                Ok(survivors) => return Some(begin(p, request, survivors)),
+                Ok(survivors) => {
+                    let choice = match &request.backup {
+                        Some(backup) => super::restore::begin(p, request, backup),
+                        None => begin(p, request, survivors),
+                    };
+                    set_recovery_status(p, request, RecoveryPhase::Running, "planned".into());
+                    return Some(choice);
+                }
                 Err(CannotStart::Waiting(why)) => {
                     set_recovery_status(p, request, RecoveryPhase::Waiting, why)
                 }
@@ -52,7 +65,10 @@ pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
         }
     }
     let operation = under_way?;
-    let choice = recover::next(p, operation);
+    let choice = match operation.reason == restore::STORES_LOST {
+        true => Some(restore::next(p, operation)),
+        false => recover::next(p, operation),
+    };
     if let Some(own) = p.view.observation.recoveries.iter().find(|it| it.uid == operation.id) {
         let ended = p.status.history.first().filter(|ended| ended.id == operation.id);
         let (phase, message) = match (&p.status.operation, ended) {
@@ -98,7 +114,7 @@ fn set_recovery_status(p: &mut Planner<'_>, about: &RecoveryFact, phase: Recover
 }
 
 /// The reason why a recovery does not start.
-enum CannotStart {
+pub(super) enum CannotStart {
     /// The recovery may start later.
     Waiting(String),
     Failed(String),
@@ -117,6 +133,9 @@ fn survivors(p: &Planner<'_>, request: &RecoveryFact) -> Result<Vec<MemberName>,
             "there is a quorum: the operator replaces lost members automatically".into(),
         ));
     }
+    if let Some(backup) = &request.backup {
+        return super::restore::check(p, request, backup).map(|()| Vec::new());
+    }
     if !request.new_addresses && !request.lost.iter().any(|name| view.is_voter(name)) {
         let text = format!("none of {} is a member: members are {}", list(&request.lost), list(&view.voters));
         return Err(CannotStart::Failed(text));
@@ -124,9 +143,7 @@ fn survivors(p: &Planner<'_>, request: &RecoveryFact) -> Result<Vec<MemberName>,
     let (lost, left): (Vec<_>, Vec<_>) =
         view.voters.iter().cloned().partition(|name| request.lost.contains(name));
     if left.is_empty() {
-        return Err(CannotStart::Failed(
-            "no member would be left: a cluster without any store cannot be recovered".into(),
-        ));
+        return Err(CannotStart::Failed("no member would be left: name a backup to restore".into()));
     }
     if request.new_addresses {
         let refused = &view.observation.addresses_refused;
@@ -220,7 +237,6 @@ fn begin(p: &mut Planner<'_>, request: &RecoveryFact, survivors: Vec<MemberName>
         operation.id.clone_from(&request.uid);
         operation.survivors = survivors;
     }
-    set_recovery_status(p, request, RecoveryPhase::Running, "planned".into());
     choice
 }
 

@@ -40,6 +40,7 @@ pub(crate) fn empty() -> Observation {
         probes: BTreeMap::new(),
         committed: None,
         ceph: CephFacts::default(),
+        backup: moncluster_plan::BackupFacts::default(),
         services: BTreeMap::new(),
         claims: BTreeMap::new(),
         stateful_sets: BTreeMap::new(),

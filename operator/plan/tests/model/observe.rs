@@ -58,6 +58,7 @@ pub(crate) fn observe(world: &World) -> Observation {
         status: world.status.clone(),
         support: Vec::new(),
         ceph: moncluster_plan::CephFacts::default(),
+        backup: moncluster_plan::BackupFacts::default(),
         probes: world.services.keys().map(|name| (name.clone(), probe(world, name))).collect(),
         committed: world.map.as_ref().filter(|_| world.has_quorum()).map(|map| committed(world, map)),
         services: world

@@ -73,6 +73,8 @@ pub(crate) fn check(before: &World, decision: &Decision, after: &World) {
         | Action::DeleteService { .. }
         | Action::ApplyStatefulSet { .. }
         | Action::ShrinkMonmap { .. }
+        | Action::CreateBackupPod { .. }
+        | Action::DeleteBackupPod { .. }
         | Action::AddFinalizer
         | Action::RemoveFinalizer
         | Action::ApplySupport { .. }

@@ -433,6 +433,8 @@ impl World {
             | Action::DeleteSupport { .. }
             | Action::ProtectClaim { .. }
             | Action::ShrinkMonmap { .. }
+            | Action::CreateBackupPod { .. }
+            | Action::DeleteBackupPod { .. }
             | Action::SetMsgr1 { .. }
             | Action::RotateAdminKey { .. }
             | Action::ResizeClaim { .. } => {
