@@ -5,8 +5,9 @@ mod reference;
 use std::fs;
 use std::process::Command;
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result};
 
+use crate::output::output;
 use crate::report::Report;
 use crate::{gate, paths};
 
@@ -16,8 +17,8 @@ const FILE: &str = "crds/moncluster.yaml";
 /// Writes the files, or only checks that they are up to date.
 pub(crate) fn crds(check: bool, report: &mut Report) -> Result<()> {
     report.heading("crds");
-    stdout_of(gate::build(&[]).arg("--quiet"))?;
-    let made = stdout_of(&mut Command::new(paths::target().join("examples/crd")))?;
+    output(gate::build(&[]).arg("--quiet"))?;
+    let made = output(&mut Command::new(paths::target().join("examples/crd")))?;
     for (path, text) in [(REFERENCE, reference::page(&made)?), (FILE, made)] {
         if fs::read_to_string(path).is_ok_and(|file| file == text) {
             report.pass();
@@ -28,11 +29,4 @@ pub(crate) fn crds(check: bool, report: &mut Report) -> Result<()> {
         }
     }
     Ok(())
-}
-
-fn stdout_of(command: &mut Command) -> Result<String> {
-    let output = command.output()?;
-    let stderr = String::from_utf8_lossy(&output.stderr);
-    ensure!(output.status.success(), "cannot generate the CRDs: {stderr}");
-    String::from_utf8(output.stdout).context("the definition is not UTF-8")
 }

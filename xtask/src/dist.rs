@@ -11,7 +11,8 @@ use std::process::Command;
 use anyhow::{Context, Result, ensure};
 
 use crate::gate::{Build, cargo};
-use crate::report::Report;
+use crate::output::output;
+use crate::report::{Report, Track};
 use crate::{native, paths, stock};
 
 const VERSION: &str = env!("CARGO_PKG_VERSION");
@@ -57,7 +58,8 @@ pub(crate) fn dist(profile: &str, build: Build<'_>, report: &mut Report) -> Resu
     if glibc > portable::GLIBC_MAX {
         let problem =
             format!("this mon needs glibc 2.{glibc}, so it does not run on EL9: build releases on Debian 12");
-        ensure!(profile == "dev", problem);
+        // On a newer system this is expected. On Debian 12 it means that a new symbol broke the releases.
+        ensure!(profile == "dev" || glibc > portable::GLIBC_DEBIAN_12, problem);
         report.note(problem);
     }
     let name = format!("moncluster-{VERSION}-{}-linux", std::env::consts::ARCH);
@@ -75,21 +77,32 @@ pub(crate) fn dist(profile: &str, build: Build<'_>, report: &mut Report) -> Resu
     Ok(Some(deb))
 }
 
-/// Installs the `.deb` in Debian 12 and 13, and runs the commands of the install guide there.
+/// Installs the `.deb` in Debian 12 and 13, and runs the commands of the host guides there.
 pub(crate) fn test(profile: &str, build: Build<'_>, report: &mut Report) -> Result<()> {
     stock::provide(&[16, 18], report)?;
     let Some(deb) = dist(profile, build, report)? else { return Ok(()) };
-    for (release, debian) in [(16, 12), (18, 13)] {
+    // A backup with an OSD takes too long for the gate, which tests the profile `dev`.
+    let backup = if profile == "dev" { "backup" } else { "osd" };
+    let mut tracks: Vec<Track<'_>> = Vec::new();
+    for (release, debian, guides) in [
+        (16, "Debian 12", ["shrink", "takeover", "upgrade", "add"]),
+        (18, "Debian 13", ["readme", "status", backup, "restore"]),
+    ] {
         let root = stock::root(release);
         if !root.exists() {
-            report.skip(format!("the package on Debian {debian}: its root is missing"));
+            report.skip(format!("the package on {debian}: its root is missing"));
             continue;
         }
         let mut test = Command::new("unshare");
         test.args(["--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc"]);
-        test.args(["bash", "xtask/src/dist/install-test.sh"]).arg(root).arg(&deb);
-        report.step(&format!("install the package on Debian {debian}"), &mut test);
+        test.args(["bash", "xtask/src/dist/install-test.sh"]).arg(root).arg(&deb).args(guides);
+        let run = move |report: &mut Report| {
+            report.step(&format!("follow the guides on {debian}"), &mut test);
+            Ok(())
+        };
+        tracks.push((debian, Box::new(run)));
     }
+    report.in_parallel(tracks);
     Ok(())
 }
 
@@ -119,12 +132,4 @@ fn archive(out: &Path, folder: &Path, arguments: &[&str]) -> Result<()> {
     let mut tar = Command::new("tar");
     tar.args(["--create", "--gzip", "--sort=name", "--owner=0", "--group=0", "--numeric-owner", "--file"]);
     output(tar.arg(out).arg("--directory").arg(folder).args(arguments)).map(drop)
-}
-
-/// Runs a command that must succeed, and returns its standard output.
-fn output(command: &mut Command) -> Result<String> {
-    let program = command.get_program().to_string_lossy().into_owned();
-    let result = command.output().with_context(|| format!("cannot start {program}"))?;
-    ensure!(result.status.success(), "{program}: {}", String::from_utf8_lossy(&result.stderr));
-    Ok(String::from_utf8(result.stdout)?)
 }

@@ -18,6 +18,7 @@ use std::process::Command;
 use anyhow::{Context, Result, bail, ensure};
 
 use crate::gate::{Build, cargo};
+use crate::output::output;
 use crate::paths;
 use crate::report::Report;
 use archive::Image;
@@ -92,9 +93,7 @@ fn pack(folder: &Path, out: &Path) -> Result<u64> {
     let mut programs = Vec::new();
     for (name, _) in PROGRAMS {
         let stripped = scratch.join(name);
-        let output = Command::new("strip").arg("-o").arg(&stripped).arg(folder.join(name)).output();
-        let output = output.context("cannot start strip: install binutils")?;
-        ensure!(output.status.success(), "strip {name}: {}", String::from_utf8_lossy(&output.stderr));
+        output(Command::new("strip").arg("-o").arg(&stripped).arg(folder.join(name)))?;
         layer.file(&format!("usr/bin/{name}"), &fs::read(&stripped)?, 0o755)?;
         programs.push(stripped);
     }
@@ -154,7 +153,5 @@ fn created() -> Result<String> {
 }
 
 pub(crate) fn git(arguments: &[&str]) -> Result<String> {
-    let output = Command::new("git").args(arguments).env("TZ", "UTC").output()?;
-    ensure!(output.status.success(), "git: {}", String::from_utf8_lossy(&output.stderr));
-    Ok(String::from_utf8(output.stdout)?.trim().to_owned())
+    Ok(output(Command::new("git").args(arguments).env("TZ", "UTC"))?.trim().to_owned())
 }

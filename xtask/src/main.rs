@@ -1,5 +1,6 @@
 //! The project's tooling. See `gate.rs` for what `make test` does.
 
+mod ceph_test;
 mod chart;
 mod conda;
 mod crds;
@@ -14,6 +15,7 @@ mod k8s;
 mod kernel;
 mod native;
 mod nemesis;
+mod output;
 mod paths;
 mod previous;
 mod report;
@@ -159,7 +161,7 @@ enum Command {
         /// Cargo profile: dist, release or dev.
         #[arg(long, default_value = "dist")]
         profile: String,
-        /// Install the .deb in Debian 12 and 13, and form a quorum there.
+        /// Install the .deb in Debian 12 and 13, and run the commands of the host guides there.
         #[arg(long)]
         test: bool,
     },
@@ -280,6 +282,14 @@ mod tests {
     use clap::CommandFactory;
 
     use super::*;
+
+    #[test]
+    fn the_commands_in_the_docs_parse() -> Result<()> {
+        let parser = Arguments::command();
+        moncluster_docs::check_commands("cargo xtask", |example, arguments| {
+            moncluster_docs::parse(&parser, example, arguments)
+        })
+    }
 
     /// Every command's help ends with examples, and each example parses.
     #[test]

@@ -4,12 +4,14 @@ mod arrows;
 mod links;
 mod size;
 mod text;
+mod words;
 
 use std::path::PathBuf;
 use std::process::Command;
 
-use anyhow::{Context, Result, ensure};
+use anyhow::Result;
 
+use crate::output::output;
 use crate::report::Report;
 
 /// Checks all rules. Each violation's message includes the fix.
@@ -18,8 +20,14 @@ pub(crate) fn tidy(bless: bool, report: &mut Report) -> Result<()> {
     if bless {
         return size::bless(&files);
     }
-    let complaints =
-        [arrows::check()?, links::check(&files)?, size::check(&files)?, text::check(&files)?].concat();
+    let complaints = [
+        arrows::check()?,
+        links::check(&files)?,
+        size::check(&files)?,
+        text::check(&files)?,
+        words::check(&files),
+    ]
+    .concat();
     if complaints.is_empty() {
         report.pass();
     } else {
@@ -31,12 +39,8 @@ pub(crate) fn tidy(bless: bool, report: &mut Report) -> Result<()> {
 
 /// Returns the files of the repository, including new ones.
 pub(crate) fn tracked() -> Result<Vec<PathBuf>> {
-    let output = Command::new("git")
-        .args(["ls-files", "-z", "--cached", "--others", "--exclude-standard"])
-        .output()
-        .context("git ls-files")?;
-    ensure!(output.status.success(), "git ls-files: {}", String::from_utf8_lossy(&output.stderr));
-    let names = String::from_utf8(output.stdout)?;
+    let names =
+        output(Command::new("git").args(["ls-files", "-z", "--cached", "--others", "--exclude-standard"]))?;
     Ok(names
         .split('\0')
         .filter(|name| !name.is_empty())

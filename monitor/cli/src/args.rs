@@ -371,6 +371,8 @@ fn moved(text: &str) -> Result<(String, SocketAddr), String> {
 }
 
 #[cfg(test)]
+mod docs_test;
+#[cfg(test)]
 mod help_test;
 
 #[cfg(test)]

@@ -71,7 +71,15 @@ pub(crate) fn main() -> Result<Exit, Failed> {
             })?;
             Ok(Exit::Success)
         }
-        Command::CephMon { arguments } => ceph_mon(arguments),
+        Command::CephMon { arguments } => {
+            // Ceph's logrotate script sends SIGHUP to the processes with this name.
+            if let Err(error) = rustix::thread::set_name(c"ceph-mon") {
+                eprintln!(
+                    "mon: warning: cannot set the process name, so logrotate will not find it: {error}"
+                );
+            }
+            ceph_mon(arguments)
+        }
     }
 }
 

@@ -21,6 +21,7 @@ use super::files::Files;
 use super::layer::Layer;
 use super::{archive, created, libraries, tag};
 use crate::gate::cargo;
+use crate::output::output;
 use crate::report::Report;
 use crate::{native, paths};
 
@@ -104,7 +105,7 @@ impl CephImage {
 
     fn layer(&self, mon: &Path, scratch: &Path) -> Result<Layer> {
         let (path, patched) = (scratch.join("moncluster.tar"), scratch.join("mon"));
-        run(Command::new("strip").arg("-o").arg(&patched).arg(mon))?;
+        output(Command::new("strip").arg("-o").arg(&patched).arg(mon))?;
         let mut files = Files::new(BufWriter::new(File::create(&path)?));
         files.directory(LIBRARIES)?;
         for library in libraries::needed(std::slice::from_ref(&patched))? {
@@ -115,7 +116,7 @@ impl CephImage {
                 // An RPATH, unlike a RUNPATH, also applies to the libraries' own dependencies.
                 let paths =
                     ["--set-interpreter", &format!("/{place}"), "--set-rpath", &format!("/{LIBRARIES}")];
-                run(Command::new("patchelf").arg("--force-rpath").args(paths).arg(&patched))?;
+                output(Command::new("patchelf").arg("--force-rpath").args(paths).arg(&patched))?;
             }
         }
         files.file("usr/bin/mon", &fs::read(&patched)?, 0o755)?;
@@ -137,13 +138,6 @@ fn supported_version(ceph: &str) -> Result<String> {
         Some([20, 2, _]) => bail!("Ceph {version} lacks the feature cephx_auth_aes256k: use 20.2.4 or later"),
         Some(_) | None => bail!("Ceph {version} is not supported: use an image of 18.2, 19.2 or 20.2"),
     }
-}
-
-fn run(command: &mut Command) -> Result<()> {
-    let program = command.get_program().to_string_lossy().into_owned();
-    let output = command.output().with_context(|| format!("cannot start {program}: install it"))?;
-    ensure!(output.status.success(), "{program}: {}", String::from_utf8_lossy(&output.stderr).trim());
-    Ok(())
 }
 
 #[cfg(test)]

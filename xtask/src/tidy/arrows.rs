@@ -1,9 +1,10 @@
 //! The allowed dependencies between crates. The table is that of ARCHITECTURE.md.
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result};
 use serde_json::Value;
 
 use crate::gate::cargo;
+use crate::output::output;
 
 /// A crate, the workspace crates that it may use, and the external crates that it must not use.
 struct Rule {
@@ -102,15 +103,15 @@ const RULES: &[Rule] = &[
         must_not_use: &["tokio", "rocksdb"],
     },
     Rule { name: "mon-interop", may_use: &["moncluster-wait"], must_not_use: &[] },
+    Rule { name: "moncluster-docs", may_use: &[], must_not_use: &[] },
     Rule { name: "moncluster-wait", may_use: &[], must_not_use: &[] },
     Rule { name: "xtask", may_use: &[], must_not_use: &[] },
 ];
 
 /// Checks the workspace against the rules. Dev-dependencies are exempt.
 pub(super) fn check() -> Result<Vec<String>> {
-    let output = cargo().args(["metadata", "--no-deps", "--format-version", "1"]).output()?;
-    ensure!(output.status.success(), "cargo metadata: {}", String::from_utf8_lossy(&output.stderr));
-    let metadata: Value = serde_json::from_slice(&output.stdout)?;
+    let metadata = output(cargo().args(["metadata", "--no-deps", "--format-version", "1"]))?;
+    let metadata: Value = serde_json::from_str(&metadata)?;
     let packages = metadata["packages"].as_array().context("cargo metadata names no packages")?;
     Ok(packages.iter().flat_map(complaints).collect())
 }

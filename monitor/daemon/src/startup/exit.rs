@@ -49,55 +49,55 @@ impl Exit {
     #[cfg(test)]
     /// All codes, with their text in docs/reference/exit-codes.md.
     pub const ALL: [(Self, &str, &str); 17] = [
-        (Self::Success, "done, or terminated as asked", "nothing"),
-        (Self::Failure, "something without a code of its own", "read the message"),
-        (Self::Usage, "the command line cannot be understood", "see `mon --help`"),
+        (Self::Success, "success, or shutdown on request", "nothing"),
+        (Self::Failure, "any other failure", "read the message"),
+        (Self::Usage, "invalid command line", "see `mon --help`"),
         (
             Self::Configuration,
-            "a configuration file or an option value cannot be used",
+            "invalid configuration file or option value",
             "correct the line that the message names",
         ),
         (
             Self::Keyring,
             "the keyring is missing or unreadable, or lacks the key of `mon.`",
-            "put the keyring in place; `ceph auth get mon.` on another monitor shows the key",
+            "install the keyring; `ceph auth get mon.` on another monitor shows the key",
         ),
         (Self::StoreMissing, "there is no store in the data directory", "run mkfs, or correct the data path"),
         (Self::StoreLocked, "another process has the store open", "stop the other process"),
         (
             Self::StoreDamaged,
-            "the store's content cannot be trusted",
-            "move the data directory away, make a new one with mkfs, let the monitor sync from its peers; one monitor at a time",
+            "the store is corrupt",
+            "move the data directory away, and [recreate the monitor](../guides/recovery.md#add-or-recreate-a-monitor)",
         ),
         (Self::WrongFsid, "the store belongs to another cluster", "correct fsid or the data path"),
         (
             Self::FeaturesMissing,
-            "the store or the cluster needs a newer release than the one shown, or is more than two releases older",
+            "the store or the cluster needs a newer release than the one presented, or is more than two releases older",
             "correct or unset `mon_release`, or run a newer version",
         ),
-        (Self::NoSpace, "the disk is full", "free some space, then start again"),
+        (Self::NoSpace, "the disk is full", "free space, then restart"),
         (Self::ReadOnly, "the data directory cannot be written", "check owner, mode and mount"),
         (
             Self::WriteFailed,
             "a write or fsync failed while running",
-            "check the disk, then start again; what was acknowledged is safe",
+            "check the disk, then restart; acknowledged writes are safe",
         ),
         (
             Self::AddressInUse,
-            "an address is taken by another process",
+            "the address is in use by another process",
             "stop the other process, or choose another port",
         ),
         (
             Self::Address,
-            "the own address is not known, or not of this host",
-            "give `public_addr`, or correct the monmap",
+            "the monitor's address is unknown, or is not on this host",
+            "set `public_addr`, or correct the monmap",
         ),
         (
             Self::Removed,
             "the monitor was removed from the monmap",
             "nothing; wipe the data directory before using the name again",
         ),
-        (Self::Invariant, "an assumption of the program does not hold", "report it, with the log"),
+        (Self::Invariant, "an internal invariant is violated", "report it, with the log"),
     ];
 
     /// Returns the code for a store that cannot be opened.

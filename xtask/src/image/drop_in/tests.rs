@@ -22,11 +22,11 @@ fn rejection(path: &Path) -> String {
 /// Builds an OCI archive as skopeo writes it: without docker's manifest, and with a compressed layer.
 fn oci_archive(root: &Path, scratch: &Path) -> PathBuf {
     let Base { config, layers } = Base::read(root, scratch).unwrap();
-    run(Command::new("gzip").arg(&layers[0].path)).unwrap();
+    output(Command::new("gzip").arg(&layers[0].path)).unwrap();
     let compressed = Layer::open(&layers[0].path.with_extension("tar.gz")).unwrap();
     let path = scratch.join("stock.tar");
     archive::write("ceph:v20", &config, &[compressed], &path).unwrap();
-    run(Command::new("tar").args(["--delete", "manifest.json", "-f"]).arg(&path)).unwrap();
+    output(Command::new("tar").args(["--delete", "manifest.json", "-f"]).arg(&path)).unwrap();
     path
 }
 
@@ -50,7 +50,7 @@ fn one_layer_is_added_and_its_program_needs_nothing_of_the_image() {
     let alone = third.join("alone");
     tar::Archive::new(File::open(&added.path).unwrap()).unpack(&alone).unwrap();
     if rustix::process::geteuid().is_root() {
-        run(Command::new("chroot").arg(&alone).arg("/usr/bin/ceph-mon")).unwrap();
+        output(Command::new("chroot").arg(&alone).arg("/usr/bin/ceph-mon")).unwrap();
     }
 }
 
