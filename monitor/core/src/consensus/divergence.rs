@@ -152,13 +152,13 @@ impl Consensus {
         theirs: &BTreeMap<Version, u32>,
     ) -> Result<Option<ComparisonResult>, StoreError> {
         let Some((until, _)) = theirs.last_key_value() else { return Ok(None) };
-        let ours = self.recent_checksums(store, *until)?;
+        let local = self.recent_checksums(store, *until)?;
         let mut common =
-            ours.iter().filter_map(|(version, sum)| Some((version, sum, theirs.get(version)?))).peekable();
+            local.iter().filter_map(|(version, sum)| Some((version, sum, theirs.get(version)?))).peekable();
         if common.peek().is_none() {
             return Ok(None);
         }
-        let other = common.find(|(_, ours, theirs)| ours != theirs);
+        let other = common.find(|(_, local, theirs)| local != theirs);
         Ok(Some(other.map_or(ComparisonResult::Same, |(version, ..)| ComparisonResult::Diverged(*version))))
     }
 

@@ -416,12 +416,17 @@ impl Elector {
         m
     }
 
-    fn put_peer_info(&self, now: Duration, input: &ElectionInput<'_>, m: &mut MMonElection, all_ours: bool) {
+    fn put_peer_info(
+        &self,
+        now: Duration,
+        input: &ElectionInput<'_>,
+        m: &mut MMonElection,
+        all_moncluster: bool,
+    ) {
         if !self.config.ceph_mon_rule {
-            let standing = self.candidate_status(now);
+            let status = self.candidate_status(now);
             let (first, last, leases) = (input.first, input.last, input.leases);
-            PeerInfo { first, last, all_moncluster: all_ours, status: standing, leases, reads_packed: true }
-                .put(&mut m.metadata);
+            PeerInfo { first, last, all_moncluster, status, leases, reads_packed: true }.put(&mut m.metadata);
         }
     }
 
@@ -430,8 +435,8 @@ impl Elector {
         CandidateStatus { led: self.led, abstains: now < self.abstain_until }
     }
 
-    fn priority(input: &ElectionInput<'_>, rank: Rank, standing: CandidateStatus) -> Priority {
-        let CandidateStatus { led, abstains } = standing;
+    fn priority(input: &ElectionInput<'_>, rank: Rank, status: CandidateStatus) -> Priority {
+        let CandidateStatus { led, abstains } = status;
         Priority { barred: !may_lead(input, rank), abstains, not_previous_leader: !led, rank }
     }
 

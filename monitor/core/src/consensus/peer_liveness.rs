@@ -50,10 +50,11 @@ impl Liveness {
     }
 
     pub(crate) fn connected(&mut self, addrs: &AddrVec, now: Duration, features: Features) {
-        let (ours, features) = (self.peers.get(addrs).and_then(|peer| peer.is_moncluster), Some(features));
+        let (is_moncluster, features) =
+            (self.peers.get(addrs).and_then(|peer| peer.is_moncluster), Some(features));
         self.peers.insert(
             addrs.clone(),
-            Peer { connected: true, last_seen: Some(now), is_moncluster: ours, features, ..Peer::default() },
+            Peer { connected: true, last_seen: Some(now), is_moncluster, features, ..Peer::default() },
         );
     }
 
@@ -86,9 +87,9 @@ impl Liveness {
         self.peers.entry(addrs.clone()).or_default().suspect = true;
     }
 
-    pub(crate) fn set_is_moncluster(&mut self, addrs: &AddrVec, ours: bool) {
+    pub(crate) fn set_is_moncluster(&mut self, addrs: &AddrVec, is_moncluster: bool) {
         let peer = self.peers.entry(addrs.clone()).or_default();
-        (peer.is_moncluster, peer.is_kind_current) = (Some(ours), true);
+        (peer.is_moncluster, peer.is_kind_current) = (Some(is_moncluster), true);
     }
 
     /// Whether the process that is connected now is known to be moncluster.

@@ -196,11 +196,11 @@ impl Consensus {
         {
             return;
         }
-        let ours = self.identity.fsid;
+        let local = self.identity.fsid;
         cx.out.log(
             Level::Warn,
             format!(
-                "{who} at {from} belongs to cluster {fsid}, not {ours}: rejected; check its fsid and mon_host"
+                "{who} at {from} belongs to cluster {fsid}, not {local}: rejected; check its fsid and mon_host"
             ),
         );
     }

@@ -241,11 +241,11 @@ impl Consensus {
         }
         for (member, theirs) in told.iter().filter(|(_, theirs)| **theirs != own.result) {
             if report.differences.len() < DIFFERENCES_MAX {
-                let (ours, theirs) = (differing(&own.result, theirs), differing(theirs, &own.result));
+                let (local, theirs) = (differing(&own.result, theirs), differing(theirs, &own.result));
                 report.differences.push(Difference {
                     leader: view.leader,
                     member: *member,
-                    leader_result: ours,
+                    leader_result: local,
                     member_result: theirs,
                 });
             }

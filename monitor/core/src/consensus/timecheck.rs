@@ -148,8 +148,8 @@ impl Timecheck {
 }
 
 /// Returns the minimum skew in seconds of a clock that read `theirs` within the last `rtt` seconds.
-fn skew(theirs: UTime, ours: UTime, rtt: f64) -> f64 {
-    let delta = theirs.to_duration().as_secs_f64() - ours.to_duration().as_secs_f64();
+fn skew(theirs: UTime, local: UTime, rtt: f64) -> f64 {
+    let delta = theirs.to_duration().as_secs_f64() - local.to_duration().as_secs_f64();
     let sure = (delta.abs() - rtt).max(0.0);
     if delta < 0.0 { -sure } else { sure }
 }

@@ -138,7 +138,7 @@ fn a_removed_member_is_sent_only_durable_state() {
 /// Regression: a ping crashed a ceph-mon that had the new monmap slightly earlier than the removed monitor.
 #[test]
 fn a_monitor_that_accepted_its_removal_pings_no_ceph_mon() {
-    // With `stock_rule`, a monitor does not identify itself as moncluster.
+    // With `ceph_mon_rule`, a monitor does not identify itself as moncluster.
     let config = Config { ceph_mon_rule: true, ..Config::default() };
     let mut c = Cluster::new(3, 3, 3, &config);
     (0..3).for_each(|node| c.start(node));

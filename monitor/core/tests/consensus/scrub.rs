@@ -23,13 +23,8 @@ fn fill(c: &mut Cluster, values: usize) {
 
 #[test]
 fn equal_stores_are_found_equal_to_the_last_key() {
-    for stock_rule in [false, true] {
-        let mut c = Cluster::new(
-            1,
-            3,
-            3,
-            &Config { ceph_mon_rule: stock_rule, scrub_keys_max: 7, ..Config::default() },
-        );
+    for ceph_mon_rule in [false, true] {
+        let mut c = Cluster::new(1, 3, 3, &Config { ceph_mon_rule, scrub_keys_max: 7, ..Config::default() });
         (0..3).for_each(|node| c.start(node));
         c.run_until("a quorum", ms(20_000), |c| c.quorum_size() == 3);
         fill(&mut c, 40);

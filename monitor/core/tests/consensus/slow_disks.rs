@@ -33,10 +33,10 @@ fn assert_quorum_forms(cluster: &mut Cluster, size: usize, epoch_before: u32) {
 
 #[test]
 fn a_quorum_forms_and_stays_with_slow_disks_and_between_distant_sites() {
-    for (seed, weather) in seeds(2).flat_map(|seed| [(seed, SLOW_DISKS), (seed, DISTANT)]) {
+    for (seed, latencies) in seeds(2).flat_map(|seed| [(seed, SLOW_DISKS), (seed, DISTANT)]) {
         let count = if seed % 3 == 0 { 5 } else { 3 };
         let mut cluster = Cluster::new(seed, count, count, &Config::default());
-        cluster.latencies = weather;
+        cluster.latencies = latencies;
         (0..count).for_each(|node| cluster.start(node));
         // At a cold start all monitors propose at once, and none knows its round-trip times yet. A voter that has to
         // move a better candidate into the next epoch adds two epochs to the same election.

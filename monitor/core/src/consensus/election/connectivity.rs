@@ -101,7 +101,7 @@ impl Scores {
                 .tracker
                 .reports
                 .get(&rank)
-                .is_none_or(|ours: &ConnectionReport| ours.is_older_than(&report));
+                .is_none_or(|local: &ConnectionReport| local.is_older_than(&report));
             if older {
                 self.tracker.reports.insert(rank, report);
                 self.unstored += 1;
@@ -143,13 +143,13 @@ impl Scores {
             let (a_score, b_score) = (compare.score(tracker, a), compare.score(tracker, b));
             a_score > b_score || (a_score == b_score && (!a.status.led, a.rank) < (!b.status.led, b.rank))
         };
-        let ours = better(&self.stable, me, from);
+        let local = better(&self.stable, me, from);
         let theirs = view.map(|view| better(view, me, from));
-        if theirs.is_some_and(|theirs| theirs != ours) {
+        if theirs.is_some_and(|theirs| theirs != local) {
             // The two sets of scores pick different winners: retry with merged scores.
             return Reaction::NewRound;
         }
-        if ours {
+        if local {
             return if acked.is_some() || candidate { Reaction::Ignore } else { Reaction::Counter };
         }
         if !(compare.may_lead)(from.rank) {
@@ -244,20 +244,20 @@ mod tests {
 
     /// Returns the scores of three members, where no member reaches `dead`.
     fn scores_with_dead(me: u32, dead: u32) -> Scores {
-        let mut ours = scores(me);
+        let mut local = scores(me);
         for reporter in 0..3 {
             let mut theirs = scores(reporter);
             for peer in (0..3).filter(|peer| *peer != reporter) {
                 theirs.record_ping(Rank(peer), peer != dead, Duration::from_secs(1));
             }
             if reporter == me {
-                ours.tracker.reports.extend(theirs.tracker.reports.clone());
+                local.tracker.reports.extend(theirs.tracker.reports.clone());
             } else {
-                ours.merge(theirs.tracker().clone());
+                local.merge(theirs.tracker().clone());
             }
         }
-        ours.freeze();
-        ours
+        local.freeze();
+        local
     }
 
     #[test]
@@ -340,9 +340,16 @@ mod tests {
     #[test]
     fn two_views_that_disagree_need_another_round() {
         let all = |_: Rank| true;
-        let (ours, theirs) = (scores_with_dead(2, 1), scores_with_dead(1, 2));
+        let (local, theirs) = (scores_with_dead(2, 1), scores_with_dead(1, 2));
         assert_eq!(
-            ours.react(candidate(2), candidate(1), Some(theirs.stable()), None, true, &moncluster_only(&all)),
+            local.react(
+                candidate(2),
+                candidate(1),
+                Some(theirs.stable()),
+                None,
+                true,
+                &moncluster_only(&all)
+            ),
             Reaction::NewRound
         );
     }
@@ -351,8 +358,8 @@ mod tests {
     #[test]
     fn one_ping_of_difference_does_not_change_the_winner() {
         let all = |_: Rank| true;
-        let (mut ours, mut theirs) = (scores_with_dead(2, 3), scores_with_dead(1, 3));
-        for scores in [&mut ours, &mut theirs] {
+        let (mut local, mut theirs) = (scores_with_dead(2, 3), scores_with_dead(1, 3));
+        for scores in [&mut local, &mut theirs] {
             for (reporter, report) in &mut scores.tracker.reports {
                 for (rank, score) in &mut report.history {
                     *score = 0.99997 + f64::from(reporter * rank) * 1e-9;
@@ -360,17 +367,17 @@ mod tests {
             }
         }
         // Each view has one more ping for its own monitor.
-        *ours.tracker.reports.get_mut(&0).unwrap().history.get_mut(&2).unwrap() += 1e-6;
+        *local.tracker.reports.get_mut(&0).unwrap().history.get_mut(&2).unwrap() += 1e-6;
         *theirs.tracker.reports.get_mut(&0).unwrap().history.get_mut(&1).unwrap() += 1e-6;
-        ours.freeze();
+        local.freeze();
         theirs.freeze();
         let view = theirs.stable();
         assert_eq!(
-            ours.react(candidate(2), candidate(1), Some(view), None, true, &moncluster_only(&all)),
+            local.react(candidate(2), candidate(1), Some(view), None, true, &moncluster_only(&all)),
             Reaction::Defer
         );
         let compare = Compare { with_ceph_mon: true, may_lead: &all };
-        let exact = ours.react(candidate(2), candidate(1), Some(view), None, true, &compare);
+        let exact = local.react(candidate(2), candidate(1), Some(view), None, true, &compare);
         assert_eq!(exact, Reaction::NewRound, "exact comparison, as in ceph-mon");
     }
 

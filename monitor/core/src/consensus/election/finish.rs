@@ -114,7 +114,7 @@ impl Elector {
         self.led = false;
         let voters = candidacy.voters;
         let quorum: BTreeSet<Rank> = voters.keys().copied().collect();
-        let all_ours = voters.values().all(|voter| voter.is_moncluster);
+        let all_moncluster = voters.values().all(|voter| voter.is_moncluster);
         // An absent member may be the next leader, so all members of the monmap count.
         let all_read_packed =
             voters.values().filter(|voter| voter.reads_packed).count() == input.members.monmap().size();
@@ -130,7 +130,7 @@ impl Elector {
         m.mon_features = mon_features;
         m.sharing = input.identity.command_table.clone();
         m.metadata.clear();
-        self.put_peer_info(cx.now.mono, input, &mut m, all_ours);
+        self.put_peer_info(cx.now.mono, input, &mut m, all_moncluster);
         for rank in quorum.iter().filter(|rank| **rank != me) {
             if let Some(addrs) = input.members.addrs_of(*rank) {
                 send(cx, addrs, m.clone(), self.epoch_write);
@@ -145,7 +145,7 @@ impl Elector {
             mon_features,
             release_min,
             metadata: voters.into_iter().map(|(rank, voter)| (rank, voter.metadata)).collect(),
-            all_moncluster: all_ours,
+            all_moncluster,
             all_read_packed,
             leases,
             last_committed_by_rank: lasts,

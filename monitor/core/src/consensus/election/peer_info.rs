@@ -51,15 +51,17 @@ impl PeerInfo {
         let Self {
             first,
             last,
-            all_moncluster: all_ours,
+            all_moncluster,
             status: CandidateStatus { led, abstains },
             leases,
             reads_packed,
         } = self;
-        let [all_ours, led, abstains, leases, packed] =
-            [all_ours, led, abstains, leases, reads_packed].map(u8::from);
-        metadata
-            .insert(KEY.into(), format!("1 {first} {last} {all_ours} {led} {abstains} {leases} {packed}"));
+        let [all_moncluster, led, abstains, leases, packed] =
+            [all_moncluster, led, abstains, leases, reads_packed].map(u8::from);
+        metadata.insert(
+            KEY.into(),
+            format!("1 {first} {last} {all_moncluster} {led} {abstains} {leases} {packed}"),
+        );
     }
 
     /// Takes the peer info out, so that it is not stored as if it were metadata.

@@ -252,11 +252,12 @@ impl Elector {
                 // All monitors must compare scores the same way, or the preferences can form a cycle and no leader
                 // is elected. A monitor that has just started may not yet know which peers take part.
                 let peer_sees_ceph_mon = peer_info.is_none_or(|peer_info| !peer_info.all_moncluster);
-                let with_stock = self.config.ceph_mon_rule || peer_sees_ceph_mon || input.has_ceph_mon(now);
-                let compare = Compare { with_ceph_mon: with_stock, may_lead: &may };
-                let stands = |rank, standing| Candidate { rank, status: standing };
-                let acked = self.deferred.map(|acked| stands(acked.to, acked.status));
-                let (me, from) = (stands(me, mine), stands(from, theirs));
+                let with_ceph_mon =
+                    self.config.ceph_mon_rule || peer_sees_ceph_mon || input.has_ceph_mon(now);
+                let compare = Compare { with_ceph_mon, may_lead: &may };
+                let candidate_of = |rank, status| Candidate { rank, status };
+                let acked = self.deferred.map(|acked| candidate_of(acked.to, acked.status));
+                let (me, from) = (candidate_of(me, mine), candidate_of(from, theirs));
                 self.scores.react(me, from, view.as_ref(), acked, candidate, &compare)
             }
         };
@@ -292,7 +293,7 @@ impl Elector {
         addrs: &AddrVec,
         peer_info: Option<PeerInfo>,
     ) {
-        let (is_moncluster, standing) =
+        let (is_moncluster, status) =
             (peer_info.is_some(), peer_info.map(|peer_info| peer_info.status).unwrap_or_default());
         let bound = self.voted.as_ref().is_some_and(|(epoch, voted)| *epoch == self.epoch && voted != addrs);
         let timeout = if is_moncluster {
@@ -302,7 +303,7 @@ impl Elector {
             self.config.election_timeout_ceph_mon + self.config.election_timeout * 2
         };
         let now = cx.now.mono;
-        let deferred = Deferred { to, status: standing, deadline: now + timeout, vote_at: None };
+        let deferred = Deferred { to, status, deadline: now + timeout, vote_at: None };
         if bound && is_moncluster && !bug::is_on(Bug::VoteTwice) {
             // The vote for this epoch is already cast. Move the better candidate to the next epoch, and the others
             // follow.

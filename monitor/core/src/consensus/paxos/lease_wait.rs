@@ -99,7 +99,7 @@ impl Paxos {
 
     pub(super) fn lease_wait_deadline(&self) -> Option<Duration> {
         let end = self.lease_wait_since()? + self.longest_lease();
-        let stock = self.term.as_ref()?.rule == Rule::CephMon;
-        Some(if stock { end.min(self.lease_holders.next_keepalive) } else { end })
+        let is_mixed = self.term.as_ref()?.rule == Rule::CephMon;
+        Some(if is_mixed { end.min(self.lease_holders.next_keepalive) } else { end })
     }
 }

@@ -30,11 +30,11 @@ fn the_leader_counts_the_clients_of_peons() {
 
 #[test]
 fn a_peon_reports_new_features_at_once_and_forwards_the_command() {
-    for all_ours in [true, false] {
+    for all_moncluster in [true, false] {
         let mut world = World::new();
         let view = &mut world.view;
         (view.is_leader, view.leader, view.leader_addrs, view.all_moncluster) =
-            (false, Rank(1), addrs(3301), all_ours);
+            (false, Rank(1), addrs(3301), all_moncluster);
         world.form_quorum();
         world.effects.clear();
         let session = world.open_session(1, "client.x", "allow r");
@@ -43,7 +43,7 @@ fn a_peon_reports_new_features_at_once_and_forwards_the_command() {
         features.add(EntityType::Mon, Features::all(Release::Tentacle));
         features.add(EntityType::Client, Features::all(Release::Tentacle));
         assert_eq!(world.services.take_feature_map(), Some(features.to_bytes()));
-        let expected = all_ours.then(|| Message::from(SessionFeatures { features }));
+        let expected = all_moncluster.then(|| Message::from(SessionFeatures { features }));
         assert_eq!(world.sent_to(&addrs(3301)), Vec::from_iter(expected));
         world.client_send(session, 1, command_message(&json!({"prefix": "features"})));
         assert!(matches!(world.sent_to(&addrs(3301))[..], [Message::Forward(_)]));

@@ -18,8 +18,8 @@ pub(crate) fn report_scrub(here: &mut LocalContext<'_>, scrub: &ScrubReport) {
         return report(here, Priority::DEBUG, CHANNEL_CLUSTER, text);
     }
     report(here, Priority::ERROR, CHANNEL_CLUSTER, "scrub mismatch".into());
-    for Difference { leader, member, leader_result: ours, member_result: theirs } in &scrub.differences {
-        for (rank, has) in [(leader, ours), (member, theirs)] {
+    for Difference { leader, member, leader_result, member_result } in &scrub.differences {
+        for (rank, has) in [(leader, leader_result), (member, member_result)] {
             let ScrubResult { prefix_keys, prefix_crc } = has;
             let text =
                 format!(" mon.{rank} ScrubResult(keys {} crc {})", list(prefix_keys), list(prefix_crc));
