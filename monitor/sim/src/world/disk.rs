@@ -16,8 +16,8 @@ use crate::register::stored_map;
 
 impl<P: Process> World<P> {
     pub(super) fn write(&mut self, node: usize, id: WriteId, transaction: Transaction, sync: bool) {
-        let weather = self.plan.latencies;
-        let mut took = self.random_duration(if sync { weather.sync } else { weather.write });
+        let latencies = self.plan.latencies;
+        let mut took = self.random_duration(if sync { latencies.sync } else { latencies.write });
         if self.now < self.nodes[node].slow_until {
             took *= 50;
         }

@@ -204,8 +204,8 @@ impl<P: Process> World<P> {
         }
     }
 
-    fn run_drill(&mut self, drill: Drill, standing: &FullQuorum, peon: usize, bounds: Bounds) {
-        let FullQuorum { leader, epoch, .. } = *standing;
+    fn run_drill(&mut self, drill: Drill, initial: &FullQuorum, peon: usize, bounds: Bounds) {
+        let FullQuorum { leader, epoch, .. } = *initial;
         let begun = self.now;
         let end = begun + bounds.away;
         let count = self.nodes.len();
@@ -233,15 +233,15 @@ impl<P: Process> World<P> {
             }
             Drill::PeonCut => {
                 self.cut(others(peon).flat_map(|other| both_directions(peon, other)).collect(), end);
-                self.expect_leader_continues(drill, standing, peon, bounds.peon_silent, bounds);
+                self.expect_leader_continues(drill, initial, peon, bounds.peon_silent, bounds);
             }
             Drill::PeonDies => {
                 self.kill_until(peon, false, end);
-                self.expect_leader_continues(drill, standing, peon, bounds.peon_gone, bounds);
+                self.expect_leader_continues(drill, initial, peon, bounds.peon_gone, bounds);
             }
             Drill::LinkCut => {
                 self.cut(both_directions(leader, peon), end);
-                self.expect_leader_continues(drill, standing, peon, bounds.peon_silent, bounds);
+                self.expect_leader_continues(drill, initial, peon, bounds.peon_silent, bounds);
             }
             Drill::StepDown => {
                 self.send_request(leader, Request::Consensus(ConsensusCommand::StepDown));
@@ -249,14 +249,14 @@ impl<P: Process> World<P> {
             }
             Drill::Exit => {
                 self.send_request(peon, Request::Consensus(ConsensusCommand::QuorumExit));
-                self.expect_leader_continues(drill, standing, peon, bounds.peon_silent, bounds);
+                self.expect_leader_continues(drill, initial, peon, bounds.peon_silent, bounds);
                 self.send_request(peon, Request::Consensus(ConsensusCommand::QuorumEnter));
             }
             Drill::SlowDisks => {
                 self.rejoin_in(
                     drill,
                     Latencies { sync: (2_000_000, 2_000_000), ..Latencies::FAST },
-                    standing,
+                    initial,
                     peon,
                 );
             }
@@ -264,7 +264,7 @@ impl<P: Process> World<P> {
                 self.rejoin_in(
                     drill,
                     Latencies { delay: (50_000, 50_000), ..Latencies::FAST },
-                    standing,
+                    initial,
                     peon,
                 );
                 if self.plan.strategy != ElectionStrategy::Connectivity {
@@ -293,13 +293,13 @@ impl<P: Process> World<P> {
     }
 
     /// Restarts a peon under high latency. The quorum must admit it within two elections, and then stay stable.
-    fn rejoin_in(&mut self, drill: Drill, weather: Latencies, standing: &FullQuorum, peon: usize) {
+    fn rejoin_in(&mut self, drill: Drill, latencies: Latencies, initial: &FullQuorum, peon: usize) {
         const LIMIT: Duration = Duration::from_secs(60);
         const ELECTIONS_MAX: u32 = 2;
         if self.has_forced_sync(peon) {
             return;
         }
-        self.plan.latencies = weather;
+        self.plan.latencies = latencies;
         self.kill_until(peon, false, self.now + SHORT);
         self.run_for(SHORT * 2);
         if let Some(lack) = self.wait_for(LIMIT, Self::lacks_quorum) {
@@ -311,12 +311,9 @@ impl<P: Process> World<P> {
         let _in_flight = self.wait_for(ELECTION_BACKOFF_MAX, Self::lacks_quorum);
         // With connection scores, rounds between competing candidates have no bound yet.
         let is_quick = self.plan.strategy == ElectionStrategy::Connectivity
-            || formed.as_ref().is_some_and(|formed| formed.epoch.0 <= standing.epoch.0 + 2 * ELECTIONS_MAX);
+            || formed.as_ref().is_some_and(|formed| formed.epoch.0 <= initial.epoch.0 + 2 * ELECTIONS_MAX);
         if !is_quick || self.stable_quorum() != formed {
-            self.fail_drill(
-                drill,
-                format!("{standing:?} became {formed:?}, then {:?}", self.stable_quorum()),
-            );
+            self.fail_drill(drill, format!("{initial:?} became {formed:?}, then {:?}", self.stable_quorum()));
         }
     }
 
@@ -350,7 +347,7 @@ impl<P: Process> World<P> {
     fn expect_leader_continues(
         &mut self,
         drill: Drill,
-        standing: &FullQuorum,
+        initial: &FullQuorum,
         peon: usize,
         within: Duration,
         bounds: Bounds,
@@ -372,9 +369,9 @@ impl<P: Process> World<P> {
             self.run_for(SHORT);
         }
         self.write_in_time(drill, bounds.write);
-        let epoch = self.epoch_of(standing.leader);
-        if !ceph_mon_rule && epoch != Some(standing.epoch) {
-            self.fail_drill(drill, format!("epoch {} became {epoch:?} for one peon", standing.epoch));
+        let epoch = self.epoch_of(initial.leader);
+        if !ceph_mon_rule && epoch != Some(initial.epoch) {
+            self.fail_drill(drill, format!("epoch {} became {epoch:?} for one peon", initial.epoch));
         }
     }
 
