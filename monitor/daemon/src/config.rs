@@ -197,7 +197,7 @@ impl Settings {
         }
         let release =
             options.parse_optional(opt::MON_RELEASE, str::parse)?.unwrap_or_else(|| options.release());
-        let whereabouts =
+        let addresses =
             known.cloned().map_or_else(|| AddressSettings::from_options(options, &mut warnings), Ok)?;
         let auth = AuthSettings::from_options(options, &mut warnings)?;
         Ok(Self {
@@ -212,7 +212,7 @@ impl Settings {
                 .ok_or_else(|| options.invalid(opt::MON_DATA, "must not be empty"))?,
             keyring: keyring(options).ok_or_else(|| options.invalid(opt::KEYRING, "must not be empty"))?,
             key: options.parse_optional(opt::KEY, str::parse)?,
-            addresses: whereabouts,
+            addresses,
             mon_initial_members: split_list(options.text(opt::MON_INITIAL_MEMBERS)),
             mkfs_if_empty: options.get(opt::MON_MKFS_IF_EMPTY),
             wal: match options.get(opt::MON_STORE_ROCKSDB_WAL) {
