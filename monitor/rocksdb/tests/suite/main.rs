@@ -2,6 +2,7 @@
 //! each binary links RocksDB.
 #![allow(clippy::unwrap_used, reason = "helpers of tests")]
 
+mod ceph_tools;
 mod core_cuts;
 mod crash;
 mod disk;
@@ -10,6 +11,5 @@ mod folder;
 mod log_damage;
 mod released;
 mod rocksdb_wal;
-mod stock;
 mod store;
 mod wal;

@@ -49,8 +49,8 @@ impl CephRoot {
 #[test]
 fn ceph_tools_read_a_moncluster_store() {
     for release in [16, 18, 20] {
-        let Some(stock) = CephRoot::of(release) else { continue };
-        let data = stock.folder.path();
+        let Some(ceph) = CephRoot::of(release) else { continue };
+        let data = ceph.folder.path();
         let format = TableFormat::for_release(release);
         let store = create(data, format).unwrap();
         for version in 1..=600 {
@@ -72,7 +72,7 @@ fn ceph_tools_read_a_moncluster_store() {
         store.apply(&[late], true).unwrap();
         drop(store);
 
-        let listed = stock.run("ceph-kvstore-tool rocksdb store.db list");
+        let listed = ceph.run("ceph-kvstore-tool rocksdb store.db list");
         let mut keys: Vec<&str> = listed.lines().collect();
         keys.sort_unstable();
         let store = open(data, format).unwrap();
@@ -83,16 +83,16 @@ fn ceph_tools_read_a_moncluster_store() {
         drop(store);
         expected.sort_unstable();
         assert_eq!(keys, expected, "release {release}");
-        stock.run("ceph-kvstore-tool rocksdb store.db get paxos 543 out v");
+        ceph.run("ceph-kvstore-tool rocksdb store.db get paxos 543 out v");
         assert_eq!(std::fs::read_to_string(data.join("v")).unwrap(), "value 543 ".repeat(100));
-        let last = stock.run("ceph-kvstore-tool rocksdb store.db get mon_config_key late");
+        let last = ceph.run("ceph-kvstore-tool rocksdb store.db get mon_config_key late");
         assert!(last.contains("in the log"), "{last}");
 
         // moncluster also reads what Ceph's tool wrote in its own format.
-        stock.run("ceph-kvstore-tool rocksdb store.db set paxos stock in v");
-        stock.run("ceph-kvstore-tool rocksdb store.db compact");
+        ceph.run("ceph-kvstore-tool rocksdb store.db set paxos copy in v");
+        ceph.run("ceph-kvstore-tool rocksdb store.db compact");
         let store = open(data, format).unwrap();
-        assert_eq!(store.read("paxos", "stock").unwrap().unwrap(), "value 543 ".repeat(100));
+        assert_eq!(store.read("paxos", "copy").unwrap().unwrap(), "value 543 ".repeat(100));
     }
 }
 
@@ -101,9 +101,8 @@ fn ceph_tools_read_a_moncluster_store() {
 #[test]
 fn ceph_tools_replay_reused_wal_files() {
     for release in [16, 18, 20] {
-        let Some(stock) = CephRoot::of(release) else { continue };
-        let store =
-            create(stock.folder.path(), TableFormat::for_release(release)).unwrap().with_log_pages(16);
+        let Some(ceph) = CephRoot::of(release) else { continue };
+        let store = create(ceph.folder.path(), TableFormat::for_release(release)).unwrap().with_log_pages(16);
         let model = MemoryStore::new();
         wal::apply_and_compare(&store, &model, 0..200);
         for n in 200..216 {
@@ -114,8 +113,8 @@ fn ceph_tools_replay_reused_wal_files() {
             }
             let copy = store.keep_copy().unwrap();
             let name = copy.rsplit('/').next().unwrap();
-            stock.run(&format!("ceph-kvstore-tool rocksdb {name} compact"));
-            let other = tempfile::tempdir_in(stock.folder.path()).unwrap();
+            ceph.run(&format!("ceph-kvstore-tool rocksdb {name} compact"));
+            let other = tempfile::tempdir_in(ceph.folder.path()).unwrap();
             std::fs::rename(&copy, other.path().join("store.db")).unwrap();
             let replayed = open(other.path(), TableFormat::for_release(release)).unwrap();
             assert!(wal::content(&replayed) == wal::content(&model), "release {release}, write {n}");
@@ -126,14 +125,14 @@ fn ceph_tools_replay_reused_wal_files() {
 #[test]
 fn store_from_ceph_mon_mkfs_opens() {
     for release in [16, 18, 20] {
-        let Some(stock) = CephRoot::of(release) else { continue };
+        let Some(ceph) = CephRoot::of(release) else { continue };
         let fsid = "0f6b4a3e-1a0f-4a3c-9d8e-3b6d2a1c5e7f";
-        stock.run(&format!(
+        ceph.run(&format!(
             "ceph-authtool --create-keyring k --gen-key -n mon. --cap mon 'allow *' && \
              monmaptool --create --fsid {fsid} --addv a [v2:127.0.0.1:3300] mm && \
              ceph-mon --mkfs -i a --fsid {fsid} --monmap mm --keyring k --mon-data \"$PWD/d\" -c /dev/null"
         ));
-        let data = stock.folder.path().join("d");
+        let data = ceph.folder.path().join("d");
         let seen = peek(&data).unwrap();
         assert_eq!(seen.read("monitor", "magic").unwrap().unwrap(), "ceph mon volume v012\n");
         drop(seen);
