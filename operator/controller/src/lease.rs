@@ -130,15 +130,15 @@ impl Election {
 
     fn spec(&self, present: Option<&LeaseSpec>) -> LeaseSpec {
         let now: Timestamp = self.clock.now();
-        let is_ours = present.is_some_and(|spec| spec.holder_identity.as_ref() == Some(&self.identity));
+        let is_holder = present.is_some_and(|spec| spec.holder_identity.as_ref() == Some(&self.identity));
         let transitions = present.and_then(|spec| spec.lease_transitions).unwrap_or(0);
-        let acquired = present.and_then(|spec| spec.acquire_time.clone()).filter(|_| is_ours);
+        let acquired = present.and_then(|spec| spec.acquire_time.clone()).filter(|_| is_holder);
         LeaseSpec {
             holder_identity: Some(self.identity.clone()),
             lease_duration_seconds: i32::try_from(LEASE_DURATION.as_secs()).ok(),
             acquire_time: Some(acquired.unwrap_or(MicroTime(now))),
             renew_time: Some(MicroTime(now)),
-            lease_transitions: Some(if is_ours { transitions } else { transitions.saturating_add(1) }),
+            lease_transitions: Some(if is_holder { transitions } else { transitions.saturating_add(1) }),
             ..LeaseSpec::default()
         }
     }

@@ -22,6 +22,8 @@ mod hibernation;
 mod interrupted;
 #[path = "crash/lab.rs"]
 mod lab;
+#[path = "crash/lookups.rs"]
+mod lookups;
 #[path = "crash/neighbours.rs"]
 mod neighbours;
 #[path = "crash/protocols.rs"]
@@ -34,8 +36,6 @@ mod scenario;
 mod typos;
 #[path = "crash/waiting.rs"]
 mod waiting;
-#[path = "crash/whereabouts.rs"]
-mod whereabouts;
 
 use std::collections::BTreeSet;
 use std::io::Write;

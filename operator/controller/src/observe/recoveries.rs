@@ -12,10 +12,10 @@ use crate::worker::Worker;
 impl Worker {
     /// Returns this cluster's MonRecoveries, oldest first.
     pub(super) fn recoveries(&self) -> Vec<RecoveryFact> {
-        let is_ours = |one: &MonRecovery| {
+        let is_for_cluster = |one: &MonRecovery| {
             one.namespace().as_deref() == Some(self.namespace()) && one.spec.cluster == self.name()
         };
-        let mut found = self.context.watches.recoveries.filter(is_ours);
+        let mut found = self.context.watches.recoveries.filter(is_for_cluster);
         found.retain(|one| one.metadata.deletion_timestamp.is_none());
         found.sort_by_key(|one| (one.creation_timestamp().map(|time| time.0), one.name_any()));
         let fact = |one: &MonRecovery| RecoveryFact {

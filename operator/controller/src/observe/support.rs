@@ -119,8 +119,8 @@ impl Worker {
         let name = given.clone().unwrap_or_else(|| scene.cluster.names().mon_keyring());
         let secret = self.secret(&name).await?;
         let keyring = secret.as_ref().and_then(build::keyring_of);
-        let is_ours = given.is_none();
-        let prunable = |secret: &Secret| is_ours && build::can_be_pruned(&secret.metadata, self.name());
+        let is_owned = given.is_none();
+        let prunable = |secret: &Secret| is_owned && build::can_be_pruned(&secret.metadata, self.name());
         let state = match (&keyring, &secret, given.is_some()) {
             (Some(_), Some(secret), false) if self.keyring_after_rotation(secret).is_some() => {
                 SupportState::Differs

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use tokio::time::sleep;
 
 use crate::lab::{CLUSTER, NAMESPACE, Origin, cluster};
-pub(crate) use crate::whereabouts::*;
+pub(crate) use crate::lookups::*;
 
 #[derive(Clone, Copy)]
 pub(crate) struct Scenario {
@@ -436,8 +436,8 @@ fn settled(world: &World, replicas: u32, dead: bool) -> Result<(), String> {
     }
     for kind in ["services", "persistentvolumeclaims", "secrets", "configmaps"] {
         let all = world.list(kind, NAMESPACE);
-        let is_ours = |object: &&Value| !object["metadata"]["labels"]["moncluster.io/cluster"].is_null();
-        let pruned = all.iter().filter(is_ours).find(|object| {
+        let is_owned = |object: &&Value| !object["metadata"]["labels"]["moncluster.io/cluster"].is_null();
+        let pruned = all.iter().filter(is_owned).find(|object| {
             let meta = &object["metadata"];
             !meta["labels"]["app.kubernetes.io/instance"].is_null() && meta["ownerReferences"].is_null()
         });
