@@ -26,10 +26,11 @@ const RECORDABLE: &str = "ms mon cluster mode = crc\nms mon service mode = crc\n
 
 /// Runs three ceph-mons of `release`, each behind a recording proxy, and updates the files under `workspace`.
 pub(crate) fn run(roots: &Path, release: u8, workspace: &Path) -> Result<()> {
-    let stock = CephRoot::find(roots, release).map_err(|reason| anyhow!(reason))?;
+    let ceph_root = CephRoot::find(roots, release).map_err(|reason| anyhow!(reason))?;
     let settings = format!("{SETTINGS}{RECORDABLE}");
-    let plan = Plan { settings: &settings, ..plan(CEPH_MON_TRIO, &stock) };
-    let mut cluster = Cluster::create(Path::new("stock"), &stock, std::env::var_os("KEEP").is_some(), plan)?;
+    let plan = Plan { settings: &settings, ..plan(CEPH_MON_TRIO, &ceph_root) };
+    let mut cluster =
+        Cluster::create(Path::new("stock"), &ceph_root, std::env::var_os("KEEP").is_some(), plan)?;
     let recorder = Recorder::default();
     let mut bind = String::new();
     for name in MONS {

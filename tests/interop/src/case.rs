@@ -49,11 +49,11 @@ pub(crate) const ALL: &[Case] = &[
     case("cli::exit_codes", ALL_RELEASES, cli::exit_codes),
     always("leader::changes_membership", ALL_RELEASES, leader::changes_membership),
     always("leader::dies_and_returns", ALL_RELEASES, leader::dies_and_returns),
-    always("leader::serves_stock_peons", ALL_RELEASES, leader::serves_stock_peons),
+    always("leader::serves_ceph_mon_peons", ALL_RELEASES, leader::serves_ceph_mon_peons),
     always("leader::waits_for_old_leases", ALL_RELEASES, leader::waits_for_old_leases),
     case("migration::there_and_back", ALL_RELEASES, migration::there_and_back),
-    always("sync::ours_from_stock", ALL_RELEASES, sync::ours_from_stock),
-    always("sync::stock_from_ours", ALL_RELEASES, sync::stock_from_ours),
+    always("sync::from_ceph_mon", ALL_RELEASES, sync::from_ceph_mon),
+    always("sync::to_ceph_mon", ALL_RELEASES, sync::to_ceph_mon),
     case("kernel::maps_and_mounts", ALL_RELEASES, kernel::maps_and_mounts),
     case("rook::there_and_back", &[20], rook::there_and_back),
     case("cephadm::there_and_back", &[18, 20], cephadm::there_and_back),
@@ -62,7 +62,7 @@ pub(crate) const ALL: &[Case] = &[
     case("pools::change_under_load", ALL_RELEASES, pools::change_under_load),
     case("pools::hold_images", ALL_RELEASES, pools::hold_images),
     case("filesystems::keep_files", ALL_RELEASES, filesystems::keep_files),
-    case("filesystems::come_from_stock", ALL_RELEASES, filesystems::come_from_stock),
+    case("filesystems::come_from_ceph_mon", ALL_RELEASES, filesystems::come_from_ceph_mon),
     case("managers::scale_and_balance", ALL_RELEASES, managers::scale_and_balance),
     case("managers::stay_active", ALL_RELEASES, managers::stay_active),
     case("osds::down_at_the_first_report", ALL_RELEASES, osds::down_at_the_first_report),
@@ -76,10 +76,10 @@ pub(crate) const ALL: &[Case] = &[
     case("peon::survives_the_leader", ALL_RELEASES, peon::survives_the_leader),
     case("peon::catches_up", ALL_RELEASES, peon::catches_up),
     case("peon::votes_and_forwards", ALL_RELEASES, peon::votes_and_forwards),
-    case("ranks::stock_returns_after_a_change", ALL_RELEASES, ranks::stock_returns_after_a_change),
-    case("store::stock_takes_over_ours", ALL_RELEASES, store::stock_takes_over_ours),
-    case("store::stock_mkfs_runs_under_ours", ALL_RELEASES, store::stock_mkfs_runs_under_ours),
-    case("store::tools_read_ours", ALL_RELEASES, store::tools_read_ours),
+    case("ranks::ceph_mon_returns_after_a_change", ALL_RELEASES, ranks::ceph_mon_returns_after_a_change),
+    case("store::ceph_mon_takes_over", ALL_RELEASES, store::ceph_mon_takes_over),
+    case("store::created_by_ceph_mon", ALL_RELEASES, store::created_by_ceph_mon),
+    case("store::read_by_ceph_tools", ALL_RELEASES, store::read_by_ceph_tools),
     case("shapes::json", ALL_RELEASES, shapes::json),
     case("shapes::xml", ALL_RELEASES, shapes::xml),
     case("shapes::of_one_monitor", ALL_RELEASES, shapes::of_one_monitor),
@@ -94,7 +94,7 @@ pub(crate) const ALL: &[Case] = &[
     case("modes::key_types", &[20], modes::key_types),
     case("rust_client::commands", &[16, 18], rust_client::commands),
     case("access::caps_are_enforced", ALL_RELEASES, access::caps_are_enforced),
-    case("access::caps_match_stock", ALL_RELEASES, access::caps_match_stock),
+    case("access::caps_match_ceph_mon", ALL_RELEASES, access::caps_match_ceph_mon),
     case("access::wrong_key_and_fsid", ALL_RELEASES, access::wrong_key_and_fsid),
     case("power::cut_of_all", ONE_RELEASE, power::cut_of_all),
     case("refusals::configuration", ONE_RELEASE, refusals::configuration),
@@ -132,14 +132,14 @@ const fn alone(name: &'static str, releases: &'static [u8], run: fn(&World) -> R
 
 /// Three moncluster monitors.
 pub(crate) const MONCLUSTER_TRIO: &[(&str, Kind)] =
-    &[("a", Kind::Ours), ("b", Kind::Ours), ("c", Kind::Ours)];
+    &[("a", Kind::Moncluster), ("b", Kind::Moncluster), ("c", Kind::Moncluster)];
 /// Three ceph-mon daemons.
 pub(crate) const CEPH_MON_TRIO: &[(&str, Kind)] =
-    &[("a", Kind::Stock), ("b", Kind::Stock), ("c", Kind::Stock)];
+    &[("a", Kind::CephMon), ("b", Kind::CephMon), ("c", Kind::CephMon)];
 
 /// Returns a plan with the release's default key type.
-pub(crate) fn plan<'a>(mons: &'a [(&'a str, Kind)], stock: &CephRoot) -> Plan<'a> {
-    Plan { mons, key_type: if stock.release >= 20 { "aes256k" } else { "aes" }, settings: "" }
+pub(crate) fn plan<'a>(mons: &'a [(&'a str, Kind)], ceph_root: &CephRoot) -> Plan<'a> {
+    Plan { mons, key_type: if ceph_root.release >= 20 { "aes256k" } else { "aes" }, settings: "" }
 }
 
 /// Starts three moncluster monitors and waits for their quorum.

@@ -37,9 +37,9 @@ pub(crate) type CommandReply = (i32, String, String);
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Kind {
     /// moncluster, the program under test.
-    Ours,
+    Moncluster,
     /// The ceph-mon of the Ceph root.
-    Stock,
+    CephMon,
 }
 
 /// The parameters of a new cluster.
@@ -87,8 +87,8 @@ pub(crate) struct Cluster {
 
 impl Cluster {
     /// Creates keys, a monmap and data directories, without starting anything.
-    pub(crate) fn create(binary: &Path, stock: &CephRoot, keep: bool, plan: Plan<'_>) -> Result<Self> {
-        let folder = stock.scratch(keep)?;
+    pub(crate) fn create(binary: &Path, ceph_root: &CephRoot, keep: bool, plan: Plan<'_>) -> Result<Self> {
+        let folder = ceph_root.scratch(keep)?;
         let fsid = fs::read_to_string("/proc/sys/kernel/random/uuid")?.trim().to_owned();
         let mons = plan.mons.iter().map(|(name, kind)| Mon {
             name: (*name).to_owned(),
@@ -97,7 +97,7 @@ impl Cluster {
             child: None,
         });
         let cluster = Self {
-            ceph_root: stock.clone(),
+            ceph_root: ceph_root.clone(),
             mons: mons.collect(),
             fsid,
             binary: binary.to_owned(),
@@ -112,15 +112,15 @@ impl Cluster {
     }
 
     /// Creates and starts the cluster.
-    pub(crate) fn launch(binary: &Path, stock: &CephRoot, keep: bool, plan: Plan<'_>) -> Result<Self> {
-        let mut cluster = Self::create(binary, stock, keep, plan)?;
+    pub(crate) fn launch(binary: &Path, ceph_root: &CephRoot, keep: bool, plan: Plan<'_>) -> Result<Self> {
+        let mut cluster = Self::create(binary, ceph_root, keep, plan)?;
         plan.mons.iter().try_for_each(|(name, _)| cluster.start(name))?;
         Ok(cluster)
     }
 
     /// Creates and starts the cluster, and waits until all monitors are in quorum.
-    pub(crate) fn up(binary: &Path, stock: &CephRoot, keep: bool, plan: Plan<'_>) -> Result<Self> {
-        let cluster = Self::launch(binary, stock, keep, plan)?;
+    pub(crate) fn up(binary: &Path, ceph_root: &CephRoot, keep: bool, plan: Plan<'_>) -> Result<Self> {
+        let cluster = Self::launch(binary, ceph_root, keep, plan)?;
         cluster.wait_for_quorum(&plan.mons.iter().map(|(name, _)| *name).collect::<Vec<_>>())?;
         Ok(cluster)
     }
@@ -159,7 +159,7 @@ impl Cluster {
         // moncluster presents the same release as the root's ceph-mon.
         let release = release_name(self.ceph_root.release);
         let conf = format!("{}mon release = {release}\n", self.configuration(self.folder.path()));
-        fs::write(self.path("ours.conf"), conf)?;
+        fs::write(self.path("moncluster.conf"), conf)?;
         Ok(())
     }
 
@@ -246,26 +246,26 @@ impl Cluster {
 
     fn path_for(&self, mon: &Mon, name: &str) -> PathBuf {
         match mon.kind {
-            Kind::Ours => self.path(name),
-            Kind::Stock => self.chroot_path(name),
+            Kind::Moncluster => self.path(name),
+            Kind::CephMon => self.chroot_path(name),
         }
     }
 
     /// Builds a monitor's command with the arguments that every invocation needs.
     fn program(&self, mon: &Mon, runs: bool) -> Command {
         let (mut command, conf) = match (mon.kind, runs) {
-            (Kind::Ours, true) => {
+            (Kind::Moncluster, true) => {
                 let mut command = Command::new("setpriv");
                 command.args(["--pdeathsig", "KILL"]).arg(&self.binary).arg("ceph-mon");
-                (command, "ours.conf")
+                (command, "moncluster.conf")
             }
-            (Kind::Ours, false) => {
+            (Kind::Moncluster, false) => {
                 let mut command = Command::new(&self.binary);
                 command.arg("ceph-mon");
-                (command, "ours.conf")
+                (command, "moncluster.conf")
             }
-            (Kind::Stock, true) => (self.ceph_root.daemon("ceph-mon"), "ceph.conf"),
-            (Kind::Stock, false) => (self.ceph_root.tool("ceph-mon"), "ceph.conf"),
+            (Kind::CephMon, true) => (self.ceph_root.daemon("ceph-mon"), "ceph.conf"),
+            (Kind::CephMon, false) => (self.ceph_root.tool("ceph-mon"), "ceph.conf"),
         };
         command.args(["-i", &mon.name, "-c"]).arg(self.path_for(mon, conf));
         command.arg("--mon-data").arg(self.path_for(mon, &format!("mon.{}", mon.name)));
@@ -454,7 +454,7 @@ impl Cluster {
 
 /// With `--mon stock` the tests run ceph-mon against itself, which shows whether their expectations are right.
 fn effective_kind(kind: Kind, binary: &Path) -> Kind {
-    if binary == Path::new("stock") { Kind::Stock } else { kind }
+    if binary == Path::new("stock") { Kind::CephMon } else { kind }
 }
 
 impl Drop for Cluster {

@@ -1,4 +1,4 @@
-"""Runs command lines as the stock `ceph` does, all in one process: its parser, its library, no start-up each time.
+"""Runs command lines as the `ceph` CLI does, all in one process: its parser, its library, no start-up each time.
 
 Standard input is a JSON list; an entry is either a command line (a list of words; `-i TEXT` gives input) or the
 JSON of a command. Printed are code, message and output of each; on standard error, what took how long, so that a run

@@ -38,10 +38,10 @@ impl Containers {
                 fs::copy(&world.binary, image.join("mon"))?;
             }
             symlink("mon", image.join("ceph-mon"))?;
-            let stock = world.ceph_root.tool("ceph-mon");
-            let words: Vec<_> = stock.get_args().map(|word| format!("'{}'", word.display())).collect();
+            let ceph_mon = world.ceph_root.tool("ceph-mon");
+            let words: Vec<_> = ceph_mon.get_args().map(|word| format!("'{}'", word.display())).collect();
             let script =
-                format!("#!/bin/sh\nexec {} {} \"$@\"\n", stock.get_program().display(), words.join(" "));
+                format!("#!/bin/sh\nexec {} {} \"$@\"\n", ceph_mon.get_program().display(), words.join(" "));
             fs::write(image.join("ceph-mon.stock"), script)?;
             fs::set_permissions(image.join("ceph-mon.stock"), fs::Permissions::from_mode(0o755))?;
         }
@@ -65,8 +65,8 @@ impl Containers {
     /// directory.
     fn command(&self, name: &str, arguments: &str) -> Result<Command> {
         let (mut command, directory) = match self.cluster.mon(name)?.kind {
-            Kind::Stock => (self.cluster.ceph_root.daemon("ceph-mon"), self.cluster.chroot_path("")),
-            Kind::Ours => {
+            Kind::CephMon => (self.cluster.ceph_root.daemon("ceph-mon"), self.cluster.chroot_path("")),
+            Kind::Moncluster => {
                 let mut command = Command::new("setpriv");
                 command.args(["--pdeathsig", "KILL"]).arg(self.cluster.path("image/ceph-mon"));
                 command.env("MON_JOURNALD_SOCKET", self.cluster.path("journal"));

@@ -15,13 +15,13 @@ use crate::mount::Mount;
 use crate::writer::{Writer, Writes};
 
 /// Runs the demo. With KEEP set, the cluster stays up at the end until Enter is pressed.
-pub(crate) fn demo(binary: &Path, stock: &Path, release: u8) -> Result<()> {
-    let stock = CephRoot::find(stock, release).map_err(anyhow::Error::msg)?;
+pub(crate) fn demo(binary: &Path, roots: &Path, release: u8) -> Result<()> {
+    let ceph_root = CephRoot::find(roots, release).map_err(anyhow::Error::msg)?;
     let keep = std::env::var_os("KEEP").is_some();
 
     print_heading("Three monitors are created and started");
-    let plan = Plan { settings: SETTINGS, ..case::plan(case::MONCLUSTER_TRIO, &stock) };
-    let mut cluster = Cluster::create(binary, &stock, keep, plan)?;
+    let plan = Plan { settings: SETTINGS, ..case::plan(case::MONCLUSTER_TRIO, &ceph_root) };
+    let mut cluster = Cluster::create(binary, &ceph_root, keep, plan)?;
     let start = Instant::now();
     for name in ["a", "b", "c"] {
         cluster.start(name)?;
@@ -177,7 +177,7 @@ fn show(cluster: &Cluster, words: &[&str]) -> Result<()> {
 
 /// Adds a monitor with the command `words name address`, creates its directory and starts it.
 fn join(cluster: &mut Cluster, name: &str, words: &[&str], options: &[&str]) -> Result<()> {
-    let port = cluster.add(name, Kind::Ours);
+    let port = cluster.add(name, Kind::Moncluster);
     show(cluster, &[words, &[name, &format!("127.0.0.1:{port}")]].concat())?;
     let map = cluster.chroot_path("monmap").display().to_string();
     cluster.ceph(&["mon", "getmap", "-o", &map])?.ok()?;

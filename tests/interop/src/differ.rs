@@ -56,8 +56,8 @@ pub(crate) struct Options {
 
 /// Runs the tester and prints the differences. Returns `true` if there were none.
 pub(crate) fn run(binary: &Path, roots: &Path, options: &Options) -> Result<bool> {
-    let stock = CephRoot::find(roots, options.release).map_err(|why| anyhow!(why))?;
-    let setup = Setup { binary, ceph_root: &stock, is_live: options.live };
+    let ceph_root = CephRoot::find(roots, options.release).map_err(|why| anyhow!(why))?;
+    let setup = Setup { binary, ceph_root: &ceph_root, is_live: options.live };
     if let Some(file) = &options.replay {
         let text =
             std::fs::read_to_string(file).with_context(|| format!("cannot read {}", file.display()))?;

@@ -134,9 +134,9 @@ fn name(case: &Case, release: u8) -> String {
 fn run_case(case: &Case, release: u8, run: &Run<'_>) -> Option<String> {
     let name = name(case, release);
     let world = match CephRoot::find(run.ceph_roots, release) {
-        Ok(stock) => World {
+        Ok(ceph_root) => World {
             binary: run.binary.to_owned(),
-            ceph_root: stock,
+            ceph_root,
             rados_client: run.rados_client.map(Into::into),
             keep: std::env::var_os("KEEP").is_some(),
             is_rotated: run.rotation.is_some(),

@@ -44,7 +44,7 @@ pub(crate) fn caps_are_enforced(world: &World) -> Result<()> {
 }
 
 /// Caps allow the same `tell` commands, argument constraints and self-managed snapshots as on ceph-mon.
-pub(crate) fn caps_match_stock(world: &World) -> Result<()> {
+pub(crate) fn caps_match_ceph_mon(world: &World) -> Result<()> {
     let allowed = |cluster: &Cluster| {
         fs::write(cluster.path("caps.py"), include_str!("../caps.py"))?;
         let mut python = cluster.ceph_root.tool_within(300, "python3");

@@ -95,7 +95,7 @@ pub(crate) fn restores_with_osds(world: &World) -> Result<()> {
 /// automatically.
 pub(crate) fn resumes_when_no_osd_is_ahead(world: &World) -> Result<()> {
     let settings = format!("{SETTINGS}{HTTP}osd pool default size = 1\nosd fast shutdown = false\n");
-    let plan = Plan { settings: &settings, ..plan(&[("a", Kind::Ours)], &world.ceph_root) };
+    let plan = Plan { settings: &settings, ..plan(&[("a", Kind::Moncluster)], &world.ceph_root) };
     let mut cluster = Cluster::up(&world.binary, &world.ceph_root, world.keep, plan)?;
     let mut daemons = Daemons::default();
     daemons.new_osd(&cluster, 0)?;
@@ -115,7 +115,7 @@ pub(crate) fn resumes_when_no_osd_is_ahead(world: &World) -> Result<()> {
 
 /// Encrypted multipart backups are uploaded to SeaweedFS, expire there, and are restored from there.
 pub(crate) fn to_s3(world: &World) -> Result<()> {
-    let plan = Plan { settings: HTTP, ..plan(&[("a", Kind::Ours)], &world.ceph_root) };
+    let plan = Plan { settings: HTTP, ..plan(&[("a", Kind::Moncluster)], &world.ceph_root) };
     let mut cluster = Cluster::create(&world.binary, &world.ceph_root, world.keep, plan)?;
     let _server = start_s3(&cluster)?;
     let (key, config, wrong) =
@@ -210,7 +210,7 @@ fn restore_elsewhere(cluster: &mut Cluster, backup: &str) -> Result<()> {
 
 fn restore(cluster: &Cluster, name: &str, arguments: &[&str]) -> Result<RunOutcome> {
     let mut command = Command::new(cluster.binary());
-    command.args(["restore", "--name", name, "--ceph-conf"]).arg(cluster.path("ours.conf"));
+    command.args(["restore", "--name", name, "--ceph-conf"]).arg(cluster.path("moncluster.conf"));
     RunOutcome::run(command.args(arguments), "")
 }
 

@@ -25,8 +25,8 @@ pub(crate) fn there_and_back(world: &World) -> Result<()> {
     let mut containers = Containers::new(world)?;
     let journal = UnixDatagram::bind(containers.cluster.path("journal"))?;
     bootstrap(&mut containers)?;
-    upgrade(&mut containers, "host1", Kind::Ours, &["host1"])?;
-    if containers.cluster.mon("host1")?.kind == Kind::Ours {
+    upgrade(&mut containers, "host1", Kind::Moncluster, &["host1"])?;
+    if containers.cluster.mon("host1")?.kind == Kind::Moncluster {
         check_logs(&containers.cluster, &journal)?;
     }
     drop(journal);
@@ -35,13 +35,13 @@ pub(crate) fn there_and_back(world: &World) -> Result<()> {
     // cephadm restarts the monitors of such a small cluster without checking `ok-to-stop`.
     containers.cluster.ceph(&["mon", "ok-to-stop", "host2"])?.fails_with(16)?;
     for name in ["host2", "host1"] {
-        upgrade(&mut containers, name, Kind::Stock, &["host1", "host2"])?;
+        upgrade(&mut containers, name, Kind::CephMon, &["host1", "host2"])?;
     }
     Ok(())
 }
 
 fn bootstrap(containers: &mut Containers) -> Result<()> {
-    let ip = containers.add("host1", Kind::Stock)?;
+    let ip = containers.add("host1", Kind::CephMon)?;
     let (cluster, addrs) = (&containers.cluster, format!("[v2:{ip}:3300,v1:{ip}:6789]"));
     let conf = format!(
         "[global]\nfsid = {}\nmon host = {addrs}\n{QUICK}\nmon data avail crit = 1\n\
@@ -60,7 +60,7 @@ fn bootstrap(containers: &mut Containers) -> Result<()> {
 
 /// Adds a monitor as cephadm does: with the key of `mon.` and a configuration, but no monmap.
 fn add_monitor(containers: &mut Containers) -> Result<()> {
-    let addr = format!("--public-addr {}", containers.add("host2", Kind::Ours)?);
+    let addr = format!("--public-addr {}", containers.add("host2", Kind::Moncluster)?);
     let cluster = &containers.cluster;
     fs::write(cluster.path("host2.keyring"), cluster.ceph(&["auth", "get", "mon."])?.ok()?)?;
     let mkfs = format!("--mkfs -i host2 --fsid {} --keyring @/host2.keyring {addr}", cluster.fsid);

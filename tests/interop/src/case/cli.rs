@@ -187,7 +187,7 @@ pub(crate) fn the_command(world: &World) -> Result<()> {
 /// A fourth monitor joins by `mon add` and its start, changes its address, and leaves.
 pub(crate) fn membership(world: &World) -> Result<()> {
     let mut cluster = trio(world)?;
-    let port = cluster.add("d", Kind::Ours);
+    let port = cluster.add("d", Kind::Moncluster);
     cluster.ceph(&["mon", "add", "d", &format!("127.0.0.1:{port}")])?.ok()?;
     cluster.ceph(&["mon", "getmap", "-o", &cluster.chroot_path("monmap").display().to_string()])?.ok()?;
     cluster.mkfs(cluster.mon("d")?)?;

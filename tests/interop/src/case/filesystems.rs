@@ -41,14 +41,14 @@ pub(crate) fn keep_files(world: &World) -> Result<()> {
 
 /// Runs the same failures on ceph-mon, to compare the I/O stalls. Then moncluster takes over with the file system
 /// mounted: first as a peon, then as the leader of a ceph-mon.
-pub(crate) fn come_from_stock(world: &World) -> Result<()> {
+pub(crate) fn come_from_ceph_mon(world: &World) -> Result<()> {
     let mut volume = Volume::create(world, CEPH_MON_TRIO)?;
     let mut mount = Mount::new(&volume.cluster)?;
     let mut filled = volume.survive_failures(&mut mount)?;
     filled.push(mount.fill_while("/takeover", || {
         for name in ["c", "a"] {
             volume.cluster.stop(name, Signal::TERM)?;
-            volume.cluster.set_kind(name, Kind::Ours)?;
+            volume.cluster.set_kind(name, Kind::Moncluster)?;
             volume.cluster.start(name)?;
             volume.cluster.wait_until_in_quorum(name)?;
         }

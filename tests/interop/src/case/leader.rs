@@ -12,7 +12,8 @@ use crate::cluster::{Cluster, Kind};
 use crate::runner::{World, note};
 
 /// moncluster has the lowest rank, so it leads whenever it is up.
-const MONCLUSTER_LEADER: &[(&str, Kind)] = &[("a", Kind::Ours), ("b", Kind::Stock), ("c", Kind::Stock)];
+const MONCLUSTER_LEADER: &[(&str, Kind)] =
+    &[("a", Kind::Moncluster), ("b", Kind::CephMon), ("c", Kind::CephMon)];
 
 fn start_mixed_cluster(world: &World, settings: &str) -> Result<Cluster> {
     let cluster = form_quorum(world, MONCLUSTER_LEADER, &["b", "c"], settings)?;
@@ -28,7 +29,7 @@ fn check_leads(cluster: &Cluster) -> Result<()> {
 
 /// Requests that ceph-mon peons forward get replies, the peons serve reads under moncluster's leases, and no
 /// election occurs.
-pub(crate) fn serves_stock_peons(world: &World) -> Result<()> {
+pub(crate) fn serves_ceph_mon_peons(world: &World) -> Result<()> {
     // With this setting, the last chunk of the scrub is empty for any number of keys.
     let cluster = start_mixed_cluster(world, "mon scrub max keys = 1")?;
     for peon in ["b", "c"] {
@@ -106,10 +107,10 @@ pub(crate) fn waits_for_old_leases(world: &World) -> Result<()> {
 /// Monitors are added and removed while moncluster leads: with `mon add`, and by their own join request.
 pub(crate) fn changes_membership(world: &World) -> Result<()> {
     let mut cluster = start_mixed_cluster(world, QUICK)?;
-    for (name, kind) in [("d", Kind::Stock), ("e", Kind::Ours)] {
+    for (name, kind) in [("d", Kind::CephMon), ("e", Kind::Moncluster)] {
         let port = cluster.add(name, kind);
         // A monitor that was not added sends a join request.
-        if kind == Kind::Ours {
+        if kind == Kind::Moncluster {
             cluster.ceph(&["mon", "add", name, &format!("127.0.0.1:{port}")])?.ok()?;
         }
         cluster.ceph(&["mon", "getmap", "-o", &cluster.chroot_path("monmap").display().to_string()])?.ok()?;
@@ -122,19 +123,19 @@ pub(crate) fn changes_membership(world: &World) -> Result<()> {
         check_logs(&cluster)?;
         // A ceph-mon that is removed while it runs may still ping others, which crashes each ceph-mon that has the
         // new monmap (Ceph's issue 71259). moncluster stops pinging in time.
-        if kind == Kind::Stock {
+        if kind == Kind::CephMon {
             cluster.stop(name, Signal::TERM)?;
         }
         cluster.ceph(&["mon", "rm", name])?.ok()?;
         check_leads(&cluster)?;
-        if kind == Kind::Stock {
+        if kind == Kind::CephMon {
             cluster.start_with(name, &[&own])?;
         }
         let code = cluster.reap(name)?;
         // ceph-mon 20 may crash while shutting down, because its keys are destroyed before its threads stop: it
         // logs an assertion and dies of a signal. Its log from the time as a member was checked above.
         ensure!(
-            code.is_some() || kind == Kind::Stock,
+            code.is_some() || kind == Kind::CephMon,
             "removed mon.{name} must exit by itself, not by a signal"
         );
         cluster.mons.retain(|mon| mon.name != name);

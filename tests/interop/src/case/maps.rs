@@ -12,7 +12,7 @@ use crate::runner::World;
 /// A ceph-mon leader creates a limited number of PGs at a time, and keeps the rest in a queue that every member
 /// reads.
 pub(crate) fn groups_in_a_queue(world: &World) -> Result<()> {
-    let mons = [("a", Kind::Stock), ("b", Kind::Stock), ("c", Kind::Ours)];
+    let mons = [("a", Kind::CephMon), ("b", Kind::CephMon), ("c", Kind::Moncluster)];
     let mut cluster =
         form_quorum(world, &mons, &["a", "b"], &format!("{QUICK}\nmon osd max creating pgs = 4"))?;
     cluster.ceph(&["osd", "pool", "create", "large", "16"])?.ok()?;
@@ -27,14 +27,14 @@ pub(crate) fn groups_in_a_queue(world: &World) -> Result<()> {
 pub(crate) fn pruned_and_trimmed(world: &World) -> Result<()> {
     let settings = "mon min osdmap epochs = 10\nmon osdmap full prune min = 10\nmon osdmap full prune interval = 4\n\
         mon allow pool delete = true\npaxos propose interval = 0.01\npaxos min wait = 0.01";
-    let plan = Plan { settings, ..plan(&[("a", Kind::Stock)], &world.ceph_root) };
+    let plan = Plan { settings, ..plan(&[("a", Kind::CephMon)], &world.ceph_root) };
     let mut cluster = Cluster::up(&world.binary, &world.ceph_root, world.keep, plan)?;
     // Without OSDs, the pool's PG is never created.
     cluster.ceph(&["osd", "pool", "create", "unclean", "1"])?.ok()?;
     let by_ceph_mon = pinned_after(&cluster, 40)?;
     let old_map = cluster.ceph(&["osd", "dump", "7"])?.ok()?;
 
-    hand_over(&mut cluster, Kind::Ours)?;
+    hand_over(&mut cluster, Kind::Moncluster)?;
     cluster.ceph(&["osd", "dump", "7"])?.prints(old_map.lines().next().unwrap_or("no map"))?.ok()?;
     let by_moncluster = pinned_after(&cluster, 500)?;
     ensure!(
@@ -45,7 +45,7 @@ pub(crate) fn pruned_and_trimmed(world: &World) -> Result<()> {
     let trimmed = pinned_after(&cluster, 2)?;
     ensure!(trimmed.first() == Some(&501), "pinned after trimming: {trimmed:?}");
 
-    hand_over(&mut cluster, Kind::Stock)?;
+    hand_over(&mut cluster, Kind::CephMon)?;
     cluster.ceph(&["osd", "dump", "503"])?.prints("epoch 503")?.ok()?;
     let again = pinned_after(&cluster, 20)?;
     ensure!(

@@ -26,7 +26,7 @@ pub(crate) fn there_and_back(world: &World) -> Result<()> {
     wait_for(&cluster, "a manager that has seen clean PGs", is_clean)?;
 
     let writer = Writer::start(&cluster, Writes::Objects)?;
-    for (name, kind) in [("c", Kind::Ours), ("a", Kind::Ours)] {
+    for (name, kind) in [("c", Kind::Moncluster), ("a", Kind::Moncluster)] {
         replace(&mut cluster, name, kind)?;
     }
     // mon.a (moncluster) leads whenever it is up; mon.b (ceph-mon) is next in rank.
@@ -39,11 +39,11 @@ pub(crate) fn there_and_back(world: &World) -> Result<()> {
         change_maps(&cluster, turn)?;
     }
     check_stores(&cluster)?;
-    replace(&mut cluster, "b", Kind::Ours)?;
+    replace(&mut cluster, "b", Kind::Moncluster)?;
     change_maps(&cluster, 5)?;
     // The leader first: the first ceph-mon then outranks the moncluster monitor that has taken over.
     for name in ALL {
-        replace(&mut cluster, name, Kind::Stock)?;
+        replace(&mut cluster, name, Kind::CephMon)?;
     }
     let (objects, gap) = writer.finish()?;
     note(format!("{objects} objects written, all of them there; longest gap {gap} ms"));

@@ -51,7 +51,7 @@ pub(super) fn write_many(cluster: &Cluster, prefix: &str, count: usize) -> Resul
 
 /// Checks that no ceph-mon logged a decoding error, and that there were few elections.
 pub(super) fn check_logs(cluster: &Cluster) -> Result<()> {
-    for mon in cluster.mons.iter().filter(|mon| mon.kind == Kind::Stock) {
+    for mon in cluster.mons.iter().filter(|mon| mon.kind == Kind::CephMon) {
         let log = cluster.log(&mon.name).to_lowercase();
         for bad in ["decode error", "malformed", "end of buffer", "assert", "failed to decode"] {
             if let Some(line) = log.lines().find(|line| line.contains(bad)) {

@@ -37,7 +37,7 @@ pub(super) fn cluster(world: &World, plan: Plan<'_>) -> Result<(Cluster, Vec<u16
 }
 
 pub(crate) fn serves_librados(world: &World) -> Result<()> {
-    let (mut cluster, ports) = cluster(world, plan(&[("a", Kind::Ours)], &world.ceph_root))?;
+    let (mut cluster, ports) = cluster(world, plan(&[("a", Kind::Moncluster)], &world.ceph_root))?;
     let v1 = format!("v1:127.0.0.1:{}", ports[0]);
     cluster.ceph_with(&["-m", &v1], &["config-key", "set", "by", "msgr1"])?.ok()?;
     let said = cluster.ceph_with(&["-m", &v1], &["config-key", "get", "by"])?.prints("msgr1")?;

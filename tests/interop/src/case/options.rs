@@ -18,9 +18,9 @@ const SET: [&str; 5] =
     ["mon_session_timeout", "mon_lease", "mon_data_size_warn", "debug_mon", "mon_allow_pool_delete"];
 
 pub(crate) fn survive_a_takeover(world: &World) -> Result<()> {
-    let plan = Plan { settings: QUICK, ..plan(&[("a", Kind::Stock)], &world.ceph_root) };
+    let plan = Plan { settings: QUICK, ..plan(&[("a", Kind::CephMon)], &world.ceph_root) };
     let mut cluster = Cluster::create(&world.binary, &world.ceph_root, world.keep, plan)?;
-    for file in ["ceph.conf", "ours.conf"].map(|name| cluster.path(name)) {
+    for file in ["ceph.conf", "moncluster.conf"].map(|name| cluster.path(name)) {
         fs::write(
             &file,
             fs::read_to_string(&file)?.replace("auth allow insecure global id reclaim = false\n", ""),
@@ -28,7 +28,7 @@ pub(crate) fn survive_a_takeover(world: &World) -> Result<()> {
     }
     let of_ceph_mon = run(&mut cluster)?;
     cluster.stop("a", Signal::TERM)?;
-    cluster.set_kind("a", Kind::Ours)?;
+    cluster.set_kind("a", Kind::Moncluster)?;
     let of_moncluster = run(&mut cluster)?;
     ensure!(of_ceph_mon == of_moncluster, "ceph-mon: {of_ceph_mon:?}\nmoncluster: {of_moncluster:?}");
 

@@ -9,7 +9,7 @@ use crate::runner::World;
 
 /// Ranks follow the order of ports, and so of names: moncluster comes last and is a peon.
 pub(super) const MONCLUSTER_PEON: &[(&str, Kind)] =
-    &[("a", Kind::Stock), ("b", Kind::Stock), ("c", Kind::Ours)];
+    &[("a", Kind::CephMon), ("b", Kind::CephMon), ("c", Kind::Moncluster)];
 
 fn start_mixed_cluster(world: &World, settings: &str) -> Result<Cluster> {
     form_quorum(world, MONCLUSTER_PEON, &["a", "b"], settings)
@@ -19,14 +19,14 @@ fn start_mixed_cluster(world: &World, settings: &str) -> Result<Cluster> {
 pub(crate) fn votes_and_forwards(world: &World) -> Result<()> {
     let cluster = start_mixed_cluster(world, QUICK)?;
     let via_moncluster = |words: &[&str]| ceph_via(&cluster, "c", words);
-    via_moncluster(&["config-key", "set", "via/ours", "forwarded"])?.ok()?;
-    cluster.ceph(&["config-key", "get", "via/ours"])?.prints("forwarded")?.ok()?;
-    via_moncluster(&["config-key", "get", "via/ours"])?.prints("forwarded")?.ok()?;
+    via_moncluster(&["config-key", "set", "via/moncluster", "forwarded"])?.ok()?;
+    cluster.ceph(&["config-key", "get", "via/moncluster"])?.prints("forwarded")?.ok()?;
+    via_moncluster(&["config-key", "get", "via/moncluster"])?.prints("forwarded")?.ok()?;
     via_moncluster(&["-s"])?.prints("quorum a,b,c")?;
     via_moncluster(&["auth", "get-or-create", "client.via", "mon", "allow r"])?.ok()?;
     cluster.ceph(&["auth", "get", "client.via"])?.ok()?;
-    via_moncluster(&["log", "through", "ours"])?.ok()?;
-    cluster.ceph(&["log", "last", "10"])?.prints("through ours")?;
+    via_moncluster(&["log", "through", "moncluster"])?.ok()?;
+    cluster.ceph(&["log", "last", "10"])?.prints("through moncluster")?;
     check_stores(&cluster)?;
     check_logs(&cluster)
 }

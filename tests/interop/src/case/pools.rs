@@ -61,7 +61,7 @@ fn change_leaders(cluster: &mut Cluster) -> Result<()> {
     cluster.signal(&leader, Signal::CONT)?;
     cluster.wait_for_quorum(&ALL)?;
     // ceph-mon has no such command.
-    if cluster.mon("a")?.kind == Kind::Ours {
+    if cluster.mon("a")?.kind == Kind::Moncluster {
         cluster.ceph(&["mon", "step-down"])?.ok()?;
     }
     Ok(())

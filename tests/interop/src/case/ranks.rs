@@ -9,15 +9,15 @@ use crate::cluster::{Cluster, Kind, Plan};
 use crate::runner::World;
 
 /// ceph-mon identifies a peer by the rank in its ident, and counts its connection attempts from 1.
-pub(crate) fn stock_returns_after_a_change(world: &World) -> Result<()> {
-    let mons = ["a", "b", "c", "d"].map(|name| (name, Kind::Ours));
+pub(crate) fn ceph_mon_returns_after_a_change(world: &World) -> Result<()> {
+    let mons = ["a", "b", "c", "d"].map(|name| (name, Kind::Moncluster));
     let plan = Plan { settings: QUICK, ..plan(&mons, &world.ceph_root) };
     let mut cluster = Cluster::up(&world.binary, &world.ceph_root, world.keep, plan)?;
     cluster.stop("a", Signal::KILL)?;
     cluster.ceph(&["mon", "rm", "a"])?.ok()?;
     cluster.wait_for_quorum(&["b", "c", "d"])?;
     cluster.stop("c", Signal::KILL)?;
-    cluster.set_kind("c", Kind::Stock)?;
+    cluster.set_kind("c", Kind::CephMon)?;
     cluster.start("c")?;
     cluster.wait_until_in_quorum("c")?;
     cluster.wait_for_quorum(&["b", "c", "d"])?;

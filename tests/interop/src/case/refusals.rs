@@ -17,7 +17,7 @@ use crate::outcome::RunOutcome;
 use crate::port;
 use crate::runner::World;
 
-const ONE: &[(&str, Kind)] = &[("a", Kind::Ours)];
+const ONE: &[(&str, Kind)] = &[("a", Kind::Moncluster)];
 
 /// Exit codes of docs/reference/exit-codes.md.
 const CONFIGURATION: i32 = 10;
@@ -55,7 +55,7 @@ fn expect(said: RunOutcome, code: i32, word: &str) -> Result<()> {
 /// Invalid configuration files, another cluster's fsid, a port in use, and a data directory in use.
 pub(crate) fn configuration(world: &World) -> Result<()> {
     let mut cluster = stopped(world)?;
-    let good = fs::read_to_string(cluster.path("ours.conf"))?;
+    let good = fs::read_to_string(cluster.path("moncluster.conf"))?;
     let conf = cluster.path("bad.conf");
     fs::write(&conf, "[global\nfsid = ")?;
     expect(start(&cluster, &conf)?, CONFIGURATION, "bad.conf")?;
@@ -69,13 +69,13 @@ pub(crate) fn configuration(world: &World) -> Result<()> {
     let port = cluster.mon("a")?.port;
     {
         let _taken = TcpListener::bind(("127.0.0.1", port))?;
-        expect(start(&cluster, &cluster.path("ours.conf"))?, ADDRESS_IN_USE, "127.0.0.1")?;
+        expect(start(&cluster, &cluster.path("moncluster.conf"))?, ADDRESS_IN_USE, "127.0.0.1")?;
     }
     // A child that another worker was just forking may hold the port a moment longer.
     wait::until("the port", Duration::from_secs(5), || Ok(port::is_free(port).then_some(())))?;
     cluster.start("a")?;
     cluster.wait_for_quorum(&["a"])?;
-    expect(start(&cluster, &cluster.path("ours.conf"))?, STORE_LOCKED, "mon.a")?;
+    expect(start(&cluster, &cluster.path("moncluster.conf"))?, STORE_LOCKED, "mon.a")?;
     // The running monitor was not disturbed.
     cluster.ceph(&["config-key", "get", "kept"])?.prints("here")?.ok().map(drop)
 }
@@ -85,7 +85,7 @@ pub(crate) fn configuration(world: &World) -> Result<()> {
 pub(crate) fn monitor_of_another_cluster(world: &World) -> Result<()> {
     let cluster = Cluster::up(&world.binary, &world.ceph_root, world.keep, plan(ONE, &world.ceph_root))?;
     let address = format!("[v2:127.0.0.1:{}]", cluster.mon("a")?.port);
-    for kind in [Kind::Ours, Kind::Stock] {
+    for kind in [Kind::Moncluster, Kind::CephMon] {
         let mons = [("x", kind)];
         let mut other =
             Cluster::create(&world.binary, &world.ceph_root, world.keep, plan(&mons, &world.ceph_root))?;
@@ -93,7 +93,7 @@ pub(crate) fn monitor_of_another_cluster(world: &World) -> Result<()> {
         let mut tool = other.ceph_root.tool("monmaptool");
         RunOutcome::run(tool.args(["--addv", "a", &address]).arg(other.chroot_path("monmap")), "")?.ok()?;
         // Otherwise it would form the initial quorum alone.
-        for conf in ["ceph.conf", "ours.conf"].map(|name| other.path(name)) {
+        for conf in ["ceph.conf", "moncluster.conf"].map(|name| other.path(name)) {
             let text = fs::read_to_string(&conf)?;
             fs::write(&conf, text.replace("mon initial members = x", "mon initial members = x,a"))?;
         }
@@ -134,7 +134,7 @@ pub(crate) fn damaged_store(world: &World) -> Result<()> {
             file.seek(SeekFrom::Start(length / 3))?;
             file.write_all(&[0x5a; 64])?;
         }
-        expect(start(&cluster, &cluster.path("ours.conf"))?, STORE_DAMAGED, "store")?;
+        expect(start(&cluster, &cluster.path("moncluster.conf"))?, STORE_DAMAGED, "store")?;
     }
     Ok(())
 }
@@ -149,7 +149,7 @@ fn files(folder: &Path, part: &str) -> Result<Vec<PathBuf>> {
 pub(crate) fn disk(world: &World) -> Result<()> {
     let cluster = stopped(world)?;
     let data = cluster.data("a").display().to_string();
-    let conf = cluster.path("ours.conf").display().to_string();
+    let conf = cluster.path("moncluster.conf").display().to_string();
     let script = |prepare: &str| {
         let mut command = Command::new("timeout");
         command.args(["-k", "5", "20", "unshare", "-m", "sh", "-ec"]);

@@ -20,10 +20,10 @@ pub(crate) fn one_older(world: &World) -> Result<()> {
          osd pool default erasure code profile = plugin=jerasure technique=reed_sol_van k=2 m=2\n"
     );
     let held = format!("{settings}mon debug no require {newer} = true\n");
-    let ceph_mon = Plan { settings: &held, ..plan(&[("a", Kind::Stock)], &world.ceph_root) };
+    let ceph_mon = Plan { settings: &held, ..plan(&[("a", Kind::CephMon)], &world.ceph_root) };
     let ceph_mon = Cluster::launch(&world.binary, &world.ceph_root, world.keep, ceph_mon)?;
     let moncluster =
-        Plan { settings: &settings, key_type: "aes", ..plan(&[("a", Kind::Ours)], &world.ceph_root) };
+        Plan { settings: &settings, key_type: "aes", ..plan(&[("a", Kind::Moncluster)], &world.ceph_root) };
     let mut moncluster = Cluster::create(&world.binary, &world.ceph_root, world.keep, moncluster)?;
     moncluster.create_one_release_older()?;
     moncluster.start("a")?;
@@ -43,7 +43,7 @@ pub(crate) fn one_older(world: &World) -> Result<()> {
     })?;
     super::upgrade::check_crcs(&moncluster.path("osd.0/log"))?;
 
-    let mut upgraded = moncluster.successor(&world.binary, &world.ceph_root, world.keep, Kind::Stock)?;
+    let mut upgraded = moncluster.successor(&world.binary, &world.ceph_root, world.keep, Kind::CephMon)?;
     moncluster.hand_over("a", &mut upgraded)?;
     wait_for(&upgraded, newer, |status| {
         active_ranks(status).len() == 1 && status["monmap"]["min_mon_release_name"] == newer

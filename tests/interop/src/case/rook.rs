@@ -32,17 +32,19 @@ pub(crate) fn there_and_back(world: &World) -> Result<()> {
     rook.add("d")?;
     rook.cluster().ceph(&["mon", "remove", "a"])?.ok()?;
 
-    ensure!(rook.update("d", Kind::Stock)? == "b", "mon.b does not lead");
+    ensure!(rook.update("d", Kind::CephMon)? == "b", "mon.b does not lead");
     rook.rotate_key()?;
-    rook.update("c", Kind::Ours)?;
-    ensure!(rook.update("b", Kind::Stock)? == "b", "ceph-mon does not lead");
+    rook.update("c", Kind::Moncluster)?;
+    ensure!(rook.update("b", Kind::CephMon)? == "b", "ceph-mon does not lead");
     rook.check_versions()?;
 
     // mon.c misses this rotation. Its store has a revoked key, and the Secret the new one.
     rook.containers.stop("c", Signal::TERM)?;
     rook.rotate_key()?;
     rook.start("c")?;
-    for (name, image) in [("c", Kind::Stock), ("b", Kind::Ours), ("c", Kind::Ours), ("d", Kind::Ours)] {
+    for (name, image) in
+        [("c", Kind::CephMon), ("b", Kind::Moncluster), ("c", Kind::Moncluster), ("d", Kind::Moncluster)]
+    {
         rook.update(name, image)?;
     }
     rook.check_versions()?;
@@ -77,7 +79,7 @@ impl Rook {
 
     /// Rook adds monitors one at a time, each to the endpoints first.
     fn add(&mut self, name: &'static str) -> Result<()> {
-        self.containers.add(name, Kind::Ours)?;
+        self.containers.add(name, Kind::Moncluster)?;
         self.members.push(name);
         let (cluster, mon_host) = (self.cluster(), self.mon_host()?);
         let keyring = cluster.chroot_path("admin.keyring");
@@ -137,7 +139,7 @@ impl Rook {
         ensure!(versions["mon"] == expected && versions["overall"] == expected, "{versions}");
         for metadata in cluster.ceph(&["mon", "metadata"])?.json()?.as_array().into_iter().flatten() {
             let is_moncluster =
-                cluster.mon(metadata["name"].as_str().unwrap_or_default())?.kind == Kind::Ours;
+                cluster.mon(metadata["name"].as_str().unwrap_or_default())?.kind == Kind::Moncluster;
             ensure!(metadata["moncluster_version"].is_string() == is_moncluster, "{metadata}");
         }
         Ok(())

@@ -9,8 +9,8 @@ use crate::cluster::{Cluster, Kind};
 use crate::outcome::RunOutcome;
 use crate::runner::World;
 
-const ONE_MONCLUSTER: &[(&str, Kind)] = &[("a", Kind::Ours)];
-const ONE_CEPH_MON: &[(&str, Kind)] = &[("a", Kind::Stock)];
+const ONE_MONCLUSTER: &[(&str, Kind)] = &[("a", Kind::Moncluster)];
+const ONE_CEPH_MON: &[(&str, Kind)] = &[("a", Kind::CephMon)];
 
 /// Writes config keys, an auth entity and a log line. Returns the entity's key.
 fn fill(cluster: &Cluster) -> Result<String> {
@@ -52,7 +52,7 @@ fn check(cluster: &Cluster, key: &str) -> Result<()> {
 }
 
 /// `ceph-kvstore-tool` and `ceph-monstore-tool` read what moncluster wrote.
-pub(crate) fn tools_read_ours(world: &World) -> Result<()> {
+pub(crate) fn read_by_ceph_tools(world: &World) -> Result<()> {
     let mut cluster =
         Cluster::up(&world.binary, &world.ceph_root, world.keep, plan(ONE_MONCLUSTER, &world.ceph_root))?;
     fill(&cluster)?;
@@ -78,10 +78,10 @@ pub(crate) fn tools_read_ours(world: &World) -> Result<()> {
 }
 
 /// moncluster starts on a directory that `ceph-mon --mkfs` created, and on one that ceph-mon has run on.
-pub(crate) fn stock_mkfs_runs_under_ours(world: &World) -> Result<()> {
+pub(crate) fn created_by_ceph_mon(world: &World) -> Result<()> {
     let mut fresh =
         Cluster::create(&world.binary, &world.ceph_root, world.keep, plan(ONE_CEPH_MON, &world.ceph_root))?;
-    fresh.set_kind("a", Kind::Ours)?;
+    fresh.set_kind("a", Kind::Moncluster)?;
     fresh.start("a")?;
     fresh.wait_for_quorum(&["a"])?;
     let key = fill(&fresh)?;
@@ -91,18 +91,18 @@ pub(crate) fn stock_mkfs_runs_under_ours(world: &World) -> Result<()> {
         Cluster::up(&world.binary, &world.ceph_root, world.keep, plan(ONE_CEPH_MON, &world.ceph_root))?;
     let key = fill(&used)?;
     used.stop("a", Signal::TERM)?;
-    used.set_kind("a", Kind::Ours)?;
+    used.set_kind("a", Kind::Moncluster)?;
     used.start("a")?;
     used.wait_for_quorum(&["a"])?;
     check(&used, &key)
 }
 
 /// ceph-mon takes over a directory that moncluster has run on, and moncluster takes it back.
-pub(crate) fn stock_takes_over_ours(world: &World) -> Result<()> {
+pub(crate) fn ceph_mon_takes_over(world: &World) -> Result<()> {
     let mut cluster =
         Cluster::up(&world.binary, &world.ceph_root, world.keep, plan(ONE_MONCLUSTER, &world.ceph_root))?;
     let key = fill(&cluster)?;
-    for kind in [Kind::Stock, Kind::Ours] {
+    for kind in [Kind::CephMon, Kind::Moncluster] {
         cluster.stop("a", Signal::TERM)?;
         cluster.set_kind("a", kind)?;
         cluster.start("a")?;

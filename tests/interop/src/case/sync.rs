@@ -22,14 +22,14 @@ const MANY: usize = 30;
 const SOME: usize = 5;
 
 /// moncluster syncs from two ceph-mon daemons.
-pub(crate) fn ours_from_stock(world: &World) -> Result<()> {
+pub(crate) fn from_ceph_mon(world: &World) -> Result<()> {
     let cluster = form_quorum(world, MONCLUSTER_PEON, &["a", "b"], &[FEW_VALUES, QUICK].concat())?;
     both_kinds(cluster, [["Full sync", "from"], ["Recent sync", "from"]])
 }
 
 /// A ceph-mon syncs from two moncluster monitors.
-pub(crate) fn stock_from_ours(world: &World) -> Result<()> {
-    let mons = &[("a", Kind::Ours), ("b", Kind::Ours), ("c", Kind::Stock)];
+pub(crate) fn to_ceph_mon(world: &World) -> Result<()> {
+    let mons = &[("a", Kind::Moncluster), ("b", Kind::Moncluster), ("c", Kind::CephMon)];
     let cluster = form_quorum(world, mons, &["a", "b"], &[FEW_VALUES, QUICK].concat())?;
     both_kinds(cluster, [["sync_start", "full"], ["sync_start", "recent"]])
 }

@@ -13,7 +13,7 @@ use crate::outcome::RunOutcome;
 use crate::runner::World;
 
 pub(crate) fn is_checked(world: &World) -> Result<()> {
-    let plan = Plan { settings: QUICK, ..plan(&[("a", Kind::Stock)], &world.ceph_root) };
+    let plan = Plan { settings: QUICK, ..plan(&[("a", Kind::CephMon)], &world.ceph_root) };
     let cluster = Cluster::up(&world.binary, &world.ceph_root, world.keep, plan)?;
     let keyring = cluster.ceph(&["auth", "get-or-create", "client.check", "mon", "allow r"])?.ok()?;
     fs::write(cluster.path("check.keyring"), keyring)?;

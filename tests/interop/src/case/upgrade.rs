@@ -29,14 +29,14 @@ pub(crate) fn across_releases(world: &World) -> Result<()> {
     daemons.new_manager(&pacific, "x")?;
     let writer = Writer::start(&pacific, Writes::Objects)?;
 
-    let mut reef = pacific.successor(&world.binary, &root_18, world.keep, Kind::Ours)?;
+    let mut reef = pacific.successor(&world.binary, &root_18, world.keep, Kind::Moncluster)?;
     upgrade(&mut pacific, &mut reef, &mut daemons, 2).context("to reef")?;
-    let mut tentacle = reef.successor(&world.binary, &root_20, world.keep, Kind::Ours)?;
+    let mut tentacle = reef.successor(&world.binary, &root_20, world.keep, Kind::Moncluster)?;
     upgrade(&mut reef, &mut tentacle, &mut daemons, 3).context("to tentacle")?;
 
     let moncluster = insecure_auth(&tentacle)?;
     ensure!(moncluster.contains_key("AUTH_INSECURE_SERVICE_TICKETS"), "{moncluster:?}");
-    let mut ceph_mon = tentacle.successor(&world.binary, &root_20, world.keep, Kind::Stock)?;
+    let mut ceph_mon = tentacle.successor(&world.binary, &root_20, world.keep, Kind::CephMon)?;
     for name in MONS {
         tentacle.hand_over(name, &mut ceph_mon)?;
     }
@@ -84,7 +84,7 @@ pub(crate) fn from_previous_version(world: &World) -> Result<()> {
     let writers = [Writer::start(&old, Writes::Objects)?, Writer::start(&old, Writes::Keys)?];
     let before = state(&old)?;
 
-    let mut new = old.successor(&world.binary, &world.ceph_root, world.keep, Kind::Ours)?;
+    let mut new = old.successor(&world.binary, &world.ceph_root, world.keep, Kind::Moncluster)?;
     for name in ["b", "a", "c"] {
         old.hand_over(name, &mut new)?;
         new.wait_for_quorum(&MONS)?;

@@ -13,16 +13,22 @@ use crate::outcome::RunOutcome;
 impl Cluster {
     /// Returns the same cluster in a new directory, for another Ceph root and another build of moncluster. It runs
     /// no monitor until one is handed over.
-    pub(crate) fn successor(&self, binary: &Path, stock: &CephRoot, keep: bool, kind: Kind) -> Result<Self> {
+    pub(crate) fn successor(
+        &self,
+        binary: &Path,
+        ceph_root: &CephRoot,
+        keep: bool,
+        kind: Kind,
+    ) -> Result<Self> {
         let mons =
             self.mons.iter().map(|mon| Mon { name: mon.name.clone(), kind, port: mon.port, child: None });
         let next = Self {
-            ceph_root: stock.clone(),
+            ceph_root: ceph_root.clone(),
             mons: mons.collect(),
             fsid: self.fsid.clone(),
             binary: binary.to_owned(),
             settings: self.settings.clone(),
-            folder: stock.scratch(keep)?,
+            folder: ceph_root.scratch(keep)?,
         };
         next.write_configuration()?;
         fs::copy(self.path("admin.keyring"), next.path("admin.keyring"))?;
@@ -40,9 +46,9 @@ impl Cluster {
     /// Recreates the moncluster monitors at the release before the root's. None of them may have run yet.
     pub(crate) fn create_one_release_older(&self) -> Result<()> {
         let release = self.ceph_root.release - 1;
-        let conf = fs::read_to_string(self.path("ours.conf"))?;
+        let conf = fs::read_to_string(self.path("moncluster.conf"))?;
         fs::write(
-            self.path("ours.conf"),
+            self.path("moncluster.conf"),
             conf.replace(release_name(self.ceph_root.release), release_name(release)),
         )?;
         // Without the monmap: monmaptool 20 cannot create one of an older release.

@@ -81,7 +81,8 @@ pub(super) struct Pair {
 
 impl Pair {
     pub(super) fn start(setup: Setup<'_>) -> Result<Self> {
-        let (ceph_mon, moncluster) = (Side::start(setup, Kind::Stock)?, Side::start(setup, Kind::Ours)?);
+        let (ceph_mon, moncluster) =
+            (Side::start(setup, Kind::CephMon)?, Side::start(setup, Kind::Moncluster)?);
         let mut pair =
             Self { moncluster, ceph_mon, is_live: setup.is_live, release: setup.ceph_root.release };
         if setup.is_live {
