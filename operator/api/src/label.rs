@@ -6,6 +6,8 @@ pub const CLUSTER: &str = "moncluster.io/cluster";
 pub const MEMBER: &str = "moncluster.io/member";
 /// Pod label: the member's role, `bootstrap`, `learner` or `voter` (see the plan's `Role`).
 pub const ROLE: &str = "moncluster.io/role";
+/// Label that an administrator sets, with [`CLUSTER`], on the pod of a manager or MDS: `mgr.NAME` or `mds.NAME`.
+pub const DAEMON: &str = "moncluster.io/daemon";
 /// On pods and StatefulSets: hash of the pod settings derived from the spec.
 pub const REVISION: &str = "moncluster.io/revision";
 /// PVC annotation: the cluster's fsid, which lets a recreated MonCluster adopt the PVC.

@@ -25,6 +25,7 @@ pub mod operator;
 pub mod tls;
 pub mod watches;
 
+mod daemons;
 mod error;
 mod events;
 mod execute;

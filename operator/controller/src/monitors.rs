@@ -14,7 +14,7 @@ use std::time::Duration;
 
 use http::Method;
 use moncluster_api::{MemberName, addrvec};
-use moncluster_plan::{MonitorCall, Verb};
+use moncluster_plan::{Daemon, MonitorCall, Verb};
 use serde_json::{Value, json};
 use zeroize::Zeroizing;
 
@@ -103,6 +103,12 @@ impl Request {
     pub fn query(mut command: Value) -> Self {
         command["format"] = "json".into();
         Self { timeout: STATUS_TIMEOUT, ..Self::command(&command, "") }
+    }
+
+    /// Creates the report that a daemon's pod is gone. Its timeout is short, because it can be repeated.
+    pub fn gone(daemon: &Daemon) -> Self {
+        let body = Some(json!({"type": daemon.kind, "name": daemon.name, "ip": daemon.ip}));
+        Self { method: Method::POST, path: "/v1/daemons/gone".into(), body, timeout: STATUS_TIMEOUT }
     }
 
     /// Creates the request for a monmap change.

@@ -113,6 +113,7 @@ impl Worker {
             row = ?decision.row, action = ?decision.action, requeue = ?decision.requeue, "decided"
         );
         self.context.metrics.set_cluster_status(&self.key, &decision.status, cluster.replicas());
+        self.report_gone_daemons(&cluster, &decision.status).await;
         let mut object = object;
         if decision.status != observation.status {
             self.record_finished_operations(&observation.status, &decision.status);

@@ -8,7 +8,7 @@ use k8s_openapi::api::storage::v1::StorageClass;
 use kube::api::Api;
 use kube::{Client, Resource};
 use moncluster_api::{CephRelease, MemberName, MonCluster, MonClusterStatus, ObjectNames};
-use moncluster_plan::{CommittedMonmap, Probe};
+use moncluster_plan::{CommittedMonmap, Daemons, Probe};
 use tokio::time::{Duration, Instant};
 
 use crate::clock::Clock;
@@ -66,6 +66,8 @@ pub(crate) struct WorkerState {
     pub(crate) mon_key: Option<zeroize::Zeroizing<String>>,
     /// The last backup pod that the API server rejected, and its message.
     pub(crate) rejected_backup: Option<(String, String)>,
+    /// The managers and MDS daemons whose pods were seen.
+    pub(crate) daemons: Daemons,
     /// Published events, with their time.
     pub(crate) published_events: BTreeMap<String, Instant>,
     /// Storage classes with the time they were read; `None` if a class does not exist.

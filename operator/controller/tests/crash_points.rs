@@ -10,6 +10,8 @@
 
 #[path = "crash/backups.rs"]
 mod backups;
+#[path = "crash/daemons.rs"]
+mod daemons;
 #[path = "crash/documented.rs"]
 mod documented;
 #[path = "crash/exposed.rs"]
@@ -268,6 +270,14 @@ fn msgr1_release_and_keys_change() {
 #[test]
 fn backups_are_taken_and_restored() {
     run_with_and_without_faults(BACKUPS);
+}
+
+/// Without faults: an operator that restarts forgets the pods, and a lost reply repeats the report.
+#[test]
+fn a_deleted_mds_pod_is_reported_once() {
+    Run::without_faults(&daemons::GONE_DAEMON)
+        .execute(&start(daemons::GONE_DAEMON.from))
+        .check("undisturbed");
 }
 
 #[test]

@@ -160,6 +160,7 @@ fn change(quorum: &mut Quorum, method: &str, parts: &[&str], arguments: &Value) 
             Some(_) => done("removed"),
             None => done("no such learner"),
         },
+        ("POST", ["v1", "daemons", "gone"]) => done("no such daemon"),
         ("POST", ["v1", "leader", "step-down"]) => match quorum.step_down() {
             true => done("another leads"),
             false => problem(400, "nobody would be left to lead"),

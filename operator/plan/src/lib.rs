@@ -18,6 +18,7 @@
 
 mod action;
 mod cause;
+mod daemons;
 mod decision;
 mod observation;
 mod operation;
@@ -30,6 +31,7 @@ mod template;
 mod view;
 
 pub use action::{Action, BackupTask, MonitorCall, Role, SupportKind, Target, Verb};
+pub use daemons::{Daemon, DaemonChanges, DaemonPod, Daemons};
 pub use decision::{Decision, Event, EventKind, Reason, Requeue, Row};
 pub use observation::{
     Answer, BackupFacts, BackupPodFact, BackupPodState, Caches, CephFacts, ClaimFact, ClaimPhase,

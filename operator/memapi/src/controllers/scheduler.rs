@@ -9,7 +9,8 @@ use crate::store::Store;
 use crate::world::State;
 
 pub(super) fn step(state: &mut State) {
-    let waiting = |pod: &Value| text(pod, "/spec/nodeName").is_empty() && !is_deleted(pod);
+    let is_mine = |pod: &Value| matches!(text(pod, "/spec/schedulerName"), "" | "default-scheduler");
+    let waiting = |pod: &Value| text(pod, "/spec/nodeName").is_empty() && !is_deleted(pod) && is_mine(pod);
     let keys: Vec<_> =
         state.store.list(PODS).filter(|(_, pod)| waiting(pod)).map(|(key, _)| key.clone()).collect();
     for key in keys {

@@ -37,6 +37,10 @@ fn lose_and_restore(world: &World, cluster: &Cluster) -> Result<()> {
     let last_epoch = daemons::run_step(cluster, "advance")?;
 
     cluster.run(&["delete", "pod", "daemons"])?;
+    wait::until("the operator's report of the MDS pod", TIMEOUT, || {
+        let audit = cluster.run(&["exec", "client", "--", "ceph", "log", "last", "100", "debug", "audit"])?;
+        Ok(audit.contains("mds gone").then_some(()))
+    })?;
     cluster.patch(json!({"paused": true}))?;
     let members = cluster.members()?;
     members[1..].iter().try_for_each(|member| delete_store(cluster, member))?;

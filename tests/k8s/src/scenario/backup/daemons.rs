@@ -75,6 +75,10 @@ fn start_pod(cluster: &Cluster, name: &str, commands: &[(&str, &str)]) -> Result
             {"name": "run", "emptyDir": {}},
         ],
     });
-    create(cluster, json!({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": name}, "spec": spec}))?;
+    let mut metadata = json!({ "name": name });
+    if commands.iter().any(|(name, _)| *name == "mds") {
+        metadata["labels"] = json!({"moncluster.io/cluster": cluster.name, "moncluster.io/daemon": "mds.m"});
+    }
+    create(cluster, json!({"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec}))?;
     cluster.run(&["wait", "--for=condition=Ready", "--timeout=180s", &format!("pod/{name}")]).map(drop)
 }
