@@ -38,6 +38,12 @@ impl Daemons {
         self.host_of(gid).map(|host| self.hosts[host].link.is_some())
     }
 
+    /// Returns a daemon that runs without a session.
+    pub(super) fn cut_off(&self) -> Option<GlobalId> {
+        let unlinked = self.hosts.iter().filter(|host| host.link.is_none());
+        unlinked.filter_map(|host| host.process.as_ref()).map(|(me, _)| me.global_id).next()
+    }
+
     fn host_of(&self, gid: GlobalId) -> Option<usize> {
         self.hosts.iter().position(|host| host.process.as_ref().is_some_and(|(me, _)| me.global_id == gid))
     }

@@ -15,6 +15,8 @@ use crate::process::{Process, Request};
 const FAILOVER_MAX: Duration = Duration::from_secs(1);
 /// Daemons open a new session within a second.
 const RECONNECT: Duration = Duration::from_millis(1500);
+/// The longest time for which a fault disconnects a daemon.
+const CUT_MAX: Duration = Duration::from_secs(15);
 
 /// The firewall between the monitors and a daemon, chosen by the daemon's global ID.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -67,6 +69,11 @@ impl<P: Process> World<P> {
     /// kill does.
     pub(super) fn drill_failover(&mut self) {
         self.event_queue.retain(|event| !matches!(event, SimEvent::Repair(_)));
+        // A daemon that an earlier fault has cut off is rightly replaced when its beacon grace ends.
+        let cut_off = |world: &Self| world.daemons.cut_off().map(|gid| format!("{gid:?} has no session"));
+        if let Some(lack) = self.wait_for(CUT_MAX + RECONNECT * 2, cut_off) {
+            return self.violate("liveness: daemons", lack);
+        }
         self.run_for(RECONNECT * 2);
         self.wait_for_daemons();
         let Some(leader) = self.leader().filter(|_| self.violation.is_none()) else { return };
