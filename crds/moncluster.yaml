@@ -27,7 +27,7 @@ spec:
     - jsonPath: .status.quorum.leader
       name: Leader
       type: string
-    - description: how many more members may fail now
+    - description: number of additional member failures that the quorum tolerates
       jsonPath: .status.quorum.faultTolerance
       name: Tolerates
       type: integer
@@ -66,7 +66,7 @@ spec:
         description: A cluster of Ceph monitors, healed and scaled by the moncluster operator.
         properties:
           spec:
-            description: What a cluster of Ceph monitors should be.
+            description: Desired state of a cluster of Ceph monitors.
             properties:
               admin:
                 default:
@@ -87,20 +87,20 @@ spec:
                 type: boolean
               allowSingle:
                 default: false
-                description: Allow to scale down to a single monitor.
+                description: Allow scaling down to a single monitor.
                 type: boolean
               auth:
                 default: {}
                 description: cephx keys and their rotation.
                 properties:
                   adminKeyGeneration:
-                    description: Raise this number to replace the key of `client.admin`. The old key stops working for new logins.
+                    description: Increase this number to rotate the key of `client.admin`. The old key stops working for new logins.
                     format: uint32
                     minimum: 0.0
                     nullable: true
                     type: integer
                   keyringSecretRef:
-                    description: A Secret whose entry `keyring` holds the key of `mon.`; without it, the operator generates a key once.
+                    description: Secret whose `keyring` entry holds the key of `mon.`. If unset, the operator generates a key once.
                     nullable: true
                     properties:
                       name:
@@ -110,6 +110,95 @@ spec:
                         type: string
                     required:
                     - name
+                    type: object
+                type: object
+              backup:
+                description: Backups of the monitor store. If unset, none are taken.
+                nullable: true
+                properties:
+                  encryptionKeySecretRef:
+                    description: 'Secret whose `key` entry encrypts the backups: at least 32 characters. If unset, they are not encrypted.'
+                    nullable: true
+                    properties:
+                      name:
+                        description: Name of the Secret.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                    required:
+                    - name
+                    type: object
+                  interval:
+                    default: 1h
+                    description: 'Time between scheduled backups. 0s: only on request.'
+                    maxLength: 18
+                    minLength: 2
+                    pattern: ^([0-9]{1,5}h)?([0-9]{1,5}m)?([0-9]{1,5}s)?$
+                    type: string
+                  persistentVolumeClaim:
+                    description: Store backups on an existing PVC. The operator never deletes it.
+                    nullable: true
+                    properties:
+                      claimName:
+                        description: Name of the PVC, in the same namespace. ReadWriteOnce is enough.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                    required:
+                    - claimName
+                    type: object
+                  retention:
+                    default:
+                      keepLast: 6
+                      keepHourly: 5
+                      keepDaily: 7
+                    description: Which backups are kept. A backup is kept if any of the rules keeps it.
+                    properties:
+                      keepDaily:
+                        default: 7
+                        description: Number of days (UTC) whose newest backup is kept.
+                        format: uint32
+                        maximum: 1000.0
+                        minimum: 0.0
+                        type: integer
+                      keepHourly:
+                        default: 5
+                        description: Number of hours whose newest backup is kept.
+                        format: uint32
+                        maximum: 1000.0
+                        minimum: 0.0
+                        type: integer
+                      keepLast:
+                        default: 6
+                        description: Number of newest backups to keep.
+                        format: uint32
+                        maximum: 1000.0
+                        minimum: 1.0
+                        type: integer
+                    type: object
+                  s3:
+                    description: Store backups in an existing S3 bucket.
+                    nullable: true
+                    properties:
+                      configSecretRef:
+                        description: 'Secret whose `config` entry holds the endpoint and the credentials: see docs/guides/backup.md.'
+                        properties:
+                          name:
+                            description: Name of the Secret.
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                        required:
+                        - name
+                        type: object
+                      url:
+                        description: '`s3://BUCKET/PREFIX`.'
+                        maxLength: 256
+                        minLength: 6
+                        type: string
+                    required:
+                    - configSecretRef
+                    - url
                     type: object
                 type: object
               config:
@@ -136,14 +225,14 @@ spec:
                 properties:
                   drain:
                     default: Wait
-                    description: What happens when the node of a member is cordoned and its volume cannot leave it.
+                    description: Action when a member's node is cordoned and its volume is node-local.
                     enum:
                     - Wait
                     - MakeBeforeBreak
                     type: string
                   maxUnavailable:
                     default: 1
-                    description: How many members may be evicted at a time; a majority stays in any case.
+                    description: Number of members that may be evicted at once. The operator lowers it as needed to keep a majority.
                     format: uint32
                     maximum: 4.0
                     minimum: 1.0
@@ -178,11 +267,11 @@ spec:
                     nodeDeleted: 0s
                     volumeLost: 0s
                   maxReplacementsPerHour: 3
-                description: What the operator does about members that are out of quorum, and when.
+                description: Automatic replacement of members that are out of quorum.
                 properties:
                   maxReplacementsPerHour:
                     default: 3
-                    description: How many replacements may start within an hour.
+                    description: Maximum number of replacements started within one hour.
                     format: uint32
                     maximum: 10.0
                     minimum: 0.0
@@ -209,7 +298,7 @@ spec:
                       drained: 20m
                       nodeDeleted: 0s
                       volumeLost: 0s
-                    description: How long a member may be out of quorum before another takes its place.
+                    description: Time a member may be out of quorum before it is replaced, by cause.
                     properties:
                       drained:
                         default: 20m
@@ -252,7 +341,7 @@ spec:
                 description: Stop all monitors and keep their volumes, addresses and keys. Ceph is unavailable until this is unset.
                 type: boolean
               image:
-                description: The monitors' image; without it, the image that the operator was given.
+                description: Monitor image. Defaults to the operator's `--monitor-image`.
                 nullable: true
                 properties:
                   digest:
@@ -272,7 +361,7 @@ spec:
                   pullSecrets:
                     description: Image pull Secrets.
                     items:
-                      description: A Secret of the same namespace.
+                      description: Reference to a Secret in the same namespace.
                       properties:
                         name:
                           description: Name of the Secret.
@@ -316,15 +405,17 @@ spec:
                 properties:
                   expose:
                     description: |-
-                      Addresses that clients outside of the Kubernetes cluster reach, too. Members are replaced one by one when this is
-                      set or removed, as an address cannot change.
+                      Expose the monitors to clients outside the Kubernetes cluster. Setting or removing this replaces the members
+                      one by one, because a member's address cannot change.
                     nullable: true
                     properties:
                       annotations:
                         additionalProperties:
                           maxLength: 4096
                           type: string
-                        description: 'Annotations of the members'' Services, for what gives the addresses: an internal network, a pool of addresses.'
+                        description: |-
+                          Annotations of the members' Services, for the load balancer: for example an internal network or an address
+                          pool.
                         maxProperties: 32
                         type: object
                       externalTrafficPolicy:
@@ -335,7 +426,7 @@ spec:
                         - Local
                         type: string
                       loadBalancerClass:
-                        description: Which load balancer serves them; without it, the default of the Kubernetes cluster.
+                        description: '`loadBalancerClass` of the members'' Services. Defaults to the Kubernetes cluster''s load balancer.'
                         maxLength: 253
                         minLength: 1
                         nullable: true
@@ -358,8 +449,8 @@ spec:
                     type: string
                   msgr1:
                     description: |-
-                      Also serve msgr1 on port 6789, which kernel clients without `ms_mode` need. It is not encrypted. Without this
-                      field a new cluster serves msgr1, and an existing one keeps its addresses. A change restarts the monitors.
+                      Also serve msgr1 on port 6789, which kernel clients without `ms_mode` need. msgr1 is not encrypted. If
+                      unset, a new cluster serves msgr1 and an existing one keeps its addresses. A change restarts the monitors.
                     nullable: true
                     type: boolean
                   msgr2Port:
@@ -379,7 +470,7 @@ spec:
                   topologyKey: kubernetes.io/hostname
                   antiAffinity: Required
                   nodeSelector: {}
-                description: Where monitors may run.
+                description: Scheduling constraints of the monitors' pods.
                 properties:
                   affinity:
                     description: Affinity rules in addition to the one from `antiAffinity`.
@@ -1171,7 +1262,9 @@ spec:
                         type: object
                     type: object
                   serviceAccountName:
-                    description: Service account, for policies that go by it; monitors never use its token. Without it, the namespace's default.
+                    description: |-
+                      Service account of the pods, for policies that match on it. Monitors never use its token. Defaults to the
+                      namespace's default account.
                     maxLength: 253
                     minLength: 1
                     nullable: true
@@ -1189,13 +1282,13 @@ spec:
                 type: string
               replicas:
                 default: 3
-                description: How many monitors the operator runs.
+                description: Number of monitors that the operator runs.
                 format: uint32
                 maximum: 9.0
                 minimum: 1.0
                 type: integer
               resources:
-                description: CPU and memory of a monitor; without it, requests of 100m and 256Mi. `{}` is for none.
+                description: CPU and memory resources of a monitor. Defaults to requests of 100m and 256Mi; `{}` sets none.
                 nullable: true
                 properties:
                   claims:
@@ -1302,7 +1395,7 @@ spec:
                           requests:
                             default:
                               storage: 10Gi
-                            description: As in a PersistentVolumeClaim.
+                            description: Resource requests of the PVC.
                             properties:
                               storage:
                                 default: 10Gi
@@ -1314,7 +1407,7 @@ spec:
                             type: object
                         type: object
                       storageClassName:
-                        description: StorageClass; without it, the cluster's default.
+                        description: StorageClass of the PVCs. Defaults to the Kubernetes cluster's default class.
                         maxLength: 253
                         minLength: 1
                         nullable: true
@@ -1372,6 +1465,10 @@ spec:
               rule: self.admin.port != self.network.msgr2Port
             - message: 'network.msgr1 needs port 6789 for itself, ms_bind_msgr1, and crc in ms_mon_service_mode: change those, or set network.msgr1: false'
               rule: '!has(self.network.msgr1) || !self.network.msgr1 || (self.network.msgr2Port != 6789 && self.admin.port != 6789 && (!(''ms_bind_msgr1'' in self.config) || self.config[''ms_bind_msgr1''] == ''true'') && (!(''ms_mon_service_mode'' in self.config) || self.config[''ms_mon_service_mode''].contains(''crc'')))'
+            - message: 'backup: set either persistentVolumeClaim or s3, with a URL like s3://BUCKET/PREFIX'
+              rule: '!has(self.backup) || (has(self.backup.s3) ? !has(self.backup.persistentVolumeClaim) && self.backup.s3.url.startsWith(''s3://'') : has(self.backup.persistentVolumeClaim))'
+            - message: 'backup.interval: choose at least 1m, or 0s for backups only on request'
+              rule: '!has(self.backup) || duration(self.backup.interval) == duration(''0s'') || duration(self.backup.interval) >= duration(''1m'')'
             - message: 'release and config.mon_release exclude each other: remove config.mon_release'
               rule: '!has(self.release) || !(''mon_release'' in self.config)'
             - message: 'healing.probeInterval is too short or too long: choose 1s to 1m'
@@ -1393,15 +1490,15 @@ spec:
             - message: 'config: write names of options with lowercase letters, digits and underscores, as in mon_lease'
               rule: self.config.all(name, name.matches('^[a-z][a-z0-9_]{0,63}$'))
           status:
-            description: What the operator observed, did and is doing.
+            description: Observed state of the cluster, and the operator's current and past operations.
             nullable: true
             properties:
               auth:
-                description: Rotation of keys.
+                description: State of key rotation.
                 properties:
                   adminKeyGeneration:
                     default: 0
-                    description: The last `spec.auth.adminKeyGeneration` that was carried out.
+                    description: The last `spec.auth.adminKeyGeneration` whose rotation completed.
                     format: uint32
                     minimum: 0.0
                     type: integer
@@ -1410,6 +1507,98 @@ spec:
                     maxLength: 64
                     nullable: true
                     type: string
+                type: object
+              backup:
+                description: State of backups. Absent without `spec.backup`.
+                nullable: true
+                properties:
+                  backups:
+                    default: []
+                    description: The newest 32 backups that existed after the last successful one, oldest first.
+                    items:
+                      description: A backup in the PVC or S3 bucket.
+                      properties:
+                        bytes:
+                          description: Size in bytes.
+                          format: uint64
+                          minimum: 0.0
+                          type: integer
+                        name:
+                          description: File name, for `spec.backup` of a MonRecovery.
+                          maxLength: 255
+                          type: string
+                      required:
+                      - bytes
+                      - name
+                      type: object
+                    maxItems: 32
+                    type: array
+                  enabledTime:
+                    description: Time at which `spec.backup` was first seen.
+                    format: date-time
+                    nullable: true
+                    type: string
+                  failure:
+                    description: Reason why the last backup failed. Absent if it succeeded.
+                    maxLength: 512
+                    nullable: true
+                    type: string
+                  lastSuccessTime:
+                    description: Start time of the last successful backup.
+                    format: date-time
+                    nullable: true
+                    type: string
+                  location:
+                    description: The PVC or S3 URL that `backups` lists.
+                    maxLength: 260
+                    nullable: true
+                    type: string
+                  nextTime:
+                    description: Time at which the next scheduled backup is due.
+                    format: date-time
+                    nullable: true
+                    type: string
+                  request:
+                    description: The last value of the annotation `moncluster.io/backup-request` whose backup has succeeded or failed.
+                    maxLength: 64
+                    nullable: true
+                    type: string
+                  running:
+                    description: The backup in progress. It is recorded before its pod is created.
+                    nullable: true
+                    properties:
+                      podName:
+                        description: Name of the pod that takes the backup.
+                        maxLength: 63
+                        type: string
+                      request:
+                        description: The request that the backup answers.
+                        maxLength: 64
+                        nullable: true
+                        type: string
+                      startedTime:
+                        description: Start time of the backup.
+                        format: date-time
+                        type: string
+                      waiting:
+                        description: Reason why the pod has not started.
+                        maxLength: 512
+                        nullable: true
+                        type: string
+                    required:
+                    - podName
+                    - startedTime
+                    type: object
+                  settings:
+                    default:
+                      interval: 1h
+                      retention:
+                        keepLast: 6
+                        keepHourly: 5
+                        keepDaily: 7
+                    description: The `spec.backup` that this status describes.
+                    type: object
+                    x-kubernetes-preserve-unknown-fields: true
                 type: object
               bootstrapped:
                 default: false
@@ -1422,31 +1611,31 @@ spec:
                   description: One aspect of the cluster's state; `metav1.Condition`.
                   properties:
                     lastTransitionTime:
-                      description: Since when the status is what it is.
+                      description: Time of the last change of `status`.
                       format: date-time
                       type: string
                     message:
-                      description: Why, in a sentence for people.
+                      description: Human-readable details.
                       maxLength: 1024
                       type: string
                     observedGeneration:
-                      description: The generation of the spec that this is about.
+                      description: Generation of the spec that the condition describes.
                       format: int64
                       type: integer
                     reason:
-                      description: Why, in a word for programs.
+                      description: Machine-readable reason, in CamelCase.
                       maxLength: 64
                       minLength: 1
                       type: string
                     status:
-                      description: Whether it holds.
+                      description: 'Status of the condition: True, False or Unknown.'
                       enum:
                       - 'True'
                       - 'False'
                       - Unknown
                       type: string
                     type:
-                      description: Which aspect.
+                      description: Type of the condition.
                       maxLength: 64
                       minLength: 1
                       type: string
@@ -1469,16 +1658,16 @@ spec:
                   serviceName: ''
                   configMapName: ''
                   keyringSecretName: ''
-                description: What clients need.
+                description: Connection details for clients.
                 properties:
                   configMapName:
                     default: ''
-                    description: The ConfigMap with `mon_host`, `fsid` and a ceph.conf.
+                    description: Name of the ConfigMap with `mon_host`, `fsid` and a ceph.conf.
                     maxLength: 253
                     type: string
                   keyringSecretName:
                     default: ''
-                    description: The Secret with the keyring of client.admin.
+                    description: Name of the Secret with the keyring of client.admin.
                     maxLength: 253
                     type: string
                   monHost:
@@ -1491,12 +1680,12 @@ spec:
                     type: boolean
                   serviceName:
                     default: ''
-                    description: The Service that leads to members in quorum.
+                    description: Name of the Service that selects the members in quorum.
                     maxLength: 63
                     type: string
                 type: object
               fsid:
-                description: The cluster's id. It is made once, before the first monitor is.
+                description: The cluster's fsid. It is generated once, before the first monitor is created.
                 maxLength: 36
                 nullable: true
                 type: string
@@ -1504,21 +1693,21 @@ spec:
                 default:
                   replacements: []
                   failures: 0
-                description: Limits on replacements.
+                description: Rate limit and backoff of replacements.
                 properties:
                   backoffUntil:
-                    description: No replacement starts before this.
+                    description: 'End of the backoff: no replacement starts before this time.'
                     format: date-time
                     nullable: true
                     type: string
                   failures:
                     default: 0
-                    description: Replacements that failed in a row.
+                    description: Number of consecutive failed replacements.
                     format: uint32
                     minimum: 0.0
                     type: integer
                   noSpareNode:
-                    description: Why no node could take a new member now; absent if one could.
+                    description: Reason why no node can host a new member now. Absent if there is a spare node.
                     maxLength: 1024
                     nullable: true
                     type: string
@@ -1529,16 +1718,16 @@ spec:
                       description: A replacement that was started.
                       properties:
                         member:
-                          description: Who was to go.
+                          description: The member to be replaced.
                           maxLength: 63
                           minLength: 1
                           type: string
                         reason:
-                          description: Why.
+                          description: Reason for the replacement.
                           maxLength: 64
                           type: string
                         time:
-                          description: When.
+                          description: Start time of the replacement.
                           format: date-time
                           type: string
                       required:
@@ -1550,56 +1739,56 @@ spec:
                     type: array
                 type: object
               hibernatedSince:
-                description: Since when the monitors are being stopped or have been stopped, because of `spec.hibernate`.
+                description: Time at which the operator began to stop the monitors because of `spec.hibernate`.
                 format: date-time
                 nullable: true
                 type: string
               history:
                 default: []
-                description: The last ten operations that ended, newest first.
+                description: The last ten finished operations, newest first.
                 items:
-                  description: An operation that ended.
+                  description: A finished operation.
                   properties:
                     durationSeconds:
-                      description: How long it took.
+                      description: Duration of the operation in seconds.
                       format: uint64
                       minimum: 0.0
                       type: integer
                     id:
-                      description: Its id.
+                      description: ID of the operation.
                       maxLength: 64
                       type: string
                     message:
-                      description: In words.
+                      description: Human-readable details of the result.
                       maxLength: 512
                       type: string
                     reason:
-                      description: Why it was started.
+                      description: Machine-readable reason for the operation.
                       maxLength: 64
                       type: string
                     replacement:
-                      description: Who came.
+                      description: The new member, for a replacement.
                       maxLength: 63
                       minLength: 1
                       nullable: true
                       type: string
                     result:
-                      description: How it ended.
+                      description: Result of the operation.
                       enum:
                       - Succeeded
                       - Aborted
                       type: string
                     startedTime:
-                      description: When it was started.
+                      description: Start time of the operation.
                       format: date-time
                       type: string
                     target:
-                      description: Whom it was about.
+                      description: The member that the operation applied to.
                       maxLength: 63
                       minLength: 1
                       type: string
                     type:
-                      description: What it was.
+                      description: Type of the operation.
                       enum:
                       - Bootstrap
                       - Adopt
@@ -1625,61 +1814,61 @@ spec:
                 type: array
               members:
                 default: []
-                description: Every member, and every member to be.
+                description: All members, including those being added.
                 items:
-                  description: A member, or a member to be.
+                  description: Status of a member, or of a monitor that is being added.
                   properties:
                     address:
-                      description: Its address, `IP:PORT`.
+                      description: msgr2 address, as `IP:PORT`.
                       maxLength: 64
                       nullable: true
                       type: string
                     diskFreePercent:
-                      description: Percent of its disk that is free; no more precise than 30 s.
+                      description: Free space on the member's disk, in percent. May lag by 30 s.
                       format: uint8
                       maximum: 255.0
                       minimum: 0.0
                       nullable: true
                       type: integer
                     expose:
-                      description: What gives a member an address that is reached from outside.
+                      description: Type of Service that gives a member an external address.
                       enum:
                       - LoadBalancer
                       nullable: true
                       type: string
                     fenced:
                       default: false
-                      description: Whether it belongs to another cluster and is kept away from clients.
+                      description: Whether the member belongs to another cluster and is fenced off from clients.
                       type: boolean
                     inQuorum:
                       default: false
-                      description: Whether it is in quorum.
+                      description: Whether the member is in quorum.
                       type: boolean
                     inQuorumSince:
-                      description: Since when it has been in quorum.
+                      description: Time at which the member joined the quorum.
                       format: date-time
                       nullable: true
                       type: string
                     lastSeenTime:
-                      description: When it last answered; no more precise than 30 s.
+                      description: Time of the last answered probe. May lag by 30 s.
                       format: date-time
                       nullable: true
                       type: string
                     msgr1:
-                      description: Whether it also has a msgr1 address, at port 6789.
+                      description: Whether the member also has a msgr1 address, on port 6789.
                       type: boolean
                     name:
-                      description: Its name.
+                      description: Name of the monitor.
                       maxLength: 63
                       minLength: 1
                       type: string
                     nodeName:
-                      description: The node that it runs on, or last ran on.
+                      description: Node that the member runs on, or last ran on.
                       maxLength: 253
                       nullable: true
                       type: string
                     outCause:
-                      description: Why a member is out of quorum, the strongest proof of death first.
+                      description: Reason why a member is out of quorum. The causes that most certainly indicate a permanent failure come first.
                       enum:
                       - VolumeLost
                       - StoreCorrupt
@@ -1697,21 +1886,21 @@ spec:
                       nullable: true
                       type: string
                     outSince:
-                      description: Since when it has been out of quorum.
+                      description: Time at which the member left the quorum.
                       format: date-time
                       nullable: true
                       type: string
                     paxos:
-                      description: Where its Paxos stands; no more precise than 30 s.
+                      description: Range of committed Paxos versions. May lag by 30 s.
                       nullable: true
                       properties:
                         firstCommitted:
-                          description: The oldest version that is kept.
+                          description: Oldest version that has not been trimmed.
                           format: uint64
                           minimum: 0.0
                           type: integer
                         lastCommitted:
-                          description: The newest.
+                          description: Newest committed version.
                           format: uint64
                           minimum: 0.0
                           type: integer
@@ -1720,34 +1909,34 @@ spec:
                       - lastCommitted
                       type: object
                     podName:
-                      description: Its pod.
+                      description: Name of the member's pod.
                       maxLength: 253
                       nullable: true
                       type: string
                     podUID:
-                      description: Its pod's UID.
+                      description: UID of the member's pod.
                       maxLength: 64
                       nullable: true
                       type: string
                     pvcName:
-                      description: Its claim.
+                      description: Name of the member's PVC.
                       maxLength: 253
                       nullable: true
                       type: string
                     pvcUID:
-                      description: Its claim's UID. A claim of the same name with another UID is not this member's store.
+                      description: UID of the member's PVC. A PVC with the same name and another UID does not hold this member's store.
                       maxLength: 64
                       nullable: true
                       type: string
                     rank:
-                      description: Its rank; absent for one that does not vote.
+                      description: Rank in the monmap. Absent for a non-voting member.
                       format: uint32
                       minimum: 0.0
                       nullable: true
                       type: integer
                     state:
                       default: Unreachable
-                      description: What it is doing.
+                      description: State of the monitor.
                       enum:
                       - Leader
                       - Peon
@@ -1758,29 +1947,29 @@ spec:
                       - Unreachable
                       type: string
                     storeBytes:
-                      description: What its store takes; no more precise than 30 s.
+                      description: Size of the store in bytes. May lag by 30 s.
                       format: uint64
                       minimum: 0.0
                       nullable: true
                       type: integer
                     syncBytes:
-                      description: How far its sync was when it last got further, in bytes.
+                      description: Bytes received by the store sync when it last made progress.
                       format: uint64
                       minimum: 0.0
                       nullable: true
                       type: integer
                     syncProgressTime:
-                      description: When its sync last got further.
+                      description: Time at which the store sync last made progress.
                       format: date-time
                       nullable: true
                       type: string
                     topology:
-                      description: That node's failure domain.
+                      description: Failure domain of the member's node.
                       maxLength: 253
                       nullable: true
                       type: string
                     version:
-                      description: Version of the program.
+                      description: Version of the monitor.
                       maxLength: 64
                       nullable: true
                       type: string
@@ -1794,58 +1983,58 @@ spec:
                 x-kubernetes-list-type: map
               nextMemberIndex:
                 default: 0
-                description: The index of the next new member; it only grows.
+                description: Index of the next new member. It never decreases.
                 format: uint32
                 minimum: 0.0
                 type: integer
               observedGeneration:
                 default: 0
-                description: The generation of the spec that this is about.
+                description: Generation of the spec that this status describes.
                 format: int64
                 type: integer
               operation:
-                description: What is being done. It is written here before its first side effect.
+                description: The operation in progress. It is recorded before its first side effect.
                 nullable: true
                 properties:
                   abort:
-                    description: Why it is being taken back.
+                    description: Reason why the operation is being aborted.
                     maxLength: 512
                     nullable: true
                     type: string
                   deadlineTime:
-                    description: When it is given up, as far as it can be.
+                    description: Time at which the operation is aborted, if it still can be.
                     format: date-time
                     type: string
                   id:
-                    description: Its id; monitors get it with every change, so that a retry does nothing twice.
+                    description: ID of the operation. It is sent to the monitors with every change, which makes retries idempotent.
                     maxLength: 64
                     type: string
                   message:
                     default: ''
-                    description: What it waits for, in words.
+                    description: Human-readable description of what the operation is waiting for.
                     maxLength: 512
                     type: string
                   podUID:
-                    description: The pod that is to go, for a restart.
+                    description: UID of the pod to be deleted, for a restart.
                     maxLength: 64
                     nullable: true
                     type: string
                   reason:
-                    description: Why it was started, in a word.
+                    description: Machine-readable reason for the operation.
                     maxLength: 64
                     type: string
                   replacement:
-                    description: Who comes, for a replacement.
+                    description: The new member, for a replacement.
                     maxLength: 63
                     minLength: 1
                     nullable: true
                     type: string
                   startedTime:
-                    description: When it was started.
+                    description: Start time of the operation.
                     format: date-time
                     type: string
                   step:
-                    description: How far it was when this was written.
+                    description: Step that the operation had reached when the status was written.
                     enum:
                     - Plan
                     - Fence
@@ -1861,16 +2050,16 @@ spec:
                     - Abort
                     type: string
                   stepTime:
-                    description: When the present step was reached.
+                    description: Start time of the current step.
                     format: date-time
                     type: string
                   summary:
                     default: ''
-                    description: Type, members and step in a few words, for a column.
+                    description: Type, members and step in short form, for `kubectl get`.
                     maxLength: 128
                     type: string
                   survivors:
-                    description: Who goes on, for a recovery.
+                    description: The surviving members, for a recovery.
                     items:
                       maxLength: 63
                       minLength: 1
@@ -1878,12 +2067,12 @@ spec:
                     maxItems: 9
                     type: array
                   target:
-                    description: Whom it is about.
+                    description: The member that the operation applies to.
                     maxLength: 63
                     minLength: 1
                     type: string
                   type:
-                    description: What it is.
+                    description: Type of the operation.
                     enum:
                     - Bootstrap
                     - Adopt
@@ -1916,7 +2105,7 @@ spec:
                   electionEpoch: 0
                   monmapEpoch: 0
                   lastCommitted: 0
-                description: The quorum.
+                description: State of the quorum.
                 properties:
                   electionEpoch:
                     default: 0
@@ -1926,7 +2115,7 @@ spec:
                     type: integer
                   faultTolerance:
                     default: 0
-                    description: How many more may fail now.
+                    description: Number of additional member failures that the quorum tolerates.
                     format: uint32
                     minimum: 0.0
                     type: integer
@@ -1941,23 +2130,23 @@ spec:
                     type: array
                   lastCommitted:
                     default: 0
-                    description: The newest Paxos version that was seen committed.
+                    description: Newest Paxos version that was observed as committed.
                     format: uint64
                     minimum: 0.0
                     type: integer
                   lastQuorumTime:
-                    description: When a quorum was last seen; no more precise than 30 s.
+                    description: Time at which a quorum was last observed. May lag by 30 s.
                     format: date-time
                     nullable: true
                     type: string
                   leader:
-                    description: The leader.
+                    description: Name of the leader.
                     maxLength: 63
                     minLength: 1
                     nullable: true
                     type: string
                   leaderlessSince:
-                    description: Since when no leader has been seen.
+                    description: Time since which no leader has been observed.
                     format: date-time
                     nullable: true
                     type: string
@@ -1968,25 +2157,25 @@ spec:
                     minimum: 0.0
                     type: integer
                   observedTime:
-                    description: When this was observed; no more precise than 30 s.
+                    description: Time of this observation. May lag by 30 s.
                     format: date-time
                     nullable: true
                     type: string
                   required:
                     default: 0
-                    description: How many of them are a majority.
+                    description: Number of voters required for a quorum.
                     format: uint32
                     minimum: 0.0
                     type: integer
                   size:
                     default: 0
-                    description: Voters in the monmap.
+                    description: Number of voters in the monmap.
                     format: uint32
                     minimum: 0.0
                     type: integer
                   state:
                     default: Unknown
-                    description: How it stands.
+                    description: State of the quorum.
                     enum:
                     - Full
                     - Degraded
@@ -1996,43 +2185,43 @@ spec:
                     type: string
                   summary:
                     default: ''
-                    description: Members in quorum and members in all, as `2/3`.
+                    description: Number of members in quorum and total number of members, as `2/3`.
                     maxLength: 16
                     type: string
                 type: object
               readyReplicas:
                 default: 0
-                description: Members in quorum.
+                description: Number of members in quorum.
                 format: uint32
                 minimum: 0.0
                 type: integer
               recovery:
-                description: What people can do about a quorum that is lost.
+                description: Recovery advice after a loss of quorum.
                 nullable: true
                 properties:
                   advice:
                     default: ''
-                    description: What to do, in a few sentences.
+                    description: Recommended steps for the administrator.
                     maxLength: 1024
                     type: string
                   candidates:
                     default: []
-                    description: Whose store has the newest data, best first.
+                    description: Members to recover from, the best one (with the newest data) first.
                     items:
-                      description: A member whose store is a candidate.
+                      description: A member whose store can be used for a recovery.
                       properties:
                         lastCommitted:
-                          description: The newest Paxos version that it has, as far as was ever seen.
+                          description: Newest committed Paxos version ever observed on the member.
                           format: uint64
                           minimum: 0.0
                           type: integer
                         name:
-                          description: Its name.
+                          description: Name of the member.
                           maxLength: 63
                           minLength: 1
                           type: string
                         reachable:
-                          description: Whether it answers now.
+                          description: Whether the member currently answers probes.
                           type: boolean
                       required:
                       - lastCommitted
@@ -2056,7 +2245,7 @@ spec:
                     nullable: true
                     type: string
                   refused:
-                    description: Why `spec.release` is not accepted.
+                    description: Reason why `spec.release` was rejected.
                     maxLength: 512
                     nullable: true
                     type: string
@@ -2073,28 +2262,28 @@ spec:
                 type: object
               replicas:
                 default: 0
-                description: Members that vote.
+                description: Number of voting members.
                 format: uint32
                 minimum: 0.0
                 type: integer
               request:
-                description: The last request that was taken up.
+                description: The last request that was handled.
                 nullable: true
                 properties:
                   asked:
-                    description: The request's time, which is its id.
+                    description: Timestamp of the request, which is also its ID.
                     format: date-time
                     type: string
                   message:
-                    description: In words.
+                    description: Human-readable details of the result.
                     maxLength: 512
                     type: string
                   request:
-                    description: The request.
+                    description: Text of the request annotation.
                     maxLength: 128
                     type: string
                   result:
-                    description: What became of it.
+                    description: Result of the request.
                     enum:
                     - Accepted
                     - Done
@@ -2106,16 +2295,23 @@ spec:
                 - request
                 - result
                 type: object
+              reservedAddresses:
+                description: Addresses of lost members, as `IP:PORT`, that new members take over after a restore.
+                items:
+                  maxLength: 64
+                  type: string
+                maxItems: 9
+                type: array
               rollout:
-                description: The state of spec changes that reach members.
+                description: State of the rollout of spec changes to the members.
                 properties:
                   failingSince:
-                    description: Since when a member or a newcomer has failed to start while the spec differs from `lastGood`.
+                    description: Time since which an existing or new member has failed to start while the spec differs from `lastGood`.
                     format: date-time
                     nullable: true
                     type: string
                   hold:
-                    description: Why the spec is not being rolled out.
+                    description: Reason why the rollout is on hold.
                     nullable: true
                     properties:
                       generation:
@@ -2123,11 +2319,11 @@ spec:
                         format: int64
                         type: integer
                       message:
-                        description: The evidence.
+                        description: Human-readable details of the cause.
                         maxLength: 512
                         type: string
                       reason:
-                        description: The reason.
+                        description: Machine-readable reason for the hold.
                         enum:
                         - Failed
                         - HealingWithLastGood
@@ -2152,7 +2348,7 @@ spec:
                 type: string
               updatedReplicas:
                 default: 0
-                description: Members whose pods are as the spec says.
+                description: Number of members whose pods match the spec.
                 format: uint32
                 minimum: 0.0
                 type: integer
@@ -2161,12 +2357,12 @@ spec:
                 description: Versions of the monitors.
                 properties:
                   current:
-                    description: The oldest that runs.
+                    description: Oldest running version.
                     maxLength: 64
                     nullable: true
                     type: string
                   target:
-                    description: The image that all should have.
+                    description: Image that all members should run.
                     maxLength: 512
                     nullable: true
                     type: string
@@ -2221,22 +2417,30 @@ spec:
     name: v1alpha1
     schema:
       openAPIV3Schema:
-        description: Lets the monitors that are left go on, where a majority of a MonCluster is lost for good, or the addresses of all.
+        description: Restores the quorum of a MonCluster that has permanently lost a majority of its monitors, all of their stores, or all of their addresses.
         properties:
           spec:
             description: |-
-              Which members of which cluster are lost. As names of members are never used twice, an old MonRecovery confirms nothing
-              about a later loss.
+              The permanently lost members of a cluster. Member names are never reused, so an old MonRecovery cannot apply to
+              a later failure.
             properties:
+              backup:
+                description: |-
+                  File name of the backup to restore, in the PVC or S3 bucket of the MonCluster's `spec.backup`. `lost` must
+                  name all members. Changes after the backup are lost, except for the OSD maps that you import from the OSDs.
+                maxLength: 255
+                minLength: 1
+                nullable: true
+                type: string
               cluster:
-                description: The MonCluster, in the same namespace.
+                description: Name of the MonCluster, in the same namespace.
                 maxLength: 40
                 minLength: 1
                 type: string
               lost:
                 description: |-
-                  Members that are lost for good: their nodes are off or gone, and they must never run again. What they alone have
-                  acknowledged is lost with them.
+                  Members that are permanently lost: their nodes are powered off or deleted, and they must never run again.
+                  Writes that only these members acknowledged are lost.
                 items:
                   maxLength: 63
                   minLength: 1
@@ -2246,8 +2450,9 @@ spec:
               newAddresses:
                 default: false
                 description: |-
-                  Give the others new addresses, as they cannot have their own again: their volumes were brought to another Kubernetes
-                  cluster, or its Services have other addresses now. Clients must be told of the new ones.
+                  Assign new addresses to the surviving members. Use this if the old addresses are unavailable: the volumes
+                  were moved to another Kubernetes cluster, or the Service IP range has changed. Clients must be reconfigured
+                  with the new addresses.
                 type: boolean
             required:
             - cluster
@@ -2258,17 +2463,17 @@ spec:
             - message: 'what was confirmed cannot be changed: make another MonRecovery'
               rule: self == oldSelf
           status:
-            description: What became of it.
+            description: Progress and result of a recovery.
             nullable: true
             properties:
               message:
                 default: ''
-                description: What it waits for, or how it ended.
+                description: What the recovery is waiting for, or its result.
                 maxLength: 512
                 type: string
               phase:
                 default: Waiting
-                description: How far it is.
+                description: Phase of the recovery.
                 enum:
                 - Waiting
                 - Running
@@ -2277,22 +2482,22 @@ spec:
                 type: string
               survivors:
                 default: []
-                description: Who goes on, with the newest data first.
+                description: Surviving members, the one with the newest data first.
                 items:
-                  description: A member whose store is a candidate.
+                  description: A member whose store can be used for a recovery.
                   properties:
                     lastCommitted:
-                      description: The newest Paxos version that it has, as far as was ever seen.
+                      description: Newest committed Paxos version ever observed on the member.
                       format: uint64
                       minimum: 0.0
                       type: integer
                     name:
-                      description: Its name.
+                      description: Name of the member.
                       maxLength: 63
                       minLength: 1
                       type: string
                     reachable:
-                      description: Whether it answers now.
+                      description: Whether the member currently answers probes.
                       type: boolean
                   required:
                   - lastCommitted

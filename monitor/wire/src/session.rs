@@ -16,6 +16,7 @@
 //! observed Ceph behaviour.
 
 mod error;
+mod event;
 mod identity;
 mod incoming;
 mod outgoing;
@@ -38,6 +39,7 @@ use error::frame_name;
 use queue::Queue;
 
 pub use error::SessionError;
+pub use event::SessionEvent;
 pub use identity::{GlobalSeq, Identity, OpenedPeer, SessionKey};
 pub use incoming::Incoming;
 
@@ -59,21 +61,6 @@ pub enum Policy {
     Client,
     /// The server side of a session with a client: lossy, closes with its connection.
     Server,
-}
-
-/// An event in a session.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum SessionEvent {
-    /// The session is established.
-    Opened(OpenedPeer),
-    /// A message, once and in order.
-    Message(RawMessage),
-    /// A keepalive arrived.
-    Alive,
-    /// Peer session: the connection was lost. The session continues on the next one.
-    Down(ConnectionError),
-    /// Lossy session: the session is closed.
-    Closed(ConnectionError),
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
