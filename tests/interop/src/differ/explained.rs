@@ -89,6 +89,12 @@ pub(super) fn is_garbled(step: &Step, release: u8) -> bool {
     release >= 20 && command["prefix"] == "config get" && command["key"].as_str().is_none_or(str::is_empty)
 }
 
+/// Whether ceph-mon shows a heap address as the ID of a data pool. ceph-mon 18 has done so in a run that could not be
+/// repeated. Its memory is then corrupt, which counts as a crash.
+pub(super) fn is_freed_memory(path: &str, ceph_mon: &str) -> bool {
+    path.contains(".data_pools[") && ceph_mon.parse::<i64>().is_ok_and(|id| id > i64::from(u32::MAX))
+}
+
 pub(super) fn is_rejected_on_purpose(step: &Step, moncluster: &Reply) -> bool {
     let name = step.name();
     let applies =

@@ -160,6 +160,9 @@ impl Pair {
         };
         Ok(match (replies, states) {
             (_, Err(error)) => return failure(error),
+            (_, Ok(Some(found))) if explained::is_freed_memory(&found.path, &found.ceph_mon) => {
+                Outcome::CephMonCrashed
+            }
             (None, Ok(None)) => Outcome::Same { code: moncluster.code },
             (Some(mismatch), Ok(None)) => Outcome::RepliesDiffer(difference(mismatch)),
             (Some(mismatch), Ok(Some(_))) | (None, Ok(Some(mismatch))) => {
