@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::marker::PhantomData;
+use std::sync::OnceLock;
 use std::time::Duration;
 
 use mon_types::release::Release;
@@ -230,6 +231,15 @@ impl Row {
     }
 }
 
+/// Returns the same as [`Row::default`] without parsing Ceph's table: handlers read options for each message.
+fn cached_default(row: &Row, release: Release) -> Option<&'static str> {
+    static DEFAULTS: [OnceLock<BTreeMap<&str, String>>; Release::ALL.len()] =
+        [const { OnceLock::new() }; Release::ALL.len()];
+    let (_, defaults) = Release::ALL.into_iter().zip(&DEFAULTS).find(|(known, _)| *known == release)?;
+    let all = || crate::opt::rows().map(|row| (row.name, row.default(release))).collect();
+    defaults.get_or_init(all).get(row.name).map(String::as_str)
+}
+
 /// Returns an option's environment variable: `MON_` and the name without its prefix `mon_`.
 #[must_use]
 pub fn variable_name(option: &str) -> String {
@@ -300,7 +310,7 @@ impl<T: Value> Key<T> {
     #[must_use]
     pub fn default(self, release: Release) -> T {
         // A test parses the defaults of all rows.
-        T::from_normal(&self.row.default(release)).unwrap_or_default()
+        cached_default(self.row, release).and_then(T::from_normal).unwrap_or_default()
     }
 }
 

@@ -267,8 +267,9 @@ impl Service for Osd {
 /// Returns the fraction of a round that a command uses, from 0 to 1. Pool and CRUSH commands visit every OSD, so a
 /// hundred of them in one round would delay the heartbeats of a large cluster.
 pub(crate) fn command_round_cost(map: &OsdMap, command: &str) -> f32 {
-    const OSDS_PER_ROUND: f32 = 20_000.0;
-    let visits_all_osds =
-        ["osd crush ", "osd pool ", "osd purge"].iter().any(|words| command.starts_with(words));
-    if visits_all_osds { map.osds.len() as f32 / OSDS_PER_ROUND } else { 0.0 }
+    // A CRUSH command also copies the CRUSH map.
+    const OSDS_PER_ROUND: [(&str, f32); 3] =
+        [("osd crush ", 20_000.0), ("osd purge", 20_000.0), ("osd pool ", 100_000.0)];
+    let found = OSDS_PER_ROUND.iter().find(|(words, _)| command.starts_with(words));
+    found.map_or(0.0, |(_, osds)| map.osds.len() as f32 / osds)
 }

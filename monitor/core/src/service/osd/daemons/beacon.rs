@@ -143,15 +143,15 @@ pub(in crate::service::osd) fn upkeep(round: &mut Round<'_>) {
 fn mark_silent_down(round: &mut Round<'_>) {
     let (now, timeout) = (round.now.mono, round.option(opt::MON_OSD_REPORT_TIMEOUT));
     let up: Vec<OsdId> = round.osdmap().existing().filter(|(_, osd)| osd.is_up()).map(|(id, _)| id).collect();
-    let mut silent = Vec::new();
-    for id in up {
-        // A new leader has not received any beacons yet.
-        let fresh = Beacon { at: now, interval: Duration::ZERO, epoch: None };
-        let beacon = round.live.osd.beacons.entry(id).or_insert(fresh);
-        if now.saturating_sub(beacon.at) > timeout.max(beacon.interval * 2) {
-            silent.push(id);
+    let beacons = &mut round.live.osd.beacons;
+    // Only OSDs that are up have an entry. A new leader has not received any beacons yet.
+    if beacons.len() < up.len() {
+        for id in up {
+            beacons.entry(id).or_insert(Beacon { at: now, interval: Duration::ZERO, epoch: None });
         }
     }
+    let is_silent = |beacon: &Beacon| now.saturating_sub(beacon.at) > timeout.max(beacon.interval * 2);
+    let silent: Vec<OsdId> = beacons.iter().filter(|(_, it)| is_silent(it)).map(|(id, _)| *id).collect();
     for id in silent {
         if crate::service::osd::daemons::failure::can_mark_down(round, id) {
             let secs = timeout.as_secs();

@@ -69,12 +69,15 @@ struct CreatingPg {
 
 /// The limit on listed PGs, because each is stored again with every epoch. The others wait in the queue.
 const LISTED_MAX: usize = 4_096;
+/// The limit in large clusters, where each epoch stores more for an OSD than for two PGs.
+const LISTED_PER_OSD_MAX: usize = 2;
 const LISTED_PER_POOL_MIN: u64 = 32;
 
 pub(in crate::service::osd) const TOPIC: Topic = Topic {
     name: "osd_pg_creates",
     allows: |requester, _| requester.may("osd", Access::WRITE),
-    versions: |maps| Some(maps.osd.versions),
+    // Nothing is due while no PG is being created, so most epochs skip these subscribers.
+    versions: |maps| (!maps.osd.creating.pgs.is_empty()).then_some(maps.osd.versions),
     is_always_sent: false,
     only_if_changed: false,
     update,
@@ -121,7 +124,8 @@ impl Creating {
                     Queued { created: next.epoch, modified: inc.modified, start: 0, end: pool.pg_num.into() };
                 list.queue.entry(*id).or_insert(queued);
             }
-            list.take_from_queue(placement, next.epoch, inc.modified);
+            let listed_max = LISTED_MAX.max(next.osds.len() * LISTED_PER_OSD_MAX);
+            list.take_from_queue(placement, listed_max, next.epoch, inc.modified);
         }
         list.last_scan_epoch = before.epoch;
         list.finish_pools(next, inc);
@@ -143,16 +147,21 @@ impl Creating {
 
     /// Moves queued PGs to the list while there is room. Each pool has a share, so that one with stuck PGs blocks
     /// no other.
-    fn take_from_queue(&mut self, placement: &Placement<'_>, epoch: MapEpoch, stamp: UTime) {
-        let (pools, groups) = (self.queue.len().max(1), &mut self.pgs);
-        let room = (LISTED_MAX.saturating_sub(groups.len()) / pools) as u64;
+    fn take_from_queue(
+        &mut self,
+        placement: &Placement<'_>,
+        listed_max: usize,
+        epoch: MapEpoch,
+        stamp: UTime,
+    ) {
+        let (pools, pgs) = (self.queue.len().max(1), &mut self.pgs);
+        let room = (listed_max.saturating_sub(pgs.len()) / pools) as u64;
         self.queue.retain(|id, queued| {
             let Some(mut pool) = placement.pool(*id) else { return false };
-            let listed = groups.range(PgId::new(*id, 0)..=PgId::new(*id, u32::MAX)).count() as u64;
+            let listed = pgs.range(PgId::new(*id, 0)..=PgId::new(*id, u32::MAX)).count() as u64;
             let end = queued.end.min(queued.start + room.max(LISTED_PER_POOL_MIN.saturating_sub(listed)));
             for seed in queued.start as u32..end as u32 {
-                groups
-                    .insert(PgId::new(*id, seed), Arc::new(CreatingPg::new(epoch, stamp, pool.place(seed))));
+                pgs.insert(PgId::new(*id, seed), Arc::new(CreatingPg::new(epoch, stamp, pool.place(seed))));
             }
             queued.start = end;
             end < queued.end

@@ -36,15 +36,15 @@ pub(in crate::service::osd) fn refresh_index(here: &mut LocalContext<'_>) {
         || all_pgs(map).nth(PGS_MAX).is_none()
     {
         index.pgs = None;
-    } else if !index.is_computing && !index.pgs.as_ref().is_some_and(|groups| groups.is_valid_for(map)) {
+    } else if !index.is_computing && !index.pgs.as_ref().is_some_and(|pgs| pgs.is_valid_for(map)) {
         index.is_computing = true;
         let map = map.clone();
         here.out.push(Effect::Compute(Job::new(move || Computed::PgIndex(PgsByOsd::build(&map).into()))));
     }
 }
 
-pub(crate) fn install_index(live: &mut Live, groups: Arc<PgsByOsd>) {
-    live.osd.index = Index { pgs: Some(groups), is_computing: false };
+pub(crate) fn install_index(live: &mut Live, pgs: Arc<PgsByOsd>) {
+    live.osd.index = Index { pgs: Some(pgs), is_computing: false };
 }
 
 /// Adds `pg_temp` entries for PGs that `inc` remaps. `next` is `base` with the changes so far applied.
@@ -83,7 +83,7 @@ pub(in crate::service::osd) fn prime_pg_temps(
 /// any.
 fn candidates(base: &OsdMap, index: &Index, inc: &Incremental) -> BTreeSet<PgId> {
     let osds = || inc.new_up_client.keys().chain(inc.new_weight.keys());
-    let own = index.pgs.iter().flat_map(|groups| osds().flat_map(|osd| groups.pgs_of(*osd)));
+    let own = index.pgs.iter().flat_map(|pgs| osds().flat_map(|osd| pgs.pgs_of(*osd)));
     let gains = inc.new_weight.iter().any(|(osd, weight)| weight.0 > base.weight(*osd).0);
     let moves_any = index.pgs.is_none() || gains || !inc.crush.is_empty();
     own.chain(all_pgs(base).take_while(|_| moves_any)).take(PGS_MAX).collect()
