@@ -6,7 +6,6 @@
 //!    +-- Persisted <-- store writer            +-- opens when a write is persisted
 //! ```
 
-pub(crate) mod alarm;
 pub(crate) mod clock;
 pub(crate) mod cluster_log;
 pub(crate) mod feed;

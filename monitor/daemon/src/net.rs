@@ -18,7 +18,6 @@ mod config;
 mod dial;
 mod handshake;
 mod listener;
-mod mailbox;
 mod mgr;
 mod msgr1;
 mod peer;

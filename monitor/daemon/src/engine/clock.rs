@@ -34,3 +34,11 @@ impl Clock {
         self.start + mono
     }
 }
+
+/// Waits for the deadline, or forever if there is none.
+pub(crate) async fn sleep_until(deadline: Option<Instant>) {
+    match deadline {
+        Some(deadline) => tokio::time::sleep_until(deadline).await,
+        None => std::future::pending().await,
+    }
+}

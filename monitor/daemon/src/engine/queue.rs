@@ -10,7 +10,7 @@ use mon_core::event::Event;
 use tokio::sync::{Semaphore, mpsc};
 use tokio::time::Instant;
 
-use crate::engine::alarm::Alarm;
+use crate::engine::clock::sleep_until;
 
 /// The sending end, for connections and the store's writer.
 #[derive(Debug, Clone)]
@@ -41,7 +41,6 @@ pub struct EventReceiver {
     internal: mpsc::UnboundedReceiver<Event>,
     peers: LaneReceiver,
     clients: LaneReceiver,
-    alarm: Alarm,
 }
 
 /// An event with its weight in bytes.
@@ -61,7 +60,7 @@ pub(crate) fn channel(peers_max: u32, clients_max: u32) -> (EventSender, EventRe
     let (clients_tx, clients) = Lane::new(clients_max);
     (
         EventSender { internal: internal_tx, peers: peers_tx, clients: clients_tx },
-        EventReceiver { internal, peers, clients, alarm: Alarm::default() },
+        EventReceiver { internal, peers, clients },
     )
 }
 
@@ -170,7 +169,7 @@ impl EventReceiver {
             biased;
             Some(event) = self.internal.recv() => Some(event),
             Some(weighed) = self.peers.events.recv() => Some(self.peers.release(weighed)),
-            () = self.alarm.until(deadline) => None,
+            () = sleep_until(deadline) => None,
             Some(weighed) = self.clients.events.recv() => Some(self.clients.release(weighed)),
         }
     }

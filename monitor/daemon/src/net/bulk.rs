@@ -9,10 +9,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use mon_types::message::{Envelope, Message};
-use tokio::sync::{AcquireError, OwnedSemaphorePermit, Semaphore};
+use tokio::sync::{AcquireError, OwnedSemaphorePermit, Semaphore, mpsc};
 use tokio::time::Instant;
-
-use super::mailbox;
 
 /// Number of large messages that are written concurrently.
 pub(super) const PERMITS: usize = 8;
@@ -24,7 +22,7 @@ type PermitFuture = Pin<Box<dyn Future<Output = Result<OwnedSemaphorePermit, Acq
 
 /// The core's replies to one client, in order.
 pub(super) struct Replies {
-    from_core: mailbox::Receiver,
+    from_core: mpsc::Receiver<Box<Envelope>>,
     permits: Arc<Semaphore>,
     waiting: Option<(Box<Envelope>, PermitFuture)>,
     /// The permit for the current large message, and when it expires.
@@ -32,7 +30,7 @@ pub(super) struct Replies {
 }
 
 impl Replies {
-    pub(super) fn new(from_core: mailbox::Receiver, turns: Arc<Semaphore>) -> Self {
+    pub(super) fn new(from_core: mpsc::Receiver<Box<Envelope>>, turns: Arc<Semaphore>) -> Self {
         Self { from_core, permits: turns, waiting: None, permit: None }
     }
 
@@ -44,7 +42,7 @@ impl Replies {
             self.permit = None;
         }
         if self.waiting.is_none() {
-            let reply = self.from_core.next().await?;
+            let reply = self.from_core.recv().await?;
             if let Some(reply) = self.admit(reply) {
                 return Some(reply);
             }
@@ -59,7 +57,7 @@ impl Replies {
         if self.waiting.is_some() {
             return None;
         }
-        let reply = self.from_core.try_next()?;
+        let reply = self.from_core.try_recv().ok()?;
         self.admit(reply)
     }
 
@@ -95,10 +93,10 @@ mod tests {
 
     /// Returns a client's queue with maps of these sizes, with tids from 0.
     fn queued_maps(sizes: &[usize], turns: &Arc<Semaphore>) -> Replies {
-        let (core, replies) = mailbox::new(8);
+        let (core, replies) = mpsc::channel(8);
         for (tid, size) in (0..).zip(sizes) {
             let maps = MOSDMap { maps: [(1, vec![0; *size].into())].into(), ..MOSDMap::default() };
-            core.send(Message::from(maps).with_tid(tid).into()).unwrap();
+            core.try_send(Message::from(maps).with_tid(tid).into()).unwrap();
         }
         Replies::new(replies, turns.clone())
     }

@@ -10,16 +10,16 @@ use mon_types::caps::MonCap;
 use mon_types::features::Features;
 use mon_types::message::Envelope;
 use mon_wire::{Incoming, Policy, Session, SessionError, SessionEvent, SessionFrame};
+use tokio::sync::{Semaphore, mpsc};
 use tracing::debug;
 
 use super::Shared;
 use super::bulk::Replies;
 use super::handshake::Established;
-use super::mailbox;
 use super::socket::Socket;
 use super::throttled_log::Reason;
 use super::transport::Transport;
-use crate::engine::alarm::Alarm;
+use crate::engine::clock::sleep_until;
 use crate::engine::queue::Stopping;
 
 /// Maximum number of replies taken from the engine at a time.
@@ -73,7 +73,8 @@ pub(super) async fn run(
     authenticated: Box<Authenticated>,
     remote: SocketAddr,
 ) {
-    let (sender, replies) = mailbox::new(shared.config.client_limits.queue_messages_max);
+    let replies_max = shared.config.client_limits.queue_messages_max.clamp(1, Semaphore::MAX_PERMITS);
+    let (sender, replies) = mpsc::channel(replies_max);
     let Some(id) = shared.registry.add_client(shared.config.client_limits.sessions_max, sender) else {
         let text = format_args!(
             "client {} from {remote} refused: session limit reached; see mon_sessions_max",
@@ -94,7 +95,6 @@ pub(super) async fn run(
 impl<T: Transport> Client<'_, T> {
     async fn run(&mut self, socket: &mut Socket, mut replies: Replies) -> Result<(), Stopping> {
         let mut share = self.shared.budget.share();
-        let mut alarm = Alarm::default();
         loop {
             let now = self.shared.clock.mono();
             while let Some(event) = self.session.poll_event(now) {
@@ -136,7 +136,7 @@ impl<T: Transport> Client<'_, T> {
                         }
                     }
                 }
-                () = alarm.until(deadline) => {
+                () = sleep_until(deadline) => {
                     self.session.handle_timeout(self.shared.clock.mono());
                 }
             }

@@ -15,7 +15,7 @@ use super::Shared;
 use super::dial::dial_mgr;
 use super::handshake::HandshakeError;
 use super::throttled_log::Reason;
-use crate::engine::alarm::Alarm;
+use crate::engine::clock::sleep_until;
 
 /// Messages for the manager. Dropping it closes the connection.
 pub(super) type Outbox = mpsc::UnboundedSender<Box<Envelope>>;
@@ -59,7 +59,6 @@ async fn run(
     let mut session =
         Session::new(Policy::Client, identity(shared).into(), addrs.clone(), limits, global_seq);
     session.attach_outgoing(connection, rand::random());
-    let mut alarm = Alarm::default();
     loop {
         let now = shared.clock.mono();
         while let Some(event) = session.poll_event(now) {
@@ -91,7 +90,7 @@ async fn run(
                 Some(message) => session.send(shared.clock.mono(), message.to_raw())?,
                 None => return Ok(()),
             },
-            () = alarm.until(deadline) => session.handle_timeout(shared.clock.mono()),
+            () = sleep_until(deadline) => session.handle_timeout(shared.clock.mono()),
         }
     }
 }

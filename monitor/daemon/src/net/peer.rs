@@ -20,7 +20,7 @@ use super::handshake::{self, HandshakeError};
 use super::registry::PeerEntry;
 use super::socket::Socket;
 use super::throttled_log::{self, Reason};
-use crate::engine::alarm::Alarm;
+use crate::engine::clock::sleep_until;
 use crate::engine::queue::Stopping;
 
 /// Commands for a session's task. Dropping the sender closes the session.
@@ -187,7 +187,6 @@ impl Peer {
 
     async fn run(&mut self, mut commands: mpsc::UnboundedReceiver<PeerCommand>) -> Result<(), Stopping> {
         let mut batch = Vec::with_capacity(BATCH);
-        let mut alarm = Alarm::default();
         loop {
             let now = self.shared.clock.mono();
             while let Some(event) = self.session.poll_event(now) {
@@ -235,7 +234,7 @@ impl Peer {
                         self.handle_command(now, command).await?;
                     }
                 }
-                () = alarm.until(deadline.map(|at| self.shared.clock.instant(at))) => {
+                () = sleep_until(deadline.map(|at| self.shared.clock.instant(at))) => {
                     self.session.handle_timeout(self.shared.clock.mono());
                 }
             }

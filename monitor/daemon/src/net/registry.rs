@@ -9,7 +9,6 @@ use mon_types::message::Envelope;
 use mon_wire::SessionKey;
 use tokio::sync::{mpsc, oneshot};
 
-use super::mailbox;
 use super::peer::PeerCommand;
 
 /// The task of a monitor's session.
@@ -38,11 +37,11 @@ pub(super) struct Registry {
     /// Oldest first. Dropping the sender aborts the handshake.
     handshakes: Mutex<BTreeMap<u64, oneshot::Sender<()>>>,
     /// Dropping the sender closes the session.
-    clients: Mutex<HashMap<SessionId, mailbox::Sender>>,
+    clients: Mutex<HashMap<SessionId, mpsc::Sender<Box<Envelope>>>>,
     peers: Mutex<BTreeMap<SessionKey, PeerEntry>>,
 }
 
-/// Locks a mutex, ignoring poisoning. Insertions and removals leave tables and mailboxes consistent even after a
+/// Locks a mutex, ignoring poisoning. Insertions and removals leave the tables consistent even after a
 /// panic.
 pub(super) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
@@ -83,7 +82,11 @@ impl Registry {
     }
 
     /// Adds a client session, unless there are too many.
-    pub(super) fn add_client(&self, sessions_max: usize, sender: mailbox::Sender) -> Option<SessionId> {
+    pub(super) fn add_client(
+        &self,
+        sessions_max: usize,
+        sender: mpsc::Sender<Box<Envelope>>,
+    ) -> Option<SessionId> {
         let mut clients = lock(&self.clients);
         if clients.len() >= sessions_max {
             return None;
@@ -96,8 +99,8 @@ impl Registry {
     /// Passes a message to a client's task, if the session still exists.
     pub(super) fn reply(&self, session: SessionId, message: Box<Envelope>) {
         let mut clients = lock(&self.clients);
-        if clients.get(&session).is_some_and(|sender| sender.send(message).is_err()) {
-            // The client requests more than it reads.
+        if clients.get(&session).is_some_and(|sender| sender.try_send(message).is_err()) {
+            // The client requests more than it reads, or its task has ended.
             clients.remove(&session);
         }
     }
