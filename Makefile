@@ -4,7 +4,7 @@ CARGO ?= cargo
 .PHONY: demo demo-k8s test soak check fix interop setup
 
 demo: rust ## step-by-step demo from scratch: three monitors, the ceph CLI, a leader failure
-	$(CARGO) xtask demo
+	$(CARGO) run --quiet --profile demo --package xtask -- demo
 
 demo-k8s: rust ## demo on a local Kubernetes cluster (or that of KUBECONFIG): chart, three monitors, scaling, a dead node
 	$(CARGO) xtask k8s demo

@@ -42,5 +42,6 @@ fn build() -> (Command, PathBuf) {
     }
     let mut build = cargo();
     build.args(["build", "--profile", "demo", "-p", "mon-daemon", "-p", "mon-interop", "--bins"]);
+    build.arg("--no-default-features");
     (build, paths::target_of("demo"))
 }

@@ -13,6 +13,7 @@ use mon_daemon::startup::panics;
 
 /// A write performs many small allocations. jemalloc reuses memory that the same thread has just freed, which is
 /// still in the CPU cache. Its settings are in `.cargo/config.toml`.
+#[cfg(feature = "jemalloc")]
 #[global_allocator]
 static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 

@@ -79,8 +79,8 @@ install_package() {
 }
 
 guides_readme() {
-    mkdir -p target/release
-    ln -s /usr/bin/mon target/release/mon
+    mkdir -p target/demo
+    ln -s /usr/bin/mon target/demo/mon
     run dev
 }
 
