@@ -30,10 +30,12 @@ pub(crate) fn ceph_mon_returns_after_a_change(world: &World) -> Result<()> {
     check_logs(&cluster)
 }
 
-/// Returns whether a log line rejects an attempt because of a `global_seq` of the previous process, which counted
-/// from the wall clock's milliseconds. When two connections race, one of ceph-mon's own attempts can be stale
-/// against its next one, as in Ceph.
+/// Returns whether a log line rejects an attempt of ceph-mon because of a `global_seq` of the previous process, which
+/// counted from the wall clock's milliseconds. When two connections race, an attempt of either program can be stale
+/// against its own next one, as in Ceph.
 fn is_stale_against_moncluster(line: &str) -> bool {
     let Some((_, numbers)) = line.split_once("stale connection attempt ") else { return false };
-    numbers.split(' ').nth(1).and_then(|seen| seen.parse::<u64>().ok()).is_none_or(|seen| seen > 1_000_000)
+    let Some((attempt, seen)) = numbers.trim_end_matches(" was seen").split_once(", ") else { return true };
+    let is_from_clock = |number: &str| number.parse::<u64>().ok().map(|number| number > 1_000_000);
+    is_from_clock(attempt).zip(is_from_clock(seen)).is_none_or(|(attempt, seen)| seen && !attempt)
 }
