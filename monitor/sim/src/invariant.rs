@@ -33,7 +33,7 @@
 //!
 //! The last eleven apply only to the whole monitor, as do the checks of what each user receives ([`crate::users`]).
 //!
-//! [`crate::history`] checks the replies to clients, and [`crate::World::settle_down`] checks that a cluster
+//! [`crate::history`] checks the replies to clients, and [`crate::World::heal_and_check`] checks that a cluster
 //! recovers.
 
 pub mod agreement;
