@@ -73,6 +73,16 @@ impl TryFrom<&MonCluster> for ValidatedCluster {
             (1..=4).contains(&spec.disruption.max_unavailable),
             "disruption.maxUnavailable: choose 1 to 4",
         );
+        if let Some(backup) = &spec.backup {
+            require(
+                backup.location().is_some(),
+                "backup: set either persistentVolumeClaim or s3, with a URL like s3://BUCKET/PREFIX",
+            );
+            require(
+                backup.interval.is_zero() || backup.interval >= Span::minutes(1),
+                "backup.interval: choose at least 1m, or 0s for backups only on request",
+            );
+        }
         let probe = spec.healing.probe_interval;
         require(
             Span::seconds(1) <= probe && probe <= Span::minutes(1),

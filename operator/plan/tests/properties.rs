@@ -430,6 +430,13 @@ proptest! {
     }
 }
 
+/// The only PVC of an earlier cluster is being deleted.
+#[test]
+fn no_fsid_is_generated_while_a_volume_exists() {
+    let (spec, seen) = damaged(1, &[(20, 0, 0), (19, 0, 0), (25, 3, 2511)]);
+    check(&spec, &seen).unwrap();
+}
+
 /// The first monitor already votes, and its StatefulSet was deleted before the bootstrap finished.
 #[test]
 fn bootstrap_gives_a_voter_no_role_that_creates_a_store() {

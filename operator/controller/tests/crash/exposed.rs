@@ -103,8 +103,8 @@ pub(crate) const EXPOSED: &[Scenario] = &[
                     (1..=6).map(|number| format!("node-{number}")).filter(|name| !used.contains(name));
                 let spare: Vec<_> = spare.collect();
                 spare.iter().for_each(|name| world.delete("nodes", "", name));
-                // Waits for the operator to see the deletions; otherwise it would start a replacement.
-                sleep(Duration::from_secs(10)).await;
+                // The operator must have seen the deletions, or it starts a replacement. Faults can stall its watches.
+                sleep(crate::lab::FAULT_DURATION + Duration::from_secs(10)).await;
                 patch_spec(&world, json!({"network": {"expose": {"type": "LoadBalancer"}}}));
                 wait_for_message(&world, "Healing", "network.expose has changed: add or uncordon a node")
                     .await;

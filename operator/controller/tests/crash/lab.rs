@@ -62,7 +62,7 @@ pub(crate) struct Outcome {
 }
 
 /// Duration of fault injection.
-const FAULT_DURATION: Duration = Duration::from_secs(90);
+pub(crate) const FAULT_DURATION: Duration = Duration::from_secs(90);
 /// Timeout for convergence.
 const CONVERGENCE_TIMEOUT: Duration = Duration::from_secs(2400);
 /// Time for which the cluster must stay converged.

@@ -13,7 +13,9 @@ pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
         return None;
     }
     let fsid = p.view.observation.fresh.fsid.clone();
-    if fsid.is_empty() || !p.can_begin() {
+    // `Row::Adopt` passes over a PVC that is being deleted, but its monitor may run until the PVC is gone.
+    let has_volume = p.view.observation.claims.values().any(|claim| claim.retired_until.is_none());
+    if fsid.is_empty() || (p.status.fsid.is_none() && has_volume) || !p.can_begin() {
         return Some(p.idle(Row::Bootstrap));
     }
     p.status.fsid.get_or_insert(fsid);

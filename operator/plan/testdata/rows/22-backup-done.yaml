@@ -12,10 +12,21 @@ observation:
           claimName: backups
       running:
         podName: c-backup-1
-        startedTime: '2026-01-01T11:59:50Z'
+        startedTime: 2026-01-01T11:59:50Z
   backup:
     pods:
       c-backup-1:
         uid: pod1
         state: Succeeded
         message: ''
+expect:
+  row: Backup
+  action:
+    do: deleteBackupPod
+    pod: c-backup-1
+    target:
+      uid: pod1
+      resourceVersion: ''
+  events:
+  - BackupSucceeded
+  requeue: 1s

@@ -4,3 +4,14 @@ spec:
   backup:
     persistentVolumeClaim:
       claimName: backups
+expect:
+  row: Backup
+  action:
+    do: createBackupPod
+    pod: sample-backup-op
+    task:
+      take:
+        member: c
+  conditions:
+    BackedUp: Unknown NoBackup
+  requeue: 1s

@@ -9,3 +9,17 @@ out:
 observation:
   nodes:
     n2: null
+expect:
+  row: Replace
+  operation: 'Replace b by d: NodeDeleted, Plan'
+  conditions:
+    BackedUp: Unknown NoBackup
+    Degraded: True AtRisk
+    FaultTolerant: False NoSlack
+    Progressing: True Replace
+    Ready: False MembersOut
+  events:
+  - MemberOutOfQuorum
+  - QuorumAtRisk
+  - ReplaceStarted
+  requeue: now

@@ -5,3 +5,9 @@ spec:
     persistentVolumeClaim:
       claimName: backups
   paused: true
+expect:
+  row: Paused
+  conditions:
+    BackedUp: False Blocked
+    Healing: False Paused
+  requeue: 5s
