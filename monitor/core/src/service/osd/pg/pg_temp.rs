@@ -93,7 +93,7 @@ pub(in crate::service::osd) fn handle_ready_to_merge(
 }
 
 /// Reorders the `pg_temp` entries of pools for which this epoch enables `allow_ec_optimizations`: see
-/// [`Pool::to_pg_temp_order`](mon_osdmap::pool::Pool::pg_temp_of).
+/// [`Pool::to_pg_temp_order`](mon_osdmap::pool::Pool::to_pg_temp_order).
 pub(in crate::service::osd) fn reorder(base: &OsdMap, inc: &mut Incremental) {
     for (id, pool) in inc.new_pools.iter().filter(|(_, pool)| pool.nonprimary_shards != 0) {
         if base.pool(*id).is_some_and(|before| before.nonprimary_shards == 0) {
