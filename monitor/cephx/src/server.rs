@@ -56,7 +56,7 @@ pub enum Step {
     NeedGlobalId,
     /// Send `AUTH_DONE`.
     Done(Box<Authenticated>),
-    /// Send `AUTH_BAD_METHOD` with [`Refusal::code`] and close.
+    /// Send `AUTH_BAD_METHOD` with [`Rejection::code`] and close.
     Rejected(Rejection),
 }
 

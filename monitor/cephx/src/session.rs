@@ -34,7 +34,7 @@ pub struct Principal<'a> {
 /// Handles the payload of a `MAuth`. Returns the payload of the `MAuthReply` with result 0.
 ///
 /// # Errors
-/// A [`Refusal`], whose code is the reply's result; its payload is then empty.
+/// A [`Rejection`], whose code is the reply's result; its payload is then empty.
 pub fn handle_request(
     view: &AuthView,
     principal: Principal<'_>,
