@@ -35,7 +35,7 @@ pub(crate) fn ceph_mon_returns_after_a_change(world: &World) -> Result<()> {
 /// against its own next one, as in Ceph.
 fn is_stale_against_moncluster(line: &str) -> bool {
     let Some((_, numbers)) = line.split_once("stale connection attempt ") else { return false };
-    let Some((attempt, seen)) = numbers.trim_end_matches(" was seen").split_once(", ") else { return true };
-    let is_from_clock = |number: &str| number.parse::<u64>().ok().map(|number| number > 1_000_000);
-    is_from_clock(attempt).zip(is_from_clock(seen)).is_none_or(|(attempt, seen)| seen && !attempt)
+    let mut parsed = numbers.split(' ').map(|word| word.trim_end_matches(',').parse::<u64>());
+    let mut is_from_clock = || Some(parsed.next()?.ok()? > 1_000_000);
+    is_from_clock().zip(is_from_clock()).is_none_or(|(attempt, seen)| seen && !attempt)
 }
