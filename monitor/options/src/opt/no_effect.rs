@@ -79,7 +79,7 @@ pub(crate) const NO_EFFECT: &[(&str, &[&str])] = &[
         &["mon_osd_crush_smoke_test"],
     ),
     (
-        "about 4096 PGs are created at a time, shared among the pools; the rest wait in a queue",
+        "about 4096 PGs, or two per OSD if that is more, are created at a time; the rest are queued",
         &["mon_osd_max_creating_pgs"],
     ),
     (
