@@ -26,3 +26,21 @@ pub const BACKUP_REQUEST: &str = "moncluster.io/backup-request";
 pub const FINALIZER: &str = "moncluster.io/cleanup";
 /// The operator's field manager for server-side apply.
 pub const FIELD_OWNER: &str = "moncluster-operator";
+
+/// Label on all objects of a CephStorage: its name.
+pub const STORAGE: &str = "moncluster.io/storage";
+/// Label on a StorageClass: the namespace of its CephStorage.
+pub const NAMESPACE: &str = "moncluster.io/namespace";
+/// Label on the objects of a CephStorage's daemon: `mgr-a`, `osd-3` or `mds-b`.
+pub const INSTANCE: &str = "moncluster.io/instance";
+/// PVC annotation: the OSD's UUID.
+pub const OSD_UUID: &str = "moncluster.io/osd-uuid";
+/// PVC annotation: `booted` once the OSD has been up, and `removed` once it is purged.
+pub const OSD_STATE: &str = "moncluster.io/osd-state";
+/// PVC annotation that an administrator sets to `true`: a new OSD may overwrite the block volume's content.
+pub const OVERWRITE: &str = "moncluster.io/overwrite";
+/// Annotation of a daemon's Secret: the UID of the pod that was started with the previous key.
+pub const STALE_POD: &str = "moncluster.io/stale-pod";
+/// Prefix of a CephStorage's annotation that requests the removal of an OSD. The OSD's ID follows it. The value is
+/// the OSD's UUID, because IDs are reused.
+pub const REMOVE_OSD: &str = "moncluster.io/remove-osd-";

@@ -1,4 +1,4 @@
-//! The MonCluster and MonRecovery resources: spec, status, schema and validation.
+//! The MonCluster, MonRecovery and CephStorage resources: spec, status, schema and validation.
 //!
 //! `cargo xtask crds` generates `crds/` from this crate. The schema and [`ValidatedCluster`] reject the same specs.
 //! Both are needed, because an object may be older than the schema.
@@ -18,6 +18,9 @@ mod span;
 #[allow(unreachable_pub)]
 mod spec;
 mod status;
+// The derives generate `pub` items, and `type_` is repeated for each column.
+#[allow(unreachable_pub, clippy::duplicated_attributes)]
+pub mod storage;
 mod validated;
 
 pub use address::{addrvec, msgr1_address};

@@ -275,14 +275,14 @@ mod defaults {
 }
 
 /// Size-limited schemas for maps, which are unbounded by default.
-mod bounded {
+pub(crate) mod bounded {
     use schemars::{Schema, SchemaGenerator, json_schema};
 
-    pub(super) fn config(_: &mut SchemaGenerator) -> Schema {
+    pub(crate) fn config(_: &mut SchemaGenerator) -> Schema {
         map(64, 1024)
     }
 
-    pub(super) fn labels(_: &mut SchemaGenerator) -> Schema {
+    pub(crate) fn labels(_: &mut SchemaGenerator) -> Schema {
         map(32, 253)
     }
 

@@ -278,7 +278,7 @@ fn is_valid_option_name(name: &str) -> bool {
 }
 
 /// Parses a quantity in the format that the schema allows, and returns bytes.
-fn parse_quantity(quantity: &str) -> Option<u64> {
+pub(crate) fn parse_quantity(quantity: &str) -> Option<u64> {
     let digits_end = quantity.find(|letter: char| letter.is_ascii_alphabetic()).unwrap_or(quantity.len());
     let (number, unit) = quantity.split_at(digits_end);
     let scale: u64 = match unit {

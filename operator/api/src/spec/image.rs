@@ -1,11 +1,11 @@
-//! The monitors' image.
+//! Container images.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::SecretRef;
 
-/// Container image of the monitor.
+/// A container image.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ImageSpec {

@@ -1,0 +1,16 @@
+//! The CephStorage resource: managers, OSDs, pools and a file system for a MonCluster.
+
+mod names;
+mod spec;
+mod status;
+mod validate;
+
+pub use self::names::StorageNames;
+pub use self::spec::{
+    CephFsMounter, CephStorage, CephStorageSpec, CsiSpec, DaemonPlacement, DaemonsSpec, FailureDomain,
+    OsdsSpec, PoolSpec, VolumeMode,
+};
+pub use self::status::{
+    CephStorageStatus, CleanSince, DaemonState, DaemonStatus, FilesystemStatus, ImageStatus, OsdState,
+    OsdStatus, PgStatus, PodSettings, RolledBack,
+};
