@@ -31,7 +31,7 @@ pub(crate) struct Arguments {
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
-    /// Show the quorum, current operation, disruption budget, alerts and members.
+    /// Show the quorum, current operation, disruption budget, alerts, members and storage.
     #[command(after_help = "Examples:\n  \
         kubectl moncluster status -w\n  \
         kubectl moncluster status -o json | jq .status.quorum.state")]
@@ -124,6 +124,35 @@ pub(crate) enum Command {
         kubectl moncluster ui\n  \
         kubectl moncluster ui --member b --port 8480 --no-browser")]
     Ui(UiOptions),
+    /// Run the Ceph CLI as client.admin, in a temporary pod.
+    ///
+    /// Put the plugin's flags first: everything from the first other argument on is passed to `ceph`. The exit code is
+    /// that of `ceph`. The pod cannot use local files: write `-i -` for stdin and `-o -` for stdout. A command can run
+    /// for one hour. It needs the rights to create, get and delete pods, and to exec in them.
+    #[command(after_help = "Examples:\n  \
+        kubectl moncluster ceph -s\n  \
+        kubectl moncluster -n ceph ceph osd tree -f json\n  \
+        kubectl moncluster ceph auth import -i -    read a keyring from stdin\n  \
+        kubectl moncluster ceph --image quay.io/ceph/ceph:v20.2.4 mon dump    without a CephStorage")]
+    Ceph(CephOptions),
+    /// Remove an OSD of the CephStorage, after moving its data to other OSDs.
+    ///
+    /// The operator drains the OSD, waits until it is safe to destroy, and purges it. The PVC is kept. A new OSD
+    /// replaces it, unless you lower spec.osds.count first.
+    #[command(after_help = "Examples:\n  \
+        kubectl moncluster remove-osd 3 --dry-run    show whether it would be replaced\n  \
+        kubectl moncluster remove-osd 3 --wait\n  \
+        kubectl moncluster remove-osd 3 --cancel")]
+    RemoveOsd {
+        /// The OSD's ID, such as 3 or osd.3.
+        #[arg(value_parser = |id: &str| id.strip_prefix("osd.").unwrap_or(id).parse::<u32>())]
+        id: u32,
+        /// Withdraw the request, which is possible until the purge starts.
+        #[arg(long)]
+        cancel: bool,
+        #[command(flatten)]
+        ask: RequestOptions,
+    },
     /// Pause reconciliation: the operator keeps reporting status but changes nothing.
     #[command(
         after_help = "Sets spec.paused. Where a manifest is applied by GitOps, set it there instead.\n\n\
@@ -193,8 +222,8 @@ pub(crate) enum Command {
     },
     /// Diagnose problems and suggest fixes.
     ///
-    /// Exit codes: 0 no problems; 2 warnings; 3 the quorum is lost or at risk, or no operator manages it; 1 the
-    /// diagnosis failed.
+    /// Exit codes: 0 no problems; 2 warnings; 3 the quorum is lost or at risk, no operator manages it, or the
+    /// storage is unavailable or in HEALTH_ERR; 1 the diagnosis failed.
     #[command(after_help = "Examples:\n  \
         kubectl moncluster doctor\n  \
         kubectl moncluster doctor -n ceph -c sample")]
@@ -225,6 +254,16 @@ pub(crate) struct UiOptions {
     /// Only print the URL.
     #[arg(long)]
     pub(crate) no_browser: bool,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct CephOptions {
+    /// Ceph image of the pod; defaults to the image of the CephStorage.
+    #[arg(long)]
+    pub(crate) image: Option<String>,
+    /// Arguments of `ceph`.
+    #[arg(required = true, trailing_var_arg = true, allow_hyphen_values = true, value_name = "ARGS")]
+    pub(crate) arguments: Vec<String>,
 }
 
 /// Options of commands that send a request to the operator.

@@ -21,6 +21,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(500);
 const PICKUP_TIMEOUT: Duration = Duration::from_secs(60);
 /// A running operator refreshes the status more often than this.
 const OPERATOR_TIMEOUT: Duration = Duration::from_secs(90);
+pub(crate) const STALE_STATUS: &str = "the operator does not update the status: check that it is running";
 
 pub(crate) enum RequestKind {
     Replace(String),
@@ -123,17 +124,19 @@ fn rejection_reasons(cluster: &MonCluster, request: &Request, now: Moment) -> Ve
 
 /// Returns the reasons why the operator would not act on this cluster at all.
 pub(crate) fn inactivity_reasons(cluster: &MonCluster, now: Moment) -> Vec<String> {
-    let observed = cluster.status.as_ref().and_then(|status| status.quorum.observed_time);
     let reasons = [
         (cluster.metadata.deletion_timestamp.is_some(), "the MonCluster is being deleted"),
         (cluster.spec.paused, "the MonCluster is paused: run kubectl moncluster resume"),
         (cluster.spec.healing.mode != HealingMode::Automatic, "spec.healing.mode is not Automatic"),
-        (
-            observed.is_none_or(|at| now.since(at) >= OPERATOR_TIMEOUT),
-            "the operator does not update the status: check that it is running",
-        ),
+        (is_status_stale(cluster, now), STALE_STATUS),
     ];
     reasons.into_iter().filter(|(holds, _)| *holds).map(|(_, text)| text.to_owned()).collect()
+}
+
+/// Returns whether the operator has stopped updating the status.
+pub(crate) fn is_status_stale(cluster: &MonCluster, now: Moment) -> bool {
+    let observed = cluster.status.as_ref().and_then(|status| status.quorum.observed_time);
+    observed.is_none_or(|at| now.since(at) >= OPERATOR_TIMEOUT)
 }
 
 /// Waits until a request has finished.

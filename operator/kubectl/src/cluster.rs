@@ -3,16 +3,17 @@
 use std::collections::BTreeMap;
 
 use anyhow::{Context, Result, bail};
-use http::Request;
+use http::{Request, StatusCode};
 use k8s_openapi::api::core::v1::Pod;
 use k8s_openapi::api::policy::v1::PodDisruptionBudget;
 use kube::api::ListParams;
 use kube::config::{KubeConfigOptions, Kubeconfig};
-use kube::{Api, Client, Config};
+use kube::{Api, Client, Config, ResourceExt};
+use moncluster_api::storage::CephStorage;
 use moncluster_api::{Moment, MonCluster, MonRecovery, ObjectNames, label};
 
 use crate::args::Arguments;
-use crate::screen::{PodLine, Screen};
+use crate::screen::{PodLine, Screen, Storage, StorageError};
 use crate::timeout::MONITOR_TIMEOUT;
 
 /// API client for one MonCluster.
@@ -51,6 +52,24 @@ impl ClusterClient {
         Api::namespaced(self.client.clone(), &self.namespace)
     }
 
+    pub(crate) fn storages(&self) -> Api<CephStorage> {
+        Api::namespaced(self.client.clone(), &self.namespace)
+    }
+
+    pub(crate) fn pods(&self) -> Api<Pod> {
+        Api::namespaced(self.client.clone(), &self.namespace)
+    }
+
+    /// Returns the cluster's CephStorage; of several, the oldest. Without the CRD there is none.
+    pub(crate) async fn storage(&self) -> kube::Result<Option<CephStorage>> {
+        let all = match self.storages().list(&ListParams::default()).await {
+            Err(kube::Error::Api(status)) if status.code == StatusCode::NOT_FOUND => return Ok(None),
+            list => list?.items,
+        };
+        let own = all.into_iter().filter(|storage| storage.spec.cluster == self.name);
+        Ok(own.min_by_key(|storage| (storage.creation_timestamp(), storage.name_any())))
+    }
+
     pub(crate) async fn cluster(&self) -> Result<MonCluster> {
         let found = self.clusters().get_opt(&self.name).await?;
         found.with_context(|| format!("there is no MonCluster {}/{}", self.namespace, self.name))
@@ -68,15 +87,17 @@ impl ClusterClient {
         api.get_opt(name).await.with_context(|| format!("{} {name} cannot be read", K::kind(&())))
     }
 
-    /// Reads the data for the status screen. Pods and the PDB are omitted if they cannot be read.
+    /// Reads the data for the status screen. Pods, the PDB and the CephStorage are omitted if they cannot be read.
     pub(crate) async fn screen(&self) -> Result<Screen> {
         let cluster = self.cluster().await?;
-        let pods: Api<Pod> = Api::namespaced(self.client.clone(), &self.namespace);
-        let selector = ListParams::default().labels(&format!("{}={}", label::CLUSTER, self.name));
-        let pods = pods.list(&selector).await.map(|list| list.items).unwrap_or_default();
+        // Pods of the CephStorage also have the cluster's label.
+        let selector =
+            ListParams::default().labels(&format!("{}={},{}", label::CLUSTER, self.name, label::MEMBER));
+        let pods = self.pods().list(&selector).await.map(|list| list.items).unwrap_or_default();
         let budgets: Api<PodDisruptionBudget> = Api::namespaced(self.client.clone(), &self.namespace);
         let names = ObjectNames { cluster: &self.name };
         let budget = budgets.get_opt(&names.budget()).await.ok().flatten();
+        let storage = self.storage().await;
         Ok(Screen {
             now: Moment::from(jiff::Timestamp::now()),
             namespace: self.namespace.clone(),
@@ -89,6 +110,8 @@ impl ClusterClient {
                 .and_then(|budget| budget.status)
                 .map(|status| u32::try_from(status.disruptions_allowed).unwrap_or(0)),
             pods: pods.iter().filter_map(PodLine::of).collect(),
+            storage_error: storage.as_ref().err().map(StorageError::of),
+            storage: storage.ok().flatten().map(Storage::of),
         })
     }
 

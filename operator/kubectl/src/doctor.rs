@@ -1,5 +1,7 @@
 //! `kubectl moncluster doctor`: diagnoses problems and suggests fixes.
 
+mod storage;
+
 use std::collections::BTreeMap;
 
 use moncluster_api::{OutageCause, QuorumState};
@@ -66,6 +68,7 @@ pub(crate) fn diagnose(screen: &Screen, readiness: &BTreeMap<String, String>) ->
             advice: "set spec.disruption.pdb to Auto".into(),
         });
     }
+    findings.extend(storage::diagnose(screen));
     findings
 }
 

@@ -1,17 +1,20 @@
 //! The kubectl plugin: shows the state of a quorum, and submits the changes that need an administrator.
 //!
-//! It reads the MonCluster and its pods from the API server, so it works without a quorum. Changes are requests to the
-//! operator: the plugin never changes the members itself.
+//! It reads the MonCluster, its pods and its CephStorage from the API server, so it works without a quorum. Changes are
+//! requests to the operator: the plugin never changes the members itself.
 
 mod args;
 mod backup;
+mod ceph;
 mod change;
 mod cluster;
 #[cfg(test)]
 mod docs_test;
 mod doctor;
 mod export;
+mod kubectl;
 mod recover;
+mod remove_osd;
 mod render;
 mod screen;
 mod timeout;
@@ -49,10 +52,23 @@ fn main() -> ExitCode {
     match result {
         Ok(code) => code,
         Err(error) => {
-            eprintln!("error: {error:#}");
+            eprintln!("error: {}", describe(&error));
             ExitCode::FAILURE
         }
     }
+}
+
+/// Formats an error with its causes. kube's own text for a rejected request dumps the whole response.
+fn describe(error: &anyhow::Error) -> String {
+    let mut parts = Vec::new();
+    for cause in error.chain() {
+        if let Some(kube::Error::Api(status)) = cause.downcast_ref() {
+            parts.push(format!("{} (HTTP {})", status.message.trim_end(), status.code));
+            break;
+        }
+        parts.push(cause.to_string());
+    }
+    parts.join(": ")
 }
 
 /// The remaining work after a command's initial requests.
@@ -63,6 +79,8 @@ enum Next {
     /// A MonRecovery, by name.
     FollowRecovery(String),
     FollowBackup,
+    FollowRemoval(remove_osd::Removal),
+    RunCeph(Box<ceph::Invocation>),
     Serve(Box<ui::Page>),
 }
 
@@ -81,6 +99,8 @@ async fn run(arguments: Arguments) -> Result<ExitCode> {
         Next::FollowRequest(request) => change::follow(&access, &request).await,
         Next::FollowRecovery(name) => recover::follow(&access, &name).await,
         Next::FollowBackup => backup::follow(&access).await,
+        Next::FollowRemoval(removal) => remove_osd::follow(&access, &removal).await,
+        Next::RunCeph(invocation) => ceph::run(&access, arguments.context.as_deref(), *invocation).await,
         Next::Serve(page) => ui::serve(&access, arguments.context.as_deref(), *page).await,
     }
 }
@@ -123,6 +143,8 @@ async fn run_command(access: &ClusterClient, command: Command) -> Result<Next> {
         Command::Backup { command: Some(BackupCommand::List { output }), .. } => {
             print!("{}", backup::list(&access.cluster().await?, output)?)
         }
+        Command::Ceph(options) => return Ok(Next::RunCeph(Box::new(ceph::prepare(access, options).await?))),
+        Command::RemoveOsd { id, cancel, ask } => return remove_osd::request(access, id, cancel, ask).await,
         Command::Ui(options) => return Ok(Next::Serve(Box::new(ui::prepare(access, options).await?))),
         Command::Pause { dry_run } => change::pause(access, true, dry_run).await?,
         Command::Export { consumer, to } => {

@@ -2,6 +2,7 @@
 
 mod members;
 mod status;
+pub(crate) mod storage;
 
 pub(crate) use self::members::members;
 pub(crate) use self::status::{alerts, status};

@@ -1,6 +1,8 @@
 //! The data shown on the status screen.
 
 use k8s_openapi::api::core::v1::Pod;
+use kube::ResourceExt;
+use moncluster_api::storage::{CephStorage, CephStorageStatus};
 use moncluster_api::{Moment, MonClusterStatus, label};
 use serde::{Deserialize, Serialize};
 
@@ -19,6 +21,44 @@ pub(crate) struct Screen {
     pub(crate) disruptions_allowed: Option<u32>,
     #[serde(default)]
     pub(crate) pods: Vec<PodLine>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) storage: Option<Storage>,
+    #[serde(skip)]
+    pub(crate) storage_error: Option<StorageError>,
+}
+
+/// The cluster's CephStorage.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Storage {
+    pub(crate) name: String,
+    pub(crate) paused: bool,
+    pub(crate) status: CephStorageStatus,
+}
+
+impl Storage {
+    pub(crate) fn of(storage: CephStorage) -> Self {
+        Self {
+            name: storage.name_any(),
+            paused: storage.spec.paused,
+            status: storage.status.unwrap_or_default(),
+        }
+    }
+}
+
+/// Why the CephStorages could not be listed.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct StorageError {
+    pub(crate) is_forbidden: bool,
+    pub(crate) message: String,
+}
+
+impl StorageError {
+    pub(crate) fn of(error: &kube::Error) -> Self {
+        let is_forbidden =
+            matches!(error, kube::Error::Api(status) if status.code == http::StatusCode::FORBIDDEN);
+        let message = if is_forbidden { "you may not list CephStorages".into() } else { error.to_string() };
+        Self { is_forbidden, message }
+    }
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -7,7 +7,7 @@
 
 use std::io::{BufRead, BufReader};
 use std::net::Ipv4Addr;
-use std::process::{Child, Command, ExitCode, Stdio};
+use std::process::{Command, ExitCode, Stdio};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -24,6 +24,7 @@ use tokio_rustls::TlsConnector;
 
 use crate::args::UiOptions;
 use crate::cluster::ClusterClient;
+use crate::kubectl::Kubectl;
 use crate::screen::{PodLine, Screen};
 
 const FORWARD_TIMEOUT: Duration = Duration::from_secs(10);
@@ -34,17 +35,6 @@ pub(crate) struct Page {
     pod: PodLine,
     token: String,
     tls: TlsConnector,
-}
-
-/// `kubectl port-forward`, which is killed on drop.
-struct PortForward(Child);
-
-impl Drop for PortForward {
-    fn drop(&mut self) {
-        // It may have exited already.
-        let _ = self.0.kill();
-        let _ = self.0.wait();
-    }
 }
 
 /// Selects the monitor and reads the read-only token.
@@ -95,13 +85,12 @@ pub(crate) async fn serve(access: &ClusterClient, context: Option<&str>, page: P
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, options.port)).await;
     let listener =
         listener.with_context(|| format!("cannot listen on port {}: choose another --port", options.port))?;
-    let mut kubectl = Command::new("kubectl");
-    kubectl.args(["port-forward", "--address=127.0.0.1", "--namespace", &access.namespace]);
-    kubectl.args(context.map(|name| format!("--context={name}")));
+    let mut kubectl = Kubectl::command("port-forward", &access.namespace, context);
     kubectl
+        .arg("--address=127.0.0.1")
         .arg(format!("pod/{}", pod.name))
         .arg(format!(":{}", pod.admin_port.context("the pod has no HTTP port")?));
-    let mut forward = PortForward(kubectl.stdout(Stdio::piped()).spawn().context("cannot start kubectl")?);
+    let mut forward = Kubectl::spawn(kubectl.stdout(Stdio::piped()))?;
     let output = BufReader::new(forward.0.stdout.take().context("kubectl has no output")?);
     // The channel closes when kubectl exits. Its output must be read until then.
     let (sender, mut ports) = mpsc::unbounded_channel();

@@ -69,11 +69,11 @@ fn pod(screen: &Screen, member: &MemberStatus) -> String {
     }
 }
 
-fn or_dash(text: Option<&String>) -> String {
+pub(super) fn or_dash(text: Option<&String>) -> String {
     text.cloned().unwrap_or_else(|| "-".into())
 }
 
-fn bytes(bytes: u64) -> String {
+pub(super) fn bytes(bytes: u64) -> String {
     match bytes {
         0..1_048_576 => format!("{}K", bytes / 1024),
         1_048_576..1_073_741_824 => format!("{}M", bytes / 1_048_576),

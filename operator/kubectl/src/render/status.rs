@@ -1,11 +1,11 @@
 //! Renders the status screen.
 
-use moncluster_api::{ConditionStatus, OperationResult};
+use moncluster_api::{Condition, ConditionStatus, OperationResult};
 
 use super::members::short;
 use crate::screen::Screen;
 
-/// Renders the quorum, operation, PDB, alerts, members and recent operations.
+/// Renders the quorum, operation, PDB, alerts, members, recent operations and storage.
 pub(crate) fn status(screen: &Screen) -> String {
     let status = &screen.status;
     let quorum = &status.quorum;
@@ -107,6 +107,10 @@ pub(crate) fn status(screen: &Screen) -> String {
             done.message
         ));
     }
+    text.extend(screen.storage.as_ref().map(super::storage::storage));
+    text.extend(
+        screen.storage_error.iter().map(|error| format!("\nStorage    unknown: {}\n", error.message)),
+    );
     text
 }
 
@@ -131,11 +135,13 @@ pub(crate) fn alerts(screen: &Screen) -> Vec<String> {
             _ => ConditionStatus::True,
         };
         if condition.status != good {
-            let what = format!("{} {}: {}", condition.kind, condition.status, condition.reason);
-            let message =
-                if condition.message.is_empty() { String::new() } else { format!(", {}", condition.message) };
-            alerts.push(format!("{what}{message}"));
+            alerts.push(describe_condition(condition));
         }
     }
     alerts
+}
+
+pub(super) fn describe_condition(condition: &Condition) -> String {
+    let Condition { kind, status, reason, message, .. } = condition;
+    format!("{kind} {status}: {reason}{}{message}", if message.is_empty() { "" } else { ", " })
 }

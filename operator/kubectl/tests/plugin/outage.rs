@@ -1,48 +1,17 @@
 //! The plugin against an API server on loopback that leaves some requests unanswered.
-#![allow(clippy::unwrap_used, reason = "helpers of tests")]
 
-use std::io::{BufRead, BufReader, Write};
-use std::net::{TcpListener, TcpStream};
-use std::process::{Command, Output};
+use std::process::Output;
 use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
 
-/// Returns the response for a path. `None` leaves the request unanswered.
-type Answers = fn(&str) -> Option<Value>;
+use crate::server::Server;
 
-fn serve(stream: &TcpStream, answers: Answers) {
-    let mut lines = BufReader::new(stream).lines().map_while(Result::ok);
-    let Some(request) = lines.next() else { return };
-    lines.by_ref().find(String::is_empty);
-    if let Some(body) = answers(request.split(' ').nth(1).unwrap()).map(|body| body.to_string()) {
-        let head = format!("HTTP/1.1 200 OK\r\nconnection: close\r\ncontent-length: {}", body.len());
-        write!(&mut &*stream, "{head}\r\n\r\n{body}").unwrap();
-    }
-    // Waits until the client closes the connection.
-    lines.for_each(drop);
-}
-
-/// Runs the plugin, which must exit within 10 s.
-fn plugin(answers: Answers, arguments: &str) -> Output {
-    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-    let address = listener.local_addr().unwrap();
-    std::thread::spawn(move || {
-        for stream in listener.incoming().flatten() {
-            std::thread::spawn(move || serve(&stream, answers));
-        }
-    });
-    let config = json!({
-        "current-context": "test",
-        "contexts": [{"name": "test", "context": {"cluster": "test", "namespace": "ceph"}}],
-        "clusters": [{"name": "test", "cluster": {"server": format!("http://{address}")}}],
-    });
-    let path = format!("{}/kubeconfig-{}", env!("CARGO_TARGET_TMPDIR"), address.port());
-    std::fs::write(&path, config.to_string()).unwrap();
+/// Runs the plugin, which must exit within 10 s. `answers` returns the response for a path.
+fn plugin(answers: fn(&str) -> Option<Value>, arguments: &str) -> Output {
+    let server = Server::start(move |request| answers(&request.path));
     let began = Instant::now();
-    let mut command = Command::new(env!("CARGO_BIN_EXE_kubectl-moncluster"));
-    let output = command.env_clear().env("KUBECONFIG", &path).args(arguments.split(' ')).output().unwrap();
-    std::fs::remove_file(path).unwrap();
+    let output = server.plugin(arguments).output().unwrap();
     assert!(began.elapsed() < Duration::from_secs(10), "{arguments} took {:?}", began.elapsed());
     output
 }
@@ -64,7 +33,7 @@ fn degraded(path: &str) -> Option<Value> {
     if !path.contains("/monclusters/") {
         return Some(json!({"metadata": {}}));
     }
-    let mut screen: Value = serde_json::from_str(include_str!("../testdata/replacing.json")).unwrap();
+    let mut screen: Value = serde_json::from_str(include_str!("../../testdata/replacing.json")).unwrap();
     let mut status = screen["status"].take();
     status["operation"].take();
     status["quorum"]["observedTime"] = json!(moncluster_api::Moment::from(jiff::Timestamp::now()));
@@ -94,7 +63,14 @@ fn a_dry_run_fails_without_a_spare_node() {
 #[test]
 fn no_command_waits_for_an_api_server_that_hangs() {
     std::thread::scope(|scope| {
-        for command in ["status", "doctor -c sample", "replace b --wait -c sample", "pause -c sample"] {
+        for command in [
+            "status",
+            "doctor -c sample",
+            "replace b --wait -c sample",
+            "pause -c sample",
+            "ceph -s",
+            "remove-osd 1",
+        ] {
             scope.spawn(move || {
                 let output = plugin(|_| None, command);
                 assert!(

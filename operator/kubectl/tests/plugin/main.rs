@@ -1,0 +1,8 @@
+//! Runs the plugin against an API server on loopback.
+#![allow(clippy::unwrap_used, reason = "helpers of tests")]
+
+mod ceph;
+mod objects;
+mod outage;
+mod server;
+mod storage;

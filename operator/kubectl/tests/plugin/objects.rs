@@ -1,0 +1,92 @@
+//! The objects of a healthy cluster with storage.
+
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use serde_json::{Value, json};
+
+use crate::server::Server;
+
+pub(crate) struct Objects {
+    pub(crate) cluster: Value,
+    pub(crate) storage: Value,
+    /// The CephStorage after a PATCH, if it differs.
+    pub(crate) patched_storage: Option<Value>,
+    pub(crate) secret: Value,
+    /// State of the container of the CLI's pod.
+    pub(crate) container: Value,
+}
+
+/// Serves the objects after `change` has modified them.
+pub(crate) fn serve(change: impl FnOnce(&mut Objects)) -> Server {
+    let mut screen: Value = serde_json::from_str(include_str!("../../testdata/full.json")).unwrap();
+    screen["status"]["quorum"]["observedTime"] = json!(moncluster_api::Moment::from(jiff::Timestamp::now()));
+    let mut objects = Objects {
+        cluster: json!({"metadata": {"name": "sample", "uid": "1"}, "spec": {}, "status": screen["status"]}),
+        storage: storage(),
+        patched_storage: None,
+        secret: json!({}),
+        container: json!({"running": {}}),
+    };
+    change(&mut objects);
+    let mut other = storage();
+    other["metadata"]["name"] = json!("another");
+    other["spec"]["cluster"] = json!("another");
+    let is_patched = AtomicBool::new(false);
+    Server::start(move |request| {
+        let was_patched = is_patched.fetch_or(request.method == "PATCH", Ordering::SeqCst);
+        let storage = objects.patched_storage.as_ref().filter(|_| was_patched).unwrap_or(&objects.storage);
+        Some(match request.path.split_once("/namespaces/ceph/")?.1.split('?').next()? {
+            "monclusters" => json!({"metadata": {}, "items": [objects.cluster]}),
+            "monclusters/sample" => objects.cluster.clone(),
+            "cephstorages" if storage["code"].is_null() => json!({"metadata": {}, "items": [other, storage]}),
+            "cephstorages" | "cephstorages/data" => storage.clone(),
+            "configmaps/sample-client" => json!({}),
+            "secrets/sample-admin-keyring" => objects.secret.clone(),
+            "pods" if request.method != "POST" => json!({"metadata": {}, "items": []}),
+            "pods" | "pods/sample-cli-x" => json!({
+                "metadata": {"name": "sample-cli-x"},
+                "status": {"containerStatuses": [{"name": "ceph", "state": objects.container}]},
+            }),
+            path if path.starts_with("poddisruptionbudgets/") => json!({"status": {"disruptionsAllowed": 1}}),
+            _ => failure(404, "NotFound"),
+        })
+    })
+}
+
+pub(crate) fn failure(code: u16, reason: &str) -> Value {
+    json!({"kind": "Status", "status": "Failure", "code": code, "reason": reason, "message": reason})
+}
+
+pub(crate) fn condition(kind: &str, status: &str, message: &str) -> Value {
+    json!({
+        "type": kind, "status": status, "reason": "Reason", "message": message,
+        "observedGeneration": 1, "lastTransitionTime": "2026-01-01T00:00:00Z",
+    })
+}
+
+fn storage() -> Value {
+    let osds =
+        [0, 1, 2].map(|id| json!({"id": id, "uuid": format!("uuid-{id}"), "state": "Up", "node": "n1"}));
+    json!({
+        "metadata": {"name": "data", "namespace": "ceph", "resourceVersion": "7"},
+        "spec": {
+            "cluster": "sample",
+            "image": {"repository": "ceph", "tag": "unchecked"},
+            "placement": {"nodeSelector": {"role": "storage"}, "tolerations": [{"key": "storage"}]},
+        },
+        "status": {
+            "health": "HEALTH_OK",
+            "image": {
+                "source": {"repository": "ceph", "tag": "20", "pullSecrets": [{"name": "pull"}]},
+                "version": "20.2.4",
+            },
+            "osdSummary": "3/3",
+            "osds": osds,
+            "daemons": [{"name": "mgr.data-a", "state": "Active", "node": "n2"}],
+            "pgs": {"total": 33, "active": 33, "clean": 33},
+            "capacityBytes": 30_u64 << 30,
+            "usedPercent": 4,
+            "conditions": [condition("Ready", "True", ""), condition("Degraded", "False", "")],
+        },
+    })
+}

@@ -1,0 +1,120 @@
+//! `remove-osd`, and the storage in `status` and `doctor`.
+
+use serde_json::{Value, json};
+
+use crate::objects::{condition, failure, serve};
+
+#[test]
+fn a_removal_names_the_uuid_and_drops_only_stale_requests() {
+    let server = serve(|it| {
+        it.storage["metadata"]["annotations"] = json!({
+            "moncluster.io/remove-osd-0": "uuid-0",
+            "moncluster.io/remove-osd-2": "an earlier osd.2",
+            "moncluster.io/remove-osd-9": "uuid-9",
+            "other": "kept",
+        });
+    });
+    server.check("remove-osd 9", 1, "has no osd.9");
+    server.check("remove-osd osd.1", 0, "a new OSD replaces it");
+    server.check("remove-osd 0 --cancel", 0, "osd.0 is cancelled");
+    let patches = server.requests("PATCH");
+    let with_stale = |id: u32, value: Option<&str>| {
+        let key = format!("moncluster.io/remove-osd-{id}");
+        json!({key: value, "moncluster.io/remove-osd-2": null, "moncluster.io/remove-osd-9": null})
+    };
+    assert_eq!(patches[0].body["metadata"], json!({"annotations": with_stale(1, Some("uuid-1"))}));
+    assert_eq!(
+        patches[1].body["metadata"],
+        json!({"annotations": with_stale(0, None), "resourceVersion": "7"})
+    );
+}
+
+#[test]
+fn a_dry_run_predicts_the_result() {
+    let server = serve(|it| it.storage["spec"]["osds"] = json!({"count": 2}));
+    server.check("remove-osd 1 --dry-run", 0, "no new OSD replaces it");
+    assert!(server.requests("PATCH")[0].path.contains("dryRun=All"));
+    serve(|it| it.storage["spec"]["paused"] = json!(true)).check("remove-osd 1 --dry-run", 1, "is paused");
+}
+
+#[test]
+fn a_purge_cannot_be_cancelled() {
+    let server = serve(|it| it.storage["status"]["osds"][1]["state"] = json!("Purging"));
+    server.check("remove-osd 1 --cancel", 1, "too late");
+    assert!(server.requests("PATCH").is_empty());
+}
+
+#[test]
+fn waiting_ends_with_the_result() {
+    for (flags, uuid, state, code, text) in [
+        ("--wait", "uuid-1", "Removed", 0, "kubectl delete pvc -n ceph data-osd-1"),
+        ("--wait", "a later osd.1", "Creating", 0, "done: osd.1 is removed\n"),
+        ("--wait", "uuid-1", "Up", 1, "reverted"),
+        ("--wait --cancel", "uuid-1", "Up", 0, "done: osd.1 is Up"),
+        ("--wait --cancel", "uuid-1", "Purging", 1, "too late"),
+    ] {
+        let server = serve(|it| {
+            let later = it.patched_storage.insert(it.storage.clone());
+            later["status"]["osds"][1] = json!({"id": 1, "uuid": uuid, "state": state});
+        });
+        server.check(&format!("remove-osd 1 {flags}"), code, text);
+    }
+}
+
+#[test]
+fn status_and_doctor_show_a_degraded_storage() {
+    let server = serve(|it| {
+        let status = &mut it.storage["status"];
+        status["health"] = json!("HEALTH_WARN");
+        status["healthChecks"] = json!(["OSD_DOWN"]);
+        status["osdSummary"] = json!("2/3");
+        status["osds"][2] = json!({"id": 2, "uuid": "uuid-2", "state": "Lost", "message": "remove it"});
+        status["conditions"] =
+            json!([condition("Ready", "False", "why"), condition("Degraded", "True", "why")]);
+    });
+    let screen = "
+Storage    data: Ready False (Reason)
+Health     HEALTH_WARN (OSD_DOWN)
+Image      ceph:20, Ceph 20.2.4
+OSDs       2/3 up, 4% of 30G used
+PGs        33: 33 active, 33 clean
+Alerts     Degraded True: Reason, why
+
+  DAEMON      STATE   NODE  MESSAGE
+  mgr.data-a  Active  n2
+  osd.0       Up      n1
+  osd.1       Up      n1
+  osd.2       Lost    -     remove it
+";
+    server.check("status", 0, screen);
+    server.check(
+        "doctor",
+        2,
+        "storage Degraded True: Reason, why\nlook  osd.2 is Lost\n      -> remove it\n",
+    );
+    let json: Value = serde_json::from_str(&server.check("status -o json", 0, "")).unwrap();
+    assert_eq!(json["storage"]["status"]["health"], "HEALTH_WARN");
+}
+
+#[test]
+fn unavailable_storage_is_critical_once_it_has_pgs() {
+    serve(|_| ()).check("doctor", 0, "ok    storage data: health HEALTH_OK, 3/3 OSDs up");
+    serve(|it| it.storage["status"] = json!({})).check("doctor", 2, "never reconciled CephStorage data");
+    for (pgs, code) in [(0, 2), (33, 3)] {
+        let server = serve(|it| {
+            it.storage["status"]["pgs"] = json!({"total": pgs});
+            it.storage["status"]["conditions"] = json!([condition("Available", "False", "")]);
+        });
+        server.check("doctor", code, "storage Available False");
+    }
+}
+
+#[test]
+fn the_monitors_are_shown_without_access_to_the_storage() {
+    for (status, reason, code) in [(404, "NotFound", 0), (403, "Forbidden", 0), (500, "InternalError", 2)] {
+        let server = serve(|it| it.storage = failure(status, reason));
+        assert_eq!(server.check("status", 0, "mon.a leads").contains("Storage"), status != 404);
+        assert_eq!(server.check("doctor", code, "quorum Full").contains("not checked"), status != 404);
+        assert!(!server.check("status -o json", 0, "quorum").contains("\"storage"));
+    }
+}
