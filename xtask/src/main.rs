@@ -263,6 +263,7 @@ fn run(command: Command, report: &mut Report) -> Result<()> {
             image::drop_in::image(&from, mon, &profile, out, report)?;
         }
         Command::Image { from: None, profile, out, .. } => {
+            native::build(report);
             image::image(&profile, out, &gate::build_now, report)?;
         }
         Command::Dist { profile, test: true } => dist::test(&profile, &gate::build_now, report)?,

@@ -16,7 +16,7 @@ struct Package {
     purpose: &'static str,
 }
 
-const BUILD: [Package; 3] = [
+const BUILD: [Package; 4] = [
     Package {
         name: "librocksdb-dev",
         present: || Path::new("/usr/include/rocksdb/c.h").exists(),
@@ -28,6 +28,7 @@ const BUILD: [Package; 3] = [
         present: || on_path("g++"),
         purpose: "the C++ headers that libclang reads, and linking",
     },
+    Package { name: "make", present: || on_path("make"), purpose: "builds jemalloc" },
 ];
 
 /// Packages for building the Ceph roots.
@@ -81,7 +82,7 @@ pub(crate) fn nemesis(report: &mut Report) {
 }
 
 /// Packages for a Kubernetes cluster on this machine, besides the programs built from source.
-const KUBERNETES: [Package; 7] = [
+const KUBERNETES: [Package; 8] = [
     Package { name: "containerd", present: || on_path("containerd"), purpose: "runs the pods" },
     Package { name: "runc", present: || on_path("runc"), purpose: "runs their containers" },
     Package {
@@ -92,16 +93,28 @@ const KUBERNETES: [Package; 7] = [
     Package { name: "iproute2", present: || on_path("ip"), purpose: "creates the nodes' network namespaces" },
     Package { name: "iptables", present: || on_path("iptables"), purpose: "routes Service addresses" },
     Package { name: "conntrack", present: || on_path("conntrack"), purpose: "routes Service addresses" },
+    Package { name: "procps", present: || on_path("sysctl"), purpose: "enables IP forwarding on the nodes" },
     Package { name: "socat", present: || on_path("socat"), purpose: "kubectl port-forward" },
 ];
 
 /// Packages that `cargo xtask dist` needs, besides dpkg-deb.
-const DIST: [Package; 1] =
-    [Package { name: "rpm", present: || on_path("rpmbuild"), purpose: "builds the .rpm" }];
+const DIST: [Package; 2] = [
+    Package { name: "rpm", present: || on_path("rpmbuild"), purpose: "builds the .rpm" },
+    Package {
+        name: "iproute2",
+        present: || on_path("ip"),
+        purpose: "sets up the network of the package test",
+    },
+];
 
 /// Installs the packages for `cargo xtask dist`.
 pub(crate) fn dist(report: &mut Report) {
-    install_missing(&DIST.iter().collect::<Vec<_>>(), report);
+    install_missing(&BUILD.iter().chain(&DIST).collect::<Vec<_>>(), report);
+}
+
+/// Installs the packages for building the monitor.
+pub(crate) fn build(report: &mut Report) {
+    install_missing(&BUILD.iter().collect::<Vec<_>>(), report);
 }
 
 /// Finds promtool, which tests the alert rules. Debian 12 has it only in the package of the Prometheus server, which would enable
