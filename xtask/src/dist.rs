@@ -85,8 +85,9 @@ pub(crate) fn test(profile: &str, build: Build<'_>, report: &mut Report) -> Resu
     let backup = if profile == "dev" { "backup" } else { "osd" };
     let mut tracks: Vec<Track<'_>> = Vec::new();
     for (release, debian, guides) in [
-        (16, "Debian 12", ["shrink", "takeover", "upgrade", "add"]),
-        (18, "Debian 13", ["readme", "status", backup, "restore"]),
+        // `upgrade` rotates the key of `mon.`, which the restore must keep for `add`.
+        (16, "Debian 12", ["shrink", "takeover", "upgrade", "backup", "restore", "add"].as_slice()),
+        (18, "Debian 13", &["readme", "status", backup, "restore"]),
     ] {
         let root = stock::root(release);
         if !root.exists() {

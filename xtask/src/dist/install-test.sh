@@ -68,6 +68,7 @@ install_package() {
     [ "$before" = "$(sha256sum /usr/bin/ceph-mon /lib/systemd/system/ceph-mon@.service; find /etc/systemd)" ]
     grep -q check-takeover /usr/share/bash-completion/completions/mon
     grep -q '^.TH mon 1' /usr/share/man/man1/mon.1
+    dpkg-query --show --showformat '${Recommends}' moncluster | grep -q psmisc
 
     run configure
     for NAME in c b a; do run create; done
@@ -165,10 +166,12 @@ guides_osd() {
 }
 
 guides_restore() {
-    for NAME in c b a; do systemctl stop moncluster@$NAME; done
+    local NAME names=$(ls /var/lib/ceph/mon | cut -d- -f2) key=$(ceph auth get-key mon.)
+    for NAME in $names; do systemctl stop moncluster@$NAME; done
     rm -r /var/lib/ceph/mon/*
-    for NAME in c b a; do run restore; done
-    await_quorum a,b,c
+    for NAME in $names; do run restore; done
+    await_quorum "$(paste -sd, <<<"$names")"
+    [ "$(ceph auth get-key mon.)" = "${key:?}" ]
     if [ -d /var/lib/ceph/osd/ceph-0 ]; then
         run restore-maps
         ceph-osd --id 0 --setuser ceph --setgroup ceph --pid-file /run/ceph/osd.pid

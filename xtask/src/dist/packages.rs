@@ -12,6 +12,9 @@ use super::{PACKAGING, VERSION, install, output};
 const SUMMARY: &str = "Ceph monitor with fast failover";
 const DESCRIPTION: &str =
     "A replacement for ceph-mon. Installing it does not replace or restart a running ceph-mon.";
+/// ceph-common has the CLI and a logrotate script, but does not install the `killall` with which that script makes the
+/// monitor reopen its log.
+const RECOMMENDS: &str = "ceph-common, logrotate, psmisc";
 /// The uid and gid of the user `ceph` on Debian, and on Fedora and EL.
 const CEPH_ID_DEBIAN: u32 = 64045;
 const CEPH_ID_EL: u32 = 167;
@@ -26,7 +29,7 @@ pub(super) fn deb(root: &Path, glibc_minor: u32, out: &Path) -> Result<PathBuf> 
     let architecture = architecture.trim();
     let control = format!(
         "Package: moncluster\nVersion: {VERSION}\nArchitecture: {architecture}\nMaintainer: moncluster\nSection: admin\n\
-         Priority: optional\nDepends: libc6 (>= 2.{glibc_minor}), libgcc-s1, passwd\nRecommends: ceph-common\n\
+         Priority: optional\nDepends: libc6 (>= 2.{glibc_minor}), libgcc-s1, passwd\nRecommends: {RECOMMENDS}\n\
          Description: {SUMMARY}\n {DESCRIPTION}\n"
     );
     install(&root.join("DEBIAN/control"), control.as_bytes())?;
@@ -44,7 +47,7 @@ pub(super) fn rpm(root: &Path, scratch: &Path, out: &Path) -> Result<()> {
     let files = output(Command::new("find").arg(root).args(["-type", "f", "-printf", "/%P\\n"]))?;
     let spec = format!(
         "Name: moncluster\nVersion: {VERSION}\nRelease: 1\nSummary: {SUMMARY}\nLicense: Apache-2.0\n\
-         Requires(post): shadow-utils\nRecommends: ceph-common\n%description\n{DESCRIPTION}\n\
+         Requires(post): shadow-utils\nRecommends: {RECOMMENDS}\n%description\n{DESCRIPTION}\n\
          %install\ncp -a '{}/usr' %{{buildroot}}/\n%post\n{}%files\n%dir /usr/share/moncluster\n%dir /usr/share/doc/moncluster\n{files}",
         root.display(),
         post_install(CEPH_ID_EL)?,
