@@ -53,6 +53,9 @@ pub(crate) use registry::Counts;
 use registry::Registry;
 use throttled_log::ThrottledLog;
 
+/// Timeout for the handshakes that are running when the monitor stops.
+const LAST_HANDSHAKES_TIMEOUT: Duration = Duration::from_millis(500);
+
 /// State shared by all network tasks.
 pub(crate) struct Shared {
     config: NetConfig,
@@ -208,15 +211,24 @@ impl NetHandle {
         tokio::spawn(probe::run(self.shared.clone(), probe));
     }
 
-    /// Stops listening and closes all sessions. The addresses are free again when this returns.
-    pub async fn stop(&self) {
+    /// Stops listening. The addresses are free again when this returns.
+    pub async fn stop_listening(&self) {
         let tasks = std::mem::take(&mut *self.tasks.lock().unwrap_or_else(PoisonError::into_inner));
         for task in tasks {
             task.abort();
             let _aborted = task.await;
         }
+    }
+
+    /// Stops listening, closes all sessions, and lets running handshakes finish. Ceph's MonClient chooses a monitor
+    /// at AUTH_DONE. If the connection then closes before SERVER_IDENT, it redials only that monitor, without a timeout.
+    pub async fn stop(&self) {
+        self.stop_listening().await;
         self.set_mgr(None);
-        self.shared.registry.clear();
+        self.shared.registry.close_sessions();
+        let _timed_out =
+            tokio::time::timeout(LAST_HANDSHAKES_TIMEOUT, self.shared.registry.wait_for_handshakes()).await;
+        self.shared.registry.close_sessions();
     }
 
     pub fn counts(&self) -> Counts {

@@ -84,8 +84,12 @@ pub(super) async fn run(
         return;
     };
     let mut client = Client { shared, id, session, authenticated, remote, opened: false };
-    // An error means that the engine has stopped, so there is nothing to report.
-    let _stopping = client.run(&mut socket, Replies::new(replies, shared.bulk_permits.clone())).await;
+    if let Err(Stopping) = client.run(&mut socket, Replies::new(replies, shared.bulk_permits.clone())).await
+        && let Some(bytes) = client.session.poll_transmit(shared.clock.mono())
+    {
+        // This may be the end of the handshake. See `NetHandle::stop`.
+        socket.write_last(&bytes);
+    }
     shared.registry.close_client(id);
     if client.opened {
         let _stopping = shared.events.client(Event::ClientClosed { session: id }).await;

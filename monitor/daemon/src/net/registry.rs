@@ -115,9 +115,16 @@ impl Registry {
         lock(&self.peers)
     }
 
-    /// Closes all connections.
-    pub(super) fn clear(&self) {
-        lock(&self.handshakes).clear();
+    /// Waits until the running handshakes have ended. Cancelling this aborts them.
+    pub(super) async fn wait_for_handshakes(&self) {
+        let running = std::mem::take(&mut *lock(&self.handshakes));
+        for mut handshake in running.into_values() {
+            handshake.closed().await;
+        }
+    }
+
+    /// Closes the sessions of all clients and monitors.
+    pub(super) fn close_sessions(&self) {
         lock(&self.clients).clear();
         self.peers().clear();
     }

@@ -268,6 +268,23 @@ async fn monitors_connect_exchange_messages_and_detect_disconnects() {
 }
 
 #[tokio::test]
+async fn stopping_monitor_finishes_a_running_handshake() {
+    let Mon { net, addrs, mut events, requests } = mon().await;
+    let stop = async {
+        let Some(Event::GlobalIdRequested { request }) = events.next(None).await else {
+            panic!("no request")
+        };
+        requests.complete_global_id(request, Some(GlobalId(4100)));
+        drop(events);
+        // A slow machine must not reach the timeout of `stop`.
+        net.stop_listening().await;
+        net.shared.registry.wait_for_handshakes().await;
+    };
+    let (client, ()) = tokio::join!(Client::connect(&addrs, key(1), &[Mode::Secure]), stop);
+    assert!(client.is_ok());
+}
+
+#[tokio::test]
 async fn lingering_message_is_sent_with_the_next_or_at_its_deadline() {
     let (mut a, mut b) = (mon().await, mon().await);
     a.net.send(&b.addrs, ping("alone"), Duration::from_millis(2));

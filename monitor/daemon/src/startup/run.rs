@@ -218,6 +218,7 @@ async fn serve(settings: &Settings, prepared: Prepared, logs: Logs) -> Result<Ha
         polling: Polling::new(if cpus() > 1 { settings.process.poll_time } else { Duration::ZERO }),
     };
     let halt = engine.run(inbox).await;
+    net.stop_listening().await;
     tokio::time::sleep(FLUSH_TIME).await;
     net.stop().await;
     Ok(halt)
