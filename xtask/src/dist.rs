@@ -31,8 +31,15 @@ const COMPLETIONS: [(&str, &str); 3] = [
     ("fish", "share/fish/vendor_completions.d/mon.fish"),
 ];
 
+/// A built `.deb`.
+pub(crate) struct Deb {
+    path: PathBuf,
+    /// The minor version of the oldest glibc with which it installs.
+    glibc: u32,
+}
+
 /// Builds `mon` in a profile and writes the release files. Returns the `.deb`, unless the build failed.
-pub(crate) fn dist(profile: &str, build: Build<'_>, report: &mut Report) -> Result<Option<PathBuf>> {
+pub(crate) fn dist(profile: &str, build: Build<'_>, report: &mut Report) -> Result<Option<Deb>> {
     native::dist(report);
     let built = match profile {
         "dev" => build(&["mon"], report),
@@ -74,7 +81,7 @@ pub(crate) fn dist(profile: &str, build: Build<'_>, report: &mut Report) -> Resu
     fs::write(out.join("SHA256SUMS"), output(Command::new("sha256sum").args(&files).current_dir(&out))?)?;
     files.iter().for_each(|file| report.line(&format!("    {}", out.join(file).display())));
     report.pass();
-    Ok(Some(deb))
+    Ok(Some(Deb { path: deb, glibc }))
 }
 
 /// Installs the `.deb` in Debian 12 and 13, and runs the commands of the host guides there.
@@ -84,19 +91,31 @@ pub(crate) fn test(profile: &str, build: Build<'_>, report: &mut Report) -> Resu
     // A backup with an OSD takes too long for the gate, which tests the profile `dev`.
     let backup = if profile == "dev" { "backup" } else { "osd" };
     let mut tracks: Vec<Track<'_>> = Vec::new();
-    for (release, debian, guides) in [
+    for (release, debian, glibc, guides) in [
         // `upgrade` rotates the key of `mon.`, which the restore must keep for `add`.
-        (16, "Debian 12", ["shrink", "takeover", "upgrade", "backup", "restore", "add"].as_slice()),
-        (18, "Debian 13", &["readme", "status", backup, "restore"]),
+        (
+            16,
+            "Debian 12",
+            portable::GLIBC_DEBIAN_12,
+            ["shrink", "takeover", "upgrade", "backup", "restore", "add"].as_slice(),
+        ),
+        (18, "Debian 13", portable::GLIBC_DEBIAN_13, &["readme", "status", backup, "restore"]),
     ] {
         let root = stock::root(release);
         if !root.exists() {
             report.skip(format!("the package on {debian}: its root is missing"));
             continue;
         }
+        if deb.glibc > glibc {
+            report.skip(format!(
+                "the package on {debian}: built on this system, it needs glibc 2.{}",
+                deb.glibc
+            ));
+            continue;
+        }
         let mut test = Command::new("unshare");
         test.args(["--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc"]);
-        test.args(["bash", "xtask/src/dist/install-test.sh"]).arg(root).arg(&deb).args(guides);
+        test.args(["bash", "xtask/src/dist/install-test.sh"]).arg(root).arg(&deb.path).args(guides);
         let run = move |report: &mut Report| {
             report.step(&format!("follow the guides on {debian}"), &mut test);
             Ok(())
