@@ -40,6 +40,8 @@ rbac:
   create: true
   # Let the cluster's view, edit and admin roles see and change MonClusters.
   aggregateRoles: true
+  # Let the operator create and delete StorageClasses. Without it, set csi.storageClasses to false in each CephStorage.
+  storageClasses: true
 
 priorityClass:
   # Create the PriorityClass RELEASE-monitors, for placement.priorityClassName of MonClusters. Uninstalling the chart keeps it.

@@ -94,11 +94,17 @@ seccompProfile:
 - apiGroups: [moncluster.io]
   resources: [monrecoveries/status]
   verbs: [patch]
+- apiGroups: [moncluster.io]
+  resources: [cephstorages]
+  verbs: [get, list, watch]
+- apiGroups: [moncluster.io]
+  resources: [cephstorages/status]
+  verbs: [update]
 # Required to create objects with blockOwnerDeletion on their MonCluster.
 - apiGroups: [moncluster.io]
   resources: [monclusters/finalizers]
   verbs: [update]
-# The only pods that the operator creates itself take, verify and restore backups.
+# The only pods that the operator creates itself handle backups, or read the version of a Ceph image.
 - apiGroups: [""]
   resources: [pods]
   verbs: [get, list, watch, create, delete]

@@ -1,6 +1,6 @@
 {{- if .Values.rbac.create }}
 {{- $root := . }}
-# Read-only access, to check placement and the state of the members' nodes and volumes.
+# Nodes and volumes are only read, to check placement and the state of the members' nodes and volumes.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -13,7 +13,7 @@ rules:
     verbs: [get, list, watch]
   - apiGroups: [storage.k8s.io]
     resources: [storageclasses]
-    verbs: [get]
+    verbs: [get{{ if .Values.rbac.storageClasses }}, create, delete{{ end }}]
   {{- if not .Values.watchNamespaces }}
   {{- include "moncluster.rules" . | nindent 2 }}
   {{- end }}
@@ -104,10 +104,10 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-view: "true"
 rules:
   - apiGroups: [moncluster.io]
-    resources: [monclusters, monrecoveries]
+    resources: [monclusters, monrecoveries, cephstorages]
     verbs: [get, list, watch]
   - apiGroups: [moncluster.io]
-    resources: [monclusters/status, monclusters/scale, monrecoveries/status]
+    resources: [monclusters/status, monclusters/scale, monrecoveries/status, cephstorages/status]
     verbs: [get]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
@@ -120,7 +120,7 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
 rules:
   - apiGroups: [moncluster.io]
-    resources: [monclusters, monrecoveries]
+    resources: [monclusters, monrecoveries, cephstorages]
     verbs: [get, list, watch, create, patch, update, delete]
   - apiGroups: [moncluster.io]
     resources: [monclusters/scale]

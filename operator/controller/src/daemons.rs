@@ -44,7 +44,14 @@ impl Worker {
                     tracing::warn!(namespace, cluster = name, "the report of {what} was rejected: {problem}");
                 }
                 // The other reports would time out too, and delay healing.
-                Ok(_) | Err(_) => return,
+                failed => {
+                    let why = failed.map_or_else(|error| error.to_string(), |response| response.problem());
+                    return tracing::warn!(
+                        namespace,
+                        cluster = name,
+                        "cannot report {what}, will retry: {why}"
+                    );
+                }
             }
             self.state.daemons.reported(&daemon);
         }

@@ -1,5 +1,6 @@
-//! Publishes decisions as Kubernetes events of the MonCluster.
+//! Publishes decisions as Kubernetes events.
 
+use k8s_openapi::api::core::v1::ObjectReference;
 use k8s_openapi::api::events::v1::Event as KubeEvent;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::MicroTime;
 use kube::Resource;
@@ -18,26 +19,43 @@ const NOTE_BYTES_MAX: usize = 1000;
 impl Worker {
     /// Publishes events. Failures are only logged.
     pub(crate) async fn publish(&mut self, object: &MonCluster, events: &[Event]) {
-        self.state.published_events.retain(|_, at| at.elapsed() < DEDUP_INTERVAL);
         for event in events {
             let text = match &event.member {
                 Some(member) => format!("mon.{member}: {}", event.message),
                 None => event.message.clone(),
             };
-            tracing::info!(namespace = self.namespace(), cluster = self.name(), reason = ?event.reason, "{text}");
-            if self.state.published_events.insert(text.clone(), Instant::now()).is_some() {
-                continue;
-            }
-            let event = self.build_event(object, event, &text);
-            if let Err(error) = self.api::<KubeEvent>().create(&PostParams::default(), &event).await {
-                tracing::warn!(%error, "cannot publish an event");
-            }
+            let (is_warning, reason) =
+                (event.reason.kind() == EventKind::Warning, format!("{:?}", event.reason));
+            self.publish_event(object.object_ref(&()), is_warning, &reason, text).await;
         }
     }
 
-    fn build_event(&self, object: &MonCluster, event: &Event, text: &str) -> KubeEvent {
-        let reason = format!("{:?}", event.reason);
-        let mut note = text.to_owned();
+    /// Logs one event, and publishes it unless that was done recently.
+    pub(crate) async fn publish_event(
+        &mut self,
+        object: ObjectReference,
+        is_warning: bool,
+        reason: &str,
+        text: String,
+    ) {
+        tracing::info!(namespace = self.namespace(), cluster = self.name(), %reason, "{text}");
+        self.state.published_events.retain(|_, at| at.elapsed() < DEDUP_INTERVAL);
+        if self.state.published_events.insert(text.clone(), Instant::now()).is_some() {
+            return;
+        }
+        let event = self.build_event(object, is_warning, reason, text);
+        if let Err(error) = self.api::<KubeEvent>().create(&PostParams::default(), &event).await {
+            tracing::warn!(%error, "cannot publish an event");
+        }
+    }
+
+    fn build_event(
+        &self,
+        object: ObjectReference,
+        is_warning: bool,
+        reason: &str,
+        mut note: String,
+    ) -> KubeEvent {
         if note.len() > NOTE_BYTES_MAX {
             note.truncate(note.floor_char_boundary(NOTE_BYTES_MAX));
         }
@@ -47,15 +65,12 @@ impl Worker {
                 namespace: Some(self.namespace().to_owned()),
                 ..ObjectMeta::default()
             },
-            action: Some(reason.clone()),
-            reason: Some(reason),
+            action: Some(reason.into()),
+            reason: Some(reason.into()),
             note: Some(note),
-            type_: Some(match event.reason.kind() {
-                EventKind::Normal => "Normal".into(),
-                EventKind::Warning => "Warning".into(),
-            }),
+            type_: Some(if is_warning { "Warning" } else { "Normal" }.into()),
             event_time: Some(MicroTime(self.context.clock.now())),
-            regarding: Some(object.object_ref(&())),
+            regarding: Some(object),
             reporting_controller: Some(label::FIELD_OWNER.into()),
             reporting_instance: Some(self.context.identity.to_string()),
             ..KubeEvent::default()

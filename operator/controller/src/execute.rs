@@ -96,7 +96,7 @@ impl Worker {
                 let cache = self.context.watches.stateful_sets.clone();
                 self.delete_if_unchanged(&cache, &self.names().member(member), target).await
             }
-            Action::EvictPod { member, target } => self.evict(member, target).await,
+            Action::EvictPod { member, target } => self.evict_pod(&self.names().pod(member), target).await,
             Action::DeletePod { member, target } => {
                 let cache = self.context.watches.pods.clone();
                 self.delete_if_unchanged(&cache, &self.names().pod(member), target).await
@@ -309,10 +309,9 @@ impl Worker {
         }
     }
 
-    async fn evict(&self, member: &MemberName, target: &Target) -> Result<(), Error> {
-        let name = self.names().pod(member);
+    pub(crate) async fn evict_pod(&self, name: &str, target: &Target) -> Result<(), Error> {
         let cache = &self.context.watches.pods;
-        let Some(pod) = self.get_if_unchanged(cache, &name, target).await? else { return Ok(()) };
+        let Some(pod) = self.get_if_unchanged(cache, name, target).await? else { return Ok(()) };
         let params = EvictParams {
             delete_options: Some(DeleteParams {
                 preconditions: Some(preconditions_for(&pod)),
@@ -321,10 +320,10 @@ impl Worker {
             post_options: PostParams::default(),
         };
         self.api::<Pod>()
-            .evict(&name, &params)
+            .evict(name, &params)
             .await
             .map_err(api_error(format!("cannot evict pod {name}")))?;
-        self.refresh_cached(cache, &name).await
+        self.refresh_cached(cache, name).await
     }
 
     async fn call_monitor(
@@ -361,7 +360,7 @@ impl Worker {
             .map(drop)
     }
 
-    async fn delete_secret(&mut self, name: &str) -> Result<(), Error> {
+    pub(crate) async fn delete_secret(&mut self, name: &str) -> Result<(), Error> {
         self.state.secrets.remove(name);
         let Some(present) = self.live_secret(name).await? else { return Ok(()) };
         if !build::owned_by_cluster(&present.metadata, self.name()) {
@@ -386,7 +385,7 @@ impl Worker {
     }
 
     /// Deletes an object if it has not changed since the decision.
-    async fn delete_if_unchanged<K: Object>(
+    pub(crate) async fn delete_if_unchanged<K: Object>(
         &self,
         cache: &ObjectCache<K>,
         name: &str,

@@ -14,8 +14,12 @@ pub fn new_key(now: Timestamp) -> Zeroizing<String> {
 
 /// Generates a key of the same type as `key`.
 pub fn new_key_like(key: &str, now: Timestamp) -> Zeroizing<String> {
-    let bytes = Zeroizing::new(STANDARD.decode(key).unwrap_or_default());
-    generate(if bytes.starts_with(&AES256K.0.to_le_bytes()) { AES256K } else { AES }, now)
+    generate(if is_aes256k(key) { AES256K } else { AES }, now)
+}
+
+/// Returns whether a base64-encoded key is of type aes256k.
+pub fn is_aes256k(key: &str) -> bool {
+    Zeroizing::new(STANDARD.decode(key).unwrap_or_default()).starts_with(&AES256K.0.to_le_bytes())
 }
 
 /// Returns a fingerprint that identifies a key without revealing it.

@@ -8,7 +8,7 @@
 //! ```
 //! `plan` returns a [`moncluster_plan::Action`]. [`build`] builds the objects, `execute` writes them under the
 //! decision's preconditions, and `write` ensures that no foreign object is changed. A worker keeps no state that
-//! another operator could not read from the cluster.
+//! another operator could not read from the cluster. `storage` is the same loop for each CephStorage.
 
 pub mod args;
 mod backups;
@@ -35,6 +35,7 @@ mod preflight;
 mod reconcile;
 mod refusals;
 mod secrets;
+mod storage;
 mod worker;
 mod write;
 

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use anyhow::Context;
 use clap::Parser;
 use kube::CustomResourceExt;
+use moncluster_api::storage::CephStorage;
 use moncluster_api::{MonCluster, MonRecovery};
 use moncluster_controller::args::{Cli, Command, LogFormat, RunArgs};
 use moncluster_controller::clock::Clock;
@@ -23,7 +24,7 @@ fn main() -> ExitCode {
         Command::Run => start(run),
         Command::Check { url } => in_runtime(check::check(&url)),
         Command::Crd => {
-            let all = [MonCluster::crd(), MonRecovery::crd()];
+            let all = [MonCluster::crd(), MonRecovery::crd(), CephStorage::crd()];
             all.iter().try_for_each(|one| {
                 print!("---\n{}", serde_yaml::to_string(one)?);
                 Ok(())

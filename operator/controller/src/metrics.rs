@@ -1,10 +1,12 @@
 //! OpenMetrics metrics of the operator and its clusters.
 
 mod clusters;
+mod storages;
 
 use std::sync::Arc;
 use std::time::Duration;
 
+use moncluster_api::storage::{CephStorageSpec, CephStorageStatus};
 use moncluster_api::{FinishedOperation, MonClusterStatus};
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::DescriptorEncoder;
@@ -15,6 +17,7 @@ use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
 use prometheus_client::registry::Registry;
 
 use self::clusters::Clusters;
+use self::storages::Storages;
 use crate::clock::Clock;
 use crate::object_cache::Key;
 
@@ -27,6 +30,7 @@ pub struct Metrics {
     operations: Family<Labels, Counter>,
     durations: Family<Labels, Histogram>,
     clusters: Arc<Clusters>,
+    storages: Storages,
 }
 
 type Labels = Vec<(&'static str, String)>;
@@ -36,6 +40,8 @@ impl Metrics {
         let mut registry = Registry::default();
         let clusters = Arc::new(Clusters::new(clock));
         registry.register_collector(Box::new(ClusterCollector(clusters.clone())));
+        let storages = Storages::default();
+        registry.register_collector(Box::new(storages.clone()));
         let metrics = Self {
             leader: Gauge::default(),
             synced: Gauge::default(),
@@ -44,6 +50,7 @@ impl Metrics {
             operations: Family::default(),
             durations: Family::new_with_constructor(|| Histogram::new(exponential_buckets(1.0, 3.0, 8))),
             clusters,
+            storages,
             registry: Registry::default(),
         };
         registry.register(
@@ -111,6 +118,14 @@ impl Metrics {
 
     pub(crate) fn set_cluster_status(&self, key: &Key, status: &MonClusterStatus, replicas: u32) {
         self.clusters.set_status(key, status, replicas);
+    }
+
+    pub(crate) fn set_storage_status(&self, key: &Key, spec: &CephStorageSpec, status: &CephStorageStatus) {
+        self.storages.set_status(key, spec, status);
+    }
+
+    pub(crate) fn remove_storage(&self, key: &Key) {
+        self.storages.remove(key);
     }
 
     pub(crate) fn remove_cluster(&self, key: &Key) {

@@ -1,11 +1,11 @@
-//! The operator's main loop: acquires the lease, runs the watches, and starts a worker for each cluster.
+//! The operator's main loop: acquires the lease, runs the watches, and starts a worker for each resource.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use futures::future::BoxFuture;
 use futures::stream::{FuturesUnordered, StreamExt};
-use kube::Client;
+use kube::{Client, ResourceExt};
 use tokio::time::{Duration, sleep};
 
 use crate::clock::{self, Clock};
@@ -14,7 +14,8 @@ use crate::lease::Election;
 use crate::metrics::Metrics;
 use crate::monitors::Monitors;
 use crate::object_cache::Key;
-use crate::watches::Watches;
+use crate::storage::StorageWorker;
+use crate::watches::{Watches, storage_key};
 use crate::worker::{Worker, WorkerContext};
 
 /// Settings of an operator.
@@ -117,6 +118,16 @@ async fn run_workers(tools: &WorkerContext) {
                     workers.push(Box::pin(async move {
                         worker.run().await;
                         key
+                    }));
+                }
+            }
+            for storage in tools.watches.storages.filter(|it| it.metadata.deletion_timestamp.is_none()) {
+                let key = (storage.namespace().unwrap_or_default(), storage.name_any());
+                if busy.insert(storage_key(&key)) {
+                    let worker = StorageWorker::new(tools.clone(), key.clone(), storage.spec.cluster.clone());
+                    workers.push(Box::pin(async move {
+                        worker.run().await;
+                        storage_key(&key)
                     }));
                 }
             }

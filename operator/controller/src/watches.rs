@@ -15,6 +15,7 @@ use k8s_openapi::api::policy::v1::PodDisruptionBudget;
 use kube::runtime::utils::Backoff;
 use kube::runtime::{WatchStreamExt, watcher};
 use kube::{Api, Client, Resource};
+use moncluster_api::storage::CephStorage;
 use moncluster_api::{MonCluster, MonRecovery, label};
 use serde::de::DeserializeOwned;
 use tokio::sync::Notify;
@@ -43,6 +44,8 @@ pub struct Watches {
     pub volumes: ObjectCache<PersistentVolume>,
     /// MonRecoveries.
     pub recoveries: ObjectCache<MonRecovery>,
+    /// CephStorages.
+    pub storages: ObjectCache<CephStorage>,
     wakers: Wakers,
     health: Health,
 }
@@ -109,10 +112,15 @@ impl Watches {
             |_, _| true,
             node::strip_volume,
         ));
-        // An older chart does not install this CRD. Everything else works without it, so startup does not wait for
-        // this watch.
+        // An older chart does not install these CRDs. Everything else works without them, so startup does not wait
+        // for these watches.
         for (count, scope) in scopes.into_iter().enumerate() {
             all.push(self.watch(usize::MAX - count, api(client, scope), anything(), &self.recoveries));
+            let is_relevant = |old: &CephStorage, new: &CephStorage| {
+                old.spec != new.spec || old.metadata.annotations != new.metadata.annotations
+            };
+            let (api, cache) = (api(client, scope), &self.storages);
+            all.push(self.watch_filtered(usize::MAX - count, api, anything(), cache, is_relevant, |_| {}));
         }
         async move { while all.next().await.is_some() {} }
     }
@@ -185,6 +193,11 @@ impl Watches {
     }
 }
 
+/// Returns the key of a CephStorage's worker, which no MonCluster can have.
+pub(crate) fn storage_key((namespace, name): &Key) -> Key {
+    (namespace.clone(), format!("cephstorage/{name}"))
+}
+
 fn api<K>(client: &Client, namespace: Option<&String>) -> Api<K>
 where
     K: Resource<DynamicType = (), Scope = k8s_openapi::NamespaceResourceScope>,
@@ -224,6 +237,13 @@ impl Wakers {
         let namespace = meta.namespace.clone().unwrap_or_default();
         let cluster = meta.labels.as_ref().and_then(|labels| labels.get(label::CLUSTER));
         let known = self.lock();
+        let storage =
+            meta.labels.as_ref().and_then(|labels| labels.get(label::STORAGE)).or(meta.name.as_ref());
+        if let Some(waker) =
+            storage.and_then(|name| known.get(&storage_key(&(namespace.clone(), name.clone()))))
+        {
+            waker.notify_one();
+        }
         match cluster {
             Some(cluster) => {
                 if let Some(waker) = known.get(&(namespace, cluster.clone())) {
@@ -232,7 +252,7 @@ impl Wakers {
             }
             // A node or a volume concerns all clusters.
             None if namespace.is_empty() => known.values().for_each(|waker| waker.notify_one()),
-            // A MonCluster, or a MonRecovery of one.
+            // A MonCluster, or a MonRecovery or CephStorage of one.
             None => {
                 self.1.notify_one();
                 let is_near = |(at, _): &Key| *at == namespace;

@@ -145,7 +145,7 @@ impl Worker {
         self.get_live(name).await
     }
 
-    async fn get_live<K: Object>(&self, name: &str) -> Result<Option<K>, Error> {
+    pub(crate) async fn get_live<K: Object>(&self, name: &str) -> Result<Option<K>, Error> {
         let api: Api<K> = self.api();
         api.get_opt(name).await.map_err(api_error(format!("cannot read {} {name}", K::kind(&()))))
     }
@@ -179,6 +179,6 @@ fn digest(object: &Value) -> u64 {
     hasher.finish()
 }
 
-fn name_of(object: &Value) -> &str {
+pub(crate) fn name_of(object: &Value) -> &str {
     object.pointer("/metadata/name").and_then(Value::as_str).unwrap_or_default()
 }

@@ -48,6 +48,7 @@ pub(crate) const KINDS: &[Kind] = &[
     PDBS,
     CLUSTERS,
     RECOVERIES,
+    kind("moncluster.io", "v1alpha1", "cephstorages", "CephStorage", true),
     kind("", "v1", "events", "Event", false),
     kind("", "v1", "namespaces", "Namespace", true),
     kind("", "v1", "serviceaccounts", "ServiceAccount", false),

@@ -80,10 +80,11 @@ const RULES: &[Rule] = &[
     },
     Rule { name: "moncluster-api", may_use: &[], must_not_use: IO_CRATES },
     Rule { name: "moncluster-plan", may_use: &["moncluster-api"], must_not_use: IO_AND_KUBE_CRATES },
+    Rule { name: "moncluster-storage", may_use: &["moncluster-api"], must_not_use: IO_AND_KUBE_CRATES },
     Rule { name: "moncluster-memapi", may_use: &["moncluster-api"], must_not_use: &["rocksdb"] },
     Rule {
         name: "moncluster-operator",
-        may_use: &["moncluster-api", "moncluster-plan"],
+        may_use: &["moncluster-api", "moncluster-plan", "moncluster-storage"],
         must_not_use: &["rocksdb"],
     },
     Rule { name: "kubectl-moncluster", may_use: &["moncluster-api"], must_not_use: &["rocksdb"] },

@@ -94,7 +94,7 @@ pub struct CephStorageSpec {
     #[serde(default = "default_muted_health_checks")]
     #[schemars(length(max = 32), inner(length(min = 1, max = 64)))]
     pub muted_health_checks: Vec<String>,
-    /// Stop all changes except those to the status and the PodDisruptionBudgets. The daemons keep running.
+    /// Stop all changes except those to the status, the PodDisruptionBudgets and ceph-csi's ConfigMap.
     #[serde(default)]
     pub paused: bool,
 }

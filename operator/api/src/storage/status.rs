@@ -54,6 +54,9 @@ pub struct CephStorageStatus {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "any_object")]
     pub last_good: Option<PodSettings>,
+    /// Start of the period in which a daemon has been failing with settings other than `lastGood`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub failing_since: Option<Moment>,
     /// Set while `lastGood` is in effect, because a daemon did not start with the spec's settings.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub rolled_back: Option<RolledBack>,

@@ -328,6 +328,10 @@ const START_ERRORS: [&str; 7] = [
 ];
 
 pub(crate) fn pod_fact(pod: &Pod) -> PodFact {
+    pod_fact_of_container(pod, "mon")
+}
+
+pub(crate) fn pod_fact_of_container(pod: &Pod, name: &str) -> PodFact {
     let status = pod.status.as_ref();
     let phase = match status.and_then(|status| status.phase.as_deref()) {
         Some("Running") => PodPhase::Running,
@@ -343,7 +347,7 @@ pub(crate) fn pod_fact(pod: &Pod) -> PodFact {
         condition.status == "False" && condition.reason.as_deref() == Some("Unschedulable")
     });
     let container =
-        status.and_then(|status| status.container_statuses.as_ref()?.iter().find(|it| it.name == "mon"));
+        status.and_then(|status| status.container_statuses.as_ref()?.iter().find(|it| it.name == name));
     let state = container.and_then(|container| container.state.as_ref());
     let ended = state
         .and_then(|state| state.terminated.as_ref())
@@ -398,7 +402,7 @@ fn member_of(meta: &ObjectMeta) -> Option<MemberName> {
 }
 
 /// Parses a storage quantity into bytes, rounding down.
-pub(super) fn parse_quantity(quantity: &str) -> Option<u64> {
+pub(crate) fn parse_quantity(quantity: &str) -> Option<u64> {
     let end = quantity.find(|letter: char| letter.is_ascii_alphabetic()).unwrap_or(quantity.len());
     let (number, unit) = quantity.split_at(end);
     let scale: f64 = match unit {

@@ -139,7 +139,7 @@ impl Worker {
     }
 
     /// Compares a live object with the desired one.
-    pub(super) fn compare_with_desired<K>(&self, wanted: &Value, present: Option<&K>) -> SupportState
+    pub(crate) fn compare_with_desired<K>(&self, wanted: &Value, present: Option<&K>) -> SupportState
     where
         K: Resource<DynamicType = ()> + Serialize,
     {

@@ -1,0 +1,22 @@
+//! The planner of a CephStorage: a pure function from an observation to a status and tasks.
+//!
+//! The controller calls [`plan()`], runs the decision's [`Query`]s if it has any, and calls it again with the answers.
+//! Then it writes the status and executes the [`Task`]s. Tasks are independent: one that fails delays no other.
+//! Every task is derived from the observed state, so the operator may crash between any two actions.
+//!
+//! docs/reference/storage.md has the rules.
+
+mod ceph;
+mod daemon;
+mod decision;
+mod manifest;
+mod observation;
+mod plan;
+
+pub use ceph::{Bucket, Ceph, Ciphers, Filesystem, KeyFact, MapOsd, Pool, Registered, Version};
+pub use daemon::{Daemon, DaemonKind};
+pub use decision::{Action, Decision, Event, KeyFormat, ObjectKind, Query, Task};
+pub use observation::{
+    ClaimFact, ClaimState, ClusterFacts, NodeFact, Observation, PodFact, SecretFact, SetFact,
+};
+pub use plan::plan;

@@ -1,0 +1,58 @@
+//! The ConfigMap, Secrets and StorageClasses for ceph-csi.
+
+use moncluster_api::label;
+use serde_json::{Value, json};
+
+use super::Manifests;
+
+/// What a StorageClass provisions.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Volumes {
+    Rbd,
+    CephFs,
+}
+
+impl Manifests<'_> {
+    pub(crate) fn csi_config(self, config: &str) -> Value {
+        let metadata = self.metadata(&self.names.csi_config(), &self.labels("csi"));
+        json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata, "data": {"config.json": config}})
+    }
+
+    /// Builds the Secret of a pool or file system, without the key.
+    pub(crate) fn csi_secret(self, name: &str, user: &str) -> Value {
+        let metadata = self.metadata(&self.names.csi_secret(name), &self.labels("csi"));
+        // Older CephFS drivers read `adminID`.
+        let data = json!({"userID": user, "adminID": user});
+        json!({"apiVersion": "v1", "kind": "Secret", "metadata": metadata, "stringData": data})
+    }
+
+    pub(crate) fn storage_class(self, volumes: Volumes, name: &str, fsid: &str, msgr1: bool) -> Value {
+        let csi = &self.storage.spec.csi;
+        let (driver, mut parameters) = match volumes {
+            Volumes::Rbd => {
+                let mut parameters =
+                    json!({"pool": name, "imageFeatures": "layering", "csi.storage.k8s.io/fstype": "ext4"});
+                if !msgr1 {
+                    parameters["mapOptions"] = "krbd:ms_mode=prefer-crc".into();
+                }
+                (&csi.rbd_driver, parameters)
+            }
+            Volumes::CephFs => (&csi.cephfs_driver, json!({"fsName": name, "mounter": csi.cephfs_mounter})),
+        };
+        parameters["clusterID"] = fsid.into();
+        for step in ["provisioner", "controller-expand", "controller-publish", "node-stage"] {
+            parameters[format!("csi.storage.k8s.io/{step}-secret-name")] = self.names.csi_secret(name).into();
+            parameters[format!("csi.storage.k8s.io/{step}-secret-namespace")] = self.names.namespace.into();
+        }
+        let mut labels = self.labels("csi");
+        labels[label::NAMESPACE] = self.names.namespace.into();
+        json!({
+            "apiVersion": "storage.k8s.io/v1",
+            "kind": "StorageClass",
+            "metadata": {"name": self.names.storage_class(name), "labels": labels},
+            "provisioner": driver,
+            "parameters": parameters,
+            "allowVolumeExpansion": true,
+        })
+    }
+}

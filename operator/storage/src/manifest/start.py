@@ -1,0 +1,120 @@
+"""Starts a Ceph daemon: KIND ID [OPTION...]. For an OSD it first checks the volume, and creates the store."""
+import json
+import os
+import shutil
+import subprocess
+import sys
+
+SECRET = "/etc/ceph-daemon"
+DEVICE = "/dev/osd-block"
+VOLUME = "/var/lib/ceph/osd"
+# The operator reports this exit code as the state Refused.
+REFUSED = 78
+# Partition tables, file systems, LVM, LUKS and RAID have a signature this near to either end of a device.
+SIGNATURE_BYTES = 4 << 20
+
+
+def read(path):
+    with open(path) as file:
+        return file.read().strip()
+
+
+def fail(code, message):
+    print(message, file=sys.stderr)
+    sys.exit(code)
+
+
+def address_options():
+    """Selects the pod's address of the monitors' IP family."""
+    ipv6 = "v2:[" in read("/etc/ceph/ceph.conf")
+    for ip in os.environ["POD_IPS"].split(","):
+        if (":" in ip) == ipv6:
+            address = f"[{ip}]" if ipv6 else ip
+            return [f"--public-addr={address}", f"--ms-bind-ipv6={int(ipv6)}", f"--ms-bind-ipv4={int(not ipv6)}"]
+    fail(1, "the pod has no address of the monitors' IP family")
+
+
+def check_is_new():
+    """An empty OSD must not take the ID of one that held PGs: its peers would trust its empty history."""
+    if read(f"{SECRET}/mkfs") == "never":
+        fail(REFUSED, "the volume has lost the OSD's store: restore the volume, or remove the OSD")
+
+
+def run(*command):
+    """Exits silently on failure, because the status shows the last line of the log."""
+    if subprocess.run(command).returncode != 0:
+        sys.exit(1)
+
+
+def mkfs(command, uuid):
+    run(*command, "--mkfs", f"--osd-uuid={uuid}")
+
+
+def prepare_file(command, uuid):
+    data = f"{VOLUME}/{uuid}"
+    command.append(f"--osd-data={data}")
+    if os.path.exists(f"{data}/ready"):
+        return
+    others = sorted(set(os.listdir(VOLUME)) - {"lost+found", uuid})
+    if others:
+        fail(REFUSED, f"the volume holds other files, such as {others[0]!r}: empty it, or remove the OSD")
+    check_is_new()
+    # An interrupted mkfs of this OSD, which has never been up.
+    shutil.rmtree(data, ignore_errors=True)
+    os.mkdir(data)
+    size = min(int(read(f"{SECRET}/bytes")), shutil.disk_usage(VOLUME).free) * 9 // 10 >> 20 << 20
+    mkfs([*command, f"--bluestore-block-size={size}"], uuid)
+
+
+def is_blank():
+    with open(DEVICE, "rb") as device:
+        start = device.read(SIGNATURE_BYTES)
+        device.seek(-SIGNATURE_BYTES, os.SEEK_END)
+        return not (start + device.read()).strip(b"\0")
+
+
+def read_label():
+    shown = subprocess.run(["ceph-bluestore-tool", "show-label", "--dev", DEVICE], stdout=subprocess.PIPE)
+    return json.loads(shown.stdout).get(DEVICE, {}) if shown.returncode == 0 else {}
+
+
+def prepare_block(command, uuid):
+    if not os.access(DEVICE, os.R_OK | os.W_OK):
+        group = os.stat(DEVICE).st_gid
+        fail(1, f"no access to the block volume, whose group is {group}: see spec.securityContext")
+    # The data directory is only a copy of the device's label.
+    data = "/run/ceph/osd"
+    command.append(f"--osd-data={data}")
+    shutil.rmtree(data, ignore_errors=True)
+    os.mkdir(data)
+    label = read_label()
+    is_own = label.get("osd_uuid") == uuid
+    if is_own and label.get("ready"):
+        prime = ["prime-osd-dir", "--dev", DEVICE, "--path", data, "--no-mon-config"]
+        run("ceph-bluestore-tool", *prime)
+        if not os.path.lexists(f"{data}/block"):
+            os.symlink(DEVICE, f"{data}/block")
+        return
+    check_is_new()
+    if label and not is_own:
+        fail(REFUSED, f"the volume holds another OSD, {label.get('osd_uuid')}: zap it, or remove this OSD")
+    if not (is_own or is_blank() or read(f"{SECRET}/mkfs") == "overwrite"):
+        fail(REFUSED, "the volume is not blank: annotate the PVC with moncluster.io/overwrite=true, or remove the OSD")
+    os.symlink(DEVICE, f"{data}/block")
+    if is_own:
+        # mkfs resumes, and may expect this file.
+        with open(f"{data}/fsid", "w") as file:
+            file.write(uuid + "\n")
+    mkfs(command, uuid)
+
+
+def main():
+    kind, name, *options = sys.argv[1:]
+    command = [f"ceph-{kind}", f"--id={name}", f"--keyring={SECRET}/keyring", *address_options(), *options]
+    if kind == "osd":
+        prepare = prepare_block if os.path.exists(DEVICE) else prepare_file
+        prepare(command, os.environ["OSD_UUID"])
+    os.execvp(command[0], [*command, "--foreground"])
+
+
+main()

@@ -1,0 +1,108 @@
+//! Places OSDs in the CRUSH hierarchy by the labels of their nodes, and counts failure domains.
+
+use std::collections::BTreeSet;
+
+use moncluster_api::storage::FailureDomain;
+use serde_json::json;
+
+use super::Planner;
+use crate::{Bucket, MapOsd, NodeFact};
+
+/// CRUSH types above the host, lowest first, and their node labels. They are Rook's too.
+const LEVELS: [(&str, &str); 9] = [
+    ("chassis", "topology.rook.io/chassis"),
+    ("rack", "topology.rook.io/rack"),
+    ("row", "topology.rook.io/row"),
+    ("pdu", "topology.rook.io/pdu"),
+    ("pod", "topology.rook.io/pod"),
+    ("room", "topology.rook.io/room"),
+    ("datacenter", "topology.rook.io/datacenter"),
+    ("zone", "topology.kubernetes.io/zone"),
+    ("region", "topology.kubernetes.io/region"),
+];
+pub(super) const ROOT: &str = "default";
+
+impl Planner<'_> {
+    pub(super) fn plan_crush(&mut self) {
+        let mut moved = BTreeSet::new();
+        // An OSD gets its weight only once it is up, so that a refused volume never gets PGs.
+        for osd in self.osds.clone().values().filter(|osd| !osd.removal_requested) {
+            let daemon = osd.daemon();
+            let node = self.node_name(daemon).zip(self.node(daemon)).filter(|_| self.is_up(daemon));
+            let (Some((name, node)), Some(map), Some(weight)) = (node, osd.map, osd.weight()) else {
+                continue;
+            };
+            let wanted = location(name, node);
+            if map.location.first() != wanted.first() {
+                let args = arguments(&wanted);
+                let place = json!({"prefix": "osd crush create-or-move", "id": osd.id, "weight": weight, "args": args});
+                self.command("OsdPlaced", format!("placing osd.{} at {}", osd.id, args.join(" ")), place);
+            } else if let Some((bucket, above)) = misplaced(&wanted, &map.location)
+                && moved.insert(bucket.name.clone())
+            {
+                let args = arguments(above);
+                let message = format!("moving {} {} to {}", bucket.kind, bucket.name, args.join(" "));
+                self.command(
+                    "BucketMoved",
+                    message,
+                    json!({"prefix": "osd crush move", "name": bucket.name, "args": args}),
+                );
+            }
+        }
+    }
+
+    /// Counts the failure domains that can take new PGs.
+    pub(super) fn count_domains(&self, kind: FailureDomain) -> u32 {
+        let domains: BTreeSet<_> = self.usable_osds().filter_map(|osd| osd.domain(kind)).collect();
+        u32::try_from(domains.len()).unwrap_or(u32::MAX)
+    }
+
+    /// Follows `spec.failureDomain`, unless the pools would then lose replicas or OSDs.
+    pub(super) fn choose_failure_domain(&mut self) {
+        let wanted = self.spec.failure_domain;
+        let has_data = !self.out.status.pools.is_empty() || self.out.status.filesystem.is_some();
+        let needed = self.ceph.pools.values().map(|pool| pool.size).max().unwrap_or(0);
+        let fits =
+            self.count_domains(wanted) >= needed && self.usable_osds().all(|it| it.domain(wanted).is_some());
+        if self.failure_domain() != wanted && has_data && !fits {
+            let kind = wanted.as_str();
+            let message =
+                format!("spec.failureDomain needs a {kind} for every OSD, and {needed} different ones");
+            self.out.block("TooFewFailureDomains", message);
+        } else if !self.out.is_frozen() {
+            self.out.status.failure_domain = Some(wanted);
+        }
+    }
+
+    fn usable_osds(&self) -> impl Iterator<Item = &MapOsd> {
+        let stays = |id: &u32| self.osds.get(id).is_none_or(|osd| !osd.removal_requested);
+        let all = self.ceph.osds.iter().filter(move |(id, _)| stays(id)).map(|(_, osd)| osd);
+        all.filter(|osd| osd.is_in && osd.crush_weight > 0.0 && osd.location.iter().any(|it| it.name == ROOT))
+    }
+}
+
+/// Returns the buckets of a node, from the host upwards, without the root.
+fn location(name: &str, node: &NodeFact) -> Vec<Bucket> {
+    let labelled = LEVELS.iter().filter_map(|(kind, label)| Some((*kind, node.labels.get(*label)?.as_str())));
+    let mut buckets: Vec<Bucket> = Vec::new();
+    for (kind, name) in [("host", name)].into_iter().chain(labelled).filter(|(_, name)| !name.is_empty()) {
+        // Names are unique across CRUSH types, and a zone may be named like its region.
+        let is_taken = name == ROOT || buckets.iter().any(|bucket| bucket.name == name);
+        let name = if is_taken { format!("{kind}-{name}") } else { name.to_owned() };
+        buckets.push(Bucket { kind: kind.into(), name });
+    }
+    buckets
+}
+
+/// Returns the lowest bucket that is not under its labelled parent, and where it belongs. Above the host, a bucket
+/// keeps a parent of that type: nodes with contradicting labels would otherwise move it back and forth.
+fn misplaced<'a>(wanted: &'a [Bucket], present: &[Bucket]) -> Option<(&'a Bucket, &'a [Bucket])> {
+    let index = wanted.iter().position(|bucket| !present.contains(bucket))?;
+    let (below, above) = wanted.split_at(index);
+    let keeps_parent = index > 1 && present.iter().any(|bucket| bucket.kind == wanted[index].kind);
+    (!keeps_parent).then_some((below.last()?, above))
+}
+
+fn arguments(buckets: &[Bucket]) -> Vec<String> {
+    buckets.iter().map(|it| format!("{}={}", it.kind, it.name)).chain([format!("root={ROOT}")]).collect()
+}

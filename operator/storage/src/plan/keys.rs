@@ -1,0 +1,94 @@
+//! Creates the daemons' keys, and copies them into Secrets. The monitors hold the original.
+
+use serde_json::{Value, json};
+
+use super::Planner;
+use super::image::Target;
+use crate::{Action, Daemon, DaemonKind, KeyFact, KeyFormat};
+
+impl<'a> Planner<'a> {
+    pub(super) fn key(&self, daemon: Daemon) -> Option<&'a KeyFact> {
+        self.ceph.keys.get(&daemon.entity(self.name))
+    }
+
+    pub(super) fn plan_keys(&mut self, image: &Target) {
+        for daemon in self.all_wanted() {
+            if self.osd(daemon).is_some_and(|osd| osd.map.is_none()) {
+                continue;
+            }
+            let entity = daemon.entity(self.name);
+            let Some(key) = self.key(daemon) else {
+                self.create_key(&entity, &json!(caps(daemon.kind)), self.can_use_aes256k(image));
+                continue;
+            };
+            let stale_pod = match (self.seen.secrets.get(&daemon), self.seen.pods.get(&daemon)) {
+                (Some(secret), Some(pod)) if secret.fingerprint != key.fingerprint => pod.uid.as_str(),
+                (Some(secret), _) => &secret.stale_pod,
+                (None, _) => "",
+            };
+            let manifest = self.manifests.daemon_secret(daemon, stale_pod, &self.secret_files(daemon));
+            self.out.act(Action::ApplyKey { manifest, entity, format: KeyFormat::Keyring });
+        }
+    }
+
+    pub(super) fn create_key(&mut self, entity: &str, caps: &Value, aes256k: bool) {
+        let mut command = json!({"prefix": "auth get-or-create-key", "entity": entity, "caps": caps});
+        // Older releases have one type, and no such argument.
+        if self.ceph.ciphers.allows_aes256k {
+            command["key_type"] = if aes256k { "aes256k" } else { "aes" }.into();
+        }
+        self.command("KeyCreated", format!("creating the key of {entity}"), command);
+    }
+
+    /// Returns the command that replaces a key of type aes, which Ceph 20 reports as an error.
+    pub(super) fn key_upgrade(&self, daemon: Daemon, image: &Target) -> Option<Action> {
+        let is_due = self.can_use_aes256k(image) && !self.key(daemon)?.is_aes256k;
+        let rotate =
+            json!({"prefix": "auth rotate", "entity": daemon.entity(self.name), "key_type": "aes256k"});
+        is_due.then_some(Action::Command(rotate))
+    }
+
+    /// Switches service tickets to aes256k once every daemon of the cluster has such a key, and so supports it.
+    pub(super) fn upgrade_service_cipher(&mut self, image: &Target) {
+        let is_daemon = |entity: &str| DaemonKind::ALL.iter().any(|kind| entity.starts_with(kind.as_str()));
+        let are_ready = self.ceph.keys.iter().all(|(entity, key)| key.is_aes256k || !is_daemon(entity));
+        if self.can_use_aes256k(image) && are_ready && !self.ceph.ciphers.service_aes256k {
+            let set = json!({"prefix": "mon set", "name": "auth_service_cipher", "value": "aes256k"});
+            self.command("ServiceCipherSet", "setting auth_service_cipher to aes256k".into(), set);
+        }
+    }
+
+    fn can_use_aes256k(&self, image: &Target) -> bool {
+        self.ceph.ciphers.allows_aes256k && image.version.has_aes256k()
+    }
+
+    /// Returns what `start.py` needs beside the key. A change of a Secret reaches a pod without a restart.
+    fn secret_files(&self, daemon: Daemon) -> Value {
+        let Some((osd, claim)) = self.osd(daemon).and_then(|osd| Some((osd, osd.claim?))) else {
+            return json!({});
+        };
+        let mkfs = match (osd.has_booted(), claim.overwrite) {
+            (true, _) => "never",
+            (false, true) => "overwrite",
+            (false, false) => "blank",
+        };
+        json!({"mkfs": mkfs, "bytes": claim.requested_bytes.to_string()})
+    }
+}
+
+const fn caps(kind: DaemonKind) -> &'static [&'static str] {
+    match kind {
+        DaemonKind::Mgr => &["mon", "allow profile mgr", "osd", "allow *", "mds", "allow *"],
+        DaemonKind::Osd => &["mon", "allow profile osd", "mgr", "allow profile osd", "osd", "allow *"],
+        DaemonKind::Mds => &[
+            "mon",
+            "allow profile mds",
+            "mgr",
+            "allow profile mds",
+            "osd",
+            "allow rw tag cephfs *=*",
+            "mds",
+            "allow",
+        ],
+    }
+}

@@ -1,0 +1,179 @@
+//! Creates OSDs: PVC, then StatefulSet, and once the PVC has a volume, `osd new`, key and Secret.
+//!
+//! The PVC records the OSD's ID and UUID before anything else exists, so each later step can be repeated.
+
+use std::collections::BTreeMap;
+
+use moncluster_api::label;
+use moncluster_api::storage::{OsdState, OsdStatus, VolumeMode};
+use serde_json::json;
+
+use super::Planner;
+use crate::{Action, Ceph, ClaimFact, ClaimState, Daemon, MapOsd, ObjectKind, Observation};
+
+/// What is known about one OSD of the CephStorage.
+#[derive(Debug, Clone)]
+pub(super) struct Osd<'a> {
+    pub(super) id: u32,
+    pub(super) uuid: &'a str,
+    pub(super) claim: Option<&'a ClaimFact>,
+    /// Its entry in the OSD map, if the UUID matches.
+    pub(super) map: Option<&'a MapOsd>,
+    pub(super) previous: Option<&'a OsdStatus>,
+    pub(super) removal_requested: bool,
+    /// A state that does not follow from the pod, and its message.
+    pub(super) finding: Option<(OsdState, String)>,
+}
+
+/// Lists the OSDs that have a PVC, and those that had one and still exist.
+pub(super) fn list<'a>(seen: &'a Observation, ceph: &'a Ceph) -> BTreeMap<u32, Osd<'a>> {
+    let (status, annotations) = (seen.storage.status.as_ref(), seen.storage.metadata.annotations.as_ref());
+    let mut uuids: BTreeMap<_, _> =
+        status.iter().flat_map(|it| &it.osds).map(|it| (it.id, &it.uuid)).collect();
+    uuids.extend(seen.claims.iter().map(|(id, claim)| (*id, &claim.osd_uuid)));
+    let mut all = BTreeMap::new();
+    for (id, uuid) in uuids {
+        let mut osd = Osd {
+            id,
+            uuid,
+            claim: seen.claims.get(&id),
+            map: ceph.osds.get(&id).filter(|it| it.uuid == *uuid),
+            previous: status.and_then(|it| it.osd(id)).filter(|it| it.uuid == *uuid),
+            removal_requested: annotations.and_then(|it| it.get(&format!("{}{id}", label::REMOVE_OSD)))
+                == Some(uuid),
+            finding: None,
+        };
+        osd.finding = osd.diagnose(ceph).map(|(state, message)| (state, message.to_owned()));
+        if osd.claim.is_some() || osd.map.is_some() || seen.sets.contains_key(&osd.daemon()) {
+            all.insert(id, osd);
+        }
+    }
+    all
+}
+
+impl Osd<'_> {
+    fn diagnose(&self, ceph: &Ceph) -> Option<(OsdState, &'static str)> {
+        Some(match self.claim.filter(|claim| !claim.deleting) {
+            _ if self.claim.is_some_and(|claim| claim.state == ClaimState::Removed) => {
+                (OsdState::Removed, "delete the PVC to release the volume")
+            }
+            None if self.is_unused() => (OsdState::Removed, "its PVC is being deleted"),
+            None => (OsdState::Lost, "its PVC was deleted: remove the OSD"),
+            Some(claim) if claim.fsid != ceph.fsid => (
+                OsdState::Refused,
+                "its PVC belongs to a cluster with another fsid: restore that, or delete the PVC",
+            ),
+            Some(_) if self.map.is_some() => return None,
+            Some(_) if self.has_booted() => {
+                (OsdState::Lost, "it is not in the OSD map: restore that, or remove the OSD")
+            }
+            Some(_) if ceph.osds.contains_key(&self.id) => {
+                (OsdState::Lost, "another OSD took its ID: delete the PVC")
+            }
+            Some(_) => return None,
+        })
+    }
+
+    pub(super) const fn daemon(&self) -> Daemon {
+        Daemon::osd(self.id)
+    }
+
+    pub(super) fn state(&self) -> Option<OsdState> {
+        self.finding.as_ref().map(|(state, _)| *state)
+    }
+
+    pub(super) fn has_booted(&self) -> bool {
+        self.map.is_some_and(|it| it.up_from > 0) || self.claim.is_some_and(|it| it.state != ClaimState::New)
+    }
+
+    pub(super) fn is_in_service(&self) -> bool {
+        self.map.is_some_and(MapOsd::is_in_service)
+    }
+
+    /// Returns whether the operator starts and restarts it. A pod is all that keeps a deleted PVC, so it is left
+    /// alone.
+    pub(super) fn should_run(&self) -> bool {
+        matches!(self.state(), None | Some(OsdState::Draining)) && self.claim.is_some_and(|it| !it.deleting)
+    }
+
+    /// Returns the CRUSH weight: the size of its store in TiB.
+    pub(super) fn weight(&self) -> Option<f64> {
+        let bytes = self.claim.map(|claim| match claim.mode {
+            VolumeMode::Block => claim.capacity_bytes.max(claim.requested_bytes),
+            VolumeMode::Filesystem => claim.requested_bytes / 10 * 9,
+        });
+        Some(bytes? as f64 / (1u64 << 40) as f64)
+    }
+
+    fn is_unused(&self) -> bool {
+        self.map.is_none() && !self.has_booted()
+    }
+
+    /// Returns whether it counts towards `spec.osds.count`. One that does not gets a replacement.
+    pub(super) fn counts(&self) -> bool {
+        !self.removal_requested
+            && self.claim.is_some_and(|it| !it.deleting && it.state != ClaimState::Removed)
+    }
+}
+
+impl Planner<'_> {
+    pub(super) fn plan_osds(&mut self) {
+        let wanted = self.spec.osds.count as usize;
+        let mut count = self.osds.values().filter(|osd| osd.counts()).count();
+        self.create_claims(wanted.saturating_sub(count));
+        for osd in self.osds.clone().values().rev() {
+            let Some(claim) = osd.claim.filter(|_| osd.finding.is_none() && !osd.removal_requested) else {
+                continue;
+            };
+            if osd.is_unused() && claim.bound {
+                let new = json!({"prefix": "osd new", "uuid": osd.uuid, "id": osd.id});
+                self.command("OsdAdded", format!("adding osd.{} to the OSD map", osd.id), new);
+            } else if osd.is_unused() && (count > wanted || claim.revision != self.manifests.claim_revision())
+            {
+                count -= 1;
+                self.discard_claim(osd, claim);
+            } else if claim.state == ClaimState::New && osd.has_booted() {
+                self.out.act(self.mark_claim(osd, claim, ClaimState::Booted));
+            }
+        }
+        if count > wanted {
+            let advice = "choose those to remove with kubectl moncluster remove-osd";
+            self.out.block(
+                "TooManyOsds",
+                format!("spec.osds.count is {wanted}, and {count} OSDs exist: {advice}"),
+            );
+        }
+    }
+
+    pub(super) fn mark_claim(&self, osd: &Osd<'_>, claim: &ClaimFact, state: ClaimState) -> Action {
+        let name = osd.daemon().object_name(self.name);
+        Action::MarkClaim { name, resource_version: claim.resource_version.clone(), state }
+    }
+
+    fn create_claims(&mut self, count: usize) {
+        let seen = self.seen;
+        let is_free = |id: &u32| {
+            let has_objects =
+                seen.sets.contains_key(&Daemon::osd(*id)) || seen.pods.contains_key(&Daemon::osd(*id));
+            !(has_objects || self.osds.contains_key(id) || self.ceph.osds.contains_key(id))
+        };
+        for (id, uuid) in (0..).filter(is_free).zip(&seen.uuids).take(count) {
+            let manifest = self.manifests.claim(id, uuid, &self.ceph.fsid);
+            let create = Action::Apply { kind: ObjectKind::Claim, manifest };
+            self.out.change("PvcCreated", format!("creating the PVC of osd.{id}"), vec![create]);
+        }
+    }
+
+    /// Deletes a PVC that never had a volume, which takes back a mistyped count, size or class.
+    fn discard_claim(&mut self, osd: &Osd<'_>, claim: &ClaimFact) {
+        let delete = Action::Delete {
+            kind: ObjectKind::Claim,
+            name: osd.daemon().object_name(self.name),
+            uid: claim.uid.clone(),
+            resource_version: claim.resource_version.clone(),
+        };
+        let message =
+            format!("deleting the PVC of osd.{}, which has no volume and differs from the spec", osd.id);
+        self.out.change("PvcDeleted", message, vec![delete]);
+    }
+}
