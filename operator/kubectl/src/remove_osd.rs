@@ -8,8 +8,8 @@ use anyhow::{Context, Result, bail, ensure};
 use jiff::Timestamp;
 use kube::ResourceExt;
 use kube::api::{Patch, PatchParams};
-use moncluster_api::label;
 use moncluster_api::storage::{CephStorage, OsdState, OsdStatus, StorageNames};
+use moncluster_api::{ConditionStatus, label};
 use serde_json::json;
 
 use crate::args::RequestOptions;
@@ -98,9 +98,9 @@ pub(crate) async fn follow(access: &ClusterClient, removal: &Removal) -> Result<
         if let Some(obstacle) = obstacle {
             bail!("the request stays pending: {obstacle}");
         }
-        let text = format!("osd.{id} is {:?}: {}", osd.state, osd.message);
+        let text = describe_progress(&storage, osd);
         if text != last {
-            println!("{}", text.trim_end_matches(": "));
+            println!("{text}");
             last = text;
         }
         tokio::time::sleep(POLL_INTERVAL).await;
@@ -143,6 +143,16 @@ fn check_cancellable(osd: &OsdStatus) -> Result<()> {
     let is_too_late = matches!(osd.state, OsdState::Purging | OsdState::Removed);
     ensure!(!is_too_late, "too late to cancel: osd.{} is {:?}", osd.id, osd.state);
     Ok(())
+}
+
+/// Until the drain starts, only the condition Ready says what the operator waits for.
+fn describe_progress(storage: &CephStorage, osd: &OsdStatus) -> String {
+    let state = format!("osd.{} is {:?}", osd.id, osd.state);
+    match storage.status.as_ref().and_then(|status| status.condition("Ready")) {
+        _ if !osd.message.is_empty() => format!("{state}: {}", osd.message),
+        Some(ready) if ready.status != ConditionStatus::True => format!("{state}; {}", ready.message),
+        _ => state,
+    }
 }
 
 fn describe_replacement(storage: &CephStorage, id: u32) -> String {

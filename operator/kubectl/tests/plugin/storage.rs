@@ -1,5 +1,8 @@
 //! `remove-osd`, and the storage in `status` and `doctor`.
 
+use std::io::{BufRead, BufReader};
+use std::process::Stdio;
+
 use serde_json::{Value, json};
 
 use crate::objects::{condition, failure, serve};
@@ -59,6 +62,19 @@ fn waiting_ends_with_the_result() {
         });
         server.check(&format!("remove-osd 1 {flags}"), code, text);
     }
+}
+
+#[test]
+fn waiting_shows_why_the_drain_does_not_start() {
+    let server = serve(|it| {
+        it.storage["metadata"]["annotations"] = json!({"moncluster.io/remove-osd-1": "uuid-1"});
+        it.storage["status"]["conditions"] = json!([condition("Ready", "False", "add an OSD")]);
+    });
+    let mut child = server.plugin("remove-osd 1 --wait").stdout(Stdio::piped()).spawn().unwrap();
+    let progress = BufReader::new(child.stdout.take().unwrap()).lines().nth(2);
+    child.kill().unwrap();
+    child.wait().unwrap();
+    assert_eq!(progress.unwrap().unwrap(), "osd.1 is Up; add an OSD");
 }
 
 #[test]
