@@ -34,10 +34,11 @@ fn authorize(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     }
     let (name, known) = lookup_entity(round, call)?;
     let name = check_changeable(round, name)?;
+    let kind = key_kind(round, call)?;
     let wanted = parse_grants(round.identity.release, fs.as_ref(), &call.arguments.texts("caps"))?;
     let form = call.arguments.format();
     let is_new = round.identity.release >= Release::Squid;
-    let known = known.filter(|known| !known.caps.is_empty() || !is_new);
+
     let given = match &known {
         Some(known) if is_new => merge_caps(known, fs.as_ref(), &wanted)?,
         _ => new_caps(fs.as_ref(), &wanted),
@@ -50,6 +51,7 @@ fn authorize(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
         true => render::keyring(form, &name, auth),
         false => render::keyring_without_caps(form, &name, auth),
     };
+    let text = if known.is_some() { format!("updated caps for {name}") } else { String::new() };
     let mut auth = match known {
         Some(known) => {
             let has: BTreeMap<String, String> =
@@ -70,12 +72,9 @@ fn authorize(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
                 }
             }
         }
-        None => {
-            let kind = key_kind(round, call)?;
-            keys::generate(round, kind)
-        }
+        None => keys::generate(round, kind),
     };
-    let text = if auth.caps.is_empty() { String::new() } else { format!("updated caps for {name}") };
+
     auth.caps.clear();
     given.iter().for_each(|(service, text)| auth.set_caps(service, text));
     let reply = CommandReply::output(shown(&auth)).with_message(text);
@@ -180,13 +179,20 @@ fn merge_mds_grants(before: &[MdsGrant], wanted: &[MdsGrant]) -> Option<Vec<MdsG
     let relative = |path: &Option<String>| {
         path.as_ref().map(|path| path.trim_start_matches('/').to_owned()).filter(|path| !path.is_empty())
     };
+    if before.is_empty() {
+        return Some(wanted.to_vec());
+    }
     let mut all = before.to_vec();
     for grant in wanted {
         let is_same = |known: &&mut MdsGrant| {
             known.fs_name == grant.fs_name && relative(&known.path) == relative(&grant.path)
         };
         match all.iter_mut().find(is_same) {
-            Some(known) => (known.access, known.root_squash) = (grant.access.clone(), grant.root_squash),
+            Some(known) => {
+                known.access.clone_from(&grant.access);
+                // Only `auth caps` lifts this restriction.
+                known.root_squash |= grant.root_squash;
+            }
             None => all.push(grant.clone()),
         }
     }
@@ -304,6 +310,19 @@ mod tests {
         assert_eq!(osd, "allow rw pool=data namespace=t, allow rw tag cephfs data=a");
         let [_, _, osd] = authorized(before, &["/x", "r"]);
         assert_eq!(osd, "allow rw pool=data namespace=t, allow r tag cephfs data=a");
+    }
+
+    #[test]
+    fn root_squash_is_added_but_never_removed() {
+        let caps = |mds| [mds, "allow r fsname=a", "allow rw tag cephfs data=a"];
+        let squashed = caps("allow rw fsname=a root_squash");
+        assert_eq!(authorized(caps("allow rw fsname=a"), &["/", "rw", "root_squash"]), squashed);
+        assert_eq!(authorized(squashed, &["/", "rw"]), squashed);
+    }
+
+    #[test]
+    fn the_first_mds_grant_keeps_its_slash() {
+        assert_eq!(authorized(["", "allow r", ""], &["/dir", "r"])[0], "allow r fsname=a path=/dir");
     }
 
     #[test]

@@ -44,10 +44,14 @@ pub(super) fn check_changeable(round: &Round<'_>, name: EntityName) -> Result<En
     Ok(name)
 }
 
-/// Returns the command's caps by service. If a service is listed twice, the last entry wins.
+/// Returns the command's caps by service. If a service is listed twice, the last entry wins, or from Squid on the
+/// first.
 pub(super) fn given_caps(round: &Round<'_>, call: &Call) -> Result<BTreeMap<String, String>, Failure> {
     caps::parse_pairs(&call.arguments.texts("caps"), round.option(opt::MON_AUTH_VALIDATE_ALL_CAPS))
-        .map(|pairs| pairs.into_iter().collect())
+        .map(|pairs| match round.identity.release >= Release::Squid {
+            true => pairs.into_iter().rev().collect(),
+            false => pairs.into_iter().collect(),
+        })
         .map_err(|error| Failure::refused(Errno::EINVAL, error.to_string()))
 }
 
