@@ -36,3 +36,22 @@ fn a_failed_file_system_stays_offline_until_it_is_joinable() {
     assert_eq!(set(&mut world, "down", "false"), 0);
     assert!(!fs(&world).is_joinable());
 }
+
+#[test]
+fn an_active_file_system_is_not_renamed() {
+    let (mut world, ..) = super::active_and_standby();
+    assert_eq!(set(&mut world, "refuse_client_session", "true"), 0);
+    let rename =
+        json!({"prefix": "fs rename", "fs_name": "f", "new_fs_name": "g", "yes_i_really_mean_it": true});
+    assert_eq!(world.run(&rename).code, -1);
+    ok(&mut world, json!({"prefix": "fs fail", "fs_name": "f"}));
+    ok(&mut world, rename);
+}
+
+#[test]
+fn status_lists_a_standby_replay_daemon_under_its_rank() {
+    let (mut world, ..) = super::active_and_standby();
+    assert_eq!(set(&mut world, "allow_standby_replay", "true"), 0);
+    world.advance_secs(5);
+    assert_eq!(world.json(json!({"prefix": "status"}))["fsmap"]["by_rank"][1]["status"], "up:standby-replay");
+}

@@ -31,6 +31,12 @@ fn change(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     let (fs, old) = writable_fs(round, call, "fs_name")?;
     let mut compat = old.mds_map.compat.clone();
     let id = feature(call)?;
+    if !old.mds_map.up.is_empty() {
+        return Err(refused(
+            Errno::EBUSY,
+            "the file system has active ranks: take it offline first with 'ceph fs fail'",
+        ));
+    }
     let operation = text(call, "subop");
     let (verb, kind) = operation.split_once('_').unwrap_or_default();
     let set: &mut FeatureSet = match kind {

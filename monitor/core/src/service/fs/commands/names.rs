@@ -54,6 +54,12 @@ fn rename(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
         "this is a potentially disruptive operation, clients' cephx credentials need reauthorized to access the file system \
          and its pools with the new name. Add --yes-i-really-mean-it if you are sure you wish to continue.",
     )?;
+    if is_new && !fs.mds_map.up.is_empty() {
+        return Err(refused(
+            Errno::EPERM,
+            format!("CephFS '{from}' is not offline: use 'ceph fs fail {from}' first"),
+        ));
+    }
     if is_new && !refuses_clients(&fs.mds_map) {
         let text = format!(
             "CephFS '{from}' doesn't refuse clients. Before renaming a CephFS, flag 'refuse_client_session' must be set. See \

@@ -6,7 +6,7 @@ use mon_types::release::{Release, ReleaseNumber};
 use super::{parse_bool, refused, text, writable_fs};
 use crate::service::Round;
 use crate::service::command::{Command, write};
-use crate::service::fs::pending::{done, edit, edit_fs};
+use crate::service::fs::pending::{current, done, edit, edit_fs};
 use crate::service::fs::upkeep::drop_standby_replays;
 use crate::service::request::{Call, Errno, Failure, Prepared};
 
@@ -37,8 +37,8 @@ fn set(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     let (release, variable) = (round.identity.release, text(call, "var"));
     if variable == "max_mds" && release >= Release::Squid && !call.arguments.switch("yes_i_really_mean_it") {
         let told = |info| round.view.maps.fs.health.get(info).is_some_and(|told| !told.metrics.is_empty());
-        if fs.daemons.keys().any(told) {
-            let text = "daemons of this file system report warnings: changing max_mds may make them worse; to change \
+        if current(round).roles.keys().any(told) {
+            let text = "MDS daemons report warnings: changing max_mds may make them worse; to change \
                         it anyway, add --yes-i-really-mean-it";
             return Err(refused(Errno::EPERM, text));
         }
@@ -182,7 +182,7 @@ pub(super) fn set_value(
             })
         }
         "bal_rank_mask" => {
-            let digits = value.strip_prefix("0x").unwrap_or(value);
+            let digits = value.strip_prefix("0x").or_else(|| value.strip_prefix("0X")).unwrap_or(value);
             match value {
                 "" => return invalid("bal_rank_mask may not be empty".into()),
                 "all" | "-1" => {}

@@ -9,29 +9,58 @@ use crate::command::timestamp;
 
 /// Formats the plain output of `ceph mds stat`: `a:1 {0=x=up:active} 1 up:standby`.
 pub(in crate::service::fs) fn stat(map: &FsMap) -> String {
-    let all = map.filesystems.values().map(|fs| &fs.mds_map);
-    let mut parts: Vec<String> = all.clone().map(|fs| format!("{}:{}", fs.fs_name, fs.up.len())).collect();
-    let holders: Vec<String> = all
-        .clone()
-        .flat_map(|fs| {
-            let prefix = if map.filesystems.len() > 1 { format!("{}:", fs.fs_name) } else { String::new() };
-            let line = move |info: &MdsInfo| {
-                let laggy = if info.is_laggy() { "(laggy or crashed)" } else { "" };
-                format!("{prefix}{}={}={}{laggy}", info.rank, info.name, info.state.name())
-            };
-            fs.holders().map(line).collect::<Vec<_>>()
-        })
-        .collect();
-    if !holders.is_empty() {
-        parts.push(format!("{{{}}}", holders.join(",")));
+    let all = || map.filesystems.values().map(|fs| &fs.mds_map);
+    let mut out = rank_counts(map);
+    let mut holders: Vec<_> =
+        all().flat_map(|fs| fs.holders().map(move |info| (&fs.fs_name, info))).collect();
+    if holders.len() > RANKS_LISTED_MAX {
+        holders.clear();
     }
-    let followers = map.daemons().filter(|info| info.state == MdsState::STANDBY_REPLAY).count();
-    let count = |count: usize, what: &str| (count > 0).then(|| format!("{count} {what}"));
-    parts.extend(count(followers, "up:standby-replay"));
-    parts.extend(count(map.standbys.len(), "up:standby"));
-    parts.extend(count(all.clone().map(|fs| fs.failed.len()).sum(), "failed"));
-    parts.extend(count(all.map(|fs| fs.damaged.len()).sum(), "damaged"));
-    parts.join(" ")
+    holders.sort_by_key(|(name, info)| (*name, info.rank));
+    let entry = |(name, info): &(&String, &MdsInfo)| {
+        let prefix = if map.filesystems.len() > 1 { format!("{name}:") } else { String::new() };
+        format!("{prefix}{}={}={}", info.rank, info.name, status(info))
+    };
+    if !holders.is_empty() {
+        let _ = write!(out, " {{{}}}", holders.iter().map(entry).collect::<Vec<_>>().join(","));
+    }
+    let others = map.daemons().filter(|info| !holders.iter().any(|(_, listed)| listed.gid == info.gid));
+    let mut states: Vec<MdsState> = others.map(|info| info.state).collect();
+    states.sort_by_key(|state| state.0);
+    for same in states.chunk_by(PartialEq::eq) {
+        let _ = write!(out, " {} {}", same.len(), same[0].name());
+    }
+    let sum = |count: fn(&MdsMap) -> usize| all().map(count).sum::<usize>();
+    for (count, what) in [(sum(|fs| fs.failed.len()), "failed"), (sum(|fs| fs.damaged.len()), "damaged")] {
+        if count > 0 {
+            let _ = write!(out, ", {count} {what}");
+        }
+    }
+    out
+}
+
+/// `mds stat` counts file systems and ranks instead of listing them if there are more.
+const FILESYSTEMS_LISTED_MAX: usize = 3;
+const RANKS_LISTED_MAX: usize = 4;
+
+/// Formats the number of ranks of each file system, and for a degraded one how many are up: `a:1 b:1/2`.
+fn rank_counts(map: &FsMap) -> String {
+    let all = || map.filesystems.values().map(|fs| &fs.mds_map);
+    let entry = |fs: &MdsMap| match fs.is_degraded() {
+        true => format!("{}:{}/{}", fs.fs_name, fs.up.len(), fs.in_ranks.len()),
+        false => format!("{}:{}", fs.fs_name, fs.in_ranks.len()),
+    };
+    let degraded: Vec<String> = all().filter(|fs| fs.is_degraded()).map(entry).collect();
+    match (map.filesystems.len(), degraded.len()) {
+        (..=FILESYSTEMS_LISTED_MAX, _) => all().map(entry).collect::<Vec<_>>().join(" "),
+        (count, 0) => format!("{count} fs"),
+        (count, ..=FILESYSTEMS_LISTED_MAX) => format!("{count} fs (degraded: {})", degraded.concat()),
+        (count, degraded) => format!("{count} fs (degraded: {degraded} fs)"),
+    }
+}
+
+fn status(info: &MdsInfo) -> String {
+    format!("{}{}", info.state.name(), if info.is_laggy() { "(laggy or crashed)" } else { "" })
 }
 
 /// Returns the `mds:` line of `ceph -s`; `None` if there is no file system.
@@ -92,12 +121,13 @@ pub(crate) fn summary_json(map: &FsMap) -> Value {
         put("max", fs.mds_map.max_mds.into());
     }
     let by_rank = map.filesystems.iter().flat_map(|(id, fs)| {
-        fs.mds_map.holders().map(move |info| {
+        let followers = fs.mds_map.daemons.values().filter(|info| info.state == MdsState::STANDBY_REPLAY);
+        fs.mds_map.holders().chain(followers).map(move |info| {
             json!({
                 "filesystem_id": id,
                 "rank": info.rank,
                 "name": info.name,
-                "status": info.state.name(),
+                "status": status(info),
                 "gid": info.gid,
             })
         })
