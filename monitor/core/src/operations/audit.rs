@@ -28,6 +28,7 @@ use super::Operations;
 use super::operation::Operation;
 use crate::command::format;
 use crate::command::raw::RawCommand;
+use crate::command::socket::{HandledBy, SocketCommand};
 use crate::cx::Cx;
 use crate::effect::{CommandReply, ReplyTarget};
 use crate::service::request::{Answer, Call, Errno, Requester};
@@ -101,9 +102,18 @@ impl Operations {
         }
     }
 
-    /// Logs an admin socket or `tell` command that changes this monitor. Arguments are omitted, because they may be
-    /// secret, as option values are.
-    pub(super) fn audit_socket_command(&mut self, cx: &mut Cx<'_>, asker: ReplyTarget, words: &str) {
+    /// Logs an admin socket or `tell` command that changes this monitor, or at level debug one that shows its state.
+    /// Arguments are omitted, because they may be secret, as option values are.
+    pub(super) fn audit_socket_command(
+        &mut self,
+        cx: &mut Cx<'_>,
+        asker: ReplyTarget,
+        command: &SocketCommand,
+    ) {
+        let SocketCommand { words, is_mutating, handled_by, .. } = *command;
+        if !is_mutating && (handled_by != HandledBy::Monitor || NOT_AUDITED.contains(&words)) {
+            return;
+        }
         let from = match asker {
             ReplyTarget::Request(_) => "from='admin socket' entity='admin socket'".to_owned(),
             ReplyTarget::Client { session, .. } => match self.state.sessions.find(session) {
@@ -111,10 +121,11 @@ impl Operations {
                 None => return,
             },
         };
-        log::report_tell_command(
-            &mut self.state.local_context(cx),
-            format!("{from} cmd='{words}': dispatch"),
-        );
+        let here = &mut self.state.local_context(cx);
+        match is_mutating {
+            true => log::report_tell_command(here, format!("{from} cmd='{words}': dispatch")),
+            false => log::report_tell_query(here, format!("{from} cmd='{words}' args=[]: dispatch")),
+        }
     }
 
     /// Logs a write that goes to the manager, whose own audit line names this monitor as the client.
@@ -233,6 +244,9 @@ impl Serialize for Redacted<'_> {
     }
 }
 
+/// Admin socket commands that probes and the `ceph` CLI send all the time. An idle cluster must commit nothing.
+const NOT_AUDITED: [&str; 6] =
+    ["get_command_descriptions", "git_version", "help", "mon_status", "quorum_status", "version"];
 /// Typical length in bytes of a line, excluding its command.
 const LINE_BYTES: usize = 128;
 /// Maximum number of bytes of a command that are logged.

@@ -79,8 +79,8 @@ impl Operations {
         prefix: &str,
         arguments: BTreeMap<String, Value>,
     ) {
-        if let Some(command) = socket::find(prefix).filter(|command| command.is_mutating) {
-            self.audit_socket_command(cx, asker, command.words);
+        if let Some(command) = socket::find(prefix) {
+            self.audit_socket_command(cx, asker, command);
         }
         let reply = match socket::find(prefix) {
             Some(SocketCommand { handled_by: HandledBy::Process, words, .. }) => {

@@ -229,6 +229,12 @@ pub(crate) fn report_tell_command(here: &mut LocalContext<'_>, text: String) {
     report(here, Priority::INFO, CHANNEL_AUDIT, text);
 }
 
+/// Adds a debug entry for a `tell` command that only reads. It is committed by the next tick.
+pub(crate) fn report_tell_query(here: &mut LocalContext<'_>, text: String) {
+    report_audit(here, Priority::DEBUG, text);
+    here.live.log.deferred.mark_reads_urgent();
+}
+
 /// Adds an entry that is committed with the next change, or soon without one.
 fn report(here: &mut LocalContext<'_>, priority: Priority, channel: &str, text: String) {
     let entry = entry::new_local(&here.view, &mut here.live.log.seq, priority, channel, text);

@@ -287,3 +287,15 @@ fn sessions_show_the_last_osd_map_sent() {
     let epoch = world.services.osdmap().epoch.0;
     assert_eq!(json_of(Some(socket(&mut world, "sessions")))[0]["osd_epoch"], epoch);
 }
+
+#[test]
+fn queries_are_audited_at_level_debug_but_probes_are_not() {
+    let mut world = World::new();
+    let admin = world.open_session(1, "client.admin", "allow *");
+    tell(&mut world, admin, &json!({"prefix": "sessions"}));
+    socket(&mut world, "mon_status");
+    world.advance_secs(10);
+    let text = world.text(&json!({"prefix": "log last", "num": 20, "level": "debug", "channel": "audit"}));
+    let line = text.lines().find(|line| line.ends_with("cmd='sessions' args=[]: dispatch"));
+    assert!(line.is_some_and(|line| line.contains("[DBG]")) && !text.contains("mon_status"), "{text}");
+}
