@@ -54,7 +54,6 @@ mod text;
 mod upmaps;
 
 pub use apply::ApplyError;
-pub use balance::ReadBalance;
 pub use incremental::Incremental;
 pub use map::OsdMap;
 pub use mon_types::osd::{BadPgId, OsdId, PgId, PoolId};

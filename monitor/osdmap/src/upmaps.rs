@@ -84,9 +84,9 @@ impl OsdMap {
             .entry(pg.pool)
             .or_insert_with(|| self.crush.rule_constraints(pool.crush_rule.into(), pool.size.into()));
         let is_out = |osd: i32| self.weight(OsdId(osd)) == FixedWeight::ZERO;
-        let present = upmapped.iter().filter(|osd| **osd != OsdId::NONE.0);
+        // A hole counts as an OSD that is out.
         if !constraints.as_ref().is_some_and(|constraints| constraints.allows(&upmapped))
-            || present.into_iter().any(|osd| is_out(*osd))
+            || upmapped.iter().any(|osd| is_out(*osd))
         {
             return remove;
         }

@@ -125,6 +125,8 @@ pub(crate) struct Live {
     recovery: Option<stretch::Recovery>,
     /// Whether the in-memory map has been verified against the store since this monitor became leader.
     is_base_verified: bool,
+    /// Whether the pools' recovery priorities have been checked since then.
+    are_priorities_checked: bool,
     index: prime::Index,
 }
 
@@ -246,6 +248,9 @@ impl Service for Osd {
         fullness::enforce_quotas(round);
         snaps::prune_purged_snaps(round);
         stretch::upkeep(round);
+        if !std::mem::replace(&mut round.live.osd.are_priorities_checked, true) {
+            pool::rescale_priorities(round);
+        }
         Ok(())
     }
 

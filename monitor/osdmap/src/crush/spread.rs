@@ -10,6 +10,8 @@ pub struct RuleConstraints {
     /// The devices that the rule may choose from.
     devices: BTreeSet<i32>,
     limits: Vec<Limit>,
+    /// For each `take` step in order: how many of a PG's devices it chooses, and from which.
+    takes: Vec<(usize, BTreeSet<i32>)>,
 }
 
 /// The constraint of one step.
@@ -34,17 +36,24 @@ impl CrushMap {
             spread.devices.extend(weights.filter(|(_, weight)| *weight > 0.0).map(|(id, _)| id));
         }
         for step in &rule.steps {
+            if step.op == Op::TAKE {
+                spread.takes.push((1, self.device_weights(step.arg1).into_keys().collect()));
+            }
             let is_one_each = [Op::CHOOSELEAF_FIRSTN, Op::CHOOSELEAF_INDEP].contains(&step.op);
             let is_choice = is_one_each || [Op::CHOOSE_FIRSTN, Op::CHOOSE_INDEP].contains(&step.op);
+            // Counts of zero or less are relative to the size.
+            let count = i64::from(step.arg1) + if step.arg1 <= 0 { size as i64 } else { 0 };
+            let count = usize::try_from(count).unwrap_or_default();
+            if let Some((chosen, _)) = spread.takes.last_mut().filter(|_| is_choice) {
+                *chosen = chosen.saturating_mul(count);
+            }
             if !is_choice || step.arg2 <= 0 {
                 continue;
             }
             let mut around = BTreeMap::new();
             rule.take_roots().for_each(|root| self.collect_ancestors(root, step.arg2, None, &mut around));
-            // Counts of zero or less are relative to the size.
-            let count = i64::from(step.arg1) + if step.arg1 <= 0 { size as i64 } else { 0 };
-            let buckets_max =
-                if is_one_each { usize::MAX } else { usize::try_from(count).unwrap_or_default() };
+
+            let buckets_max = if is_one_each { usize::MAX } else { count };
             spread.limits.push(Limit { bucket_of: around, buckets_max, is_one_each });
         }
         Some(spread)
@@ -66,7 +75,9 @@ impl RuleConstraints {
     #[must_use]
     pub fn allows(&self, devices: &[i32]) -> bool {
         let present = || devices.iter().filter(|id| **id != NONE);
+        let sources = self.takes.iter().flat_map(|(count, source)| std::iter::repeat_n(source, *count));
         present().all(|id| self.devices.contains(id))
+            && devices.iter().zip(sources).all(|(id, source)| *id == NONE || source.contains(id))
             && self.limits.iter().all(|limit| {
                 let buckets: Vec<i32> = present().filter_map(|id| limit.bucket_of.get(id).copied()).collect();
                 let different: BTreeSet<i32> = buckets.iter().copied().collect();
@@ -103,5 +114,18 @@ mod tests {
         map.rules.push(Some(Rule { rule_type: RuleType::REPLICATED, min_size: 1, max_size: 10, steps }));
         let in_one_rack = map.rule_constraints(1, 2).unwrap();
         assert!(in_one_rack.allows(&[0, 2]) && !in_one_rack.allows(&[0, 4]));
+
+        let steps = [("r0", 1), ("r1", -1)].into_iter().flat_map(|(rack, count)| {
+            let take = Step::new(Op::TAKE, map.item_named(rack).unwrap(), 0);
+            [take, Step::new(Op::CHOOSELEAF_FIRSTN, count, 1), Step::new(Op::EMIT, 0, 0)]
+        });
+        let steps = steps.collect();
+        map.rules.push(Some(Rule { rule_type: RuleType::REPLICATED, min_size: 1, max_size: 10, steps }));
+        let first_in_r0 = map.rule_constraints(2, 3).unwrap();
+        assert!(
+            first_in_r0.allows(&[0, 4, 6])
+                && !first_in_r0.allows(&[0, 2, 6])
+                && !first_in_r0.allows(&[4, 0, 6])
+        );
     }
 }

@@ -7,7 +7,7 @@ use mon_types::release::Release;
 use serde_json::{Map, Value, json};
 
 use super::{format_stamp, number};
-use crate::balance::ReadBalance;
+use crate::balance::{Basis, OsdLoad, ReadBalance};
 use crate::map::OsdMap;
 use crate::pool::{
     AutoscaleMode, CacheMode, EVersion, HitSet, OptionValue, PeeringCrush, Pool, PoolFlags, PoolOptions,
@@ -40,20 +40,30 @@ impl OsdMap {
 impl ReadBalance {
     fn dump(&self, release: Release) -> Value {
         let mut out = Map::new();
-        if release >= Release::Squid {
-            out.insert("score_type".into(), "Fair distribution".into());
+        let mut put = |key: &str, value: Value| drop(out.insert(key.into(), value));
+        match self.basis.as_ref().filter(|_| release >= Release::Squid) {
+            Some(Basis::Primaries(_)) => put("score_type", "Fair distribution".into()),
+            Some(Basis::Operations { .. }) => put("score_type", "OSD size aware".into()),
+            None => {}
         }
-        for (key, score) in [
-            ("score_acting", self.score_acting),
-            ("score_stable", self.score_stable),
-            ("optimal_score", self.optimal_score),
-            ("raw_score_acting", self.raw_score_acting),
-            ("raw_score_stable", self.raw_score_stable),
-            ("primary_affinity_weighted", self.primary_affinity_weighted),
-            ("average_primary_affinity", self.average_primary_affinity),
-            ("average_primary_affinity_weighted", self.average_primary_affinity_weighted),
-        ] {
-            out.insert(key.into(), number(score.into()));
+        put("score_acting", number(self.score_acting.into()));
+        put("score_stable", number(self.score_stable.into()));
+        match self.basis {
+            Some(Basis::Primaries(figures)) => {
+                figures.into_iter().for_each(|(key, figure)| put(key, number(figure.into())));
+            }
+            Some(Basis::Operations { average, busiest, busiest_acting }) => {
+                let dump = |OsdLoad { osd, pgs, primaries, load }| json!({"osd": osd, "pgs": pgs, "primaries": primaries, "load": load});
+                put("average_osd_load", average.into());
+                put("most_loaded_osd", dump(busiest));
+                if busiest_acting.osd != busiest.osd {
+                    put("most_loaded_acting_osd", dump(busiest_acting));
+                }
+            }
+            None => {}
+        }
+        if let Some(problem) = &self.problem {
+            put("error_message", problem.as_str().into());
         }
         out.into()
     }

@@ -90,10 +90,13 @@ impl OsdMap {
     fn pool_lines(&self, release: Release, lines: &mut Vec<String>) {
         let balances = self.read_balances(release);
         for (id, pool) in self.pools.iter() {
-            let score =
-                balances.get(id).map(|balance| format!(" read_balance_score {:.2}", balance.score_acting));
+            let scored = balances.get(id).filter(|balance| balance.basis.is_some());
+            let score = scored.map(|balance| format!(" read_balance_score {:.2}", balance.score_acting));
             let (name, score) = (self.pool_name_or_empty(*id), score.unwrap_or_default());
             lines.push(format!("pool {id} '{name}' {}{score}", pool.to_text()));
+            if let Some(problem) = balances.get(id).and_then(|balance| balance.problem.as_ref()) {
+                lines.push(format!(" {}: {problem}", if scored.is_some() { "Warning" } else { "ERROR" }));
+            }
             for snap in pool.snaps.values() {
                 lines.push(format!("\tsnap {} '{}' {}", snap.id, snap.name, format_stamp(snap.stamp)));
             }

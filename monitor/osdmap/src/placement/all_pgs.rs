@@ -22,6 +22,18 @@ pub struct PgsByOsd {
 }
 
 impl Placement<'_> {
+    /// Counts the PGs whose up set contains each OSD. It is empty if there are more than four million PGs.
+    #[must_use]
+    pub fn count_up_pgs(&self) -> BTreeMap<i32, u32> {
+        let mut counts = BTreeMap::new();
+        for (id, pool) in self.map.pools.iter() {
+            for osd in self.map_pgs(*id, pool.pg_num, |pgs, seed| pgs.place(seed).up).into_iter().flatten() {
+                *counts.entry(osd).or_default() += 1;
+            }
+        }
+        counts
+    }
+
     /// Runs a query for each of a pool's first `count` PGs, and returns the results in order. The result is empty
     /// if the map has more than [`PGS_MAX`] PGs.
     pub(crate) fn map_pgs<T: Send>(

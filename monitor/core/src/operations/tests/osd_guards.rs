@@ -133,3 +133,61 @@ fn a_blocklist_range_cannot_cover_every_address() {
     let add = |addr| json!({"prefix": "osd blocklist", "range": "range", "blocklistop": "add", "addr": addr});
     assert_eq!(["0.0.0.0/0", "192.0.2.0:0/24"].map(|addr| world.run(&add(addr)).code), [-22, 0]);
 }
+
+#[test]
+fn a_bucket_is_not_swapped_with_any_of_its_parents() {
+    let mut world = two_sites();
+    run_all(&mut world, &[json!({"prefix": "osd crush link", "name": "h0", "args": ["datacenter=dc2"]})]);
+    for site in ["dc1", "dc2"] {
+        let swap = json!({"prefix": "osd crush swap-bucket", "source": site, "dest": "h0", "yes_i_really_mean_it": true});
+        assert_eq!(world.run(&swap).code, -22, "{site}");
+    }
+}
+
+#[test]
+fn the_primary_of_an_erasure_coded_pg_cannot_be_upmapped() {
+    let mut world = two_sites();
+    run_all(
+        &mut world,
+        &[
+            json!({"prefix": "osd set-require-min-compat-client", "version": "reef", "yes_i_really_mean_it": true}),
+            json!({"prefix": "osd pool create", "pool": "coded", "pool_type": "erasure"}),
+        ],
+    );
+    for id in 0..4 {
+        let reply = world.run(&json!({"prefix": "osd pg-upmap-primary", "pgid": "2.0", "id": id}));
+        assert!(reply.code == -22 && reply.message.contains("replicated pools"), "{}", reply.message);
+    }
+}
+
+#[test]
+fn a_stretch_pool_needs_enough_buckets_of_a_bucket_type() {
+    let mut world = two_sites();
+    for (count, barrier, code) in
+        [(0, "datacenter", -22), (2, "osd", -22), (3, "datacenter", -1), (2, "datacenter", 0)]
+    {
+        let command = json!({
+            "prefix": "osd pool stretch set", "pool": "data", "crush_rule": "spread", "size": 4, "min_size": 2,
+            "peering_crush_bucket_count": count, "peering_crush_bucket_target": 2, "peering_crush_bucket_barrier": barrier,
+        });
+        assert_eq!(world.run(&command).code, code, "{count} {barrier}");
+    }
+}
+
+#[test]
+fn a_new_leader_scales_recovery_priorities_into_their_range() {
+    let mut world = World::new();
+    world.advance_secs(10);
+    let allow = json!({"prefix": "config set", "who": "mon", "name": "debug_allow_any_pool_priority", "value": "true"});
+    run_all(&mut world, &[allow]);
+    let pools = ["100", "55", "-3"];
+    for pool in pools {
+        let set = json!({"prefix": "osd pool set", "pool": pool, "var": "recovery_priority", "val": pool});
+        run_all(&mut world, &[json!({"prefix": "osd pool create", "pool": pool}), set]);
+    }
+    world.lose_quorum();
+    world.form_quorum();
+    world.advance_secs(10);
+    let get = |pool| json!({"prefix": "osd pool get", "pool": pool, "var": "recovery_priority"});
+    assert_eq!(pools.map(|pool| world.json(get(pool))["recovery_priority"].clone()), [10, 5, -3]);
+}

@@ -96,6 +96,7 @@ fn numa_status_shows_the_nodes_of_network_storage_and_affinity() {
         ("network_numa_node", "1"),
         ("network_numa_nodes", "1"),
         ("objectstore_numa_nodes", "0,1"),
+        ("objectstore_numa_node", "unknown"),
         ("numa_node", "1"),
         ("numa_node_cpus", "2-4,9"),
     ];

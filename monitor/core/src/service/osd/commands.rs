@@ -10,7 +10,8 @@ mod secrets;
 pub(super) mod temporary;
 pub(super) mod upmap;
 
-use mon_osdmap::{OsdId, PgId};
+use mon_osdmap::{OsdId, OsdMap, PgId};
+use mon_types::features::Features;
 use mon_types::release::{Release, ReleaseNumber};
 
 use crate::service::request::{Call, Errno, Failure};
@@ -85,20 +86,48 @@ pub(super) fn parse_osd_list(round: &mut Round<'_>, call: &Call) -> OsdSelection
         let all = (0..map.max_osd() as i32).map(OsdId);
         return OsdSelection::All(all.filter(|id| map.exists(*id)).collect());
     }
-    OsdSelection::Listed(words.into_iter().map(parse_osd).collect())
+    let parse = |word| {
+        parse_osd(round.osdmap(), word).map_err(|BadOsdId { why, code }| format!("{why}invalid osd id{code}"))
+    };
+    OsdSelection::Listed(words.into_iter().map(parse).collect())
 }
 
-/// Parses `3` or `osd.3`. Returns ceph-mon's error message for anything else.
-pub(super) fn parse_osd(word: &str) -> Result<OsdId, String> {
-    match parse_osd_number(word) {
-        Ok(number) if number >= 0 => Ok(OsdId(number)),
-        Ok(number) => Err(format!("invalid osd id{number}")),
-        Err(why) => Err(format!("{why}invalid osd id-1")),
-    }
+/// A word that is not an OSD ID.
+pub(in crate::service::osd) struct BadOsdId {
+    pub(in crate::service::osd) why: String,
+    /// The number that some of ceph-mon's replies show in place of the ID.
+    code: i32,
 }
 
-/// Parses the number in `3` or `osd.3`, without a range check.
-pub(in crate::service::osd) fn parse_osd_number(word: &str) -> Result<i32, String> {
+/// Parses `3` or `osd.3`. As in Ceph, an ID above 65,535 is an error, but here only if no such OSD exists.
+pub(in crate::service::osd) fn parse_osd(map: &OsdMap, word: &str) -> Result<OsdId, BadOsdId> {
     let number = word.strip_prefix("osd.").unwrap_or(word);
-    number.parse().map_err(|_| format!("Expected option value to be integer, got '{number}'"))
+    let (why, code) = match number.parse().map(OsdId) {
+        _ if number.starts_with(['-', '+']) => {
+            (format!("expected numerical value, got: {number}"), Errno::EINVAL.code())
+        }
+        Ok(id) if id.0 <= u16::MAX.into() || map.exists(id) => return Ok(id),
+        Ok(id) => (format!("osd id {id} is too large"), Errno::ERANGE.code()),
+        Err(_) => (format!("Expected option value to be integer, got '{number}'"), -1),
+    };
+    Err(BadOsdId { why, code })
+}
+
+/// Rejects a change that a monitor of the quorum or a running OSD could not decode or apply.
+pub(in crate::service::osd) fn require_cluster_features(
+    round: &Round<'_>,
+    needed: Features,
+) -> Result<(), Failure> {
+    let monitors = round.view.quorum.filter(|quorum| !quorum.features.contains(needed));
+    let osds =
+        round.osdmap().existing().filter(|(_, osd)| osd.is_up() && !osd.xinfo.features.contains(needed));
+    let mut lacking = Vec::from_iter(monitors.map(|_| "the monitor cluster".to_owned()));
+    lacking.extend(osds.map(|(id, _)| format!("osd.{id}")));
+    if lacking.is_empty() {
+        return Ok(());
+    }
+    Err(Failure::refused(
+        Errno::EOPNOTSUPP,
+        format!("features {} unsupported by: {}", needed.0, lacking.join(", ")),
+    ))
 }

@@ -62,7 +62,8 @@ impl CrushMap {
         for id in [first, second] {
             self.bucket(id).filter(|_| self.names.contains_key(&id)).ok_or(EditError::WrongKind(id))?;
         }
-        if self.is_ancestor(first, second) || self.is_ancestor(second, first) {
+        // A linked bucket has several parents, and a swap with any of its ancestors would create a loop.
+        if first != second && (self.subtree_contains(first, second) || self.subtree_contains(second, first)) {
             return Err(EditError::WrongKind(first));
         }
         let weight = |map: &Self, id| map.bucket(id).map_or(0, |bucket| bucket.weight);
@@ -78,6 +79,7 @@ impl CrushMap {
         for (item, weight) in from_first {
             self.append_item(second, item, weight)?;
         }
+        self.check_hierarchy().map_err(|_| EditError::TooDeep(first))?;
         let names = (self.names.remove(&first), self.names.remove(&second));
         self.names.extend(names.1.map(|name| (first, name)));
         self.names.extend(names.0.map(|name| (second, name)));
@@ -124,9 +126,5 @@ impl CrushMap {
     #[must_use]
     pub fn parent(&self, item: i32) -> Option<i32> {
         self.all_parents(item).find(|holder| !self.is_shadow(*holder))
-    }
-
-    fn is_ancestor(&self, upper: i32, item: i32) -> bool {
-        std::iter::successors(self.parent(item), |at| self.parent(*at)).any(|parent| parent == upper)
     }
 }

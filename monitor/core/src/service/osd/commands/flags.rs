@@ -162,7 +162,7 @@ fn change_group_flags(
         all.extend(round.osdmap().existing().map(|(id, _)| id.to_string()));
     }
     for word in &all {
-        if let Ok(id) = parse_osd(word) {
+        if let Ok(id) = parse_osd(round.osdmap(), word) {
             has_good = true;
             if !round.next_osdmap().exists(id) {
                 text += &format!("osd.{id} does not exist. ");

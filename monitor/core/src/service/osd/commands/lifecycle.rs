@@ -256,7 +256,11 @@ fn remove(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
                     text += &format!("osd.{id} is still up; must be down before removal. ");
                     return Err(Failure::refused(Errno::EBUSY, text));
                 }
-                Some(osd) => removed.push((id, osd)),
+                Some(osd) => {
+                    removed.push((id, osd));
+                    // As in Ceph, a removal clears the error of an earlier word.
+                    has_bad = false;
+                }
             },
         }
     }

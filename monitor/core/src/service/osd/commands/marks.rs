@@ -153,7 +153,7 @@ fn stop(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
             return Outcome::Unchanged(format!("osd.{id} is already stopped. "));
         }
         round.next_osdmap().change_state(id, OsdState::STOP, OsdState::UP);
-        Outcome::Changed(format!("stop down osd.{id}. "))
+        Outcome::Changed(format!("stop {}osd.{id}. ", if osd.is_up() { "" } else { "down " }))
     })
 }
 

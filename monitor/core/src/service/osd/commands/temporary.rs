@@ -16,6 +16,7 @@ pub(in crate::service::osd) const COMMANDS: &[Command] = &[
     write("osd primary-temp", "set the temporary primary of a PG", primary_temp),
     write("osd rm-primary-temp", "remove the temporary primary of a PG", |round, call| {
         let pg = existing_pg(&round.view, call)?;
+        require_firefly(round, "primary-temp")?;
         round.next_osdmap().next.new_primary_temp.insert(pg, NO_PRIMARY);
         Ok(changed(round, format!("set {pg} primary_temp mapping to -1")))
     }),
@@ -111,6 +112,10 @@ fn repeer(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
         let other = round.osdmap().existing().find(|(id, osd)| *id != primary && osd.is_up());
         let alone = || Failure::refused(Errno::EAGAIN, "not enough up OSDs in the cluster to force repeer");
         osds.push(other.ok_or_else(alone)?.0);
+    }
+    // Pools with EC optimizations reorder a `pg_temp` by shard, so it needs an entry for each.
+    if let Some(pool) = round.osdmap().pool(pg.pool).filter(|_| round.identity.release >= Release::Tentacle) {
+        osds.resize(pool.size.into(), OsdId::NONE);
     }
     round.next_osdmap().next.new_pg_temp.insert(pg, osds);
     Ok(changed(round, ""))

@@ -1,6 +1,8 @@
 //! The `pg-upmap` commands: explicit PG mappings, mostly set by the balancer.
 
-use mon_osdmap::OsdId;
+use mon_osdmap::pool::PoolType;
+use mon_osdmap::{OsdId, PgId};
+use mon_types::features::Features;
 use mon_types::release::ReleaseNumber;
 
 use super::temporary::{check_count, check_exists, format_osds, osd_id_args};
@@ -35,15 +37,14 @@ pub(in crate::service::osd) const COMMANDS: &[Command] = &[
     }),
     write("osd pg-upmap-primary", "choose the primary OSD of a PG", set_upmap_primary),
     write("osd rm-pg-upmap-primary", "remove the pg-upmap-primary entry of a PG", |round, call| {
-        require_client_release(round, REEF, "pg-upmap-primary")?;
-        let pg = existing_pg(&round.view, call)?;
+        let pg = replicated_pg(round, call)?;
         let next = round.next_osdmap().next;
         next.new_pg_upmap_primary.remove(&pg);
         next.old_pg_upmap_primary.insert(pg);
         Ok(changed(round, format!("clear {pg} pg_upmap_primary mapping")))
     }),
     write("osd rm-pg-upmap-primary-all", "remove the pg-upmap-primary entries of all PGs", |round, _| {
-        require_client_release(round, REEF, "pg-upmap-primary")?;
+        require_upmap_primary(round)?;
         let map = round.next_osdmap();
         map.next.new_pg_upmap_primary.clear();
         map.next.old_pg_upmap_primary.extend(map.base.pg_upmap_primaries.keys().copied());
@@ -130,17 +131,43 @@ fn set_upmap_items(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failu
     Ok(changed(round, text))
 }
 
-fn set_upmap_primary(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
+fn require_upmap_primary(round: &mut Round<'_>) -> Result<(), Failure> {
     require_client_release(round, REEF, "pg-upmap-primary")?;
+    super::require_cluster_features(round, Features::PG_UPMAP_PRIMARY)
+}
+
+/// Parses the PG of a `pg-upmap-primary` command. Reordering the OSDs of an erasure-coded PG would swap their shards.
+fn replicated_pg(round: &mut Round<'_>, call: &Call) -> Result<PgId, Failure> {
+    require_upmap_primary(round)?;
     let pg = existing_pg(&round.view, call)?;
+    if round.osdmap().pool(pg.pool).is_some_and(|pool| pool.kind != PoolType::Replicated) {
+        return Err(Failure::refused(
+            Errno::EINVAL,
+            "pg-upmap-primary is only supported for replicated pools",
+        ));
+    }
+    Ok(pg)
+}
+
+fn set_upmap_primary(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
+    let pg = replicated_pg(round, call)?;
     let id = existing_osd(round, call, "id")?;
     let placed = round.osdmap().placement().place(pg).unwrap_or_default();
     let refused = |text| Err(Failure::refused(Errno::EINVAL, text));
-    if !placed.acting.contains(&id.0) {
-        return refused(format!("osd.{id} is not in acting set for pg {pg}"));
-    }
     if placed.acting_primary == Some(id.0) {
         return refused(format!("osd.{id} is already primary for pg {pg}"));
+    }
+    if !placed.acting.iter().skip(1).any(|osd| *osd == id.0) {
+        return refused(format!("osd.{id} is not in acting set for pg {pg}"));
+    }
+    let map = round.osdmap();
+    let rule = map
+        .pool(pg.pool)
+        .and_then(|pool| map.crush.rule_constraints(pool.crush_rule.into(), pool.size.into()));
+    if !rule.is_some_and(|rule| rule.allows(&placed.acting)) {
+        return refused(format!(
+            "can't change primary for pg {pg} to osd.{id} - illegal pg after the change"
+        ));
     }
     let next = round.next_osdmap().next;
     next.new_pg_upmap_primary.insert(pg, id);

@@ -10,7 +10,7 @@ use super::edit_crush;
 use crate::command::format::{json as to_json, text_or_json};
 use crate::effect::CommandReply;
 use crate::service::command::{Command, read, write};
-use crate::service::osd::commands::{is_wildcard, parse_osd_number};
+use crate::service::osd::commands::{BadOsdId, is_wildcard, parse_osd};
 use crate::service::osd::epoch::pending::{changed, set_crush};
 use crate::service::request::{Call, Errno, Failure, Prepared};
 use crate::service::{Read, Round};
@@ -41,8 +41,8 @@ fn parse_osds(round: &mut Round<'_>, call: &Call, text: &mut String) -> (Vec<Osd
     }
     let (mut found, mut has_bad) = (Vec::new(), false);
     for word in words {
-        match parse_osd_number(word).map(OsdId) {
-            Err(why) => {
+        match parse_osd(round.osdmap(), word) {
+            Err(BadOsdId { why, .. }) => {
                 *text += &format!("{why}, unable to parse osd id:\"{word}\". ");
                 has_bad = true;
             }
@@ -89,6 +89,9 @@ fn remove_osd_class(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Fail
     let mut crush = round.next_crush().clone();
     let mut done = Vec::new();
     for id in devices {
+        if crush.class_of(id.0).is_some() && !crush.names.contains_key(&id.0) {
+            return Err(Failure::refused(Errno::ENOENT, format!("{text}osd.{id} does not have a name")));
+        }
         match crush.remove_device_class(id.0)? {
             true => done.push(id),
             false => text += &format!("osd.{id} belongs to no class, "),
@@ -103,15 +106,16 @@ fn get_osd_class(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> 
     let mut all = Vec::new();
     for word in call.arguments.texts("ids") {
         let bad = |_| Failure::refused(Errno::EINVAL, format!("unable to parse osd id:'{word}'"));
-        let id = parse_osd_number(word).map_err(bad)?;
+        let id = parse_osd(&read.maps.osd.map, word).map_err(bad)?.0;
         all.push((id, crush.class_of(id).unwrap_or_default()));
     }
     all.sort_unstable();
     all.dedup();
-    let known = || all.iter().filter(|(_, class)| !class.is_empty());
+
     let text = || match all.as_slice() {
-        [(_, class)] if !class.is_empty() => format!("{class}\n"),
-        _ => known().map(|(id, class)| format!("osd.{id} {class}\n")).collect(),
+        [(_, "")] => String::new(),
+        [(_, class)] => format!("{class}\n"),
+        _ => all.iter().map(|(id, class)| format!("osd.{id} {class}\n")).collect(),
     };
     let json =
         || -> Value { all.iter().map(|(id, class)| json!({ "osd": id, "device_class": class })).collect() };

@@ -33,7 +33,8 @@ fn tree(read: &Read<'_>, call: &Call) -> Result<Job, Failure> {
     let format = call.arguments.format();
     Ok(Job::reply(move || {
         let crush = &map.crush;
-        let pool_name = |pool: i64| map.pool_name_or_empty(PoolId(pool));
+        let pool_name =
+            |pool: i64| map.pool_name(PoolId(pool)).map_or_else(|| pool.to_string(), ToString::to_string);
         let nodes = crush.tree(None, shadows);
         let text = || to_text(&map, &nodes);
         let json = || {
@@ -52,7 +53,8 @@ fn tree(read: &Read<'_>, call: &Call) -> Result<Job, Failure> {
 /// Formats the tree with one line per node and one column per weight-set.
 fn to_text(map: &OsdMap, nodes: &[TreeNode]) -> String {
     let crush = &map.crush;
-    let pool_name = |pool: i64| map.pool_name_or_empty(PoolId(pool));
+    let pool_name =
+        |pool: i64| map.pool_name(PoolId(pool)).map_or_else(|| pool.to_string(), ToString::to_string);
     let sets: Vec<String> = crush
         .choose_args
         .keys()

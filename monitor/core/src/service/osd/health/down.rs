@@ -25,10 +25,12 @@ pub(super) fn checks(checks: &mut HealthCheckMap, map: &OsdMap) {
         add_check(checks, "OSD_DOWN", Severity::Warning, lines, |count| format!("{count} osds down"));
         hierarchy.check_down_subtrees(checks, &down);
     }
-    let orphans =
-        map.crush.names.range(0..).map(|(id, _)| OsdId(*id)).filter(|id| {
-            !map.exists(*id) && map.crush.all_buckets().any(|bucket| bucket.items.contains(&id.0))
-        });
+    let orphans = map
+        .crush
+        .names
+        .range(0..)
+        .map(|(id, _)| OsdId(*id))
+        .filter(|id| !map.exists(*id) && (id.0 as usize) < map.osds.len());
     let lines = orphans.map(|id| format!("osd.{id} exists in crush map but not in osdmap")).collect();
     add_check(checks, "OSD_ORPHAN", Severity::Warning, lines, |count| {
         format!("{count} osds exist in the crush map but not in the osdmap")
@@ -89,7 +91,10 @@ impl<'a> Hierarchy<'a> {
         let mut found = BTreeSet::new();
         let mut up = BTreeSet::new();
         for osd in down {
-            for bucket in self.ancestors(osd.0) {
+            // As in Ceph, the search ends at a root, even if that was linked under another bucket.
+            let is_root = |id: i32| self.type_and_name(id).0 == "root";
+            let levels = self.ancestors(osd.0).position(is_root).map_or(usize::MAX, |at| at + 1);
+            for bucket in self.ancestors(osd.0).take(levels) {
                 if found.contains(&bucket) {
                     continue;
                 }

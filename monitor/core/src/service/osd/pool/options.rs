@@ -7,7 +7,11 @@ use mon_types::release::Release;
 
 use super::{refused, unrecognized_pool};
 use crate::service::Round;
+use crate::service::osd::epoch::pending::request_epoch;
 use crate::service::request::{Errno, Failure};
+
+/// The limit on the magnitude of `recovery_priority`.
+const PRIORITY_MAX: i64 = 10;
 
 const COMPRESSION_MODES: [&str; 4] = ["none", "passive", "aggressive", "force"];
 const COMPRESSION_ALGORITHMS: [&str; 5] = ["none", "snappy", "zlib", "zstd", "lz4"];
@@ -139,7 +143,8 @@ fn parse_int_option(round: &Round<'_>, pool: &Pool, name: &str, text: &str) -> R
             Err(invalid(format!("specified pg_num_max {number} < pg_num {pg_num}")))
         }
         "recovery_priority"
-            if !(-10..=10).contains(&number) && !round.option(opt::DEBUG_ALLOW_ANY_POOL_PRIORITY) =>
+            if !(-PRIORITY_MAX..=PRIORITY_MAX).contains(&number)
+                && !round.option(opt::DEBUG_ALLOW_ANY_POOL_PRIORITY) =>
         {
             Err(invalid("pool recovery_priority must be between -10 and 10"))
         }
@@ -160,6 +165,30 @@ fn dedup_tier(round: &mut Round<'_>, pool_name: &str, pool: &Pool, text: &str) -
         return Err(refused(Errno::EOPNOTSUPP, text));
     }
     round.next_osdmap().pool_named(text).map(|id| id.0).ok_or_else(|| unrecognized_pool(text))
+}
+
+/// Scales the pools' recovery priorities into the valid range, each sign separately. Before Nautilus (14) there was no
+/// limit, and OSDs treat all priorities beyond it as equal.
+pub(in crate::service::osd) fn rescale_priorities(round: &mut Round<'_>) {
+    const NAME: &str = "recovery_priority";
+    let all: Vec<_> = round.osdmap().pools.iter().map(|(id, pool)| (*id, int_value(pool, NAME))).collect();
+    let (lowest, highest) =
+        all.iter().fold((0, 0), |(low, high), (_, one)| (*one.min(&low), *one.max(&high)));
+    for (id, priority) in all {
+        let extreme = if priority < 0 { lowest.saturating_neg() } else { highest };
+        if priority == 0 || extreme <= PRIORITY_MAX {
+            continue;
+        }
+        let mut map = round.next_osdmap();
+        let epoch = map.next.epoch;
+        let Some((pool, option)) = map.pool_mut(id).zip(PoolOption::from_name(NAME)) else { continue };
+        match priority.saturating_mul(PRIORITY_MAX) / extreme {
+            0 => pool.options.0.remove(&option),
+            scaled => pool.options.0.insert(option, OptionValue::Int(scaled)),
+        };
+        pool.last_change = epoch;
+        request_epoch(round);
+    }
 }
 
 /// Returns the value of an integer option, or 0 if it is not set.

@@ -104,7 +104,7 @@ fn force_remove(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure>
     if low > high {
         return Err(refused(Errno::ENOENT, "error, lower bound can't be higher than higher bound"));
     }
-    // ceph-mon accepts this, and OSDs then delete the data of a snapshot that still exists or is yet to be taken.
+    // ceph-mon accepts this, and OSDs then delete the data of a snapshot that still exists.
     if let Some((live, snap)) = pool.snaps.range(low..high).next() {
         let text = format!("snapshot {live} ('{}') still exists: choose bounds that leave it out", snap.name);
         return Err(refused(Errno::EBUSY, text));
@@ -114,6 +114,8 @@ fn force_remove(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure>
             format!("snapshot ids above {} are not assigned yet: lower the upper bound", pool.snap_seq);
         return Err(refused(Errno::ERANGE, text));
     }
+    // The newest ID is never removed.
+    let high = high.min(pool.snap_seq).max(low);
     let mut text = format!("force removing snap ids in the range of [{low},{high}) from pool {id}. ");
     let mut leaked = SnapSet::default();
     leaked.insert(low, high - low);

@@ -124,15 +124,15 @@ fn numa_status(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
         let [network, storage] = NUMA_NODE_LISTS.map(|key| field(key).unwrap_or("-"));
         table.row([id.to_string().as_str(), host, network, storage, node, cpus].map(String::from));
 
-        let number = |text: &str| Value::from(text.trim().parse::<i64>().unwrap_or_default());
+        // ceph-mon shows a node that does not parse as 0, which is a real node.
+        let number = |text: &str| text.trim().parse::<i64>().ok().map(Value::from);
         let mut one =
             Map::from_iter([("osd".to_owned(), Value::from(id.0)), ("host".to_owned(), host.into())]);
         for key in ["network_numa_node", "objectstore_numa_node", "numa_node"] {
-            one.extend(field(key).map(|node| (key.to_owned(), number(node))));
+            one.extend(field(key).and_then(number).map(|node| (key.to_owned(), node)));
         }
         for key in NUMA_NODE_LISTS {
-            let nodes =
-                |list: &str| list.split(',').filter(|node| !node.is_empty()).map(number).collect::<Value>();
+            let nodes = |list: &str| list.split(',').filter_map(number).collect::<Value>();
             one.extend(field(key).map(|list| (key.to_owned(), nodes(list))));
         }
         let cpus = field("numa_node_cpus").and_then(parse_cpu_list);

@@ -1,26 +1,25 @@
 //! OSD summaries: counts by state, and PG distribution.
 
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
 
 use mon_osdmap::OsdMap;
 use mon_osdmap::map::MapFlags;
-use mon_types::pgmap::PgCount;
 use mon_types::time::UTime;
 use serde_json::{Value, json};
 
 use crate::command::arguments::Format;
 use crate::command::format::{number, six_digits, text_or_json};
 use crate::effect::CommandReply;
+use crate::job::Job;
 use crate::service::Read;
-use crate::service::command::{Command, Xml, read};
+use crate::service::command::{Command, Xml, long_read, read};
 use crate::service::health::render::age;
 use crate::service::osd::commands::osd_arg as osd_argument;
 use crate::service::request::{Call, Failure};
 
 pub(in crate::service::osd) const COMMANDS: &[Command] = &[
     read("osd stat", "print how many OSDs exist, are up and are in", stat).xml(Xml::Root("osdmap")),
-    read("osd utilization", "print how evenly PGs are distributed over OSDs", utilization),
+    long_read("osd utilization", "print how evenly PGs are distributed over OSDs", utilization),
     read("osd last-stat-seq", "print the sequence number of an OSD's latest stats report", last_stat_seq),
 ];
 
@@ -89,18 +88,23 @@ fn stat(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
     Ok(CommandReply::output(text_or_json(call.arguments.format(), text, || summary_json(map))))
 }
 
-/// Reports the distribution of PGs over OSDs, from the manager's statistics.
-fn utilization(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
-    let reported: BTreeMap<i32, u32> =
-        read.maps.mgrstat.stat.digest.num_pg_by_osd.iter().map(acting_pg_count).collect();
-    let running = read.maps.osd.map.existing().filter(|(_, osd)| osd.is_up() && osd.is_in());
+fn utilization(read: &Read<'_>, call: &Call) -> Result<Job, Failure> {
+    let (map, format) = (read.maps.osd.map.clone(), call.arguments.format());
+    Ok(Job::reply(move || pg_distribution(&map, format)))
+}
+
+/// Reports the distribution of PGs over OSDs. The average includes replicas that have no OSD.
+fn pg_distribution(map: &OsdMap, format: Format) -> CommandReply {
+    let mapped = map.placement().count_up_pgs();
+    let running = map.existing().filter(|(_, osd)| osd.is_up() && osd.is_in());
     let loads: Vec<(i32, u32)> =
-        running.map(|(id, _)| (id.0, reported.get(&id.0).copied().unwrap_or_default())).collect();
+        running.map(|(id, _)| (id.0, mapped.get(&id.0).copied().unwrap_or_default())).collect();
     let least = loads.iter().min_by_key(|(id, pg_count)| (*pg_count, *id));
     let most = loads.iter().min_by_key(|(id, pg_count)| (Reverse(*pg_count), *id));
-    let Some((least, most)) = least.zip(most) else { return Ok(CommandReply::output("")) };
+    let Some((least, most)) = least.zip(most) else { return CommandReply::output("") };
     let count = loads.len() as f64;
-    let average = loads.iter().map(|(_, pg_count)| f64::from(*pg_count)).sum::<f64>() / count;
+    let average =
+        map.pools.iter().map(|(_, pool)| f64::from(pool.pg_num) * f64::from(pool.size)).sum::<f64>() / count;
     let variance =
         loads.iter().map(|(_, pg_count)| (f64::from(*pg_count) - average).powi(2)).sum::<f64>() / count;
     // The standard deviation of a random placement.
@@ -128,11 +132,7 @@ fn utilization(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
             "max_osd_pgs": most.1,
         })
     };
-    Ok(CommandReply::output(text_or_json(call.arguments.format(), text, json)))
-}
-
-fn acting_pg_count((id, count): &(i32, PgCount)) -> (i32, u32) {
-    (*id, u32::try_from(count.acting).unwrap_or_default())
+    CommandReply::output(text_or_json(format, text, json))
 }
 
 /// Prints the sequence number that scripts poll until statistics are newer than their last action. ceph-mon prints

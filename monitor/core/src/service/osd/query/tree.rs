@@ -86,7 +86,8 @@ fn status(osd: &Osd) -> &'static str {
 }
 
 fn node_json(map: &OsdMap, node: &TreeNode) -> Value {
-    let pool_name = |pool: i64| map.pool_name_or_empty(PoolId(pool));
+    let pool_name =
+        |pool: i64| map.pool_name(PoolId(pool)).map_or_else(|| pool.to_string(), ToString::to_string);
     let mut out = map.crush.dump_tree_node(node, pool_name);
     if node.id >= 0 {
         let none = Osd::default();

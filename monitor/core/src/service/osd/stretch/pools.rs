@@ -86,18 +86,22 @@ fn set(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     let kind = call.arguments.text("peering_crush_bucket_barrier").unwrap_or_default();
     let missing = || invalid(format!("peering_crush_bucket_barrier {kind} does not exist"));
     let barrier = crush.type_named(kind).ok_or_else(missing)?;
+    if barrier == 0 {
+        return Err(invalid(format!("peering_crush_bucket_barrier {kind} is not a bucket type")));
+    }
     let there = crush
         .all_buckets()
         .filter(|bucket| i32::from(bucket.type_id) == barrier && !crush.is_shadow(bucket.id))
         .count();
     let count = |name: &str| {
         let count = call.arguments.int(name).and_then(|count| u32::try_from(count).ok());
-        count.ok_or_else(|| invalid(format!("{name} must be a non-negative integer")))
+        count.filter(|count| *count > 0).ok_or_else(|| invalid(format!("{name} must be a positive integer")))
     };
     let (needed, target) = (count("peering_crush_bucket_count")?, count("peering_crush_bucket_target")?);
-    if target as usize > there && !call.arguments.switch("yes_i_really_mean_it") {
+    let most = needed.max(target);
+    if most as usize > there && !call.arguments.switch("yes_i_really_mean_it") {
         let text = format!(
-            "there are {there} buckets of type {kind}, and the pool would be spread over {target}: pass --yes-i-really-mean-it to \
+            "there are {there} buckets of type {kind}, and the pool would be spread over {most}: pass --yes-i-really-mean-it to \
              proceed before the other buckets exist"
         );
         return Err(Failure::refused(Errno::EPERM, text));
