@@ -20,8 +20,11 @@ pub(crate) fn soak(report: &mut Report) -> Result<()> {
     gate::unit_tests(true, &MORE, report);
     interop::run("", None, &build_now, report)?;
     for release in stock::RELEASES.map(|release| release.to_string()) {
-        interop::differ(&["--release", &release, "--seeds", "100"], report)?;
-        interop::differ(&["--release", &release, "--live", "--steps", "200"], report)?;
+        interop::differ(&["--release", &release, "--total", "100000"], report)?;
+        interop::differ(
+            &["--release", &release, "--live", "--seeds", "5", "--steps", "40", "--frozen", "1000"],
+            report,
+        )?;
     }
     ceph_test::run(report)?;
     dist::test("dist", &build_now, report)?;

@@ -131,6 +131,12 @@ impl Daemons {
         Ok(())
     }
 
+    /// Sends SIGSTOP to all daemons whose names start with `prefix`.
+    pub(crate) fn freeze(&self, prefix: &str) -> Result<()> {
+        let mut chosen = self.running.iter().filter(|(name, _)| name.starts_with(prefix));
+        Ok(chosen.try_for_each(|(_, daemon)| kill_process(Pid::from_child(daemon), Signal::STOP))?)
+    }
+
     /// Kills a daemon with SIGKILL.
     pub(crate) fn kill(&mut self, name: &str) -> Result<()> {
         let at = self.running.iter().position(|(running, _)| running == name);

@@ -37,18 +37,27 @@ pub(crate) struct Options {
     /// Number of consecutive seeds to run, each on new clusters.
     #[arg(long, default_value_t = 1)]
     seeds: u32,
+    /// Continue with further seeds until this many steps have run in all. A crash of ceph-mon ends a seed early.
+    #[arg(long, default_value_t = 0, value_name = "STEPS")]
+    total: usize,
     /// Steps per seed.
     #[arg(long, default_value_t = 1000)]
     steps: usize,
     /// Run three OSDs, a manager and an MDS in each cluster, and add I/O and daemon failures to the steps.
     #[arg(long)]
     live: bool,
+    /// After the live steps, freeze the daemons and send this many commands from the signature table.
+    #[arg(long, default_value_t = 0, value_name = "STEPS", requires = "live")]
+    frozen: usize,
     /// Generate only commands that start with one of these prefixes.
     #[arg(long, value_name = "PREFIX")]
     only: Vec<String>,
     /// Maximum number of reruns for shrinking each new difference.
     #[arg(long, default_value_t = 40, value_name = "RUNS")]
     shrink: usize,
+    /// Write the steps of each seed that shows a difference to `SEED.jsonl` in this directory.
+    #[arg(long, value_name = "DIRECTORY")]
+    save: Option<PathBuf>,
     /// Run the steps in this file, one JSON object per line, instead of generated ones.
     #[arg(long, value_name = "FILE", conflicts_with_all = ["seed", "seeds", "steps", "only"])]
     replay: Option<PathBuf>,
@@ -67,8 +76,16 @@ pub(crate) fn run(binary: &Path, roots: &Path, options: &Options) -> Result<bool
     }
     let first = options.seed.unwrap_or_else(rand::random);
     let (mut coverage, mut kinds) = (Coverage::default(), BTreeSet::new());
-    for seed in (0..options.seeds).map(|number| first.wrapping_add(number)) {
-        let run = explore(setup, seed, options.steps, &options.only, &mut coverage)?;
+    let plan = Plan { steps: options.steps, frozen: options.frozen, only: &options.only };
+    for number in 0..u32::MAX {
+        if number >= options.seeds && coverage.steps() >= options.total {
+            break;
+        }
+        let seed = first.wrapping_add(number);
+        let run = explore(setup, seed, plan, &mut coverage)?;
+        if let Some(folder) = options.save.as_ref().filter(|_| !run.differences.is_empty()) {
+            std::fs::write(folder.join(format!("{seed}.jsonl")), step::print(&run.steps))?;
+        }
         println!("seed {seed}: {} steps{}", run.steps.len(), run.remark);
         for (at, difference) in run.differences {
             if kinds.insert(difference.kind()) {
@@ -84,6 +101,14 @@ pub(crate) fn run(binary: &Path, roots: &Path, options: &Options) -> Result<bool
     Ok(kinds.is_empty())
 }
 
+/// The steps to generate for each seed, as in [`Options`].
+#[derive(Clone, Copy)]
+struct Plan<'a> {
+    steps: usize,
+    frozen: usize,
+    only: &'a [String],
+}
+
 /// The result of one seed.
 struct Run {
     steps: Vec<Step>,
@@ -94,18 +119,14 @@ struct Run {
 }
 
 /// Runs a seed until all steps are done or the clusters' states have diverged.
-fn explore(
-    setup: Setup<'_>,
-    seed: u32,
-    steps: usize,
-    only: &[String],
-    coverage: &mut Coverage,
-) -> Result<Run> {
+fn explore(setup: Setup<'_>, seed: u32, plan: Plan<'_>, coverage: &mut Coverage) -> Result<Run> {
     let mut pair = Pair::start(setup)?;
-    let mut generator = Generator::new(seed, &pair.command_descriptions()?, only, setup)?;
-    coverage.expect(generator.prefixes());
+    let mut generator = Generator::new(seed, &pair.descriptions, plan, setup)?;
+    if !setup.is_live || plan.frozen > 0 {
+        coverage.expect(generator.prefixes());
+    }
     let mut run = Run { steps: Vec::new(), differences: Vec::new(), remark: String::new() };
-    for at in 0..steps {
+    for at in 0..plan.steps + plan.frozen {
         let step = generator.next(&mut pair)?;
         let outcome = pair.run(&step).with_context(|| format!("seed {seed}, step {at}: {step}"))?;
         coverage.count(&step, &outcome);
@@ -131,8 +152,9 @@ fn explore(
 pub(crate) fn sample(world: &World) -> Result<()> {
     let setup = Setup { binary: &world.binary, ceph_root: &world.ceph_root, is_live: false };
     let mut coverage = Coverage::default();
+    let plan = Plan { steps: 500, frozen: 0, only: &[] };
     for seed in 1..=2 {
-        if let Some((_, difference)) = explore(setup, seed, 500, &[], &mut coverage)?.differences.first() {
+        if let Some((_, difference)) = explore(setup, seed, plan, &mut coverage)?.differences.first() {
             bail!("cargo xtask differ --release {} --seed {seed}\n{difference}", world.ceph_root.release);
         }
     }

@@ -14,9 +14,12 @@ const KEYS: [&str; 2] =
 /// Options of each type, and some that change what the monitor accepts.
 const OPTIONS: &str = "osd_pool_default_size osd_pool_default_min_size osd_pool_default_pg_num mon_max_pg_per_osd \
     osd_pool_default_flag_nodelete osd_memory_target osd_max_backfills osd_scrub_sleep osd_op_queue debug_osd \
-    rbd_cache rgw_dns_name mds_cache_memory_limit no_such_option";
+    rbd_cache rgw_dns_name mds_cache_memory_limit no_such_option mon_fake_pool_delete mon_max_pool_pg_num \
+    mon_osd_max_initial_pgs osd_crush_update_weight_set osd_pool_default_pgp_num osd_pool_default_flag_bulk \
+    osd_pool_default_crush_rule osd_pool_default_ec_fast_read osd_tier_default_cache_hit_set_count";
 
-const CAPS: [&[&str]; 6] = [
+const CAPS: [&[&str]; 7] = [
+    &["mon", "allow r", "mon", "allow rw"],
     &["mon", "allow r"],
     &["mon", "profile rbd", "osd", "profile rbd pool=p0"],
     &["mon", "allow r", "osd", "allow rw tag cephfs data=f0", "mds", "allow rw path=/a"],
@@ -65,6 +68,7 @@ impl<'a> Arguments<'a> {
             let (name, is_optional) =
                 (text("name"), parameter["req"] == "false" || parameter["req"] == false);
             let likelihood = match name {
+                "val" => 0.95,
                 // The two clusters number their epochs differently.
                 "epoch" | "prior_version" => 0.0,
                 "pool2" | "profile" | "caps" => 0.85,
@@ -85,7 +89,8 @@ impl<'a> Arguments<'a> {
     /// Generates a librados call on pools and snapshots.
     pub(super) fn call(&mut self) -> (&'static str, Vec<Value>) {
         let pool = json!(self.pool());
-        match self.rng.random_range(0..12) {
+        match self.rng.random_range(0..13) {
+            12 => ("tell", vec![json!(self.word("mon_status sessions ops version nonsense"))]),
             0 => ("create_pool", vec![json!(self.fresh("p"))]),
             1 => ("delete_pool", vec![pool]),
             2 | 3 => ("create_snap", vec![pool, json!(self.word("s0 s1"))]),
@@ -110,13 +115,30 @@ impl<'a> Arguments<'a> {
         }
     }
 
+    /// Generates the input of `auth import`.
+    pub(super) fn keyring(&mut self) -> String {
+        let (entity, key) = (self.text("entity"), self.word(&KEYS.join(" ")));
+        let caps = CAPS.choose(self.rng).into_iter().flat_map(|words| words.chunks_exact(2));
+        let caps: String = caps.map(|cap| format!("caps {} = \"{}\"\n", cap[0], cap[1])).collect();
+        format!("[{entity}]\nkey = {key}\n{caps}")
+    }
+
+    /// Generates the input of `config assimilate-conf`.
+    pub(super) fn conf_file(&mut self) -> String {
+        let section = self.word("global mon osd osd.1 client.t0");
+        format!("[{section}]\n{} = {}\n", self.text("name"), self.text("value"))
+    }
+
     fn list(&mut self, name: &str, parameter: &Value) -> Value {
         match (name, self.prefix) {
             ("args", _) => self.location().into(),
             ("profile", _) => {
                 PROFILES.choose(self.rng).into_iter().flat_map(|words| words.split(' ')).collect()
             }
-            ("caps", "fs authorize") => json!([self.word("/ /a"), self.word("r rw rwp rws x")]),
+            ("caps", "fs authorize") => {
+                let grant = [self.word("/ /a"), self.word("r rw rw rwp rws rwps rwsp x")];
+                grant.into_iter().chain(self.rng.random_bool(0.2).then(|| "root_squash".into())).collect()
+            }
             ("caps", _) => json!(CAPS.choose(self.rng)),
             _ => {
                 let most = if name == "id" { 4 } else { 2 };
@@ -131,14 +153,18 @@ impl<'a> Arguments<'a> {
         let (low, high) =
             (range.next().flatten().unwrap_or(f64::MIN), range.next().flatten().unwrap_or(f64::MAX));
         match text("type") {
-            "CephBool" => json!(true),
+            "CephBool" => json!(self.rng.random_bool(0.95)),
+            "CephInt" if self.prefix.starts_with("osd pool stretch") => {
+                json!(self.number("0 1 2 2 2 3 3 4") as i64)
+            }
+            "CephInt" if name.ends_with("_id") => json!(self.rng.random_range(1..3)),
             "CephChoices" => json!(self.word(&text("strings").replace('|', " "))),
             "CephInt" => json!(self.number("-1 0 1 1 2 2 3 4 8 12 16 100").clamp(low, high) as i64),
             "CephFloat" if name == "expire" => json!(10_000.0),
             "CephFloat" => json!(self.number("0 0.25 0.5 0.9 1 1 2.5").clamp(low, high)),
             "CephOsdName" => json!(self.osd()),
             "CephUUID" => json!(uuid(self.rng.random_range(0..10))),
-            "CephPgid" => json!(format!("{}.{}", self.rng.random_range(1..6), self.rng.random_range(0..5))),
+            "CephPgid" => json!(format!("{}.{}", self.id("pools", "pool"), self.rng.random_range(0..5))),
             "CephEntityAddr" | "CephIPAddr" => {
                 json!(self.word("192.0.2.1:0/0 192.0.2.1:6800/7 192.0.2.2 192.0.2.0/24 [2001:db8::1]:0/3"))
             }
@@ -157,7 +183,13 @@ impl<'a> Arguments<'a> {
             "fs_name" if is("fs new") => self.fresh("f"),
             "new_fs_name" => self.fresh("f"),
             "fs_name" | "filesystem" | "fs1_name" | "fs2_name" => self.file_system(),
+            "role" | "role_or_gid" if self.rng.random_bool(0.3) => self.word("0 1 m 1:0 f0:1 nonsense"),
             "role" | "role_or_gid" => format!("{}:0", self.file_system()),
+            "who" | "ids" | "id" if is("mds ") || is("mgr ") => self.word("m x 1 nonsense"),
+            "module" => self.word("iostat balancer nfs nonsense"),
+            "property" => self.word("arch osd_objectstore nonsense"),
+            "key_type" => self.word("aes aes256k aes256k nonsense"),
+            "key" | "value" if is("osd pool application") => self.word("a b data all"),
             "entity" => self.word("client.t0 client.t1 client.t2 osd.1 mds.a nonsense"),
             "class" => self.class(),
             "srcname" if is("osd crush class") => self.class(),
@@ -172,16 +204,20 @@ impl<'a> Arguments<'a> {
             "who" if is("config ") => {
                 self.word("global mon osd osd.1 osd/host:h0 osd/class:ssd client.t0 mds bad.")
             }
-            "value" if is("config ") => self.word("1 2 3 8 true false 4G 0.5 wpq 5/5 -1 text"),
+            // ceph-mon truncates such a number for the options of pools.
+            "value" if self.command["name"].to_string().contains("memory") => self.word("4G 1 -1 text"),
+            "value" if is("config ") => self.word("1 2 3 8 true false 0.5 wpq 5/5 -1 text"),
             "name" if is("osd crush add-bucket") => self.fresh("h"),
             "dstname" => self.fresh("h"),
             "root" | "bucket" | "source" | "dest" | "ancestor" | "srcname" => self.bucket(),
             "name" | "item" | "node" if self.rng.random_bool(0.4) => format!("osd.{}", self.osd()),
             "name" | "item" | "node" => self.bucket(),
-            "type" => self.word("host host rack root osd nonsense"),
+            "type" | "peering_crush_bucket_barrier" => self.word("host host rack root osd nonsense"),
             "who" if self.rng.random_bool(0.3) => self.bucket(),
             "who" if self.rng.random_bool(0.2) => self.class(),
-            "ids" | "who" if self.rng.random_bool(0.1) => self.word("all any nonsense osd.1 -1"),
+            "ids" | "who" if self.rng.random_bool(0.1) => {
+                self.word("all any nonsense osd.1 -1 +1 65535 1234567")
+            }
             "ids" | "who" => self.osd().to_string(),
             "flags" => self.word("noout noup noin,nodown nonsense"),
             "version" => self.word("hammer jewel luminous luminous mimic reef nonsense"),
@@ -193,6 +229,8 @@ impl<'a> Arguments<'a> {
             "range" => self.word("range"),
             "uuid" => uuid(self.rng.random_range(0..2)),
             "remote_cluster_spec" => self.word("client.mirror@site client.mirror nonsense"),
+            // ceph-mon never replies to another value.
+            "val" if is("mgr set") => self.word("true false"),
             "val" => self.setting(),
             _ => self.word("a b a/b"),
         }
@@ -207,10 +245,12 @@ impl<'a> Arguments<'a> {
         let has = |parts: &str| parts.split(' ').any(|part| var.contains(part));
         match () {
             () if var == "crush_rule" => self.rule(),
+            () if var == "dedup_tier" => self.pool(),
+            () if var == "read_ratio" => self.word("0 30 70 100"),
             () if has("autoscale_mode") => self.word("on off warn"),
             () if has("hit_set_type") => self.word("bloom explicit_hash none"),
             () if has("compression_mode") => self.word("none passive aggressive force"),
-            () if has("algorithm") => self.word("snappy zstd fastcdc"),
+            () if has("algorithm") => self.word("snappy zstd fastcdc sha1"),
             () if has("csum_type") => self.word("crc32c xxhash32 none"),
             () if has("ratio fpp bias") => self.word("0 0.2 0.8 1"),
             () if has("_num") => self.word("1 2 4 8 12 16"),
@@ -263,8 +303,13 @@ impl<'a> Arguments<'a> {
     }
 
     fn osd(&mut self) -> i64 {
-        let osds = self.state.of("osd dump")["osds"].as_array().map_or(&[][..], Vec::as_slice);
-        let existing = osds.choose(self.rng).and_then(|osd| osd["osd"].as_i64());
+        self.id("osds", "osd")
+    }
+
+    /// Picks the ID of an entry of a list in the OSD map, or occasionally one that may not exist.
+    fn id(&mut self, list: &str, key: &str) -> i64 {
+        let entries = self.state.of("osd dump")[list].as_array().map_or(&[][..], Vec::as_slice);
+        let existing = entries.choose(self.rng).and_then(|entry| entry[key].as_i64());
         existing.filter(|_| self.rng.random_bool(0.85)).unwrap_or_else(|| self.rng.random_range(0..10))
     }
 

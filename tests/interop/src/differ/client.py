@@ -61,18 +61,58 @@ def read(ioctx, name, snap=None):
     return ioctx.read(name).decode()
 
 
-def fill_osd(cluster, osd, state):
-    """Has an OSD report itself as nearfull, backfillfull or full. Returns whether the map then says so."""
-    cluster.osd_command(osd, json.dumps({"prefix": "injectfull", "type": state}), b"")
+def query(prefix, **arguments):
+    return json.loads(command("admin", {"prefix": prefix, "format": "json", **arguments})["output"])
+
+
+def becomes_true(condition, interval=POLL_INTERVAL):
     deadline = time.monotonic() + TIMEOUT / 2
     while time.monotonic() < deadline:
-        if state in json.loads(command("admin", {"prefix": "osd info", "id": osd, "format": "json"})["output"])["state"]:
+        if condition():
             return True
-        time.sleep(POLL_INTERVAL)
+        time.sleep(interval)
     return False
 
 
+def fill_osd(cluster, osd, state):
+    """Has an OSD report itself as nearfull, backfillfull or full. Returns whether the map then says so."""
+    cluster.osd_command(osd, json.dumps({"prefix": "injectfull", "type": state}), b"")
+    return becomes_true(lambda: state in query("osd info", id=osd)["state"])
+
+
+def tell(cluster, prefix):
+    """Returns the result code of `ceph tell mon.a`."""
+    return cluster.mon_command(json.dumps({"prefix": prefix}), b"", target="a")[0]
+
+
+def has_option(cluster, osd, name, value):
+    """Returns whether an OSD comes to run with this value of an option."""
+    words = json.dumps({"prefix": "config get", "var": name, "format": "json"})
+    return becomes_true(lambda: json.loads(cluster.osd_command(osd, words, b"")[1])[name] == value)
+
+
+def has_objects(_, pool):
+    """Returns whether the monitor learns from the manager that a pool is not empty."""
+    return becomes_true(lambda: any(one["name"] == pool and one["stats"]["objects"] for one in query("df")["pools"]))
+
+
+def trims_maps(_):
+    """Returns whether the monitor trims the current OSD map epoch once there are newer ones."""
+    epoch = query("osd stat")["epoch"]
+
+    def is_trimmed():
+        for prefix in ["osd set", "osd unset"]:
+            command("admin", {"prefix": prefix, "key": "notieragent"})
+        return query("report")["osdmap_first_committed"] > epoch
+
+    return becomes_true(is_trimmed, interval=2)
+
+
 CALLS = {
+    "tell": tell,
+    "has_option": has_option,
+    "has_objects": has_objects,
+    "trims_maps": trims_maps,
     "create_pool": lambda cluster, pool: cluster.create_pool(pool),
     "delete_pool": lambda cluster, pool: cluster.delete_pool(pool),
     "create_snap": in_pool(lambda ioctx, name: ioctx.create_snap(name)),

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
+use super::explained;
 use super::pair::Outcome;
 use super::step::Step;
 
@@ -42,9 +43,10 @@ impl Coverage {
         self.steps
     }
 
-    fn lacking(&self, has: impl Fn(&Seen) -> bool) -> String {
-        let names: Vec<&str> =
-            self.commands.iter().filter(|(_, seen)| !has(seen)).map(|(name, _)| &**name).collect();
+    fn lacking(&self, has: impl Fn(&Seen) -> bool, why: fn(&str) -> Option<&'static str>) -> String {
+        let shown = |name: &String| why(name).map_or_else(|| name.clone(), |why| format!("{name} ({why})"));
+        let names: Vec<String> =
+            self.commands.iter().filter(|(_, seen)| !has(seen)).map(|(name, _)| shown(name)).collect();
         format!("({}): {}", names.len(), names.join(", "))
     }
 }
@@ -57,7 +59,11 @@ impl fmt::Display for Coverage {
             "{steps} steps of {} commands and calls; {explained} rejected on purpose",
             commands.len()
         )?;
-        writeln!(f, "never seen to succeed {}", self.lacking(|seen| seen.succeeded))?;
-        writeln!(f, "never seen to fail {}", self.lacking(|seen| seen.failed))
+        writeln!(
+            f,
+            "never seen to succeed {}",
+            self.lacking(|seen| seen.succeeded, explained::why_no_success)
+        )?;
+        writeln!(f, "never seen to fail {}", self.lacking(|seen| seen.failed, |_| None))
     }
 }

@@ -1,7 +1,10 @@
 //! The tester's exclusions and their reasons. docs/reference/differences.md lists the deliberate differences for
 //! users.
 
+use serde_json::Value;
+
 use super::client::Reply;
+use super::state::State;
 use super::step::Step;
 
 /// Commands that are not generated, by the start of their prefix.
@@ -20,9 +23,9 @@ const NOT_GENERATED: &[(&[&str], &str)] = &[
         "they change or need a quorum of several monitors, which the cases `leader` and `cli` cover",
     ),
     (&["osd force_healthy_stretch_mode", "osd force_recovery_stretch_mode"], "they need stretch mode"),
-    (&["mgr "], "they depend on the modules that a manager reports"),
     (&["nvme-gw "], "NVMe-oF gateways are not served"),
-    (&["tell", "auth import", "config assimilate-conf", "config reset"], "their input is not generated yet"),
+    (&["tell"], "the CLI sends it to the daemon, as the call `tell` does"),
+    (&["config reset"], "the two clusters number the versions of their config databases differently"),
 ];
 
 /// Commands whose output is not compared, by the start of their prefix.
@@ -41,7 +44,17 @@ const OWN_OUTPUT: &[(&[&str], &str)] = &[
         ],
         "it describes the monitor's process, host or address",
     ),
-    (&["config generate-minimal-conf", "osd metadata", "mds metadata", "osd find"], "it has addresses"),
+    (
+        &[
+            "config generate-minimal-conf",
+            "osd metadata",
+            "mds metadata",
+            "mgr dump",
+            "mgr metadata",
+            "osd find",
+        ],
+        "it has addresses",
+    ),
     (&["log last", "config log", "config-key ls", "config-key list"], "it has a history with times"),
     (&["osd getmap"], "it is binary, with times"),
     (&["auth get-key", "auth print", "auth get-or-create-key", "fs authorize"], "it is a random key"),
@@ -62,20 +75,101 @@ const REJECTED_ON_PURPOSE: &[(&str, &str)] = &[
     ("osd tier add", "cannot be a tier of itself"),
     ("osd tier add-cache", "is an ec pool"),
     ("osd tier add-cache", "has snapshot state"),
+    ("fs compat", "Invalid feature"),
+    ("fs set", "max_xattr_size must be non-negative"),
+    ("osd pool stretch", "size must be from 1"),
+    ("osd pool stretch", "only replicated pools"),
+    ("osd rm", "is still up"),
     ("mds compat rm_", "Invalid feature"),
     ("mds set_state", "does not exist"),
     ("fs set", "invalid hex value"),
     ("osd create", "ids must be below"),
 ];
 
+/// Commands that are generated but cannot succeed.
+const NEVER_SUCCEEDS: &[(&[&str], &str)] = &[
+    (&["mds set_state"], "the two clusters give an MDS different global IDs"),
+    (&["osd set-allow-crimson"], "it needs an experimental option"),
+];
+
+/// Commands that succeed only with `--live --frozen`, because they need a daemon or its reports.
+const NEEDS_DAEMONS: &[&str] = &[
+    "mds freeze",
+    "mds last-seen",
+    "osd pg-upmap-primary",
+    "osd pool clear-availability-status",
+    "osd pool get-quota",
+    "pg repeer",
+];
+
+/// Returns why a command may never have succeeded in a run.
+pub(super) fn why_no_success(prefix: &str) -> Option<&'static str> {
+    let never = NEVER_SUCCEEDS.iter().find(|(prefixes, _)| prefixes.contains(&prefix));
+    never
+        .map(|(_, why)| *why)
+        .or_else(|| NEEDS_DAEMONS.contains(&prefix).then_some("it needs --live --frozen"))
+}
+
 fn is_listed(table: &[(&[&str], &str)], prefix: &str) -> bool {
     table.iter().flat_map(|(starts, _)| *starts).any(|start| prefix.starts_with(start))
 }
 
-pub(super) fn is_generated(prefix: &str, release: u8) -> bool {
+pub(super) fn is_generated(prefix: &str, release: u8, has_manager: bool) -> bool {
     // ceph-mon 16 leaks the snapshot's clones, while moncluster has them trimmed as later releases do.
     let leaks = release == 16 && prefix == "osd pool rmsnap";
-    !leaks && !is_listed(NOT_GENERATED, prefix)
+    !leaks && (has_manager || !prefix.starts_with("mgr ")) && !is_listed(NOT_GENERATED, prefix)
+}
+
+/// Whether a command is skipped in this state, because it would end the seed for a known reason.
+pub(super) fn is_avoided(command: &Value, state: &State, release: u8) -> bool {
+    let list = |command, name: &str| state.of(command)[name].as_array().into_iter().flatten();
+    let (osds, buckets) = (|| list("osd dump", "osds"), || list("osd crush dump", "buckets"));
+    match command["prefix"].as_str().unwrap_or_default() {
+        // ceph-mon 16 and 18 assert on a new OSD in a host that is down. With frozen daemons the hosts are up.
+        "osd new" | "osd create" if release < 20 && osds().all(|osd| osd["up"] == 0) => {
+            let is_in_use = |id: i64| {
+                osds().any(|osd| osd["osd"] == id && !osd["state"].to_string().contains("destroyed"))
+            };
+            let items = buckets().filter_map(|bucket| bucket["items"].as_array()).flatten();
+            items.filter_map(|item| item["id"].as_i64()).any(|id| id >= 0 && !is_in_use(id))
+        }
+        // When ceph-mon rejects this, it still copies the pool's snapshots to its tiers with the next epoch.
+        "osd pool force-remove-snap" => list("osd dump", "pools")
+            .any(|pool| pool["pool_name"] == command["pool"] && !pool["tiers"][0].is_null()),
+        // ceph-mon asserts.
+        "osd crush swap-bucket" => command["source"] == command["dest"],
+        // ceph-mon 20 garbles grants that it did not write, and a grant to read removes the right to write.
+        "fs authorize" if release >= 20 => {
+            let known = list("auth ls", "auth_dump").find(|known| known["entity"] == command["entity"]);
+            known.map(|known| known["caps"].to_string()).is_some_and(|caps| {
+                command["caps"][1] == "r"
+                    || ["profile", "pool", "nonsense", "allow rw\""].iter().any(|word| caps.contains(word))
+            })
+        }
+        // With a weight-set, ceph-mon often crashes on a location that creates two buckets or a topmost one.
+        _ => {
+            let names = command["args"]
+                .as_array()
+                .into_iter()
+                .flatten()
+                .filter_map(|word| word.as_str()?.split_once('='));
+            let new: Vec<bool> =
+                names.map(|(_, name)| buckets().all(|bucket| bucket["name"] != name)).collect();
+            let has_sets =
+                state.of("osd crush dump")["choose_args"].as_object().is_some_and(|sets| !sets.is_empty());
+            has_sets && (new.ends_with(&[true]) || new.starts_with(&[true, true]))
+        }
+    }
+}
+
+/// Whether the plain output of a command has epochs, times or keys, which can be removed only from JSON.
+pub(super) fn has_varying_text(prefix: &str) -> bool {
+    let starts =
+        ["auth ", "health", "osd dump", "osd info", "osd stat", "osd map", "pg map", "osd pool ls", "osd bl"];
+    starts
+        .iter()
+        .chain(&["fs dump", "fs get", "mds last-seen", "osd getmaxosd"])
+        .any(|start| prefix.starts_with(start))
 }
 
 pub(super) fn has_own_output(prefix: &str) -> bool {

@@ -1,6 +1,6 @@
 //! Generates steps from a seed, ceph-mon's command table and the clusters' current state.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 
 use anyhow::{Context, Result, ensure};
 use rand::seq::IndexedRandom;
@@ -11,7 +11,7 @@ use serde_json::{Map, Value, json};
 use super::arguments::{Arguments, uuid};
 use super::pair::{Pair, Setup};
 use super::step::{ADMIN, Event, Step, USERS};
-use super::{explained, live};
+use super::{Plan, explained, live};
 
 /// Flags of commands that are obsolete, that the manager serves, and that go to `ceph tell`.
 const NOT_FOR_THE_QUORUM: [u64; 3] = [0x2, 0x8, 0x21];
@@ -23,6 +23,7 @@ struct Signature {
     parameters: Vec<Value>,
     /// Relative frequency of the command.
     weight: u32,
+    is_query: bool,
 }
 
 pub(super) struct Generator {
@@ -34,14 +35,17 @@ pub(super) struct Generator {
     crush_maps: Vec<String>,
     has_calls: bool,
     is_live: bool,
+    /// The number of steps after which the daemons are frozen, or `None` once they are or if there are none.
+    live_steps: Option<usize>,
 }
 
 impl Generator {
-    pub(super) fn new(seed: u32, descriptions: &Value, only: &[String], setup: Setup<'_>) -> Result<Self> {
+    pub(super) fn new(seed: u32, descriptions: &Value, plan: Plan<'_>, setup: Setup<'_>) -> Result<Self> {
         let (mut rng, is_live) = (ChaCha8Rng::seed_from_u64(seed.into()), setup.is_live);
+        let only = plan.only;
         let described = descriptions.as_object().context("the command table is not an object")?.values();
         let is_wanted = |prefix: &str| {
-            explained::is_generated(prefix, setup.ceph_root.release)
+            explained::is_generated(prefix, setup.ceph_root.release, is_live)
                 && (only.is_empty() || only.iter().any(|start| prefix.starts_with(start)))
         };
         let mut signatures: Vec<Signature> =
@@ -52,22 +56,34 @@ impl Generator {
             command.weight *= if rng.random_bool(0.2) { 5 } else { 1 };
         }
         let queue = if is_live { VecDeque::new() } else { prelude(&mut rng).into() };
-        Ok(Self { rng, signatures, queue, crush_maps: Vec::new(), has_calls: only.is_empty(), is_live })
+        let live_steps = is_live.then_some(plan.steps);
+        Ok(Self {
+            rng,
+            signatures,
+            queue,
+            crush_maps: Vec::new(),
+            has_calls: only.is_empty(),
+            is_live,
+            live_steps,
+        })
     }
 
     /// Returns the prefixes of the commands that may be generated from the table.
     pub(super) fn prefixes(&self) -> impl Iterator<Item = &str> {
-        self.signatures.iter().filter(|_| !self.is_live).map(|command| &*command.prefix)
+        self.signatures.iter().map(|command| &*command.prefix)
     }
 
     pub(super) fn next(&mut self, pair: &mut Pair) -> Result<Step> {
-        if self.is_live && self.queue.is_empty() {
-            self.queue = live::episode(&mut self.rng, pair).into();
+        if let Some(left) = self.live_steps.filter(|_| self.queue.is_empty()) {
+            self.queue = if left > 0 { live::episode(&mut self.rng, pair) } else { live::freeze() }.into();
+            self.live_steps = (left > 0).then(|| left.saturating_sub(self.queue.len()));
         }
         if let Some(step) = self.queue.pop_front() {
             return Ok(step);
         }
-        if let Some(step) = clear_new(pair).filter(|_| self.rng.random_bool(0.8)) {
+        if let Some(step) =
+            clear_new(pair).filter(|_| self.rng.random_bool(if pair.release < 20 { 0.9 } else { 0.1 }))
+        {
             return Ok(step);
         }
         if self.crush_maps.is_empty() || self.rng.random_bool(0.02) {
@@ -75,7 +91,7 @@ impl Generator {
         }
         let user = USERS.choose(&mut self.rng).map(|(user, ..)| *user);
         let user = user.filter(|_| self.rng.random_bool(0.15)).unwrap_or(ADMIN).to_owned();
-        if self.rng.random_bool(0.001) {
+        if !self.is_live && self.rng.random_bool(0.001) {
             return Ok(Step::Event { event: Event::Restart, daemon: "mon.a".into() });
         }
         if self.has_calls && self.rng.random_bool(0.06) {
@@ -86,15 +102,24 @@ impl Generator {
         }
         let Signature { prefix, parameters, .. } =
             self.signatures.choose_weighted(&mut self.rng, |command| command.weight)?;
+
         let mut arguments = Arguments::new(&mut self.rng, pair.state(), prefix);
-        let command = arguments.command(parameters);
+        let mut command = arguments.command(parameters);
+        if explained::is_avoided(&command, pair.state(), pair.release) {
+            return Ok(Step::command(json!({"prefix": "osd tree", "format": "json"})));
+        }
         let input = match prefix.as_str() {
             "osd new" => arguments.secrets(),
+            "auth import" => arguments.keyring(),
+            "config assimilate-conf" => arguments.conf_file(),
             "osd setcrushmap" | "osd crush set" if command["id"].is_null() => {
                 self.crush_maps.choose(&mut self.rng).cloned().unwrap_or_default()
             }
             _ => String::new(),
         };
+        if !explained::has_varying_text(prefix) && self.rng.random_bool(0.3) {
+            command["format"] = json!("plain");
+        }
         Ok(Step::Command { command, user, input })
     }
 }
@@ -109,6 +134,12 @@ fn clear_new(pair: &Pair) -> Option<Step> {
     (!weights.is_empty()).then(|| Step::command(command))
 }
 
+/// Returns the prefixes of the commands that only read.
+pub(super) fn queries(descriptions: &Value) -> BTreeSet<String> {
+    let all = descriptions.as_object().into_iter().flat_map(Map::values).filter_map(signature);
+    all.filter(|command| command.is_query).map(|command| command.prefix).collect()
+}
+
 fn signature(description: &Value) -> Option<Signature> {
     let (words, parameters): (Vec<&Value>, Vec<&Value>) =
         description["sig"].as_array()?.iter().partition(|part| part.is_string());
@@ -117,14 +148,15 @@ fn signature(description: &Value) -> Option<Signature> {
     if NOT_FOR_THE_QUORUM.iter().any(|mask| flags & mask == *mask) {
         return None;
     }
+    let is_query = !description["perm"].as_str()?.contains('w');
     let weight = match prefix.as_str() {
         "osd pool set" => 60,
         "osd pool create" | "fs set" | "config set" => 20,
         "osd new" | "osd crush add" | "osd erasure-code-profile set" | "fs new" | "osd tier add" => 10,
-        _ if description["perm"].as_str()?.contains('w') => 3,
-        _ => 1,
+        _ if is_query => 1,
+        _ => 3,
     };
-    Some(Signature { prefix, parameters: parameters.into_iter().cloned().collect(), weight })
+    Some(Signature { prefix, parameters: parameters.into_iter().cloned().collect(), weight, is_query })
 }
 
 /// Builds the initial cluster: six OSDs on three hosts, and pools; in some runs also a file system and a
@@ -145,8 +177,11 @@ fn prelude(rng: &mut ChaCha8Rng) -> Vec<Step> {
     let optional = [
         json!({"prefix": "osd pool create", "pool": "p4", "pg_num": 4, "pool_type": "erasure"}),
         json!({"prefix": "osd set-require-min-compat-client", "version": "luminous"}),
+        json!({"prefix": "osd set-require-min-compat-client", "version": "reef", "yes_i_really_mean_it": true}),
+        json!({"prefix": "osd crush weight-set create", "pool": "p0", "mode": "flat"}),
         json!({"prefix": "osd crush weight-set create-compat"}),
         json!({"prefix": "fs new", "fs_name": "f0", "metadata": "p2", "data": "p3"}),
+        json!({"prefix": "fs mirror enable", "fs_name": "f0"}),
     ];
     commands.extend(optional.into_iter().filter(|_| rng.random_bool(0.6)));
     commands.into_iter().map(Step::command).collect()

@@ -23,7 +23,8 @@ pub(super) fn settings() -> String {
     let own = "osd pool default size = 2\nosd heartbeat interval = 1\nosd mon report interval = 1\n\
         osd beacon report interval = 5\nosd fast shutdown = false\nosd op queue = wpq\nosd crush initial weight = 1\n\
         osd heartbeat grace = 60\nmgr stats period = 1\nmgr tick period = 1\nmon tick interval = 1\nmds tick interval = 1\n\
-        mgr initial modules = iostat\nmon warn on pool no app = false\nmds standby count wanted = 0\n";
+        mgr initial modules = iostat\nmon warn on pool no app = false\nmds standby count wanted = 0\n\
+        mds beacon grace = 3600\nmon mgr beacon grace = 3600\nmon osd report timeout = 3600\nmon session timeout = 3600\n";
     format!("{}{own}", daemons::SETTINGS)
 }
 
@@ -108,7 +109,7 @@ pub(super) fn episode(rng: &mut ChaCha8Rng, pair: &Pair) -> Vec<Step> {
     let fill = |kind: &str| Step::call("fill_osd", vec![json!(id), json!(kind)]);
     let delete = |pool: &str| Step::call("delete_pool", vec![json!(pool)]);
     let pgs = pair.state().of("osd dump")["pools"][0]["pg_num"].as_u64().unwrap_or(1);
-    match rng.random_range(0..10) {
+    match rng.random_range(0..15) {
         0 => vec![event(Event::Stop), write("p0", &name), event(Event::Start)],
         1 => vec![
             command(json!({"prefix": "osd out", "ids": ids})),
@@ -152,9 +153,83 @@ pub(super) fn episode(rng: &mut ChaCha8Rng, pair: &Pair) -> Vec<Step> {
             ]
         }
         8 => vec![Step::Event { event: Event::Restart, daemon: "mon.a".into() }],
+        9 => with_option(
+            &osd,
+            "osd_inject_bad_map_crc_probability",
+            "1",
+            vec![event(Event::Stop), event(Event::Start)],
+        ),
+        10 => {
+            let (option, value) = ("osd_max_trimming_pgs", rng.random_range(3..100).to_string());
+            let check = Step::call("has_option", vec![json!(id), json!(option), json!(value)]);
+            with_option("osd/root:default", option, &value, vec![check])
+        }
+        11 => snapshot_behind_tier(&name),
+        12 => guards_of_used_pool(&name),
+        13 => {
+            let mark = |prefix: &str| command(json!({"prefix": prefix, "ids": ids}));
+            let trims = Step::call("trims_maps", Vec::new());
+            let steps = vec![mark("osd out"), event(Event::Stop), trims, event(Event::Start), mark("osd in")];
+            let steps = with_option("mon", "paxos_service_trim_min", "1", steps);
+            with_option("mon", "mon_min_osdmap_epochs", "2", steps)
+        }
         _ => {
             let weight = [0.0, 0.5, 1.0].choose(rng);
             vec![command(json!({"prefix": "osd primary-affinity", "id": id, "weight": weight}))]
         }
     }
+}
+
+/// Sets an option for the duration of some steps.
+fn with_option(who: &str, name: &str, value: &str, mut steps: Vec<Step>) -> Vec<Step> {
+    steps.insert(0, Step::command(json!({"prefix": "config set", "who": who, "name": name, "value": value})));
+    steps.push(Step::command(json!({"prefix": "config rm", "who": who, "name": name})));
+    steps
+}
+
+fn call(name: &str, args: &[&str]) -> Step {
+    Step::call(name, args.iter().map(|arg| json!(arg)).collect())
+}
+
+fn snapshot_behind_tier(base: &str) -> Vec<Step> {
+    let cache = format!("{base}-cache");
+    vec![
+        call("create_pool", &[base]),
+        call("create_pool", &[&cache]),
+        Step::command(
+            json!({"prefix": "osd tier add-cache", "pool": base, "tierpool": cache, "size": 1 << 30}),
+        ),
+        call("write", &[base, "object", "before"]),
+        call("create_snap", &[base, "s"]),
+        call("write", &[base, "object", "after"]),
+        call("read", &[base, "object", "s"]),
+        Step::command(json!({"prefix": "osd tier remove-overlay", "pool": base})),
+        Step::command(json!({"prefix": "osd tier remove", "pool": base, "tierpool": cache})),
+        call("delete_pool", &[&cache]),
+        call("delete_pool", &[base]),
+    ]
+}
+
+/// Tries commands that must be rejected for a pool with objects.
+fn guards_of_used_pool(pool: &str) -> Vec<Step> {
+    vec![
+        call("create_pool", &[pool]),
+        call("write", &[pool, "object", "data"]),
+        call("has_objects", &[pool]),
+        Step::command(json!({"prefix": "fs new", "fs_name": pool, "metadata": pool, "data": "p0"})),
+        Step::command(json!({"prefix": "osd tier add", "pool": "p0", "tierpool": pool})),
+        call("delete_pool", &[pool]),
+    ]
+}
+
+/// Freezes all daemons. The maps still show them as running, but no longer change by themselves, so any command can follow.
+pub(super) fn freeze() -> Vec<Step> {
+    let commands = [
+        // ceph-mon primes only if a background job has finished in time.
+        json!({"prefix": "config set", "who": "mon", "name": "mon_osd_prime_pg_temp", "value": "false"}),
+        json!({"prefix": "osd set-require-min-compat-client", "version": "reef", "yes_i_really_mean_it": true}),
+        json!({"prefix": "osd pool create", "pool": "p1", "pool_type": "erasure"}),
+    ];
+    let freeze = Step::Event { event: Event::Freeze, daemon: String::new() };
+    [freeze].into_iter().chain(commands.map(Step::command)).collect()
 }

@@ -1,5 +1,6 @@
 //! Runs a step on both clusters and compares the results.
 
+use std::collections::BTreeSet;
 use std::fmt;
 use std::path::Path;
 use std::time::Duration;
@@ -11,14 +12,14 @@ use serde_json::{Value, json};
 use super::client::Reply;
 use super::side::{Failed, Side};
 use super::state::{self, Mismatch, State};
-use super::step::Step;
-use super::{explained, live};
+use super::step::{Event, Step};
+use super::{explained, generator, live};
 use crate::ceph_root::CephRoot;
 use crate::cluster::Kind;
 use crate::daemons::DAEMON_TIMEOUT;
 
 /// Without daemons, only ceph-mon's health checks may lag behind a reply.
-const SETTLE_TIMEOUT: Duration = Duration::from_secs(8);
+const SETTLE_TIMEOUT: Duration = Duration::from_secs(12);
 /// Maximum number of characters of a value in a report.
 const SHOWN_MAX: usize = 700;
 
@@ -75,16 +76,26 @@ impl fmt::Display for Difference {
 pub(super) struct Pair {
     moncluster: Side,
     ceph_mon: Side,
+    /// Whether daemons run and are not frozen.
     is_live: bool,
-    release: u8,
+    has_daemons: bool,
+    pub(super) release: u8,
+    /// ceph-mon's command table.
+    pub(super) descriptions: Value,
+    /// The commands that only read.
+    queries: BTreeSet<String>,
 }
 
 impl Pair {
     pub(super) fn start(setup: Setup<'_>) -> Result<Self> {
-        let (ceph_mon, moncluster) =
+        let (mut ceph_mon, moncluster) =
             (Side::start(setup, Kind::CephMon)?, Side::start(setup, Kind::Moncluster)?);
+        let descriptions =
+            serde_json::from_str(&ceph_mon.command(json!({"prefix": "get_command_descriptions"}))?)?;
+        let (is_live, release, queries) =
+            (setup.is_live, setup.ceph_root.release, generator::queries(&descriptions));
         let mut pair =
-            Self { moncluster, ceph_mon, is_live: setup.is_live, release: setup.ceph_root.release };
+            Self { moncluster, ceph_mon, is_live, has_daemons: is_live, release, descriptions, queries };
         if setup.is_live {
             live::deploy([&mut pair.ceph_mon, &mut pair.moncluster], setup.ceph_root.release)?;
         }
@@ -114,11 +125,6 @@ impl Pair {
         &self.ceph_mon.state
     }
 
-    /// Returns ceph-mon's command table.
-    pub(super) fn command_descriptions(&mut self) -> Result<Value> {
-        Ok(serde_json::from_str(&self.ceph_mon.command(json!({"prefix": "get_command_descriptions"}))?)?)
-    }
-
     /// Returns the encoded CRUSH map.
     pub(super) fn crush_map(&mut self) -> Result<String> {
         self.ceph_mon.command(json!({"prefix": "osd getcrushmap"}))
@@ -137,17 +143,18 @@ impl Pair {
             Ok(reply) => reply,
             Err(error) => return failure(error),
         };
+        self.is_live &= !matches!(step, Step::Event { event: Event::Freeze, .. });
         if explained::is_rejected_on_purpose(step, &moncluster) {
             return Ok(Outcome::Explained);
         }
-        // Many steps are rejected by both. If one of those changes anything, the next comparison shows it.
-        let is_rejected = |ceph_mon: &Reply| ceph_mon.code < 0 && ceph_mon.code == moncluster.code;
-        let ceph_mon = self.ceph_mon.run(step).and_then(|reply| match is_rejected(&reply) {
+        // Most steps only read, or are rejected by both. If one of those changes anything, the next comparison shows it.
+        let is_query = !self.is_live && self.queries.contains(&step.name());
+        let is_inert = |ceph_mon: &Reply| is_query || (ceph_mon.code < 0 && ceph_mon.code == moncluster.code);
+        let ceph_mon = self.ceph_mon.run(step).and_then(|reply| match is_inert(&reply) {
             true => Ok(reply),
             false => self.ceph_mon.observe().map(|()| reply),
         });
         let ceph_mon = match ceph_mon {
-            Ok(reply) if is_rejected(&reply) => return Ok(Outcome::Same { code: reply.code }),
             Ok(reply) => reply,
             Err(error) if error.is::<Failed>() => return Ok(Outcome::CephMonCrashed),
             Err(error) => return Err(error),
@@ -155,6 +162,7 @@ impl Pair {
         let replies = compare(step, self.release, &moncluster, &ceph_mon);
         // If the step succeeded on only one side, waiting for equal states is pointless.
         let states = match (moncluster.code == 0) == (ceph_mon.code == 0) {
+            _ if is_inert(&ceph_mon) => Ok(None),
             true => self.settle(),
             false => self.moncluster.observe().map(|()| self.moncluster.state.mismatch(&self.ceph_mon.state)),
         };
@@ -175,8 +183,9 @@ impl Pair {
     fn settle(&mut self) -> Result<Option<Mismatch>> {
         self.moncluster.observe()?;
         let mut mismatch = self.moncluster.state.mismatch(&self.ceph_mon.state);
-        let may_lag =
-            |found: &Mismatch| found.path.starts_with("health") || self.ceph_mon.state.of("health").is_null();
+        let may_lag = |found: &Mismatch| {
+            self.has_daemons || found.path.starts_with("health") || self.ceph_mon.state.of("health").is_null()
+        };
         if !self.is_live && !mismatch.as_ref().is_some_and(may_lag) {
             return Ok(mismatch);
         }
@@ -223,7 +232,7 @@ fn compare(step: &Step, release: u8, moncluster: &Reply, ceph_mon: &Reply) -> Op
     }
     let [moncluster, ceph_mon] = [moncluster, ceph_mon].map(|reply| match state::parse(&reply.output) {
         Some(json) => state::normalise(&name, json),
-        None => reply.output.trim_end().into(),
+        None => reply.output.trim_end().lines().collect(),
     });
     state::mismatch("output", &moncluster, &ceph_mon)
 }

@@ -20,6 +20,10 @@ use crate::daemons::{DAEMON_TIMEOUT, Daemons};
 const SETTINGS: &str = "paxos propose interval = 0.001\npaxos min wait = 0.001\nmon allow pool delete = true\n\
     mon allow pool size one = true\nmon client hunt interval = 0.2\nosd pool default pg num = 4\n";
 
+/// Settings that save CPU time without daemons. By default ceph-mon commits an audit entry for every read.
+const ECONOMY: &str = "clog to monitors = false\nmon poll time = 0\ndebug mon = 0/0\n\
+    debug paxos = 0/0\ndebug auth = 0/0\ndebug rocksdb = 0/0\ndebug monc = 0/0\nms async op threads = 1\n";
+
 /// Interval at which a wait for a reply checks that the daemons still run.
 const LIVENESS_INTERVAL: Duration = Duration::from_millis(200);
 
@@ -42,17 +46,25 @@ pub(super) struct Side {
     pub(super) cluster: Cluster,
     /// The state as of the last [`Self::observe`].
     pub(super) state: State,
+    /// The output of `osd stat` at that time, which has the epoch.
+    osd_stat: String,
 }
 
 impl Side {
     pub(super) fn start(setup: Setup<'_>, kind: Kind) -> Result<Self> {
-        let settings = format!("{SETTINGS}{}", if setup.is_live { live::settings() } else { String::new() });
+        let settings = format!("{SETTINGS}{}", if setup.is_live { live::settings() } else { ECONOMY.into() });
         let mons = [("a", kind)];
         let plan = Plan { settings: &settings, ..plan(&mons, setup.ceph_root) };
         let cluster =
             Cluster::launch(setup.binary, setup.ceph_root, std::env::var_os("KEEP").is_some(), plan)?;
         let client = Client::start(&cluster)?;
-        let mut side = Self { client, daemons: Daemons::default(), cluster, state: State::default() };
+        let mut side = Self {
+            client,
+            daemons: Daemons::default(),
+            cluster,
+            state: State::default(),
+            osd_stat: String::new(),
+        };
         for (user, mon, osd) in USERS {
             let entity = format!("client.{user}");
             side.command(
@@ -81,8 +93,18 @@ impl Side {
     /// Reads the cluster's maps into [`Self::state`].
     pub(super) fn observe(&mut self) -> Result<()> {
         self.check_alive()?;
-        for prefix in State::COMMANDS {
-            let output = self.command(json!({"prefix": prefix, "format": "json"}))?;
+        let query = |prefix: &str| json!({"prefix": prefix, "format": "json"});
+        let [osd_map, crush_map, others @ ..] = State::COMMANDS;
+        // The two large dumps are read only if their version has changed.
+        let (osd_stat, crush_version) = (self.command(query("osd stat"))?, self.state.crush_version);
+        if osd_stat != self.osd_stat {
+            let output = self.command(query(osd_map))?;
+            self.state.update(osd_map, output)?;
+            self.osd_stat = osd_stat;
+        }
+        let crush_map = Some(crush_map).filter(|_| self.state.crush_version != crush_version);
+        for prefix in crush_map.into_iter().chain(others) {
+            let output = self.command(query(prefix))?;
             self.state.update(prefix, output)?;
         }
         Ok(())
@@ -108,16 +130,21 @@ impl Side {
     }
 
     fn apply_event(&mut self, event: Event, daemon: &str) -> Result<()> {
+        if event == Event::Freeze {
+            return self.daemons.freeze(daemon);
+        }
         let (kind, id) = daemon.split_once('.').with_context(|| format!("not a daemon's name: {daemon}"))?;
         if kind == "mon" {
             ensure!(event == Event::Restart, "the only monitor can only be restarted");
             self.cluster.stop(id, Signal::KILL)?;
+            // The maps that it loads must be compared, although their versions stay.
+            (self.osd_stat, self.state.crush_version) = (String::new(), None);
             return self.cluster.start(id);
         }
         // Shrinking may have dropped the step that stopped or started it.
         match (event, self.daemons.is_running(daemon)) {
             (Event::Stop, true) => return self.daemons.stop(daemon),
-            (Event::Stop, false) | (Event::Start, true) => return Ok(()),
+            (Event::Stop, false) | (Event::Start, true) | (Event::Freeze, _) => return Ok(()),
             (Event::Restart, true) => self.daemons.kill(daemon)?,
             (Event::Start | Event::Restart, false) => {}
         }

@@ -55,6 +55,8 @@ const HEALTH_NOT_COMPARED: &[&str] =
 pub(super) struct State {
     /// The raw and the normalised output of each command.
     parts: BTreeMap<&'static str, (String, Value)>,
+    /// The `crush_version` of the last `osd dump`.
+    pub(super) crush_version: Option<u64>,
 }
 
 impl State {
@@ -65,6 +67,7 @@ impl State {
     pub(super) fn update(&mut self, command: &'static str, output: String) -> Result<()> {
         if self.parts.get(command).is_none_or(|(known, _)| *known != output) {
             let json = parse(&output).with_context(|| format!("{command} printed invalid JSON: {output}"))?;
+            self.crush_version = json["crush_version"].as_u64().or(self.crush_version);
             self.parts.insert(command, (output, normalise(command, json)));
         }
         Ok(())
@@ -96,7 +99,9 @@ pub(super) fn normalise(command: &str, mut json: Value) -> Value {
             let checks = json["checks"].as_object().into_iter().flatten();
             let checks =
                 checks.filter(|(code, _)| !HEALTH_NOT_COMPARED.iter().any(|start| code.starts_with(start)));
-            return checks.map(|(code, check)| (code.clone(), check["severity"].clone())).collect();
+            return checks
+                .map(|(code, check)| (code.clone(), json!([check["severity"], check["muted"]])))
+                .collect();
         }
         // The config database's history has times, and managers keep their own data here.
         "config-key dump" => {
@@ -131,15 +136,12 @@ fn strip(json: Value) -> Value {
                     || key.ends_with("_epoch")
                     || key.ends_with("_stamp")
             };
-            // moncluster does not compute the size-optimal score that `read_ratio` selects.
-            let has_own_score =
-                members.get("options").is_some_and(|options| !options["read_ratio"].is_null());
-            let is_compared = |key: &str| !varies(key) && (key != "read_balance" || !has_own_score);
-            let kept = members.into_iter().filter(|(key, _)| is_compared(key));
+            let kept = members.into_iter().filter(|(key, _)| !varies(key));
             // An MDS is listed under its global ID.
             let named = |(key, value): (String, Value)| match key.starts_with("gid_") {
                 true => (format!("mds.{}", value["name"].as_str().unwrap_or_default()), strip(value)),
                 false if key.starts_with("mds_") && value.is_u64() => (key, json!("gid")),
+                false if key == "error_message" => (key, json!("text")),
                 false => (key, strip(value)),
             };
             kept.map(named).collect::<Map<_, _>>().into()

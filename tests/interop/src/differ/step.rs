@@ -49,6 +49,8 @@ pub(super) enum Event {
     Start,
     /// SIGKILL, then a start.
     Restart,
+    /// SIGSTOP for all daemons whose names start with the given text, for the rest of the run.
+    Freeze,
 }
 
 fn admin() -> String {
