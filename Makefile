@@ -6,8 +6,8 @@ CARGO ?= cargo
 demo: rust ## step-by-step demo from scratch: three monitors, the ceph CLI, a leader failure
 	$(CARGO) run --quiet --profile demo --package xtask -- demo
 
-demo-k8s: rust ## demo on a local Kubernetes cluster (or that of KUBECONFIG): chart, three monitors, scaling, a dead node
-	$(CARGO) xtask k8s demo
+demo-k8s: rust ## demo on a local Kubernetes cluster (or that of KUBECONFIG): chart, a whole Ceph cluster, a dead node
+	$(CARGO) run --quiet --profile demo --package xtask -- k8s demo
 
 test: rust ## the gate: lints, tests, simulator, nemesis, interop with Ceph, Kubernetes
 	$(CARGO) xtask test

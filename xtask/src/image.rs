@@ -53,19 +53,21 @@ pub(crate) fn image(
         build.args(PROGRAMS.iter().flat_map(|(_, package)| ["-p", package]));
         report.step(&format!("build the programs of the image ({profile})"), &mut build)
     };
-    if !built {
-        return Ok(None);
-    }
+    built.then(|| of_built_programs(profile, out, report)).transpose()
+}
+
+/// Packs the programs that were built in a profile. Returns the archive's path.
+pub(crate) fn of_built_programs(profile: &str, out: Option<PathBuf>, report: &mut Report) -> Result<PathBuf> {
     let folder = paths::target_of(profile);
     let out = out.unwrap_or_else(|| folder.join("moncluster-image.tar"));
     let size = pack(&folder, &out)?;
     report.line(&format!("    {}: {:.1} MB as {NAME}:{}", out.display(), size as f64 / 1e6, tag()));
     ensure!(
-        profile == "dev" || size <= SIZE_MAX,
+        matches!(profile, "dev" | "demo") || size <= SIZE_MAX,
         "the image has {size} bytes, more than {SIZE_MAX}: see what has grown"
     );
     report.pass();
-    Ok(Some(out))
+    Ok(out)
 }
 
 /// Returns the image's tag: the version of the workspace.

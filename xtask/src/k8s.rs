@@ -10,13 +10,13 @@ use anyhow::{Context, Result, bail, ensure};
 
 use crate::gate::Build;
 use crate::native::{self, on_path};
-use crate::report::Report;
+use crate::report::{Report, Track};
 use crate::{chart, conda, disk_space, gate, image, paths, stock};
 
 /// Directory of the Go modules that pin the programs' versions.
 const PINS: &str = "tests/k8s/programs";
 /// Each program's name, the directory of its pin, and its Go package.
-const PROGRAMS: [(&str, &str, &str); 8] = [
+const PROGRAMS: [(&str, &str, &str); 9] = [
     ("kube-apiserver", "kubernetes", "k8s.io/kubernetes/cmd/kube-apiserver"),
     ("kube-controller-manager", "kubernetes", "k8s.io/kubernetes/cmd/kube-controller-manager"),
     ("kube-scheduler", "kubernetes", "k8s.io/kubernetes/cmd/kube-scheduler"),
@@ -25,61 +25,108 @@ const PROGRAMS: [(&str, &str, &str); 8] = [
     ("kubectl", "kubernetes", "k8s.io/kubernetes/cmd/kubectl"),
     ("etcd", "tools", "go.etcd.io/etcd/server/v3"),
     ("helm", "tools", "helm.sh/helm/v3/cmd/helm"),
+    ("coredns", "dns", "labdns"),
 ];
 /// The same programs on conda-forge. Building them takes 20 minutes.
-const PACKAGES: [&str; 4] =
-    ["kubernetes-server=1.34.3", "kubernetes-client=1.34.3", "etcd=3.4.16", "kubernetes-helm=3.19.0"];
+const PACKAGES: [&str; 5] = [
+    "kubernetes-server=1.34.3",
+    "kubernetes-client=1.34.3",
+    "etcd=3.4.16",
+    "kubernetes-helm=3.19.0",
+    "coredns=1.8.4",
+];
 /// The Ceph release whose CLI is used.
 const RELEASE: u8 = 18;
+/// The Ceph release of the sample `ceph.yaml`.
+const SAMPLE_RELEASE: u8 = 20;
+/// The Cargo profile with the shortest build.
+const DEMO_PROFILE: &str = "demo";
 
 /// Checks the chart and runs the scenarios that have found the most bugs. Always uses the local lab, ignoring
 /// `KUBECONFIG`.
 pub(crate) fn gate(build: Build<'_>, report: &mut Report) -> Result<()> {
     provide(report)?;
     chart::chart(false, report)?;
-    run(&["test", "--part", "gate"].map(str::to_owned), false, build, report)
+    run(&["test", "--part", "gate"].map(str::to_owned), false, &profile("dev"), build, report)
 }
 
 /// Checks the chart and runs all scenarios. Nothing else may run meanwhile, because most measure times.
 pub(crate) fn soak(report: &mut Report) -> Result<()> {
     provide(report)?;
     chart::chart(false, report)?;
-    run(&["test".to_owned()], false, &gate::build_now, report)
+    run(&["test".to_owned()], false, &profile("dev"), &gate::build_now, report)
 }
 
 /// Runs a command of the harness: `up`, `down`, `status`, `test`, ... ; `programs` only builds.
 pub(crate) fn k8s(arguments: &[String], report: &mut Report) -> Result<()> {
     let existing = std::env::var_os("KUBECONFIG").is_some_and(|path| !path.is_empty());
-    run(arguments, existing, &gate::build_now, report)
+    // The demo reuses a build of the workspace. Without one, the commands after the demo reuse the demo's build.
+    let is_built = |profile| paths::target_of(profile).join("moncluster-operator").exists();
+    let is_demo = arguments.first().is_some_and(|verb| verb == "demo") || is_built(DEMO_PROFILE);
+    let profile = profile(if is_demo && !is_built("dev") { DEMO_PROFILE } else { "dev" });
+    run(arguments, existing, &profile, &gate::build_now, report)
 }
 
-fn run(arguments: &[String], existing: bool, build: Build<'_>, report: &mut Report) -> Result<()> {
+fn run(
+    arguments: &[String],
+    existing: bool,
+    profile: &str,
+    build: Build<'_>,
+    report: &mut Report,
+) -> Result<()> {
     let verb = arguments.first().map_or("--help", String::as_str);
     if verb == "programs" {
         return provide(report);
     }
-    let heavy = matches!(verb, "up" | "test" | "demo");
+    let (build, harness_profile): (Build<'_>, _) =
+        if profile == DEMO_PROFILE { (&build_unoptimized, profile) } else { (build, "dev") };
     let mut image = None;
-    if heavy {
+    if matches!(verb, "up" | "test" | "demo") {
         if !existing {
             disk_space::ensure()?;
-            provide(report)?;
-        }
-        if verb == "test" {
-            stock::provide(&[RELEASE], report)?;
         }
         ensure!(native::setup(report), "the monitor cannot be built without the packages above");
-        image = image::image(&profile(), None, build, report)?;
+        let download = |report: &mut Report| {
+            if !existing {
+                provide(report)?;
+            }
+            match verb {
+                "test" => stock::provide(&[RELEASE, SAMPLE_RELEASE], report),
+                "demo" if !existing => stock::provide(&[SAMPLE_RELEASE], report),
+                _ => Ok(()),
+            }
+        };
+        let mut pack = |report: &mut Report| {
+            image = if profile == DEMO_PROFILE {
+                build(&[], report).then(|| image::of_built_programs(profile, None, report)).transpose()?
+            } else {
+                image::image(profile, None, build, report)?
+            };
+            anyhow::Ok(())
+        };
+        if verb == "demo" {
+            let tracks: Vec<Track<'_>> = vec![("download", Box::new(download)), ("build", Box::new(pack))];
+            report.in_parallel(tracks);
+        } else {
+            download(report)?;
+            pack(report)?;
+        }
         if image.is_none() {
             return Ok(());
         }
     }
-    if !build(&["moncluster-k8s"], report) {
+    let has_harness = profile == DEMO_PROFILE && image.is_some();
+    if !has_harness && !build(&["moncluster-k8s"], report) {
         return Ok(());
     }
-    let mut harness = Command::new(paths::target().join("moncluster-k8s"));
+    let mut harness = Command::new(paths::target_of(harness_profile).join("moncluster-k8s"));
     harness.arg("--programs").arg(folder()?).arg("--stock").arg(stock::root(RELEASE));
-    harness.arg("--plugins").arg(paths::target_of(&profile()));
+    harness.arg("--plugins").arg(paths::target_of(profile));
+    let path = std::env::var_os("PATH").unwrap_or_default();
+    harness.env(
+        "PATH",
+        std::env::join_paths(std::env::split_paths(&path).chain([native::unpacked_programs("containerd")]))?,
+    );
     harness.args(image.map(|path| [OsString::from("--image"), path.into()]).into_iter().flatten());
     harness.args(arguments);
     if !existing {
@@ -95,9 +142,19 @@ fn run(arguments: &[String], existing: bool, build: Build<'_>, report: &mut Repo
     Ok(())
 }
 
-/// Returns the Cargo profile of the programs in the image: `IMAGE_PROFILE`, or else that of the other tests.
-fn profile() -> String {
-    std::env::var("IMAGE_PROFILE").unwrap_or_else(|_| "dev".to_owned())
+/// Returns the Cargo profile of the programs in the image: `IMAGE_PROFILE`, or else `default`.
+fn profile(default: &str) -> String {
+    std::env::var("IMAGE_PROFILE").unwrap_or_else(|_| default.to_owned())
+}
+
+/// Builds the image's programs and the harness with one command, so that they share their dependencies.
+fn build_unoptimized(_: &[&str], report: &mut Report) -> bool {
+    let mut build = gate::cargo();
+    build.args(["build", "--quiet", "--profile", DEMO_PROFILE, "--no-default-features", "--bins"]);
+    for package in ["mon-daemon", "moncluster-operator", "kubectl-moncluster", "moncluster-k8s"] {
+        build.args(["-p", package]);
+    }
+    report.step("build the monitor, operator and plugin (minutes, the first time)", &mut build)
 }
 
 /// Returns the path of one of the programs, once built.

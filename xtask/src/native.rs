@@ -82,9 +82,8 @@ pub(crate) fn nemesis(report: &mut Report) {
 }
 
 /// Packages for a Kubernetes cluster on this machine, besides the programs built from source.
-const KUBERNETES: [Package; 8] = [
-    Package { name: "containerd", present: || on_path("containerd"), purpose: "runs the pods" },
-    Package { name: "runc", present: || on_path("runc"), purpose: "runs their containers" },
+const KUBERNETES: [Package; 7] = [
+    Package { name: "runc", present: || on_path("runc"), purpose: "runs the containers" },
     Package {
         name: "containernetworking-plugins",
         present: || Path::new("/usr/lib/cni/bridge").exists(),
@@ -117,26 +116,41 @@ pub(crate) fn build(report: &mut Report) {
     install_missing(&BUILD.iter().collect::<Vec<_>>(), report);
 }
 
-/// Finds promtool, which tests the alert rules. Debian 12 has it only in the package of the Prometheus server, which would enable
-/// a service, so that package is unpacked into the cache.
+/// Finds promtool, which tests the alert rules. Debian 12 has it only in the package of the Prometheus server.
 pub(crate) fn promtool() -> Option<PathBuf> {
-    if on_path("promtool") {
-        return Some("promtool".into());
+    find_or_unpack("promtool", &["promtool", "prometheus"])
+}
+
+/// Returns the directory with the programs of the package that was unpacked for `program`.
+pub(crate) fn unpacked_programs(program: &str) -> PathBuf {
+    paths::cache().join(program).join("usr/bin")
+}
+
+/// Finds a program on the PATH, or unpacks the first available package into the cache. Installing the package would
+/// enable a service.
+fn find_or_unpack(program: &str, packages: &[&str]) -> Option<PathBuf> {
+    if on_path(program) {
+        return Some(program.into());
     }
     let _lock = INSTALLING.lock().unwrap_or_else(PoisonError::into_inner);
-    let folder = paths::cache().join("promtool");
-    let program = folder.join("usr/bin/promtool");
-    if !program.exists() {
-        std::fs::create_dir_all(&folder).ok()?;
-        let script = "{ apt-get -qq download promtool || apt-get -qq download prometheus; } 2>/dev/null && dpkg-deb -x ./*.deb . && rm ./*.deb";
-        Command::new("sh").args(["-c", script]).current_dir(&folder).status().ok()?;
-    }
-    program.exists().then_some(program)
+    let (folder, path) = (paths::cache().join(program), unpacked_programs(program).join(program));
+    let unpack = |package: &&str| {
+        let script =
+            r#"apt-get -qq download "$0" && dpkg-deb -x ./*.deb new && mv new/usr . && rm -r new ./*.deb"#;
+        let output = Command::new("sh").args(["-c", script, package]).current_dir(&folder).output();
+        output.is_ok_and(|output| output.status.success())
+    };
+    std::fs::create_dir_all(&folder).ok()?;
+    let unpack_any = || packages.iter().any(unpack);
+    (path.exists() || unpack_any() || (apt(&["update", "-q"]) && unpack_any())).then_some(path)
 }
 
 /// Installs the packages for a Kubernetes cluster on this machine.
 pub(crate) fn kubernetes(report: &mut Report) {
     install_missing(&KUBERNETES.iter().collect::<Vec<_>>(), report);
+    if find_or_unpack("containerd", &["containerd"]).is_none() {
+        report.skip("containerd could not be downloaded with apt-get: install it");
+    }
 }
 
 /// Packages for adding the monitor to a Ceph image.
@@ -234,7 +248,9 @@ fn apt(arguments: &[&str]) -> bool {
     loop {
         let mut command = Command::new("apt-get");
         command.args(arguments).env("DEBIAN_FRONTEND", "noninteractive").env("LC_ALL", "C");
-        let Ok(mut child) = command.stderr(Stdio::piped()).spawn() else { return false };
+        let Ok(mut child) = command.stdout(Stdio::null()).stderr(Stdio::piped()).spawn() else {
+            return false;
+        };
         let mut in_use = false;
         for line in
             child.stderr.take().into_iter().flat_map(|stderr| BufReader::new(stderr).lines()).flatten()
