@@ -1,20 +1,18 @@
-//! A step-by-step demo of the operator. `kubectl moncluster status -w` shows the progress meanwhile.
+//! A step-by-step demo: from `helm install` to data that survives the death of a node.
 
-use std::io::{BufRead, BufReader};
-use std::process::{Child, Command, Stdio};
-use std::time::{Duration, Instant};
+use std::process::Command;
+use std::time::Instant;
 
-use anyhow::{Context, Result, ensure};
+use anyhow::Result;
 use moncluster_wait as wait;
-use serde_json::Value;
 
-use crate::cluster::Cluster;
+use crate::cluster::Member;
 use crate::kube::{self, Kube};
-use crate::lab;
+use crate::lab::{self, Lab};
+use crate::storage::{SAMPLE, Storage, TIMEOUT, Writer};
 use crate::world::{CHART, OPERATOR_NAMESPACE};
 
-/// Timeout for steps that may have to pull images first.
-const TIMEOUT: Duration = Duration::from_secs(300);
+const POD_COLUMNS: &str = "custom-columns=POD:.metadata.name,STATUS:.status.phase,NODE:.spec.nodeName";
 
 /// Runs the demo, on a running lab or on the cluster that `KUBECONFIG` names.
 pub(crate) fn demo(kube: &Kube) -> Result<()> {
@@ -37,113 +35,58 @@ pub(crate) fn demo(kube: &Kube) -> Result<()> {
         install.arg("--set").arg(format!("image.repository={}", repository.display()));
     }
     kube::ok(&mut install)?;
-    show(kube.kubectl().args(["-n", OPERATOR_NAMESPACE, "get", "pods", "-o", "wide"]))?;
+    show(kube.kubectl().args(["-n", OPERATOR_NAMESPACE, "get", "pods", "-o", POD_COLUMNS]))?;
 
-    print_heading("kubectl apply of the sample: three monitors");
-    let cluster = Cluster::new(kube, "default", "ceph");
-    show(cluster.kubectl().args(["apply", "-f", &format!("{CHART}/samples/moncluster.yaml")]))?;
-    let mut watcher = Watcher::start(kube, &cluster)?;
-    timed("Ready", || cluster.wait_full(3, TIMEOUT).map(drop))?;
-    show(cluster.kubectl().args(["get", "moncluster,pods", "-o", "wide"]))?;
-
-    let nodes = schedulable(kube)?;
-    if nodes >= 5 {
-        print_heading("kubectl scale moncluster/ceph --replicas=5, and back");
-        for size in [5, 3] {
-            cluster.scale(size)?;
-            timed(&format!("{size} members in quorum"), || cluster.wait_full(size, TIMEOUT).map(drop))?;
-        }
-    }
-
-    print_heading("The leader's pod is deleted");
-    let leader = cluster.leading_member()?;
-    timed("in quorum again", || crate::scenario::delete_and_wait(&cluster, &leader))?;
-
-    match kube.lab() {
-        Some(own) if nodes >= 4 => {
-            let victim = cluster.leading_member()?;
-            print_heading(&format!(
-                "Node {} dies with the leader mon.{}, and its Node object is deleted",
-                victim.node, victim.name
-            ));
-            let number = lab::node_number(&victim.node)?;
-            own.kill_node(number)?;
-            kube::ok(kube.kubectl().args(["delete", "node", &victim.node]))?;
-            timed("replaced on a spare node", || {
-                wait::until("the replacement", TIMEOUT, || {
-                    let gone = cluster.members()?.iter().all(|member| member.name != victim.name);
-                    Ok((gone && cluster.is_full(3)?).then_some(()))
-                })
-            })?;
-        }
-        _ => println!("    (skipped: nodes are killed only in the lab)"),
-    }
-    show(cluster.kubectl().args(["get", "moncluster,pods", "-o", "wide"]))?;
-    wait::until("the operation to end", TIMEOUT, || {
-        Ok(cluster.status()?["operation"].is_null().then_some(()))
-    })?;
-    watcher.stop()?;
-    history(&cluster)?;
+    let storage = Storage::new(kube, "default");
+    store_data(kube, &storage).map_err(|error| storage.with_diagnostics(&error))?;
     println!(
         "\nTo look around:  cargo xtask k8s kubectl moncluster status   (KEEP=1 make demo-k8s leaves it up)"
     );
     Ok(())
 }
 
-/// The kubectl plugin, which prints status changes until it is dropped.
-struct Watcher(Child);
-
-impl Watcher {
-    fn start(kube: &Kube, cluster: &Cluster) -> Result<Self> {
-        // Flags of a plugin come after its name.
-        let mut command = kube.kubectl();
-        command.args(["moncluster", "status", "-c", &cluster.name, "-n", &cluster.namespace, "-w"]);
-        // Pipe its output: on a terminal it would redraw the screen over the demo's steps.
-        let mut child = command.stdout(Stdio::piped()).spawn().context("cannot start kubectl moncluster")?;
-        let screens = child.stdout.take().context("kubectl moncluster has no output")?;
-        std::thread::spawn(move || {
-            for line in BufReader::new(screens).lines().map_while(Result::ok) {
-                println!("  | {line}");
-            }
-        });
-        Ok(Self(child))
+fn store_data(kube: &Kube, storage: &Storage) -> Result<()> {
+    print_heading(&format!("kubectl apply -f {SAMPLE}"));
+    if kube.lab().is_some() {
+        println!("    (with an image of Debian's Ceph packages, and options for nodes that share a machine)");
     }
+    let sample = storage.read_sample()?;
+    print_indented(&storage.apply(&[&sample.monitors, &sample.storage])?);
+    storage.wait_ready()?;
+    storage.cluster.wait_idle(3, TIMEOUT)?;
+    show(storage.cluster.kubectl().args(["get", "pods", "-o", POD_COLUMNS]))?;
 
-    /// Stops the plugin. Fails if it has already exited.
-    fn stop(&mut self) -> Result<()> {
-        ensure!(self.0.try_wait()?.is_none(), "kubectl moncluster status -w exited unexpectedly");
-        self.0.kill().context("cannot stop kubectl moncluster")
-    }
+    print_heading("kubectl moncluster ceph -s");
+    print_indented(&storage.wait_health_ok()?);
+
+    print_heading("A pod writes continuously to RBD and CephFS, with the keys for ceph-csi");
+    let writer = if let Some(lab) = kube.lab() {
+        let (member, osd) = storage.find_shared_node()?;
+        let mut writer = Writer::start(storage, Some(&member.node))?;
+        kill_node(lab, storage, &member, osd)?;
+        let [rbd, cephfs] = writer.measure_gaps()?.map(|gap| gap.as_secs_f64());
+        println!("    no write failed; longest gap {rbd:.1} s for RBD, {cephfs:.1} s for CephFS");
+        show(storage.cluster.kubectl().args(["get", "moncluster,cephstorage"]))?;
+        writer
+    } else {
+        println!("    (nodes are killed only in the lab)");
+        Writer::start(storage, None)?
+    };
+
+    print_heading("Another pod reads what the first one wrote");
+    writer.stop()?.verify()
 }
 
-impl Drop for Watcher {
-    fn drop(&mut self) {
-        // It may have exited already.
-        let _ = self.0.kill();
-        let _ = self.0.wait();
-    }
-}
-
-fn history(cluster: &Cluster) -> Result<()> {
-    print_heading("What the operator did, newest first");
-    let status = cluster.status()?;
-    for finished in status["history"].as_array().into_iter().flatten() {
-        let text = |name: &str| finished[name].as_str().unwrap_or_default().to_owned();
-        println!("    {} {} {}: {}", text("type"), text("target"), text("replacement"), text("result"));
-    }
-    Ok(())
-}
-
-fn schedulable(kube: &Kube) -> Result<usize> {
-    let nodes = kube.get("/api/v1/nodes")?;
-    let usable = |node: &&Value| node["spec"]["unschedulable"] != true && node["spec"]["taints"].is_null();
-    Ok(nodes["items"].as_array().into_iter().flatten().filter(usable).count())
-}
-
-fn timed(what: &str, work: impl FnOnce() -> Result<()>) -> Result<()> {
+fn kill_node(lab: &Lab, storage: &Storage, victim: &Member, osd: u64) -> Result<()> {
+    let (Member { name, node, .. }, cluster) = (victim, &storage.cluster);
+    print_heading(&format!("Node {node} dies with mon.{name} and osd.{osd}, and its Node object is deleted"));
     let start = Instant::now();
-    work()?;
-    println!("    --> {what} after {:.1} s", start.elapsed().as_secs_f64());
+    lab.kill_node(lab::node_number(node)?)?;
+    cluster.run(&["delete", "node", node])?;
+    wait::until("the replacement", TIMEOUT, || {
+        Ok((!cluster.names()?.contains(name) && cluster.is_full(3)?).then_some(()))
+    })?;
+    println!("    mon.{name} was replaced on a spare node after {} s", start.elapsed().as_secs());
     Ok(())
 }
 
@@ -152,8 +95,10 @@ fn print_heading(text: &str) {
 }
 
 fn show(command: &mut Command) -> Result<()> {
-    for line in kube::ok(command)?.lines() {
-        println!("    {line}");
-    }
+    print_indented(&kube::ok(command)?);
     Ok(())
+}
+
+fn print_indented(text: &str) {
+    text.trim_end().lines().for_each(|line| println!("    {line}"));
 }

@@ -37,6 +37,11 @@ impl Kube {
         Ok(vec![self.places.programs.join("pause.tar"), image])
     }
 
+    /// Returns the path of a Ceph release's root, which may not exist.
+    pub(crate) fn ceph_root(&self, release: u8) -> PathBuf {
+        self.places.stock.with_file_name(release.to_string())
+    }
+
     /// Builds a kubectl command for the administrator, with the plugin on its PATH.
     pub(crate) fn kubectl(&self) -> Command {
         self.client("kubectl")
@@ -52,11 +57,15 @@ impl Kube {
 
     /// Reads a resource path from the API server.
     pub(crate) fn get(&self, path: &str) -> Result<Value> {
-        let text = match &self.lab {
-            Some(lab) => lab.get(path)?,
-            None => ok(self.kubectl().args(["get", "--raw", path]))?,
-        };
-        serde_json::from_str(&text).with_context(|| format!("GET {path}: invalid JSON"))
+        serde_json::from_str(&self.get_text(path)?).with_context(|| format!("GET {path}: invalid JSON"))
+    }
+
+    /// Reads a path that is not JSON, such as a pod's log.
+    pub(crate) fn get_text(&self, path: &str) -> Result<String> {
+        match &self.lab {
+            Some(lab) => lab.get(path),
+            None => ok(self.kubectl().args(["get", "--raw", path])),
+        }
     }
 
     /// Like `get`, but returns `None` if the object does not exist.

@@ -8,9 +8,10 @@
 //!   kube-proxy (for test clients)    10.77.0.11
 //!   10.77.0.1 --- bridge ---- c1 --- eth0   pods 10.88.1.0/24
 //! ```
-//! No route leaves the namespaces, so nothing in them is reachable from outside. There is no cluster DNS, which
-//! moncluster does not need. Pod disks are directories, provided as local volumes.
+//! No route leaves the namespaces, so nothing in them is reachable from outside. CoreDNS runs beside the control
+//! plane and forwards nothing. Pod disks are directories or loop devices, provided as local volumes.
 
+mod block;
 mod ceph_image;
 mod cgroup;
 mod control_plane;
@@ -35,6 +36,7 @@ use moncluster_wait as wait;
 use rustix::process::Pid;
 use rustix::thread::LinkNameSpaceType;
 
+pub(crate) use block::BLOCK_CLASS;
 pub(crate) use disk::empty;
 pub(crate) use network::is_dual_stack;
 
@@ -62,7 +64,8 @@ impl Lab {
             return Some("network namespaces and containers need root".to_owned());
         }
         let programs = ["etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler"];
-        let programs = programs.iter().chain(&["kubelet", "kube-proxy", "kubectl", "helm", "pause.tar"]);
+        let programs =
+            programs.iter().chain(&["kubelet", "kube-proxy", "kubectl", "helm", "coredns", "pause.tar"]);
         if let Some(name) = programs.into_iter().find(|name| !self.programs.join(name).exists()) {
             return Some(format!("{name} is not built (cargo xtask k8s programs)"));
         }

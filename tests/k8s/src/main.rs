@@ -10,13 +10,14 @@ mod lab;
 mod load;
 mod runner;
 mod scenario;
+mod storage;
 mod timings;
 mod world;
 
 use std::path::PathBuf;
 use std::process::ExitCode;
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result, bail, ensure};
 use clap::{Parser, Subcommand};
 
 use crate::kube::Kube;
@@ -48,7 +49,7 @@ pub(crate) struct Places {
     /// Directory with the Kubernetes binaries.
     #[arg(long, hide = true)]
     programs: PathBuf,
-    /// Path of the Ceph root.
+    /// Path of the Ceph root with the CLI. The roots of the other releases are beside it.
     #[arg(long, hide = true)]
     stock: PathBuf,
     /// Directory with kubectl-moncluster.
@@ -221,6 +222,8 @@ fn run_demo(kube: &Kube) -> Result<()> {
     if let Some(obstacle) = lab.unavailable_reason() {
         bail!("cannot run Kubernetes here: {obstacle}; set KUBECONFIG to use an existing cluster");
     }
+    let has_ceph = kube.ceph_root(storage::SAMPLE_RELEASE).exists();
+    ensure!(has_ceph, "no Ceph root for the image: run cargo xtask stock {}", storage::SAMPLE_RELEASE);
     let _lock = lab.lock()?;
     lab.up(NODES, &kube.images()?)?;
     let shown = demo::demo(kube);

@@ -1,10 +1,12 @@
 //! Runs scenarios one after the other and prints a line for each, in the format of the standard test harness.
 
+use std::process::Command;
 use std::time::Instant;
 
 use anyhow::Result;
 
 use crate::scenario::{self, Part, Scenario};
+use crate::storage::SAMPLE_RELEASE;
 use crate::world::World;
 
 /// The selection of scenarios to run.
@@ -69,8 +71,18 @@ fn skip_reason(world: &World, scenario: &Scenario) -> Option<String> {
     if scenario.needs_dual_stack && !crate::lab::is_dual_stack() {
         return Some("it needs IPv6: set DUAL_STACK=1".to_owned());
     }
+    if scenario.needs_ceph_image && !has_root(world, SAMPLE_RELEASE) {
+        return Some(format!("no root with Ceph {SAMPLE_RELEASE} here (cargo xtask stock {SAMPLE_RELEASE})"));
+    }
     let ceph = world.ceph_root.join("usr/bin/ceph");
     (scenario.needs_ceph_cli && !ceph.exists()).then(|| "no Ceph root here (cargo xtask stock 18)".to_owned())
+}
+
+/// Returns whether a release's root holds that release. It holds a later one if Debian no longer has it.
+fn has_root(world: &World, release: u8) -> bool {
+    let version =
+        Command::new("chroot").arg(world.kube.ceph_root(release)).args(["ceph-osd", "--version"]).output();
+    version.is_ok_and(|version| version.stdout.starts_with(format!("ceph version {release}.").as_bytes()))
 }
 
 /// Reports all selected scenarios as skipped, in lines that the caller counts.

@@ -18,9 +18,8 @@ mod partition;
 mod pod;
 mod scale;
 mod shortage;
+mod storage;
 mod upgrade;
-
-pub(crate) use pod::delete_and_wait;
 
 use crate::runner::Run;
 
@@ -35,6 +34,8 @@ pub(crate) struct Scenario {
     pub(crate) needs_nodes: bool,
     /// Whether it runs the `ceph` CLI.
     pub(crate) needs_ceph_cli: bool,
+    /// Whether it runs Ceph daemons of the sample's release.
+    pub(crate) needs_ceph_image: bool,
     /// Whether it needs IPv6 beside IPv4.
     pub(crate) needs_dual_stack: bool,
     /// Whether the gate runs it. The others largely repeat these, or the operator's crash point tests.
@@ -42,11 +43,23 @@ pub(crate) struct Scenario {
 }
 
 const fn on_nodes(name: &'static str, run: Run) -> Scenario {
-    Scenario { name, run, needs_nodes: true, needs_ceph_cli: false, needs_dual_stack: false, gate: false }
+    Scenario {
+        name,
+        run,
+        needs_nodes: true,
+        needs_ceph_cli: false,
+        needs_ceph_image: false,
+        needs_dual_stack: false,
+        gate: false,
+    }
 }
 
 const fn in_gate(name: &'static str, run: Run) -> Scenario {
     Scenario { gate: true, ..on_nodes(name, run) }
+}
+
+const fn with_storage(name: &'static str, run: Run) -> Scenario {
+    Scenario { needs_ceph_image: true, ..on_nodes(name, run) }
 }
 
 /// A subset of the scenarios.
@@ -74,6 +87,7 @@ pub(crate) const ALL: &[Scenario] = &[
         run: install::chart_sample_and_ceph_s,
         needs_nodes: true,
         needs_ceph_cli: true,
+        needs_ceph_image: false,
         needs_dual_stack: false,
         gate: true,
     },
@@ -129,6 +143,17 @@ pub(crate) const ALL: &[Scenario] = &[
     Scenario { needs_dual_stack: true, ..on_nodes("outside::both_families", outside::both_families) },
     in_gate("identity::deleted_and_adopted", identity::deleted_and_adopted),
     on_nodes("identity::deleted_for_good", identity::deleted_for_good),
+    Scenario { gate: true, ..with_storage("storage::node_dies", storage::nodes::node_dies) },
+    with_storage("storage::every_node_drained", storage::nodes::every_node_drained),
+    with_storage("storage::files_lost", storage::volumes::files_lost),
+    with_storage("storage::typos", storage::changes::typos),
+    with_storage("storage::deleted_and_recreated", storage::changes::deleted_and_recreated),
+    with_storage("storage::hibernation", storage::changes::hibernation),
+    with_storage("storage::block_mode", storage::volumes::block_mode),
+    Scenario {
+        needs_ceph_cli: true,
+        ..with_storage("storage::upgrade_with_operator_killed", storage::upgrade::with_operator_killed)
+    },
     on_nodes("install::twice", install::twice),
     on_nodes("install::upgrade_and_uninstall", install::upgrade_and_uninstall),
 ];

@@ -13,6 +13,7 @@ use crate::cluster::Cluster;
 use crate::kube::{self, Kube};
 use crate::lab::{self, Lab};
 use crate::load::Load;
+use crate::storage::{CLIENT_LABEL, Storage};
 use crate::timings::Timings;
 
 /// The operator's namespace.
@@ -44,6 +45,9 @@ impl World {
         self.restore_nodes()?;
         self.install()?;
         let cluster = Cluster::new(&self.kube, MON_NAMESPACE, "ceph");
+        if !Storage::new(&self.kube, MON_NAMESPACE).object()?.is_null() {
+            self.delete_cluster(&cluster)?;
+        }
         let spec = json!({"replicas": 3, "healing": {
             "replaceAfter": {"nodeUnreachable": "60s"},
             "maxReplacementsPerHour": 10,
@@ -159,8 +163,13 @@ impl World {
         lab.recycle_disks()
     }
 
-    /// Deletes a MonCluster and all its objects.
+    /// Deletes a MonCluster, its CephStorage, and all their objects.
     pub(crate) fn delete_cluster(&self, cluster: &Cluster) -> Result<()> {
+        let storage = Storage::new(&self.kube, &cluster.namespace);
+        if !storage.object()?.is_null() {
+            cluster.run(&["delete", "pods", "-l", CLIENT_LABEL])?;
+            storage.delete()?;
+        }
         let _ = cluster.patch(json!({"deletionPolicy": "Delete"}));
         kube::ok(cluster.kubectl().args([
             "delete",
@@ -172,6 +181,7 @@ impl World {
         let label = format!("moncluster.io/cluster={}", cluster.name);
         let kinds = "statefulset,pod,service,pvc,configmap,secret,pdb,networkpolicy";
         kube::ok(cluster.kubectl().args(["delete", kinds, "-l", &label, "--timeout=90s"]))?;
+        self.lab()?.remove_block_volumes()?;
         self.lab()?.recycle_disks()
     }
 

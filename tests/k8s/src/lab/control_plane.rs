@@ -1,4 +1,4 @@
-//! etcd, the API server, the controller manager and the scheduler, and a kube-proxy for the test clients.
+//! etcd, the API server, the controller manager, the scheduler, CoreDNS, and a kube-proxy for the test clients.
 
 use std::process::Command;
 use std::time::Duration;
@@ -48,6 +48,7 @@ pub(super) fn start(lab: &Lab) -> Result<()> {
         "--kubelet-client-key=pki/admin.key",
         "--kubelet-certificate-authority=pki/ca.crt",
         "--kubelet-preferred-address-types=InternalIP",
+        "--allow-privileged",
         "--cert-dir=certs",
     ]);
     process::start(&lab.folder, CONTROL, "apiserver", &mut server)?;
@@ -70,7 +71,15 @@ pub(super) fn start(lab: &Lab) -> Result<()> {
     process::start(&lab.folder, CONTROL, "manager", &mut manager)?;
     let mut scheduler = Command::new(lab.program("kube-scheduler"));
     scheduler.args(["--kubeconfig=pki/scheduler.kubeconfig", "--leader-elect=false"]);
-    process::start(&lab.folder, CONTROL, "scheduler", &mut scheduler)
+    process::start(&lab.folder, CONTROL, "scheduler", &mut scheduler)?;
+    start_dns(lab)
+}
+
+/// Starts CoreDNS outside the nodes, so that it survives them. It refuses names outside `cluster.local`.
+fn start_dns(lab: &Lab) -> Result<()> {
+    let plugin = "kubernetes {\n    kubeconfig pki/admin.kubeconfig\n  }";
+    std::fs::write(lab.path("Corefile"), format!("cluster.local {{\n  bind {SERVER}\n  {plugin}\n}}\n"))?;
+    process::start(&lab.folder, CONTROL, "dns", &mut Command::new(lab.program("coredns")))
 }
 
 /// Routes Service addresses in the control plane's namespace, where the test clients run. kube-proxy waits half a

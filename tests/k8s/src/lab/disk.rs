@@ -39,9 +39,9 @@ pub(super) fn recycle(lab: &Lab) -> Result<()> {
     let listed = super::output(lab.kubectl().args(["get", "pv", "-o", "json"]))?;
     let volumes: Value = serde_json::from_str(&listed)?;
     let mut again = Vec::new();
-    for released in
-        volumes["items"].as_array().into_iter().flatten().filter(|v| v["status"]["phase"] == "Released")
-    {
+    let is_released =
+        |it: &Value| it["status"]["phase"] == "Released" && it["spec"]["storageClassName"] == "local";
+    for released in volumes["items"].as_array().into_iter().flatten().filter(|v| is_released(v)) {
         let name = released["metadata"]["name"].as_str().context("a volume without a name")?;
         let (node, disk) =
             name.split_once("-disk").with_context(|| format!("volume {name} does not belong to the lab"))?;
@@ -70,7 +70,12 @@ fn volume(lab: &Lab, number: usize, index: usize) -> Result<Value> {
     let name = format!("{node}-disk{index}");
     let path = folder(lab, &name)?;
     fs::create_dir_all(&path)?;
-    Ok(json!({
+    Ok(local_volume(&name, &node, &path))
+}
+
+/// Returns a PV of the default storage class.
+pub(super) fn local_volume(name: &str, node: &str, path: &Path) -> Value {
+    json!({
         "apiVersion": "v1", "kind": "PersistentVolume", "metadata": {"name": name},
         "spec": {
             "capacity": {"storage": "10Gi"},
@@ -82,10 +87,10 @@ fn volume(lab: &Lab, number: usize, index: usize) -> Result<Value> {
                 {"key": "kubernetes.io/hostname", "operator": "In", "values": [node]},
             ]}]}},
         },
-    }))
+    })
 }
 
-fn apply(lab: &Lab, objects: &[Value]) -> Result<()> {
+pub(super) fn apply(lab: &Lab, objects: &[Value]) -> Result<()> {
     let list = json!({"apiVersion": "v1", "kind": "List", "items": objects});
     kube::run_with_input(lab.kubectl().args(["apply", "-f", "-"]), list.to_string().as_bytes()).map(drop)
 }

@@ -8,7 +8,7 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use moncluster_wait as wait;
 
-use super::{cgroup, network, process};
+use super::{block, cgroup, network, process};
 
 /// Kills every process of the lab, then removes its namespaces, mounts, cgroups and files.
 pub(super) fn remove(folder: &Path) -> Result<()> {
@@ -38,8 +38,9 @@ pub(super) fn remove(folder: &Path) -> Result<()> {
     Ok(())
 }
 
-/// Unmounts everything under a directory.
+/// Detaches the loop devices of all files under a directory, and unmounts everything under it.
 pub(super) fn unmount(folder: &Path) -> Result<()> {
+    block::detach(folder)?;
     let mounted = || -> Result<Vec<PathBuf>> {
         let mounts = fs::read_to_string("/proc/mounts")?;
         let points = mounts.lines().filter_map(|line| line.split(' ').nth(1)).map(PathBuf::from);

@@ -12,7 +12,7 @@ use serde_json::json;
 use super::{Lab, cgroup, control_plane, leftovers, network, node_name, process, run};
 
 /// Returns a node's data directory.
-fn folder(lab: &Lab, number: usize) -> PathBuf {
+pub(super) fn folder(lab: &Lab, number: usize) -> PathBuf {
     lab.path(&node_name(number))
 }
 
@@ -152,6 +152,8 @@ fn kubelet(lab: &Lab, number: usize) -> serde_json::Value {
         "failSwapOn": false,
         "nodeStatusUpdateFrequency": "4s",
         "resolvConf": "",
+        "clusterDNS": [network::SERVER],
+        "clusterDomain": "cluster.local",
         // The nodes share the host's disk. Other users filling it must not evict pods.
         "evictionHard": {"memory.available": "50Mi", "nodefs.available": "1%", "imagefs.available": "1%"},
         "imageGCHighThresholdPercent": 100,

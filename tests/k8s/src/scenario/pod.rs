@@ -60,7 +60,7 @@ pub(super) fn container_killed(world: &World) -> Result<()> {
 }
 
 /// Deletes a member's pod and waits until its replacement pod is in quorum.
-pub(crate) fn delete_and_wait(cluster: &Cluster, member: &Member) -> Result<()> {
+pub(super) fn delete_and_wait(cluster: &Cluster, member: &Member) -> Result<()> {
     let start = Instant::now();
     let uid = |pod: Option<Value>| pod.map(|pod| pod["metadata"]["uid"].clone());
     let before = uid(cluster.pod(&member.pod)?);

@@ -11,7 +11,7 @@ pub(super) const IMAGE: &str = "localhost/ceph:lab";
 
 /// Creates the OSD's PVC, and the pod in which `client.py` runs.
 pub(super) fn start_client(world: &World, cluster: &Cluster) -> Result<()> {
-    world.lab()?.load_ceph_image(&world.ceph_root, IMAGE, &[1])?;
+    world.lab()?.load_ceph_image(&world.ceph_root, IMAGE)?;
     create_claim(cluster, "osd-0")?;
     start_pod(cluster, "client", &[("client", "sleep infinity")])
 }
