@@ -79,15 +79,24 @@ fn failover_kills_and_restarts_the_chosen_monitor() {
 fn fake_osds_boot_create_a_pool_and_lose_a_rack() {
     let dev = Dev::up("3", &[]);
     let report = bench(&dev, &["osds", "--count", "100", "--seconds", "1"]);
-    for figure in
-        ["boot_epochs", "pools_epochs", "rack_epochs", "changes_epochs", "changes_cpu_ms", "resident_mib"]
-    {
+    for figure in [
+        "boot_epochs",
+        "pools_epochs",
+        "rack_epochs",
+        "changes_epochs",
+        "changes_cpu_ms",
+        "serial_epochs",
+        "resident_mib",
+    ] {
         assert!(report["clusters"][0]["figures"][figure].as_f64().unwrap() > 0.0, "{figure}: {report}");
     }
     let dump = dev.commands(&[r#"{"prefix":"osd dump","format":"json"}"#.to_owned()]);
     let map: Value = serde_json::from_str(&dump[0]).unwrap();
     let up = map["osds"].as_array().unwrap().iter().filter(|osd| osd["up"] == 1).count();
-    assert_eq!((up, map["blocklist"].as_object().unwrap().len()), (60, 100));
+    let blocklisted =
+        |ip| map["blocklist"].as_object().unwrap().keys().filter(|addr| addr.contains(ip)).count();
+    assert_eq!((up, blocklisted("192.0.2.1:")), (60, 100));
+    assert!(blocklisted("192.0.2.2:") > 0);
     assert_eq!(map["pools"][0]["flags_names"], "hashpspool");
 
     let mut again = Command::new(env!("CARGO_BIN_EXE_mon"));

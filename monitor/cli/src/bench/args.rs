@@ -95,7 +95,7 @@ pub(super) struct OsdsArgs {
     /// Number of fake OSDs; they remain in the OSD map afterwards
     #[arg(long, default_value_t = 1000, value_parser = clap::value_parser!(u16).range(80..=10_000))]
     pub(super) count: u16,
-    /// Duration of the phase with 100 OSD map changes per second, in seconds
+    /// Duration of each of the two phases that change the OSD map, in seconds
     #[arg(long, default_value_t = 12, value_parser = clap::value_parser!(u64).range(1..))]
     pub(super) seconds: u64,
     /// Seconds to keep the OSDs connected afterwards, so that another benchmark can run alongside them

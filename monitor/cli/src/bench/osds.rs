@@ -30,7 +30,7 @@ use super::{BenchError, Victim, failover};
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Plan {
     pub(super) count: u16,
-    /// Duration of the phase that changes the OSD map.
+    /// Duration of each phase that changes the OSD map.
     pub(super) duration: Duration,
     /// How long the OSDs stay connected after the last phase.
     pub(super) linger: Duration,
@@ -48,6 +48,9 @@ pub(super) struct Measurements {
     changes: Phase,
     /// Latencies of the commands in the `changes` phase.
     latencies: Latencies,
+    /// One change after the other, each with an epoch of its own.
+    serial: Phase,
+    serial_latencies: Latencies,
     /// Peak resident memory of the leader.
     resident_bytes: u64,
 }
@@ -61,7 +64,7 @@ struct Phase {
 }
 
 /// Progress ticks in a measurement.
-pub(super) const TICKS: u64 = 4;
+pub(super) const TICKS: u64 = 5;
 const CHANGES_PER_SECOND: u32 = 100;
 /// Timeout of each phase.
 const PHASE_TIMEOUT: Duration = Duration::from_secs(600);
@@ -93,10 +96,12 @@ pub(super) async fn measure(
     let ((), pools) = meter.phase("pools are created", create_pools(&admin, plan.count)).await?;
     let ((), rack) = meter.phase("a rack is lost", fail_rack(&admin, &mut osds)).await?;
     let (latencies, changes) = meter.phase("the map changes", churn_osdmap(&admin, plan.duration)).await?;
+    let (serial_latencies, serial) =
+        meter.phase("one change at a time", change_serially(&admin, plan.duration)).await?;
     let resident_bytes = meter.leader.resident_bytes_max()?;
     progress.set_message("the OSDs stay connected");
     tokio::time::sleep(plan.linger).await;
-    Ok(Measurements { boot, pools, rack, changes, latencies, resident_bytes })
+    Ok(Measurements { boot, pools, rack, changes, latencies, serial, serial_latencies, resident_bytes })
 }
 
 struct Meter<'a> {
@@ -171,6 +176,18 @@ async fn churn_osdmap(admin: &Client, duration: Duration) -> Result<Latencies, B
         });
     }
     commands.join_all().await.into_iter().collect::<Result<_, _>>().map(Latencies::new)
+}
+
+/// Blocklists one client after the other. With so many epochs, little of the CPU time is background load.
+async fn change_serially(admin: &Client, duration: Duration) -> Result<Latencies, BenchError> {
+    let (begun, mut latencies) = (Instant::now(), Vec::new());
+    while latencies.is_empty() || begun.elapsed() < duration {
+        let (sent, nonce) = (Instant::now(), latencies.len() + 1);
+        let arguments = json!({"blocklistop": "add", "addr": format!("192.0.2.2:0/{nonce}")});
+        command(admin, "osd blocklist", arguments, Bytes::new()).await?;
+        latencies.push(sent.elapsed());
+    }
+    Ok(Latencies::new(latencies))
 }
 
 async fn wait_until_up(admin: &Client, count: usize) -> Result<(), BenchError> {
