@@ -369,7 +369,7 @@ impl Operations {
             self.batch_delay.deadline(self.queue.len()),
             self.pacer.deadline(),
             self.next_backlog,
-            self.old_maps.deadline(),
+            self.old_maps.deadline(!self.reads.osdmaps.is_empty()),
             self.mgr.deadline(),
         ]
         .into_iter()

@@ -59,11 +59,12 @@ impl OldMaps {
         }
     }
 
-    pub(super) fn deadline(&self) -> Option<Duration> {
-        (!self.queue.is_empty()).then_some(self.turn_end)
+    /// Returns the start of the next turn, if subscribers or `MMonGetOSDMap` requests wait for it.
+    pub(super) fn deadline(&self, has_requests: bool) -> Option<Duration> {
+        (has_requests || !self.queue.is_empty()).then_some(self.turn_end)
     }
 
-    fn has_budget(&self, now: Duration) -> bool {
+    pub(super) fn has_budget(&self, now: Duration) -> bool {
         now >= self.turn_end || (self.maps < MAPS_MAX && self.bytes < BYTES_MAX)
     }
 }

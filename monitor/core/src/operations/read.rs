@@ -19,6 +19,8 @@ pub(super) struct Reads {
     pub(super) computing: Option<Operation>,
     /// Confirmed reads that wait for the running job.
     pub(super) long: VecDeque<Operation>,
+    /// Confirmed `MMonGetOSDMap` requests that wait for a turn to read old maps.
+    pub(super) osdmaps: VecDeque<Operation>,
 }
 
 #[derive(Debug)]
@@ -45,7 +47,10 @@ impl Reads {
     }
 
     pub(super) fn count(&self) -> usize {
-        self.unrequested.len() + self.long.len() + self.requested.values().map(Vec::len).sum::<usize>()
+        self.unrequested.len()
+            + self.long.len()
+            + self.osdmaps.len()
+            + self.requested.values().map(Vec::len).sum::<usize>()
     }
 
     pub(super) fn operations(&self) -> impl Iterator<Item = &Operation> {
@@ -54,7 +59,7 @@ impl Reads {
                 Waiting::Query(operation) | Waiting::Answered(operation, _) => Some(&**operation),
                 Waiting::Uncertain => None,
             });
-        self.computing.iter().chain(&self.long).chain(unconfirmed)
+        self.computing.iter().chain(&self.long).chain(&self.osdmaps).chain(unconfirmed)
     }
 
     /// Removes all operations that have not read the state yet, to be submitted again.
@@ -67,6 +72,7 @@ impl Reads {
                 Waiting::Uncertain => None,
             })
             .chain(self.long.drain(..))
+            .chain(self.osdmaps.drain(..))
             .collect()
     }
 }

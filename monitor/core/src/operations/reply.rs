@@ -22,6 +22,10 @@ impl Operations {
         {
             self.subscribe(cx, *session, subscribe)?;
         }
+        if matches!(operation.message, Message::MonGetOsdMap(_)) {
+            self.reads.osdmaps.push_back(operation);
+            return self.serve_osdmap_requests(cx);
+        }
         let Some(call) = &operation.call else {
             let answer = self.state.handle_query(cx, &operation.requester, &operation.message)?;
             self.deliver(
@@ -56,6 +60,28 @@ impl Operations {
                 Err(Halt::Invariant(format!("'{}' is a write, but was run as a read", call.name())))
             }
         }
+    }
+
+    /// Answers waiting `MMonGetOSDMap` requests, up to this turn's limit of old maps. After a CRC mismatch all
+    /// OSDs request a full map at once.
+    pub(super) fn serve_osdmap_requests(&mut self, cx: &mut Cx<'_>) -> Result<(), Halt> {
+        while self.old_maps.has_budget(cx.now.mono)
+            && let Some(operation) = self.reads.osdmaps.pop_front()
+        {
+            if !self.has_waiting_requester(&operation) {
+                continue;
+            }
+            let maps = self.state.handle_query(cx, &operation.requester, &operation.message)?;
+            if let Some(maps) = &maps {
+                self.old_maps.record(cx.now.mono, maps);
+            }
+            self.deliver(
+                cx,
+                &operation,
+                maps.map_or(Answer::Nothing, |maps| Answer::Message(Box::new(maps))),
+            );
+        }
+        Ok(())
     }
 
     /// Handles the result of a background job.

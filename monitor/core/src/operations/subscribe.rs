@@ -135,6 +135,7 @@ impl Operations {
     /// # Errors
     /// If the store is damaged.
     pub fn send_backlogs(&mut self, cx: &mut Cx<'_>) -> Result<(), Halt> {
+        self.serve_osdmap_requests(cx)?;
         while let Some(id) = self.old_maps.dequeue(cx.now.mono) {
             self.send_update(cx, id, osd::OSDMAP_TOPIC)?;
         }

@@ -28,6 +28,7 @@ mod stretch;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, OnceLock};
 
+use bytes::Bytes;
 use mon_osdmap::crush::CrushMap;
 use mon_osdmap::placement::{Compiled, Placement};
 use mon_osdmap::{Incremental, OsdId, OsdMap, PgId, PoolId};
@@ -76,6 +77,8 @@ pub(crate) struct Committed {
     /// The creating PGs by primary OSD, computed on first use.
     creating_by_primary: OnceLock<BTreeMap<OsdId, Vec<PgId>>>,
     recent: recent::IncrementalCache,
+    /// The stored encoding of `map`, read on first use. Every new client needs it.
+    encoded: OnceLock<Bytes>,
     /// Cached health findings for this map.
     health_cache: Arc<health::CheckCache>,
     compiled: OnceLock<Arc<Compiled>>,

@@ -6,7 +6,7 @@ use mon_osdmap::OsdId;
 use mon_types::id::{MapEpoch, Version};
 use mon_types::message::osd::FailureFlags;
 use mon_types::message::{
-    MMonSubscribe, MOSDAlive, MOSDFailure, Message, PaxosServiceMessage, SubscribeItem,
+    MMonGetOSDMap, MMonSubscribe, MOSDAlive, MOSDFailure, Message, PaxosServiceMessage, SubscribeItem,
 };
 use serde_json::json;
 
@@ -194,4 +194,30 @@ fn old_maps_are_read_in_bounded_turns_however_many_osds_are_behind() {
         pass_ms(&mut world, 1);
     }
     assert_eq!(received, vec![(2..=epoch(&world)).collect::<Vec<_>>(); sessions.len()]);
+}
+
+#[test]
+fn requests_for_ranges_of_maps_are_served_in_turns_and_survive_an_election() {
+    let mut world = two_sites();
+    churn(&mut world, 50);
+    let sessions: Vec<SessionId> = (0..12).map(|n| client(&mut world, 50 + n)).collect();
+    pass_ms(&mut world, 1);
+    for session in &sessions {
+        world.client_send(
+            *session,
+            0,
+            MMonGetOSDMap { inc_first: 2, inc_last: 41, ..MMonGetOSDMap::default() },
+        );
+    }
+    let served = |world: &mut World| -> Vec<usize> {
+        (0..sessions.len()).filter(|n| received_epochs(world, sessions[*n]).len() == 40).collect()
+    };
+    assert_eq!(served(&mut world), [0, 1, 2, 3]);
+    pass_ms(&mut world, 1);
+    assert_eq!(served(&mut world), [4, 5, 6, 7]);
+    world.lose_quorum();
+    pass_ms(&mut world, 1);
+    assert!(served(&mut world).is_empty());
+    world.form_quorum();
+    assert_eq!(served(&mut world), [8, 9, 10, 11]);
 }

@@ -185,13 +185,27 @@ pub(in crate::service::osd) fn full_map(
     reader: Features,
     epoch: Version,
 ) -> Result<Bytes, Halt> {
-    let stored = view.store.read(Osd::NAME, &format!("full_{epoch}"))?;
     if can_send_as_stored(view, reader)
-        && let Some(stored) = stored
+        && let Some(stored) = read_stored_full_map(view, epoch)?
     {
         return Ok(stored);
     }
+    if epoch == view.maps.osd.versions.last {
+        return Ok(view.maps.osd.map.to_bytes_for(reader).into());
+    }
     Ok(load::read_full_map(view.store, epoch)?.to_bytes_for(reader).into())
+}
+
+/// Returns a full map as it is stored, unless it is pruned. All readers of the newest share one copy.
+fn read_stored_full_map(view: &View<'_>, epoch: Version) -> Result<Option<Bytes>, StoreError> {
+    let (newest, read) = (&view.maps.osd, || view.store.read(Osd::NAME, &format!("full_{epoch}")));
+    if epoch != newest.versions.last {
+        return read();
+    }
+    match newest.encoded.get() {
+        Some(cached) => Ok(Some(cached.clone())),
+        None => Ok(read()?.map(|stored| newest.encoded.get_or_init(|| stored).clone())),
+    }
 }
 
 fn incremental(view: &View<'_>, reader: Features, epoch: Version) -> Result<Bytes, Halt> {
