@@ -19,8 +19,8 @@ const PAGE: usize = 4096;
 const PAYLOAD: usize = PAGE - NUMBERED_HEADER;
 /// Maximum bytes of zeros that are preallocated at a time after small records.
 const PREALLOCATE_MAX: u64 = 1 << 20;
-/// A larger buffer is not kept for the next record.
-const BUFFER_KEPT_MAX: usize = 2 << 20;
+/// A longer record is written in pieces of this size, so that all records use the same small buffer.
+const PIECE_BYTES: usize = 1 << 20;
 
 /// A WAL file that is open for writing.
 pub(crate) struct LogWriter {
@@ -96,22 +96,27 @@ impl LogWriter {
         let total = record + self.preallocation(end, record, length_max);
 
         self.buffer.clear();
-        self.buffer.reserve(total + PAGE);
+        self.buffer.reserve(total - record + record.min(PIECE_BYTES) + PAGE);
         let start = self.buffer.as_ptr().addr().wrapping_neg() % PAGE;
         self.buffer.resize(start, 0);
         let mut rest = batch.chain(&padding[..]).chain(&[0; PAGE][..zeros]);
+        let mut written = 0;
         while rest.has_remaining() {
+            if self.buffer.len() == start + PIECE_BYTES {
+                self.write(&self.buffer[start..], self.length + written as u64)?;
+                self.buffer.truncate(start);
+                written += PIECE_BYTES;
+            }
             let at = self.buffer.len();
             self.buffer.resize(at + NUMBERED_HEADER, 0);
             self.buffer.put((&mut rest).take(PAYLOAD));
-            write_numbered_header(&mut self.buffer[at..], self.number, at == start, !rest.has_remaining());
+            let is_first = written == 0 && at == start;
+            write_numbered_header(&mut self.buffer[at..], self.number, is_first, !rest.has_remaining());
         }
-        self.buffer.resize(start + total, 0);
-        self.write(&self.buffer[start..])?;
+        self.buffer.resize(start + total - written, 0);
+        self.write(&self.buffer[start..], self.length + written as u64)?;
         self.file_length = self.file_length.max(self.length + total as u64);
         self.length = end;
-        self.buffer.clear();
-        self.buffer.shrink_to(BUFFER_KEPT_MAX);
         Ok(())
     }
 
@@ -128,12 +133,12 @@ impl LogWriter {
         (end / 4).min(PREALLOCATE_MAX).min(length_max.saturating_sub(end)) as usize / PAGE * PAGE
     }
 
-    fn write(&self, bytes: &[u8]) -> io::Result<()> {
-        match self.file.write_all_at(bytes, self.length) {
+    fn write(&self, bytes: &[u8], offset: u64) -> io::Result<()> {
+        match self.file.write_all_at(bytes, offset) {
             // A disk whose sectors are larger than a page.
             Err(error) if error.kind() == io::ErrorKind::InvalidInput => {
                 fcntl_setfl(&self.file, OFlags::empty())?;
-                self.file.write_all_at(bytes, self.length)
+                self.file.write_all_at(bytes, offset)
             }
             result => result,
         }
@@ -178,6 +183,14 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let sizes = [1, 8, 16].into_iter().flat_map(|pages| pages * PAYLOAD - 10..pages * PAYLOAD + 2);
         write_and_scan(&folder.path().join("log"), 7, sizes);
+    }
+
+    #[test]
+    fn records_of_several_pieces_are_read_again() {
+        let folder = tempfile::tempdir().unwrap();
+        let piece = PIECE_BYTES / PAGE * PAYLOAD;
+        let sizes = [piece - PADDING_HEADER, piece - 1, 5, piece + 1, 2 * piece - PADDING_HEADER, 3 * piece];
+        write_and_scan(&folder.path().join("log"), 7, sizes.into_iter());
     }
 
     #[test]

@@ -25,6 +25,9 @@ pub(crate) struct Parked {
 /// Minimum size of a parked value. A shorter one is barely larger than its index entry, and is likely a counter
 /// that is read again.
 const BYTES_MIN: u32 = 192;
+/// Size from which a value is not parked. Such values are the maps of a large cluster, which outlive all kept WAL
+/// files, so parking would only add a read from the disk and another SST file.
+const BYTES_MAX: u32 = 1 << 20;
 /// A prefix is parked only if it has at least 1/`SHARE_MIN` of the bytes. A smaller one saves little, and one
 /// long-lived value keeps its whole WAL file.
 const SHARE_MIN: u64 = 32;
@@ -47,7 +50,7 @@ impl Parked {
             change
                 .value
                 .map(|(_, place)| place)
-                .filter(|place| place.length >= BYTES_MIN && place.log < before_log)
+                .filter(|place| (BYTES_MIN..BYTES_MAX).contains(&place.length) && place.log < before_log)
         };
         let bytes = |changes: &[Change<'_>]| {
             changes.iter().filter_map(place_of).map(|place| u64::from(place.length)).sum::<u64>()
@@ -186,6 +189,17 @@ mod tests {
         assert_eq!(keys(&parked), ["long"]);
         assert_eq!(unparked_keys(&mut parked, 1, write), ["long", "short", "lasting"]);
         assert!(keys(&parked).is_empty(), "the older value would hide the newer");
+    }
+
+    #[test]
+    fn a_large_map_is_not_parked_and_replaces_a_parked_value() {
+        let mut parked = Parked::new(PathBuf::new());
+        let mut put = |length: u32| {
+            unparked_keys(&mut parked, 2, |write| write.put("p", "k", vec![0; length as usize]))
+        };
+        assert!(put(BYTES_MAX - 1).is_empty());
+        assert_eq!(put(BYTES_MAX), ["k"]);
+        assert!(keys(&parked).is_empty());
     }
 
     #[test]

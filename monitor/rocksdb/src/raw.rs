@@ -56,7 +56,7 @@ pub(crate) fn scan_with(
     Ok(found)
 }
 
-fn raw_key(prefix: &str, key: &str) -> Vec<u8> {
+pub(crate) fn raw_key(prefix: &str, key: &str) -> Vec<u8> {
     let mut raw = Vec::with_capacity(prefix.len() + 1 + key.len());
     raw.extend_from_slice(prefix.as_bytes());
     raw.push(0);

@@ -54,6 +54,20 @@ fn only_values_that_outlive_the_kept_wal_files_are_flushed() {
 }
 
 #[test]
+fn a_large_value_in_an_erased_range_is_flushed_at_once() {
+    let folder = tempfile::tempdir().unwrap();
+    let content = content(folder.path(), Duration::MAX);
+    let (mut write, large) = (Transaction::new(), Bytes::from(vec![7; 3 << 20]));
+    write.erase_range("p", "a", "z");
+    write.put("p", "k", large.clone());
+    content.add(content.append(&[write.into()], true).unwrap());
+    content.flush().unwrap();
+    content.retire().unwrap();
+    assert!(raw::read(&content.db, "p", "k") == Ok(Some(large)));
+    assert_eq!(finished_logs(&content), 0);
+}
+
+#[test]
 fn idle_store_retires_wal_files_when_due() {
     let folder = tempfile::tempdir().unwrap();
     let content = Arc::new(content(folder.path(), Duration::from_millis(200)));
