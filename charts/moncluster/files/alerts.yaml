@@ -76,3 +76,38 @@ groups:
         annotations:
           summary: "no operator is active: monitors keep running, but nothing heals or scales"
           action: "kubectl get pods -A -l app.kubernetes.io/component=operator"
+      - alert: CephStorageUnavailable
+        expr: max without (reason, condition, status) (moncluster_storage_condition{condition="Available", status="False"}) == 1
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "the CephStorage {{ $labels.namespace }}/{{ $labels.storage }} has inactive PGs or no active MDS"
+          action: "kubectl moncluster doctor -c {{ $labels.cluster }} -n {{ $labels.namespace }}"
+      - alert: CephStorageDegraded
+        expr: max without (reason, condition, status) (moncluster_storage_condition{condition="Degraded", status="True"}) == 1
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "the CephStorage {{ $labels.namespace }}/{{ $labels.storage }} has a daemon down or PGs that are not clean"
+          action: "kubectl moncluster doctor -c {{ $labels.cluster }} -n {{ $labels.namespace }}"
+      - alert: CephStorageNotUpToDate
+        expr: max without (reason, condition, status) (moncluster_storage_condition{condition="UpToDate", status="False"}) == 1
+        for: 120m
+        labels: {severity: warning}
+        annotations:
+          summary: "the CephStorage {{ $labels.namespace }}/{{ $labels.storage }} does not match its spec"
+          action: "kubectl moncluster doctor -c {{ $labels.cluster }} -n {{ $labels.namespace }}"
+      - alert: CephStorageHealthError
+        expr: moncluster_storage_health == 2
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "the CephStorage {{ $labels.namespace }}/{{ $labels.storage }} reports HEALTH_ERR"
+          action: "kubectl moncluster doctor -c {{ $labels.cluster }} -n {{ $labels.namespace }}"
+      - alert: CephStorageNearFull
+        expr: moncluster_storage_used_percent >= 75
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "the CephStorage {{ $labels.namespace }}/{{ $labels.storage }} is at least 75 % full"
+          action: "kubectl moncluster doctor -c {{ $labels.cluster }} -n {{ $labels.namespace }}"

@@ -154,3 +154,68 @@ tests:
               summary: "a/ceph has had no successful backup for more than two intervals"
               action: "check the BackedUp condition: kubectl moncluster doctor -c ceph -n a"
       - {eval_time: 155m, alertname: MonBackupTooOld, exp_alerts: []}
+  - name: a CephStorage has inactive PGs or no active MDS
+    interval: 1m
+    input_series:
+      - {series: 'moncluster_storage_condition{namespace="a", cluster="ceph", storage="s", condition="Available", status="False", reason="Any"}', values: '1x10'}
+    alert_rule_test:
+      - {eval_time: 4m, alertname: CephStorageUnavailable, exp_alerts: []}
+      - eval_time: 7m
+        alertname: CephStorageUnavailable
+        exp_alerts:
+          - exp_labels: {severity: critical, namespace: a, cluster: ceph, storage: s}
+            exp_annotations:
+              summary: "the CephStorage a/s has inactive PGs or no active MDS"
+              action: "kubectl moncluster doctor -c ceph -n a"
+  - name: a CephStorage has a daemon down or PGs that are not clean
+    interval: 1m
+    input_series:
+      - {series: 'moncluster_storage_condition{namespace="a", cluster="ceph", storage="s", condition="Degraded", status="True", reason="Any"}', values: '1x35'}
+    alert_rule_test:
+      - {eval_time: 29m, alertname: CephStorageDegraded, exp_alerts: []}
+      - eval_time: 32m
+        alertname: CephStorageDegraded
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: a, cluster: ceph, storage: s}
+            exp_annotations:
+              summary: "the CephStorage a/s has a daemon down or PGs that are not clean"
+              action: "kubectl moncluster doctor -c ceph -n a"
+  - name: a CephStorage does not match its spec
+    interval: 1m
+    input_series:
+      - {series: 'moncluster_storage_condition{namespace="a", cluster="ceph", storage="s", condition="UpToDate", status="False", reason="Any"}', values: '1x125'}
+    alert_rule_test:
+      - {eval_time: 119m, alertname: CephStorageNotUpToDate, exp_alerts: []}
+      - eval_time: 122m
+        alertname: CephStorageNotUpToDate
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: a, cluster: ceph, storage: s}
+            exp_annotations:
+              summary: "the CephStorage a/s does not match its spec"
+              action: "kubectl moncluster doctor -c ceph -n a"
+  - name: a CephStorage reports HEALTH_ERR
+    interval: 1m
+    input_series:
+      - {series: 'moncluster_storage_health{namespace="a", cluster="ceph", storage="s"}', values: '2x10'}
+    alert_rule_test:
+      - {eval_time: 4m, alertname: CephStorageHealthError, exp_alerts: []}
+      - eval_time: 7m
+        alertname: CephStorageHealthError
+        exp_alerts:
+          - exp_labels: {severity: critical, namespace: a, cluster: ceph, storage: s}
+            exp_annotations:
+              summary: "the CephStorage a/s reports HEALTH_ERR"
+              action: "kubectl moncluster doctor -c ceph -n a"
+  - name: a CephStorage is at least 75 % full
+    interval: 1m
+    input_series:
+      - {series: 'moncluster_storage_used_percent{namespace="a", cluster="ceph", storage="s"}', values: '75x20'}
+    alert_rule_test:
+      - {eval_time: 14m, alertname: CephStorageNearFull, exp_alerts: []}
+      - eval_time: 17m
+        alertname: CephStorageNearFull
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: a, cluster: ceph, storage: s}
+            exp_annotations:
+              summary: "the CephStorage a/s is at least 75 % full"
+              action: "kubectl moncluster doctor -c ceph -n a"

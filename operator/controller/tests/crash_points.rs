@@ -189,7 +189,11 @@ fn repeat(scenario: &Scenario, one: &str) {
 }
 
 /// Permissions that no fault-free run uses, and what needs them.
-const RARELY_USED: [(&str, &str); 8] = [
+const RARELY_USED: [(&str, &str); 12] = [
+    ("get cephstorages.moncluster.io", "a CephStorage, which the scenarios on Kubernetes run"),
+    ("update cephstorages/status.moncluster.io", "the status of a CephStorage"),
+    ("create storageclasses.storage.k8s.io", "the StorageClasses of a CephStorage"),
+    ("delete storageclasses.storage.k8s.io", "a StorageClass whose parameters have changed"),
     ("list events.events.k8s.io", "find out why a pod is missing"),
     ("get nodes", "a pod on a node that the watch does not show yet"),
     ("get persistentvolumes", "a PVC bound to a volume that the watch does not show yet"),

@@ -37,7 +37,11 @@ impl StorageWorker {
         let mut secrets = BTreeMap::new();
         for daemon in sets.keys() {
             let Some(secret) = self.objects.own_secret(&daemon.object_name(&name)).await? else { continue };
-            let keyring = secret.data.as_ref().and_then(|it| str::from_utf8(&it.get("keyring")?.0).ok()).unwrap_or_default();
+            let keyring = secret
+                .data
+                .as_ref()
+                .and_then(|it| str::from_utf8(&it.get("keyring")?.0).ok())
+                .unwrap_or_default();
             let fingerprint = keyring::fingerprint(keyring.split_whitespace().last().unwrap_or_default());
             secrets.insert(
                 *daemon,
