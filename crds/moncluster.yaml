@@ -2515,3 +2515,900 @@ spec:
     storage: true
     subresources:
       status: {}
+---
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata:
+  name: cephstorages.moncluster.io
+spec:
+  group: moncluster.io
+  names:
+    categories:
+    - ceph
+    - storage
+    kind: CephStorage
+    plural: cephstorages
+    singular: cephstorage
+  scope: Namespaced
+  versions:
+  - additionalPrinterColumns:
+    - jsonPath: .spec.cluster
+      name: Cluster
+      type: string
+    - jsonPath: .status.health
+      name: Health
+      type: string
+    - jsonPath: .status.osdSummary
+      name: OSDs
+      type: string
+    - jsonPath: .status.conditions[?(@.type=="Ready")].status
+      name: Ready
+      type: string
+    - jsonPath: .status.conditions[?(@.type=="Ready")].reason
+      name: Status
+      type: string
+    - jsonPath: .status.image.version
+      name: Version
+      type: string
+    - jsonPath: .metadata.creationTimestamp
+      name: Age
+      type: date
+    name: v1alpha1
+    schema:
+      openAPIV3Schema:
+        description: Managers, OSDs, pools and a file system for a MonCluster, run from an unmodified Ceph image.
+        properties:
+          spec:
+            description: Desired state of the managers, OSDs, pools and file system of one MonCluster.
+            properties:
+              cluster:
+                description: Name of the MonCluster, in the same namespace. A MonCluster can have one CephStorage.
+                maxLength: 40
+                minLength: 1
+                type: string
+              config:
+                additionalProperties:
+                  maxLength: 1024
+                  type: string
+                default: {}
+                description: |-
+                  Ceph options on the command line of all daemons. They override the config database, and a change restarts
+                  the daemons.
+                maxProperties: 64
+                type: object
+              csi:
+                default:
+                  storageClasses: true
+                  rbdDriver: rbd.csi.ceph.com
+                  cephfsDriver: cephfs.csi.ceph.com
+                  cephfsMounter: kernel
+                description: The StorageClasses for ceph-csi.
+                properties:
+                  cephfsDriver:
+                    default: cephfs.csi.ceph.com
+                    description: Name of ceph-csi's CephFS driver.
+                    maxLength: 63
+                    minLength: 1
+                    type: string
+                  cephfsMounter:
+                    default: kernel
+                    description: The client with which ceph-csi mounts CephFS.
+                    enum:
+                    - kernel
+                    - fuse
+                    type: string
+                  rbdDriver:
+                    default: rbd.csi.ceph.com
+                    description: Name of ceph-csi's RBD driver.
+                    maxLength: 63
+                    minLength: 1
+                    type: string
+                  storageClasses:
+                    default: true
+                    description: Create a StorageClass for each pool and for the file system.
+                    type: boolean
+                type: object
+              failureDomain:
+                default: host
+                description: CRUSH bucket type across which replicas are spread, and the unit of restarts and drains.
+                enum:
+                - osd
+                - host
+                - rack
+                - zone
+                type: string
+              filesystem:
+                description: A CephFS with the pools NAME-metadata and NAME-data. If the field is removed, the file system keeps running.
+                nullable: true
+                properties:
+                  name:
+                    description: Name in Ceph.
+                    maxLength: 40
+                    minLength: 1
+                    pattern: ^[a-z]([-a-z0-9]*[a-z0-9])?$
+                    type: string
+                  replicas:
+                    default: 3
+                    description: Number of copies of each object. It applies once there are as many failure domains.
+                    format: uint32
+                    maximum: 10.0
+                    minimum: 2.0
+                    type: integer
+                required:
+                - name
+                type: object
+              image:
+                description: 'Unmodified Ceph image of all daemons. Use an exact version: the operator checks each reference once.'
+                properties:
+                  digest:
+                    description: Image digest, instead of a tag.
+                    maxLength: 135
+                    nullable: true
+                    pattern: ^sha(256:[0-9a-f]{64}|512:[0-9a-f]{128})$
+                    type: string
+                  pullPolicy:
+                    default: IfNotPresent
+                    description: Image pull policy.
+                    enum:
+                    - IfNotPresent
+                    - Always
+                    - Never
+                    type: string
+                  pullSecrets:
+                    description: Image pull Secrets.
+                    items:
+                      description: Reference to a Secret in the same namespace.
+                      properties:
+                        name:
+                          description: Name of the Secret.
+                          maxLength: 253
+                          minLength: 1
+                          type: string
+                      required:
+                      - name
+                      type: object
+                    maxItems: 8
+                    type: array
+                  repository:
+                    description: Registry and name, without tag and digest.
+                    maxLength: 255
+                    minLength: 1
+                    type: string
+                  tag:
+                    description: Image tag.
+                    maxLength: 128
+                    minLength: 1
+                    nullable: true
+                    type: string
+                required:
+                - repository
+                type: object
+              managers:
+                default:
+                  count: 2
+                description: The managers.
+                properties:
+                  count:
+                    default: 2
+                    description: 'Number of daemons: one is active, and the others are standbys.'
+                    format: uint32
+                    maximum: 5.0
+                    minimum: 2.0
+                    type: integer
+                  resources:
+                    description: CPU and memory of each daemon.
+                    nullable: true
+                    properties:
+                      claims:
+                        description: |-
+                          Claims lists the names of resources, defined in spec.resourceClaims, that are used by this container.
+
+                          This field depends on the DynamicResourceAllocation feature gate.
+
+                          This field is immutable. It can only be set for containers.
+                        items:
+                          description: ResourceClaim references one entry in PodSpec.ResourceClaims.
+                          properties:
+                            name:
+                              description: Name must match the name of one entry in pod.spec.resourceClaims of the Pod where this field is used. It makes that resource available inside a container.
+                              type: string
+                            request:
+                              description: Request is the name chosen for a request in the referenced claim. If empty, everything from the claim is made available, otherwise only the result of this request.
+                              type: string
+                          required:
+                          - name
+                          type: object
+                        type: array
+                      limits:
+                        additionalProperties:
+                          description: "Quantity is a fixed-point representation of a number. It provides convenient marshaling/unmarshaling in JSON and YAML, in addition to String() and AsInt64() accessors.\n\nThe serialization format is:\n\n``` <quantity>        ::= <signedNumber><suffix>\n\n\t(Note that <suffix> may be empty, from the \"\" case in <decimalSI>.)\n\n<digit>           ::= 0 | 1 | ... | 9 <digits>          ::= <digit> | <digit><digits> <number>          ::= <digits> | <digits>.<digits> | <digits>. | .<digits> <sign>            ::= \"+\" | \"-\" <signedNumber>    ::= <number> | <sign><number> <suffix>          ::= <binarySI> | <decimalExponent> | <decimalSI> <binarySI>        ::= Ki | Mi | Gi | Ti | Pi | Ei\n\n\t(International System of units; See: http://physics.nist.gov/cuu/Units/binary.html)\n\n<decimalSI>       ::= m | \"\" | k | M | G | T | P | E\n\n\t(Note that 1024 = 1Ki but 1000 = 1k; I didn't choose the capitalization.)\n\n<decimalExponent> ::= \"e\" <signedNumber> | \"E\" <signedNumber> ```\n\nNo matter which of the three exponent forms is used, no quantity may represent a number greater than 2^63-1 in magnitude, nor may it have more than 3 decimal places. Numbers larger or more precise will be capped or rounded up. (E.g.: 0.1m will rounded up to 1m.) This may be extended in the future if we require larger or smaller quantities.\n\nWhen a Quantity is parsed from a string, it will remember the type of suffix it had, and will use the same type again when it is serialized.\n\nBefore serializing, Quantity will be put in \"canonical form\". This means that Exponent/suffix will be adjusted up or down (with a corresponding increase or decrease in Mantissa) such that:\n\n- No precision is lost - No fractional digits will be emitted - The exponent (or suffix) is as large as possible.\n\nThe sign will be omitted unless the number is negative.\n\nExamples:\n\n- 1.5 will be serialized as \"1500m\" - 1.5Gi will be serialized as \"1536Mi\"\n\nNote that the quantity will NEVER be internally represented by a floating point number. That is the whole point of this exercise.\n\nNon-canonical values will still parse as long as they are well formed, but will be re-emitted in their canonical form. (So always use canonical form, or don't diff.)\n\nThis format is intended to make it difficult to use these numbers without writing some sort of special handling code in the hopes that that will cause implementors to also use a fixed point implementation."
+                          x-kubernetes-int-or-string: true
+                        description: 'Limits describes the maximum amount of compute resources allowed. More info: https://kubernetes.io/docs/concepts/configuration/manage-resources-containers/'
+                        type: object
+                      requests:
+                        additionalProperties:
+                          description: "Quantity is a fixed-point representation of a number. It provides convenient marshaling/unmarshaling in JSON and YAML, in addition to String() and AsInt64() accessors.\n\nThe serialization format is:\n\n``` <quantity>        ::= <signedNumber><suffix>\n\n\t(Note that <suffix> may be empty, from the \"\" case in <decimalSI>.)\n\n<digit>           ::= 0 | 1 | ... | 9 <digits>          ::= <digit> | <digit><digits> <number>          ::= <digits> | <digits>.<digits> | <digits>. | .<digits> <sign>            ::= \"+\" | \"-\" <signedNumber>    ::= <number> | <sign><number> <suffix>          ::= <binarySI> | <decimalExponent> | <decimalSI> <binarySI>        ::= Ki | Mi | Gi | Ti | Pi | Ei\n\n\t(International System of units; See: http://physics.nist.gov/cuu/Units/binary.html)\n\n<decimalSI>       ::= m | \"\" | k | M | G | T | P | E\n\n\t(Note that 1024 = 1Ki but 1000 = 1k; I didn't choose the capitalization.)\n\n<decimalExponent> ::= \"e\" <signedNumber> | \"E\" <signedNumber> ```\n\nNo matter which of the three exponent forms is used, no quantity may represent a number greater than 2^63-1 in magnitude, nor may it have more than 3 decimal places. Numbers larger or more precise will be capped or rounded up. (E.g.: 0.1m will rounded up to 1m.) This may be extended in the future if we require larger or smaller quantities.\n\nWhen a Quantity is parsed from a string, it will remember the type of suffix it had, and will use the same type again when it is serialized.\n\nBefore serializing, Quantity will be put in \"canonical form\". This means that Exponent/suffix will be adjusted up or down (with a corresponding increase or decrease in Mantissa) such that:\n\n- No precision is lost - No fractional digits will be emitted - The exponent (or suffix) is as large as possible.\n\nThe sign will be omitted unless the number is negative.\n\nExamples:\n\n- 1.5 will be serialized as \"1500m\" - 1.5Gi will be serialized as \"1536Mi\"\n\nNote that the quantity will NEVER be internally represented by a floating point number. That is the whole point of this exercise.\n\nNon-canonical values will still parse as long as they are well formed, but will be re-emitted in their canonical form. (So always use canonical form, or don't diff.)\n\nThis format is intended to make it difficult to use these numbers without writing some sort of special handling code in the hopes that that will cause implementors to also use a fixed point implementation."
+                          x-kubernetes-int-or-string: true
+                        description: 'Requests describes the minimum amount of compute resources required. If Requests is omitted for a container, it defaults to Limits if that is explicitly specified, otherwise to an implementation-defined value. Requests cannot exceed Limits. More info: https://kubernetes.io/docs/concepts/configuration/manage-resources-containers/'
+                        type: object
+                    type: object
+                type: object
+              mds:
+                default:
+                  count: 2
+                description: The MDS daemons, which run only if there is a file system.
+                properties:
+                  count:
+                    default: 2
+                    description: 'Number of daemons: one is active, and the others are standbys.'
+                    format: uint32
+                    maximum: 5.0
+                    minimum: 2.0
+                    type: integer
+                  resources:
+                    description: CPU and memory of each daemon.
+                    nullable: true
+                    properties:
+                      claims:
+                        description: |-
+                          Claims lists the names of resources, defined in spec.resourceClaims, that are used by this container.
+
+                          This field depends on the DynamicResourceAllocation feature gate.
+
+                          This field is immutable. It can only be set for containers.
+                        items:
+                          description: ResourceClaim references one entry in PodSpec.ResourceClaims.
+                          properties:
+                            name:
+                              description: Name must match the name of one entry in pod.spec.resourceClaims of the Pod where this field is used. It makes that resource available inside a container.
+                              type: string
+                            request:
+                              description: Request is the name chosen for a request in the referenced claim. If empty, everything from the claim is made available, otherwise only the result of this request.
+                              type: string
+                          required:
+                          - name
+                          type: object
+                        type: array
+                      limits:
+                        additionalProperties:
+                          description: "Quantity is a fixed-point representation of a number. It provides convenient marshaling/unmarshaling in JSON and YAML, in addition to String() and AsInt64() accessors.\n\nThe serialization format is:\n\n``` <quantity>        ::= <signedNumber><suffix>\n\n\t(Note that <suffix> may be empty, from the \"\" case in <decimalSI>.)\n\n<digit>           ::= 0 | 1 | ... | 9 <digits>          ::= <digit> | <digit><digits> <number>          ::= <digits> | <digits>.<digits> | <digits>. | .<digits> <sign>            ::= \"+\" | \"-\" <signedNumber>    ::= <number> | <sign><number> <suffix>          ::= <binarySI> | <decimalExponent> | <decimalSI> <binarySI>        ::= Ki | Mi | Gi | Ti | Pi | Ei\n\n\t(International System of units; See: http://physics.nist.gov/cuu/Units/binary.html)\n\n<decimalSI>       ::= m | \"\" | k | M | G | T | P | E\n\n\t(Note that 1024 = 1Ki but 1000 = 1k; I didn't choose the capitalization.)\n\n<decimalExponent> ::= \"e\" <signedNumber> | \"E\" <signedNumber> ```\n\nNo matter which of the three exponent forms is used, no quantity may represent a number greater than 2^63-1 in magnitude, nor may it have more than 3 decimal places. Numbers larger or more precise will be capped or rounded up. (E.g.: 0.1m will rounded up to 1m.) This may be extended in the future if we require larger or smaller quantities.\n\nWhen a Quantity is parsed from a string, it will remember the type of suffix it had, and will use the same type again when it is serialized.\n\nBefore serializing, Quantity will be put in \"canonical form\". This means that Exponent/suffix will be adjusted up or down (with a corresponding increase or decrease in Mantissa) such that:\n\n- No precision is lost - No fractional digits will be emitted - The exponent (or suffix) is as large as possible.\n\nThe sign will be omitted unless the number is negative.\n\nExamples:\n\n- 1.5 will be serialized as \"1500m\" - 1.5Gi will be serialized as \"1536Mi\"\n\nNote that the quantity will NEVER be internally represented by a floating point number. That is the whole point of this exercise.\n\nNon-canonical values will still parse as long as they are well formed, but will be re-emitted in their canonical form. (So always use canonical form, or don't diff.)\n\nThis format is intended to make it difficult to use these numbers without writing some sort of special handling code in the hopes that that will cause implementors to also use a fixed point implementation."
+                          x-kubernetes-int-or-string: true
+                        description: 'Limits describes the maximum amount of compute resources allowed. More info: https://kubernetes.io/docs/concepts/configuration/manage-resources-containers/'
+                        type: object
+                      requests:
+                        additionalProperties:
+                          description: "Quantity is a fixed-point representation of a number. It provides convenient marshaling/unmarshaling in JSON and YAML, in addition to String() and AsInt64() accessors.\n\nThe serialization format is:\n\n``` <quantity>        ::= <signedNumber><suffix>\n\n\t(Note that <suffix> may be empty, from the \"\" case in <decimalSI>.)\n\n<digit>           ::= 0 | 1 | ... | 9 <digits>          ::= <digit> | <digit><digits> <number>          ::= <digits> | <digits>.<digits> | <digits>. | .<digits> <sign>            ::= \"+\" | \"-\" <signedNumber>    ::= <number> | <sign><number> <suffix>          ::= <binarySI> | <decimalExponent> | <decimalSI> <binarySI>        ::= Ki | Mi | Gi | Ti | Pi | Ei\n\n\t(International System of units; See: http://physics.nist.gov/cuu/Units/binary.html)\n\n<decimalSI>       ::= m | \"\" | k | M | G | T | P | E\n\n\t(Note that 1024 = 1Ki but 1000 = 1k; I didn't choose the capitalization.)\n\n<decimalExponent> ::= \"e\" <signedNumber> | \"E\" <signedNumber> ```\n\nNo matter which of the three exponent forms is used, no quantity may represent a number greater than 2^63-1 in magnitude, nor may it have more than 3 decimal places. Numbers larger or more precise will be capped or rounded up. (E.g.: 0.1m will rounded up to 1m.) This may be extended in the future if we require larger or smaller quantities.\n\nWhen a Quantity is parsed from a string, it will remember the type of suffix it had, and will use the same type again when it is serialized.\n\nBefore serializing, Quantity will be put in \"canonical form\". This means that Exponent/suffix will be adjusted up or down (with a corresponding increase or decrease in Mantissa) such that:\n\n- No precision is lost - No fractional digits will be emitted - The exponent (or suffix) is as large as possible.\n\nThe sign will be omitted unless the number is negative.\n\nExamples:\n\n- 1.5 will be serialized as \"1500m\" - 1.5Gi will be serialized as \"1536Mi\"\n\nNote that the quantity will NEVER be internally represented by a floating point number. That is the whole point of this exercise.\n\nNon-canonical values will still parse as long as they are well formed, but will be re-emitted in their canonical form. (So always use canonical form, or don't diff.)\n\nThis format is intended to make it difficult to use these numbers without writing some sort of special handling code in the hopes that that will cause implementors to also use a fixed point implementation."
+                          x-kubernetes-int-or-string: true
+                        description: 'Requests describes the minimum amount of compute resources required. If Requests is omitted for a container, it defaults to Limits if that is explicitly specified, otherwise to an implementation-defined value. Requests cannot exceed Limits. More info: https://kubernetes.io/docs/concepts/configuration/manage-resources-containers/'
+                        type: object
+                    type: object
+                type: object
+              mutedHealthChecks:
+                default:
+                - AUTH_INSECURE_CLIENT_KEY_TYPE
+                - AUTH_INSECURE_KEYS_ALLOWED
+                - AUTH_INSECURE_KEYS_CREATABLE
+                description: |-
+                  Health checks that the operator mutes while Ceph raises them. The default names Ceph 20's warnings about
+                  client keys of type aes (CVE-2025-30156), which Linux before 7.0 needs.
+                items:
+                  maxLength: 64
+                  minLength: 1
+                  type: string
+                maxItems: 32
+                type: array
+              osds:
+                default:
+                  count: 3
+                  volumeMode: Block
+                  size: 10Gi
+                description: The OSDs and their PVCs.
+                properties:
+                  count:
+                    default: 3
+                    description: 'Number of OSDs. A lower number removes none that has a volume: use `kubectl moncluster remove-osd`.'
+                    format: uint32
+                    maximum: 256.0
+                    minimum: 2.0
+                    type: integer
+                  resources:
+                    description: CPU and memory of each OSD. With a memory limit, `osd_memory_target` defaults to 80 % of it.
+                    nullable: true
+                    properties:
+                      claims:
+                        description: |-
+                          Claims lists the names of resources, defined in spec.resourceClaims, that are used by this container.
+
+                          This field depends on the DynamicResourceAllocation feature gate.
+
+                          This field is immutable. It can only be set for containers.
+                        items:
+                          description: ResourceClaim references one entry in PodSpec.ResourceClaims.
+                          properties:
+                            name:
+                              description: Name must match the name of one entry in pod.spec.resourceClaims of the Pod where this field is used. It makes that resource available inside a container.
+                              type: string
+                            request:
+                              description: Request is the name chosen for a request in the referenced claim. If empty, everything from the claim is made available, otherwise only the result of this request.
+                              type: string
+                          required:
+                          - name
+                          type: object
+                        type: array
+                      limits:
+                        additionalProperties:
+                          description: "Quantity is a fixed-point representation of a number. It provides convenient marshaling/unmarshaling in JSON and YAML, in addition to String() and AsInt64() accessors.\n\nThe serialization format is:\n\n``` <quantity>        ::= <signedNumber><suffix>\n\n\t(Note that <suffix> may be empty, from the \"\" case in <decimalSI>.)\n\n<digit>           ::= 0 | 1 | ... | 9 <digits>          ::= <digit> | <digit><digits> <number>          ::= <digits> | <digits>.<digits> | <digits>. | .<digits> <sign>            ::= \"+\" | \"-\" <signedNumber>    ::= <number> | <sign><number> <suffix>          ::= <binarySI> | <decimalExponent> | <decimalSI> <binarySI>        ::= Ki | Mi | Gi | Ti | Pi | Ei\n\n\t(International System of units; See: http://physics.nist.gov/cuu/Units/binary.html)\n\n<decimalSI>       ::= m | \"\" | k | M | G | T | P | E\n\n\t(Note that 1024 = 1Ki but 1000 = 1k; I didn't choose the capitalization.)\n\n<decimalExponent> ::= \"e\" <signedNumber> | \"E\" <signedNumber> ```\n\nNo matter which of the three exponent forms is used, no quantity may represent a number greater than 2^63-1 in magnitude, nor may it have more than 3 decimal places. Numbers larger or more precise will be capped or rounded up. (E.g.: 0.1m will rounded up to 1m.) This may be extended in the future if we require larger or smaller quantities.\n\nWhen a Quantity is parsed from a string, it will remember the type of suffix it had, and will use the same type again when it is serialized.\n\nBefore serializing, Quantity will be put in \"canonical form\". This means that Exponent/suffix will be adjusted up or down (with a corresponding increase or decrease in Mantissa) such that:\n\n- No precision is lost - No fractional digits will be emitted - The exponent (or suffix) is as large as possible.\n\nThe sign will be omitted unless the number is negative.\n\nExamples:\n\n- 1.5 will be serialized as \"1500m\" - 1.5Gi will be serialized as \"1536Mi\"\n\nNote that the quantity will NEVER be internally represented by a floating point number. That is the whole point of this exercise.\n\nNon-canonical values will still parse as long as they are well formed, but will be re-emitted in their canonical form. (So always use canonical form, or don't diff.)\n\nThis format is intended to make it difficult to use these numbers without writing some sort of special handling code in the hopes that that will cause implementors to also use a fixed point implementation."
+                          x-kubernetes-int-or-string: true
+                        description: 'Limits describes the maximum amount of compute resources allowed. More info: https://kubernetes.io/docs/concepts/configuration/manage-resources-containers/'
+                        type: object
+                      requests:
+                        additionalProperties:
+                          description: "Quantity is a fixed-point representation of a number. It provides convenient marshaling/unmarshaling in JSON and YAML, in addition to String() and AsInt64() accessors.\n\nThe serialization format is:\n\n``` <quantity>        ::= <signedNumber><suffix>\n\n\t(Note that <suffix> may be empty, from the \"\" case in <decimalSI>.)\n\n<digit>           ::= 0 | 1 | ... | 9 <digits>          ::= <digit> | <digit><digits> <number>          ::= <digits> | <digits>.<digits> | <digits>. | .<digits> <sign>            ::= \"+\" | \"-\" <signedNumber>    ::= <number> | <sign><number> <suffix>          ::= <binarySI> | <decimalExponent> | <decimalSI> <binarySI>        ::= Ki | Mi | Gi | Ti | Pi | Ei\n\n\t(International System of units; See: http://physics.nist.gov/cuu/Units/binary.html)\n\n<decimalSI>       ::= m | \"\" | k | M | G | T | P | E\n\n\t(Note that 1024 = 1Ki but 1000 = 1k; I didn't choose the capitalization.)\n\n<decimalExponent> ::= \"e\" <signedNumber> | \"E\" <signedNumber> ```\n\nNo matter which of the three exponent forms is used, no quantity may represent a number greater than 2^63-1 in magnitude, nor may it have more than 3 decimal places. Numbers larger or more precise will be capped or rounded up. (E.g.: 0.1m will rounded up to 1m.) This may be extended in the future if we require larger or smaller quantities.\n\nWhen a Quantity is parsed from a string, it will remember the type of suffix it had, and will use the same type again when it is serialized.\n\nBefore serializing, Quantity will be put in \"canonical form\". This means that Exponent/suffix will be adjusted up or down (with a corresponding increase or decrease in Mantissa) such that:\n\n- No precision is lost - No fractional digits will be emitted - The exponent (or suffix) is as large as possible.\n\nThe sign will be omitted unless the number is negative.\n\nExamples:\n\n- 1.5 will be serialized as \"1500m\" - 1.5Gi will be serialized as \"1536Mi\"\n\nNote that the quantity will NEVER be internally represented by a floating point number. That is the whole point of this exercise.\n\nNon-canonical values will still parse as long as they are well formed, but will be re-emitted in their canonical form. (So always use canonical form, or don't diff.)\n\nThis format is intended to make it difficult to use these numbers without writing some sort of special handling code in the hopes that that will cause implementors to also use a fixed point implementation."
+                          x-kubernetes-int-or-string: true
+                        description: 'Requests describes the minimum amount of compute resources required. If Requests is omitted for a container, it defaults to Limits if that is explicitly specified, otherwise to an implementation-defined value. Requests cannot exceed Limits. More info: https://kubernetes.io/docs/concepts/configuration/manage-resources-containers/'
+                        type: object
+                    type: object
+                  size:
+                    default: 10Gi
+                    description: Size of new PVCs, at least 5Gi. Existing OSDs keep their size.
+                    maxLength: 20
+                    minLength: 1
+                    pattern: ^[0-9]{1,12}(\.[0-9]{1,3})?(Mi|Gi|Ti|M|G|T)$
+                    type: string
+                  storageClassName:
+                    description: StorageClass of new PVCs. Defaults to the Kubernetes cluster's default class.
+                    maxLength: 253
+                    minLength: 1
+                    nullable: true
+                    type: string
+                  volumeMode:
+                    default: Block
+                    description: Volume mode of new PVCs. With Filesystem the OSD uses a file, which is meant for trials.
+                    enum:
+                    - Block
+                    - Filesystem
+                    type: string
+                type: object
+              paused:
+                default: false
+                description: Stop all changes except those to the status, the PodDisruptionBudgets and ceph-csi's ConfigMap.
+                type: boolean
+              placement:
+                default:
+                  nodeSelector: {}
+                description: Scheduling constraints of all daemons.
+                properties:
+                  nodeSelector:
+                    additionalProperties:
+                      maxLength: 253
+                      type: string
+                    default: {}
+                    description: Labels that a node must have.
+                    maxProperties: 32
+                    type: object
+                  priorityClassName:
+                    description: PriorityClass of the daemons' pods.
+                    maxLength: 253
+                    minLength: 1
+                    nullable: true
+                    type: string
+                  tolerations:
+                    description: Taints that the daemons tolerate.
+                    items:
+                      description: The pod this Toleration is attached to tolerates any taint that matches the triple <key,value,effect> using the matching operator <operator>.
+                      properties:
+                        effect:
+                          description: Effect indicates the taint effect to match. Empty means match all taint effects. When specified, allowed values are NoSchedule, PreferNoSchedule and NoExecute.
+                          type: string
+                        key:
+                          description: Key is the taint key that the toleration applies to. Empty means match all taint keys. If the key is empty, operator must be Exists; this combination means to match all values and all keys.
+                          type: string
+                        operator:
+                          description: Operator represents a key's relationship to the value. Valid operators are Exists and Equal. Defaults to Equal. Exists is equivalent to wildcard for value, so that a pod can tolerate all taints of a particular category.
+                          type: string
+                        tolerationSeconds:
+                          description: TolerationSeconds represents the period of time the toleration (which must be of effect NoExecute, otherwise this field is ignored) tolerates the taint. By default, it is not set, which means tolerate the taint forever (do not evict). Zero and negative values will be treated as 0 (evict immediately) by the system.
+                          format: int64
+                          type: integer
+                        value:
+                          description: Value is the taint value the toleration matches to. If the operator is Exists, the value should be empty, otherwise just a regular string.
+                          type: string
+                      type: object
+                    maxItems: 32
+                    type: array
+                type: object
+              pools:
+                description: Replicated pools for RBD. A pool that is removed from the list is kept, with its data.
+                items:
+                  description: A replicated pool, or a file system with its two pools.
+                  properties:
+                    name:
+                      description: Name in Ceph.
+                      maxLength: 40
+                      minLength: 1
+                      pattern: ^[a-z]([-a-z0-9]*[a-z0-9])?$
+                      type: string
+                    replicas:
+                      default: 3
+                      description: Number of copies of each object. It applies once there are as many failure domains.
+                      format: uint32
+                      maximum: 10.0
+                      minimum: 2.0
+                      type: integer
+                  required:
+                  - name
+                  type: object
+                maxItems: 32
+                type: array
+              securityContext:
+                description: |-
+                  Pod security context of all daemons, instead of the default: user and group 167, and the group `disk` (6)
+                  for OSDs on block volumes.
+                nullable: true
+                properties:
+                  appArmorProfile:
+                    description: appArmorProfile is the AppArmor options to use by the containers in this pod. Note that this field cannot be set when spec.os.name is windows.
+                    properties:
+                      localhostProfile:
+                        description: localhostProfile indicates a profile loaded on the node that should be used. The profile must be preconfigured on the node to work. Must match the loaded name of the profile. Must be set if and only if type is "Localhost".
+                        type: string
+                      type:
+                        description: |-
+                          type indicates which kind of AppArmor profile will be applied. Valid options are:
+                            Localhost - a profile pre-loaded on the node.
+                            RuntimeDefault - the container runtime's default profile.
+                            Unconfined - no AppArmor enforcement.
+                        type: string
+                    required:
+                    - type
+                    type: object
+                  fsGroup:
+                    description: |-
+                      A special supplemental group that applies to all containers in a pod. Some volume types allow the Kubelet to change the ownership of that volume to be owned by the pod:
+
+                      1. The owning GID will be the FSGroup 2. The setgid bit is set (new files created in the volume will be owned by FSGroup) 3. The permission bits are OR'd with rw-rw----
+
+                      If unset, the Kubelet will not modify the ownership and permissions of any volume. Note that this field cannot be set when spec.os.name is windows.
+                    format: int64
+                    type: integer
+                  fsGroupChangePolicy:
+                    description: 'fsGroupChangePolicy defines behavior of changing ownership and permission of the volume before being exposed inside Pod. This field will only apply to volume types which support fsGroup based ownership(and permissions). It will have no effect on ephemeral volume types such as: secret, configmaps and emptydir. Valid values are "OnRootMismatch" and "Always". If not specified, "Always" is used. Note that this field cannot be set when spec.os.name is windows.'
+                    type: string
+                  runAsGroup:
+                    description: The GID to run the entrypoint of the container process. Uses runtime default if unset. May also be set in SecurityContext.  If set in both SecurityContext and PodSecurityContext, the value specified in SecurityContext takes precedence for that container. Note that this field cannot be set when spec.os.name is windows.
+                    format: int64
+                    type: integer
+                  runAsNonRoot:
+                    description: Indicates that the container must run as a non-root user. If true, the Kubelet will validate the image at runtime to ensure that it does not run as UID 0 (root) and fail to start the container if it does. If unset or false, no such validation will be performed. May also be set in SecurityContext.  If set in both SecurityContext and PodSecurityContext, the value specified in SecurityContext takes precedence.
+                    type: boolean
+                  runAsUser:
+                    description: The UID to run the entrypoint of the container process. Defaults to user specified in image metadata if unspecified. May also be set in SecurityContext.  If set in both SecurityContext and PodSecurityContext, the value specified in SecurityContext takes precedence for that container. Note that this field cannot be set when spec.os.name is windows.
+                    format: int64
+                    type: integer
+                  seLinuxChangePolicy:
+                    description: |-
+                      seLinuxChangePolicy defines how the container's SELinux label is applied to all volumes used by the Pod. It has no effect on nodes that do not support SELinux or to volumes does not support SELinux. Valid values are "MountOption" and "Recursive".
+
+                      "Recursive" means relabeling of all files on all Pod volumes by the container runtime. This may be slow for large volumes, but allows mixing privileged and unprivileged Pods sharing the same volume on the same node.
+
+                      "MountOption" mounts all eligible Pod volumes with `-o context` mount option. This requires all Pods that share the same volume to use the same SELinux label. It is not possible to share the same volume among privileged and unprivileged Pods. Eligible volumes are in-tree FibreChannel and iSCSI volumes, and all CSI volumes whose CSI driver announces SELinux support by setting spec.seLinuxMount: true in their CSIDriver instance. Other volumes are always re-labelled recursively. "MountOption" value is allowed only when SELinuxMount feature gate is enabled.
+
+                      If not specified and SELinuxMount feature gate is enabled, "MountOption" is used. If not specified and SELinuxMount feature gate is disabled, "MountOption" is used for ReadWriteOncePod volumes and "Recursive" for all other volumes.
+
+                      This field affects only Pods that have SELinux label set, either in PodSecurityContext or in SecurityContext of all containers.
+
+                      All Pods that use the same volume should use the same seLinuxChangePolicy, otherwise some pods can get stuck in ContainerCreating state. Note that this field cannot be set when spec.os.name is windows.
+                    type: string
+                  seLinuxOptions:
+                    description: The SELinux context to be applied to all containers. If unspecified, the container runtime will allocate a random SELinux context for each container.  May also be set in SecurityContext.  If set in both SecurityContext and PodSecurityContext, the value specified in SecurityContext takes precedence for that container. Note that this field cannot be set when spec.os.name is windows.
+                    properties:
+                      level:
+                        description: Level is SELinux level label that applies to the container.
+                        type: string
+                      role:
+                        description: Role is a SELinux role label that applies to the container.
+                        type: string
+                      type:
+                        description: Type is a SELinux type label that applies to the container.
+                        type: string
+                      user:
+                        description: User is a SELinux user label that applies to the container.
+                        type: string
+                    type: object
+                  seccompProfile:
+                    description: The seccomp options to use by the containers in this pod. Note that this field cannot be set when spec.os.name is windows.
+                    properties:
+                      localhostProfile:
+                        description: localhostProfile indicates a profile defined in a file on the node should be used. The profile must be preconfigured on the node to work. Must be a descending path, relative to the kubelet's configured seccomp profile location. Must be set if type is "Localhost". Must NOT be set for any other type.
+                        type: string
+                      type:
+                        description: |-
+                          type indicates which kind of seccomp profile will be applied. Valid options are:
+
+                          Localhost - a profile defined in a file on the node should be used. RuntimeDefault - the container runtime default profile should be used. Unconfined - no profile should be applied.
+                        type: string
+                    required:
+                    - type
+                    type: object
+                  supplementalGroups:
+                    description: A list of groups applied to the first process run in each container, in addition to the container's primary GID and fsGroup (if specified).  If the SupplementalGroupsPolicy feature is enabled, the supplementalGroupsPolicy field determines whether these are in addition to or instead of any group memberships defined in the container image. If unspecified, no additional groups are added, though group memberships defined in the container image may still be used, depending on the supplementalGroupsPolicy field. Note that this field cannot be set when spec.os.name is windows.
+                    items:
+                      format: int64
+                      type: integer
+                    type: array
+                  supplementalGroupsPolicy:
+                    description: Defines how supplemental groups of the first container processes are calculated. Valid values are "Merge" and "Strict". If not specified, "Merge" is used. (Alpha) Using the field requires the SupplementalGroupsPolicy feature gate to be enabled and the container runtime must implement support for this feature. Note that this field cannot be set when spec.os.name is windows.
+                    type: string
+                  sysctls:
+                    description: Sysctls hold a list of namespaced sysctls used for the pod. Pods with unsupported sysctls (by the container runtime) might fail to launch. Note that this field cannot be set when spec.os.name is windows.
+                    items:
+                      description: Sysctl defines a kernel parameter to be set
+                      properties:
+                        name:
+                          description: Name of a property to set
+                          type: string
+                        value:
+                          description: Value of a property to set
+                          type: string
+                      required:
+                      - name
+                      - value
+                      type: object
+                    type: array
+                  windowsOptions:
+                    description: The Windows specific settings applied to all containers. If unspecified, the options within a container's SecurityContext will be used. If set in both SecurityContext and PodSecurityContext, the value specified in SecurityContext takes precedence. Note that this field cannot be set when spec.os.name is linux.
+                    properties:
+                      gmsaCredentialSpec:
+                        description: GMSACredentialSpec is where the GMSA admission webhook (https://github.com/kubernetes-sigs/windows-gmsa) inlines the contents of the GMSA credential spec named by the GMSACredentialSpecName field.
+                        type: string
+                      gmsaCredentialSpecName:
+                        description: GMSACredentialSpecName is the name of the GMSA credential spec to use.
+                        type: string
+                      hostProcess:
+                        description: HostProcess determines if a container should be run as a 'Host Process' container. All of a Pod's containers must have the same effective HostProcess value (it is not allowed to have a mix of HostProcess containers and non-HostProcess containers). In addition, if HostProcess is true then HostNetwork must also be set to true.
+                        type: boolean
+                      runAsUserName:
+                        description: The UserName in Windows to run the entrypoint of the container process. Defaults to the user specified in image metadata if unspecified. May also be set in PodSecurityContext. If set in both SecurityContext and PodSecurityContext, the value specified in SecurityContext takes precedence.
+                        type: string
+                    type: object
+                type: object
+            required:
+            - cluster
+            - image
+            type: object
+            x-kubernetes-validations:
+            - message: 'cluster cannot be changed, because OSDs belong to one Ceph cluster: create another CephStorage'
+              rule: self.cluster == oldSelf.cluster
+            - message: set image.tag or image.digest, not both
+              rule: '!(has(self.image.tag) && has(self.image.digest))'
+          status:
+            description: Observed state of a CephStorage. While `Available` is Unknown, the values from Ceph are the last known ones.
+            nullable: true
+            properties:
+              capacityBytes:
+                default: 0
+                description: Raw capacity of all OSDs in bytes.
+                format: uint64
+                minimum: 0.0
+                type: integer
+              cleanSince:
+                description: Start of the period in which all PGs were clean and no OSD started or stopped.
+                nullable: true
+                properties:
+                  epoch:
+                    description: The last OSD map epoch in which an OSD started or stopped.
+                    format: uint32
+                    minimum: 0.0
+                    type: integer
+                  time:
+                    description: When the operator first saw the PGs clean.
+                    format: date-time
+                    type: string
+                required:
+                - epoch
+                - time
+                type: object
+              conditions:
+                default: []
+                description: Ready, Available, Degraded and UpToDate.
+                items:
+                  description: One aspect of the cluster's state; `metav1.Condition`.
+                  properties:
+                    lastTransitionTime:
+                      description: Time of the last change of `status`.
+                      format: date-time
+                      type: string
+                    message:
+                      description: Human-readable details.
+                      maxLength: 1024
+                      type: string
+                    observedGeneration:
+                      description: Generation of the spec that the condition describes.
+                      format: int64
+                      type: integer
+                    reason:
+                      description: Machine-readable reason, in CamelCase.
+                      maxLength: 64
+                      minLength: 1
+                      type: string
+                    status:
+                      description: 'Status of the condition: True, False or Unknown.'
+                      enum:
+                      - 'True'
+                      - 'False'
+                      - Unknown
+                      type: string
+                    type:
+                      description: Type of the condition.
+                      maxLength: 64
+                      minLength: 1
+                      type: string
+                  required:
+                  - lastTransitionTime
+                  - message
+                  - observedGeneration
+                  - reason
+                  - status
+                  - type
+                  type: object
+                type: array
+                x-kubernetes-list-map-keys:
+                - type
+                x-kubernetes-list-type: map
+              daemons:
+                default: []
+                description: The managers and MDS daemons.
+                items:
+                  description: A manager or MDS.
+                  properties:
+                    message:
+                      description: Why the daemon does not run.
+                      type: string
+                    name:
+                      description: The name in Ceph, such as mgr.ceph-a.
+                      type: string
+                    node:
+                      description: The node of its pod.
+                      nullable: true
+                      type: string
+                    state:
+                      description: The daemon's state.
+                      enum:
+                      - Active
+                      - Standby
+                      - Down
+                      type: string
+                  required:
+                  - name
+                  - state
+                  type: object
+                type: array
+              failingSince:
+                description: Start of the period in which a daemon has been failing with settings other than `lastGood`.
+                format: date-time
+                nullable: true
+                type: string
+              failureDomain:
+                description: A CRUSH bucket type.
+                enum:
+                - osd
+                - host
+                - rack
+                - zone
+                nullable: true
+                type: string
+              filesystem:
+                description: The file system, once it exists.
+                nullable: true
+                properties:
+                  id:
+                    description: ID in the FSMap.
+                    format: int64
+                    type: integer
+                  name:
+                    description: Name in Ceph.
+                    type: string
+                  subvolumeGroup:
+                    description: Whether the subvolume group `csi` was created.
+                    type: boolean
+                required:
+                - id
+                - name
+                - subvolumeGroup
+                type: object
+              health:
+                description: HEALTH_OK, HEALTH_WARN or HEALTH_ERR; absent while the monitors do not respond.
+                nullable: true
+                type: string
+              healthChecks:
+                default: []
+                description: Codes of Ceph's health checks that are raised and not muted.
+                items:
+                  type: string
+                type: array
+              image:
+                description: The image that passed the version check, and that the daemons run or are updated to.
+                nullable: true
+                properties:
+                  source:
+                    description: The image, as in the spec.
+                    properties:
+                      digest:
+                        description: Image digest, instead of a tag.
+                        maxLength: 135
+                        nullable: true
+                        pattern: ^sha(256:[0-9a-f]{64}|512:[0-9a-f]{128})$
+                        type: string
+                      pullPolicy:
+                        default: IfNotPresent
+                        description: Image pull policy.
+                        enum:
+                        - IfNotPresent
+                        - Always
+                        - Never
+                        type: string
+                      pullSecrets:
+                        description: Image pull Secrets.
+                        items:
+                          description: Reference to a Secret in the same namespace.
+                          properties:
+                            name:
+                              description: Name of the Secret.
+                              maxLength: 253
+                              minLength: 1
+                              type: string
+                          required:
+                          - name
+                          type: object
+                        maxItems: 8
+                        type: array
+                      repository:
+                        description: Registry and name, without tag and digest.
+                        maxLength: 255
+                        minLength: 1
+                        type: string
+                      tag:
+                        description: Image tag.
+                        maxLength: 128
+                        minLength: 1
+                        nullable: true
+                        type: string
+                    required:
+                    - repository
+                    type: object
+                  version:
+                    description: Its Ceph version, such as 20.2.4.
+                    type: string
+                required:
+                - source
+                - version
+                type: object
+              lastGood:
+                description: The pod settings with which all daemons last ran.
+                type: object
+                x-kubernetes-preserve-unknown-fields: true
+              mutedHealthChecks:
+                default: []
+                description: Health checks that the operator has muted.
+                items:
+                  type: string
+                type: array
+              observedGeneration:
+                default: 0
+                description: Generation of the spec that this status describes.
+                format: int64
+                type: integer
+              osdSummary:
+                default: ''
+                description: OSDs that are up, and `spec.osds.count`, such as 2/3.
+                type: string
+              osds:
+                default: []
+                description: The OSDs, by ID.
+                items:
+                  description: One OSD.
+                  properties:
+                    id:
+                      description: The OSD's ID.
+                      format: uint32
+                      minimum: 0.0
+                      type: integer
+                    message:
+                      description: What the OSD waits for, or why it does not run.
+                      type: string
+                    node:
+                      description: The node on which the OSD runs, or last ran.
+                      nullable: true
+                      type: string
+                    state:
+                      description: The OSD's state.
+                      enum:
+                      - Creating
+                      - Up
+                      - Down
+                      - Refused
+                      - Lost
+                      - Draining
+                      - Purging
+                      - Removed
+                      type: string
+                    uuid:
+                      description: The OSD's UUID, which a removal request must name.
+                      type: string
+                  required:
+                  - id
+                  - state
+                  - uuid
+                  type: object
+                type: array
+              pgs:
+                default:
+                  total: 0
+                  active: 0
+                  clean: 0
+                description: Numbers of PGs.
+                properties:
+                  active:
+                    default: 0
+                    description: PGs that serve I/O.
+                    format: uint32
+                    minimum: 0.0
+                    type: integer
+                  clean:
+                    default: 0
+                    description: PGs that are active and have all their replicas in place.
+                    format: uint32
+                    minimum: 0.0
+                    type: integer
+                  total:
+                    default: 0
+                    description: All PGs.
+                    format: uint32
+                    minimum: 0.0
+                    type: integer
+                type: object
+              pools:
+                default: []
+                description: RBD pools that exist, including those that were removed from the spec.
+                items:
+                  type: string
+                type: array
+              rolledBack:
+                description: Set while `lastGood` is in effect, because a daemon did not start with the spec's settings.
+                nullable: true
+                properties:
+                  generation:
+                    description: Generation of the spec that failed. The next generation is rolled out again.
+                    format: int64
+                    type: integer
+                  message:
+                    description: The daemon that did not start, and why.
+                    type: string
+                required:
+                - generation
+                - message
+                type: object
+              storageClasses:
+                default: []
+                description: Names of the StorageClasses for ceph-csi.
+                items:
+                  type: string
+                type: array
+              usedPercent:
+                default: 0
+                description: Used raw capacity in percent.
+                format: uint32
+                minimum: 0.0
+                type: integer
+            type: object
+        required:
+        - spec
+        title: CephStorage
+        type: object
+        x-kubernetes-validations:
+        - message: 'names of pods are made of it: choose a name of at most 40 lowercase letters, digits and dashes that starts with a letter'
+          rule: size(self.metadata.name) <= 40 && self.metadata.name.matches('^[a-z]([-a-z0-9]*[a-z0-9])?$')
+    served: true
+    storage: true
+    subresources:
+      status: {}

@@ -82,7 +82,7 @@ metadata:
     helm.sh/chart: moncluster-0.1.0
 ---
 # Source: moncluster/templates/rbac.yaml
-# Read-only access, to check placement and the state of the members' nodes and volumes.
+# Nodes and volumes are only read, to check placement and the state of the members' nodes and volumes.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -100,7 +100,7 @@ rules:
     verbs: [get, list, watch]
   - apiGroups: [storage.k8s.io]
     resources: [storageclasses]
-    verbs: [get]
+    verbs: [get, create, delete]
   - apiGroups: [moncluster.io]
     resources: [monclusters]
     verbs: [get, list, watch, patch]
@@ -113,11 +113,17 @@ rules:
   - apiGroups: [moncluster.io]
     resources: [monrecoveries/status]
     verbs: [patch]
+  - apiGroups: [moncluster.io]
+    resources: [cephstorages]
+    verbs: [get, list, watch]
+  - apiGroups: [moncluster.io]
+    resources: [cephstorages/status]
+    verbs: [update]
   # Required to create objects with blockOwnerDeletion on their MonCluster.
   - apiGroups: [moncluster.io]
     resources: [monclusters/finalizers]
     verbs: [update]
-  # The only pods that the operator creates itself take, verify and restore backups.
+  # The only pods that the operator creates itself handle backups, or read the version of a Ceph image.
   - apiGroups: [""]
     resources: [pods]
     verbs: [get, list, watch, create, delete]
@@ -160,10 +166,10 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-view: "true"
 rules:
   - apiGroups: [moncluster.io]
-    resources: [monclusters, monrecoveries]
+    resources: [monclusters, monrecoveries, cephstorages]
     verbs: [get, list, watch]
   - apiGroups: [moncluster.io]
-    resources: [monclusters/status, monclusters/scale, monrecoveries/status]
+    resources: [monclusters/status, monclusters/scale, monrecoveries/status, cephstorages/status]
     verbs: [get]
 ---
 # Source: moncluster/templates/rbac.yaml
@@ -182,7 +188,7 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
 rules:
   - apiGroups: [moncluster.io]
-    resources: [monclusters, monrecoveries]
+    resources: [monclusters, monrecoveries, cephstorages]
     verbs: [get, list, watch, create, patch, update, delete]
   - apiGroups: [moncluster.io]
     resources: [monclusters/scale]

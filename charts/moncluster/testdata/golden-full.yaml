@@ -419,7 +419,7 @@ data:
     }
 ---
 # Source: moncluster/templates/rbac.yaml
-# Read-only access, to check placement and the state of the members' nodes and volumes.
+# Nodes and volumes are only read, to check placement and the state of the members' nodes and volumes.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -437,7 +437,7 @@ rules:
     verbs: [get, list, watch]
   - apiGroups: [storage.k8s.io]
     resources: [storageclasses]
-    verbs: [get]
+    verbs: [get, create, delete]
 ---
 # Source: moncluster/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -486,11 +486,17 @@ rules:
   - apiGroups: [moncluster.io]
     resources: [monrecoveries/status]
     verbs: [patch]
+  - apiGroups: [moncluster.io]
+    resources: [cephstorages]
+    verbs: [get, list, watch]
+  - apiGroups: [moncluster.io]
+    resources: [cephstorages/status]
+    verbs: [update]
   # Required to create objects with blockOwnerDeletion on their MonCluster.
   - apiGroups: [moncluster.io]
     resources: [monclusters/finalizers]
     verbs: [update]
-  # The only pods that the operator creates itself take, verify and restore backups.
+  # The only pods that the operator creates itself handle backups, or read the version of a Ceph image.
   - apiGroups: [""]
     resources: [pods]
     verbs: [get, list, watch, create, delete]
@@ -544,11 +550,17 @@ rules:
   - apiGroups: [moncluster.io]
     resources: [monrecoveries/status]
     verbs: [patch]
+  - apiGroups: [moncluster.io]
+    resources: [cephstorages]
+    verbs: [get, list, watch]
+  - apiGroups: [moncluster.io]
+    resources: [cephstorages/status]
+    verbs: [update]
   # Required to create objects with blockOwnerDeletion on their MonCluster.
   - apiGroups: [moncluster.io]
     resources: [monclusters/finalizers]
     verbs: [update]
-  # The only pods that the operator creates itself take, verify and restore backups.
+  # The only pods that the operator creates itself handle backups, or read the version of a Ceph image.
   - apiGroups: [""]
     resources: [pods]
     verbs: [get, list, watch, create, delete]
@@ -960,6 +972,41 @@ spec:
           annotations:
             summary: "no operator is active: monitors keep running, but nothing heals or scales"
             action: "kubectl get pods -A -l app.kubernetes.io/component=operator"
+        - alert: CephStorageUnavailable
+          expr: max without (reason, condition, status) (moncluster_storage_condition{condition="Available", status="False"}) == 1
+          for: 5m
+          labels: {severity: critical}
+          annotations:
+            summary: "the CephStorage {{ $labels.namespace }}/{{ $labels.storage }} has inactive PGs or no active MDS"
+            action: "kubectl moncluster doctor -c {{ $labels.cluster }} -n {{ $labels.namespace }}"
+        - alert: CephStorageDegraded
+          expr: max without (reason, condition, status) (moncluster_storage_condition{condition="Degraded", status="True"}) == 1
+          for: 30m
+          labels: {severity: warning}
+          annotations:
+            summary: "the CephStorage {{ $labels.namespace }}/{{ $labels.storage }} has a daemon down or PGs that are not clean"
+            action: "kubectl moncluster doctor -c {{ $labels.cluster }} -n {{ $labels.namespace }}"
+        - alert: CephStorageNotUpToDate
+          expr: max without (reason, condition, status) (moncluster_storage_condition{condition="UpToDate", status="False"}) == 1
+          for: 120m
+          labels: {severity: warning}
+          annotations:
+            summary: "the CephStorage {{ $labels.namespace }}/{{ $labels.storage }} does not match its spec"
+            action: "kubectl moncluster doctor -c {{ $labels.cluster }} -n {{ $labels.namespace }}"
+        - alert: CephStorageHealthError
+          expr: moncluster_storage_health == 2
+          for: 5m
+          labels: {severity: critical}
+          annotations:
+            summary: "the CephStorage {{ $labels.namespace }}/{{ $labels.storage }} reports HEALTH_ERR"
+            action: "kubectl moncluster doctor -c {{ $labels.cluster }} -n {{ $labels.namespace }}"
+        - alert: CephStorageNearFull
+          expr: moncluster_storage_used_percent >= 75
+          for: 15m
+          labels: {severity: warning}
+          annotations:
+            summary: "the CephStorage {{ $labels.namespace }}/{{ $labels.storage }} is at least 75 % full"
+            action: "kubectl moncluster doctor -c {{ $labels.cluster }} -n {{ $labels.namespace }}"
 ---
 # Source: moncluster/templates/tests/ready.yaml
 # helm test: the operator answers, and its view of the API server is complete.

@@ -102,9 +102,10 @@ def prepare_block(command, uuid):
         fail(REFUSED, "the volume is not blank: annotate the PVC with moncluster.io/overwrite=true, or remove the OSD")
     os.symlink(DEVICE, f"{data}/block")
     if is_own:
-        # mkfs resumes, and may expect this file.
-        with open(f"{data}/fsid", "w") as file:
-            file.write(uuid + "\n")
+        # A resumed mkfs does not write these files again.
+        for name, content in [("fsid", uuid), ("type", "bluestore")]:
+            with open(f"{data}/{name}", "w") as file:
+                file.write(content + "\n")
     mkfs(command, uuid)
 
 
