@@ -61,7 +61,10 @@ impl Planner<'_> {
             return;
         }
         let pod = self.seen.pods.get(&daemon).filter(|pod| pod.deleted.is_none());
-        match pod.filter(|_| self.has_outdated_pod(daemon, image)) {
+        // An earlier task updates the Secret. A pod that is left until the next reconcile may be up by then.
+        let keys = self.seen.secrets.get(&daemon).zip(self.key(daemon));
+        let has_old_key = keys.is_some_and(|(secret, key)| secret.fingerprint != key.fingerprint);
+        match pod.filter(|_| has_old_key || self.has_outdated_pod(daemon, image)) {
             // The daemon serves nothing, so a new pod costs no availability.
             Some(pod) if self.registered_ip(daemon).is_none() || pod.node.is_none() => {
                 let delete = Action::delete(ObjectKind::Pod, self.pod_name(daemon), &pod.uid);
