@@ -235,7 +235,8 @@ mod tests {
         let mut options = Options::new(MonName { id: "a".into(), cluster: "ceph".into() });
         options.set("mon_cluster_log_file", cluster_file.to_str().unwrap(), Source::CommandLine);
         options.set("mon_cluster_log_level", level, Source::CommandLine);
-        Settings::from_options(&options, true).unwrap().log
+        // The default file is in a directory that only hosts with Ceph have.
+        LogSettings { file: None, ..Settings::from_options(&options, true).unwrap().log }
     }
 
     fn version(entries: Vec<LogEntry>) -> [StoredLog; 1] {
