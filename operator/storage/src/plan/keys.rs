@@ -58,8 +58,18 @@ impl<'a> Planner<'a> {
         }
     }
 
+    /// A session key has the type of its daemon's key, so all peers must support that type first.
     fn can_use_aes256k(&self, image: &Target) -> bool {
-        self.ceph.ciphers.allows_aes256k && image.version.has_aes256k()
+        let is_upgraded = |daemon: &Daemon| {
+            self.seen.sets.get(daemon).is_none_or(|set| {
+                set.image == image.source.reference()
+                    && self.seen.pods.get(daemon).is_none_or(|pod| pod.revision == set.revision)
+            })
+        };
+        let is_supported = self.ceph.ciphers.service_aes256k
+            || (self.all_wanted().iter().all(is_upgraded)
+                && self.ceph.osd_versions.iter().all(|it| it.has_aes256k()));
+        self.ceph.ciphers.allows_aes256k && image.version.has_aes256k() && is_supported
     }
 
     /// Returns what `start.py` needs beside the key. A change of a Secret reaches a pod without a restart.

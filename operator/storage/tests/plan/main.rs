@@ -49,8 +49,11 @@ fn an_upgrade_follows_the_order_of_ceph() {
     });
     let steps =
         world.log.iter().filter_map(|it| it.strip_prefix("evict s-").or_else(|| it.strip_prefix("osd ")));
-    let order = "mgr-b-0 mgr-a-0 osd-0-0 osd-1-0 osd-2-0 mds-b-0 mds-a-0 require-osd-release";
-    assert_eq!(steps.collect::<Vec<_>>().join(" "), order);
+    let order = "mgr-b-0 mgr-a-0 osd-0-0 osd-1-0 osd-2-0 mds-b-0 mds-a-0";
+    assert_eq!(steps.collect::<Vec<_>>().join(" "), format!("{order} {order} require-osd-release"));
+    // Ceph 18 cannot authenticate a peer with a new key, so the keys get a second round.
+    let first = |entry: &str| world.log.iter().position(|it| it == entry).unwrap();
+    assert!(first("evict s-mds-a-0") < first("auth rotate"));
 }
 
 #[test]
