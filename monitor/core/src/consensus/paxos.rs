@@ -48,7 +48,7 @@ use collect::Collect;
 use follower::Followers;
 use heartbeats::Heartbeats;
 use lease::Lease;
-use lease_wait::{LeaseHolders, Phase1Result};
+use lease_wait::{LastWait, LeaseHolders, Phase1Result};
 use log::Log;
 use read_index::Reads;
 use requirement::Requirement;
@@ -89,6 +89,7 @@ pub(crate) struct Paxos {
     promised_in: Option<(mon_types::id::Epoch, Pn)>,
     lease: Lease,
     lease_holders: LeaseHolders,
+    last_lease_wait: Option<LastWait>,
     /// The encoded `FeatureMap` of this monitor's sessions, for lease acknowledgements.
     pub(super) feature_map: Bytes,
     reads: Reads,
@@ -169,6 +170,7 @@ impl Paxos {
             promised_in: None,
             lease: Lease::default(),
             lease_holders: LeaseHolders::default(),
+            last_lease_wait: None,
             feature_map: Bytes::new(),
             reads: Reads::default(),
             heartbeats: Heartbeats::default(),

@@ -92,6 +92,25 @@ fn successors_of_a_leader_that_is_cut_off_commit_nothing_while_it_may_read() {
     );
 }
 
+/// The elections follow each other faster than a lease expires (simulator, `monitor` seed 1246).
+#[test]
+fn frequent_elections_do_not_prolong_the_wait_for_old_leases() {
+    let mut c = up(3);
+    c.isolate(2);
+    let (cut, before) = (c.time, c.oracle.acked_count());
+    while c.oracle.acked_count() == before {
+        assert!(c.time < cut + ms(60_000), "{}", c.describe());
+        c.run(ms(1000));
+        c.kill(1);
+        c.start(1);
+        c.run(ms(7000));
+        c.propose_at(0);
+        c.read_at(2);
+        c.run(ms(100));
+    }
+    c.heal_and_check();
+}
+
 /// A leader that has exited serves no reads, so its successors continue at once.
 #[test]
 fn successors_of_an_exited_leader_do_not_wait_for_its_lease() {

@@ -3,12 +3,15 @@
 //!
 //! The wait starts after phase 1. From then on no other quorum can grant leases, because it would need members of
 //! this one. A lease holder whose process has exited in the meantime is not waited for.
+//!
+//! A leader that is reelected in the next epoch continues its wait, because no quorum fits in between. Otherwise a
+//! member that calls an election every few seconds would prevent all commits.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
 
 use mon_types::addr::AddrVec;
-use mon_types::id::Pn;
+use mon_types::id::{Epoch, Pn};
 use mon_types::message::PaxosOp;
 
 use super::log::Uncommitted;
@@ -21,10 +24,20 @@ use crate::effect::{Halt, Level};
 #[derive(Debug, Clone, Default)]
 pub(super) struct LeaseHolders {
     holders: BTreeSet<AddrVec>,
-    /// When phase 1 first finished in this term.
+    /// When the wait started.
     since: Option<Duration>,
     /// When the next keepalive to ceph-mon peons is due.
     next_keepalive: Duration,
+}
+
+/// The lease wait of the last term in which this monitor finished phase 1.
+#[derive(Debug, Clone)]
+pub(super) struct LastWait {
+    epoch: Epoch,
+    members: Vec<AddrVec>,
+    /// The members that were granted no lease after `since`.
+    absent: BTreeSet<AddrVec>,
+    since: Duration,
 }
 
 /// The result of phase 1.
@@ -49,14 +62,30 @@ impl Paxos {
             return self.finish_recovery(cx, found);
         }
         if self.lease_holders.since.is_none() {
-            let who: Vec<String> = self.lease_holders.holders.iter().map(ToString::to_string).collect();
-            let text = format!("delaying commits until the leases of {} have expired", who.join(" "));
-            cx.out.log(Level::Info, text);
+            self.start_lease_wait(cx);
         }
-        self.lease_holders.since.get_or_insert(now);
         self.lease_holders.next_keepalive = now;
         self.phase = Phase::AwaitingLeases(found);
         self.tick_lease_wait(cx)
+    }
+
+    fn start_lease_wait(&mut self, cx: &mut Cx<'_>) {
+        let Some(term) = &self.term else { return };
+        let members: Vec<AddrVec> = term.addrs.values().cloned().collect();
+        let absent = self.lease_holders.holders.clone();
+        let continued = self.last_lease_wait.take().filter(|last| {
+            last.epoch.next().next() == term.epoch
+                && last.members == members
+                && absent.is_subset(&last.absent)
+        });
+        if continued.is_none() {
+            let who: Vec<String> = absent.iter().map(ToString::to_string).collect();
+            let text = format!("delaying commits until the leases of {} have expired", who.join(" "));
+            cx.out.log(Level::Info, text);
+        }
+        let since = continued.map_or(cx.now.mono, |last| last.since);
+        self.lease_holders.since = Some(since);
+        self.last_lease_wait = Some(LastWait { epoch: term.epoch, members, absent, since });
     }
 
     /// Returns when the lease wait started, if it is in progress.
