@@ -179,6 +179,8 @@ pub(crate) struct Elector {
     pub(crate) slack: Duration,
     /// How long a vote waits for a better candidate. Zero unless the local disk is slow.
     pub(crate) vote_delay: Duration,
+    /// The first election epoch of this process, until it has been in a quorum.
+    cold_start: Option<Epoch>,
     pub(crate) scores: Scores,
     events: Vec<ElectionEvent>,
 }
@@ -263,6 +265,7 @@ impl Elector {
             ignored_proposal: None,
             slack: Duration::ZERO,
             vote_delay: Duration::ZERO,
+            cold_start: Some(if epoch.is_electing() { epoch } else { epoch.next() }),
             scores: Scores::new(scores, half_life_s),
             events: Vec::new(),
         })
@@ -383,6 +386,7 @@ impl Elector {
         self.ignored_proposal = None;
         self.epoch = epoch;
         self.unwritten = false;
+        self.cold_start.take_if(|_| !epoch.is_electing());
         self.scores.set_epoch(epoch);
         let mut write = Transaction::new();
         if !bug::is_on(Bug::EpochNotStored) {

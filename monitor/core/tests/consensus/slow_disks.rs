@@ -38,9 +38,7 @@ fn a_quorum_forms_and_stays_with_slow_disks_and_between_distant_sites() {
         let mut cluster = Cluster::new(seed, count, count, &Config::default());
         cluster.latencies = latencies;
         (0..count).for_each(|node| cluster.start(node));
-        // At a cold start all monitors propose at once, and none knows its round-trip times yet. A voter that has to
-        // move a better candidate into the next epoch adds two epochs to the same election.
-        assert_quorum_forms(&mut cluster, count, 2);
+        assert_quorum_forms(&mut cluster, count, 0);
         let leader = cluster.leader().unwrap();
         for victim in [(leader + 1) % count, leader] {
             let before = epoch(&cluster);
