@@ -1,13 +1,14 @@
 //! Background jobs: work that is too slow for the event loop. A job is started by `Effect::Compute`, and its result
 //! arrives as `Event::Computed`.
 //!
-//! A job owns copies of the maps that it needs, and depends on nothing else. So only the timing of its result is an
-//! input.
+//! A job owns copies of the maps that it needs, and reads only store keys whose values never change. So only the
+//! timing of its result is an input.
 
 use std::sync::Arc;
 
 use mon_osdmap::placement::PgsByOsd;
-use mon_types::kv::Transaction;
+use mon_types::kv::{KvRead, Transaction};
+use mon_types::message::Message;
 
 use crate::command::reply::CommandReply;
 use crate::halt::Halt;
@@ -15,9 +16,21 @@ use crate::halt::Halt;
 /// A pure function with its arguments.
 #[derive(Clone)]
 pub struct Job {
-    work: Arc<dyn Fn() -> Computed + Send + Sync>,
-    /// Whether writes wait for this job, in which case it must not queue behind other jobs.
-    pub is_urgent: bool,
+    work: Arc<Work>,
+    pub class: JobClass,
+}
+
+type Work = dyn Fn(&dyn KvRead) -> Computed + Send + Sync;
+
+/// A job must not queue behind one of another class.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum JobClass {
+    /// Writes wait for it.
+    Urgent,
+    /// It waits for the disk.
+    StoreRead,
+    /// It may use all CPUs for seconds.
+    Background,
 }
 
 /// The result of a job. At most one job of each kind runs at a time.
@@ -29,11 +42,17 @@ pub enum Computed {
     PgIndex(Arc<PgsByOsd>),
     /// The remainder of the next Paxos value: the epoch of a large OSD map.
     ValueRemainder(Result<Transaction, Halt>),
+    /// The messages for the first queries for old OSD maps, in their order. `None` if the store lacked a map.
+    OldMaps(Vec<Option<Vec<Message>>>),
 }
 
 impl Job {
     pub(crate) fn new(work: impl Fn() -> Computed + Send + Sync + 'static) -> Self {
-        Self { work: Arc::new(work), is_urgent: false }
+        Self { work: Arc::new(move |_| work()), class: JobClass::Background }
+    }
+
+    pub(crate) fn store_read(work: impl Fn(&dyn KvRead) -> Computed + Send + Sync + 'static) -> Self {
+        Self { work: Arc::new(work), class: JobClass::StoreRead }
     }
 
     pub(crate) fn reply(work: impl Fn() -> CommandReply + Send + Sync + 'static) -> Self {
@@ -43,13 +62,14 @@ impl Job {
     pub(crate) fn value_remainder(
         work: impl Fn() -> Result<Transaction, Halt> + Send + Sync + 'static,
     ) -> Self {
-        Self { is_urgent: true, ..Self::new(move || Computed::ValueRemainder(work())) }
+        Self { class: JobClass::Urgent, ..Self::new(move || Computed::ValueRemainder(work())) }
     }
 
-    /// Runs the job. This may take seconds, on all threads of rayon's current pool.
+    /// Runs the job. This may take seconds, on all threads of rayon's current pool. `store` may be a few writes
+    /// older or newer than the one that the core saw.
     #[must_use]
-    pub fn run(&self) -> Computed {
-        (self.work)()
+    pub fn run(&self, store: &dyn KvRead) -> Computed {
+        (self.work)(store)
     }
 }
 

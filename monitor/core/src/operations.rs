@@ -294,6 +294,7 @@ impl Operations {
         }
         self.resend_failure_reports(cx);
         self.restart_daemon_watch(cx);
+        self.read_old_maps(cx);
         self.notify_subscribers(cx, |_| true)
     }
 
@@ -316,6 +317,7 @@ impl Operations {
             self.committed(cx);
         }
         self.uncertain.extend(self.in_flight.take());
+        self.old_maps.quorum_lost();
         for operation in self.reads.take_all() {
             self.waiting.push_back(operation);
         }
@@ -369,7 +371,6 @@ impl Operations {
             self.batch_delay.deadline(self.queue.len()),
             self.pacer.deadline(),
             self.next_backlog,
-            self.old_maps.deadline(!self.reads.osdmaps.is_empty()),
             self.mgr.deadline(),
         ]
         .into_iter()

@@ -262,10 +262,10 @@ impl KvRead for Content {
         if let Some(found) = recent.find(prefix, key) {
             return Ok(found);
         }
-        recent
-            .parked
-            .read(prefix, key)?
-            .map_or_else(|| raw::read(&self.db, prefix, key), |value| Ok(Some(value)))
+        let parked = recent.parked.read(prefix, key)?;
+        // A slow read on another thread must not block the thread that adds records.
+        drop(recent);
+        parked.map_or_else(|| raw::read(&self.db, prefix, key), |value| Ok(Some(value)))
     }
 
     fn scan(&self, prefix: &str, start: &str, limit: usize) -> Result<Page, StoreError> {

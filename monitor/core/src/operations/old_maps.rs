@@ -1,70 +1,156 @@
-//! Limits how many old OSD maps are read from the store in one turn of the event loop.
+//! Reads old OSD maps in jobs, one job at a time and in the order of the requests.
 //!
-//! A rack that returns after an outage needs thousands of maps for each of its OSDs. Subscribers beyond the limit
-//! wait in a queue, so that heartbeats and commands are handled in between.
+//! A rack that returns after an outage needs thousands of maps for each of its OSDs. Heartbeats and commands must
+//! not wait for those reads.
 
-use std::collections::{BTreeSet, VecDeque};
-use std::time::Duration;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
+use mon_types::features::Features;
+use mon_types::id::{MapEpoch, Version};
 use mon_types::message::Message;
 
+use super::Operations;
+use crate::cx::Cx;
+use crate::effect::{Effect, Halt};
 use crate::event::SessionId;
+use crate::service::osd::{self, MapQuery};
+use crate::service::request::Answer;
 
-/// The limits of one turn. The last subscriber's messages may exceed them.
-const MAPS_MAX: usize = 160;
-const BYTES_MAX: usize = 4 << 20;
-/// Time from the start of one turn until the next.
-const TURN: Duration = Duration::from_millis(1);
+/// The number of queries that a job is offered.
+const QUERIES_MAX: usize = 64;
 
 #[derive(Debug, Clone, Default)]
 pub(super) struct OldMaps {
-    turn_end: Duration,
-    /// The maps and bytes that were read in this turn.
-    maps: usize,
-    bytes: usize,
-    /// The subscribers that wait, in order, and the same as a set.
-    queue: VecDeque<SessionId>,
-    queued: BTreeSet<SessionId>,
+    queue: VecDeque<Waiter>,
+    /// The sessions in the queue. A session waits at most once as a subscriber, and once as a lagging daemon.
+    subscribers: BTreeSet<SessionId>,
+    lagging: BTreeMap<SessionId, MapEpoch>,
+    /// The queries of the running job, one for each of the first waiters.
+    reading: Option<Vec<MapQuery>>,
+}
+
+#[derive(Debug, Clone, Copy)]
+enum Waiter {
+    Subscriber(SessionId),
+    /// A daemon whose message showed that it has an old map.
+    Lagging(SessionId),
+    /// The next `MMonGetOSDMap` of `Reads::osdmaps`.
+    Request,
 }
 
 impl OldMaps {
-    /// Whether old maps may be read now for a session that is not queued.
-    pub(super) fn may_read(&self, now: Duration) -> bool {
-        self.queue.is_empty() && self.has_budget(now)
-    }
-
-    pub(super) fn enqueue(&mut self, session: SessionId) {
-        if self.queued.insert(session) {
-            self.queue.push_back(session);
+    pub(super) fn enqueue_subscriber(&mut self, session: SessionId) {
+        if self.subscribers.insert(session) {
+            self.queue.push_back(Waiter::Subscriber(session));
         }
     }
 
-    /// Returns the next subscriber, unless this turn's limit is reached.
-    pub(super) fn dequeue(&mut self, now: Duration) -> Option<SessionId> {
-        let has_budget = self.has_budget(now);
-        let session = self.queue.pop_front_if(|_| has_budget)?;
-        self.queued.remove(&session);
-        Some(session)
-    }
-
-    /// Counts the maps of a message against this turn's limit.
-    pub(super) fn record(&mut self, now: Duration, message: &Message) {
-        let Message::OsdMap(message) = message else { return };
-        if now >= self.turn_end {
-            (self.turn_end, self.maps, self.bytes) = (now + TURN, 0, 0);
-        }
-        for map in message.maps.values().chain(message.incremental_maps.values()) {
-            self.maps += 1;
-            self.bytes += map.len();
+    pub(super) fn enqueue_lagging(&mut self, session: SessionId, from: MapEpoch) {
+        if self.lagging.insert(session, from).is_none() {
+            self.queue.push_back(Waiter::Lagging(session));
         }
     }
 
-    /// Returns the start of the next turn, if subscribers or `MMonGetOSDMap` requests wait for it.
-    pub(super) fn deadline(&self, has_requests: bool) -> Option<Duration> {
-        (has_requests || !self.queue.is_empty()).then_some(self.turn_end)
+    pub(super) fn enqueue_request(&mut self) {
+        self.queue.push_back(Waiter::Request);
     }
 
-    pub(super) fn has_budget(&self, now: Duration) -> bool {
-        now >= self.turn_end || (self.maps < MAPS_MAX && self.bytes < BYTES_MAX)
+    /// Discards the result of the running job, because a sync may replace the store. Requests are submitted again.
+    pub(super) fn quorum_lost(&mut self) {
+        self.queue.retain(|waiter| !matches!(waiter, Waiter::Request));
+        self.reading.iter_mut().for_each(Vec::clear);
+    }
+}
+
+impl Operations {
+    /// Starts a job for the first waiters, unless one is running.
+    pub(super) fn read_old_maps(&mut self, cx: &mut Cx<'_>) {
+        if self.old_maps.reading.is_some() || self.old_maps.queue.is_empty() || !self.may_serve_maps() {
+            return;
+        }
+        let mut requests = 0;
+        let queries = self.old_maps.queue.iter().take(QUERIES_MAX).map(|waiter| {
+            let query = self.map_query(*waiter, requests);
+            requests += usize::from(matches!(waiter, Waiter::Request));
+            query
+        });
+        let queries: Vec<MapQuery> = queries.collect();
+        let job = MapQuery::job(&self.state.read(cx).view, queries.clone());
+        self.old_maps.reading = Some(queries);
+        cx.out.push(Effect::Compute(job));
+    }
+
+    /// Sends the maps that a job has read, and starts the next job.
+    pub(super) fn send_old_maps(
+        &mut self,
+        cx: &mut Cx<'_>,
+        answers: Vec<Option<Vec<Message>>>,
+    ) -> Result<(), Halt> {
+        // No job starts until all answers are matched with their waiters.
+        let queries = self.old_maps.reading.replace(Vec::new()).unwrap_or_default();
+        for (query, answer) in queries.into_iter().zip(answers) {
+            let Some(waiter) = self.old_maps.queue.pop_front() else { break };
+            let is_current = self.map_query(waiter, 0) == query;
+            let mut messages = match answer {
+                _ if !is_current => Vec::new(),
+                Some(messages) => messages,
+                // The map was trimmed meanwhile, or is not written yet. Only this read can prove damage.
+                None => query.answer(&self.state.read(cx).view)?,
+            };
+            for message in &mut messages {
+                if let Message::OsdMap(maps) = message {
+                    maps.newest_map = self.osdmap().epoch.0;
+                }
+            }
+            match waiter {
+                Waiter::Subscriber(id) => {
+                    self.old_maps.subscribers.remove(&id);
+                    match messages.is_empty() {
+                        true => self.update_subscriber(cx, id, osd::OSDMAP_TOPIC)?,
+                        false => self.send_update(cx, id, osd::OSDMAP_TOPIC, messages),
+                    }
+                }
+                Waiter::Lagging(_) if !is_current => self.old_maps.queue.push_back(waiter),
+                Waiter::Lagging(id) => {
+                    self.old_maps.lagging.remove(&id);
+                    let Some(session) = self.state.sessions.find_mut(id) else { continue };
+                    for message in messages {
+                        session.osdmap_sent = osd::last_epoch_in(&message).unwrap_or(session.osdmap_sent);
+                        cx.out.reply(id, message.with_tid(0), None);
+                    }
+                }
+                Waiter::Request => {
+                    let Some(operation) = self.reads.osdmaps.pop_front() else { continue };
+                    let answer =
+                        messages.pop().map_or(Answer::Nothing, |maps| Answer::Message(Box::new(maps)));
+                    self.deliver(cx, &operation, answer);
+                }
+            }
+        }
+        self.old_maps.reading = None;
+        self.read_old_maps(cx);
+        Ok(())
+    }
+
+    /// Returns what a waiter needs now. `requests` is the number of `Waiter::Request` before it.
+    fn map_query(&self, waiter: Waiter, requests: usize) -> MapQuery {
+        let query = match waiter {
+            Waiter::Subscriber(id) => self.state.sessions.find(id).and_then(|session| {
+                let wanted =
+                    session.subscriptions.get(osd::OSDMAP_TOPIC).filter(|wanted| wanted.next.0 > 0)?;
+                Some(MapQuery::From(Features(session.requester.features), wanted.next))
+            }),
+            Waiter::Lagging(id) => self.state.sessions.find(id).and_then(|session| {
+                let from = *self.old_maps.lagging.get(&id)?;
+                let query =
+                    MapQuery::From(Features(session.requester.features), Version(from.0.max(1).into()));
+                (!osd::is_catching_up(self.osdmap(), from, session.osdmap_sent)).then_some(query)
+            }),
+            Waiter::Request => self.reads.osdmaps.get(requests).and_then(|operation| {
+                let Message::MonGetOsdMap(request) = &operation.message else { return None };
+                self.has_waiting_requester(operation).then(|| MapQuery::ranges(&operation.requester, request))
+            }),
+        };
+        query.unwrap_or(MapQuery::Nothing)
     }
 }

@@ -19,7 +19,7 @@ pub(super) struct Reads {
     pub(super) computing: Option<Operation>,
     /// Confirmed reads that wait for the running job.
     pub(super) long: VecDeque<Operation>,
-    /// Confirmed `MMonGetOSDMap` requests that wait for a turn to read old maps.
+    /// Confirmed `MMonGetOSDMap` requests that wait for a job to read their maps.
     pub(super) osdmaps: VecDeque<Operation>,
 }
 

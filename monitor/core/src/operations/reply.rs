@@ -24,7 +24,9 @@ impl Operations {
         }
         if matches!(operation.message, Message::MonGetOsdMap(_)) {
             self.reads.osdmaps.push_back(operation);
-            return self.serve_osdmap_requests(cx);
+            self.old_maps.enqueue_request();
+            self.read_old_maps(cx);
+            return Ok(());
         }
         let Some(call) = &operation.call else {
             let answer = self.state.handle_query(cx, &operation.requester, &operation.message)?;
@@ -62,28 +64,6 @@ impl Operations {
         }
     }
 
-    /// Answers waiting `MMonGetOSDMap` requests, up to this turn's limit of old maps. After a CRC mismatch all
-    /// OSDs request a full map at once.
-    pub(super) fn serve_osdmap_requests(&mut self, cx: &mut Cx<'_>) -> Result<(), Halt> {
-        while self.old_maps.has_budget(cx.now.mono)
-            && let Some(operation) = self.reads.osdmaps.pop_front()
-        {
-            if !self.has_waiting_requester(&operation) {
-                continue;
-            }
-            let maps = self.state.handle_query(cx, &operation.requester, &operation.message)?;
-            if let Some(maps) = &maps {
-                self.old_maps.record(cx.now.mono, maps);
-            }
-            self.deliver(
-                cx,
-                &operation,
-                maps.map_or(Answer::Nothing, |maps| Answer::Message(Box::new(maps))),
-            );
-        }
-        Ok(())
-    }
-
     /// Handles the result of a background job.
     ///
     /// # Errors
@@ -92,6 +72,7 @@ impl Operations {
         match result {
             Computed::PgIndex(groups) => osd::install_index(&mut self.state.live, groups),
             Computed::ValueRemainder(rest) => self.complete_value(rest?),
+            Computed::OldMaps(answers) => self.send_old_maps(cx, answers)?,
             Computed::Reply(reply) => {
                 if let Some(operation) = self.reads.computing.take() {
                     self.deliver(cx, &operation, Answer::Command(reply));
@@ -167,16 +148,14 @@ impl Operations {
             return Answer::Nothing;
         }
         let is_old =
-            osd::is_old_epoch(&self.state.read(cx).view, &operation.requester, Version(from.0.into()));
-        // A daemon that gets only the newest map subscribes to the ones before it, and then waits for its turn.
-        let must_wait = is_old && !self.old_maps.may_read(cx.now.mono);
-        let from = if must_wait { self.osdmap().epoch } else { from };
+            osd::is_old_epoch(&self.state.read(cx).view, &operation.requester, Version(from.0.max(1).into()));
+        if let Some(session) = session.filter(|_| is_old) {
+            self.old_maps.enqueue_lagging(session, from);
+            self.read_old_maps(cx);
+            return Answer::Nothing;
+        }
         match osd::maps_from(&self.state.read(cx).view, &operation.requester, from) {
-            Ok(Some(maps)) if must_wait => Answer::Message(Box::new(maps)),
             Ok(Some(maps)) => {
-                if is_old {
-                    self.old_maps.record(cx.now.mono, &maps);
-                }
                 if let Some(found) = session.and_then(|id| self.state.sessions.find_mut(id)) {
                     found.osdmap_sent = osd::last_epoch_in(&maps).unwrap_or(found.osdmap_sent);
                 }

@@ -8,7 +8,7 @@ use mon_types::caps::Access;
 use mon_types::entity::EntityType;
 use mon_types::features::Features;
 use mon_types::id::{MapEpoch, Version};
-use mon_types::message::{MMonSubscribe, MMonSubscribeAck};
+use mon_types::message::{MMonSubscribe, MMonSubscribeAck, Message};
 
 use super::client::osd_of;
 use super::{Operations, digest};
@@ -130,15 +130,11 @@ impl Operations {
         Ok(())
     }
 
-    /// Continues with subscribers that lacked more OSD maps than one batch holds, or that wait for old maps.
+    /// Continues with subscribers that lacked more OSD maps than one batch holds.
     ///
     /// # Errors
     /// If the store is damaged.
     pub fn send_backlogs(&mut self, cx: &mut Cx<'_>) -> Result<(), Halt> {
-        self.serve_osdmap_requests(cx)?;
-        while let Some(id) = self.old_maps.dequeue(cx.now.mono) {
-            self.send_update(cx, id, osd::OSDMAP_TOPIC)?;
-        }
         match self.next_backlog.take_if(|at| *at <= cx.now.mono) {
             Some(_) => self.notify_subscribers(cx, |service| service == osd::Osd::NAME),
             None => Ok(()),
@@ -171,38 +167,51 @@ impl Operations {
         Ok(())
     }
 
-    fn update_subscriber(&mut self, cx: &mut Cx<'_>, id: SessionId, name: &str) -> Result<(), Halt> {
-        if !self.old_maps.may_read(cx.now.mono) && self.needs_old_maps(cx, id, name) {
-            self.old_maps.enqueue(id);
-            return Ok(());
-        }
-        self.send_update(cx, id, name)
+    /// Without a quorum the store may be only partially synced.
+    pub(super) fn may_serve_maps(&self) -> bool {
+        self.state.quorum.is_some() || bug::is_on(Bug::HalfSyncedServed)
     }
 
-    fn needs_old_maps(&self, cx: &Cx<'_>, id: SessionId, name: &str) -> bool {
-        name == osd::OSDMAP_TOPIC
-            && self.state.sessions.find(id).is_some_and(|session| {
-                let next = session.subscriptions.get(name).map(|wanted| wanted.next);
-                next.is_some_and(|next| {
-                    next.0 > 0 && osd::is_old_epoch(&self.state.read(cx).view, &session.requester, next)
-                })
-            })
-    }
-
-    fn send_update(&mut self, cx: &mut Cx<'_>, id: SessionId, name: &str) -> Result<(), Halt> {
+    pub(super) fn update_subscriber(
+        &mut self,
+        cx: &mut Cx<'_>,
+        id: SessionId,
+        name: &str,
+    ) -> Result<(), Halt> {
         let Some((_, topic)) = topic(name) else { return Ok(()) };
         let Some(session) = self.state.sessions.find(id) else { return Ok(()) };
         let wanted = session.subscriptions.get(name).copied();
         let (Some(wanted), Some(available)) = (wanted, (topic.versions)(&self.state.maps)) else {
             return Ok(());
         };
-        // Without a quorum the store may be only partially synced.
-        let may_serve =
-            self.state.quorum.is_some() || topic.is_always_sent || bug::is_on(Bug::HalfSyncedServed);
-        if wanted.next > available.last || !may_serve {
+        if wanted.next > available.last || !(topic.is_always_sent || self.may_serve_maps()) {
             return Ok(());
         }
-        let mut messages = (topic.update)(&self.state.read(cx), session, name, wanted.next)?;
+        let read = self.state.read(cx);
+        if name == osd::OSDMAP_TOPIC
+            && wanted.next.0 > 0
+            && osd::is_old_epoch(&read, &session.requester, wanted.next)
+        {
+            self.old_maps.enqueue_subscriber(id);
+            self.read_old_maps(cx);
+        } else {
+            let messages = (topic.update)(&read, session, name, wanted.next)?;
+            self.send_update(cx, id, name, messages);
+        }
+        Ok(())
+    }
+
+    /// Sends the messages of an update, and advances the subscription.
+    pub(super) fn send_update(
+        &mut self,
+        cx: &mut Cx<'_>,
+        id: SessionId,
+        name: &str,
+        mut messages: Vec<Message>,
+    ) {
+        let (Some((_, topic)), Some(session)) = (topic(name), self.state.sessions.find(id)) else { return };
+        let wanted = session.subscriptions.get(name).copied();
+        let (Some(wanted), Some(available)) = (wanted, (topic.versions)(&self.state.maps)) else { return };
         let is_answered = !messages.is_empty() || topic.only_if_changed;
         if topic.only_if_changed {
             if session.last_sent.get(topic.name) == Some(&messages) {
@@ -210,9 +219,6 @@ impl Operations {
             } else if let Some(session) = self.state.sessions.find_mut(id) {
                 session.last_sent.insert(topic.name, messages.clone());
             }
-        }
-        if self.needs_old_maps(cx, id, name) {
-            messages.iter().for_each(|message| self.old_maps.record(cx.now.mono, message));
         }
         let osdmap_sent = messages.last().and_then(osd::last_epoch_in);
         let sent = osdmap_sent.map_or(available.last, |epoch| Version(epoch.0.into()));
@@ -230,7 +236,6 @@ impl Operations {
                 wanted.next = if bug::is_on(Bug::SubscriptionRepeats) { sent } else { sent.next() };
             }
         }
-        Ok(())
     }
 }
 

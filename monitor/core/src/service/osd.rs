@@ -55,6 +55,7 @@ use crate::effect::Halt;
 use crate::quorum::QuorumView;
 
 pub(crate) use self::commands::blocklist::blocklist_addrs;
+pub(crate) use self::epoch::messages::MapQuery;
 pub(crate) use self::epoch::prune::pinned_epochs;
 pub(crate) use self::epoch::share::{OSDMAP_TOPIC, is_catching_up, is_old_epoch, last_epoch_in, maps_from};
 pub(crate) use self::epoch::trim::clean_epochs;
@@ -169,10 +170,9 @@ impl Service for Osd {
         restore::COMMANDS,
     ];
     const MESSAGES: &'static [Handler] = &[
-        handler!(Query, MonGetOsdMap, |read, requester, request| share::handle_get_osdmap(
-            &read.view, requester, request
-        )
-        .map(Some)),
+        handler!(Query, MonGetOsdMap, |read, requester, request| Ok(MapQuery::ranges(requester, request)
+            .answer(&read.view)?
+            .pop())),
         handler!(
             Query,
             GetPurgedSnaps,

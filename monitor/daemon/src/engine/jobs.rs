@@ -1,7 +1,12 @@
 //! Threads for the core's jobs.
 
+use std::sync::{Arc, PoisonError, RwLock};
+
+use bytes::Bytes;
 use mon_core::event::Event;
-use mon_core::job::Job;
+use mon_core::job::{Job, JobClass};
+use mon_rocksdb::RocksStore;
+use mon_types::kv::{KvRead, StoreError};
 use rayon::{ThreadPool, ThreadPoolBuilder};
 
 use crate::engine::queue::EventSender;
@@ -14,11 +19,16 @@ pub struct Jobs {
     /// Low-priority pool, with one thread per CPU.
     background: ThreadPool,
     urgent: ThreadPool,
+    reader: ThreadPool,
+    store: Arc<JobStore>,
     events: EventSender,
 }
 
+/// The store, until the monitor stops. A job that still runs must not keep it open.
+struct JobStore(RwLock<Option<Arc<RocksStore>>>);
+
 impl Jobs {
-    pub fn start(events: EventSender) -> Result<Self, Failed> {
+    pub fn start(events: EventSender, store: Arc<RocksStore>) -> Result<Self, Failed> {
         let threads = || ThreadPoolBuilder::new().thread_name(|_| "mon-job".into());
         let failed = |error| Failed::new(Exit::Failure, format!("cannot start threads: {error}"));
         // On Linux the nice value is per thread. Setting it fails if the process is already nicer.
@@ -26,15 +36,44 @@ impl Jobs {
         Ok(Self {
             background: gentle.build().map_err(failed)?,
             urgent: threads().num_threads(1).build().map_err(failed)?,
+            reader: threads().num_threads(1).build().map_err(failed)?,
+            store: Arc::new(JobStore(Some(store).into())),
             events,
         })
     }
 
     pub fn submit(&self, job: Job) {
-        let threads = if job.is_urgent { &self.urgent } else { &self.background };
-        let events = self.events.clone();
+        let threads = match job.class {
+            JobClass::Urgent => &self.urgent,
+            JobClass::StoreRead => &self.reader,
+            JobClass::Background => &self.background,
+        };
+        let (events, store) = (self.events.clone(), self.store.clone());
         threads.spawn(move || {
-            let _stopping = events.internal(Event::Computed(job.run()));
+            let _stopping = events.internal(Event::Computed(job.run(&*store)));
         });
+    }
+}
+
+impl Drop for Jobs {
+    fn drop(&mut self) {
+        *self.store.0.write().unwrap_or_else(PoisonError::into_inner) = None;
+    }
+}
+
+impl JobStore {
+    fn with<T>(&self, read: impl FnOnce(&RocksStore) -> Result<T, StoreError>) -> Result<T, StoreError> {
+        let store = self.0.read().unwrap_or_else(PoisonError::into_inner);
+        read(store.as_deref().ok_or_else(|| StoreError::Backend("the store is closed".into()))?)
+    }
+}
+
+impl KvRead for JobStore {
+    fn read(&self, prefix: &str, key: &str) -> Result<Option<Bytes>, StoreError> {
+        self.with(|store| store.read(prefix, key))
+    }
+
+    fn scan(&self, prefix: &str, start: &str, limit: usize) -> Result<Vec<(String, Bytes)>, StoreError> {
+        self.with(|store| store.scan(prefix, start, limit))
     }
 }

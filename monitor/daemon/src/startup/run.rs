@@ -206,7 +206,7 @@ async fn serve(settings: &Settings, prepared: Prepared, logs: Logs) -> Result<Ha
     let engine = Engine {
         monitor,
         storage,
-        jobs: Jobs::start(events)?,
+        jobs: Jobs::start(events, prepared.store.clone())?,
         net: net.clone(),
         requests,
         clock,

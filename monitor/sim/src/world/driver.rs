@@ -52,7 +52,8 @@ impl<P: Process> World<P> {
         match effect {
             Effect::Persist { id, transaction, sync } => self.write(node, id, transaction, sync),
             Effect::Compute(job) => {
-                let (life, event) = (self.nodes[node].incarnation, Box::new(Event::Computed(job.run())));
+                let result = job.run(&self.nodes[node].store);
+                let (life, event) = (self.nodes[node].incarnation, Box::new(Event::Computed(result)));
                 let at = self.now + self.random_duration(JOB_MICROS);
                 self.schedule(at, SimEvent::Session { node, incarnation: life, event });
             }

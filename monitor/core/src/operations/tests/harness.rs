@@ -205,7 +205,7 @@ impl World {
     pub(super) fn settle(&mut self) {
         loop {
             if let Some(Effect::Compute(job)) = self.next_job().map(|at| self.effects.remove(at)) {
-                self.with(|services, cx| services.computed(cx, job.run()).unwrap());
+                self.with(|services, cx| services.computed(cx, job.run(cx.store)).unwrap());
                 continue;
             }
             if self.services.needs_read() {
@@ -224,6 +224,15 @@ impl World {
                 return;
             }
         }
+    }
+
+    /// Runs the one job that waits while `computes` is off.
+    pub(super) fn run_job(&mut self, store: Option<&MemoryStore>) {
+        let jobs: Vec<Effect> =
+            self.effects.extract_if(.., |effect| matches!(effect, Effect::Compute(_))).collect();
+        let [Effect::Compute(job)] = &jobs[..] else { panic!("{} jobs", jobs.len()) };
+        let result = job.run(store.unwrap_or(&self.store));
+        self.with(|services, cx| services.computed(cx, result).unwrap());
     }
 
     fn next_job(&self) -> Option<usize> {

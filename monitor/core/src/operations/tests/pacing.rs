@@ -167,41 +167,75 @@ fn a_backlog_of_maps_is_sent_once_and_in_pieces() {
     assert_eq!(subscribe(&mut world, osd, 1).len(), 40, "an explicit subscription is served");
 }
 
-#[test]
-fn old_maps_are_read_in_bounded_turns_however_many_osds_are_behind() {
+/// Returns a new process, which has no incrementals in memory, with clients. The test runs its jobs.
+fn restarted_with_clients(count: u64) -> (World, Vec<SessionId>) {
     let mut world = two_sites();
     churn(&mut world, 100);
-    // A new process has no incrementals in memory.
     world.services = world.restarted().unwrap();
     world.form_quorum();
-    let sessions: Vec<SessionId> = (0..30).map(|n| client(&mut world, 50 + n)).collect();
+    let sessions = (0..count).map(|n| client(&mut world, 50 + n)).collect();
+    pass_ms(&mut world, 1);
+    world.computes = false;
+    (world, sessions)
+}
+
+fn subscribe_from(world: &mut World, session: SessionId, epoch: u64) {
+    let what = [("osdmap".to_owned(), SubscribeItem { start: Version(epoch), flags: 0 })].into();
+    world.client_send(session, 0, MMonSubscribe { what, hostname: String::new() });
+}
+
+#[test]
+fn old_maps_are_read_in_bounded_jobs_however_many_osds_are_behind() {
+    let (mut world, sessions) = restarted_with_clients(30);
     for session in &sessions {
-        let what = [("osdmap".to_owned(), SubscribeItem { start: Version(2), flags: 0 })].into();
-        world.client_send(*session, 0, MMonSubscribe { what, hostname: String::new() });
+        subscribe_from(&mut world, *session, 2);
+        assert!(received_epochs(&mut world, *session).is_empty());
     }
     let osd = world.open_session(100, "osd.0", "allow profile osd");
     world.take_replies(osd);
-    world.client_send(osd, 0, MOSDAlive { paxos: PaxosServiceMessage::at(Version(1)), want: MapEpoch(0) });
-    assert!(received_epochs(&mut world, osd).len() <= 1, "a reply does not bypass the limit");
+    for _ in 0..3 {
+        world.client_send(
+            osd,
+            0,
+            MOSDAlive { paxos: PaxosServiceMessage::at(Version(1)), want: MapEpoch(0) },
+        );
+    }
+    assert!(received_epochs(&mut world, osd).is_empty(), "a reply does not bypass the jobs");
 
     let mut received = vec![Vec::new(); sessions.len()];
-    for _ in 0..100 {
+    while received != vec![(2..=epoch(&world)).collect::<Vec<_>>(); sessions.len()] {
+        world.run_job(None);
         let before: usize = received.iter().map(Vec::len).sum();
         for (session, epochs) in sessions.iter().zip(&mut received) {
             epochs.extend(received_epochs(&mut world, *session));
         }
         assert!(received.iter().map(Vec::len).sum::<usize>() - before < 200);
-        pass_ms(&mut world, 1);
+        pass_ms(&mut world, 10);
     }
-    assert_eq!(received, vec![(2..=epoch(&world)).collect::<Vec<_>>(); sessions.len()]);
+    assert_eq!(received_epochs(&mut world, osd).len(), 40);
 }
 
 #[test]
-fn requests_for_ranges_of_maps_are_served_in_turns_and_survive_an_election() {
-    let mut world = two_sites();
-    churn(&mut world, 50);
-    let sessions: Vec<SessionId> = (0..12).map(|n| client(&mut world, 50 + n)).collect();
-    pass_ms(&mut world, 1);
+fn a_subscription_that_changes_during_a_job_gets_only_its_new_maps() {
+    let (mut world, sessions) = restarted_with_clients(1);
+    subscribe_from(&mut world, sessions[0], 2);
+    subscribe_from(&mut world, sessions[0], 50);
+    world.run_job(None);
+    world.run_job(None);
+    assert_eq!(received_epochs(&mut world, sessions[0]), (50..90).collect::<Vec<_>>());
+}
+
+#[test]
+fn maps_that_a_job_does_not_find_are_read_again() {
+    let (mut world, sessions) = restarted_with_clients(1);
+    subscribe_from(&mut world, sessions[0], 2);
+    world.run_job(Some(&mon_store::MemoryStore::new()));
+    assert_eq!(received_epochs(&mut world, sessions[0]), (2..42).collect::<Vec<_>>());
+}
+
+#[test]
+fn requests_for_ranges_of_maps_are_served_in_order_and_survive_an_election() {
+    let (mut world, sessions) = restarted_with_clients(9);
     for session in &sessions {
         world.client_send(
             *session,
@@ -212,12 +246,14 @@ fn requests_for_ranges_of_maps_are_served_in_turns_and_survive_an_election() {
     let served = |world: &mut World| -> Vec<usize> {
         (0..sessions.len()).filter(|n| received_epochs(world, sessions[*n]).len() == 40).collect()
     };
-    assert_eq!(served(&mut world), [0, 1, 2, 3]);
-    pass_ms(&mut world, 1);
-    assert_eq!(served(&mut world), [4, 5, 6, 7]);
+    world.run_job(None);
+    assert_eq!(served(&mut world), [0]);
+    world.run_job(None);
+    assert_eq!(served(&mut world), [1, 2, 3, 4]);
     world.lose_quorum();
-    pass_ms(&mut world, 1);
+    world.run_job(None);
     assert!(served(&mut world).is_empty());
+    world.computes = true;
     world.form_quorum();
-    assert_eq!(served(&mut world), [8, 9, 10, 11]);
+    assert_eq!(served(&mut world), [5, 6, 7, 8]);
 }

@@ -3,6 +3,7 @@
 pub(super) mod finalize;
 pub(super) mod first;
 pub(super) mod load;
+pub(super) mod messages;
 pub(super) mod pending;
 pub(super) mod prune;
 pub(super) mod recent;

@@ -11,7 +11,7 @@ use crate::effect::CommandReply;
 use crate::job::Job;
 use crate::service::Read;
 use crate::service::command::{Command, Xml, long_read, read};
-use crate::service::osd::epoch::share;
+use crate::service::osd::epoch::messages::MapSource;
 use crate::service::request::{Call, Errno, Failure};
 
 pub(in crate::service::osd) const COMMANDS: &[Command] = &[
@@ -71,7 +71,7 @@ fn get_map(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
     let map = requested_map(read, call)?;
     let epoch = map.epoch;
     let bytes = match Version(epoch.0.into()) == read.maps.osd.versions.last {
-        true => share::full_map(&read.view, map.encode_features(), read.maps.osd.versions.last)?,
+        true => MapSource::new(&read.view).full_map(map.encode_features(), read.maps.osd.versions.last)?,
         false => map.to_bytes(),
     };
     Ok(CommandReply::output(bytes).with_message(format!("got osdmap epoch {epoch}")))

@@ -1,0 +1,240 @@
+//! Builds `MOSDMap` messages, on the event loop or in a job.
+
+use std::ops::RangeInclusive;
+
+use bytes::Bytes;
+use mon_osdmap::Incremental;
+use mon_types::caps::Access;
+use mon_types::encode::Decode;
+use mon_types::features::Features;
+use mon_types::id::{Fsid, Version};
+use mon_types::kv::{KvRead, StoreError};
+use mon_types::message::{MMonGetOSDMap, MOSDMap, Message};
+
+use crate::effect::Halt;
+use crate::job::{Computed, Job};
+use crate::service::osd::{Committed, Osd, epoch::load};
+use crate::service::request::Requester;
+use crate::service::{Service, View};
+
+/// The limits per message: maps (`osd_map_message_max`) and, approximately, bytes (`osd_map_message_max_bytes`).
+pub(super) const MAPS_MAX: usize = 40;
+const BYTES_MAX: usize = 10 << 20;
+/// The limits per job. The last query may exceed them.
+const JOB_MAPS_MAX: usize = 160;
+const JOB_BYTES_MAX: usize = 4 << 20;
+
+/// The maps that a peer needs, with its features.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum MapQuery {
+    /// One message of incrementals from this epoch on, after the oldest full map if the epoch is trimmed.
+    From(Features, Version),
+    Ranges(Features, MMonGetOSDMap),
+    /// The peer has left, or no longer needs maps.
+    Nothing,
+}
+
+impl MapQuery {
+    /// Returns the query for a request. A client without `osd r` gets no maps.
+    pub(crate) fn ranges(requester: &Requester, request: &MMonGetOSDMap) -> Self {
+        let allowed = requester.may("osd", Access::READ).then(|| request.clone());
+        Self::Ranges(Features(requester.features), allowed.unwrap_or_default())
+    }
+
+    /// Answers the query on the event loop.
+    pub(crate) fn answer(&self, view: &View<'_>) -> Result<Vec<Message>, Halt> {
+        MapSource::new(view).answer(self)
+    }
+
+    /// Returns a job that answers the first queries, at least one.
+    pub(crate) fn job(view: &View<'_>, queries: Vec<Self>) -> Job {
+        let (fsid, osd) = (view.identity.fsid, view.maps.osd.clone());
+        Job::store_read(move |store| {
+            let source = MapSource { fsid, osd: &osd, store };
+            let (mut answers, mut maps, mut bytes) = (Vec::new(), 0, 0);
+            for query in &queries {
+                let answer = source.answer(query).ok();
+                for message in answer.iter().flatten() {
+                    let Message::OsdMap(message) = message else { continue };
+                    for map in message.maps.values().chain(message.incremental_maps.values()) {
+                        (maps, bytes) = (maps + 1, bytes + map.len());
+                    }
+                }
+                // The event loop repeats a failed query, so one of them per job is enough.
+                let is_last = answer.is_none() || maps >= JOB_MAPS_MAX || bytes >= JOB_BYTES_MAX;
+                answers.push(answer);
+                if is_last {
+                    break;
+                }
+            }
+            Computed::OldMaps(answers)
+        })
+    }
+}
+
+/// The committed map and the store with its earlier epochs.
+pub(in crate::service::osd) struct MapSource<'a> {
+    fsid: Fsid,
+    osd: &'a Committed,
+    store: &'a dyn KvRead,
+}
+
+impl<'a> MapSource<'a> {
+    pub(in crate::service::osd) fn new(view: &View<'a>) -> Self {
+        Self { fsid: view.identity.fsid, osd: &view.maps.osd, store: view.store }
+    }
+
+    fn answer(&self, query: &MapQuery) -> Result<Vec<Message>, Halt> {
+        match query {
+            MapQuery::Nothing => Ok(Vec::new()),
+            MapQuery::From(reader, next) => self.build_incremental_messages(*reader, *next, 1),
+            MapQuery::Ranges(reader, request) => Ok(vec![self.build_range_message(*reader, request)?]),
+        }
+    }
+
+    pub(super) fn build_newest_message(&self, reader: Features) -> Result<Message, Halt> {
+        let (mut message, last) = (self.empty_message(), self.osd.versions.last);
+        message.maps.insert(last.0 as u32, self.full_map(reader, last)?);
+        Ok(message.into())
+    }
+
+    /// Builds up to `count` messages of incrementals, after one with the oldest full map if `next` is trimmed.
+    pub(super) fn build_incremental_messages(
+        &self,
+        reader: Features,
+        mut next: Version,
+        count: usize,
+    ) -> Result<Vec<Message>, Halt> {
+        let count = count + usize::from(next < self.osd.versions.first);
+        let mut messages = Vec::new();
+        while next <= self.osd.versions.last && messages.len() < count {
+            let (message, reached) = self.build_incremental_message(reader, next)?;
+            next = reached.next();
+            messages.push(message.into());
+        }
+        Ok(messages)
+    }
+
+    /// Builds one message of incrementals from `next` on, and returns it with its last epoch. If `next` is trimmed, the
+    /// message contains the oldest full map instead.
+    pub(super) fn build_incremental_message(
+        &self,
+        reader: Features,
+        next: Version,
+    ) -> Result<(MOSDMap, Version), Halt> {
+        let versions = self.osd.versions;
+        let mut message = self.empty_message();
+        if next < versions.first {
+            message.maps.insert(versions.first.0 as u32, self.full_map(reader, versions.first)?);
+            return Ok((message, versions.first));
+        }
+        let mut bytes = 0;
+        let mut reached = next;
+        for version in next.0..=versions.last.0 {
+            let inc = self.incremental(reader, Version(version))?;
+            bytes += inc.len();
+            if !message.incremental_maps.is_empty() && bytes > BYTES_MAX {
+                break;
+            }
+            message.incremental_maps.insert(version as u32, inc);
+            reached = Version(version);
+            if message.incremental_maps.len() == MAPS_MAX {
+                break;
+            }
+        }
+        Ok((message, reached))
+    }
+
+    /// Builds the reply to `MMonGetOSDMap`, a request for ranges of epochs.
+    fn build_range_message(&self, reader: Features, request: &MMonGetOSDMap) -> Result<Message, Halt> {
+        let versions = self.osd.versions;
+        let mut message = self.empty_message();
+        let within = |first: u32, last: u32| -> RangeInclusive<u64> {
+            // A last epoch of 0 requests nothing.
+            if last == 0 {
+                return RangeInclusive::new(1, 0);
+            }
+            u64::from(first).max(versions.first.0)..=u64::from(last).min(versions.last.0)
+        };
+        let (mut count, mut bytes) = (0, 0);
+        let mut has_room = |size: usize| {
+            count += 1;
+            bytes += size;
+            count < MAPS_MAX && bytes < BYTES_MAX
+        };
+        for version in within(request.full_first, request.full_last) {
+            let map = self.full_map(reader, Version(version))?;
+            let goes_on = has_room(map.len());
+            message.maps.insert(version as u32, map);
+            if !goes_on {
+                return Ok(message.into());
+            }
+        }
+        for version in within(request.inc_first, request.inc_last) {
+            let inc = self.incremental(reader, Version(version))?;
+            let goes_on = has_room(inc.len());
+            message.incremental_maps.insert(version as u32, inc);
+            if !goes_on {
+                break;
+            }
+        }
+        Ok(message.into())
+    }
+
+    fn empty_message(&self) -> MOSDMap {
+        let versions = self.osd.versions;
+        MOSDMap {
+            fsid: self.fsid,
+            cluster_osdmap_trim_lower_bound: versions.first.0 as u32,
+            newest_map: versions.last.0 as u32,
+            ..MOSDMap::default()
+        }
+    }
+
+    /// Returns a full map, encoded for a peer with the features `reader`.
+    pub(in crate::service::osd) fn full_map(&self, reader: Features, epoch: Version) -> Result<Bytes, Halt> {
+        if self.can_send_as_stored(reader)
+            && let Some(stored) = self.read_stored_full_map(epoch)?
+        {
+            return Ok(stored);
+        }
+        if epoch == self.osd.versions.last {
+            return Ok(self.osd.map.to_bytes_for(reader).into());
+        }
+        Ok(load::read_full_map(self.store, epoch)?.to_bytes_for(reader).into())
+    }
+
+    /// Returns a full map as it is stored, unless it is pruned. All readers of the newest share one copy.
+    fn read_stored_full_map(&self, epoch: Version) -> Result<Option<Bytes>, StoreError> {
+        let (newest, read) = (self.osd, || self.store.read(Osd::NAME, &format!("full_{epoch}")));
+        if epoch != newest.versions.last {
+            return read();
+        }
+        match newest.encoded.get() {
+            Some(cached) => Ok(Some(cached.clone())),
+            None => Ok(read()?.map(|stored| newest.encoded.get_or_init(|| stored).clone())),
+        }
+    }
+
+    fn incremental(&self, reader: Features, epoch: Version) -> Result<Bytes, Halt> {
+        if let Some(step) = self.osd.recent.find(epoch).filter(|_| self.can_send_as_stored(reader)) {
+            return Ok(step);
+        }
+        let key = epoch.to_string();
+        let Some(stored) = self.store.read(Osd::NAME, &key)? else {
+            let what = format!("{}/{key}", Osd::NAME);
+            return Err(StoreError::Damaged { what, why: "it is missing".into() }.into());
+        };
+        if self.can_send_as_stored(reader) {
+            return Ok(stored);
+        }
+        let undecodable = |error| StoreError::undecodable(Osd::NAME, &key, &error);
+        let inc = Incremental::from_bytes(&stored).map_err(undecodable)?;
+        Ok(inc.to_bytes_for(reader).map_err(undecodable)?.into())
+    }
+
+    /// Whether maps can be sent as stored, without re-encoding. No map is encoded with more features than the newest.
+    pub(super) fn can_send_as_stored(&self, reader: Features) -> bool {
+        reader.contains(self.osd.map.encode_features())
+    }
+}
