@@ -1,5 +1,7 @@
 //! The identity of a manager, OSD or MDS.
 
+use moncluster_api::storage::StorageNames;
+
 /// The kinds of daemons, in the order in which Ceph upgrades them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum DaemonKind {
@@ -58,7 +60,7 @@ impl Daemon {
 
     /// Returns the name of the daemon's StatefulSet, Secret and PVC.
     pub fn object_name(self, storage: &str) -> String {
-        format!("{storage}-{}", self.instance())
+        StorageNames { namespace: "", storage }.daemon(self.kind.as_str(), &self.suffix())
     }
 
     pub(crate) fn ceph_id(self, storage: &str) -> String {

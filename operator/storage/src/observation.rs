@@ -13,8 +13,8 @@ pub struct Observation {
     pub now: Moment,
     /// The live object, with its last status.
     pub storage: CephStorage,
-    /// Name of an older CephStorage of the same MonCluster.
-    pub older_storage: Option<String>,
+    /// Creation time and name of each CephStorage of the same MonCluster.
+    pub storages: Vec<(Moment, String)>,
     /// Whether the namespace assigns the pods' user and groups, as on OpenShift.
     pub any_user: bool,
     pub cluster: ClusterFacts,
@@ -147,5 +147,16 @@ impl ClaimState {
 pub struct NodeFact {
     pub ready: bool,
     pub cordoned: bool,
+    /// The keys of its taints.
+    pub taints: Vec<String>,
     pub labels: BTreeMap<String, String>,
+}
+
+impl NodeFact {
+    /// Returns whether the node is being drained. Autoscalers taint a node instead of cordoning it.
+    pub(crate) fn is_draining(&self) -> bool {
+        let is_leaving =
+            |key: &str| matches!(key, "ToBeDeletedByClusterAutoscaler" | "karpenter.sh/disrupted");
+        self.cordoned || self.taints.iter().any(|key| is_leaving(key))
+    }
 }

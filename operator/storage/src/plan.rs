@@ -28,7 +28,7 @@ use crate::{Action, Ceph, Daemon, DaemonKind, Decision, NodeFact, ObjectKind, Ob
 pub fn plan(seen: &Observation) -> Decision {
     let (spec, manifests) = (&seen.storage.spec, Manifests::new(seen));
     let mut out = Output::new(seen);
-    if let Some(older) = &seen.older_storage {
+    if let Some((_, older)) = seen.storages.iter().min().filter(|(_, name)| name != manifests.names.storage) {
         let message =
             format!("the CephStorage {older} already uses the MonCluster {}: delete one", spec.cluster);
         return out.finish_without_ceph("Conflict", &message);

@@ -86,3 +86,37 @@ impl Collector for Storages {
         Ok(())
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use prometheus_client::encoding::text::encode;
+    use prometheus_client::registry::Registry;
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn the_values_of_ceph_are_exported_only_while_the_monitors_answer() {
+        let (storages, mut registry) = (Storages::default(), Registry::default());
+        registry.register_collector(Box::new(storages.clone()));
+        let samples = || {
+            let mut text = String::new();
+            encode(&mut text, &registry).unwrap();
+            let lines = text.lines().filter_map(|line| line.strip_prefix("moncluster_storage_"));
+            lines.map(|line| line.replace(r#"namespace="n",cluster="c",storage="s""#, "")).collect::<Vec<_>>()
+        };
+        let spec = json!({"cluster": "c", "image": {"repository": "ceph"}, "osds": {"count": 4}});
+        let (key, spec) = (("n".into(), "s".into()), serde_json::from_value(spec).unwrap());
+        let mut status = CephStorageStatus { health: Some("HEALTH_ERR".into()), ..Default::default() };
+        status.pgs.clean = 7;
+        storages.set_status(&key, &spec, &status);
+        for wanted in ["health{} 2", r#"pgs{,state="clean"} 7"#] {
+            assert!(samples().iter().any(|line| line == wanted), "{:?}", samples());
+        }
+        status.health = None;
+        storages.set_status(&key, &spec, &status);
+        assert_eq!(samples(), ["osds_desired{} 4"]);
+        storages.remove(&key);
+        assert!(samples().is_empty());
+    }
+}

@@ -412,13 +412,15 @@ pub(crate) fn parse_quantity(quantity: &str) -> Option<u64> {
         "G" => 1e9,
         "T" => 1e12,
         "P" => 1e15,
+        "E" => 1e18,
         "Ki" => 1024.0,
         "Mi" => 1024f64.powi(2),
         "Gi" => 1024f64.powi(3),
         "Ti" => 1024f64.powi(4),
         "Pi" => 1024f64.powi(5),
+        "Ei" => 1024f64.powi(6),
         "m" => 1e-3,
-        _ => return None,
+        _ => 10f64.powi(unit.strip_prefix(['e', 'E'])?.parse().ok()?),
     };
     // Volume sizes are far below the limit of an f64's exact integers.
     number.parse::<f64>().ok().map(|number| (number * scale) as u64)
@@ -430,9 +432,14 @@ mod tests {
 
     #[test]
     fn quantities_in_bytes() {
-        for (text, wanted) in
-            [("10Gi", 10 << 30), ("1500Mi", 1500 << 20), ("2G", 2_000_000_000), ("1.5Ki", 1536)]
-        {
+        for (text, wanted) in [
+            ("10Gi", 10 << 30),
+            ("1500Mi", 1500 << 20),
+            ("2G", 2_000_000_000),
+            ("1.5Ki", 1536),
+            ("10e9", 10_000_000_000),
+            ("8Ei", 1 << 63),
+        ] {
             assert_eq!(parse_quantity(text), Some(wanted), "{text}");
         }
         assert_eq!(parse_quantity("much"), None);

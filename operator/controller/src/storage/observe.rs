@@ -60,16 +60,15 @@ impl StorageWorker {
         let version_pod = watches
             .pods
             .get(&namespace, &StorageNames { namespace: &namespace, storage: &name }.version_pod());
-        let age = |it: &CephStorage| (it.creation_timestamp(), it.name_any());
-        let older = watches.storages.filter(|it| {
-            it.namespace() == storage.namespace()
-                && it.spec.cluster == storage.spec.cluster
-                && it.name_any() != name
-                && age(it) < age(&storage)
-        });
+        let storages = watches
+            .storages
+            .filter(|it| it.namespace() == storage.namespace() && it.spec.cluster == storage.spec.cluster);
         Ok(Observation {
             now: self.objects.now(),
-            older_storage: older.first().map(|it| it.name_any()),
+            storages: storages
+                .iter()
+                .filter_map(|it| Some((moment(&it.creation_timestamp()?), it.name_any())))
+                .collect(),
             storage,
             any_user: self.objects.context.defaults.any_user,
             cluster: ClusterFacts {
@@ -158,7 +157,6 @@ fn pod_fact(pod: &Pod) -> PodFact {
         [&it.state, &it.last_state].into_iter().flatten().find_map(|it| it.terminated.as_ref())
     });
     let shorten = |text: &str| text.chars().take(MESSAGE_MAX).collect::<String>();
-    let moment = |time: &Time| Moment::from_unix_seconds(time.0.as_second());
     PodFact {
         uid: common.uid,
         revision: common.revision,
@@ -203,16 +201,21 @@ fn claim_fact(claim: &PersistentVolumeClaim) -> ClaimFact {
 
 fn node_fact(node: &Node) -> NodeFact {
     let mut conditions = node.status.iter().flat_map(|it| it.conditions.iter().flatten());
-    // Autoscalers taint a node instead of cordoning it.
-    let is_leaving = |key: &str| matches!(key, "ToBeDeletedByClusterAutoscaler" | "karpenter.sh/disrupted");
     NodeFact {
         ready: conditions.any(|it| it.type_ == "Ready" && it.status == "True"),
-        cordoned: node.spec.as_ref().is_some_and(|spec| {
-            spec.unschedulable == Some(true)
-                || spec.taints.iter().flatten().any(|taint| is_leaving(&taint.key))
-        }),
+        cordoned: node.spec.as_ref().is_some_and(|spec| spec.unschedulable == Some(true)),
+        taints: node
+            .spec
+            .iter()
+            .flat_map(|spec| spec.taints.iter().flatten())
+            .map(|it| it.key.clone())
+            .collect(),
         labels: node.labels().clone(),
     }
+}
+
+fn moment(time: &Time) -> Moment {
+    Moment::from_unix_seconds(time.0.as_second())
 }
 
 fn text(map: &BTreeMap<String, String>, key: &str) -> String {

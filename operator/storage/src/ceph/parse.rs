@@ -54,7 +54,11 @@ impl Ceph {
             mutes: each(status, "/health/mutes", |it| get::<String>(it, "/code"))?,
             mon_release: get(monmap, "/min_mon_release")?,
             require_osd_release: CephRelease::from_name(&get::<String>(osdmap, "/require_osd_release")?),
-            osd_versions: get::<Object>(versions, "")?.keys().filter_map(|it| Version::parse(it)).collect(),
+            // An unknown version counts as the oldest, which holds an upgrade back.
+            osd_versions: get::<Object>(versions, "")?
+                .keys()
+                .map(|it| Version::parse(it).unwrap_or(Version(0, 0, 0)))
+                .collect(),
             ciphers: parse_ciphers(monmap)?,
             keys,
             mgr_available: get(mgr, "/available")?,

@@ -61,7 +61,7 @@ impl Planner<'_> {
     /// Returns the OSDs that a running drain may evict. Its first eviction leaves PGs degraded, so the budget would
     /// otherwise block it at the node's second OSD.
     fn draining_osds(&mut self) -> Vec<u32> {
-        let is_cordoned = |id: &u32| self.node(Daemon::osd(*id)).is_some_and(|node| node.cordoned);
+        let is_cordoned = |id: &u32| self.node(Daemon::osd(*id)).is_some_and(|node| node.is_draining());
         let domain = |id: &u32| self.ceph.osds.get(id).and_then(|osd| osd.domain(self.failure_domain()));
         let missing = self.missing_osds();
         let drained = missing.iter().find(|id| is_cordoned(id)).and_then(domain);

@@ -21,6 +21,8 @@ pub(super) struct Osd<'a> {
     pub(super) map: Option<&'a MapOsd>,
     pub(super) previous: Option<&'a OsdStatus>,
     pub(super) removal_requested: bool,
+    /// Whether a removal request names its ID with another UUID.
+    pub(super) has_foreign_request: bool,
     /// A state that does not follow from the pod, and its message.
     pub(super) finding: Option<(OsdState, String)>,
 }
@@ -30,17 +32,22 @@ pub(super) fn list<'a>(seen: &'a Observation, ceph: &'a Ceph) -> BTreeMap<u32, O
     let (status, annotations) = (seen.storage.status.as_ref(), seen.storage.metadata.annotations.as_ref());
     let mut uuids: BTreeMap<_, _> =
         status.iter().flat_map(|it| &it.osds).map(|it| (it.id, &it.uuid)).collect();
-    uuids.extend(seen.claims.iter().map(|(id, claim)| (*id, &claim.osd_uuid)));
+    for (id, claim) in &seen.claims {
+        if !claim.osd_uuid.is_empty() || !uuids.contains_key(id) {
+            uuids.insert(*id, &claim.osd_uuid);
+        }
+    }
     let mut all = BTreeMap::new();
     for (id, uuid) in uuids {
+        let request = annotations.and_then(|it| it.get(&format!("{}{id}", label::REMOVE_OSD)));
         let mut osd = Osd {
             id,
             uuid,
             claim: seen.claims.get(&id),
             map: ceph.osds.get(&id).filter(|it| it.uuid == *uuid),
             previous: status.and_then(|it| it.osd(id)).filter(|it| it.uuid == *uuid),
-            removal_requested: annotations.and_then(|it| it.get(&format!("{}{id}", label::REMOVE_OSD)))
-                == Some(uuid),
+            removal_requested: request == Some(uuid),
+            has_foreign_request: request.is_some_and(|it| it != uuid),
             finding: None,
         };
         osd.finding = osd.diagnose(ceph).map(|(state, message)| (state, message.to_owned()));
@@ -59,6 +66,10 @@ impl Osd<'_> {
             }
             None if self.is_unused() => (OsdState::Removed, "its PVC is being deleted"),
             None => (OsdState::Lost, "its PVC was deleted: remove the OSD"),
+            Some(claim) if claim.osd_uuid.is_empty() || claim.fsid.is_empty() => (
+                OsdState::Refused,
+                "its PVC has lost the annotation with the OSD's UUID or the fsid: restore that from ceph osd dump",
+            ),
             Some(claim) if claim.fsid != ceph.fsid => (
                 OsdState::Refused,
                 "its PVC belongs to a cluster with another fsid: restore that, or delete the PVC",

@@ -103,7 +103,7 @@ impl Planner<'_> {
         self.command(reason, format!("setting the CRUSH weight of osd.{id} to {weight:.4}"), command);
     }
 
-    /// A well-formed request that matches no OSD is not reported: it remains after each finished removal.
+    /// A well-formed request that matches no OSD blocks nothing: it remains after each finished removal.
     fn report_invalid_requests(&mut self) {
         for (name, uuid) in self.seen.storage.metadata.annotations.iter().flatten() {
             let is_uuid = uuid.split('-').map(str::len).eq([8, 4, 4, 4, 12]);

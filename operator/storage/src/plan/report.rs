@@ -36,7 +36,9 @@ impl Planner<'_> {
         };
         match node {
             Some((name, node)) if !node.ready => format!("node {name} is not ready"),
-            Some((name, node)) if node.cordoned && pod.node.is_none() => format!("node {name} is cordoned"),
+            Some((name, node)) if node.is_draining() && pod.node.is_none() => {
+                format!("node {name} is cordoned")
+            }
             _ if pod.deleted.is_some() => "its pod is terminating".into(),
             _ if pod.ready => "its pod runs, but Ceph does not list it as up".into(),
             _ => pod.problem().unwrap_or_else(|| "its pod is starting".into()),
@@ -46,7 +48,7 @@ impl Planner<'_> {
     fn osd_status(&self, osd: &Osd<'_>) -> OsdStatus {
         let daemon = osd.daemon();
         let exit = self.seen.pods.get(&daemon).filter(|pod| !pod.ready).and_then(|pod| pod.exit.as_ref());
-        let (state, message) = match (&osd.finding, exit) {
+        let (state, mut message) = match (&osd.finding, exit) {
             (Some(finding), _) => finding.clone(),
             (None, Some((EXIT_REFUSED, why))) => (OsdState::Refused, why.clone()),
             _ if self.is_up(daemon)
@@ -66,6 +68,10 @@ impl Planner<'_> {
             }
             _ => (OsdState::Creating, self.why_down(daemon)),
         };
+        if osd.has_foreign_request {
+            message += if message.is_empty() { "" } else { "; " };
+            message += "a removal request for this ID names another UUID, and is ignored";
+        }
         OsdStatus { id: osd.id, uuid: osd.uuid.into(), state, node: self.node_name(daemon).cloned(), message }
     }
 

@@ -46,7 +46,7 @@ impl Planner<'_> {
     }
 
     fn failure_with_new_settings(&self, daemon: Daemon, image: &Target) -> Option<String> {
-        let has_other_cause = self.node(daemon).is_some_and(|node| node.cordoned || !node.ready)
+        let has_other_cause = self.node(daemon).is_some_and(|node| node.is_draining() || !node.ready)
             || self.osd(daemon).is_some_and(|osd| !osd.is_in_service());
         if self.is_up(daemon) || has_other_cause {
             return None;

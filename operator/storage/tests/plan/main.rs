@@ -5,6 +5,7 @@ mod world;
 
 use std::collections::BTreeMap;
 
+use moncluster_api::Moment;
 use moncluster_api::storage::{CephStorageSpec, FailureDomain, OsdState, PgStatus};
 use moncluster_storage::{Action, Ceph, Daemon, ObjectKind, plan};
 use serde_json::Value;
@@ -136,6 +137,37 @@ fn a_lost_osd_is_replaced_but_not_purged() {
     world.request_removal(1);
     world.run_until("Ready");
     assert_eq!(world.status().osd(1), None);
+}
+
+#[test]
+fn a_removal_request_with_another_uuid_is_reported_and_changes_nothing() {
+    let mut world = World::ready();
+    world.request_removal(1);
+    let requests = world.seen.storage.metadata.annotations.as_mut().unwrap();
+    requests.values_mut().for_each(|uuid| uuid.clone_from(&world.ceph.osds[&2].uuid));
+    world.run_until("Ready");
+    assert!(world.log.is_empty() && world.status().osd(1).unwrap().message.contains("another UUID"));
+}
+
+#[test]
+fn an_osd_keeps_running_while_its_pvc_lacks_the_uuid() {
+    let mut world = World::ready();
+    let uuid = std::mem::take(&mut world.seen.claims.get_mut(&1).unwrap().osd_uuid);
+    world.run_until("VolumeRefused");
+    world.seen.claims.get_mut(&1).unwrap().osd_uuid = uuid;
+    world.run_until("Ready");
+    assert_eq!(world.log, [""; 0]);
+}
+
+#[test]
+fn only_the_oldest_storage_of_a_cluster_acts() {
+    let mut world = World::new();
+    let created = |seconds, name: &str| (Moment::from_unix_seconds(seconds), name.to_owned());
+    world.seen.storages = vec![created(3, "a"), created(2, "s"), created(1, "z")];
+    world.run_until("Conflict");
+    assert!(world.log.is_empty());
+    world.seen.storages.pop();
+    world.run_until("Ready");
 }
 
 #[test]

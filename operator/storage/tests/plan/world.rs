@@ -42,7 +42,7 @@ impl World {
         let seen = Observation {
             now: Moment::from_unix_seconds(0),
             storage: CephStorage::new("s", serde_json::from_value(spec).unwrap()),
-            older_storage: None,
+            storages: Vec::new(),
             any_user: false,
             cluster: ClusterFacts::default(),
             ceph: Err(String::new()),
