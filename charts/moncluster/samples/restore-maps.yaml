@@ -1,5 +1,5 @@
 # After a restore, imports the newer OSD maps of one stopped OSD: docs/guides/runbook.md, "Every store is lost".
-# Adjust the MonCluster's name (ceph), both images, the user, and the OSD's volume and data path.
+# It fits osd.0 of the sample ceph.yaml. Adjust both images, and if they differ, the MonCluster's name (ceph), the user and the PVC.
 apiVersion: v1
 kind: Pod
 metadata:
@@ -10,15 +10,27 @@ metadata:
 spec:
   restartPolicy: Never
   automountServiceAccountToken: false
-  securityContext: {runAsNonRoot: true, runAsUser: 167, runAsGroup: 167, seccompProfile: {type: RuntimeDefault}}
+  securityContext: {runAsNonRoot: true, runAsUser: 167, runAsGroup: 167, supplementalGroups: [6], seccompProfile: {type: RuntimeDefault}}
   initContainers:
     - name: collect
-      image: quay.io/ceph/ceph:v18  # the OSD's image
-      command: [ceph-objectstore-tool, --no-mon-config, --op, update-mon-db, --data-path, /osd/osd.0, --mon-store-path, /maps]
+      image: quay.io/ceph/ceph:v20.2.4  # the OSD's image
+      command:
+        - sh
+        - -ec
+        - |
+          data=$(dirname /osd/*/whoami)
+          if [ -b /dev/osd ]; then
+            data=$(mktemp -d)
+            ceph-bluestore-tool prime-osd-dir --no-mon-config --dev /dev/osd --path "$data"
+            ln -sf /dev/osd "$data/block"
+          fi
+          ceph-objectstore-tool --no-mon-config --op update-mon-db --data-path "$data" --mon-store-path /maps
       securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
       volumeMounts:
-        - {name: osd, mountPath: /osd}
         - {name: maps, mountPath: /maps}
+        - {name: tmp, mountPath: /tmp}
+        - {name: osd, mountPath: /osd}  # for a block volume, replace this line with the next
+      # volumeDevices: [{name: osd, devicePath: /dev/osd}]
   containers:
     - name: import
       image: localhost/moncluster  # status.version.target of the MonCluster
@@ -32,7 +44,7 @@ spec:
         - {name: access, mountPath: /access}
         - {name: tmp, mountPath: /tmp}
   volumes:
-    - {name: osd, persistentVolumeClaim: {claimName: osd-0}}
+    - {name: osd, persistentVolumeClaim: {claimName: ceph-osd-0}}
     - {name: maps, emptyDir: {}}
     - {name: tmp, emptyDir: {}}
     - name: access

@@ -149,6 +149,7 @@ pub(crate) const ALL: &[Scenario] = &[
     with_storage("storage::typos", storage::changes::typos),
     with_storage("storage::deleted_and_recreated", storage::changes::deleted_and_recreated),
     with_storage("storage::hibernation", storage::changes::hibernation),
+    with_storage("storage::restored_on_one_node", storage::restore::on_one_node),
     with_storage("storage::block_mode", storage::volumes::block_mode),
     Scenario {
         needs_ceph_cli: true,

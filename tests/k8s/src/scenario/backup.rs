@@ -22,10 +22,14 @@ use crate::world::{TIMEOUT, World};
 pub(super) fn restores_with_an_osd(world: &World) -> Result<()> {
     world.with_own_cluster(json!({"replicas": 3, "release": "reef"}), |cluster| {
         let result = lose_and_restore(world, cluster).map_err(|error| cluster.with_diagnostics(&error));
-        cluster.run(&["delete", "pod,pvc,secret", "-l", "scenario=backup"])?;
-        cluster.run(&["delete", "monrecovery", "--all"])?;
+        clean_up(cluster)?;
         result
     })
+}
+
+pub(super) fn clean_up(cluster: &Cluster) -> Result<()> {
+    cluster.run(&["delete", "pod,pvc,secret", "-l", "scenario=backup"])?;
+    cluster.run(&["delete", "monrecovery", "--all"]).map(drop)
 }
 
 fn lose_and_restore(world: &World, cluster: &Cluster) -> Result<()> {
@@ -59,7 +63,7 @@ fn lose_and_restore(world: &World, cluster: &Cluster) -> Result<()> {
         restored_epoch + 50 <= last_epoch,
         "epoch {restored_epoch} was restored, and {last_epoch} was the last"
     );
-    println!("    {}", import_maps(cluster)?.lines().next().unwrap_or_default());
+    println!("    {}", import_maps(cluster, daemons::IMAGE, "osd-0")?.lines().next().unwrap_or_default());
     ensure!(daemons::run_step(cluster, "epoch")? >= last_epoch, "the OSD's maps were not imported");
     daemons::start(cluster)?;
     daemons::run_step(cluster, "check")?;
@@ -69,7 +73,7 @@ fn lose_and_restore(world: &World, cluster: &Cluster) -> Result<()> {
 }
 
 /// Enables encrypted backups to a ReadWriteOnce PVC, first without the Secret. Returns the name of a backup.
-fn back_up(cluster: &Cluster) -> Result<String> {
+pub(super) fn back_up(cluster: &Cluster) -> Result<String> {
     let pods =
         || cluster.run(&["get", "pods", "-l", "moncluster.io/member", "-o", "jsonpath={..metadata.uid}"]);
     let before = pods()?;
@@ -97,7 +101,7 @@ fn back_up(cluster: &Cluster) -> Result<String> {
     Ok(name)
 }
 
-fn delete_store(cluster: &Cluster, member: &Member) -> Result<()> {
+pub(super) fn delete_store(cluster: &Cluster, member: &Member) -> Result<()> {
     cluster.run(&["delete", "pvc", &member.pvc, "--wait=false"])?;
     cluster.delete_pod(&member.pod)?;
     cluster.run(&["wait", "--for=delete", "--timeout=120s", &format!("pvc/{}", member.pvc)]).map(drop)
@@ -149,7 +153,7 @@ fn reject_damaged_backups(world: &World, cluster: &Cluster, backup: &str) -> Res
 }
 
 /// Creates a MonRecovery, and returns its final status.
-fn recover(cluster: &Cluster, backup: &str) -> Result<Value> {
+pub(super) fn recover(cluster: &Cluster, backup: &str) -> Result<Value> {
     let created = plugin(cluster, &["recover", "--lost", "a,b,c", "--backup", backup])?;
     let name = created.split(' ').next().unwrap_or_default();
     wait::until("the MonRecovery to finish", TIMEOUT * 2, || {
@@ -160,16 +164,18 @@ fn recover(cluster: &Cluster, backup: &str) -> Result<Value> {
 }
 
 /// Runs the sample pod, and returns its log.
-fn import_maps(cluster: &Cluster) -> Result<String> {
+pub(super) fn import_maps(cluster: &Cluster, image: &str, claim: &str) -> Result<String> {
     let sample = "charts/moncluster/samples/restore-maps.yaml";
     let mut pod: Value =
         serde_json::from_str(&cluster.run(&["create", "--dry-run=client", "-o", "json", "-f", sample])?)?;
-    pod["spec"]["initContainers"][0]["image"] = daemons::IMAGE.into();
+    pod["spec"]["volumes"][0]["persistentVolumeClaim"]["claimName"] = claim.into();
+    let collect = &mut pod["spec"]["initContainers"][0];
+    collect["image"] = image.into();
+    if cluster.run(&["get", "pvc", claim, "-o", "jsonpath={.spec.volumeMode}"])? == "Block" {
+        collect["volumeMounts"].as_array_mut().context("the sample has no mounts")?.pop();
+        collect["volumeDevices"] = json!([{"name": "osd", "devicePath": "/dev/osd"}]);
+    }
     pod["spec"]["containers"][0]["image"] = cluster.status()?["version"]["target"].clone();
-    // The lab has no DNS.
-    let monitor = cluster.pod(&cluster.peon()?.pod)?.unwrap_or_default();
-    pod["spec"]["hostAliases"] =
-        json!([{"ip": monitor["status"]["podIP"], "hostnames": ["ceph-mons.mons.svc"]}]);
     daemons::create(cluster, pod)?;
     let phase = wait::until("the import", TIMEOUT, || {
         let phase = cluster.pod("restore-maps")?.unwrap_or_default()["status"]["phase"].clone();
@@ -177,6 +183,7 @@ fn import_maps(cluster: &Cluster) -> Result<String> {
     })?;
     let log = cluster.run(&["logs", "restore-maps", "-c", "import"]);
     ensure!(phase == "Succeeded", "{log:?}\n{:?}", cluster.run(&["logs", "restore-maps", "-c", "collect"]));
+    cluster.delete_pod("restore-maps")?;
     log
 }
 

@@ -2,6 +2,7 @@
 
 pub(super) mod changes;
 pub(super) mod nodes;
+pub(super) mod restore;
 pub(super) mod upgrade;
 pub(super) mod volumes;
 
