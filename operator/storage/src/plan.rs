@@ -85,6 +85,10 @@ struct Planner<'a> {
 
 impl<'a> Planner<'a> {
     fn run(&mut self) {
+        if self.ceph.checks.contains("OSDMAP_RESTORE_PAUSED") {
+            let message = "the OSD map is paused after a restore: see ceph osd restore status";
+            self.out.block("RestorePaused", message.into());
+        }
         self.track_clean_pgs();
         self.choose_failure_domain();
         self.find_pools();

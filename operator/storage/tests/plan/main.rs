@@ -171,6 +171,16 @@ fn only_the_oldest_storage_of_a_cluster_acts() {
 }
 
 #[test]
+fn the_osds_are_started_while_the_osd_map_is_paused_after_a_restore() {
+    let mut world = World::ready();
+    world.ceph.checks = ["OSDMAP_RESTORE_PAUSED".into()].into();
+    world.seen.sets.remove(&Daemon::osd(1));
+    world.objects.remove(&(ObjectKind::StatefulSet, "s-osd-1".into()));
+    world.run_until("RestorePaused");
+    assert_eq!(world.log, ["apply StatefulSet s-osd-1"]);
+}
+
+#[test]
 fn without_monitors_only_the_budget_is_closed() {
     let mut world = World::ready();
     world.seen.ceph = Err("no quorum".into());

@@ -42,7 +42,7 @@ fn lose_and_restore(world: &World, storage: &Storage) -> Result<()> {
     let status = backup::recover(cluster, &name)?;
     ensure!(status["phase"] == "Succeeded", "{status}");
     cluster.wait_idle(3, TIMEOUT)?;
-    for claim in ["ceph-osd-0", "ceph-osd-3"] {
+    for claim in ["ceph-osd-3", "ceph-osd-2", "ceph-osd-1", "ceph-osd-0"] {
         let log = backup::import_maps(cluster, &format!("localhost/ceph:{SAMPLE_RELEASE}"), claim)?;
         println!("    {claim}: {}", log.lines().next().unwrap_or_default());
     }
