@@ -5,8 +5,9 @@
 //! next epoch. If that wait collects only one change, a script is sending changes serially: batching cannot help,
 //! and the debt is reset.
 //!
-//! Only commands of the OSD service, pool operations and boots wait. Failure reports, `up_thru`, `pg_temp` and the
-//! blocklisting of a replaced manager or MDS do not pass through here, and their epochs add no debt.
+//! Only commands of the OSD service, pool operations, boots and a large cluster's reports of created PGs wait.
+//! Failure reports, `up_thru`, `pg_temp` and the blocklisting of a replaced manager or MDS do not pass through
+//! here, and their epochs add no debt.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -69,7 +70,7 @@ impl Pacer {
 impl Operations {
     /// On the leader: queues a write for the next value, or holds it for a later OSD map epoch.
     pub(super) fn enqueue(&mut self, now: Duration, operation: Operation) {
-        if !is_paced(&operation) {
+        if !is_paced(&operation, self.osdmap().osds.len()) {
             return self.queue.push_back(operation);
         }
         let pacer = &mut self.pacer;
@@ -126,13 +127,15 @@ impl Operations {
     }
 }
 
-fn is_paced(operation: &Operation) -> bool {
+fn is_paced(operation: &Operation, osds: usize) -> bool {
     match &operation.call {
         Some(call) => {
             let is_named = || Osd::COMMANDS.iter().copied().flatten().any(|known| known.name == call.name());
             // Checking `is_frequent` first skips the search for config-key writes.
             !call.command.is_frequent && is_named()
         }
+        // In a small cluster these would use up the burst, and delay the commands that follow a pool's creation.
+        None if matches!(operation.message, Message::OsdPgCreated(_)) => osds > LARGE_CLUSTER_OSDS as usize,
         None => {
             matches!(operation.message, Message::PoolOp(_) | Message::RemoveSnaps(_) | Message::OsdBoot(_))
         }

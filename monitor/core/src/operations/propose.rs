@@ -16,7 +16,7 @@ use crate::service::{log, osd};
 
 /// This many `MOSDPGCreated` count as one operation of a value. They are tiny, but each value with one costs an OSD
 /// map epoch, and new pools send one per PG.
-const PG_REPORTS_PER_OPERATION: usize = 8;
+const PG_REPORTS_PER_OPERATION: usize = 32;
 
 /// A value that was proposed, with the operations that wait for it.
 #[derive(Debug)]

@@ -2,11 +2,13 @@
 
 use std::time::Duration;
 
-use mon_osdmap::OsdId;
+use mon_osdmap::pool::PoolFlags;
+use mon_osdmap::{OsdId, PgId};
 use mon_types::id::{MapEpoch, Version};
 use mon_types::message::osd::FailureFlags;
 use mon_types::message::{
-    MMonGetOSDMap, MMonSubscribe, MOSDAlive, MOSDFailure, Message, PaxosServiceMessage, SubscribeItem,
+    MMonGetOSDMap, MMonSubscribe, MOSDAlive, MOSDFailure, MOSDPGCreated, Message, PaxosServiceMessage,
+    SubscribeItem,
 };
 use serde_json::json;
 
@@ -67,6 +69,23 @@ fn a_burst_commits_at_once_and_churn_is_batched() {
     assert!((25..=31).contains(&epochs), "{epochs}");
     pass_ms(&mut world, 360);
     assert_eq!(world.services.osdmap().blocklist.len(), 600);
+}
+
+#[test]
+fn reports_of_created_pgs_are_paced_only_in_a_large_cluster() {
+    for (max_osd, expected) in [(100, 32..33), (1001, 1..16)] {
+        let mut world = paced(&[]);
+        assert_eq!(world.run(&json!({"prefix": "osd setmaxosd", "newmax": max_osd})).code, 0);
+        assert_eq!(world.run(&json!({"prefix": "osd pool create", "pool": "new", "pg_num": 32})).code, 0);
+        let (pool, before) = (*world.services.osdmap().pools.iter().last().unwrap().0, epoch(&world));
+        for seed in 0..32 {
+            let osd = world.open_session(300 + u64::from(seed), "osd.0", "allow profile osd");
+            world.client_send(osd, 0, MOSDPGCreated { pg: PgId::new(pool, seed), ..Default::default() });
+        }
+        pass_ms(&mut world, 360);
+        assert!(expected.contains(&(epoch(&world) - before)), "{before} to {}", epoch(&world));
+        assert!(!world.services.osdmap().pool(pool).unwrap().flags.contains(PoolFlags::CREATING));
+    }
 }
 
 #[test]
