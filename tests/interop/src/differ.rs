@@ -55,7 +55,7 @@ pub(crate) struct Options {
     /// Maximum number of reruns for shrinking each new difference.
     #[arg(long, default_value_t = 40, value_name = "RUNS")]
     shrink: usize,
-    /// Write the steps of each seed that shows a difference to `SEED.jsonl` in this directory.
+    /// Write the steps of each seed that shows a difference to `SEED.jsonl` in this directory, and the last states to `SEED.json`.
     #[arg(long, value_name = "DIRECTORY")]
     save: Option<PathBuf>,
     /// Run the steps in this file, one JSON object per line, instead of generated ones.
@@ -85,13 +85,20 @@ pub(crate) fn run(binary: &Path, roots: &Path, options: &Options) -> Result<bool
         let run = explore(setup, seed, plan, &mut coverage)?;
         if let Some(folder) = options.save.as_ref().filter(|_| !run.differences.is_empty()) {
             std::fs::write(folder.join(format!("{seed}.jsonl")), step::print(&run.steps))?;
+            std::fs::write(folder.join(format!("{seed}.json")), run.states.to_string())?;
         }
-        println!("seed {seed}: {} steps{}", run.steps.len(), run.remark);
+        println!(
+            "seed {seed}: {} steps, {} differences{}",
+            run.steps.len(),
+            run.differences.len(),
+            run.remark
+        );
         for (at, difference) in run.differences {
             if kinds.insert(difference.kind()) {
                 println!("{difference}");
                 if options.shrink > 0 {
-                    let steps = shrink::shrink(setup, &run.steps[..=at], &difference, options.shrink)?;
+                    let steps =
+                        shrink::shrink(setup, &run.steps[..=at], &run.inert, &difference, options.shrink)?;
                     println!("  steps for --replay:\n{}", step::print(&steps));
                 }
             }
@@ -110,8 +117,13 @@ struct Plan<'a> {
 }
 
 /// The result of one seed.
+#[derive(Default)]
 struct Run {
     steps: Vec<Step>,
+    /// For each step, whether it only read or was rejected.
+    inert: Vec<bool>,
+    /// The states of both clusters after the last step.
+    states: serde_json::Value,
     /// The differences, each with the index of the step that showed it.
     differences: Vec<(usize, Difference)>,
     /// The reason why the run ended early, if it did.
@@ -123,13 +135,14 @@ fn explore(setup: Setup<'_>, seed: u32, plan: Plan<'_>, coverage: &mut Coverage)
     let mut pair = Pair::start(setup)?;
     let mut generator = Generator::new(seed, &pair.descriptions, plan, setup)?;
     if !setup.is_live || plan.frozen > 0 {
-        coverage.expect(generator.prefixes());
+        coverage.expect(generator.commands());
     }
-    let mut run = Run { steps: Vec::new(), differences: Vec::new(), remark: String::new() };
+    let mut run = Run::default();
     for at in 0..plan.steps + plan.frozen {
         let step = generator.next(&mut pair)?;
         let outcome = pair.run(&step).with_context(|| format!("seed {seed}, step {at}: {step}"))?;
         coverage.count(&step, &outcome);
+        run.inert.push(pair.is_inert(&step, &outcome));
         run.steps.push(step);
         match outcome {
             Outcome::Same { .. } | Outcome::Explained => {}
@@ -139,12 +152,13 @@ fn explore(setup: Setup<'_>, seed: u32, plan: Plan<'_>, coverage: &mut Coverage)
                 run.differences.push((at, difference));
                 break;
             }
-            Outcome::CephMonCrashed => {
-                run.remark = format!(", then ceph-mon crashed on {}", run.steps[at]);
+            Outcome::CephMonCrashed(reason) => {
+                run.remark = format!(", then ceph-mon crashed on {}: {reason}", run.steps[at]);
                 break;
             }
         }
     }
+    run.states = pair.dump_states();
     Ok(run)
 }
 
@@ -164,7 +178,8 @@ pub(crate) fn sample(world: &World) -> Result<()> {
 
 /// Replays steps that once showed a difference between the monitors alone.
 pub(crate) fn regressions(world: &World) -> Result<()> {
-    replay(world, include_str!("differ/regressions.jsonl"), false)
+    // An empty line starts new clusters.
+    include_str!("differ/regressions.jsonl").split("\n\n").try_for_each(|steps| replay(world, steps, false))
 }
 
 /// Replays steps that once showed a difference with OSDs, a manager and an MDS running.

@@ -69,8 +69,7 @@ impl<'a> Arguments<'a> {
                 (text("name"), parameter["req"] == "false" || parameter["req"] == false);
             let likelihood = match name {
                 "val" => 0.95,
-                // The two clusters number their epochs differently.
-                "epoch" | "prior_version" => 0.0,
+                "epoch" | "prior_version" => 0.2,
                 "pool2" | "profile" | "caps" => 0.85,
                 _ if name.starts_with("yes_i_") => 0.7,
                 _ if self.prefix == "osd pool create" => 0.15,
@@ -157,7 +156,14 @@ impl<'a> Arguments<'a> {
             "CephInt" if self.prefix.starts_with("osd pool stretch") => {
                 json!(self.number("0 1 2 2 2 3 3 4") as i64)
             }
-            "CephInt" if name.ends_with("_id") => json!(self.rng.random_range(1..3)),
+            // The two clusters number their epochs differently, so only one that neither has is comparable.
+            "CephInt" if ["epoch", "prior_version"].contains(&name) => json!(1_000_000),
+            "CephInt" if name.ends_with("_id") => {
+                let fs_name = &self.command[name.replace("_id", "_name")];
+                let mut all = self.state.of("fs dump")["filesystems"].as_array().into_iter().flatten();
+                let named = all.find(|fs| fs["mdsmap"]["fs_name"] == *fs_name);
+                named.filter(|_| self.rng.random_bool(0.9)).map_or_else(|| json!(1), |fs| fs["id"].clone())
+            }
             "CephChoices" => json!(self.word(&text("strings").replace('|', " "))),
             "CephInt" => json!(self.number("-1 0 1 1 2 2 3 4 8 12 16 100").clamp(low, high) as i64),
             "CephFloat" if name == "expire" => json!(10_000.0),
@@ -186,6 +192,7 @@ impl<'a> Arguments<'a> {
             "role" | "role_or_gid" if self.rng.random_bool(0.3) => self.word("0 1 m 1:0 f0:1 nonsense"),
             "role" | "role_or_gid" => format!("{}:0", self.file_system()),
             "who" | "ids" | "id" if is("mds ") || is("mgr ") => self.word("m x 1 nonsense"),
+            "id" | "ids" if is("mon ") => self.word("a b"),
             "module" => self.word("iostat balancer nfs nonsense"),
             "property" => self.word("arch osd_objectstore nonsense"),
             "key_type" => self.word("aes aes256k aes256k nonsense"),

@@ -7,10 +7,15 @@ use super::explained;
 use super::pair::Outcome;
 use super::step::Step;
 
+/// The result code of a command that the caps do not allow.
+const ACCESS_DENIED: i32 = -13;
+
 #[derive(Debug, Default)]
 struct Seen {
     succeeded: bool,
+    /// Whether it failed for another reason than the user's caps.
     failed: bool,
+    has_parameters: bool,
 }
 
 #[derive(Debug, Default)]
@@ -22,20 +27,18 @@ pub(super) struct Coverage {
 
 impl Coverage {
     /// Registers the commands that the generator can produce.
-    pub(super) fn expect<'a>(&mut self, prefixes: impl Iterator<Item = &'a str>) {
-        for prefix in prefixes {
-            self.commands.entry(prefix.to_owned()).or_default();
+    pub(super) fn expect<'a>(&mut self, commands: impl Iterator<Item = (&'a str, bool)>) {
+        for (prefix, has_parameters) in commands {
+            self.commands.entry(prefix.to_owned()).or_default().has_parameters |= has_parameters;
         }
     }
 
     pub(super) fn count(&mut self, step: &Step, outcome: &Outcome) {
         self.steps += 1;
-        let seen = self.commands.entry(step.name()).or_default();
-        match outcome {
-            Outcome::Same { code } if *code >= 0 => seen.succeeded = true,
-            Outcome::Same { .. } => seen.failed = true,
-            Outcome::Explained => self.explained += 1,
-            Outcome::RepliesDiffer(_) | Outcome::Diverged(_) | Outcome::CephMonCrashed => {}
+        self.explained += usize::from(matches!(outcome, Outcome::Explained));
+        if let (Some(seen), Outcome::Same { code }) = (self.commands.get_mut(&step.name()), outcome) {
+            seen.succeeded |= *code >= 0;
+            seen.failed |= *code < 0 && *code != ACCESS_DENIED;
         }
     }
 
@@ -43,27 +46,28 @@ impl Coverage {
         self.steps
     }
 
-    fn lacking(&self, has: impl Fn(&Seen) -> bool, why: fn(&str) -> Option<&'static str>) -> String {
-        let shown = |name: &String| why(name).map_or_else(|| name.clone(), |why| format!("{name} ({why})"));
-        let names: Vec<String> =
-            self.commands.iter().filter(|(_, seen)| !has(seen)).map(|(name, _)| shown(name)).collect();
-        format!("({}): {}", names.len(), names.join(", "))
+    /// Lists the commands that lack a result, with a line for each reason.
+    fn list_missing(&self, has: fn(&Seen) -> bool, why: fn(&str, &Seen) -> Option<&'static str>) -> String {
+        let mut by_reason: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
+        for (name, seen) in self.commands.iter().filter(|(_, seen)| !has(seen)) {
+            by_reason.entry(why(name, seen).unwrap_or("UNEXPLAINED")).or_default().push(name);
+        }
+        by_reason
+            .iter()
+            .map(|(why, names)| format!("  {why} ({}): {}\n", names.len(), names.join(", ")))
+            .collect()
     }
 }
 
 impl fmt::Display for Coverage {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { steps, explained, commands } = self;
-        writeln!(
-            f,
-            "{steps} steps of {} commands and calls; {explained} rejected on purpose",
-            commands.len()
-        )?;
-        writeln!(
-            f,
-            "never seen to succeed {}",
-            self.lacking(|seen| seen.succeeded, explained::why_no_success)
-        )?;
-        writeln!(f, "never seen to fail {}", self.lacking(|seen| seen.failed, |_| None))
+        writeln!(f, "{steps} steps, {} commands; {explained} steps rejected on purpose", commands.len())?;
+        let no_success = self.list_missing(|seen| seen.succeeded, |name, _| explained::why_no_success(name));
+        let no_failure = self.list_missing(
+            |seen| seen.failed,
+            |name, seen| explained::why_no_failure(name, seen.has_parameters),
+        );
+        write!(f, "never seen to succeed:\n{no_success}never seen to fail, except for caps:\n{no_failure}")
     }
 }

@@ -110,6 +110,15 @@ pub(super) fn why_no_success(prefix: &str) -> Option<&'static str> {
         .or_else(|| NEEDS_DAEMONS.contains(&prefix).then_some("it needs --live --frozen"))
 }
 
+/// Commands with parameters that only caps make fail.
+const NEVER_FAILS: &[(&[&str], &str)] = &[];
+
+/// Returns why only caps may have made a command fail in a run.
+pub(super) fn why_no_failure(prefix: &str, has_parameters: bool) -> Option<&'static str> {
+    let never = NEVER_FAILS.iter().find(|(prefixes, _)| prefixes.contains(&prefix));
+    never.map(|(_, why)| *why).or_else(|| (!has_parameters).then_some("it has no arguments"))
+}
+
 fn is_listed(table: &[(&[&str], &str)], prefix: &str) -> bool {
     table.iter().flat_map(|(starts, _)| *starts).any(|start| prefix.starts_with(start))
 }

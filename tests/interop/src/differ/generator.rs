@@ -68,9 +68,9 @@ impl Generator {
         })
     }
 
-    /// Returns the prefixes of the commands that may be generated from the table.
-    pub(super) fn prefixes(&self) -> impl Iterator<Item = &str> {
-        self.signatures.iter().map(|command| &*command.prefix)
+    /// Returns the prefix of each command that may be generated from the table, and whether it has parameters.
+    pub(super) fn commands(&self) -> impl Iterator<Item = (&str, bool)> {
+        self.signatures.iter().map(|command| (&*command.prefix, !command.parameters.is_empty()))
     }
 
     pub(super) fn next(&mut self, pair: &mut Pair) -> Result<Step> {
@@ -90,14 +90,18 @@ impl Generator {
             self.crush_maps.push(pair.crush_map()?);
         }
         let user = USERS.choose(&mut self.rng).map(|(user, ..)| *user);
-        let user = user.filter(|_| self.rng.random_bool(0.15)).unwrap_or(ADMIN).to_owned();
+        let user = user.filter(|_| self.rng.random_bool(0.2)).unwrap_or(ADMIN).to_owned();
         if !self.is_live && self.rng.random_bool(0.001) {
             return Ok(Step::Event { event: Event::Restart, daemon: "mon.a".into() });
         }
         if self.has_calls && self.rng.random_bool(0.06) {
             let (call, args) = Arguments::new(&mut self.rng, pair.state(), "").call();
             // Without the cap `osd r`, librados waits for a map forever.
-            let user = if user == "bootstrap" { ADMIN.to_owned() } else { user };
+            let user = if ["bootstrap", "roles", "crash"].contains(&user.as_str()) {
+                ADMIN.to_owned()
+            } else {
+                user
+            };
             return Ok(Step::Call { call: call.into(), args, user });
         }
         let Signature { prefix, parameters, .. } =
@@ -182,7 +186,23 @@ fn prelude(rng: &mut ChaCha8Rng) -> Vec<Step> {
         json!({"prefix": "osd crush weight-set create-compat"}),
         json!({"prefix": "fs new", "fs_name": "f0", "metadata": "p2", "data": "p3"}),
         json!({"prefix": "fs mirror enable", "fs_name": "f0"}),
+        json!({"prefix": "osd pool create", "pool": "p5"}),
+        json!({"prefix": "osd pool application enable", "pool": "p0", "app": "rbd"}),
+        json!({"prefix": "osd tier add", "pool": "p0", "tierpool": "p5"}),
+        json!({"prefix": "osd pool mksnap", "pool": "p1", "snap": "s0"}),
     ];
     commands.extend(optional.into_iter().filter(|_| rng.random_bool(0.6)));
+    if rng.random_bool(0.25) {
+        // Two file systems that are offline, as `fs swap` and `fs rename` need them.
+        commands.extend(["p6", "p7"].map(|pool| json!({"prefix": "osd pool create", "pool": pool})));
+        commands.push(json!({"prefix": "fs new", "fs_name": "f1", "metadata": "p6", "data": "p7"}));
+        for name in ["f0", "f1"] {
+            commands.extend([
+                json!({"prefix": "fs mirror disable", "fs_name": name}),
+                json!({"prefix": "fs fail", "fs_name": name}),
+                json!({"prefix": "fs set", "fs_name": name, "var": "refuse_client_session", "val": "true"}),
+            ]);
+        }
+    }
     commands.into_iter().map(Step::command).collect()
 }

@@ -41,7 +41,7 @@ pub(super) enum Outcome {
     RepliesDiffer(Difference),
     Diverged(Difference),
     /// ceph-mon or one of its daemons crashed or hung, and moncluster did not.
-    CephMonCrashed,
+    CephMonCrashed(String),
 }
 
 #[derive(Debug)]
@@ -114,7 +114,9 @@ impl Pair {
             match pair.run(step).with_context(|| step.to_string())? {
                 Outcome::Same { .. } | Outcome::Explained => {}
                 Outcome::RepliesDiffer(found) | Outcome::Diverged(found) => return Ok(Some(found)),
-                Outcome::CephMonCrashed => bail!("the cluster on ceph-mon crashed or hung at {step}"),
+                Outcome::CephMonCrashed(reason) => {
+                    bail!("the cluster on ceph-mon failed at {step}: {reason}")
+                }
             }
         }
         Ok(None)
@@ -130,62 +132,74 @@ impl Pair {
         self.ceph_mon.command(json!({"prefix": "osd getcrushmap"}))
     }
 
+    /// Returns the states of both clusters as JSON.
+    pub(super) fn dump_states(&self) -> Value {
+        let dump = |side: &Side| -> Value {
+            State::COMMANDS.into_iter().map(|command| (command, side.state.of(command).clone())).collect()
+        };
+        json!({"ceph-mon": dump(&self.ceph_mon), "moncluster": dump(&self.moncluster)})
+    }
+
+    /// Whether a step with this outcome should have left the state as it was.
+    pub(super) fn is_inert(&self, step: &Step, outcome: &Outcome) -> bool {
+        matches!(outcome, Outcome::Same { code: ..0 } | Outcome::Explained)
+            || self.queries.contains(&step.name())
+    }
+
     pub(super) fn run(&mut self, step: &Step) -> Result<Outcome> {
+        self.run_and_compare(step).or_else(|error| {
+            let Failed { kind, reason } = error.downcast()?;
+            Ok(match kind {
+                Kind::CephMon => Outcome::CephMonCrashed(reason),
+                Kind::Moncluster => {
+                    let mismatch =
+                        Mismatch { path: "daemons".into(), moncluster: reason, ceph_mon: "running".into() };
+                    Outcome::Diverged(Difference { step: step.clone(), mismatch })
+                }
+            })
+        })
+    }
+
+    fn run_and_compare(&mut self, step: &Step) -> Result<Outcome> {
         let difference = |mismatch| Difference { step: step.clone(), mismatch };
-        let failure = |error: anyhow::Error| match error.downcast_ref::<Failed>() {
-            Some(failed) => {
-                let (moncluster, ceph_mon) = (failed.to_string(), "running".to_owned());
-                Ok(Outcome::Diverged(difference(Mismatch { path: "daemons".into(), moncluster, ceph_mon })))
-            }
-            None => Err(error),
-        };
-        let moncluster = match self.moncluster.run(step) {
-            Ok(reply) => reply,
-            Err(error) => return failure(error),
-        };
+        let moncluster = self.moncluster.run(step)?;
         self.is_live &= !matches!(step, Step::Event { event: Event::Freeze, .. });
         if explained::is_rejected_on_purpose(step, &moncluster) {
             return Ok(Outcome::Explained);
         }
         // Most steps only read, or are rejected by both. If one of those changes anything, the next comparison shows it.
         let is_query = !self.is_live && self.queries.contains(&step.name());
-        let is_inert = |ceph_mon: &Reply| is_query || (ceph_mon.code < 0 && ceph_mon.code == moncluster.code);
-        let ceph_mon = self.ceph_mon.run(step).and_then(|reply| match is_inert(&reply) {
-            true => Ok(reply),
-            false => self.ceph_mon.observe().map(|()| reply),
-        });
-        let ceph_mon = match ceph_mon {
-            Ok(reply) => reply,
-            Err(error) if error.is::<Failed>() => return Ok(Outcome::CephMonCrashed),
-            Err(error) => return Err(error),
+        let ceph_mon = self.ceph_mon.run(step)?;
+        let states = if is_query || (ceph_mon.code < 0 && ceph_mon.code == moncluster.code) {
+            None
+        } else if (moncluster.code == 0) == (ceph_mon.code == 0) {
+            self.settle()?
+        } else {
+            // The step succeeded on only one side, so waiting for equal states is pointless.
+            self.compare_states()?
         };
-        let replies = compare(step, self.release, &moncluster, &ceph_mon);
-        // If the step succeeded on only one side, waiting for equal states is pointless.
-        let states = match (moncluster.code == 0) == (ceph_mon.code == 0) {
-            _ if is_inert(&ceph_mon) => Ok(None),
-            true => self.settle(),
-            false => self.moncluster.observe().map(|()| self.moncluster.state.mismatch(&self.ceph_mon.state)),
-        };
-        Ok(match (replies, states) {
-            (_, Err(error)) => return failure(error),
-            (_, Ok(Some(found))) if explained::is_freed_memory(&found.path, &found.ceph_mon) => {
-                Outcome::CephMonCrashed
+        Ok(match (compare(step, self.release, &moncluster, &ceph_mon), states) {
+            (_, Some(found)) if explained::is_freed_memory(&found.path, &found.ceph_mon) => {
+                Outcome::CephMonCrashed(format!("{} is a heap address", found.path))
             }
-            (None, Ok(None)) => Outcome::Same { code: moncluster.code },
-            (Some(mismatch), Ok(None)) => Outcome::RepliesDiffer(difference(mismatch)),
-            (Some(mismatch), Ok(Some(_))) | (None, Ok(Some(mismatch))) => {
-                Outcome::Diverged(difference(mismatch))
-            }
+            (None, None) => Outcome::Same { code: moncluster.code },
+            (Some(mismatch), None) => Outcome::RepliesDiffer(difference(mismatch)),
+            (Some(mismatch), Some(_)) | (None, Some(mismatch)) => Outcome::Diverged(difference(mismatch)),
         })
+    }
+
+    fn compare_states(&mut self) -> Result<Option<Mismatch>> {
+        // moncluster first, so that a crash of ceph-mon does not hide one of moncluster.
+        self.moncluster.observe()?;
+        self.ceph_mon.observe()?;
+        Ok(self.moncluster.state.mismatch(&self.ceph_mon.state))
     }
 
     /// Waits until the states are equal and, in live mode, idle. Returns what still differs at the timeout.
     fn settle(&mut self) -> Result<Option<Mismatch>> {
-        self.moncluster.observe()?;
-        let mut mismatch = self.moncluster.state.mismatch(&self.ceph_mon.state);
-        let may_lag = |found: &Mismatch| {
-            self.has_daemons || found.path.starts_with("health") || self.ceph_mon.state.of("health").is_null()
-        };
+        let is_first = self.ceph_mon.state.of("health").is_null();
+        let mut mismatch = self.compare_states()?;
+        let may_lag = |found: &Mismatch| self.has_daemons || found.path.starts_with("health") || is_first;
         if !self.is_live && !mismatch.as_ref().is_some_and(may_lag) {
             return Ok(mismatch);
         }
@@ -202,10 +216,7 @@ impl Pair {
 
     /// Returns what differs now, or what a live cluster is still busy with.
     fn find_mismatch(&mut self) -> Result<Option<Mismatch>> {
-        // Not a `Failed`, which would be blamed on moncluster.
-        self.ceph_mon.observe().or_else(|error| bail!("the cluster on ceph-mon: {error:#}"))?;
-        self.moncluster.observe()?;
-        let mismatch = self.moncluster.state.mismatch(&self.ceph_mon.state);
+        let mismatch = self.compare_states()?;
         if mismatch.is_some() || !self.is_live {
             return Ok(mismatch);
         }

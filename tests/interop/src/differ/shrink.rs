@@ -6,25 +6,31 @@ use super::pair::{Difference, Outcome, Pair, Setup};
 use super::step::Step;
 
 /// Drops ever smaller runs of steps for as long as the last step shows the same kind of difference, within `budget` reruns.
+/// The first attempt drops all steps that `inert` marks.
 pub(super) fn shrink(
     setup: Setup<'_>,
     steps: &[Step],
+    inert: &[bool],
     found: &Difference,
     budget: usize,
 ) -> Result<Vec<Step>> {
     let Some((last, before)) = steps.split_last() else { return Ok(Vec::new()) };
-    let mut kept = minimise(before.to_vec(), budget, |before| {
+    let still_fails = |before: &[Step]| -> Result<bool> {
         let mut pair = Pair::start(setup)?;
         for step in before {
-            if matches!(pair.run(step)?, Outcome::Diverged(_) | Outcome::CephMonCrashed) {
+            if matches!(pair.run(step)?, Outcome::Diverged(_) | Outcome::CephMonCrashed(_)) {
                 return Ok(false);
             }
         }
         Ok(match pair.run(last)? {
             Outcome::RepliesDiffer(again) | Outcome::Diverged(again) => again.kind() == found.kind(),
-            Outcome::Same { .. } | Outcome::Explained | Outcome::CephMonCrashed => false,
+            Outcome::Same { .. } | Outcome::Explained | Outcome::CephMonCrashed(_) => false,
         })
-    })?;
+    };
+    let changes: Vec<Step> =
+        before.iter().zip(inert).filter(|(_, is_inert)| !**is_inert).map(|(step, _)| step.clone()).collect();
+    let start = if still_fails(&changes)? { changes } else { before.to_vec() };
+    let mut kept = minimise(start, budget.saturating_sub(1), still_fails)?;
     kept.push(last.clone());
     Ok(kept)
 }

@@ -29,11 +29,15 @@ const LIVENESS_INTERVAL: Duration = Duration::from_millis(200);
 
 /// A failure of the cluster, not of the tester.
 #[derive(Debug)]
-pub(super) struct Failed(String);
+pub(super) struct Failed {
+    /// The monitor that the cluster runs on.
+    pub(super) kind: Kind,
+    pub(super) reason: String,
+}
 
 impl fmt::Display for Failed {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.0)
+        f.write_str(&self.reason)
     }
 }
 
@@ -48,6 +52,7 @@ pub(super) struct Side {
     pub(super) state: State,
     /// The output of `osd stat` at that time, which has the epoch.
     osd_stat: String,
+    kind: Kind,
 }
 
 impl Side {
@@ -64,6 +69,7 @@ impl Side {
             cluster,
             state: State::default(),
             osd_stat: String::new(),
+            kind,
         };
         for (user, mon, osd) in USERS {
             let entity = format!("client.{user}");
@@ -119,14 +125,23 @@ impl Side {
             }
             self.check_alive()?;
         }
-        Err(Failed(format!("no reply within {DAEMON_TIMEOUT:?}")).into())
+        Err(self.failure(format!("no reply within {DAEMON_TIMEOUT:?}")))
+    }
+
+    fn failure(&self, reason: String) -> anyhow::Error {
+        Failed { kind: self.kind, reason }.into()
     }
 
     fn check_alive(&mut self) -> Result<()> {
         if !self.cluster.is_running("a")? {
-            return Err(Failed(format!("mon.a has exited\n{}", self.cluster.log_tails())).into());
+            let log = self.cluster.log("a");
+            let cause = log
+                .lines()
+                .find(|line| line.contains("FAILED ceph_assert") || line.contains("Caught signal"));
+            let cause = cause.map_or_else(|| self.cluster.log_tails(), str::to_owned);
+            return Err(self.failure(format!("mon.a has exited: {cause}")));
         }
-        self.daemons.exited()?.map_or(Ok(()), |name| Err(Failed(format!("{name} has exited")).into()))
+        self.daemons.exited()?.map_or(Ok(()), |name| Err(self.failure(format!("{name} has exited"))))
     }
 
     fn apply_event(&mut self, event: Event, daemon: &str) -> Result<()> {

@@ -10,12 +10,17 @@ use serde_json::Value;
 pub(super) const ADMIN: &str = "admin";
 
 /// Client IDs with their `mon` and `osd` caps.
-pub(super) const USERS: [(&str, &str, &str); 5] = [
+pub(super) const USERS: [(&str, &str, &str); 10] = [
     ("reader", "allow r", "allow r"),
     ("writer", "allow rw", "allow rwx"),
     ("rbd", "profile rbd", "profile rbd pool=p0"),
     ("tenant", "allow r", "allow rw namespace=x, allow rwx pool p1"),
     ("bootstrap", "allow profile bootstrap-osd", "allow r"),
+    ("files", "allow rw fsname=f0", "allow rw tag cephfs data=f0"),
+    ("roles", "profile role-definer", "allow r"),
+    ("operator", "profile read-write", "allow r"),
+    ("manager", "profile mgr", "allow *"),
+    ("crash", "profile crash", "allow r"),
 ];
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
