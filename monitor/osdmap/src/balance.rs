@@ -108,29 +108,8 @@ impl Scorer<'_> {
         self.map.osd(OsdId(osd)).map_or(1.0, |osd| osd.primary_affinity.0 as f32 / 65536.0)
     }
 
-    /// Returns each OSD's share of the weight under the pool's rule. In Reef each `take` step adds up to 1.
-    fn shares(&self, release: Release) -> BTreeMap<i32, f32> {
-        let crush = &self.map.crush;
-        let roots = crush.rule(self.pool.crush_rule.into()).into_iter().flat_map(|rule| rule.take_roots());
-        let takes: Vec<_> = roots.map(|root| crush.device_weights(root)).collect();
-        let whole: f64 = takes.iter().flat_map(BTreeMap::values).sum();
-        let mut shares = BTreeMap::new();
-        for weights in &takes {
-            let own = weights.values().sum::<f64>();
-            for (osd, weight) in weights {
-                let share: &mut f32 = shares.entry(*osd).or_default();
-                *share = if release == Release::Reef {
-                    *share + (weight / own) as f32
-                } else {
-                    (weight / whole) as f32
-                };
-            }
-        }
-        shares
-    }
-
     fn by_primaries(&self, release: Release) -> Result<ReadBalance, String> {
-        let (id, shares) = (self.id, self.shares(release));
+        let (id, shares) = (self.id, self.map.crush.rule_shares(self.pool.crush_rule.into(), release));
         let osds = || {
             shares.keys().map(|osd| (self.affinity(*osd), self.roles.get(osd).copied().unwrap_or_default()))
         };

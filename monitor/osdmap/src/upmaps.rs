@@ -4,124 +4,112 @@
 //! that is out. Daemons would obey the entry, so monitors remove it in the same epoch, as `OSDMap::clean_pg_upmaps`
 //! does.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use mon_types::osd::{OsdId, PgId, PoolId};
+use mon_types::release::Release;
 
 use crate::crush::RuleConstraints;
 use crate::incremental::Incremental;
 use crate::map::OsdMap;
 use crate::osd::{FixedWeight, OsdState};
-use crate::placement::{Placement, PoolShape};
+use crate::placement::PoolShape;
 use crate::pool::Pool;
 
-/// The cleanup decision for a PG's upmap entries.
-#[derive(Default)]
-struct Verdict {
-    /// Whether to remove both the `pg_upmap` and the `pg_upmap_items` entry.
-    removes_all: bool,
-    /// The remaining pairs, if only some are removed.
-    items: Option<Vec<(OsdId, OsdId)>>,
+/// What a pool's rule requires of upmap entries.
+struct Requirements {
+    constraints: Option<RuleConstraints>,
+    /// Each OSD's share of the weight under the rule.
+    shares: BTreeMap<i32, f32>,
 }
 
 impl OsdMap {
-    /// Removes the upmaps that `inc` makes redundant or invalid. `inc` leads from `before` to this map, and
-    /// receives the removals.
-    pub fn clean_upmaps(&self, before: &Self, inc: &mut Incremental) {
-        if self.pg_upmap.is_empty() && self.pg_upmap_items.is_empty() && self.pg_upmap_primaries.is_empty() {
+    /// Removes the upmaps that `inc` makes redundant or invalid, as ceph-mon of `release` does. `inc` leads to this map,
+    /// and receives the removals.
+    pub fn clean_upmaps(&self, release: Release, inc: &mut Incremental) {
+        let touched = AffectedPgs::from_incremental(inc);
+        let pgs =
+            self.pg_upmap.keys().chain(self.pg_upmap_items.keys()).chain(self.pg_upmap_primaries.keys());
+        let mut pgs: Vec<PgId> = pgs.filter(|pg| touched.contains(**pg, inc)).copied().collect();
+        if pgs.is_empty() {
             return;
         }
-        let touched = AffectedPgs::from_incremental(inc);
-        let pgs = self.pg_upmap.keys().chain(self.pg_upmap_items.keys());
-        let mut pgs: Vec<PgId> = pgs.filter(|pg| touched.contains(**pg, inc)).copied().collect();
         pgs.sort_unstable();
         pgs.dedup();
-        let primaries: Vec<PgId> =
-            self.pg_upmap_primaries.keys().filter(|pg| touched.contains(**pg, inc)).copied().collect();
-        if pgs.is_empty() && primaries.is_empty() {
-            return;
-        }
-        let (placement, mut constraints_by_pool) = (self.placement(), BTreeMap::new());
+        let (placement, mut by_pool) = (self.placement(), BTreeMap::<PoolId, Requirements>::new());
+        let (mut shrinking_pools, mut stale_primaries) = (BTreeSet::new(), BTreeSet::new());
         for pg in pgs {
-            let verdict = self.check_upmap(&placement, &mut constraints_by_pool, before, pg);
-            if verdict.removes_all {
-                if self.pg_upmap.get(&pg).is_some() {
-                    inc.new_pg_upmap.remove(&pg);
-                    inc.old_pg_upmap.insert(pg);
-                }
-                if self.pg_upmap_items.get(&pg).is_some() {
-                    inc.new_pg_upmap_items.remove(&pg);
-                    inc.old_pg_upmap_items.insert(pg);
-                }
-            } else if let Some(items) = verdict.items {
-                inc.new_pg_upmap_items.insert(pg, items);
+            let pool = self.pool(pg.pool).filter(|pool| self.has_pg(pg) && !is_merging(pool, pg.seed));
+            let Some((pool, mut pgs)) = pool.zip(placement.pool(pg.pool)) else {
+                self.remove_upmaps(pg, inc);
+                shrinking_pools.insert(pg.pool);
+                continue;
+            };
+            let (raw, upmapped) = pgs.raw_and_upmapped(pg.seed);
+            let requirements = by_pool.entry(pg.pool).or_insert_with(|| Requirements {
+                constraints: self.crush.rule_constraints(pool.crush_rule.into(), pool.size.into()),
+                shares: self.crush.rule_shares(pool.crush_rule.into(), release),
+            });
+            let is_useless = self.pg_upmap.get(&pg).is_some_and(|osds| {
+                osds.len() != usize::from(pool.size) || osds.iter().map(|osd| &osd.0).eq(&raw)
+            });
+            let is_kept = !is_useless
+                && self.satisfies(&upmapped, requirements)
+                && self.prune_upmap_items(pg, &raw, inc);
+            if !is_kept {
+                self.remove_upmaps(pg, inc);
+            }
+            if self
+                .pg_upmap_primaries
+                .get(&pg)
+                .is_some_and(|primary| !is_kept || raw.iter().skip(1).all(|osd| *osd != primary.0))
+            {
+                stale_primaries.insert(pg);
             }
         }
-        for pg in primaries {
-            if !self.is_upmap_primary_effective(&placement, before, pg) {
-                inc.new_pg_upmap_primary.remove(&pg);
-                inc.old_pg_upmap_primary.insert(pg);
+        for pg in self.pg_upmap_primaries.keys() {
+            // Reef (18) keeps all primaries, even those of merged PGs, which no command can name any more.
+            let is_stale = release > Release::Reef
+                && (stale_primaries.contains(pg) || shrinking_pools.contains(&pg.pool));
+            if is_stale || !self.has_pg(*pg) {
+                inc.new_pg_upmap_primary.remove(pg);
+                inc.old_pg_upmap_primary.insert(*pg);
             }
         }
     }
 
-    fn check_upmap(
-        &self,
-        placement: &Placement<'_>,
-        constraints_by_pool: &mut BTreeMap<PoolId, Option<RuleConstraints>>,
-        before: &Self,
-        pg: PgId,
-    ) -> Verdict {
-        let remove = Verdict { removes_all: true, items: None };
-        let (Some(pool), Some(mut pgs)) = (self.pool(pg.pool), placement.pool(pg.pool)) else {
-            return remove;
-        };
-        if !self.has_pg(pg) || is_merging(pool, pg.seed) {
-            return remove;
-        }
-        let (raw, upmapped) = pgs.raw_and_upmapped(pg.seed);
-        let constraints = constraints_by_pool
-            .entry(pg.pool)
-            .or_insert_with(|| self.crush.rule_constraints(pool.crush_rule.into(), pool.size.into()));
-        let is_out = |osd: i32| self.weight(OsdId(osd)) == FixedWeight::ZERO;
-        // A hole counts as an OSD that is out.
-        if !constraints.as_ref().is_some_and(|constraints| constraints.allows(&upmapped))
-            || upmapped.iter().any(|osd| is_out(*osd))
-        {
-            return remove;
-        }
-        if let Some(osds) = self.pg_upmap.get(&pg) {
-            let had_other_size = before.pool(pg.pool).is_some_and(|before| before.size != pool.size);
-            let is_short = osds.len() < pool.size.into();
-            let is_redundant = osds.iter().map(|osd| osd.0).eq(raw.iter().copied());
-            if is_redundant || osds.len() > pool.size.into() || is_short || had_other_size {
-                return remove;
-            }
-        }
-        let Some(items) = self.pg_upmap_items.get(&pg) else { return Verdict::default() };
-        let is_valid = |(from, to): &&(OsdId, OsdId)| raw.contains(&from.0) && !is_out(to.0);
-        let left: Vec<_> = items.iter().filter(is_valid).copied().collect();
-        match left.len() {
-            0 => remove,
-            count if count == items.len() => Verdict::default(),
-            _ => Verdict { removes_all: false, items: Some(left) },
-        }
+    /// Whether a PG may be on these OSDs. A hole counts as an OSD without weight.
+    fn satisfies(&self, osds: &[i32], Requirements { constraints, shares }: &Requirements) -> bool {
+        let has_weight =
+            |osd: &i32| shares.get(osd).is_some_and(|share| share * self.weight(OsdId(*osd)).0 as f32 != 0.0);
+        constraints.as_ref().is_some_and(|constraints| constraints.allows(osds))
+            && osds.iter().all(has_weight)
     }
 
-    /// Whether a PG's `pg_upmap_primary` entry is still valid and has an effect.
-    fn is_upmap_primary_effective(&self, placement: &Placement<'_>, before: &Self, pg: PgId) -> bool {
-        let (Some(pool), Some(mut pgs)) = (self.pool(pg.pool), placement.pool(pg.pool)) else {
+    /// Removes a PG's `pg_upmap_items` pairs that have no effect. Returns `false` if that would be all of them.
+    fn prune_upmap_items(&self, pg: PgId, raw: &[i32], inc: &mut Incremental) -> bool {
+        let Some(items) = self.pg_upmap_items.get(&pg) else { return true };
+        let is_out = |osd: OsdId| self.osd(osd).is_some_and(|osd| osd.weight == FixedWeight::ZERO);
+        let left: Vec<_> =
+            items.iter().filter(|(from, to)| raw.contains(&from.0) && !is_out(*to)).copied().collect();
+        if left.is_empty() {
             return false;
-        };
-        let is_as_before = |before: &Pool| before.size == pool.size && before.pg_num == pool.pg_num;
-        let has_changed = before.pool(pg.pool).is_some_and(|before| !is_as_before(before));
-        let chosen = self.pg_upmap_primaries.get(&pg).map(|osd| osd.0);
-        let (_, members) = pgs.raw_and_upmapped(pg.seed);
-        let position = members.iter().position(|osd| Some(*osd) == chosen);
-        self.has_pg(pg)
-            && !is_merging(pool, pg.seed)
-            && !has_changed
-            && position.is_some_and(|position| position > 0)
+        }
+        if left.len() < items.len() {
+            inc.new_pg_upmap_items.insert(pg, left);
+        }
+        true
+    }
+
+    fn remove_upmaps(&self, pg: PgId, inc: &mut Incremental) {
+        if self.pg_upmap.contains_key(&pg) {
+            inc.new_pg_upmap.remove(&pg);
+            inc.old_pg_upmap.insert(pg);
+        }
+        if self.pg_upmap_items.contains_key(&pg) {
+            inc.new_pg_upmap_items.remove(&pg);
+            inc.old_pg_upmap_items.insert(pg);
+        }
     }
 }
 
@@ -154,5 +142,8 @@ impl AffectedPgs {
             || inc.new_pg_upmap.contains_key(&pg)
             || inc.new_pg_upmap_items.contains_key(&pg)
             || inc.new_pg_upmap_primary.contains_key(&pg)
+            || inc.old_pg_upmap.contains(&pg)
+            || inc.old_pg_upmap_items.contains(&pg)
+            || inc.old_pg_upmap_primary.contains(&pg)
     }
 }

@@ -1,9 +1,10 @@
 //! Hierarchy validation, so that traversals terminate: no loops, and limits on depth and links. A decoded map is
 //! checked once, and edits keep it valid.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use mon_types::encode::DecodeError;
+use mon_types::release::Release;
 
 use super::{CrushMap, slot};
 
@@ -66,22 +67,33 @@ impl CrushMap {
         bucket.items.iter().flat_map(|item| self.devices_under(*item)).collect()
     }
 
-    /// Returns the devices under an item, with their weights in their parent buckets.
-    #[must_use]
-    pub fn device_weights(&self, item: i32) -> BTreeMap<i32, f64> {
-        let mut weights = BTreeMap::new();
-        self.add_device_weights(item, 1.0, &mut weights);
-        weights
+    /// Returns each device's share of the weight under a rule, as `CrushWrapper::get_rule_weight_osd_map` of `release`
+    /// does. Up to Reef (18) each `take` step adds up to 1. The shares are NaN if all weights are 0.
+    pub(crate) fn rule_shares(&self, rule: i32, release: Release) -> BTreeMap<i32, f32> {
+        let roots: Vec<i32> = self.rule(rule).into_iter().flat_map(|rule| rule.take_roots()).collect();
+        let mut shares = BTreeMap::new();
+        for roots in roots.chunks(if release <= Release::Reef { 1 } else { usize::MAX }) {
+            let links: Vec<(i32, f32)> = roots.iter().flat_map(|root| self.device_links(*root)).collect();
+            let total: f32 = links.iter().map(|(_, weight)| weight).sum();
+            // A device in several buckets has the weight of its last link, while all links count in the total.
+            for (device, weight) in BTreeMap::from_iter(links) {
+                *shares.entry(device).or_default() += weight / total;
+            }
+        }
+        shares
     }
 
-    fn add_device_weights(&self, item: i32, weight: f64, weights: &mut BTreeMap<i32, f64>) {
-        match self.bucket(item) {
-            Some(bucket) => bucket
-                .weighted_items()
-                .for_each(|(item, weight)| self.add_device_weights(item, weight.into(), weights)),
-            None if item >= 0 => *weights.entry(item).or_default() += weight,
-            None => {}
+    /// Returns every link to a device under an item with its weight, level by level.
+    fn device_links(&self, root: i32) -> Vec<(i32, f32)> {
+        let (mut links, mut queue) = (Vec::new(), VecDeque::from([(root, 1)]));
+        while let Some((item, weight)) = queue.pop_front() {
+            match self.bucket(item) {
+                Some(bucket) => queue.extend(bucket.weighted_items()),
+                None if item >= 0 => links.push((item, weight as f32)),
+                None => {}
+            }
         }
+        links
     }
 
     /// Returns one more than the highest device ID in any bucket or name.

@@ -7,8 +7,6 @@ use super::{CrushMap, NONE, Op};
 /// The constraints that a rule puts on the devices of one PG.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct RuleConstraints {
-    /// The devices that the rule may choose from.
-    devices: BTreeSet<i32>,
     limits: Vec<Limit>,
     /// For each `take` step in order: how many of a PG's devices it chooses, and from which.
     takes: Vec<(usize, BTreeSet<i32>)>,
@@ -31,13 +29,10 @@ impl CrushMap {
     pub fn rule_constraints(&self, rule: i32, size: usize) -> Option<RuleConstraints> {
         let rule = self.rule(rule)?;
         let mut spread = RuleConstraints::default();
-        for root in rule.take_roots() {
-            let weights = self.device_weights(root).into_iter();
-            spread.devices.extend(weights.filter(|(_, weight)| *weight > 0.0).map(|(id, _)| id));
-        }
+        let roots: BTreeSet<i32> = rule.take_roots().collect();
         for step in &rule.steps {
             if step.op == Op::TAKE {
-                spread.takes.push((1, self.device_weights(step.arg1).into_keys().collect()));
+                spread.takes.push((1, self.devices_under(step.arg1)));
             }
             let is_one_each = [Op::CHOOSELEAF_FIRSTN, Op::CHOOSELEAF_INDEP].contains(&step.op);
             let is_choice = is_one_each || [Op::CHOOSE_FIRSTN, Op::CHOOSE_INDEP].contains(&step.op);
@@ -51,7 +46,7 @@ impl CrushMap {
                 continue;
             }
             let mut around = BTreeMap::new();
-            rule.take_roots().for_each(|root| self.collect_ancestors(root, step.arg2, None, &mut around));
+            roots.iter().for_each(|root| self.collect_ancestors(*root, step.arg2, &mut around));
 
             let buckets_max = if is_one_each { usize::MAX } else { count };
             spread.limits.push(Limit { bucket_of: around, buckets_max, is_one_each });
@@ -59,25 +54,28 @@ impl CrushMap {
         Some(spread)
     }
 
-    /// Records, for each device under an item, its ancestor bucket of a type.
-    fn collect_ancestors(&self, item: i32, kind: i32, inside: Option<i32>, around: &mut BTreeMap<i32, i32>) {
-        let Some(bucket) = self.bucket(item) else {
-            around.extend(inside.map(|bucket| (item, bucket)));
+    /// Records, for each device under an item, its first ancestor bucket of a type.
+    fn collect_ancestors(&self, item: i32, kind: i32, around: &mut BTreeMap<i32, i32>) {
+        let Some(bucket) = self.bucket(item).filter(|bucket| i32::from(bucket.type_id) >= kind) else {
             return;
         };
-        let inside = if i32::from(bucket.type_id) == kind { Some(item) } else { inside };
-        bucket.items.iter().for_each(|item| self.collect_ancestors(*item, kind, inside, around));
+        if i32::from(bucket.type_id) == kind {
+            for device in self.devices_under(item) {
+                around.entry(device).or_insert(item);
+            }
+        } else {
+            bucket.items.iter().for_each(|item| self.collect_ancestors(*item, kind, around));
+        }
     }
 }
 
 impl RuleConstraints {
-    /// Whether these devices, ignoring holes, satisfy the failure domains and are all eligible under the rule.
+    /// Whether these devices, ignoring holes, satisfy the failure domains and are under the rule's roots.
     #[must_use]
     pub fn allows(&self, devices: &[i32]) -> bool {
         let present = || devices.iter().filter(|id| **id != NONE);
         let sources = self.takes.iter().flat_map(|(count, source)| std::iter::repeat_n(source, *count));
-        present().all(|id| self.devices.contains(id))
-            && devices.iter().zip(sources).all(|(id, source)| *id == NONE || source.contains(id))
+        devices.iter().zip(sources).all(|(id, source)| *id == NONE || source.contains(id))
             && self.limits.iter().all(|limit| {
                 let buckets: Vec<i32> = present().filter_map(|id| limit.bucket_of.get(id).copied()).collect();
                 let different: BTreeSet<i32> = buckets.iter().copied().collect();

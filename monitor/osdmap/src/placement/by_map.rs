@@ -108,12 +108,31 @@ impl PoolPgs<'_> {
         let items = self.map.pg_upmap_items.get(&pg);
         let items: Vec<_> =
             items.into_iter().flat_map(|items| items.iter()).map(|(from, to)| (from.0, to.0)).collect();
-        let exceptions =
-            PgOverrides { upmap: upmap.as_deref(), upmap_items: &items, ..PgOverrides::default() };
+        let upmap_primary = self.map.pg_upmap_primaries.get(&pg).map(|osd| osd.0);
+        let exceptions = PgOverrides {
+            upmap: upmap.as_deref(),
+            upmap_items: &items,
+            upmap_primary,
+            ..PgOverrides::default()
+        };
         let raw = self.placement.raw_osds(seed);
         let mut upmapped = raw.clone();
         self.placement.apply_upmaps(&mut upmapped, &exceptions);
         (raw, upmapped)
+    }
+
+    /// Returns the primary that temporary mappings are compared with (`OSDMap::pg_to_raw_up`). Unlike the up primary it
+    /// may be down, unless an OSD of the up set has a reduced primary affinity.
+    pub fn raw_primary(&mut self, seed: u32) -> Option<i32> {
+        let placed = self.place(seed);
+        if placed
+            .up
+            .iter()
+            .any(|osd| self.placement.osds.primary_affinity(*osd) != super::PRIMARY_AFFINITY_MAX)
+        {
+            return placed.up_primary;
+        }
+        super::first_osd(&self.raw_and_upmapped(seed).1)
     }
 }
 

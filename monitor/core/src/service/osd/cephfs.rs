@@ -48,13 +48,13 @@ pub(crate) fn check_pool(
         return Err(Failure::refused(Errno::ENOENT, format!("pool id '{id}' does not exist")));
     };
     let invalid = |text: String| Err(Failure::refused(Errno::EINVAL, text));
-    if let Some(text) = describe_owner(&name, pool).filter(|_| release >= Release::Reef && !force && !overlay)
-    {
-        return invalid(text);
-    }
     if !pool.snaps.is_empty() {
         let text = format!("pool({id}) already has mon-managed snaps; can't attach pool to fs");
         return Err(Failure::refused(Errno::EOPNOTSUPP, text));
+    }
+    if let Some(text) = describe_owner(&name, pool).filter(|_| release >= Release::Reef && !force && !overlay)
+    {
+        return invalid(text);
     }
     if pool.kind == PoolType::Erasure {
         let whose = format!("pool '{name}' (id '{id}') is an erasure-coded pool");

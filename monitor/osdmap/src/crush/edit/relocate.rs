@@ -70,6 +70,8 @@ impl CrushMap {
         let (first_weight, second_weight) = (weight(self, first), weight(self, second));
         self.set_weight(first, second_weight, WeightSets::Follow);
         self.set_weight(second, first_weight, WeightSets::Follow);
+        // ceph-mon also recomputes the sums when both buckets are roots.
+        self.propagate_all_weight_sets();
 
         // The first bucket's items are added in ID order.
         let from_first: BTreeMap<i32, u32> = self.drain_items(first).into_iter().collect();

@@ -141,7 +141,7 @@ impl CrushMap {
             let args = map.choose_args.get(&pool)?;
             args.get(&(slot(id)? as u32)).cloned()
         };
-        let (Some(bucket), Some(mut arg)) = (self.bucket(id).cloned(), arg(self)) else {
+        let (Some(bucket), mut arg) = (self.bucket(id).cloned(), arg(self).unwrap_or_default()) else {
             return Vec::new();
         };
         let mut total = vec![0_u32; arg.weight_set.len()];
@@ -158,7 +158,9 @@ impl CrushMap {
                 }
             }
         }
-        if let (Some(args), Some(slot)) = (self.choose_args.get_mut(&pool), slot(id)) {
+        if let (Some(args), Some(slot)) = (self.choose_args.get_mut(&pool), slot(id))
+            && !total.is_empty()
+        {
             args.insert(slot as u32, arg);
         }
         total

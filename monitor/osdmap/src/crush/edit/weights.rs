@@ -60,7 +60,9 @@ impl CrushMap {
                 }
             }
         }
-        self.propagate_all_weight_sets();
+        if !self.devices_under(root).is_empty() {
+            self.propagate_all_weight_sets();
+        }
         self.rebuild_shadows()
     }
 

@@ -129,13 +129,13 @@ fn choose_fscid(round: &Round<'_>, call: &Call, force: bool) -> Result<FsId, Fai
 fn settings(call: &Call) -> Result<Vec<(&str, &str)>, Failure> {
     let words = call.arguments.texts("set");
     let words = match words.as_slice() {
-        [] => &[],
+        [] => return Ok(Vec::new()),
         ["set", pairs @ ..] => pairs,
         [word, ..] => {
             return Err(refused(Errno::EINVAL, format!("invalid command: expected 'set', not '{word}'")));
         }
     };
-    if !words.len().is_multiple_of(2) {
+    if words.is_empty() || !words.len().is_multiple_of(2) {
         let text = format!("incomplete list of key-val pairs provided {}", words.len());
         return Err(refused(Errno::EINVAL, text));
     }

@@ -31,12 +31,13 @@ pub(in crate::service::fs) const COMMANDS: &[Command] = &[
 fn fail(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     let who = text(call, "role_or_gid");
     let map = filtered(current(round), &call.requester);
-    let Some(info) = find_daemon(&map, who).cloned() else {
+    let found = find_daemon(current(round), who);
+    let Some(info) = found.filter(|info| map.roles.contains_key(&info.gid)).cloned() else {
         let text = format!(
             "{}MDS named '{who}' does not exist, is not up or you lack the permission to see.",
             daemon_not_found(who)
         );
-        return Ok(done(round, text));
+        return if found.is_some() { Err(refused(Errno::EINVAL, text)) } else { Ok(done(round, text)) };
     };
     may_change_daemon(call, &map, info.gid)?;
     if has_slow_failover_warning(round, [&info].into_iter()) {
@@ -91,7 +92,7 @@ fn remove(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
 fn freeze(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     let who = text(call, "role_or_gid");
     let map = filtered(current(round), &call.requester);
-    let gid = find_daemon(&map, who)
+    let gid = find_daemon(current(round), who)
         .map(|info| info.gid)
         .ok_or_else(|| refused(Errno::EINVAL, daemon_not_found(who)))?;
     may_change_daemon(call, &map, gid)?;

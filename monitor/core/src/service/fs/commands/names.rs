@@ -24,6 +24,7 @@ fn refuses_clients(fs: &MdsMap) -> bool {
 
 fn rename(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     let (from, to) = (text(call, "fs_name"), text(call, "new_fs_name"));
+    may_change(&call.requester, from)?;
     let is_new = round.identity.release >= Release::Squid;
     let map = current(round);
     let taken = map.find_by_name(to).is_some();
@@ -37,7 +38,6 @@ fn rename(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
             false => Err(refused(Errno::ENOENT, format!("File system '{from}' does not exist"))),
         };
     };
-    may_change(&call.requester, from)?;
     may_name(&call.requester, to)?;
     if taken {
         return Err(refused(Errno::EINVAL, format!("Desired file system name '{to}' already in use")));
@@ -82,6 +82,8 @@ fn set_name(round: &mut Round<'_>, id: FsId, name: &str) {
 }
 
 fn swap(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
+    // As in ceph-mon, caps for the two file systems are not enough.
+    may_change(&call.requester, "")?;
     require_confirmation(
         call,
         "This is a potentially disruptive operation, client's cephx credentials may need to be reauthorized to access the \
@@ -103,7 +105,6 @@ fn swap(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
         };
         return Err(refused(Errno::ENOENT, text));
     };
-    names.into_iter().try_for_each(|name| may_change(&call.requester, name))?;
     let real = [first, second].map(|id| i64::from(id.0));
     let wrong = match [ids[0] == real[0], ids[1] == real[1]] {
         [true, true] => None,

@@ -330,7 +330,10 @@ fn purge(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     if osd.is_up() {
         return Err(Failure::refused(Errno::EBUSY, format!("osd.{id} is not `down`.")));
     }
-    remove_keys(round, id, &osd)?;
+    // Keys that were created after `osd destroy` do not belong to this OSD.
+    if !osd.state.contains(OsdState::DESTROYED) {
+        remove_keys(round, id, &osd)?;
+    }
     let mut crush = round.next_crush().clone();
     // An OSD that is not in the CRUSH map leaves that map unchanged.
     if crush.remove_item(id.0).is_err() {

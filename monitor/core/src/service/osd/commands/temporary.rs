@@ -108,7 +108,7 @@ fn repeer(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
         return Err(Failure::refused(Errno::EAGAIN, "pg currently has no primary"));
     };
     let mut osds = vec![primary];
-    if placed.acting.len() == 1 {
+    if placed.acting.len() <= 1 {
         let other = round.osdmap().existing().find(|(id, osd)| *id != primary && osd.is_up());
         let alone = || Failure::refused(Errno::EAGAIN, "not enough up OSDs in the cluster to force repeer");
         osds.push(other.ok_or_else(alone)?.0);

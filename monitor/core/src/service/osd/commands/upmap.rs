@@ -157,14 +157,16 @@ fn set_upmap_primary(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Fai
     if placed.acting_primary == Some(id.0) {
         return refused(format!("osd.{id} is already primary for pg {pg}"));
     }
-    if !placed.acting.iter().skip(1).any(|osd| *osd == id.0) {
+    let mut acting = placed.acting;
+    let Some(position) = (1..acting.len()).find(|position| acting[*position] == id.0) else {
         return refused(format!("osd.{id} is not in acting set for pg {pg}"));
-    }
+    };
+    acting.swap(0, position);
     let map = round.osdmap();
     let rule = map
         .pool(pg.pool)
         .and_then(|pool| map.crush.rule_constraints(pool.crush_rule.into(), pool.size.into()));
-    if !rule.is_some_and(|rule| rule.allows(&placed.acting)) {
+    if !rule.is_some_and(|rule| rule.allows(&acting)) {
         return refused(format!(
             "can't change primary for pg {pg} to osd.{id} - illegal pg after the change"
         ));

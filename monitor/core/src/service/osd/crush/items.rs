@@ -185,11 +185,11 @@ fn ancestor_arg(round: &Round<'_>, call: &Call) -> Result<Option<i32>, Failure> 
 }
 
 fn unlink(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
-    remove_or_unlink(round, call, CrushMap::unlink_item)
+    remove_or_unlink(round, call, false, CrushMap::unlink_item)
 }
 
 fn remove(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
-    remove_or_unlink(round, call, |crush, item, ancestor| match ancestor {
+    remove_or_unlink(round, call, true, |crush, item, ancestor| match ancestor {
         Some(ancestor) => crush.remove_item_under(item, ancestor),
         None => crush.remove_item(item),
     })
@@ -198,6 +198,7 @@ fn remove(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
 fn remove_or_unlink(
     round: &mut Round<'_>,
     call: &Call,
+    clears_flags: bool,
     take: impl FnOnce(&mut CrushMap, i32, Option<i32>) -> Result<(), EditError>,
 ) -> Result<Prepared, Failure> {
     let name = name_arg(call);
@@ -212,7 +213,7 @@ fn remove_or_unlink(
         Err(EditError::NoItem(_)) => return unchanged(format!("item {id} does not appear in that position")),
         Err(error) => return Err(error.into()),
     }
-    if id < 0 && crush.bucket(id).is_none() {
+    if id < 0 && clears_flags {
         // A later bucket with this ID must not inherit the flags.
         round.next_osdmap().next.new_crush_node_flags.insert(id, OsdState::default());
     }

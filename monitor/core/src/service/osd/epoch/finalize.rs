@@ -11,6 +11,7 @@ use mon_types::encode::Encode;
 use mon_types::features::Features;
 use mon_types::id::Version;
 use mon_types::kv::Transaction;
+use mon_types::release::Release;
 
 use crate::bug::{self, Bug};
 use crate::effect::Halt;
@@ -29,6 +30,7 @@ struct Draft {
     inc: Incremental,
     crush: Option<Arc<CrushMap>>,
     features: Features,
+    release: Release,
     /// `None` if `pg_temp` priming is disabled.
     index: Option<prime::Index>,
     created: Arc<BTreeSet<PgId>>,
@@ -57,6 +59,7 @@ pub(in crate::service::osd) fn finalize_epoch(
         inc,
         crush: round.next.osd.crush.take(),
         features: round.view.quorum.map_or(round.identity.features, |quorum| quorum.features),
+        release: round.identity.release,
         index: round.option(opt::MON_OSD_PRIME_PG_TEMP).then(|| round.live.osd.index.clone()),
         created: std::mem::take(&mut round.next.osd.created),
         recreated: std::mem::take(&mut round.next.osd.recreated),
@@ -95,7 +98,7 @@ impl Draft {
             prime::prime_pg_temps(&base.map, &next, &base.creating, index, &mut inc);
         }
         clean::remove_obsolete_temps(&next, &mut inc);
-        next.clean_upmaps(&base.map, &mut inc);
+        next.clean_upmaps(self.release, &mut inc);
         fullness::update_pool_full_flags(&next, &mut inc);
         let news = (&*self.created, &*self.recreated);
         let creating = base.creating.advance(&base.map, &apply(&inc)?, news, self.is_new_term, &mut inc);

@@ -18,7 +18,8 @@ pub(in crate::service::osd) fn remove_obsolete_temps(next: &OsdMap, inc: &mut In
         let is_obsolete = !next.has_pg(*pg)
             || !osds.iter().any(|osd| next.is_up(*osd))
             || next.pool(pg.pool).zip(placement.place(*pg)).is_some_and(|(pool, placed)| {
-                osds.len() > pool.size.into() || is_redundant(pool, &placed, osds)
+                osds.len() > pool.size.into()
+                    || is_redundant(pool, &placed, osds, || raw_primary(&placement, *pg))
             });
         if !is_obsolete {
             continue;
@@ -27,7 +28,7 @@ pub(in crate::service::osd) fn remove_obsolete_temps(next: &OsdMap, inc: &mut In
     }
     for (pg, osd) in next.primary_temp.iter() {
         let is_obsolete =
-            !next.has_pg(*pg) || !next.is_up(*osd) || is_primary_temp_redundant(&placement, *pg);
+            !next.has_pg(*pg) || !next.is_up(*osd) || raw_primary(&placement, *pg) == Some(osd.0);
         if !is_obsolete {
             continue;
         }
@@ -36,14 +37,20 @@ pub(in crate::service::osd) fn remove_obsolete_temps(next: &OsdMap, inc: &mut In
 }
 
 /// Whether a `pg_temp` entry equals the up set. It is still needed where the up primary is a shard that cannot be primary.
-fn is_redundant(pool: &Pool, placed: &PgMapping, pg_temp: &[OsdId]) -> bool {
+fn is_redundant(
+    pool: &Pool,
+    placed: &PgMapping,
+    pg_temp: &[OsdId],
+    primary: impl Fn() -> Option<i32>,
+) -> bool {
     let up: Vec<OsdId> = placed.up.iter().copied().map(OsdId).collect();
-    let primary_shard = placed.up.iter().position(|osd| Some(*osd) == placed.up_primary);
-    pool.to_pg_temp_order(&up) == pg_temp && primary_shard.is_some_and(|shard| pool.can_be_primary(shard))
+    let primary_shard = || primary().and_then(|primary| placed.up.iter().position(|osd| *osd == primary));
+    pool.to_pg_temp_order(&up) == pg_temp
+        && (pool.nonprimary_shards == 0 || primary_shard().is_some_and(|shard| pool.can_be_primary(shard)))
 }
 
-fn is_primary_temp_redundant(placement: &Placement<'_>, pg: PgId) -> bool {
-    placement.place(pg).is_none_or(|placed| placed.acting_primary == placed.up_primary)
+fn raw_primary(placement: &Placement<'_>, pg: PgId) -> Option<i32> {
+    placement.pool(pg.pool)?.raw_primary(pg.seed)
 }
 
 /// The value that removes a `primary_temp` entry.
