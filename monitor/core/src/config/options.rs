@@ -10,7 +10,6 @@ impl Settings {
     /// Replaces the options that are set. A field whose option is not set keeps its value.
     pub(crate) fn set_options(&mut self, options: BTreeMap<String, String>) {
         let set = Values(&options);
-        set.copy(opt::MON_AUTH_ALLOW_INSECURE_KEY, &mut self.allow_insecure_key);
         set.copy(opt::AUTH_ALLOW_INSECURE_GLOBAL_ID_RECLAIM, &mut self.allow_insecure_reclaim);
         set.copy(opt::AUTH_MON_TICKET_TTL, &mut self.ticket_ttl.auth);
         set.copy(opt::AUTH_SERVICE_TICKET_TTL, &mut self.ticket_ttl.service);

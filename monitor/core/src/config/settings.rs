@@ -16,9 +16,6 @@ pub struct Settings {
     /// The cipher policy that a new cluster starts with. Default: both types allowed, so that every unmodified Ceph
     /// client can log in.
     pub ciphers: CipherPolicy,
-    /// Whether keys of an insecure type may be created when the policy does not prefer that type. Default false
-    /// (`mon_auth_allow_insecure_key`).
-    pub allow_insecure_key: bool,
     /// Key types that may log in to this monitor regardless of the monmap, for recovery from a lockout. Default:
     /// empty (`mon_auth_emergency_allowed_ciphers`).
     pub emergency_allowed_ciphers: Vec<CryptoKind>,
@@ -147,7 +144,6 @@ impl Default for Settings {
         Self {
             mon_key: EntityAuth::default(),
             ciphers: CipherPolicy::compatible(),
-            allow_insecure_key: false,
             emergency_allowed_ciphers: Vec::new(),
             allow_insecure_reclaim: false,
             allow_none: false,

@@ -3,6 +3,7 @@
 //! There may be tens of thousands of entities, and the checks run on every change. Findings are therefore kept per
 //! entity, and only changed entities are checked again.
 
+use mon_options::opt;
 use mon_types::auth::EntityAuth;
 use mon_types::crypto_key::CryptoKind;
 use mon_types::entity::{EntityName, EntityType};
@@ -157,7 +158,7 @@ fn check_key_types(
     );
     // Independent of the default for new keys: measured with 20.2.4.
     configured(
-        allowed || view.settings.allow_insecure_key,
+        opt::MON_AUTH_ALLOW_INSECURE_KEY.find(&view.settings.options).unwrap_or(allowed),
         "AUTH_INSECURE_KEYS_CREATABLE",
         Severity::Warning,
         "allow creation of insecure key types",

@@ -9,8 +9,8 @@ use mon_types::entity::EntityName;
 use mon_types::release::Release;
 
 use super::entity::{
-    check_changeable, first_mismatched_cap, given_caps, has_verbose_replies, key_kind, lookup_entity,
-    require_entity,
+    cap_pairs, check_changeable, first_mismatched_cap, given_caps, has_verbose_replies, key_kind,
+    lookup_entity, require_entity,
 };
 use super::import::read_keyring;
 use super::{keys, render};
@@ -137,9 +137,10 @@ fn set_caps(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
         given_caps(round, call)?;
     }
     let (name, mut auth) = require_entity(round, call)?;
-    let given = given_caps(round, call)?;
+    let given = cap_pairs(round, call)?;
     auth.caps.clear();
-    given.iter().for_each(|(service, text)| auth.set_caps(service, text));
+    // The first entry of a service wins, in every release.
+    given.iter().rev().for_each(|(service, text)| auth.set_caps(service, text));
     let said = format!("updated caps for {name}");
     let output = match round.identity.release {
         Release::Pacific | Release::Quincy | Release::Reef => Bytes::new(),

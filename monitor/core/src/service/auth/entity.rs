@@ -20,8 +20,10 @@ pub(super) fn lookup_entity(
     let text = call.arguments.text("entity").unwrap_or_default();
     let name: EntityName =
         text.parse().map_err(|_| Failure::refused(Errno::EINVAL, "bad entity name".to_owned()))?;
-    // An invalid key type is an error even if the entity exists and no key is generated.
-    requested_kind(call)?;
+    // An invalid or disallowed key type is an error even if the entity exists and no key is generated.
+    if requested_kind(call)?.is_some() {
+        key_kind(round, call)?;
+    }
     let known = keys::find(round, &name);
     Ok((name, known))
 }
@@ -44,20 +46,27 @@ pub(super) fn check_changeable(round: &Round<'_>, name: EntityName) -> Result<En
     Ok(name)
 }
 
-/// Returns the command's caps by service. If a service is listed twice, the last entry wins, or from Squid on the
+/// Returns the caps of a new entity by service. If a service is listed twice, the last entry wins, or from Squid on the
 /// first.
 pub(super) fn given_caps(round: &Round<'_>, call: &Call) -> Result<BTreeMap<String, String>, Failure> {
+    let mut pairs = cap_pairs(round, call)?;
+    if round.identity.release >= Release::Squid {
+        pairs.reverse();
+    }
+    Ok(pairs.into_iter().collect())
+}
+
+/// Returns the command's pairs of service and caps, in order.
+pub(super) fn cap_pairs(round: &Round<'_>, call: &Call) -> Result<Vec<(String, String)>, Failure> {
     caps::parse_pairs(&call.arguments.texts("caps"), round.option(opt::MON_AUTH_VALIDATE_ALL_CAPS))
-        .map(|pairs| match round.identity.release >= Release::Squid {
-            true => pairs.into_iter().rev().collect(),
-            false => pairs.into_iter().collect(),
-        })
         .map_err(|error| Failure::refused(Errno::EINVAL, error.to_string()))
 }
 
 /// Parses the `key_type` argument.
 fn requested_kind(call: &Call) -> Result<Option<CryptoKind>, Failure> {
-    let Some(word) = call.arguments.text("key_type").filter(|word| !word.is_empty()) else { return Ok(None) };
+    let Some(word) = call.arguments.text("key_type").filter(|word| !["", "preferred"].contains(word)) else {
+        return Ok(None);
+    };
     match word.parse() {
         Ok(CryptoKind::None) | Err(_) => {
             Err(Failure::refused(Errno::EINVAL, format!("invalid key type: {word}: use aes or aes256k")))
@@ -70,7 +79,13 @@ fn requested_kind(call: &Call) -> Result<Option<CryptoKind>, Failure> {
 pub(super) fn key_kind(round: &Round<'_>, call: &Call) -> Result<CryptoKind, Failure> {
     let policy = policy(round);
     let kind = requested_kind(call)?.unwrap_or(policy.preferred.0);
-    if !policy.allows(kind) && !round.settings.allow_insecure_key {
+    // The option is on by default while the policy allows `aes`.
+    let is_forbidden = opt::MON_AUTH_ALLOW_INSECURE_KEY.find(&round.settings.options) == Some(false);
+    if kind == CryptoKind::Aes && is_forbidden && round.identity.release >= Release::Squid {
+        let text = "keys of type aes are insecure: use aes256k, or set mon_auth_allow_insecure_key";
+        return Err(Failure::refused(Errno::EINVAL, text));
+    }
+    if !policy.allows(kind) {
         let text = format!("keys of type {kind} are not allowed: see 'mon set auth_allowed_ciphers'");
         return Err(Failure::refused(Errno::EINVAL, text));
     }

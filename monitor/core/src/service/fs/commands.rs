@@ -25,7 +25,7 @@ pub(super) use self::teardown::COMMANDS as END;
 use mon_types::fsmap::{Filesystem, FsId, FsMap, Gid, MdsInfo, MdsMetricKind, MdsRank};
 use mon_types::release::Release;
 
-use super::filter::may_change;
+use super::filter::{may_change, may_name};
 use super::pending::current;
 use crate::service::Round;
 use crate::service::request::{Call, Errno, Failure};
@@ -45,7 +45,9 @@ fn writable_fs<'a>(
     argument: &str,
 ) -> Result<(FsId, &'a Filesystem), Failure> {
     let name = text(call, argument);
-    let found = current(round).find_by_name(name);
+    // Pacific (16) reports a file system that the caps hide as missing, and later releases as denied.
+    let is_hidden = round.identity.release == Release::Pacific && may_name(&call.requester, name).is_err();
+    let found = current(round).find_by_name(name).filter(|_| !is_hidden);
     let found = found.ok_or_else(|| refused(Errno::ENOENT, format!("Filesystem not found: '{name}'")))?;
     may_change(&call.requester, name)?;
     Ok(found)

@@ -89,10 +89,11 @@ fn reset(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
 
 fn remove(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     let name = text(call, "fs_name");
-    may_change(&call.requester, name)?;
-    let Some((id, fs)) = current(round).find_by_name(name) else {
+    if current(round).find_by_name(name).is_none() {
+        may_change(&call.requester, name)?;
         return Ok(done(round, format!("filesystem '{name}' does not exist")));
-    };
+    }
+    let (id, fs) = writable_fs(round, call, "fs_name")?;
     require_no_daemons(&fs.mds_map)?;
     require_confirmation(
         call,

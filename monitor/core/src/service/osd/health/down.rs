@@ -1,6 +1,6 @@
 //! Health checks for OSDs that are in but down, and for hosts, racks and other buckets that are entirely down.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use mon_osdmap::osd::OsdState;
 use mon_osdmap::{OsdId, OsdMap};
@@ -79,34 +79,35 @@ impl<'a> Hierarchy<'a> {
         all.join(",")
     }
 
-    /// Whether no OSD under an item is up. An empty bucket also counts as down when its parent is.
-    fn is_down(&self, item: i32) -> bool {
-        match self.map.crush.bucket(item) {
-            Some(bucket) => bucket.items.iter().all(|item| self.is_down(*item)),
-            None => !self.map.is_up(OsdId(item)),
+    /// Whether no OSD under an item is up. The search stops at the first one that is, and records the result for each
+    /// item that it reaches. So, as in Ceph, an empty bucket is reported only if a search passes it.
+    fn is_down(&self, item: i32, visited: &mut BTreeMap<i32, bool>) -> bool {
+        if let Some(is_down) = visited.get(&item) {
+            return *is_down;
         }
+        let is_down = match self.map.crush.bucket(item) {
+            Some(bucket) => bucket.items.iter().all(|item| self.is_down(*item, visited)),
+            None => !self.map.is_up(OsdId(item)),
+        };
+        visited.insert(item, is_down);
+        is_down
     }
 
     fn check_down_subtrees(&self, checks: &mut HealthCheckMap, down: &[OsdId]) {
-        let mut found = BTreeSet::new();
-        let mut up = BTreeSet::new();
+        let mut visited = BTreeMap::new();
         for osd in down {
-            // As in Ceph, the search ends at a root, even if that was linked under another bucket.
-            let is_root = |id: i32| self.type_and_name(id).0 == "root";
-            let levels = self.ancestors(osd.0).position(is_root).map_or(usize::MAX, |at| at + 1);
-            for bucket in self.ancestors(osd.0).take(levels) {
-                if found.contains(&bucket) {
-                    continue;
-                }
-                if up.contains(&bucket) || !self.is_down(bucket) {
-                    up.insert(bucket);
+            if visited.contains_key(&osd.0) {
+                continue;
+            }
+            for bucket in self.ancestors(osd.0) {
+                // As in Ceph, the search ends at a root, even if that was linked under another bucket.
+                if !self.is_down(bucket, &mut visited) || self.type_and_name(bucket).0 == "root" {
                     break;
                 }
-                self.add_subtree(bucket, &mut found);
             }
         }
         let mut types: BTreeMap<u16, Vec<i32>> = BTreeMap::new();
-        for id in found.iter().rev() {
+        for (id, _) in visited.range(..0).rev().filter(|(_, is_down)| **is_down) {
             if let Some(bucket) = self.map.crush.bucket(*id) {
                 types.entry(bucket.type_id).or_default().push(*id);
             }
@@ -114,14 +115,6 @@ impl<'a> Hierarchy<'a> {
         for buckets in types.values() {
             self.add_type_check(checks, buckets);
         }
-    }
-
-    fn add_subtree(&self, bucket: i32, found: &mut BTreeSet<i32>) {
-        if !found.insert(bucket) {
-            return;
-        }
-        let items = self.map.crush.bucket(bucket).into_iter().flat_map(|bucket| &bucket.items);
-        items.filter(|item| **item < 0).for_each(|item| self.add_subtree(*item, found));
     }
 
     /// Adds the check for one bucket type, such as `OSD_HOST_DOWN`.

@@ -155,8 +155,8 @@ fn to_text<'a>(map: &OsdMap, nodes: impl Iterator<Item = &'a TreeNode>) -> Strin
 }
 
 fn tree(read: &Read<'_>, call: &Call) -> Result<Job, Failure> {
-    let wanted = StateFilter::from_args(call)?;
     let map = requested_map(read, call)?;
+    let wanted = StateFilter::from_args(call)?;
     let format = call.arguments.format();
     Ok(Job::reply(move || {
         let (nodes, strays) = filter_nodes(&map, None, &wanted);
@@ -168,8 +168,8 @@ fn tree(read: &Read<'_>, call: &Call) -> Result<Job, Failure> {
 }
 
 fn tree_from(read: &Read<'_>, call: &Call) -> Result<Job, Failure> {
-    let wanted = StateFilter::from_args(call)?;
     let map = requested_map(read, call)?;
+    let wanted = StateFilter::from_args(call)?;
     let name = call.arguments.text("bucket").unwrap_or_default();
     let missing = || Failure::refused(Errno::ENOENT, format!("bucket '{name}' does not exist"));
     let id = map.crush.item_named(name).ok_or_else(missing)?;
