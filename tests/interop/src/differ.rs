@@ -16,6 +16,7 @@ mod step;
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, anyhow, bail};
 
@@ -25,6 +26,9 @@ use self::pair::{Difference, Outcome, Pair, Setup};
 use self::step::Step;
 use crate::ceph_root::CephRoot;
 use crate::runner::{World, note};
+
+/// Without daemons, a step that takes longer is reported.
+const SLOW_STEP: Duration = Duration::from_secs(2);
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Options {
@@ -140,7 +144,11 @@ fn explore(setup: Setup<'_>, seed: u32, plan: Plan<'_>, coverage: &mut Coverage)
     let mut run = Run::default();
     for at in 0..plan.steps + plan.frozen {
         let step = generator.next(&mut pair)?;
+        let start = Instant::now();
         let outcome = pair.run(&step).with_context(|| format!("seed {seed}, step {at}: {step}"))?;
+        if !setup.is_live && start.elapsed() > SLOW_STEP {
+            println!("slow step, {:.1?}: {:.200}", start.elapsed(), step.to_string());
+        }
         coverage.count(&step, &outcome);
         run.inert.push(pair.is_inert(&step, &outcome));
         run.steps.push(step);

@@ -172,7 +172,7 @@ impl<'a> Arguments<'a> {
             "CephUUID" => json!(uuid(self.rng.random_range(0..10))),
             "CephPgid" => json!(format!("{}.{}", self.id("pools", "pool"), self.rng.random_range(0..5))),
             "CephEntityAddr" | "CephIPAddr" => {
-                json!(self.word("192.0.2.1:0/0 192.0.2.1:6800/7 192.0.2.2 192.0.2.0/24 [2001:db8::1]:0/3"))
+                json!(self.word("192.0.2.1:0/0 192.0.2.1:6800/7 192.0.2.2 192.0.2.0/24 [2001:db8::1]:0/3 x"))
             }
             _ => json!(self.text(name)),
         }
@@ -185,6 +185,19 @@ impl<'a> Arguments<'a> {
             "pool" if is("osd pool create") => self.fresh("p"),
             "destpool" => self.fresh("p"),
             "pool2" => self.command["pool"].as_str().unwrap_or_default().to_owned(),
+            "pool" if is("osd tier") && !is("osd tier add") => self.pool_where(|pool| {
+                if is("osd tier cache-mode") { pool["tier_of"] != -1 } else { !pool["tiers"][0].is_null() }
+            }),
+            "tierpool" | "overlaypool" if !is("osd tier add") => {
+                self.pool_where(|pool| pool["tier_of"] != -1)
+            }
+            "pool" if is("osd pool stretch") => {
+                self.pool_where(|pool| pool["peering_crush_bucket_count"] != 0)
+            }
+            "pool" if is("osd crush weight-set r") => {
+                let sets = &self.state.of("osd crush dump")["choose_args"];
+                self.pool_where(|pool| !sets[pool["pool"].to_string()].is_null())
+            }
             "pool" | "srcpool" | "tierpool" | "overlaypool" | "metadata" | "data" => self.pool(),
             "fs_name" if is("fs new") => self.fresh("f"),
             "new_fs_name" => self.fresh("f"),
@@ -195,7 +208,7 @@ impl<'a> Arguments<'a> {
             "id" | "ids" if is("mon ") => self.word("a b"),
             "module" => self.word("iostat balancer nfs nonsense"),
             "property" => self.word("arch osd_objectstore nonsense"),
-            "key_type" => self.word("aes aes256k aes256k nonsense"),
+            "key_type" => self.word("aes aes256k aes256k preferred nonsense"),
             "key" | "value" if is("osd pool application") => self.word("a b data all"),
             "entity" => self.word("client.t0 client.t1 client.t2 osd.1 mds.a nonsense"),
             "class" => self.class(),
@@ -222,7 +235,7 @@ impl<'a> Arguments<'a> {
             "type" | "peering_crush_bucket_barrier" => self.word("host host rack root osd nonsense"),
             "who" if self.rng.random_bool(0.3) => self.bucket(),
             "who" if self.rng.random_bool(0.2) => self.class(),
-            "ids" | "who" if self.rng.random_bool(0.1) => {
+            "ids" | "who" if self.rng.random_bool(0.2) => {
                 self.word("all any nonsense osd.1 -1 +1 65535 1234567")
             }
             "ids" | "who" => self.osd().to_string(),
@@ -291,6 +304,15 @@ impl<'a> Arguments<'a> {
 
     fn pool(&mut self) -> String {
         self.existing("osd dump", "pools", "/pool_name", "p")
+    }
+
+    /// Picks a pool, mostly one that satisfies a condition if there is one.
+    fn pool_where(&mut self, is_wanted: impl Fn(&Value) -> bool) -> String {
+        let pools = self.state.of("osd dump")["pools"].as_array().into_iter().flatten();
+        let names: Vec<&str> =
+            pools.filter(|pool| is_wanted(pool)).filter_map(|pool| pool["pool_name"].as_str()).collect();
+        let name = names.choose(self.rng).copied().filter(|_| self.rng.random_bool(0.7));
+        name.map_or_else(|| self.pool(), str::to_owned)
     }
 
     fn file_system(&mut self) -> String {

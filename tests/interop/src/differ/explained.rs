@@ -72,6 +72,8 @@ const REJECTED_ON_PURPOSE: &[(&str, &str)] = &[
     // ceph-mon checks the caps of `osd info` and `fs compat show` for these two, so that `allow r` is enough.
     ("osd in", "access denied"),
     ("fs compat", "access denied"),
+    ("fs new", "Permission denied"),
+    ("fs rename", "Permission denied"),
     ("osd tier add", "cannot be a tier of itself"),
     ("osd tier add-cache", "is an ec pool"),
     ("osd tier add-cache", "has snapshot state"),
@@ -89,6 +91,7 @@ const REJECTED_ON_PURPOSE: &[(&str, &str)] = &[
 /// Commands that are generated but cannot succeed.
 const NEVER_SUCCEEDS: &[(&[&str], &str)] = &[
     (&["mds set_state"], "the two clusters give an MDS different global IDs"),
+    (&["mon ok-to-add-offline"], "it needs several monitors"),
     (&["osd set-allow-crimson"], "it needs an experimental option"),
 ];
 
@@ -110,8 +113,47 @@ pub(super) fn why_no_success(prefix: &str) -> Option<&'static str> {
         .or_else(|| NEEDS_DAEMONS.contains(&prefix).then_some("it needs --live --frozen"))
 }
 
-/// Commands with parameters that only caps make fail.
-const NEVER_FAILS: &[(&[&str], &str)] = &[];
+/// Commands with parameters that the generated arguments do not make fail on both monitors.
+const NEVER_FAILS: &[(&[&str], &str)] = &[
+    (
+        &[
+            "config log",
+            "config-key dump",
+            "df",
+            "health",
+            "log last",
+            "mds count-metadata",
+            "mgr count-metadata",
+            "mon count-metadata",
+            "mon feature ls",
+            "node ls",
+            "osd count-metadata",
+            "osd crush class ls-osd",
+            "osd crush get-tunable",
+            "osd crush tree",
+            "osd last-stat-seq",
+            "osd pool ls",
+            "report",
+        ],
+        "its arguments only select what is printed",
+    ),
+    (
+        &["config-key del", "config-key rm", "health unmute", "mgr fail", "osd crush class create"],
+        "it succeeds whether or not the name exists",
+    ),
+    (
+        &["log", "osd set-backfillfull-ratio", "osd set-full-ratio", "osd set-nearfull-ratio"],
+        "ceph-mon accepts every value that the signature allows",
+    ),
+    (&["config-key put", "config-key set"], "only a value over the size limit fails, and none is generated"),
+    (
+        &["mds compat rm_compat", "mds compat rm_incompat", "mds set_state"],
+        "only moncluster rejects invalid arguments",
+    ),
+    (&["mds rm"], "it needs an active MDS's global ID, which differs between the clusters"),
+    (&["mds fail"], "it needs --live --frozen, and an MDS that the caps hide"),
+    (&["mgr set"], "ceph-mon never replies to an invalid value"),
+];
 
 /// Returns why only caps may have made a command fail in a run.
 pub(super) fn why_no_failure(prefix: &str, has_parameters: bool) -> Option<&'static str> {
@@ -133,6 +175,12 @@ pub(super) fn is_generated(prefix: &str, release: u8, has_manager: bool) -> bool
 pub(super) fn is_avoided(command: &Value, state: &State, release: u8) -> bool {
     let list = |command, name: &str| state.of(command)[name].as_array().into_iter().flatten();
     let (osds, buckets) = (|| list("osd dump", "osds"), || list("osd crush dump", "buckets"));
+    let sets =
+        || state.of("osd crush dump")["choose_args"].as_object().into_iter().flat_map(|sets| sets.values());
+    let base_pool = list("osd dump", "pools")
+        .find(|pool| pool["pool_name"] == command["pool"] && !pool["tiers"][0].is_null());
+    let names_osd =
+        command["id"].is_number() || command["name"].as_str().is_some_and(|name| name.starts_with("osd."));
     match command["prefix"].as_str().unwrap_or_default() {
         // ceph-mon 16 and 18 assert on a new OSD in a host that is down. With frozen daemons the hosts are up.
         "osd new" | "osd create" if release < 20 && osds().all(|osd| osd["up"] == 0) => {
@@ -142,10 +190,34 @@ pub(super) fn is_avoided(command: &Value, state: &State, release: u8) -> bool {
             let items = buckets().filter_map(|bucket| bucket["items"].as_array()).flatten();
             items.filter_map(|item| item["id"].as_i64()).any(|id| id >= 0 && !is_in_use(id))
         }
-        // When ceph-mon rejects this, it still copies the pool's snapshots to its tiers with the next epoch.
-        "osd pool force-remove-snap" => list("osd dump", "pools")
-            .any(|pool| pool["pool_name"] == command["pool"] && !pool["tiers"][0].is_null()),
-        // ceph-mon asserts.
+        // When ceph-mon rejects these, it still copies the pool's snapshots to its tiers with the next epoch.
+        "osd pool force-remove-snap" => base_pool.is_some(),
+        "osd pool mksnap" => base_pool.is_some_and(|pool| {
+            list("fs dump", "filesystems").map(|fs| &fs["mdsmap"]).any(|fs| {
+                fs["metadata_pool"] == pool["pool"]
+                    || fs["data_pools"].as_array().is_some_and(|ids| ids.contains(&pool["pool"]))
+            })
+        }),
+        // With one unknown name, ceph-mon reports success whichever other monitors are named.
+        "mon ok-to-stop" => command["ids"][1].is_string() && command["ids"][0] != command["ids"][1],
+        // ceph-mon asserts when it moves an OSD while a weight-set lacks a bucket.
+        "osd crush set" | "osd crush create-or-move" | "osd crush move"
+            if names_osd && sets().any(|set| set[buckets().count().saturating_sub(1)].is_null()) =>
+        {
+            true
+        }
+        // moncluster dumps at most 4,096 entries of the grade table.
+        "osd pool set" if command["var"] == "hit_set_count" => {
+            command["val"].as_str().and_then(|count| count.parse::<u32>().ok()) > Some(4096)
+        }
+        // ceph-mon asserts on a device beyond `max_osd`, on the weight-set of a deleted pool, and on equal buckets.
+        "osd tree" | "osd tree-from" => list("osd crush dump", "devices")
+            .any(|device| device["id"].as_i64() >= state.of("osd dump")["max_osd"].as_i64()),
+        "osd crush weight-set ls" => {
+            let ids = state.of("osd crush dump")["choose_args"].as_object().into_iter().flatten();
+            ids.filter_map(|(id, _)| id.parse::<u64>().ok())
+                .any(|id| list("osd dump", "pools").all(|pool| pool["pool"] != id))
+        }
         "osd crush swap-bucket" => command["source"] == command["dest"],
         // ceph-mon 20 garbles grants that it did not write, and a grant to read removes the right to write.
         "fs authorize" if release >= 20 => {
@@ -155,18 +227,15 @@ pub(super) fn is_avoided(command: &Value, state: &State, release: u8) -> bool {
                     || ["profile", "pool", "nonsense", "allow rw\""].iter().any(|word| caps.contains(word))
             })
         }
-        // With a weight-set, ceph-mon often crashes on a location that creates two buckets or a topmost one.
+        // ceph-mon overflows a heap buffer when a location creates a bucket, and a weight-set has several positions.
         _ => {
-            let names = command["args"]
+            let mut names = command["args"]
                 .as_array()
                 .into_iter()
                 .flatten()
                 .filter_map(|word| word.as_str()?.split_once('='));
-            let new: Vec<bool> =
-                names.map(|(_, name)| buckets().all(|bucket| bucket["name"] != name)).collect();
-            let has_sets =
-                state.of("osd crush dump")["choose_args"].as_object().is_some_and(|sets| !sets.is_empty());
-            has_sets && (new.ends_with(&[true]) || new.starts_with(&[true, true]))
+            sets().any(|set| !set[0]["weight_set"][1].is_null())
+                && names.any(|(_, name)| buckets().all(|bucket| bucket["name"] != name))
         }
     }
 }

@@ -110,7 +110,11 @@ impl Generator {
         let mut arguments = Arguments::new(&mut self.rng, pair.state(), prefix);
         let mut command = arguments.command(parameters);
         if explained::is_avoided(&command, pair.state(), pair.release) {
-            return Ok(Step::command(json!({"prefix": "osd tree", "format": "json"})));
+            return Ok(Step::command(json!({"prefix": "osd crush tree", "format": "json"})));
+        }
+        if prefix == "health mute" && command["sticky"] != true {
+            // ceph-mon checks mutes only at its tick, so it is chance whether a brief change of a check ends one.
+            self.queue.push_back(Step::command(json!({"prefix": "health unmute", "code": command["code"]})));
         }
         let input = match prefix.as_str() {
             "osd new" => arguments.secrets(),
@@ -157,7 +161,7 @@ fn signature(description: &Value) -> Option<Signature> {
         "osd pool set" => 60,
         "osd pool create" | "fs set" | "config set" => 20,
         "osd new" | "osd crush add" | "osd erasure-code-profile set" | "fs new" | "osd tier add" => 10,
-        _ if is_query => 1,
+        _ if is_query => 1 + u32::from(!parameters.is_empty()),
         _ => 3,
     };
     Some(Signature { prefix, parameters: parameters.into_iter().cloned().collect(), weight, is_query })
@@ -190,6 +194,8 @@ fn prelude(rng: &mut ChaCha8Rng) -> Vec<Step> {
         json!({"prefix": "osd pool application enable", "pool": "p0", "app": "rbd"}),
         json!({"prefix": "osd tier add", "pool": "p0", "tierpool": "p5"}),
         json!({"prefix": "osd pool mksnap", "pool": "p1", "snap": "s0"}),
+        json!({"prefix": "auth add", "entity": "client.t0", "caps": ["mon", "allow r"]}),
+        json!({"prefix": "config-key set", "key": "a", "val": "b"}),
     ];
     commands.extend(optional.into_iter().filter(|_| rng.random_bool(0.6)));
     if rng.random_bool(0.25) {

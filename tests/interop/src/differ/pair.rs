@@ -10,7 +10,7 @@ use moncluster_wait as wait;
 use serde_json::{Value, json};
 
 use super::client::Reply;
-use super::side::{Failed, Side};
+use super::side::{Failed, Scope, Side};
 use super::state::{self, Mismatch, State};
 use super::step::{Event, Step};
 use super::{explained, generator, live};
@@ -99,7 +99,7 @@ impl Pair {
         if setup.is_live {
             live::deploy([&mut pair.ceph_mon, &mut pair.moncluster], setup.ceph_root.release)?;
         }
-        match pair.settle()? {
+        match pair.settle(Scope::All)? {
             None => Ok(pair),
             Some(Mismatch { path, moncluster, ceph_mon }) => {
                 bail!("new clusters differ in {path}\n  ceph-mon:   {ceph_mon}\n  moncluster: {moncluster}")
@@ -173,10 +173,10 @@ impl Pair {
         let states = if is_query || (ceph_mon.code < 0 && ceph_mon.code == moncluster.code) {
             None
         } else if (moncluster.code == 0) == (ceph_mon.code == 0) {
-            self.settle()?
+            self.settle(self.scope_of(step))?
         } else {
             // The step succeeded on only one side, so waiting for equal states is pointless.
-            self.compare_states()?
+            self.compare_states(Scope::All)?
         };
         Ok(match (compare(step, self.release, &moncluster, &ceph_mon), states) {
             (_, Some(found)) if explained::is_freed_memory(&found.path, &found.ceph_mon) => {
@@ -188,17 +188,25 @@ impl Pair {
         })
     }
 
-    fn compare_states(&mut self) -> Result<Option<Mismatch>> {
+    /// Returns what to compare after a step. A change outside of that shows with the next command of another service.
+    fn scope_of(&self, step: &Step) -> Scope {
+        let name = step.name();
+        let changes_keys =
+            ["osd new", "osd purge", "osd destroy"].iter().any(|start| name.starts_with(start));
+        if name.starts_with("osd ") && !changes_keys && !self.is_live { Scope::Osd } else { Scope::All }
+    }
+
+    fn compare_states(&mut self, scope: Scope) -> Result<Option<Mismatch>> {
         // moncluster first, so that a crash of ceph-mon does not hide one of moncluster.
-        self.moncluster.observe()?;
-        self.ceph_mon.observe()?;
+        self.moncluster.observe(scope)?;
+        self.ceph_mon.observe(scope)?;
         Ok(self.moncluster.state.mismatch(&self.ceph_mon.state))
     }
 
     /// Waits until the states are equal and, in live mode, idle. Returns what still differs at the timeout.
-    fn settle(&mut self) -> Result<Option<Mismatch>> {
+    fn settle(&mut self, scope: Scope) -> Result<Option<Mismatch>> {
         let is_first = self.ceph_mon.state.of("health").is_null();
-        let mut mismatch = self.compare_states()?;
+        let mut mismatch = self.compare_states(scope)?;
         let may_lag = |found: &Mismatch| self.has_daemons || found.path.starts_with("health") || is_first;
         if !self.is_live && !mismatch.as_ref().is_some_and(may_lag) {
             return Ok(mismatch);
@@ -216,7 +224,7 @@ impl Pair {
 
     /// Returns what differs now, or what a live cluster is still busy with.
     fn find_mismatch(&mut self) -> Result<Option<Mismatch>> {
-        let mismatch = self.compare_states()?;
+        let mismatch = self.compare_states(Scope::All)?;
         if mismatch.is_some() || !self.is_live {
             return Ok(mismatch);
         }

@@ -43,6 +43,14 @@ impl fmt::Display for Failed {
 
 impl std::error::Error for Failed {}
 
+/// The parts of the state to read.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Scope {
+    All,
+    /// The OSD map, the CRUSH map and the health codes.
+    Osd,
+}
+
 pub(super) struct Side {
     // Dropped in this order, because the client and the daemons use the cluster's directory.
     client: Client,
@@ -97,7 +105,7 @@ impl Side {
     }
 
     /// Reads the cluster's maps into [`Self::state`].
-    pub(super) fn observe(&mut self) -> Result<()> {
+    pub(super) fn observe(&mut self, scope: Scope) -> Result<()> {
         self.check_alive()?;
         let query = |prefix: &str| json!({"prefix": prefix, "format": "json"});
         let [osd_map, crush_map, others @ ..] = State::COMMANDS;
@@ -109,6 +117,7 @@ impl Side {
             self.osd_stat = osd_stat;
         }
         let crush_map = Some(crush_map).filter(|_| self.state.crush_version != crush_version);
+        let others = others.into_iter().filter(|prefix| scope == Scope::All || *prefix == "health");
         for prefix in crush_map.into_iter().chain(others) {
             let output = self.command(query(prefix))?;
             self.state.update(prefix, output)?;
@@ -141,7 +150,8 @@ impl Side {
             let cause = cause.map_or_else(|| self.cluster.log_tails(), str::to_owned);
             return Err(self.failure(format!("mon.a has exited: {cause}")));
         }
-        self.daemons.exited()?.map_or(Ok(()), |name| Err(self.failure(format!("{name} has exited"))))
+        let reason = self.daemons.exited()?.map(|name| format!("{name} has exited"));
+        reason.map_or(Ok(()), |reason| Err(self.failure(reason)))
     }
 
     fn apply_event(&mut self, event: Event, daemon: &str) -> Result<()> {
