@@ -129,7 +129,7 @@ fn swap(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     let swaps_ids = text(call, "swap_fscids") == "yes";
     set_name(round, first, names[1]);
     set_name(round, second, names[0]);
-    if swaps_ids {
+    if swaps_ids && first != second {
         swap_fscids(round, first, second);
     }
     let what = if swaps_ids { "File system names and FSCIDs " } else { "File system names " };
@@ -154,7 +154,7 @@ fn check_swappable(both: [(&str, &MdsMap); 2]) -> Result<(), Failure> {
     }
 }
 
-/// Swaps the FSCIDs of two file systems. A client that mounted one by FSCID gets the other.
+/// Swaps the FSCIDs of two different file systems. A client that mounted one by FSCID gets the other.
 fn swap_fscids(round: &mut Round<'_>, first: FsId, second: FsId) {
     let now = round.now.wall;
     let map = edit(round);

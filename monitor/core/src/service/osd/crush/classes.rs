@@ -33,24 +33,25 @@ fn class_arg(call: &Call) -> &str {
     call.arguments.text("class").unwrap_or_default()
 }
 
-/// Parses the OSDs that a command lists, and appends errors to `text`. Also returns whether any ID failed to parse.
-fn parse_osds(round: &mut Round<'_>, call: &Call, text: &mut String) -> (Vec<OsdId>, bool) {
+/// Parses the OSDs that a command lists, and appends errors to `text`. If an ID fails to parse, also returns
+/// the number of OSDs before it.
+fn parse_osds(round: &mut Round<'_>, call: &Call, text: &mut String) -> (Vec<OsdId>, Option<usize>) {
     let words = call.arguments.texts("ids");
     if is_wildcard(&words) {
-        return (round.osdmap().existing().map(|(id, _)| id).collect(), false);
+        return (round.osdmap().existing().map(|(id, _)| id).collect(), None);
     }
-    let (mut found, mut has_bad) = (Vec::new(), false);
+    let (mut found, mut first_bad) = (Vec::new(), None);
     for word in words {
         match parse_osd(round.osdmap(), word) {
             Err(BadOsdId { why, .. }) => {
                 *text += &format!("{why}, unable to parse osd id:\"{word}\". ");
-                has_bad = true;
+                first_bad.get_or_insert(found.len());
             }
             Ok(id) if !round.next_osdmap().exists(id) => *text += &format!("osd.{id} does not exist. "),
             Ok(id) => found.push(id),
         }
     }
-    (found, has_bad)
+    (found, first_bad)
 }
 
 fn join_ids(ids: &[OsdId]) -> String {
@@ -82,10 +83,8 @@ fn set_class(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
 
 fn remove_osd_class(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     let mut text = String::new();
-    let (devices, has_bad) = parse_osds(round, call, &mut text);
-    if has_bad {
-        return Err(Failure::refused(Errno::EINVAL, text));
-    }
+    let (mut devices, first_bad) = parse_osds(round, call, &mut text);
+    devices.truncate(first_bad.unwrap_or(usize::MAX));
     let mut crush = round.next_crush().clone();
     let mut done = Vec::new();
     for id in devices {
@@ -96,6 +95,9 @@ fn remove_osd_class(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Fail
             true => done.push(id),
             false => text += &format!("osd.{id} belongs to no class, "),
         }
+    }
+    if first_bad.is_some() {
+        return Err(Failure::refused(Errno::EINVAL, text));
     }
     set_crush(round, crush);
     Ok(changed(round, format!("{text}done removing class of osd(s): {}", join_ids(&done))))
