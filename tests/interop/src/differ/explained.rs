@@ -1,7 +1,7 @@
 //! The tester's exclusions and their reasons. docs/reference/differences.md lists the deliberate differences for
 //! users.
 
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::client::Reply;
 use super::state::State;
@@ -237,6 +237,22 @@ pub(super) fn is_avoided(command: &Value, state: &State, release: u8) -> bool {
             sets().any(|set| !set[0]["weight_set"][1].is_null())
                 && names.any(|(_, name)| buckets().all(|bucket| bucket["name"] != name))
         }
+    }
+}
+
+/// Returns the command that must come next, because this one leaves a state in which later steps differ for a known reason.
+pub(super) fn follow_up(command: &Value, release: u8) -> Option<Value> {
+    match command["prefix"].as_str()? {
+        // ceph-mon checks mutes only at its tick, so it is chance whether a brief change of a check ends one.
+        "health mute" if command["sticky"] != true => {
+            Some(json!({"prefix": "health unmute", "code": command["code"]}))
+        }
+        // ceph-mon stores the second entry of a service behind the first, after which no caps compare equal to them.
+        "auth caps" if release < 20 && command["caps"][0] == command["caps"][2] => {
+            Some(json!({"prefix": "auth caps", "entity": command["entity"], "caps": ["mon", "allow r"]}))
+        }
+        // A ratio of 0 lasts one epoch, and ceph-mon commits an empty one for some requests that change nothing.
+        _ => (command["ratio"] == 0.0).then(|| json!({"prefix": "osd unpause"})),
     }
 }
 

@@ -87,7 +87,8 @@ impl Generator {
             return Ok(step);
         }
         if self.crush_maps.is_empty() || self.rng.random_bool(0.02) {
-            self.crush_maps.push(pair.crush_map()?);
+            // If ceph-mon has crashed, the next step reports that.
+            self.crush_maps.extend(pair.crush_map().ok());
         }
         let user = USERS.choose(&mut self.rng).map(|(user, ..)| *user);
         let user = user.filter(|_| self.rng.random_bool(0.2)).unwrap_or(ADMIN).to_owned();
@@ -112,10 +113,7 @@ impl Generator {
         if explained::is_avoided(&command, pair.state(), pair.release) {
             return Ok(Step::command(json!({"prefix": "osd crush tree", "format": "json"})));
         }
-        if prefix == "health mute" && command["sticky"] != true {
-            // ceph-mon checks mutes only at its tick, so it is chance whether a brief change of a check ends one.
-            self.queue.push_back(Step::command(json!({"prefix": "health unmute", "code": command["code"]})));
-        }
+        self.queue.extend(explained::follow_up(&command, pair.release).map(Step::command));
         let input = match prefix.as_str() {
             "osd new" => arguments.secrets(),
             "auth import" => arguments.keyring(),

@@ -42,6 +42,14 @@ pub(super) fn deploy(mut sides: [&mut Side; 2], release: u8) -> Result<()> {
             side.command(json!({"prefix": "osd pool create", "pool": pool}))?;
         }
         side.command(json!({"prefix": "fs new", "fs_name": "f0", "metadata": "meta", "data": "data"}))?;
+        if release == 16 {
+            // The manager would create this only if an OSD map reaches it before it has read its options.
+            let pool = "device_health_metrics";
+            side.command(json!({"prefix": "osd pool create", "pool": pool, "pg_num": 1}))?;
+            side.command(
+                json!({"prefix": "osd pool application enable", "pool": pool, "app": "mgr_devicehealth"}),
+            )?;
+        }
         side.daemons.new_manager(&side.cluster, "x")?;
         // One at a time, so that both CRUSH maps list them in the same order.
         for id in 0..OSDS {
@@ -52,11 +60,10 @@ pub(super) fn deploy(mut sides: [&mut Side; 2], release: u8) -> Result<()> {
         }
         side.daemons.new_mds(&side.cluster, "m")?;
     }
-    // The manager creates a pool of its own once there are enough OSDs; Ceph 16 only with device monitoring on.
-    let pools = if release > 16 { 4 } else { 3 };
+    // The manager creates a pool of its own once there are enough OSDs.
     for side in sides {
         wait::until("the manager's pool", DAEMON_TIMEOUT, || {
-            Ok((status(side)?["pgmap"]["num_pools"] == pools).then_some(()))
+            Ok((status(side)?["pgmap"]["num_pools"] == 4).then_some(()))
         })?;
     }
     Ok(())
