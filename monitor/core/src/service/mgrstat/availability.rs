@@ -145,7 +145,10 @@ fn clear(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     let id = id.ok_or_else(|| Failure::refused(Errno::ENOENT, format!("unrecognized pool '{name}'")))?;
     let pools = decode_stored(availability(round));
     let Some(mut pools) = pools.filter(|pools| pools.contains_key(&id)) else {
-        return Ok(Prepared::unchanged(CommandReply::done("")));
+        return Err(Failure::refused(
+            Errno::ENOENT,
+            format!("the manager has not reported pool '{name}' yet"),
+        ));
     };
     pools.insert(id, new_record(name.into(), round.now.wall));
     set_availability(round, Rest(pools.to_bytes()));

@@ -125,16 +125,14 @@ pub(crate) fn prepend_advice(advice: &str, failure: Failure) -> Failure {
 /// Tags the metadata and data pools with the name of their file system.
 pub(crate) fn tag_pools(round: &mut Round<'_>, fs: &str, metadata: PoolId, data: &[PoolId]) {
     let data = data.iter().map(|id| (*id, "data"));
-    let mut is_new = false;
     for (id, what) in data.chain([(metadata, "metadata")]) {
         let mut map = round.next_osdmap();
         let Some(pool) = map.pool_mut(id) else { continue };
         let tags = pool.application_metadata.entry(APPLICATION.into()).or_default();
-        is_new |= tags.insert(what.into(), fs.into()).is_none_or(|before| before != *fs);
+        tags.insert(what.into(), fs.into());
     }
-    if is_new {
-        request_epoch(round);
-    }
+    // Also if the tags were there already: the epoch copies the state of these pools to their tiers.
+    request_epoch(round);
 }
 
 /// Sets the options of a metadata pool: a higher recovery priority, and more PGs than its size alone would get.

@@ -100,7 +100,7 @@ fn force_remove(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure>
     let bound = |name: &str, default: u64| {
         call.arguments.int(name).map_or(default, |bound| u64::try_from(bound).unwrap_or_default())
     };
-    let (low, high) = (bound("lower_snapid_bound", 1).max(1), bound("upper_snapid_bound", pool.snap_seq));
+    let (low, high) = (bound("lower_snapid_bound", 1), bound("upper_snapid_bound", pool.snap_seq));
     if low > high {
         return Err(refused(Errno::ENOENT, "error, lower bound can't be higher than higher bound"));
     }
