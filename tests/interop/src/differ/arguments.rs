@@ -240,7 +240,7 @@ impl<'a> Arguments<'a> {
             }
             "ids" | "who" => self.osd().to_string(),
             "flags" => self.word("noout noup noin,nodown nonsense"),
-            "version" => self.word("hammer jewel luminous luminous mimic reef nonsense"),
+            "version" => self.word("firefly hammer jewel luminous luminous mimic reef nonsense"),
             "weights" => format!("{{'{}': '{}'}}", self.osd(), self.word("0 32768 65536 x")),
             "snap" => self.word("s0 s1"),
             "app" => self.word("rbd cephfs rgw"),
@@ -349,7 +349,8 @@ impl<'a> Arguments<'a> {
         let names =
             entries.filter_map(|entry| entry.pointer(name)?.as_str()).filter(|name| !name.contains('~'));
         let name = names.collect::<Vec<_>>().choose(self.rng).map(|name| (*name).to_owned());
-        name.filter(|_| self.rng.random_bool(0.92)).unwrap_or_else(|| self.fresh(stem))
+        name.filter(|_| self.rng.random_bool(0.92))
+            .unwrap_or_else(|| format!("{stem}{}", self.rng.random_range(0..16)))
     }
 
     fn fresh(&mut self, stem: &str) -> String {

@@ -62,7 +62,7 @@ impl Coverage {
 impl fmt::Display for Coverage {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { steps, explained, commands } = self;
-        writeln!(f, "{steps} steps, {} commands; {explained} steps rejected on purpose", commands.len())?;
+        writeln!(f, "{steps} steps, {} commands; {explained} steps differ on purpose", commands.len())?;
         let no_success = self.list_missing(|seen| seen.succeeded, |name, _| explained::why_no_success(name));
         let no_failure = self.list_missing(
             |seen| seen.failed,

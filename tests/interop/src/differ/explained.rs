@@ -60,7 +60,7 @@ const OWN_OUTPUT: &[(&[&str], &str)] = &[
     (&["auth get-key", "auth print", "auth get-or-create-key", "fs authorize"], "it is a random key"),
     (&["auth dump-keys"], "it has the rotating secrets, and ceph-mon prints caps with their length prefix"),
     (&["config help"], "moncluster has its own help texts"),
-    (&["df", "osd last-stat-seq"], "it has statistics that change over time"),
+    (&["df", "osd last-stat-seq", "osd pool availability-status"], "it has statistics that change over time"),
 ];
 
 /// Steps that moncluster rejects and ceph-mon accepts: the start of the prefix, and a part of moncluster's message.
@@ -100,6 +100,7 @@ const NEEDS_DAEMONS: &[&str] = &[
     "mds freeze",
     "mds last-seen",
     "osd pg-upmap-primary",
+    "osd pool availability-status",
     "osd pool clear-availability-status",
     "osd pool get-quota",
     "pg repeer",
@@ -152,6 +153,10 @@ const NEVER_FAILS: &[(&[&str], &str)] = &[
     ),
     (&["mds rm"], "it needs an active MDS's global ID, which differs between the clusters"),
     (&["mds fail"], "it needs --live --frozen, and an MDS that the caps hide"),
+    (
+        &["osd crush tunables"],
+        "it fails only with require_min_compat_client below jewel, which few seeds reach",
+    ),
     (&["mgr set"], "ceph-mon never replies to an invalid value"),
 ];
 
@@ -288,4 +293,10 @@ pub(super) fn is_rejected_on_purpose(step: &Step, moncluster: &Reply) -> bool {
     let applies =
         |(start, message): &(&str, &str)| name.starts_with(start) && moncluster.message.contains(message);
     moncluster.code != 0 && REJECTED_ON_PURPOSE.iter().any(applies)
+}
+
+/// Whether ceph-mon rejected `osd pool get-quota` of a pool that the manager has not reported. With an active manager,
+/// moncluster prints a usage of 0.
+pub(super) fn is_unreported_quota(moncluster: &Reply, ceph_mon: &Reply) -> bool {
+    moncluster.code == 0 && ceph_mon.message.starts_with("no stats for pool")
 }

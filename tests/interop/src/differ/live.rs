@@ -24,6 +24,7 @@ pub(super) fn settings() -> String {
         osd beacon report interval = 5\nosd fast shutdown = false\nosd op queue = wpq\nosd crush initial weight = 1\n\
         osd heartbeat grace = 60\nmgr stats period = 1\nmgr tick period = 1\nmon tick interval = 1\nmds tick interval = 1\n\
         mgr initial modules = iostat\nmon warn on pool no app = false\nmds standby count wanted = 0\n\
+        enable availability tracking = true\n\
         mds beacon grace = 3600\nmon mgr beacon grace = 3600\nmon osd report timeout = 3600\nmon session timeout = 3600\n";
     format!("{}{own}", daemons::SETTINGS)
 }

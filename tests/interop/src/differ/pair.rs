@@ -35,7 +35,7 @@ pub(super) enum Outcome {
     Same {
         code: i32,
     },
-    /// moncluster rejected the step on purpose, so it was not sent to ceph-mon.
+    /// The replies differ on purpose. A step that moncluster rejects on purpose is not sent to ceph-mon.
     Explained,
     /// The states are still equal, so the run can continue.
     RepliesDiffer(Difference),
@@ -170,6 +170,9 @@ impl Pair {
         // Most steps only read, or are rejected by both. If one of those changes anything, the next comparison shows it.
         let is_query = !self.is_live && self.queries.contains(&step.name());
         let ceph_mon = self.ceph_mon.run(step)?;
+        if self.has_daemons && explained::is_unreported_quota(&moncluster, &ceph_mon) {
+            return Ok(Outcome::Explained);
+        }
         let states = if is_query || (ceph_mon.code < 0 && ceph_mon.code == moncluster.code) {
             None
         } else if (moncluster.code == 0) == (ceph_mon.code == 0) {
