@@ -316,8 +316,8 @@ impl Elector {
         // At a cold start all monitors propose at once, and none has measured its disk or its links yet.
         let is_second_election = self.cold_start.is_some_and(|first| first.next().next() == self.epoch);
         let delay_min = if is_second_election { self.config.election_timeout / 2 } else { Duration::ZERO };
-        let vote_at =
-            self.deferred.and_then(|earlier| earlier.vote_at).unwrap_or(now + self.vote_delay.max(delay_min));
+        let delay = self.vote_delay.max(delay_min);
+        let vote_at = self.deferred.and_then(|earlier| earlier.vote_at).unwrap_or(now + delay);
         if is_moncluster && now < vote_at && self.expects_better_candidate(now, input, deferred) {
             self.deferred = Some(Deferred { vote_at: Some(vote_at), ..deferred });
         } else {
