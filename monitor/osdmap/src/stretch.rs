@@ -15,7 +15,7 @@ use mon_types::osd::{OsdId, PoolId};
 
 use crate::map::StretchMode;
 use crate::pending::Pending;
-use crate::pool::{PeeringCrush, Pool};
+use crate::pool::{PeeringCrush, Pool, PoolType};
 
 /// The settings that all pools share in stretch mode.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -59,12 +59,14 @@ impl Pending<'_> {
         });
     }
 
-    /// Disables stretch mode, and converts the stretch pools to regular ones.
+    /// Disables stretch mode, and gives all replicated pools these settings.
     pub fn disable_stretch_mode(&mut self, pools: StretchedPools) {
         self.next.new_stretch = Some(StretchMode::default());
-        self.each_stretched_pool(|pool| {
-            pool.peering_crush = None;
-            (pool.crush_rule, pool.size, pool.min_size) = (pools.crush_rule, pools.size, pools.min_size);
+        self.each_pool(|pool, _| {
+            if pool.kind == PoolType::Replicated {
+                pool.peering_crush = None;
+                (pool.crush_rule, pool.size, pool.min_size) = (pools.crush_rule, pools.size, pools.min_size);
+            }
         });
     }
 
@@ -92,7 +94,9 @@ impl Pending<'_> {
         self.next.new_stretch = Some(mode);
         self.each_stretched_pool(|pool| {
             pool.min_size = min_size;
-            pool.peering_crush = Some(mode.peering());
+            if let Some(peering) = &mut pool.peering_crush {
+                (peering.bucket_count, peering.mandatory_member) = (mode.bucket_count, OsdId::NONE.0);
+            }
         });
     }
 

@@ -47,12 +47,16 @@ impl Features {
     pub const CEPHX_V2: Self = Self(1 << 61);
     /// `pg_upmap` and weight sets for single pools.
     pub const OSDMAP_PG_UPMAP: Self = Self(1 << 57 | 1 << 21);
+    /// Networks in the blocklist. Early point releases of 16 lack it.
+    pub const RANGE_BLOCKLIST: Self = Self(INCARNATION_3 | 1 << 34);
     /// CRUSH rules with multi-step retry.
     pub const CRUSH_MSR: Self = Self(1 << 57 | 1 << 38);
     /// `pg_upmap_primary`. Ceph calls the bit `SERVER_REEF`, but release 16 advertises it too.
     pub const PG_UPMAP_PRIMARY: Self = Self(INCARNATION_3 | 1 << 31);
     /// Release 14.
     pub const SERVER_NAUTILUS: Self = Self(INCARNATION_3 | 1 << 2);
+    /// The daemon supports stretch mode.
+    pub const STRETCH_MODE: Self = Self(INCARNATION_3 | 1 << 32);
     /// Release 17. The oldest bit that distinguishes a peer of 18 from one of 16, because 16 already sets Reef's
     /// bit 31.
     pub const SERVER_QUINCY: Self = Self(INCARNATION_3 | 1 << 33);
@@ -107,6 +111,14 @@ impl Features {
             .map_or_else(Default::default, |(first, _)| *first)
     }
 
+    /// Returns the features that a monitor of release `by` expects in a client of `release`.
+    #[must_use]
+    pub fn of_client_release(release: ReleaseNumber, by: Release) -> Self {
+        let newest = release.min(Self::all(by).release_shown(by));
+        let known = RELEASE_FEATURES.iter().take_while(|(first, _)| *first <= newest);
+        known.fold(Self::default(), |all, (_, bits)| all | *bits)
+    }
+
     /// Returns whether these are a Linux kernel client's features, which lack bit 0 (`UID`). Every librados has it.
     #[must_use]
     pub fn is_kernel(self) -> bool {
@@ -139,7 +151,7 @@ const RELEASE_FEATURES: [(ReleaseNumber, Features); 9] = [
     (ReleaseNumber(11), Features(1 << 59)),
     (ReleaseNumber(12), Features(1 << 57 | 1 << 21)),
     (ReleaseNumber(18), Features::SERVER_REEF),
-    (ReleaseNumber(19), Features::SERVER_SQUID),
+    (ReleaseNumber(19), Features::CRUSH_MSR),
 ];
 
 /// Bits 57 and 28: the third reuse of the 64 bits.

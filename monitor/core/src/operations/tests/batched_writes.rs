@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use super::harness::{World, addrs, fsid};
 
 /// Runs commands as one batch, and returns their result codes.
-fn run_batch(world: &mut World, commands: &[Value]) -> Vec<i32> {
+pub(super) fn run_batch(world: &mut World, commands: &[Value]) -> Vec<i32> {
     world.commits = false;
     world.send(&json!({"prefix": "config-key set", "key": "first", "val": "0"}), b"");
     world.settle();

@@ -17,7 +17,7 @@ const EBUSY: i32 = -16;
 const EINVAL: i32 = -22;
 const ENOTEMPTY: i32 = -39;
 
-fn with_pools(release: Release, names: &[&str]) -> World {
+pub(super) fn with_pools(release: Release, names: &[&str]) -> World {
     let mut world = World::with_options(release, &[("mon_allow_pool_delete", "true")]);
     for name in names {
         world.text(&json!({"prefix": "osd pool create", "pool": name, "pg_num": 4}));
@@ -25,7 +25,7 @@ fn with_pools(release: Release, names: &[&str]) -> World {
     world
 }
 
-fn start_manager(world: &mut World) -> SessionId {
+pub(super) fn start_manager(world: &mut World) -> SessionId {
     let manager = world.open_session(1, "mgr.x", "allow profile mgr");
     world.client_send(manager, 0, MMgrBeacon { available: false, ..available("x", 11) });
     world.client_send(manager, 0, available("x", 11));
@@ -33,7 +33,7 @@ fn start_manager(world: &mut World) -> SessionId {
 }
 
 /// Sends a manager's report with the statistics of one pool.
-fn report_usage(world: &mut World, manager: SessionId, pool: i32, sum: ObjectSum) {
+pub(super) fn report_usage(world: &mut World, manager: SessionId, pool: i32, sum: ObjectSum) {
     let mut digest = PgMapDigest::from_bytes(&report(11).digest).unwrap();
     let mut usage = PoolStats::default();
     usage.stats.sum = sum;

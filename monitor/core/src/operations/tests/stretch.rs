@@ -24,7 +24,7 @@ fn uuid(osd: i32) -> String {
     format!("0000000{osd}-0000-4000-8000-00000000000{osd}")
 }
 
-fn boot_message(world: &World, osd: i32) -> MOSDBoot {
+pub(super) fn boot_message(world: &World, osd: i32) -> MOSDBoot {
     let version = world.services.versions()["osdmap"];
     let superblock = Superblock {
         cluster: fsid(),
@@ -67,7 +67,10 @@ pub(super) fn run_all(world: &mut World, commands: &[Value]) {
 
 /// Creates four OSDs in two sites with a monitor each; the third monitor is elsewhere.
 pub(super) fn two_sites() -> World {
-    let mut world = World::new();
+    two_sites_in(World::new())
+}
+
+pub(super) fn two_sites_in(mut world: World) -> World {
     for osd in 0..4 {
         let place = [format!("host=h{osd}"), format!("datacenter=dc{}", 1 + osd / 2), "root=default".into()];
         run_all(
@@ -89,18 +92,18 @@ pub(super) fn two_sites() -> World {
     world
 }
 
-fn enable(tiebreaker: &str, rule: &str) -> Value {
+pub(super) fn enable(tiebreaker: &str, rule: &str) -> Value {
     json!({
         "prefix": "mon enable_stretch_mode", "tiebreaker_mon": tiebreaker, "new_crush_rule": rule,
         "dividing_bucket": "datacenter",
     })
 }
 
-fn set_location(mon: &str, site: &str) -> Value {
+pub(super) fn set_location(mon: &str, site: &str) -> Value {
     json!({"prefix": "mon set_location", "name": mon, "args": [format!("datacenter={site}")]})
 }
 
-fn stretched() -> World {
+pub(super) fn stretched() -> World {
     let mut world = two_sites();
     run_all(
         &mut world,
@@ -117,14 +120,14 @@ fn stretched() -> World {
 
 /// Returns the stretch mode and, of the first pool: size, min_size, the number of sites that its PGs need to peer,
 /// and the mandatory site.
-fn mode(world: &World) -> (StretchMode, (u8, u8, u32, i32)) {
+pub(super) fn mode(world: &World) -> (StretchMode, (u8, u8, u32, i32)) {
     let map = &world.services.state.maps.osd.map;
     let (_, pool) = map.pools.iter().next().unwrap();
     let peering = pool.peering_crush.unwrap();
     (map.stretch, (pool.size, pool.min_size, peering.bucket_count, peering.mandatory_member))
 }
 
-fn with_members(world: &mut World, ranks: &[u32]) {
+pub(super) fn with_members(world: &mut World, ranks: &[u32]) {
     world.view.members = ranks.iter().map(|rank| Rank(*rank)).collect::<BTreeSet<_>>();
     world.form_quorum();
     world.advance_secs(5);

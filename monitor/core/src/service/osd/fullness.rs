@@ -8,6 +8,7 @@ use mon_osdmap::pool::{Pool, PoolFlags};
 use mon_osdmap::{Incremental, OsdId, OsdMap, PoolId};
 use mon_types::log::{CHANNEL_CLUSTER, Priority};
 
+use crate::command::units;
 use crate::service::osd::epoch::pending::request_epoch;
 use crate::service::{Round, View, log};
 
@@ -74,42 +75,37 @@ pub(super) fn update_pool_full_flags(next: &OsdMap, inc: &mut Incremental) {
 /// Marks pools full that have reached a quota, and clears the flags when they are below it again.
 pub(super) fn enforce_quotas(round: &mut Round<'_>) {
     let map = round.osdmap();
-    let changed: Vec<(PoolId, bool, &'static str)> = map
-        .pools
-        .iter()
-        .filter_map(|(id, pool)| {
-            // Pools stay unchanged until a manager has reported their usage.
-            let over = reached_quota(round, *id, pool)?;
-            let is_marked_full = pool.flags.contains(PoolFlags::FULL_QUOTA);
-            (over.is_some() != is_marked_full).then_some((*id, !is_marked_full, over.unwrap_or_default()))
-        })
-        .collect();
-    for (id, marks_full, over) in changed {
-        let name = map.pool_name_or_empty(id);
-        let quota = PoolFlags::FULL_QUOTA.with(PoolFlags::FULL);
-        if let Some(pool) = round.next_osdmap().pool_mut(id) {
-            let rest = pool.flags.without(POOL_FULL_FLAGS).without(quota);
-            pool.flags = if marks_full { rest.with(quota) } else { rest };
+    for (id, pool) in map.pools.iter() {
+        // Pools stay unchanged until a manager has reported their usage.
+        let Some(reached) = reached_quotas(round, *id, pool) else { continue };
+        let is_full = !reached.is_empty();
+        if is_full == pool.flags.contains(PoolFlags::FULL_QUOTA) {
+            continue;
         }
-        let (priority, text) = match marks_full {
-            true => (Priority::WARN, format!("pool '{name}' is full (reached quota's {over})")),
-            false => {
-                (Priority::INFO, format!("pool '{name}' no longer out of quota; removing NO_QUOTA flag"))
-            }
-        };
-        log::write(round, priority, CHANNEL_CLUSTER, text);
+        let name = map.pool_name_or_empty(*id);
+        let quota = PoolFlags::FULL_QUOTA.with(PoolFlags::FULL);
+        if let Some(pool) = round.next_osdmap().pool_mut(*id) {
+            let rest = pool.flags.without(POOL_FULL_FLAGS).without(quota);
+            pool.flags = if is_full { rest.with(quota) } else { rest };
+        }
+        for limit in reached {
+            let text = format!("pool '{name}' is full (reached quota's {limit})");
+            log::write(round, Priority::WARN, CHANNEL_CLUSTER, text);
+        }
+        if !is_full {
+            let text = format!("pool '{name}' no longer out of quota; removing NO_QUOTA flag");
+            log::write(round, Priority::INFO, CHANNEL_CLUSTER, text);
+        }
         request_epoch(round);
     }
 }
 
-/// Returns the quota that a pool has reached, if any. The outer `None` means that no manager has reported its
-/// usage.
-fn reached_quota(round: &Round<'_>, id: PoolId, pool: &Pool) -> Option<Option<&'static str>> {
+/// Describes the quotas that a pool has reached. Returns `None` if no manager has reported its usage.
+fn reached_quotas(round: &Round<'_>, id: PoolId, pool: &Pool) -> Option<Vec<String>> {
     let sum = &round.maps.mgrstat.stat.digest.pool(id.0)?.stats.sum;
     let is_over = |quota: u64, used: i64| quota > 0 && u64::try_from(used).is_ok_and(|used| used >= quota);
-    Some(match () {
-        () if is_over(pool.quota_max_bytes, sum.bytes) => Some("max_bytes"),
-        () if is_over(pool.quota_max_objects, sum.objects) => Some("max_objects"),
-        () => None,
-    })
+    let (bytes, objects) = (pool.quota_max_bytes, pool.quota_max_objects);
+    let bytes = is_over(bytes, sum.bytes).then(|| format!("max_bytes: {}", units::bytes(bytes)));
+    let objects = is_over(objects, sum.objects).then(|| format!("max_objects: {objects}"));
+    Some(bytes.into_iter().chain(objects).collect())
 }

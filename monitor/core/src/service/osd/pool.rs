@@ -16,7 +16,7 @@ mod tier;
 mod variables;
 
 pub(super) use self::application::COMMANDS as APPLICATION;
-pub(super) use self::create::{COMMANDS as CREATE, check_rule, default_rule};
+pub(super) use self::create::{COMMANDS as CREATE, check_rule, default_min_size, default_rule};
 pub(super) use self::operation::handle_pool_op;
 pub(super) use self::options::rescale_priorities;
 pub(super) use self::query::COMMANDS as QUERY;

@@ -8,6 +8,7 @@ mod commands;
 mod pools;
 mod sessions;
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
@@ -129,7 +130,7 @@ fn has_caught_up(round: &mut Round<'_>) -> bool {
     let least = round.option(opt::MON_STRETCH_RECOVERY_MIN_WAIT);
     now.saturating_sub(began.since) > least
         && report > began.report
-        && is_clean(&round.view.maps.mgrstat.stat.digest)
+        && (round.osdmap().pools.is_empty() || is_clean(&round.view.maps.mgrstat.stat.digest))
 }
 
 fn is_clean(digest: &PgMapDigest) -> bool {
@@ -145,27 +146,28 @@ pub(super) fn check_pool_type(round: &mut Round<'_>, kind: PoolType) -> Result<(
     }
 }
 
+/// Returns the default rule in stretch mode, which is not stored anywhere: the first of those that most stretch pools
+/// have.
+pub(super) fn usual_rule(round: &mut Round<'_>) -> Option<u8> {
+    let mut users: BTreeMap<u8, u32> = BTreeMap::new();
+    for (_, pool) in round.next_osdmap().pools().filter(|(_, pool)| pool.is_stretched()) {
+        *users.entry(pool.crush_rule).or_default() += 1;
+    }
+    users.into_iter().min_by_key(|(_, count)| Reverse(*count)).map(|(rule, _)| rule)
+}
+
 /// Applies the stretch mode settings to a new pool.
 pub(super) fn configure_new_pool(
     round: &mut Round<'_>,
     pool: &mut Pool,
     size: Option<i64>,
-    has_rule: bool,
 ) -> Result<(), Failure> {
     let map = round.next_osdmap();
     let mode = map.stretch();
     if !mode.enabled {
         return Ok(());
     }
-    // The stretch rule is not stored anywhere: use the one that most pools have.
-    let mut users: BTreeMap<u8, u32> = BTreeMap::new();
-    map.pools().filter(|(_, other)| other.is_stretched()).for_each(|(_, other)| {
-        *users.entry(other.crush_rule).or_default() += 1;
-    });
     let like = map.pools().find(|(_, other)| other.is_stretched()).and_then(|(_, other)| other.peering_crush);
-    if let Some((rule, _)) = users.into_iter().max_by_key(|(_, count)| *count).filter(|_| !has_rule) {
-        pool.crush_rule = rule;
-    }
     let copies = round.option(opt::MON_STRETCH_POOL_SIZE);
     if size.is_some_and(|size| size > 0 && size != copies) {
         let text = format!("pools must have size {copies} in stretch mode: omit the size");

@@ -34,6 +34,7 @@ pub(super) struct PoolSpec<'a> {
     pub(super) pg_num: Option<i64>,
     pub(super) pgp_num: Option<i64>,
     pub(super) is_bulk: bool,
+    pub(super) is_crimson: bool,
 }
 
 /// Additional parameters that only `osd pool create` has, not `MPoolOp`.
@@ -41,7 +42,6 @@ pub(super) struct PoolSpec<'a> {
 struct ExtraParams<'a> {
     autoscale: Option<&'a str>,
     fast_read: Option<bool>,
-    crimson: bool,
 }
 
 fn create(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
@@ -85,12 +85,11 @@ fn create(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
         pg_num,
         pgp_num: call.arguments.int("pgp_num").or(pg_num),
         is_bulk: call.arguments.switch("bulk"),
+        is_crimson: call.arguments.switch("crimson"),
     };
     let modes = ExtraParams {
         autoscale: text("autoscale_mode"),
         fast_read: call.arguments.int("fast_read").filter(|on| *on >= 0).map(|on| on > 0),
-        crimson: round.identity.release >= Release::Reef
-            && (call.arguments.switch("crimson") || round.option(opt::OSD_POOL_DEFAULT_CRIMSON)),
     };
     let Some((id, mut pool)) = build_pool_with(round, &wanted, &modes)? else {
         return Ok(Prepared::NextRound);
@@ -116,8 +115,15 @@ pub(super) fn check_name(name: &str) -> Result<(), Failure> {
     }
 }
 
-/// Builds a pool and chooses its ID. Returns `None` after creating the profile or the rule that the pool needs:
-/// each takes its own epoch, and the request is prepared again in the next round.
+/// Whether a name that is free in the pending map is still taken in the committed one. Another pool must then wait
+/// for the next epoch: if one incremental frees and assigns a name, Ceph's daemons and clients drop it from their
+/// index (`OSDMap::apply_incremental`), and cannot open the pool.
+pub(super) fn is_name_being_freed(round: &Round<'_>, name: &str) -> bool {
+    round.osdmap().pool_named(name).is_some()
+}
+
+/// Builds a pool and chooses its ID. Returns `None` if the pool must wait for an epoch that creates its profile or its
+/// rule, or that frees its name. The request is then prepared again in the next round.
 pub(super) fn build_pool(
     round: &mut Round<'_>,
     wanted: &PoolSpec<'_>,
@@ -131,6 +137,9 @@ fn build_pool_with(
     modes: &ExtraParams<'_>,
 ) -> Result<Option<(PoolId, Pool)>, Failure> {
     check_name(wanted.name)?;
+    if is_name_being_freed(round, wanted.name) {
+        return Ok(None);
+    }
     stretch::check_pool_type(round, wanted.kind)?;
     let profile = wanted.profile.unwrap_or(erasure::DEFAULT);
     if wanted.kind == PoolType::Erasure && erasure::restore_default(round, profile, false)? {
@@ -138,10 +147,12 @@ fn build_pool_with(
     }
     let named_rule = wanted.rule.map(|name| lookup_rule(round, name)).transpose()?;
     let mut pool = with_defaults(round, wanted);
-    let autoscale_mode = modes.autoscale.or_else(|| modes.crimson.then_some("off"));
+    let is_crimson = round.identity.release >= Release::Reef
+        && (wanted.is_crimson || round.option(opt::OSD_POOL_DEFAULT_CRIMSON));
+    let autoscale_mode = modes.autoscale.or_else(|| is_crimson.then_some("off"));
     pool.pg_autoscale_mode = autoscale_mode.and_then(parse_autoscale_mode).unwrap_or(pool.pg_autoscale_mode);
     set_pg_counts(round, &mut pool, wanted)?;
-    if modes.crimson {
+    if is_crimson {
         set_crimson(round, &mut pool)?;
     }
     match wanted.kind {
@@ -149,7 +160,13 @@ fn build_pool_with(
             if modes.fast_read == Some(true) {
                 return Err(refused(Errno::EINVAL, "'fast_read' can only apply to erasure coding pool"));
             }
-            pool.crush_rule = named_rule.map_or_else(|| default_rule(round), Ok)?;
+            pool.crush_rule = match named_rule {
+                Some(rule) => rule,
+                None if round.next_osdmap().stretch().enabled => {
+                    stretch::usual_rule(round).ok_or_else(no_suitable_rule)?
+                }
+                None => default_rule(round)?,
+            };
             let size = wanted.size.filter(|size| *size != 0);
             pool.size = u8::try_from(size.unwrap_or_else(|| round.option(opt::OSD_POOL_DEFAULT_SIZE)))
                 .map_err(|_| refused(Errno::EINVAL, "pool size must be between 1 and 10"))?;
@@ -168,7 +185,7 @@ fn build_pool_with(
                 modes.fast_read.unwrap_or_else(|| round.option(opt::OSD_POOL_DEFAULT_EC_FAST_READ));
         }
     }
-    stretch::configure_new_pool(round, &mut pool, wanted.size, wanted.rule.is_some())?;
+    stretch::configure_new_pool(round, &mut pool, wanted.size)?;
     check_pgs_per_osd(round, None, &pool, pool.pg_num_target)?;
     check_rule(round, &pool)?;
     let last = round.osdmap().pool_max.max(round.next_osdmap().next.new_pool_max.unwrap_or(PoolId(0)));
@@ -254,7 +271,7 @@ fn set_crimson(round: &Round<'_>, pool: &mut Pool) -> Result<(), Failure> {
 }
 
 /// Returns the default `min_size` of a replicated pool of this size.
-pub(super) fn default_min_size(round: &Round<'_>, size: u8) -> u8 {
+pub(in crate::service::osd) fn default_min_size(round: &Round<'_>, size: u8) -> u8 {
     match u8::try_from(round.option(opt::OSD_POOL_DEFAULT_MIN_SIZE)) {
         Ok(0) | Err(_) => size - size / 2,
         Ok(configured) => configured.min(size),
@@ -293,8 +310,11 @@ pub(in crate::service::osd) fn default_rule(round: &Round<'_>) -> Result<u8, Fai
         ..0 => (0..=u8::MAX).find(|id| kind(*id) == Some(RuleType::REPLICATED)),
         configured => u8::try_from(configured).ok().filter(|id| kind(*id).is_some()),
     };
-    let text = "No suitable CRUSH rule exists, check 'osd pool default crush *' config options";
-    id.ok_or_else(|| refused(Errno::ENOENT, text))
+    id.ok_or_else(no_suitable_rule)
+}
+
+fn no_suitable_rule() -> Failure {
+    refused(Errno::ENOENT, "No suitable CRUSH rule exists, check 'osd pool default crush *' config options")
 }
 
 /// Checks that a pool's rule fits its type and, in Pacific, its size.

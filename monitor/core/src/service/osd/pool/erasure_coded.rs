@@ -29,7 +29,7 @@ pub(super) fn apply_profile(round: &mut Round<'_>, pool: &mut Pool, profile: &st
         && round.option(opt::OSD_POOL_DEFAULT_FLAG_EC_OPTIMIZATIONS)
     {
         // The default applies to the pools that support it.
-        let _ = enable_optimizations(round, pool);
+        let _ = require_tentacle(round).and_then(|()| enable_optimizations(round, pool));
     }
     Ok(())
 }
@@ -83,6 +83,7 @@ pub(super) fn set_optimizations(
     if pool.kind != PoolType::Erasure {
         return Err(invalid("allow_ec_optimizations can only be enabled for an erasure coded pool"));
     }
+    require_tentacle(round)?;
     match (enable, is_enabled) {
         (false, true) => return Err(invalid("allow_ec_optimizations cannot be disabled once enabled")),
         (true, false) => {
@@ -94,12 +95,16 @@ pub(super) fn set_optimizations(
     Ok(())
 }
 
-fn enable_optimizations(round: &mut Round<'_>, pool: &mut Pool) -> Result<(), Failure> {
+fn require_tentacle(round: &mut Round<'_>) -> Result<(), Failure> {
     if round.next_osdmap().require_osd_release() < Release::Tentacle.number() {
         return Err(invalid(
             "All OSDs must be upgraded to tentacle or later before setting allow_ec_optimizations",
         ));
     }
+    Ok(())
+}
+
+fn enable_optimizations(round: &mut Round<'_>, pool: &mut Pool) -> Result<(), Failure> {
     let code = load_code(round, &pool.erasure_code_profile.to_string())?;
     if !code.supports_optimizations {
         return Err(invalid("ec optimizations not currently supported for pool profile."));

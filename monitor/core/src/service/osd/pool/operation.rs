@@ -82,6 +82,9 @@ fn execute(round: &mut Round<'_>, requester: &Requester, request: &MPoolOp) -> R
             return Ok(Outcome::AlreadyDone);
         }
         let rule = round.next_crush().rule_names.get(&request.crush_rule.into()).cloned();
+        if rule.is_none() && request.crush_rule >= 0 {
+            return Err(refused(Errno::ENOENT));
+        }
         let wanted = PoolSpec {
             name: &request.name,
             kind: PoolType::Replicated,
@@ -91,6 +94,7 @@ fn execute(round: &mut Round<'_>, requester: &Requester, request: &MPoolOp) -> R
             pg_num: None,
             pgp_num: None,
             is_bulk: false,
+            is_crimson: false,
         };
         let Some((id, pool)) = build_pool(round, &wanted)? else { return Ok(Outcome::NextRound) };
         add_pool(round, id, &request.name, pool);

@@ -2,10 +2,10 @@
 
 use mon_options::opt;
 use mon_osdmap::PoolId;
-use mon_osdmap::pool::PoolFlags;
+use mon_osdmap::pool::{PoolFlags, PoolType};
 use mon_types::release::Release;
 
-use super::create::{check_name, reject_reserved_name};
+use super::create::{check_name, is_name_being_freed, reject_reserved_name};
 use super::{refused, unrecognized_pool};
 use crate::effect::CommandReply;
 use crate::service::Round;
@@ -88,7 +88,7 @@ fn delete(round: &mut Round<'_>, id: PoolId) {
     let release = round.identity.release;
     let map = round.next_osdmap();
     let rule = map.pool(id).map(|pool| pool.crush_rule);
-    let is_erasure = map.pool(id).is_some_and(|pool| !pool.erasure_code_profile.is_empty());
+    let is_erasure = map.pool(id).is_some_and(|pool| pool.kind == PoolType::Erasure);
     let is_shared = map.pools().any(|(other, pool)| other != id && Some(pool.crush_rule) == rule);
     map.next.new_pools.remove(&id);
     map.next.new_pool_names.remove(&id);
@@ -135,6 +135,7 @@ fn rename(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
         }
         (None, None) => Err(unrecognized_pool(from)),
         (Some(_), Some(_)) => Err(refused(Errno::EEXIST, format!("pool '{to}' already exists"))),
+        (Some(_), None) if is_name_being_freed(round, to) => Ok(Prepared::NextRound),
         (Some(id), None) => {
             check_name(to)?;
             round.next_osdmap().next.new_pool_names.insert(id, to.into());

@@ -4,15 +4,19 @@ use std::collections::BTreeSet;
 
 use mon_options::opt;
 use mon_osdmap::crush::CrushMap;
-use mon_osdmap::pool::PoolType;
+use mon_osdmap::pool::{Pool, PoolType};
 use mon_osdmap::stretch::StretchedPools;
+use mon_types::features::Features;
 use mon_types::monmap::ElectionStrategy;
+use mon_types::release::Release;
 
 use super::{enter_healthy_mode, enter_recovery_mode};
+use crate::command::format::six_digits;
 use crate::effect::CommandReply;
 use crate::service::command::{Command, write};
+use crate::service::osd::commands::require_cluster_features;
 use crate::service::osd::epoch::pending::changed;
-use crate::service::osd::pool::default_rule;
+use crate::service::osd::pool::{check_rule, default_min_size, default_rule};
 use crate::service::request::{Call, Errno, Failure, Prepared};
 use crate::service::{Round, monmap};
 
@@ -30,7 +34,8 @@ pub(in crate::service::osd) const COMMANDS: &[Command] = &[
              zones?) and may result in PGs going inactive until backfilling is complete. Pass --yes-i-really-mean-it to \
              proceed.",
             )?;
-            let is_due = round.next_osdmap().stretch().degraded > 0;
+            // Before recovery has begun, the failed site has no OSDs to peer with.
+            let is_due = round.next_osdmap().stretch().recovering > 0;
             if is_due {
                 enter_healthy_mode(round);
             }
@@ -81,9 +86,10 @@ fn enable(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     if monmap::current(round).stretch_mode {
         return Err(invalid("stretch mode is already engaged"));
     }
-    check_pools(round)?;
+    require_cluster_features(round, Features::STRETCH_MODE)?;
     let rule = round.next_crush().rule_named(text("new_crush_rule")).and_then(|id| u8::try_from(id).ok());
     let crush_rule = rule.ok_or_else(|| refused(Errno::ENOENT, "unrecognized crush rule -2"))?;
+    check_pools(round, crush_rule)?;
     let places = check_monitors(round, tiebreaker, kind)?;
     let site_type = check_sites(round, kind, &places)?;
     let number = |key, usual: u8| u8::try_from(round.option::<i64>(key)).unwrap_or(usual);
@@ -97,18 +103,25 @@ fn enable(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     Ok(changed(round, ""))
 }
 
-/// Rejects pools with non-default settings, which the administrator must review first.
-fn check_pools(round: &mut Round<'_>) -> Result<(), Failure> {
-    let usual = round.option(opt::OSD_POOL_DEFAULT_SIZE);
+/// Returns the default `size` and `min_size` of replicated pools outside stretch mode.
+fn default_sizes(round: &Round<'_>) -> (u8, u8) {
+    let size = u8::try_from(round.option(opt::OSD_POOL_DEFAULT_SIZE)).unwrap_or(3);
+    (size, default_min_size(round, size))
+}
+
+/// Rejects pools with non-default sizes, which the administrator must review first. Pools that already use the stretch
+/// rule may have any size: Rook creates them with 4 replicas before it enables stretch mode.
+fn check_pools(round: &mut Round<'_>, stretch_rule: u8) -> Result<(), Failure> {
+    let (size, min_size) = default_sizes(round);
     let map = round.next_osdmap();
     for (id, pool) in map.pools() {
         let name = map.pool_name_or_empty(id);
         if pool.kind == PoolType::Erasure {
             return Err(invalid(format!("stretched pools must be replicated; '{name}' is erasure-coded")));
         }
-        if i64::from(pool.size) != usual || pool.min_size != pool.size - pool.size / 2 {
+        if (pool.size, pool.min_size) != (size, min_size) && pool.crush_rule != stretch_rule {
             let text = format!(
-                "pools must have the default size ({usual}) and the default min_size before stretch mode is enabled; \
+                "pools must have the default size ({size}) and min_size ({min_size}) before stretch mode is enabled; \
                  '{name}' has size {} and min_size {}",
                 pool.size, pool.min_size
             );
@@ -179,20 +192,21 @@ fn check_sites(round: &Round<'_>, kind: &str, places: &BTreeSet<String>) -> Resu
         return Err(invalid(text));
     }
     let (light, heavy) = (first.weight.min(second.weight), first.weight.max(second.weight));
-    if f64::from(heavy - light) > f64::from(heavy) * WEIGHT_DELTA_MAX {
+    let delta = match round.identity.release >= Release::Tentacle {
+        true => round.option(opt::MON_STRETCH_MAX_BUCKET_WEIGHT_DELTA),
+        false => 0.0,
+    };
+    if f64::from(heavy - light) > f64::from(light) * delta {
         let text = format!(
-            "the {kind}s have differing weights {} and {}, but stretch mode needs similar capacity in both",
+            "the {kind}s have differing weights {} and {}, but stretch mode allows a difference of {}%",
             f64::from(first.weight) / 65536.0,
-            f64::from(second.weight) / 65536.0
+            f64::from(second.weight) / 65536.0,
+            six_digits(delta * 100.0)
         );
         return Err(invalid(text));
     }
     Ok(site_type)
 }
-
-/// The weight difference that Tentacle (20) tolerates (`mon_stretch_max_bucket_weight_delta`). Pacific (16) and
-/// Reef (18) tolerate none, although a disk may be out at any time.
-const WEIGHT_DELTA_MAX: f64 = 0.1;
 
 fn disable(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     if !monmap::current(round).stretch_mode {
@@ -202,33 +216,34 @@ fn disable(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
         call,
         "this converts all stretch pools to regular pools, which moves data: pass --yes-i-really-mean-it to proceed",
     )?;
-    let present: BTreeSet<u8> = round
-        .next_osdmap()
-        .pools()
-        .filter(|(_, pool)| pool.is_stretched())
-        .map(|(_, pool)| pool.crush_rule)
-        .collect();
+    if round.next_osdmap().stretch().recovering > 0 {
+        return Err(refused(Errno::EBUSY, "stretch mode is currently recovering and cannot be disabled"));
+    }
     let crush_rule = match call.arguments.text("crush_rule").filter(|name| !name.is_empty()) {
-        Some(name) => {
-            let id = round.next_crush().rule_named(name).and_then(|id| u8::try_from(id).ok());
-            id.ok_or_else(|| refused(Errno::ENOENT, format!("unrecognized crush rule {name}")))?
-        }
+        Some(name) => rule_after_stretch_mode(round, name)?,
         None => default_rule(round)?,
     };
-    if present.contains(&crush_rule) {
+    let (size, min_size) = default_sizes(round);
+    round.next_osdmap().disable_stretch_mode(StretchedPools { crush_rule, size, min_size });
+    let map = monmap::edit(round);
+    map.stretch_mode = false;
+    map.tiebreaker.clear();
+    map.disallowed_leaders.clear();
+    map.stretch_marked_down.clear();
+    Ok(changed(round, ""))
+}
+
+/// Looks up the rule that all pools get when stretch mode is disabled. It must be replicated, and not yet in use.
+fn rule_after_stretch_mode(round: &mut Round<'_>, name: &str) -> Result<u8, Failure> {
+    let id = round.next_crush().rule_named(name).and_then(|id| u8::try_from(id).ok());
+    let crush_rule = id.ok_or_else(|| invalid(format!("unrecognized crush rule {name}")))?;
+    check_rule(round, &Pool { crush_rule, size: default_sizes(round).0, ..Pool::default() })?;
+    if round.next_osdmap().pools().any(|(_, pool)| pool.crush_rule == crush_rule) {
         return Err(invalid(
             "stretch pools already use this crush rule: specify the rule to use without stretch mode",
         ));
     }
-    let size = u8::try_from(round.option(opt::OSD_POOL_DEFAULT_SIZE)).unwrap_or(3);
-    let pools = StretchedPools { crush_rule, size, min_size: size - size / 2 };
-    round.next_osdmap().disable_stretch_mode(pools);
-    let map = monmap::edit(round);
-    map.stretch_mode = false;
-    let tiebreaker = std::mem::take(&mut map.tiebreaker);
-    map.disallowed_leaders.remove(&tiebreaker);
-    map.stretch_marked_down.clear();
-    Ok(changed(round, ""))
+    Ok(crush_rule)
 }
 
 fn set_tiebreaker(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
@@ -244,23 +259,21 @@ fn set_tiebreaker(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failur
     }
     let osdmap = round.osdmap();
     let kind = osdmap.crush.types.get(&osdmap.stretch.bucket).cloned().unwrap_or_default();
-    let place = info.crush_location.get(&kind);
-    // The new tiebreaker may share the location of the one that it replaces.
-    let others = map.mons.values().filter(|other| other.name != name && other.name != map.tiebreaker);
-    let shares = others.into_iter().find(|other| other.crush_location.get(&kind) == place);
-    if let Some(other) = shares {
-        confirm(
-            call,
-            &format!(
-                "mon.{name} is in the same {kind} as mon.{}, and would go down with it: pass --yes-i-really-mean-it to \
-                 make it the tiebreaker anyway",
-                other.name
-            ),
-        )?;
+    let Some(place) = info.crush_location.get(&kind) else {
+        return Err(invalid(format!("mon.{name} has no {kind} in its location: run mon set_location first")));
+    };
+    // The new tiebreaker may share the location of the one that it replaces. As in ceph-mon, --yes-i-really-mean-it
+    // overrides nothing.
+    let mut others = map.mons.values().filter(|other| other.name != name && other.name != map.tiebreaker);
+    if let Some(other) = others.find(|other| other.crush_location.get(&kind) == Some(place)) {
+        return Err(invalid(format!(
+            "mon.{name} is in the same {kind} as mon.{}, and would go down with it: choose a monitor in a third {kind}",
+            other.name
+        )));
     }
     let map = monmap::edit(round);
-    let before = std::mem::replace(&mut map.tiebreaker, name.into());
-    map.disallowed_leaders.remove(&before);
+    // The previous tiebreaker is still outside the data sites, and stays a disallowed leader.
+    map.tiebreaker = name.into();
     map.disallowed_leaders.insert(name.into());
     monmap::check(round)?;
     Ok(Prepared::changed(CommandReply::done("")))

@@ -111,7 +111,8 @@ fn set(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
         bucket_count: needed,
         bucket_target: target,
         bucket_barrier: barrier as u32,
-        mandatory_member: OsdId::NONE.0,
+        // In degraded stretch mode, this keeps PGs from peering with the stale site alone.
+        mandatory_member: pool.peering_crush.map_or(OsdId::NONE.0, |before| before.mandatory_member),
     });
     store_with_last_change(round, id, pool, format!("pool {name} stretch values are set successfully"))
 }
@@ -121,9 +122,6 @@ fn unset(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     let (id, mut pool) = pool_arg(round, call, "pool")?;
     if !pool.is_stretched() {
         return Err(Failure::refused(Errno::ENOENT, format!("pool {name} is not a stretch pool")));
-    }
-    if round.next_osdmap().stretch().enabled {
-        return Err(invalid("cannot unset a stretch pool while stretch mode is enabled"));
     }
     // Squid's command takes the pool alone, which keeps its rule and size.
     if round.identity.release > Release::Squid {
