@@ -54,8 +54,17 @@ impl<'a> Pending<'a> {
     pub fn osd(&self, id: OsdId) -> Option<Osd> {
         id.index().filter(|index| *index < self.max_osd() as usize)?;
         let mut osd = self.base.osd(id).cloned().unwrap_or_default();
+        let down_stamp = self.next.new_xinfo.get(&id).unwrap_or(&osd.xinfo).down_stamp;
         osd.apply(id, self.next);
+        // The incremental has no time yet.
+        osd.xinfo.down_stamp = down_stamp;
         Some(osd)
+    }
+
+    /// Whether the incremental removes this OSD. It can then neither use the ID again nor lower `max_osd` to it.
+    #[must_use]
+    pub fn is_being_removed(&self, id: OsdId) -> bool {
+        self.next.toggled_bits(id).is_some_and(|change| change.contains(OsdState::EXISTS)) && !self.exists(id)
     }
 
     /// Whether the OSD will exist.

@@ -3,7 +3,7 @@
 use mon_types::features::Features;
 use mon_types::release::ReleaseNumber;
 
-use crate::crush::{Alg, ChooseArgs, CrushMap, DEFAULT_CHOOSE_ARGS, Op, Rule, RuleType};
+use crate::crush::{Alg, ChooseArgs, CrushMap, DEFAULT_CHOOSE_ARGS, Op, Rule};
 use crate::map::OsdMap;
 use crate::osd::FixedWeight;
 use crate::pool::PoolFlags;
@@ -24,7 +24,7 @@ impl OsdMap {
     pub fn min_compat_client(&self) -> ReleaseNumber {
         let pools = || self.pools.values();
         let rules = || pools().filter_map(|pool| self.crush.rule(pool.crush_rule.into()));
-        let sets = |rule: &Rule, op| rule.steps.iter().any(|step| step.op == op && step.arg1 > 0);
+        let sets = |rule: &Rule, op| rule.steps.iter().any(|step| step.op == op);
         let has_affinity = self.osds.iter().any(|osd| osd.primary_affinity != FixedWeight::ONE);
         newest_required([
             (!self.pg_upmap_primaries.is_empty(), REEF),
@@ -48,7 +48,7 @@ impl OsdMap {
                 Features::OSDMAP_PG_UPMAP,
             ),
             (!self.pg_upmap_primaries.is_empty(), Features::PG_UPMAP_PRIMARY),
-            (self.crush.rules.iter().flatten().any(is_msr), Features::CRUSH_MSR),
+            (self.crush.uses_msr(), Features::CRUSH_MSR),
             (self.require_min_compat_client >= NAUTILUS, Features::CEPHX_V2),
         ];
         needs
@@ -61,17 +61,13 @@ impl OsdMap {
 fn crush_min_compat_client(crush: &CrushMap) -> ReleaseNumber {
     let tunables = &crush.tunables;
     newest_required([
-        (crush.rules.iter().flatten().any(is_msr), SQUID),
+        (crush.uses_msr(), SQUID),
         (crush.choose_args.iter().any(|(pool, args)| !is_compat(*pool, args)), LUMINOUS),
         (tunables.chooseleaf_stable != 0, JEWEL),
         (crush.all_buckets().any(|bucket| bucket.alg() == Alg::Straw2), HAMMER),
         (tunables.chooseleaf_vary_r != 0, FIREFLY),
         (tunables.chooseleaf_descend_once != 0, DUMPLING),
     ])
-}
-
-fn is_msr(rule: &Rule) -> bool {
-    [RuleType::MSR_FIRSTN, RuleType::MSR_INDEP].contains(&rule.rule_type)
 }
 
 /// Whether a weight-set can be given to old clients as ordinary bucket weights.

@@ -24,11 +24,13 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use mon_osdmap::crush::{CrushMap, EditError};
+use mon_types::features::Features;
 use serde_json::Value;
 
 use crate::command::arguments::Format;
 use crate::command::format::json as to_json;
 use crate::service::Round;
+use crate::service::osd::commands::require_cluster_features;
 use crate::service::osd::epoch::pending::set_crush;
 use crate::service::request::{Call, Errno, Failure};
 
@@ -52,14 +54,21 @@ fn edit_crush<T>(
     Ok(result)
 }
 
-/// Rejects a map that clients allowed by `require_min_compat_client` would not support.
+/// Rejects a map that clients allowed by `require_min_compat_client`, or running OSDs, would not support.
 fn check_client_compat(round: &mut Round<'_>, crush: &CrushMap) -> Result<(), Failure> {
     let allowed = round.next_osdmap().require_min_compat_client();
     let mut map = round.osdmap().clone();
     map.crush = Arc::new(crush.clone());
     let needed = map.min_compat_client();
     if needed <= allowed || allowed.0 == 0 {
-        return Ok(());
+        // All supported releases have the other CRUSH features.
+        let features = if crush.uses_msr() { Features::CRUSH_MSR } else { Features::default() };
+        return match require_cluster_features(round, features) {
+            Err(Failure::Refused(_, why)) => {
+                Err(Failure::refused(Errno::EINVAL, format!("Could not change CRUSH: {why}")))
+            }
+            other => other,
+        };
     }
     let text =
         format!("new crush map requires client version {needed} but require_min_compat_client is {allowed}");

@@ -58,7 +58,7 @@ impl CrushMap {
     #[must_use]
     pub fn min_required_release(&self) -> &'static str {
         let tunables = &self.tunables;
-        if self.has_msr_rules() || tunables.have_msr() {
+        if self.uses_msr() {
             "squid"
         } else if tunables.chooseleaf_stable != 0 || self.rules_have(&[Op::SET_CHOOSELEAF_STABLE]) {
             "jewel"
@@ -71,6 +71,12 @@ impl CrushMap {
         } else {
             "argonaut"
         }
+    }
+
+    /// Whether the map has MSR rules or changed MSR tunables, which need the feature `CRUSH_MSR`.
+    #[must_use]
+    pub fn uses_msr(&self) -> bool {
+        self.has_msr_rules() || self.tunables.have_msr()
     }
 
     fn has_straw2(&self) -> bool {

@@ -3,6 +3,7 @@
 use mon_options::opt;
 use mon_osdmap::blocklist::{Blocklist, BlocklistKey};
 use mon_types::addr::{AddrType, EntityAddr};
+use mon_types::features::Features;
 use mon_types::time::UTime;
 use serde_json::{Value, json};
 
@@ -81,6 +82,10 @@ fn parse_cidr(text: &str) -> Result<BlocklistTarget, Failure> {
 fn add_or_remove(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     let operation = call.arguments.text("blocklistop").or_else(|| call.arguments.text("blacklistop"));
     let target = parse_target(call)?;
+    if target.is_range {
+        // An OSD without the feature would keep serving the network.
+        super::require_cluster_features(round, Features::RANGE_BLOCKLIST)?;
+    }
     match operation {
         Some("add") => add(round, call, &target),
         Some("rm") => Ok(remove(round, &target)),
@@ -89,8 +94,8 @@ fn add_or_remove(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure
 }
 
 fn add(round: &mut Round<'_>, call: &Call, target: &BlocklistTarget) -> Result<Prepared, Failure> {
-    let secs = call.arguments.float("expire").unwrap_or(0.0);
-    let secs = if secs == 0.0 { round.option(opt::MON_OSD_BLOCKLIST_DEFAULT_EXPIRE) } else { secs };
+    let secs =
+        call.arguments.float("expire").unwrap_or_else(|| round.option(opt::MON_OSD_BLOCKLIST_DEFAULT_EXPIRE));
     let until = add_secs(round.now.wall, secs);
     let key = BlocklistKey(target.addr);
     let next = round.next_osdmap().next;

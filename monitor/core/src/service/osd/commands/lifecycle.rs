@@ -136,6 +136,9 @@ fn osd_new(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     let id = match place {
         IdAllocation::Taken(id) | IdAllocation::Free(id) => id,
     };
+    if round.next_osdmap().is_being_removed(id) {
+        return Ok(Prepared::NextRound);
+    }
     let daemons = auth_entities(id, uuid, &secrets)?;
     daemons::check(round, &daemons)?;
     let is_taken = matches!(place, IdAllocation::Taken(_));
@@ -225,6 +228,7 @@ fn create(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     let place = allocate_id(round, uuid, wanted, false)?;
     match place {
         IdAllocation::Taken(id) => Ok(Prepared::unchanged(CommandReply::output(format_osd_id(call, id)))),
+        IdAllocation::Free(id) if round.next_osdmap().is_being_removed(id) => Ok(Prepared::NextRound),
         IdAllocation::Free(id) => {
             add_osd(round, id, uuid);
             Ok(changed_with_output(round, "", format_osd_id(call, id)))
@@ -396,6 +400,9 @@ fn set_max_osd(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> 
         let text =
             format!("cannot shrink max_osd to {max} because osd.{used} (and possibly others) still in use");
         return Err(Failure::refused(Errno::EBUSY, text));
+    }
+    if map.next.new_state.keys().any(|id| i64::from(id.0) >= max && map.is_being_removed(*id)) {
+        return Ok(Prepared::NextRound);
     }
     map.next.new_max_osd = Some(max.max(0) as u32);
     Ok(changed(round, format!("set new max_osd = {max}")))

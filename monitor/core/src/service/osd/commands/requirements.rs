@@ -1,10 +1,13 @@
 //! Commands that set the full ratios and the oldest allowed OSD and client releases.
 
+use mon_osdmap::Pending;
+use mon_osdmap::pool::{CacheMode, Pool};
 use mon_types::entity::EntityType;
 use mon_types::features::Features;
 use mon_types::release::{Release, ReleaseNumber};
 
 use crate::effect::CommandReply;
+use crate::quorum::QuorumView;
 use crate::service::Round;
 use crate::service::command::{Command, read, write};
 use crate::service::osd::epoch::pending::changed;
@@ -83,6 +86,10 @@ fn set_min_compat_client(round: &mut Round<'_>, call: &Call) -> Result<Prepared,
     let Some(release) = parse_release(round, name) else {
         return Err(Failure::refused(Errno::EINVAL, format!("version {name} is not recognized")));
     };
+    // Earlier commands of this round may have started to use a feature.
+    if round.next.osd.needs_epoch && release < round.next_osdmap().require_min_compat_client() {
+        return Ok(Prepared::NextRound);
+    }
     let needed = round.osdmap().min_compat_client();
     if release < needed {
         let text = format!(
@@ -98,21 +105,31 @@ fn set_min_compat_client(round: &mut Round<'_>, call: &Call) -> Result<Prepared,
     Ok(changed(round, format!("set require_min_compat_client to {release}")))
 }
 
-/// Rejects a release that would cut off clients of any monitor in the quorum.
+/// Rejects a release that would cut off clients, MDS daemons or managers of any monitor in the quorum.
 fn check_connected_clients(round: &Round<'_>, release: ReleaseNumber) -> Result<(), Failure> {
     let by = round.identity.release;
-    // Feature bits do not tell all releases apart: even the newest clients may look like luminous.
-    let needed = release.min(Features::all(by).release_shown(by));
+    let needed = Features::of_client_release(release, by);
     let connected = round.live.cluster.combined(round, round.sessions);
-    let clients = connected.groups().filter(|(kind, ..)| *kind == EntityType::Client);
-    let shown = clients.map(|(_, features, count)| (features.release_shown(by), count));
-    let (older, counts): (Vec<_>, Vec<u64>) = shown.filter(|(shown, _)| *shown < needed).unzip();
-    let Some(oldest) = older.iter().min() else { return Ok(()) };
+    let mut older = Vec::new();
+    for wanted in [EntityType::Client, EntityType::Mds, EntityType::Mgr] {
+        for (kind, features, count) in
+            connected.groups().filter(|(kind, has, _)| *kind == wanted && !has.contains(needed))
+        {
+            let (shown, missing) = (features.release_shown(by), needed.without(features).0);
+            older.push(format!(
+                "{count} connected {}(s) look like {shown} (missing {missing:#x})",
+                kind.as_str()
+            ));
+        }
+    }
+    if older.is_empty() {
+        return Ok(());
+    }
     let text = format!(
-        "cannot set require_min_compat_client to {release}: {} connected client(s) look like {oldest}; add \
-         --yes-i-really-mean-it to do it anyway",
-        counts.into_iter().fold(0, u64::saturating_add)
+        "cannot set require_min_compat_client to {release}: {}; add --yes-i-really-mean-it to do it anyway",
+        older.join("; ")
     );
+
     Err(Failure::refused(Errno::EPERM, text))
 }
 
@@ -134,7 +151,13 @@ fn set_required_osd_release(round: &mut Round<'_>, call: &Call) -> Result<Prepar
         let text = "require_osd_release cannot be lowered once it has been set";
         return Err(Failure::refused(Errno::EPERM, text));
     }
-    if round.view.quorum.is_some_and(|quorum| quorum.release_min < release.0) {
+    // A monitor outside the quorum may still run the release of the monmap.
+    let monmap = round.view.monmap();
+    let all_have_it = |quorum: &QuorumView| {
+        quorum.release_min >= release.0
+            && (quorum.members.len() == monmap.size() || monmap.min_mon_release >= release)
+    };
+    if !round.view.quorum.is_none_or(all_have_it) {
         return Err(Failure::refused(Errno::EPERM, format!("not all mons are {release}")));
     }
     let is_older =
@@ -142,9 +165,35 @@ fn set_required_osd_release(round: &mut Round<'_>, call: &Call) -> Result<Prepar
     if up().any(|(_, osd)| is_older(osd.xinfo.features)) && !confirmed {
         return Err(Failure::refused(
             Errno::EPERM,
-            format!("not all up OSDs have CEPH_FEATURE_SERVER_{}", name.to_uppercase()),
+            format!("not all up OSDs have CEPH_FEATURE_SERVER_{} feature", name.to_uppercase()),
         ));
     }
     round.next_osdmap().next.new_require_osd_release = Some(release);
+    if now < OCTOPUS && release >= OCTOPUS {
+        convert_pools_for_octopus(&mut round.next_osdmap());
+    }
     Ok(changed(round, ""))
+}
+
+const OCTOPUS: ReleaseNumber = ReleaseNumber(15);
+
+/// Replaces the cache modes that Octopus (15) has dropped, and empties the pools' own lists of removed snapshots.
+fn convert_pools_for_octopus(map: &mut Pending<'_>) {
+    let mode_of = |pool: &Pool| match pool.cache_mode {
+        CacheMode::Forward => CacheMode::Proxy,
+        CacheMode::Readforward => CacheMode::Readproxy,
+        kept @ (CacheMode::None
+        | CacheMode::Writeback
+        | CacheMode::Readonly
+        | CacheMode::Readproxy
+        | CacheMode::Proxy) => kept,
+    };
+    let old =
+        map.pools().filter(|(_, pool)| mode_of(pool) != pool.cache_mode || !pool.removed_snaps.is_empty());
+    for id in old.map(|(id, _)| id).collect::<Vec<_>>() {
+        if let Some(pool) = map.pool_mut(id) {
+            pool.cache_mode = mode_of(pool);
+            pool.removed_snaps = Default::default();
+        }
+    }
 }

@@ -56,7 +56,7 @@ pub(super) fn format_osds(osds: &[OsdId]) -> String {
 
 fn pg_temp(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     let pg = existing_pg(&round.view, call)?;
-    let osds = osd_id_args(call);
+    let mut osds = osd_id_args(call);
     osds.iter().try_for_each(|id| check_exists(round, *id))?;
     if !osds.is_empty() {
         check_count(round, pg, osds.len())?;
@@ -65,6 +65,14 @@ fn pg_temp(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
         true => format!("done cleaning up pg_temp of {pg}"),
         false => format!("set {pg} pg_temp mapping to {}", format_osds(&osds)),
     };
+    // Daemons read an entry for each shard of a pool with EC optimizations.
+    if let Some(pool) = round
+        .next_osdmap()
+        .pool(pg.pool)
+        .filter(|pool| pool.flags.contains(PoolFlags::EC_OPTIMIZATIONS) && !osds.is_empty())
+    {
+        osds.resize(pool.size.into(), OsdId::NONE);
+    }
     round.next_osdmap().next.new_pg_temp.insert(pg, osds);
     Ok(changed(round, text))
 }

@@ -21,7 +21,7 @@ use crate::service::{LocalContext, Round, log};
 #[derive(Debug, Clone, Copy)]
 pub(in crate::service::osd) struct Beacon {
     /// The time of receipt, on the monotonic clock.
-    at: Duration,
+    pub(in crate::service::osd) at: Duration,
     /// The OSD's beacon interval.
     interval: Duration,
     /// The OSD's newest map epoch. `None` until its first beacon to this leader.
@@ -151,11 +151,12 @@ fn mark_silent_down(round: &mut Round<'_>) {
         }
     }
     let is_silent = |beacon: &Beacon| now.saturating_sub(beacon.at) > timeout.max(beacon.interval * 2);
-    let silent: Vec<OsdId> = beacons.iter().filter(|(_, it)| is_silent(it)).map(|(id, _)| *id).collect();
-    for id in silent {
+    let silent: Vec<_> =
+        beacons.iter().filter(|(_, it)| is_silent(it)).map(|(id, it)| (*id, it.at)).collect();
+    for (id, at) in silent {
         if crate::service::osd::daemons::failure::can_mark_down(round, id) {
-            let secs = timeout.as_secs();
-            let text = format!("osd.{id} marked down after no beacon for {secs} seconds");
+            let secs = now.saturating_sub(at).as_secs_f64();
+            let text = format!("osd.{id} marked down after no beacon for {secs:.6} seconds");
             log::write(round, Priority::INFO, CHANNEL_CLUSTER, text);
             crate::service::osd::daemons::failure::mark_down(round, id);
         }

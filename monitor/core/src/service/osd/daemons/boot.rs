@@ -32,7 +32,10 @@ pub(in crate::service::osd) fn handle_boot(
     let from = block.current_epoch.next();
     let only_maps = Prepared::Unchanged(Answer::OsdMaps(from));
     let Some(osd) = round.next_osdmap().osd(id) else { return Prepared::Unchanged(Answer::Nothing) };
-    if let Some(reason) = rejection_reason(round, message, &osd) {
+    if round.next_osdmap().is_being_removed(id) {
+        return Prepared::NextRound;
+    }
+    if let Some(reason) = rejection_reason(round, requester, message, &osd) {
         let text = format!("osd.{id} cannot boot: {reason}");
         log::write(round, Priority::WARN, CHANNEL_CLUSTER, text);
         return Prepared::Unchanged(Answer::Nothing);
@@ -50,7 +53,8 @@ pub(in crate::service::osd) fn handle_boot(
         }
         return Prepared::NextRound;
     }
-    let is_old = has_same_addrs && u64::from(osd.info.up_from.0) > message.paxos.version.0;
+    // A process binds new cluster addresses whenever it boots again, so only the public ones identify it.
+    let is_old = at.client == requester.addrs && u64::from(osd.info.up_from.0) > message.paxos.version.0;
     if is_old || !can_mark_up(round, id, &osd) {
         return only_maps;
     }
@@ -65,7 +69,18 @@ pub(in crate::service::osd) fn handle_boot(
 }
 
 /// Returns the reason why an OSD may not join this cluster, if any.
-fn rejection_reason(round: &Round<'_>, message: &MOSDBoot, osd: &Osd) -> Option<String> {
+fn rejection_reason(
+    round: &Round<'_>,
+    requester: &Requester,
+    message: &MOSDBoot,
+    osd: &Osd,
+) -> Option<String> {
+    if requester.addrs.0.iter().any(|addr| addr.socket.is_some_and(|socket| socket.ip().is_unspecified())) {
+        return Some(format!(
+            "its address {} has no IP address: set public_network or public_addr",
+            requester.addrs
+        ));
+    }
     let block = &message.superblock;
     let map = round.osdmap();
     if osd.exists() && osd.fsid != Default::default() && osd.fsid != block.osd {
@@ -157,7 +172,8 @@ fn mark_up(round: &mut Round<'_>, id: OsdId, osd: &Osd, requester: &Requester, m
     let mut xinfo = osd.xinfo;
     update_laggy_stats(&mut xinfo, message.boot_epoch, now.sec, laggy);
     xinfo.features = Features(message.osd_features);
-    let is_wanted = marks_all_in || marks_in.iter().any(|(state, on)| *on && osd.state.contains(*state));
+    let has = if osd.exists() { osd.state } else { OsdState::NEW };
+    let is_wanted = marks_all_in || marks_in.iter().any(|(state, on)| *on && has.contains(*state));
     if is_wanted && !has_flag(&map, id, osd, MapFlags::NOIN, OsdState::NOIN) {
         let weight = if xinfo.old_weight == FixedWeight::ZERO { FixedWeight::ONE } else { xinfo.old_weight };
         map.next.new_weight.insert(id, weight);

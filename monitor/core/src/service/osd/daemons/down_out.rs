@@ -23,17 +23,34 @@ pub(in crate::service::osd) struct Timer {
     down_at: MapEpoch,
     /// The start time, on this monitor's monotonic clock. The map's timestamps come from another clock.
     pub(in crate::service::osd) since: Duration,
+    /// Whether `noout` is set on the OSD, its device class or an ancestor bucket.
+    is_held: bool,
 }
 
-/// Starts a timer for each OSD that is down and in, and stops the others.
+/// Starts a timer for each OSD that is down and in, and stops the others. As in Ceph, a timer restarts when a `noout`
+/// flag of the OSD, its class or a bucket is cleared: the OSDs of a host that leaves maintenance have yet to boot.
 pub(in crate::service::osd) fn map_changed(here: &mut LocalContext<'_>) {
     let timers = std::mem::take(&mut here.live.osd.down_since);
     let down = here.view.maps.osd.map.existing().filter(|(_, osd)| !osd.is_up() && osd.is_in());
+    let held = in_noout_groups(&here.view.maps.osd.map);
     let timers = down.map(|(id, osd)| {
-        let running = timers.get(&id).filter(|timer| timer.down_at == osd.info.down_at);
-        (id, running.copied().unwrap_or(Timer { down_at: osd.info.down_at, since: here.view.now.mono }))
+        let (down_at, is_held) =
+            (osd.info.down_at, osd.state.contains(OsdState::NOOUT) || held.contains(&id.0));
+        let running = timers.get(&id).filter(|timer| timer.down_at == down_at && (is_held || !timer.is_held));
+        (id, Timer { down_at, since: running.map_or(here.view.now.mono, |timer| timer.since), is_held })
     });
     here.live.osd.down_since = timers.collect();
+}
+
+/// Returns the devices of the buckets and classes that have the `noout` flag.
+fn in_noout_groups(map: &OsdMap) -> BTreeSet<i32> {
+    let is_noout = |flags: &OsdState| flags.contains(OsdState::NOOUT);
+    let buckets = map.crush_node_flags.iter().filter(|(_, flags)| is_noout(flags));
+    let mut devices: BTreeSet<i32> = buckets.flat_map(|(id, _)| map.crush.devices_under(*id)).collect();
+    for (class, _) in map.device_class_flags.iter().filter(|(_, flags)| is_noout(flags)) {
+        devices.extend(map.crush.item_classes.range(0..).filter(|(_, has)| *has == class).map(|(id, _)| *id));
+    }
+    devices
 }
 
 /// Marks out the OSDs whose timer has expired, unless `noout` or `mon_osd_min_in_ratio` forbids it.

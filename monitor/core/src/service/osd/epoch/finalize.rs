@@ -100,8 +100,16 @@ impl Draft {
         clean::remove_obsolete_temps(&next, &mut inc);
         next.clean_upmaps(self.release, &mut inc);
         fullness::update_pool_full_flags(&next, &mut inc);
+        let cleaned = apply(&inc)?;
+        // Without its upmap, a PG's up set may equal its `pg_temp`. No OSD requests the removal of such an entry.
+        if !(inc.old_pg_upmap.is_empty()
+            && inc.old_pg_upmap_items.is_empty()
+            && inc.new_pg_upmap_items.is_empty())
+        {
+            clean::remove_obsolete_temps(&cleaned, &mut inc);
+        }
         let news = (&*self.created, &*self.recreated);
-        let creating = base.creating.advance(&base.map, &apply(&inc)?, news, self.is_new_term, &mut inc);
+        let creating = base.creating.advance(&base.map, &cleaned, news, self.is_new_term, &mut inc);
         value.put(CREATING_PREFIX, CREATING_KEY, creating.to_bytes());
         let map = if bug::is_on(Bug::MapWithoutCleanup) { next } else { apply(&inc)? };
         inc.encode_features = map.encode_features();

@@ -66,6 +66,13 @@ impl<'a> Hierarchy<'a> {
         (kind.map_or("", String::as_str), name.map_or("", String::as_str))
     }
 
+    /// Whether a bucket has the highest type, which is usually `root`.
+    fn has_top_type(&self, bucket: i32) -> bool {
+        let crush = &self.map.crush;
+        crush.bucket(bucket).map(|bucket| i32::from(bucket.type_id))
+            == crush.types.keys().next_back().copied()
+    }
+
     /// Formats an item's CRUSH location: `root=default,host=a`.
     fn format_location(&self, item: i32) -> String {
         let mut all: Vec<String> = self
@@ -101,7 +108,7 @@ impl<'a> Hierarchy<'a> {
             }
             for bucket in self.ancestors(osd.0) {
                 // As in Ceph, the search ends at a root, even if that was linked under another bucket.
-                if !self.is_down(bucket, &mut visited) || self.type_and_name(bucket).0 == "root" {
+                if !self.is_down(bucket, &mut visited) || self.has_top_type(bucket) {
                     break;
                 }
             }
@@ -126,8 +133,11 @@ impl<'a> Hierarchy<'a> {
             all += count;
             let (_, name) = self.type_and_name(*bucket);
             // A root has no location to print.
-            let location =
-                if kind == "root" { String::new() } else { format!(" ({})", self.format_location(*bucket)) };
+            let location = if self.has_top_type(*bucket) {
+                String::new()
+            } else {
+                format!(" ({})", self.format_location(*bucket))
+            };
             format!("{kind} {name}{location} ({count} osds) is down")
         });
         let lines: Vec<String> = lines.collect();

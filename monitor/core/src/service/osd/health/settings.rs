@@ -1,8 +1,8 @@
 //! Health checks for flags and settings that restrict the cluster or parts of it.
 
+use mon_osdmap::OsdMap;
 use mon_osdmap::map::MapFlags;
 use mon_osdmap::osd::OsdState;
-use mon_osdmap::{OsdId, OsdMap};
 use mon_types::addr::EntityAddr;
 use mon_types::caps::Network;
 use mon_types::health::{HealthCheckMap, Severity};
@@ -92,7 +92,8 @@ fn flag_details(map: &OsdMap) -> Vec<String> {
     let mut lines: Vec<String> =
         osds.map(|(id, osd)| format!("osd.{id} has flags {}", set(osd.state))).collect();
     for (id, state) in map.crush_node_flags.iter().filter(|(_, state)| state.intersects(WARNED_OSD_FLAGS)) {
-        let name = crush.names.get(id).cloned().unwrap_or_else(|| format!("osd.{}", OsdId(*id)));
+        // `osd setcrushmap` leaves the flags of removed buckets behind, and no command can name them.
+        let Some(name) = crush.names.get(id) else { continue };
         let kind = crush.bucket(*id).and_then(|bucket| crush.types.get(&bucket.type_id.into()));
         lines.push(format!("{} {name} has flags {}", kind.map_or("osd", String::as_str), set(*state)));
     }

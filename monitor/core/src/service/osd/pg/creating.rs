@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use mon_osdmap::placement::{PgMapping, Placement};
-use mon_osdmap::pool::PoolFlags;
+use mon_osdmap::pool::{Pool, PoolFlags};
 use mon_osdmap::{Incremental, OsdId, OsdMap, PgId, PoolId};
 use mon_types::caps::Access;
 use mon_types::encode::{Decode, Encode};
@@ -96,13 +96,10 @@ impl Creating {
     ) -> Self {
         let mut list = self.clone();
         for pool in &inc.old_pools {
-            list.pgs.retain(|pg, _| pg.pool != *pool);
             list.created_pools.remove(pool);
             list.queue.remove(pool);
         }
-        for pg in created {
-            list.pgs.remove(pg);
-        }
+        list.pgs.retain(|pg, _| next.has_pg(*pg) && !created.contains(pg));
         let is_idle = list.pgs.is_empty() && recreated.is_empty() && !self.has_new_pools(next);
         let placement = (!is_idle).then(|| next.placement());
         if let Some(placement) = &placement {
@@ -114,7 +111,7 @@ impl Creating {
                 }
             }
             for pg in recreated {
-                if let Some(placed) = placement.place(*pg) {
+                if let Some(placed) = placement.place(*pg).filter(|_| next.has_pg(*pg)) {
                     list.pgs.insert(*pg, Arc::new(CreatingPg::new(next.epoch, inc.modified, placed)));
                 }
             }
@@ -235,7 +232,12 @@ fn update_mapping(entry: &mut Arc<CreatingPg>, before: &OsdMap, next: &OsdMap, p
     let (Some(old_pool), Some(new_pool)) = pools else { return };
     let is_same = (&now.up, now.up_primary, &now.acting, now.acting_primary)
         == (&entry.up, entry.up_primary, &entry.acting, entry.acting_primary);
-    if is_same && (old_pool.size, old_pool.min_size) == (new_pool.size, new_pool.min_size) {
+    // OSDs also start an interval when one of these changes (`PastIntervals::is_new_interval`).
+    let peering = |pool: &Pool| {
+        let is_optimized = pool.flags.contains(PoolFlags::EC_OPTIMIZATIONS);
+        (pool.size, pool.min_size, pool.peering_crush.filter(|_| pool.is_stretched()), is_optimized)
+    };
+    if is_same && peering(old_pool) == peering(new_pool) {
         return;
     }
     let interval = Interval::ended(before, old_pool, &entry.acting, entry.acting_primary, &entry.history);
@@ -250,8 +252,9 @@ fn update_mapping(entry: &mut Arc<CreatingPg>, before: &OsdMap, next: &OsdMap, p
     *entry = Arc::new(now);
 }
 
-/// Builds the create message for the PGs that an OSD must create since epoch `next`.
-fn update(view: &View<'_>, session: &Session, _: &str, next: Version) -> Result<Vec<Message>, Halt> {
+/// Builds the create message for all PGs that an OSD has yet to create. It is repeated with every epoch, as in Ceph:
+/// an OSD at its PG limit drops the message, and later subscribes from an epoch after the PG's creation.
+fn update(view: &View<'_>, session: &Session, _: &str, _: Version) -> Result<Vec<Message>, Halt> {
     let osdmap = &view.maps.osd;
     let entity = &session.requester.entity;
     let Some(osd) = entity.id.parse().ok().map(OsdId).filter(|_| entity.kind == EntityType::Osd) else {
@@ -263,9 +266,6 @@ fn update(view: &View<'_>, session: &Session, _: &str, next: Version) -> Result<
     let mut message = MOSDPGCreate2 { epoch: osdmap.map.epoch, ..MOSDPGCreate2::default() };
     let own = osdmap.creating_by_primary.get_or_init(|| osdmap.creating.by_primary()).get(&osd);
     for (pg, entry) in own.into_iter().flatten().filter_map(|pg| osdmap.creating.pgs.get_key_value(pg)) {
-        if Version(entry.history.same_interval_since.0.into()) < next {
-            continue;
-        }
         let is_erasure =
             osdmap.map.pool(pg.pool).is_some_and(|pool| pool.kind == mon_osdmap::pool::PoolType::Erasure);
         let place = entry.acting.iter().position(|member| *member == osd).unwrap_or_default();

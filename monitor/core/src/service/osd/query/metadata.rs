@@ -3,7 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use mon_osdmap::OsdId;
+use mon_osdmap::osd::OsdState;
 use mon_types::metadata::Metadata;
+use mon_types::release::Release;
 use serde_json::{Map, Value, json};
 
 use super::requested_osd;
@@ -51,15 +53,13 @@ pub(crate) fn all_metadata(view: &View<'_>) -> Result<Value, Halt> {
         .map(Value::from)
 }
 
-/// Counts OSDs by the value of a metadata property. OSDs that have never booted do not count.
+/// Counts OSDs by the value of a metadata property. An OSD without it counts as `unknown`.
 pub(crate) fn count_by_property(view: &View<'_>, property: &str) -> Result<BTreeMap<String, u64>, Halt> {
     let mut counts: BTreeMap<String, u64> = BTreeMap::new();
     // As in Ceph, only running OSDs count: upgrades wait until `ceph versions` shows one version.
     for (id, _) in view.maps.osd.map.existing().filter(|(id, _)| view.maps.osd.map.is_up(*id)) {
-        if let Some(fields) = load(view, id)? {
-            *counts.entry(fields.get(property).cloned().unwrap_or_else(|| "unknown".into())).or_default() +=
-                1;
-        }
+        let value = load(view, id)?.and_then(|mut fields| fields.remove(property));
+        *counts.entry(value.unwrap_or_else(|| "unknown".into())).or_default() += 1;
     }
     Ok(counts)
 }
@@ -69,10 +69,17 @@ pub(crate) fn objectstore(view: &View<'_>, id: OsdId) -> Result<Option<String>, 
     Ok(load(view, id)?.and_then(|mut fields| fields.remove("osd_objectstore")))
 }
 
-/// Returns the OSDs on each host.
+/// Returns the OSDs on each host. Tentacle (20) leaves out destroyed ones.
 pub(crate) fn osds_by_host(view: &View<'_>) -> Result<BTreeMap<String, Vec<i32>>, Halt> {
     let mut hosts: BTreeMap<String, Vec<i32>> = BTreeMap::new();
-    for (id, _) in view.maps.osd.map.existing() {
+    let shows_destroyed = view.identity.release < Release::Tentacle;
+    for (id, _) in view
+        .maps
+        .osd
+        .map
+        .existing()
+        .filter(|(_, osd)| shows_destroyed || !osd.state.contains(OsdState::DESTROYED))
+    {
         if let Some(host) = load(view, id)?.and_then(|fields| fields.get("hostname").cloned()) {
             hosts.entry(host).or_default().push(id.0);
         }

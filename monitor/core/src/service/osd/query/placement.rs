@@ -1,7 +1,7 @@
 //! `osd map` and `pg map`: the mappings of objects and PGs.
 
 use mon_osdmap::placement::PgMapping;
-use mon_osdmap::{PgId, object};
+use mon_osdmap::{OsdId, PgId, object};
 use mon_types::release::Release;
 use serde_json::json;
 
@@ -35,6 +35,8 @@ fn map_object(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
     let (up_primary, acting_primary) = (up_primary.unwrap_or(-1), acting_primary.unwrap_or(-1));
     let shown = if space.is_empty() { object.to_owned() } else { format!("{space}/{object}") };
     let epoch = map.epoch;
+    // Unlike `pg map`, this command names a missing shard.
+    let format_osds = |osds| format_osds(osds).replace(&OsdId::NONE.0.to_string(), "NONE");
     let text = || {
         format!(
             "osdmap e{epoch} pool '{name}' ({id}) object '{shown}' -> pg {raw} ({pgid}) -> up ({}, p{up_primary}) acting \
