@@ -9,6 +9,7 @@ use mon_types::entity::EntityType;
 use mon_types::features::Features;
 use mon_types::id::{MapEpoch, Version};
 use mon_types::message::{MMonSubscribe, MMonSubscribeAck, Message};
+use mon_types::release::Release;
 
 use super::client::osd_of;
 use super::{Operations, digest};
@@ -18,7 +19,7 @@ use crate::effect::Halt;
 use crate::event::SessionId;
 use crate::service::request::Requester;
 use crate::service::session::{Session, Subscription};
-use crate::service::{Service, osd, topic};
+use crate::service::{Service, fs, osd, topic};
 
 /// Seconds after which old clients subscribe again (`mon_subscribe_interval`).
 const INTERVAL_SECS: u32 = 86_400;
@@ -67,16 +68,19 @@ impl Operations {
         if subscribe.what.contains_key("config") {
             session.location = self.state.live.config.locate(&session.requester.entity, &session.hostname);
         }
+        let release = self.state.identity.release;
         let mut allowed: Vec<String> = Vec::new();
         for (name, item) in &subscribe.what {
             if let Some((_, topic)) = topic(name).filter(|(_, topic)| topic.is_exclusive())
-                && is_allowed(&session.requester, name)
+                && is_allowed(&session.requester, name, release)
             {
                 session.subscriptions.retain(|other, _| other == name || !topic.is_named(other));
                 allowed.retain(|other| !topic.is_named(other));
             }
             let full = session.subscriptions.len() >= SUBSCRIPTIONS_MAX;
-            if is_allowed(&session.requester, name) && (!full || session.subscriptions.contains_key(name)) {
+            if is_allowed(&session.requester, name, release)
+                && (!full || session.subscriptions.contains_key(name))
+            {
                 let mut wanted = Subscription { next: item.start, onetime: item.is_onetime() };
                 if bug::is_on(Bug::SubscriptionGap) && item.start.0 > 0 && name.starts_with("kv:") {
                     wanted.next = newest(name).unwrap_or_default().last.next();
@@ -212,6 +216,9 @@ impl Operations {
         let (Some((_, topic)), Some(session)) = (topic(name), self.state.sessions.find(id)) else { return };
         let wanted = session.subscriptions.get(name).copied();
         let (Some(wanted), Some(available)) = (wanted, (topic.versions)(&self.state.maps)) else { return };
+        if messages.is_empty() && topic.waits_for_a_message() {
+            return;
+        }
         let is_answered = !messages.is_empty() || topic.only_if_changed;
         if topic.only_if_changed {
             if session.last_sent.get(topic.name) == Some(&messages) {
@@ -240,10 +247,14 @@ impl Operations {
 }
 
 /// Returns whether a client may subscribe to a name. As in Ceph, it needs `mon r` in addition to the topic's caps,
-/// except for the monmap and its configuration. `kv:` sends only what `config-key get` would return, and needs no
-/// further caps.
-fn is_allowed(requester: &Requester, name: &str) -> bool {
-    let is_exempt = matches!(name, "monmap" | "config") || name.starts_with("kv:");
+/// except for the monmap and its configuration, and from release 20 on for the topics of the OSD and MDS services.
+/// `kv:` sends only what `config-key get` would return, and needs no further caps.
+fn is_allowed(requester: &Requester, name: &str, release: Release) -> bool {
+    let has_own_caps =
+        topic(name).is_some_and(|(service, _)| [osd::Osd::NAME, fs::Fs::NAME].contains(&service));
+    let is_exempt = matches!(name, "monmap" | "config")
+        || name.starts_with("kv:")
+        || (has_own_caps && release >= Release::Tentacle);
     (is_exempt || requester.may("mon", Access::READ))
         && topic(name).is_none_or(|(_, topic)| (topic.allows)(requester, name))
 }

@@ -36,6 +36,7 @@ use mon_types::kv::Transaction;
 use mon_types::metadata::Metadata;
 use mon_types::release::Release;
 
+pub(crate) use self::filter::visible;
 pub(crate) use self::metadata::{by_host, by_name as all_metadata, count as count_metadata};
 pub(crate) use self::pending::exists;
 pub(crate) use self::upkeep::proven_dead;
@@ -151,7 +152,8 @@ impl Service for Fs {
         let epoch = map.epoch;
         for fs in map.filesystems.values_mut().map(|fs| &mut fs.mds_map) {
             fs.version = fs.version.max(MdsMap::version_of(release));
-            if fs.epoch == epoch && release >= Release::Squid {
+            // The map may have these fields from a leader of a newer release. ceph-mon aborts on a stale member.
+            if fs.epoch == epoch && fs.version >= MdsMap::version_of(Release::Squid) {
                 update_quiesce_members(fs);
             }
         }

@@ -41,6 +41,12 @@ impl Topic {
     pub(crate) fn is_exclusive(&self) -> bool {
         EXCLUSIVE.contains(&self.name)
     }
+
+    /// Whether an update without messages leaves the subscription where it is. An MDS map may become due without a
+    /// new epoch of its own, for example when its file system becomes the default.
+    pub(crate) fn waits_for_a_message(&self) -> bool {
+        self.name.starts_with("mdsmap")
+    }
 }
 
 /// A session has one log subscription: each level includes all more severe ones.

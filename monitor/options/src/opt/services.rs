@@ -52,7 +52,8 @@ options! {
     MON_MAX_MGRMAP_EPOCHS: i64 = ceph("mon_max_mgrmap_epochs", "Manager map epochs to keep").min("1");
     MGR_TICK_PERIOD: Duration = ceph("mgr_tick_period", "Seconds between manager beacons");
     MON_MGR_BEACON_GRACE: Duration = ceph("mon_mgr_beacon_grace", "Seconds without a beacon after which a manager is failed").min("3");
-    MON_MGR_INACTIVE_GRACE: Duration = ceph("mon_mgr_inactive_grace", "Seconds without an active manager after which MGR_DOWN becomes an error");
+    MON_MGR_INACTIVE_GRACE: Duration = ceph("mon_mgr_inactive_grace",
+        "Seconds without an active manager after which a change of the manager map makes MGR_DOWN an error");
     MON_MGR_MKFS_GRACE: Duration = ceph("mon_mgr_mkfs_grace", "Seconds that a new cluster may run without a manager before MGR_DOWN is raised");
     MGR_CONNECT_RETRY_INTERVAL: Duration = ceph("mgr_connect_retry_interval", "Seconds between attempts to connect to the active manager");
     MON_MGR_PROXY_CLIENT_BYTES_RATIO: f64 = ceph("mon_mgr_proxy_client_bytes_ratio", "Fraction of mon_client_bytes_max that commands waiting for the manager may hold");
@@ -64,6 +65,7 @@ options! {
     MDS_BEACON_MON_DOWN_GRACE: Duration = ceph("mds_beacon_mon_down_grace",
         "Minimum MDS beacon grace in seconds while a monitor is down, and for as long after an election");
     MDS_ENFORCE_UNIQUE_NAME: bool = ceph("mds_enforce_unique_name", "Fail an MDS when another MDS boots with the same name");
+    MON_FSMAP_PRUNE_THRESHOLD: Duration = ceph("mon_fsmap_prune_threshold", "Seconds for which mds last-seen finds an MDS that has left the FSMap");
     MON_MAX_MDSMAP_EPOCHS: i64 = ceph("mon_max_mdsmap_epochs", "FSMap epochs to keep").min("1");
     MON_MDS_BLOCKLIST_INTERVAL: Duration = ceph("mon_mds_blocklist_interval", "Seconds that a failed MDS stays blocklisted");
 }

@@ -1,7 +1,9 @@
 //! MDS boot, rank assignment, beacon timeouts and failover.
 
+mod compat;
 mod departure;
 mod fast_failover;
+mod reports;
 mod settings;
 mod standby_replay;
 
@@ -24,6 +26,8 @@ struct Mds {
     epoch: u32,
     join_fs: &'static str,
     metrics: Vec<MdsMetric>,
+    /// Whether it has a feature that new file systems do not require.
+    is_newer: bool,
 }
 
 /// A message that an MDS receives: a map with its state in that map, a null map, or a beacon reply.
@@ -42,8 +46,16 @@ impl Mds {
     }
 
     fn joining(world: &mut World, gid: u64, name: &'static str, join_fs: &'static str) -> Self {
+        Self { join_fs, ..Self::connect(world, gid, name) }.start(world)
+    }
+
+    fn connect(world: &mut World, gid: u64, name: &'static str) -> Self {
         let session = world.open_mds(gid, name);
-        let mut mds = Self { session, gid, name, seq: 0, epoch: 0, join_fs, metrics: Vec::new() };
+        Self { session, gid, name, seq: 0, epoch: 0, join_fs: "", metrics: Vec::new(), is_newer: false }
+    }
+
+    fn start(self, world: &mut World) -> Self {
+        let (session, mut mds) = (self.session, self);
         let item = SubscribeItem { start: Version(0), flags: 0 };
         let what = [("mdsmap".to_owned(), item)].into();
         world.client_send(session, 0, MMonSubscribe { what, hostname: String::new() });
@@ -61,6 +73,9 @@ impl Mds {
         let known = &world.services.state.maps.fs.map.default_compat;
         let mut compat: CompatSet = known.clone();
         compat.incompat.insert(7, "mds uses inline data");
+        if self.is_newer {
+            compat.incompat.insert(40, "newer");
+        }
         let beacon = MMDSBeacon {
             paxos: PaxosServiceMessage::at(Version(self.epoch.into())),
             fsid: fsid(),

@@ -41,13 +41,15 @@ pub(super) fn handle_beacon(round: &mut Round<'_>, requester: &Requester, beacon
     };
     // An MDS that exits sends one last beacon, which counts whatever map it has seen.
     let is_exiting = beacon.state == MdsState::DNE;
-    if beacon.state == MdsState::BOOT || (beacon.seq < known.state_seq && !is_exiting) {
+    let epoch = epoch_of(committed, gid);
+    let is_outdated = beacon.paxos.version.0 != u64::from(epoch.0) && !is_exiting;
+    // An MDS repeats its boot beacon until it has a map that lists it.
+    if (beacon.state == MdsState::BOOT && !is_outdated) || (beacon.seq < known.state_seq && !is_exiting) {
         return nothing;
     }
     round.live.fs.last_beacon.insert(gid, round.view.now.mono);
-    let epoch = epoch_of(committed, gid);
     let ignored = Prepared::Unchanged(beacon_ack(beacon, epoch));
-    if beacon.paxos.version.0 != u64::from(epoch.0) && !is_exiting {
+    if is_outdated {
         return ignored;
     }
     let join_fs = committed.find_by_name(&beacon.join_fs).map_or(FsId::NONE, |(id, _)| id);
@@ -124,9 +126,7 @@ fn apply_beacon(round: &mut Round<'_>, known: &MdsInfo, beacon: &MMDSBeacon, joi
                 log::write(round, Priority::INFO, CHANNEL_CLUSTER, text);
             }
             if let Some(info) = edit_daemon(edit(round), gid, now) {
-                if info.state != wanted {
-                    info.state_seq = beacon.seq;
-                }
+                info.state_seq = beacon.seq;
                 info.state = wanted;
                 info.join_fs = join_fs;
                 info.laggy_since = UTime::default();
@@ -263,10 +263,9 @@ fn removed_reply(view: &View<'_>) -> Answer {
     )))
 }
 
-/// Returns an MDS map without a file system or daemons.
+/// Returns an MDS map without a file system or daemons. It requires no features: an MDS that lacks one would exit.
 pub(super) fn empty_mds_map(view: &View<'_>) -> MdsMap {
-    let version = MdsMap::version_of(view.identity.release);
-    MdsMap { version, compat: view.maps.fs.map.default_compat.clone(), ..MdsMap::default() }
+    MdsMap { version: MdsMap::version_of(view.identity.release), ..MdsMap::default() }
 }
 
 /// Encodes a file system's map for a peer with the features `reader`.

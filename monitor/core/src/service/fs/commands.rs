@@ -112,12 +112,16 @@ pub(super) fn daemon_not_found(text: &str) -> String {
 }
 
 /// Whether any of these daemons reports slow journal trimming or an oversized cache, which makes a failover slow.
+/// Reef (18) looks at the daemons of the whole cluster instead.
 fn has_slow_failover_warning<'a>(round: &Round<'_>, mut daemons: impl Iterator<Item = &'a MdsInfo>) -> bool {
     const BEHIND: [MdsMetricKind; 2] = [MdsMetricKind::TRIM, MdsMetricKind::CACHE_OVERSIZED];
-    round.identity.release >= Release::Reef
-        && daemons.any(|info| {
-            let told =
-                round.next.fs.health.get(&info.gid).or_else(|| round.view.maps.fs.health.get(&info.gid));
-            told.is_some_and(|told| told.metrics.iter().any(|metric| BEHIND.contains(&metric.kind)))
-        })
+    let is_behind = |info: &MdsInfo| {
+        let told = round.next.fs.health.get(&info.gid).or_else(|| round.view.maps.fs.health.get(&info.gid));
+        told.is_some_and(|told| told.metrics.iter().any(|metric| BEHIND.contains(&metric.kind)))
+    };
+    match round.identity.release {
+        Release::Pacific | Release::Quincy => false,
+        Release::Reef => current(round).daemons().any(is_behind),
+        Release::Squid | Release::Tentacle => daemons.any(is_behind),
+    }
 }

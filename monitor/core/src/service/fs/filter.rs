@@ -8,7 +8,7 @@ use crate::service::View;
 use crate::service::request::{Errno, Failure, Requester};
 
 /// Returns the committed map, filtered by the requester's caps.
-pub(super) fn visible<'a>(view: &View<'a>, requester: &Requester) -> Cow<'a, FsMap> {
+pub(crate) fn visible<'a>(view: &View<'a>, requester: &Requester) -> Cow<'a, FsMap> {
     filtered(&view.maps.fs.map, requester)
 }
 

@@ -32,7 +32,7 @@ const CHECKS: &[CheckDef] = &[
         "filesystems have a failed mds daemon",
         |map, id, fs| {
             let count = fs.failed.iter().filter(|rank| find_replacement(map, id, **rank).is_none()).count();
-            (count > 0).then(|| format!("has {count} failed mds"))
+            (count > 0).then(|| format!("has {count} failed mds{}", if count > 1 { "s" } else { "" }))
         },
     ),
     ("MDS_ALL_DOWN", Severity::Error, "filesystem is offline", "filesystems are offline", |_, _, fs| {

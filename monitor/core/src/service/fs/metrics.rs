@@ -60,7 +60,8 @@ const UNKNOWN: (&str, &str) = ("MDS_OTHER", "MDSs report an unknown health metri
 pub(super) fn checks(round: &Round<'_>, checks: &mut HealthCheckMap) {
     let (committed, news) = (&round.view.maps.fs.health, &round.next.fs.health);
     let mut found: BTreeMap<&str, (Severity, &str, Vec<String>)> = BTreeMap::new();
-    for info in current(round).daemons() {
+    let by_gid: BTreeMap<_, _> = current(round).daemons().map(|info| (info.gid, info)).collect();
+    for info in by_gid.into_values() {
         let told = news.get(&info.gid).or_else(|| committed.get(&info.gid));
         for metric in told.iter().flat_map(|told| &told.metrics) {
             let severity = match metric.severity {
@@ -69,6 +70,10 @@ pub(super) fn checks(round: &Round<'_>, checks: &mut HealthCheckMap) {
                 _ => Severity::Ok,
             };
             let (code, words) = check_of(metric.kind, round.identity.release);
+            // The metric of `mds_inject_health_dummy` has the first unused number of each release.
+            if code == UNKNOWN.0 && metric.message == "dummy" {
+                continue;
+            }
             let (worst, _, lines) = found.entry(code).or_insert((severity, words, Vec::new()));
             *worst = worst.worst(severity);
             lines.push(line(info, metric));

@@ -1,7 +1,9 @@
 //! Commands that print file systems.
 
 use std::borrow::Cow;
+use std::time::Duration;
 
+use mon_options::opt;
 use mon_types::fsmap::{Filesystem, FsId, FsMap};
 use mon_types::id::Version;
 use serde_json::{Value, json};
@@ -152,17 +154,22 @@ fn stat(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
     Ok(CommandReply::output(text_or_json(call.arguments.format(), text, value)))
 }
 
-/// `mds last-seen`: searches the stored epochs, newest first.
+/// `mds last-seen`: searches the recent epochs, newest first. An MDS was last seen when the next epoch was created.
 fn last_seen(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
     let name = call.arguments.text("id").unwrap_or_default();
     let versions = read.maps.fs.versions;
+    let mut age = Duration::ZERO;
     for epoch in (versions.first.0..=versions.last.0).rev() {
+        if age > read.option(opt::MON_FSMAP_PRUNE_THRESHOLD) {
+            break;
+        }
         let Some(map) = load_epoch(read, Version(epoch))? else { continue };
         let map = filtered(&map, &call.requester);
-        let Some(info) = map.daemons().find(|info| info.name == name) else { continue };
-        let then = if epoch == versions.last.0 { read.now.wall } else { map.btime.unwrap_or_default() };
-        let age = read.now.wall.to_duration().saturating_sub(then.to_duration()).as_secs();
-        let age = format!("{age}s");
+        let Some(info) = map.daemons().find(|info| info.name == name) else {
+            age = read.now.wall.to_duration().saturating_sub(map.btime.unwrap_or_default().to_duration());
+            continue;
+        };
+        let age = format!("{}s", age.as_secs());
         let value = || json!({ "info": render::daemon_json(info), "last-seen": age, "epoch": epoch });
         let output = match call.arguments.format() {
             Format::Plain => format!("{age}\n").into(),

@@ -44,7 +44,8 @@ pub(super) fn assign_standby_replay(map: &mut FsMap, gid: Gid, id: FsId, rank: M
     map.roles.insert(gid, id);
 }
 
-/// Removes a daemon from the map. Its rank is marked failed, or is dropped if it was still being created.
+/// Removes a daemon from the map. Its rank is marked failed. A rank that was still being created or started returns
+/// to its earlier state, because it has no journal to replay.
 ///
 /// `blocklisted` is the OSD map epoch that blocklists the daemon, if any. Its successor waits for that epoch.
 pub(super) fn drop_daemon(
@@ -62,6 +63,10 @@ pub(super) fn drop_daemon(
             fs.up.remove(&info.rank);
             match info.state {
                 MdsState::CREATING => drop(fs.in_ranks.remove(&info.rank)),
+                MdsState::STARTING => {
+                    fs.in_ranks.remove(&info.rank);
+                    fs.stopped.insert(info.rank);
+                }
                 _ => drop(fs.failed.insert(info.rank)),
             }
         }
@@ -74,6 +79,7 @@ pub(super) fn mark_damaged(map: &mut FsMap, id: FsId, rank: MdsRank, now: UTime)
     if let Some(fs) = touch(map, id, now) {
         fs.mds_map.in_ranks.insert(rank);
         fs.mds_map.failed.remove(&rank);
+        fs.mds_map.stopped.remove(&rank);
         fs.mds_map.damaged.insert(rank);
     }
 }

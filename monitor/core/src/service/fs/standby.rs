@@ -1,6 +1,6 @@
 //! Selection of the standby that takes over a rank.
 
-use mon_types::fsmap::{FsFlags, FsId, FsMap, Gid, MdsInfo, MdsMap, MdsRank, MdsState};
+use mon_types::fsmap::{FsFlags, FsId, FsMap, Gid, MdsInfo, MdsMap, MdsRank};
 
 /// Returns the replacement for a rank: its standby-replay MDS, or else a standby.
 pub(super) fn find_replacement(map: &FsMap, id: FsId, rank: MdsRank) -> Option<Gid> {
@@ -10,16 +10,16 @@ pub(super) fn find_replacement(map: &FsMap, id: FsId, rank: MdsRank) -> Option<G
         // rank.
         Some(follower) if follower.is_frozen() => None,
         Some(follower) if !follower.is_laggy() => Some(follower.gid),
-        _ => find_standby(map, id),
+        _ => find_standby(map, id, rank),
     }
 }
 
-/// Returns a usable standby for a file system. Prefers one whose `mds_join_fs` names it, then one without affinity,
-/// then one with affinity for another file system.
-pub(super) fn find_standby(map: &FsMap, id: FsId) -> Option<Gid> {
+/// Returns a usable standby for a rank. Prefers one whose `mds_join_fs` names the file system, then one without
+/// affinity, then one with affinity for another file system.
+pub(super) fn find_standby(map: &FsMap, id: FsId, rank: MdsRank) -> Option<Gid> {
     let fs = &map.filesystems.get(&id)?.mds_map;
     let free = || {
-        let able = |info: &&MdsInfo| !info.is_laggy() && !info.is_frozen() && is_compatible(fs, info);
+        let able = |info: &&MdsInfo| !info.is_laggy() && !info.is_frozen() && is_compatible(fs, rank, info);
         map.standbys.values().filter(able)
     };
     let own = free().find(|info| info.join_fs == id);
@@ -29,11 +29,19 @@ pub(super) fn find_standby(map: &FsMap, id: FsId) -> Option<Gid> {
     own.or_else(unassigned).or_else(others).map(|info| info.gid)
 }
 
-/// Whether a daemon supports a file system's incompat features. A daemon with additional features may write data
-/// that others cannot read, so it is compatible only if it would be the only daemon.
-pub(super) fn is_compatible(fs: &MdsMap, info: &MdsInfo) -> bool {
-    let (has, needed) = (&info.compat.incompat, &fs.compat.incompat);
-    let followed = fs.daemons.values().any(|info| info.state == MdsState::STANDBY_REPLAY);
-    let is_alone = fs.in_ranks.is_empty() || (fs.in_ranks.len() == 1 && !followed);
-    has.contains(needed) && (is_alone || needed.contains(has))
+/// Whether a daemon supports a file system's features, and may add its own if it has more.
+fn is_compatible(fs: &MdsMap, rank: MdsRank, info: &MdsInfo) -> bool {
+    let supports = info.compat.lacking(&fs.compat).next().is_none();
+    let has_more = fs.compat.lacking(&info.compat).next().is_some();
+    supports && (!has_more || is_upgradeable(fs, rank))
+}
+
+/// Whether a newer daemon may take a rank. It writes data that older ones cannot read, so none of them may remain.
+///
+/// ceph-mon also adds a newer daemon as the second rank, and then fails its own sanity check.
+fn is_upgradeable(fs: &MdsMap, rank: MdsRank) -> bool {
+    let is_offline = fs.up.is_empty();
+    let is_only_rank = fs.in_ranks.len() == 1 && fs.in_ranks.contains(&rank);
+    let allows_followers = fs.flags.contains(FsFlags::ALLOW_STANDBY_REPLAY);
+    fs.in_ranks.is_empty() || (!allows_followers && (is_offline || is_only_rank))
 }

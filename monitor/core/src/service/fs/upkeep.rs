@@ -31,17 +31,19 @@ pub(crate) struct Live {
     last_upkeep: Option<Duration>,
 }
 
-/// If upkeep has not run for this long, the leader may have missed beacons too, and restarts their grace period.
+/// Upkeep waits for a round without map changes, but not longer than this: the map may change continuously.
 const UPKEEP_INTERVAL_MAX: Duration = Duration::from_secs(11);
 
 pub(super) fn upkeep(round: &mut Round<'_>) {
     let now = round.now.mono;
-    let live = &mut round.live.fs;
-    let is_late = live.last_upkeep.is_some_and(|looked| now.saturating_sub(looked) > UPKEEP_INTERVAL_MAX);
-    // Wait for a round without map changes, but not forever: the map may change continuously.
-    if round.next.fs.map.is_some() && !is_late {
+    let pause = round.live.fs.last_upkeep.map_or(Duration::ZERO, |last| now.saturating_sub(last));
+    if round.next.fs.map.is_some() && pause <= UPKEEP_INTERVAL_MAX {
         return;
     }
+    // After a long pause the leader may have missed beacons too, and restarts their grace period.
+    let slack = round.option(opt::MDS_BEACON_GRACE).saturating_sub(round.option(opt::MDS_BEACON_INTERVAL));
+    let is_late = pause > slack.max(round.settings.tick_interval.saturating_mul(2));
+    let live = &mut round.live.fs;
     live.last_upkeep = Some(now);
     live.first_upkeep.get_or_insert(now);
     if is_late {
@@ -50,13 +52,11 @@ pub(super) fn upkeep(round: &mut Round<'_>) {
     default_standby_count(round);
     check_beacon_timeouts(round);
     let ids: Vec<FsId> = current(round).filesystems.keys().copied().collect();
-    for id in ids.iter().copied() {
-        enforce_affinity(round, id);
-        resize(round, id);
-        replace_failed(round, id);
+    // The order decides which file system gets a scarce standby. Standby-replay comes last, because such an MDS
+    // serves only its own rank.
+    for step in [enforce_affinity, resize, replace_failed, assign_standby_replays] {
+        ids.iter().for_each(|id| step(round, *id));
     }
-    // Ranks of all file systems get standbys first: a standby-replay MDS serves only its own.
-    ids.into_iter().for_each(|id| assign_standby_replays(round, id));
 }
 
 /// On the leader: records that the process with this global ID has exited.
@@ -76,8 +76,10 @@ pub(super) fn reported_dead(round: &mut Round<'_>, gid: Gid) {
 fn default_standby_count(round: &mut Round<'_>) {
     let map = current(round);
     let is_served = |fs: &MdsMap| fs.holders().any(|info| info.state == MdsState::ACTIVE);
+    let has_standby =
+        |fs: &MdsMap| !map.standbys.is_empty() || fs.daemons.values().any(|info| !info.state.holds_rank());
     let unasked = map.filesystems.iter().filter(|(_, fs)| {
-        fs.mds_map.standby_count_wanted == -1 && is_served(&fs.mds_map) && !map.standbys.is_empty()
+        fs.mds_map.standby_count_wanted == -1 && is_served(&fs.mds_map) && has_standby(&fs.mds_map)
     });
     for id in unasked.map(|(id, _)| *id).collect::<Vec<_>>() {
         if let Some(fs) = edit(round).filesystems.get_mut(&id) {
@@ -142,14 +144,19 @@ fn replace_laggy(round: &mut Round<'_>, info: &MdsInfo) {
     let Some(other) = find_replacement(map, id, info.rank).filter(|_| may_join) else {
         return;
     };
-    let successor = map.daemon(other).map(|info| info.name.clone()).unwrap_or_default();
-    fail(round, info.gid);
-    let now = round.now.wall;
-    ranks::promote(edit(round), other, id, info.rank, now);
-    let text =
-        format!("Replacing daemon mds.{name} as rank {} with standby daemon mds.{successor}", info.rank);
-    log::write(round, Priority::WARN, CHANNEL_CLUSTER, text);
+    replace(round, id, info, other);
     log::write(round, Priority::INFO, CHANNEL_CLUSTER, removed);
+}
+
+/// Fails the daemon of a rank, and assigns the rank to `successor` in the same epoch.
+fn replace(round: &mut Round<'_>, id: FsId, old: &MdsInfo, successor: Gid) {
+    let (name, rank) = (&old.name, old.rank);
+    let new = current(round).daemon(successor).map(|info| info.name.as_str()).unwrap_or_default();
+    let text = format!("Replacing daemon mds.{name} as rank {rank} with standby daemon mds.{new}");
+    log::write(round, Priority::WARN, CHANNEL_CLUSTER, text);
+    fail(round, old.gid);
+    let now = round.now.wall;
+    ranks::promote(edit(round), successor, id, rank, now);
 }
 
 /// Whether a file system is neither degraded nor resizing, in both the committed and the pending map.
@@ -170,30 +177,29 @@ fn enforce_affinity(round: &mut Round<'_>, id: FsId) {
     if !is_stable(round, id) {
         return;
     }
-    let has_better = |info: &&MdsInfo| {
-        let other = if info.state.holds_rank() {
-            find_replacement(map, id, info.rank)
-        } else {
-            find_standby(map, id)
+    let with_better = |info: &MdsInfo| {
+        let other = match info.state.holds_rank() {
+            true => find_replacement(map, id, info.rank),
+            false => find_standby(map, id, info.rank),
         };
-        other.and_then(|gid| map.daemon(gid)).is_some_and(|other| {
-            other.join_fs == id || (other.join_fs == FsId::NONE && info.join_fs != FsId::NONE)
-        })
+        let other = map.daemon(other?)?;
+        let is_better = other.join_fs == id || (other.join_fs == FsId::NONE && info.join_fs != FsId::NONE);
+        is_better.then(|| (info.clone(), other.gid))
     };
     let mut low_affinity = fs.mds_map.daemons.values().filter(|info| info.join_fs != id && !info.is_frozen());
-    let Some(gid) = low_affinity.find(has_better).map(|info| info.gid) else { return };
-    if let Some(info) = fail(round, gid) {
-        let role = if info.state.holds_rank() { "active" } else { "standby-replay" };
-        let text = format!(
-            "Dropping low affinity {role} daemon mds.{} in favor of higher affinity standby.",
-            info.name
-        );
-        log::write(round, Priority::INFO, CHANNEL_CLUSTER, text);
+    let Some((info, better)) = low_affinity.find_map(with_better) else { return };
+    let role = if info.state.holds_rank() { "active" } else { "standby-replay" };
+    let text =
+        format!("Dropping low affinity {role} daemon mds.{} in favor of higher affinity standby.", info.name);
+    log::write(round, Priority::INFO, CHANNEL_CLUSTER, text);
+    match info.state.holds_rank() {
+        true => replace(round, id, &info, better),
+        false => drop(fail(round, info.gid)),
     }
 }
 
 /// Adds or stops one rank, until the file system has `max_mds` ranks.
-pub(super) fn resize(round: &mut Round<'_>, id: FsId) {
+fn resize(round: &mut Round<'_>, id: FsId) {
     let Some(fs) = current(round).filesystems.get(&id).map(|fs| &fs.mds_map) else { return };
     let (count, wanted) = (fs.in_ranks.len(), usize::try_from(fs.max_mds).unwrap_or_default());
     if count == wanted || !is_stable(round, id) {
@@ -201,8 +207,11 @@ pub(super) fn resize(round: &mut Round<'_>, id: FsId) {
     }
     if count < wanted {
         let free = (0..fs.max_mds).map(MdsRank).find(|rank| !fs.in_ranks.contains(rank));
-        if let Some(rank) = free.filter(|_| fs.is_joinable()) {
-            assign(round, id, rank);
+        if let Some(rank) = free.filter(|_| fs.is_joinable())
+            && let Some(assignment) = assign(round, id, rank)
+        {
+            let text = format!("{assignment} (now has {} ranks)", count + 1);
+            log::write(round, Priority::INFO, CHANNEL_CLUSTER, text);
         }
         return;
     }
@@ -221,20 +230,32 @@ pub(super) fn resize(round: &mut Round<'_>, id: FsId) {
 fn replace_failed(round: &mut Round<'_>, id: FsId) {
     let Some(fs) = current(round).filesystems.get(&id).map(|fs| &fs.mds_map) else { return };
     if fs.is_joinable() {
-        fs.failed.clone().into_iter().for_each(|rank| assign(round, id, rank));
+        for rank in fs.failed.clone() {
+            if let Some(assignment) = assign(round, id, rank) {
+                log::write(round, Priority::INFO, CHANNEL_CLUSTER, format!("Standby {assignment}"));
+            }
+        }
     }
 }
 
-/// Assigns a rank to a replacement, if there is one.
-fn assign(round: &mut Round<'_>, id: FsId, rank: MdsRank) {
-    let Some(gid) = find_replacement(current(round), id, rank) else { return };
+/// Assigns standbys to all ranks of a new file system at once.
+pub(super) fn assign_first_ranks(round: &mut Round<'_>, id: FsId) {
+    let wanted = current(round).filesystems.get(&id).map_or(0, |fs| fs.mds_map.max_mds);
+    for rank in (0..wanted).map(MdsRank) {
+        let Some(assignment) = assign(round, id, rank) else { return };
+        log::write(round, Priority::INFO, CHANNEL_CLUSTER, assignment);
+    }
+}
+
+/// Assigns a rank to a replacement, if there is one. Returns the text for the cluster log.
+fn assign(round: &mut Round<'_>, id: FsId, rank: MdsRank) -> Option<String> {
+    let gid = find_replacement(current(round), id, rank)?;
     let now = round.now.wall;
     ranks::promote(edit(round), gid, id, rank, now);
     let map = current(round);
     let name = map.daemon(gid).map(|info| info.name.as_str()).unwrap_or_default();
     let fs = map.filesystems.get(&id).map(|fs| fs.mds_map.fs_name.as_str()).unwrap_or_default();
-    let text = format!("Standby daemon mds.{name} assigned to filesystem {fs} as rank {rank}");
-    log::write(round, Priority::INFO, CHANNEL_CLUSTER, text);
+    Some(format!("daemon mds.{name} assigned to filesystem {fs} as rank {rank}"))
 }
 
 /// Turns spare standbys into standby-replay daemons, if the file system allows that.
@@ -247,13 +268,14 @@ fn assign_standby_replays(round: &mut Round<'_>, id: FsId) {
             return;
         }
         let alone = fs.up.keys().find(|rank| fs.follower(**rank).is_none());
-        let Some((rank, gid)) = alone.copied().zip(find_standby(map, id)) else { return };
+        let Some(rank) = alone.copied() else { return };
+        let Some(gid) = find_standby(map, id, rank) else { return };
         let now = round.now.wall;
         ranks::assign_standby_replay(edit(round), gid, id, rank, now);
     }
 }
 
-/// Removes all standby-replay daemons of a file system, after `allow_standby_replay` was disabled.
+/// Removes all standby-replay daemons of a file system.
 pub(super) fn drop_standby_replays(round: &mut Round<'_>, id: FsId) {
     let Some(fs) = edit_fs(round, id) else { return };
     let followers = fs.daemons.values().filter(|info| info.state == MdsState::STANDBY_REPLAY);

@@ -20,6 +20,8 @@ fn invalid_values_are_rejected() {
         ("max_file_size", "9223372036854775808", -22),
         ("session_timeout", "-1", -34),
         ("bal_rank_mask", &"f".repeat(70), -22),
+        ("bal_rank_mask", "0x00", -22),
+        ("bal_rank_mask", "0x0", 0),
         ("allow_new_snaps", "true", 0),
         ("allow_multimds_snaps", "false", 0),
         ("max_mds", "2", -22),
@@ -33,7 +35,9 @@ fn a_failed_file_system_stays_offline_until_it_is_joinable() {
     let mut world = World::new();
     create_fs(&mut world, "f");
     ok(&mut world, json!({"prefix": "fs fail", "fs_name": "f"}));
+    let epoch = fs(&world).epoch;
     assert_eq!(set(&mut world, "down", "false"), 0);
+    assert_eq!(fs(&world).epoch, epoch, "it was not down");
     assert!(!fs(&world).is_joinable());
 }
 

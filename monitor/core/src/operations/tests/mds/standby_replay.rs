@@ -98,3 +98,14 @@ fn caps_for_one_file_system_do_not_reach_the_daemons_of_others() {
     }
     assert_eq!([state(&world, &a), state(&world, &b)], [Some(MdsState::ACTIVE), Some(MdsState::STANDBY)]);
 }
+
+#[test]
+fn a_remaining_standby_replay_daemon_does_not_prevent_teardown() {
+    for prefix in ["fs rm", "fs reset"] {
+        let (mut world, ..) = with_standby_replay();
+        ok(&mut world, json!({"prefix": "fs set", "fs_name": "f", "var": "joinable", "val": "false"}));
+        ok(&mut world, json!({"prefix": "mds fail", "role_or_gid": "a"}));
+        ok(&mut world, json!({"prefix": prefix, "fs_name": "f", "yes_i_really_mean_it": true}));
+        assert!(map(&world).roles.is_empty(), "{prefix}");
+    }
+}

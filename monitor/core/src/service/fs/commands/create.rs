@@ -10,7 +10,7 @@ use crate::service::Round;
 use crate::service::command::{Command, write};
 use crate::service::fs::filter::may_name;
 use crate::service::fs::pending::{current, done, edit};
-use crate::service::fs::upkeep::resize;
+use crate::service::fs::upkeep::assign_first_ranks;
 use crate::service::osd::cephfs::{self, PoolRole};
 use crate::service::request::{Call, Errno, Failure, Prepared};
 
@@ -102,8 +102,9 @@ fn new(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
         map.default_fs = id;
     }
     map.filesystems.insert(id, Filesystem { mds_map: fs, mirror: MirrorInfo::default() });
-    // Assign a standby now, without waiting for the next upkeep.
-    resize(round, id);
+    if !recover {
+        assign_first_ranks(round, id);
+    }
     Ok(Prepared::changed(CommandReply::done(advice + &said)))
 }
 

@@ -43,7 +43,7 @@ fn fail(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     if has_slow_failover_warning(round, [&info].into_iter()) {
         require_confirmation(
             call,
-            "this daemon reports that it is behind on journal trimming or has an oversized cache: failover will take \
+            "an MDS reports MDS_TRIM or MDS_CACHE_OVERSIZED: failover will take \
              long; to fail it anyway, add --yes-i-really-mean-it",
         )?;
     }
@@ -71,19 +71,21 @@ fn may_change_daemon(call: &Call, map: &FsMap, gid: Gid) -> Result<(), Failure> 
 fn by_gid<'a>(map: &'a FsMap, call: &Call) -> Result<&'a MdsInfo, String> {
     let gid = call.arguments.int("gid").unwrap_or_default();
     let found = u64::try_from(gid).ok().and_then(|gid| map.daemon(Gid(gid)));
+    // Caps for some file systems hide the roles of standbys.
+    let found = found.filter(|info| map.roles.contains_key(&info.gid));
     found.ok_or_else(|| format!("mds gid {gid} does not exist"))
 }
 
 fn remove(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     let map = filtered(current(round), &call.requester);
-    let (gid, state) = match by_gid(&map, call) {
-        Ok(info) => (info.gid, info.state),
+    let (gid, state, name, rank) = match by_gid(&map, call) {
+        Ok(info) => (info.gid, info.state, info.name.clone(), info.rank),
         Err(text) => return Ok(done(round, text)),
     };
     may_change_daemon(call, &map, gid)?;
-    if state.holds_rank() {
-        let text = format!("cannot remove active mds.{gid}: it is {}", state.name());
-        return Err(refused(Errno::EBUSY, text));
+    // The states from replay on are positive; creating and starting are not.
+    if state.0 > 0 {
+        return Err(refused(Errno::EBUSY, format!("cannot remove active mds.{name} rank {rank}")));
     }
     blocklist::fail(round, gid);
     Ok(done(round, format!("removed mds gid {gid}")))
@@ -101,13 +103,21 @@ fn freeze(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     if let Some(info) = edit_daemon(edit(round), gid, now) {
         info.flags = if on { info.flags | MdsInfo::FROZEN } else { info.flags & !MdsInfo::FROZEN };
     }
-    Ok(done(round, format!("{} mds gid {gid}", if on { "freezing" } else { "unfreezing" })))
+    Ok(done(round, format!("{} mds.{gid}", if on { "freezing" } else { "unfreezing" })))
 }
 
 fn set_state(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     let map = filtered(current(round), &call.requester);
-    let gid = by_gid(&map, call).map_err(|text| refused(Errno::EINVAL, text))?.gid;
+    let info = by_gid(&map, call).map_err(|text| refused(Errno::EINVAL, text))?;
+    let gid = info.gid;
     may_change_daemon(call, &map, gid)?;
+    // ceph-mon and the MDS abort on a map in which a standby has another state.
+    if !info.state.holds_rank() {
+        return Err(refused(
+            Errno::EINVAL,
+            format!("mds gid {gid} holds no rank, so its state cannot be set"),
+        ));
+    }
     let state = call.arguments.int("state").and_then(|state| i32::try_from(state).ok()).map(MdsState);
     let state = state.ok_or_else(|| refused(Errno::EINVAL, "invalid MDS state"))?;
     let now = round.now.wall;

@@ -8,6 +8,7 @@ use crate::service::Round;
 use crate::service::command::{Command, write};
 use crate::service::fs::filter::{may_change, may_name};
 use crate::service::fs::pending::{current, done, edit, edit_fs, touch};
+use crate::service::fs::upkeep::drop_standby_replays;
 use crate::service::osd::cephfs;
 use crate::service::request::{Call, Errno, Failure, Prepared};
 
@@ -146,7 +147,7 @@ fn check_swappable(both: [(&str, &MdsMap); 2]) -> Result<(), Failure> {
         [one] => Some(format!("CephFS '{one}' doesn't refuse clients. {must}")),
         _ => Some(format!("CephFSs '{}' and '{}' do not refuse clients. {must}", both[0].0, both[1].0)),
     };
-    let busy = both.iter().find(|(_, fs)| !fs.daemons.is_empty());
+    let busy = both.iter().find(|(_, fs)| !fs.up.is_empty());
     let busy = busy.map(|(name, _)| format!("'{name}' is not offline: use 'ceph fs fail {name}' first"));
     match busy.or(text) {
         Some(text) => Err(refused(Errno::EPERM, text)),
@@ -156,6 +157,9 @@ fn check_swappable(both: [(&str, &MdsMap); 2]) -> Result<(), Failure> {
 
 /// Swaps the FSCIDs of two different file systems. A client that mounted one by FSCID gets the other.
 fn swap_fscids(round: &mut Round<'_>, first: FsId, second: FsId) {
+    // Their roles name the old FSCIDs.
+    drop_standby_replays(round, first);
+    drop_standby_replays(round, second);
     let now = round.now.wall;
     let map = edit(round);
     if let (Some(one), Some(other)) = (map.filesystems.remove(&first), map.filesystems.remove(&second)) {

@@ -93,6 +93,9 @@ pub(super) fn set_value(
                 }
                 return changed(format!("{name} marked down. "));
             }
+            if fs.max_mds > 0 && release >= Release::Reef {
+                return Ok(SetResult { text: format!("{name} is already online"), is_changed: false });
+            }
             fs.max_mds = if fs.max_mds > 0 { fs.max_mds } else { fs.old_max_mds.max(1) };
             changed(format!("{name} marked up, max_mds = {}", fs.max_mds))
         }
@@ -185,11 +188,14 @@ pub(super) fn set_value(
             let digits = value.strip_prefix("0x").or_else(|| value.strip_prefix("0X")).unwrap_or(value);
             match value {
                 "" => return invalid("bal_rank_mask may not be empty".into()),
-                "all" | "-1" => {}
+                "all" | "-1" | "0" | "0x0" => {}
                 _ if digits.is_empty() || !digits.chars().all(|digit| digit.is_ascii_hexdigit()) => {
                     return invalid("invalid hex value ".into());
                 }
                 _ if digits.len() > 256 / 4 => return invalid("a value exceeds max_mds 256".into()),
+                _ if digits.chars().all(|digit| digit == '0') => {
+                    return invalid("at least one rank must be set".into());
+                }
                 _ => {}
             }
             fs.balancer_ranks = value.into();

@@ -1,14 +1,16 @@
 //! `fs fail`, `fs reset` and `fs rm`.
 
-use mon_types::fsmap::{FsFlags, FsId, MdsInfo, MdsMap, MdsRank};
+use mon_types::fsmap::{FsFlags, FsId, MdsMap, MdsRank};
 use mon_types::release::Release;
 
 use super::{has_slow_failover_warning, refused, require_confirmation, text, writable_fs};
 use crate::service::Round;
 use crate::service::command::{Command, write};
+use crate::service::fs::beacon::edit_daemon;
 use crate::service::fs::blocklist;
 use crate::service::fs::filter::may_change;
 use crate::service::fs::pending::{current, done, edit, edit_fs};
+use crate::service::fs::upkeep::drop_standby_replays;
 use crate::service::request::{Call, Errno, Failure, Prepared};
 
 pub(in crate::service::fs) const COMMANDS: &[Command] = &[
@@ -23,7 +25,7 @@ fn fail(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     if has_slow_failover_warning(round, daemons.values()) {
         require_confirmation(
             call,
-            "an MDS of this file system is behind on journal trimming or has an oversized cache: restarting \
+            "an MDS reports MDS_TRIM or MDS_CACHE_OVERSIZED: restarting \
              will take long; to fail it anyway, add --yes-i-really-mean-it",
         )?;
     }
@@ -39,9 +41,9 @@ fn fail(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     Ok(done(round, text))
 }
 
-/// Fails if the file system still has daemons.
-fn require_no_daemons(fs: &MdsMap) -> Result<(), Failure> {
-    match fs.daemons.is_empty() {
+/// Fails if a daemon still holds a rank. Standby-replay daemons may remain.
+fn require_offline(fs: &MdsMap) -> Result<(), Failure> {
+    match fs.up.is_empty() {
         true => Ok(()),
         false => Err(refused(
             Errno::EINVAL,
@@ -53,12 +55,13 @@ fn require_no_daemons(fs: &MdsMap) -> Result<(), Failure> {
 fn reset(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     let (id, fs) = writable_fs(round, call, "fs_name")?;
     let old = fs.mds_map.clone();
-    require_no_daemons(&old)?;
+    require_offline(&old)?;
     require_confirmation(
         call,
         "this is a potentially destructive operation, only for use by experts in disaster recovery.  Add \
          --yes-i-really-mean-it if you are sure you wish to continue.",
     )?;
+    drop_standby_replays(round, id);
     let compat = current(round).default_compat.clone();
     let rank = MdsRank(0);
     let ranks = old.in_ranks.iter().chain(&old.stopped).chain(&old.damaged);
@@ -94,24 +97,24 @@ fn remove(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
         return Ok(done(round, format!("filesystem '{name}' does not exist")));
     }
     let (id, fs) = writable_fs(round, call, "fs_name")?;
-    require_no_daemons(&fs.mds_map)?;
+    require_offline(&fs.mds_map)?;
     require_confirmation(
         call,
         "this is a DESTRUCTIVE operation and will make data in your filesystem permanently inaccessible.  Add \
          --yes-i-really-mean-it if you are sure you wish to continue.",
     )?;
+    drop_standby_replays(round, id);
+    let now = round.now.wall;
     let map = edit(round);
     map.filesystems.remove(&id);
     if map.default_fs == id {
         map.default_fs = FsId::NONE;
     }
-    let leave = |info: &mut MdsInfo| {
-        if info.join_fs == id {
+    for gid in map.daemons().filter(|info| info.join_fs == id).map(|info| info.gid).collect::<Vec<_>>() {
+        if let Some(info) = edit_daemon(map, gid, now) {
             info.join_fs = FsId::NONE;
         }
-    };
-    map.standbys.values_mut().for_each(leave);
-    map.filesystems.values_mut().flat_map(|fs| fs.mds_map.daemons.values_mut()).for_each(leave);
+    }
     Ok(done(
         round,
         match round.identity.release {

@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use mon_types::fsmap::{FsMap, MdsInfo, MdsMap, MdsState};
+use mon_types::fsmap::{FsId, FsMap, MdsInfo, MdsMap, MdsState};
 use serde_json::{Map, Value, json};
 
 use crate::command::timestamp;
@@ -86,8 +86,9 @@ pub(crate) fn daemons(map: &FsMap) -> Option<String> {
 pub(crate) fn volumes(map: &FsMap) -> Option<String> {
     let (mut healthy, mut damaged, mut failed, mut recovering, mut stopped) = (0, 0, 0, 0, 0);
     for fs in map.filesystems.values().map(|fs| &fs.mds_map) {
+        // A damaged file system is also counted as failed or recovering.
+        damaged += usize::from(!fs.damaged.is_empty());
         *match () {
-            () if !fs.damaged.is_empty() => &mut damaged,
             () if !fs.failed.is_empty() => &mut failed,
             () if fs.is_degraded() => &mut recovering,
             () if fs.max_mds == 0 => &mut stopped,
@@ -95,12 +96,13 @@ pub(crate) fn volumes(map: &FsMap) -> Option<String> {
         } += 1;
     }
     let mut out = format!("{healthy}/{} healthy", map.filesystems.len());
-    for (count, what) in
-        [(recovering, "recovering"), (failed, "failed"), (stopped, "stopped"), (damaged, "damaged")]
-    {
+    for (count, what) in [(recovering, "recovering"), (failed, "failed"), (stopped, "stopped")] {
         if count > 0 {
             let _ = write!(out, ", {count} {what}");
         }
+    }
+    if damaged > 0 {
+        let _ = write!(out, "; {damaged} damaged");
     }
     Some(out).filter(|_| !map.filesystems.is_empty())
 }
@@ -120,17 +122,17 @@ pub(crate) fn summary_json(map: &FsMap) -> Value {
         put("in", fs.mds_map.in_ranks.len().into());
         put("max", fs.mds_map.max_mds.into());
     }
-    let by_rank = map.filesystems.iter().flat_map(|(id, fs)| {
-        let followers = fs.mds_map.daemons.values().filter(|info| info.state == MdsState::STANDBY_REPLAY);
-        fs.mds_map.holders().chain(followers).map(move |info| {
-            json!({
-                "filesystem_id": id,
-                "rank": info.rank,
-                "name": info.name,
-                "status": status(info),
-                "gid": info.gid,
-            })
-        })
+    // Despite its name, the list is ordered by global ID.
+    let assigned = map.roles.iter().filter(|(_, id)| **id != FsId::NONE);
+    let by_rank = assigned.filter_map(|(gid, id)| {
+        let info = map.daemon(*gid)?;
+        Some(json!({
+            "filesystem_id": id,
+            "rank": info.rank,
+            "name": info.name,
+            "status": status(info),
+            "gid": info.gid,
+        }))
     });
     put("by_rank", by_rank.collect());
     put("up:standby", map.standbys.len().into());
