@@ -170,10 +170,10 @@ impl Encode for MgrMap {
 }
 
 impl Decode for MgrMap {
-    /// Accepts v12 and newer, which release 16 and later write.
+    /// Accepts v11, which early point releases of 16 and 17 write, and newer.
     fn decode(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
         input.envelope("MgrMap", MGRMAP_VERSION, |version, input| {
-            if version < 12 {
+            if version < 11 {
                 return Err(DecodeError::Invalid { what: "MgrMap version", value: version.into() });
             }
             Ok(Self {
@@ -190,7 +190,7 @@ impl Decode for MgrMap {
                 always_on: Decode::decode(input)?,
                 active_features: Decode::decode(input)?,
                 last_failure_osd_epoch: Decode::decode(input)?,
-                clients: decode_clients(input)?,
+                clients: decode_clients(input, version >= 12)?,
                 flags: (version >= 13).then(|| Decode::decode(input)).transpose()?,
                 force_disabled: (version >= 14).then(|| Decode::decode(input)).transpose()?,
                 tail: Tail::take(version, MGRMAP_VERSION, input),
@@ -200,9 +200,14 @@ impl Decode for MgrMap {
     const SIZE_MIN: usize = 80;
 }
 
-/// Decodes a manager's RADOS clients: a list of addresses, then an equally long list of names.
-pub(crate) fn decode_clients(input: &mut Reader<'_>) -> Result<Vec<(String, AddrVec)>, DecodeError> {
-    let (addrs, names): (Vec<AddrVec>, Vec<String>) = Decode::decode(input)?;
+/// Decodes a manager's RADOS clients: a list of addresses, then an equally long list of names if the encoding has
+/// one.
+pub(crate) fn decode_clients(
+    input: &mut Reader<'_>,
+    has_names: bool,
+) -> Result<Vec<(String, AddrVec)>, DecodeError> {
+    let addrs: Vec<AddrVec> = Decode::decode(input)?;
+    let names = if has_names { Decode::decode(input)? } else { vec![String::new(); addrs.len()] };
     if addrs.len() != names.len() {
         return Err(DecodeError::Invalid { what: "names of a manager's clients", value: names.len() as u64 });
     }
@@ -262,6 +267,14 @@ mod tests {
         map.force_disabled = Some(BTreeSet::from(["balancer".into()]));
         assert_eq!(map.to_bytes()[0], 14);
         assert_eq!(MgrMap::from_bytes(&map.to_bytes()), Ok(map));
+    }
+
+    #[test]
+    fn version_11_has_unnamed_clients() {
+        let map = MgrMap { clients: vec![(String::new(), AddrVec::default())], ..MgrMap::default() };
+        let (bytes, mut older) = (map.to_bytes(), Vec::new());
+        envelope(&mut older, 11, 6, |out| out.extend_from_slice(&bytes[6..bytes.len() - 8]));
+        assert_eq!(MgrMap::from_bytes(&older), Ok(map));
     }
 
     #[test]

@@ -83,8 +83,10 @@ pub(crate) struct BeaconTracker {
     beacons: BTreeMap<u64, Duration>,
     /// When beacons were last checked.
     checked: Option<Duration>,
-    /// When the last manager became unavailable.
-    inactive_since: Option<Duration>,
+    /// When this monitor loaded the newest map.
+    loaded: Option<Duration>,
+    /// For how long no manager had been available when the newest map was created.
+    inactive_for: Duration,
     /// The manager that is proven or reported dead, and when.
     dead: Option<(u64, Duration)>,
     /// The manager that was active when the module set changed, and when. It respawns for that change and keeps its
@@ -143,6 +145,9 @@ impl Service for Mgr {
         {
             tracker.respawning = Some((old.active_gid, cx.now.mono));
         }
+        let stays_inactive = !old.available && !old.active_change.is_zero() && new.active_gid == 0;
+        let loaded = tracker.loaded.replace(cx.now.mono).filter(|_| stays_inactive);
+        tracker.inactive_for = loaded.map_or(Duration::ZERO, |loaded| cx.now.mono.saturating_sub(loaded));
         // The list is long, and only changes when a manager becomes available.
         let are_new = new.available && (!map.map.available || map.map.active_gid != new.active_gid);
         let commands = match are_new || map.versions.last.0 == 0 {
@@ -156,7 +161,8 @@ impl Service for Mgr {
 
     /// Resets beacon tracking: beacons sent to another leader are unknown here.
     fn quorum_formed(here: &mut LocalContext<'_>, _: &QuorumView) {
-        here.live.mgr = BeaconTracker { respawning: here.live.mgr.respawning, ..BeaconTracker::default() };
+        let BeaconTracker { loaded, inactive_for, respawning, .. } = here.live.mgr;
+        here.live.mgr = BeaconTracker { loaded, inactive_for, respawning, ..BeaconTracker::default() };
     }
 
     fn upkeep(round: &mut Round<'_>) -> Result<(), Halt> {

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::PaxosServiceMessage;
+use super::{PaxosServiceMessage, Payload};
 use crate::addr::AddrVec;
 use crate::command_desc::ManagerCommands;
 use crate::encode::{Decode, DecodeError, Encode, Reader};
@@ -63,6 +63,17 @@ impl Encode for MMgrBeacon {
 
 impl Decode for MMgrBeacon {
     fn decode(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
+        Self::decode_version(Self::VERSION, input)
+    }
+}
+
+impl Payload for MMgrBeacon {
+    const KIND: u16 = 0x703;
+    const VERSION: u16 = 11;
+    const COMPAT: u16 = 8;
+
+    /// Version 10, which early point releases of 16 and 17 send, has no names of clients.
+    fn decode_version(version: u16, input: &mut Reader<'_>) -> Result<Self, DecodeError> {
         let (paxos, server_addrs) = Decode::decode(input)?;
         let (gid, available) = Decode::decode(input)?;
         let (name, fsid) = Decode::decode(input)?;
@@ -79,7 +90,7 @@ impl Decode for MMgrBeacon {
             services: Decode::decode(input)?,
             available_modules: Decode::decode(input)?,
             features: Decode::decode(input)?,
-            clients: decode_clients(input)?,
+            clients: decode_clients(input, version >= 11)?,
         })
     }
 }

@@ -66,7 +66,6 @@ numbers! {
     MMgrOpen = 0x700, 3/1;
     MMgrConfigure = 0x701, 4/1;
     MMgrReport = 0x702, 9/1;
-    MMgrBeacon = 0x703, 11/8;
     MMgrMap = 0x704, 1/1;
     MMgrDigest = 0x705, 1/1;
     MServiceMap = 0x707, 1/1;

@@ -182,6 +182,7 @@ fn mgr_fail_and_mgr_set_down() {
     let fail = json!({"prefix": "mgr fail"});
     assert_eq!(world.run(&fail).message, "");
     assert_eq!((map(&world).active_name.as_str(), map(&world).standbys.len()), ("y", 0));
+    assert_eq!(super::health_checks::logged(&mut world, "Activating manager daemon y").len(), 1);
     world.client_send(x, 0, beacon("x", 31));
     assert_eq!(world.run(&json!({"prefix": "mgr fail", "who": "31"})).message, "");
     assert_eq!((map(&world).active_name.as_str(), map(&world).standbys.len()), ("y", 0), "a number is a gid");
@@ -207,11 +208,17 @@ fn mgr_down_is_raised_once_there_are_osds() {
     let found = checks(&mut world);
     assert_eq!((&found["severity"], &found["summary"]), (&json!("HEALTH_WARN"), &wanted));
     (0..13).for_each(|_| world.advance_secs(5));
-    assert_eq!(checks(&mut world)["severity"], "HEALTH_ERR");
+    assert_eq!(checks(&mut world)["severity"], "HEALTH_WARN");
     let x = manager(&mut world, 1, "x");
     world.client_send(x, 0, beacon("x", 11));
     world.advance_secs(5);
     assert_eq!(checks(&mut world), Value::Null);
+    // Only a map that is created after the grace period makes it an error.
+    for severity in ["HEALTH_WARN", "HEALTH_ERR"] {
+        world.run(&json!({"prefix": "mgr fail"}));
+        (0..13).for_each(|_| world.advance_secs(5));
+        assert_eq!(checks(&mut world)["severity"], severity);
+    }
 }
 
 #[test]
@@ -364,4 +371,30 @@ fn a_dropped_manager_that_claims_to_be_active_is_restarted() {
         panic!()
     };
     assert_eq!(MgrMap::from_bytes(&sent.map.0).map(|map| (map.epoch.0, map.active_gid)), Ok((u32::MAX, 0)));
+}
+
+#[test]
+fn a_beacon_without_client_names_is_decoded() {
+    let sent = MMgrBeacon { clients: vec![(String::new(), addrs(0))], ..available("x", 11) };
+    let raw = Message::from(sent.clone()).with_tid(0).to_raw();
+    let raw = RawMessage { version: 10, front: raw.front.slice(..raw.front.len() - 8), ..raw };
+    assert_eq!(Envelope::decode(&raw).unwrap().message, sent.into());
+}
+
+#[test]
+fn a_force_disabled_module_needs_a_manager_that_has_it() {
+    let mut world = World::new();
+    world
+        .run(&json!({"prefix": "mgr module force disable", "module": "crash", "yes_i_really_mean_it": true}));
+    assert!(world.text(&json!({"prefix": "mgr module ls"})).contains("off (always on but force-disabled)"));
+    assert_eq!(world.run(&json!({"prefix": "mgr module enable", "module": "crash"})).code, -2);
+    for module in ["crash", "orchestrator_cli"] {
+        assert_eq!(
+            world.run(&json!({"prefix": "mgr module enable", "module": module, "force": true})).code,
+            0
+        );
+        world.advance_secs(5);
+        assert!(!map(&world).modules.contains(module));
+    }
+    assert_eq!(map(&world).force_disabled, Some([].into()));
 }

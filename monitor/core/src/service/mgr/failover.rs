@@ -17,12 +17,7 @@ pub(super) fn check_beacon_timeouts(round: &mut Round<'_>) {
     let map = round.next.mgr.map.as_ref().unwrap_or(&round.view.maps.mgr.map);
     let (active, known) = (map.active_gid, map.standbys.keys().copied().chain([map.active_gid]));
     let period = round.option(opt::MGR_TICK_PERIOD);
-    let BeaconTracker { beacons, checked, inactive_since, .. } = &mut round.live.mgr;
-    if map.available {
-        *inactive_since = None;
-    } else {
-        inactive_since.get_or_insert(now);
-    }
+    let BeaconTracker { beacons, checked, .. } = &mut round.live.mgr;
     // If the last check was too long ago, this monitor may have missed beacons.
     let is_late = checked.is_some_and(|checked| now.saturating_sub(checked) + period > grace);
     *checked = Some(now);
@@ -43,11 +38,8 @@ pub(super) fn check_beacon_timeouts(round: &mut Round<'_>) {
     }
     if timed_out.contains(&active) || is_dead_with_standby(round, active) {
         replace_unresponsive(round);
-    } else if active == 0
-        && let Some(name) = promote(round)
-    {
-        let text = format!("Activating manager daemon {name}");
-        log::write(round, Priority::INFO, CHANNEL_CLUSTER, text);
+    } else {
+        promote(round);
     }
 }
 
@@ -132,5 +124,7 @@ pub(super) fn promote(round: &mut Round<'_>) -> Option<String> {
     map.available = false;
     map.active_addrs = AddrVec::default();
     map.active_change = now;
+    let text = format!("Activating manager daemon {}", standby.name);
+    log::write(round, Priority::INFO, CHANNEL_CLUSTER, text);
     Some(standby.name)
 }

@@ -1,13 +1,14 @@
 //! `MGR_DOWN`: no manager is active.
 
-use std::time::Duration;
-
 use mon_types::health::{HealthCheckMap, Severity};
 
 use super::current;
 use crate::service::Round;
 
 /// Raises `MGR_DOWN` only if there are OSDs, whose statistics then go unreported.
+///
+/// ceph-mon sets the severity only when it creates a map. So the check stays a warning, unless the map changes after
+/// `mon_mgr_inactive_grace` without a manager.
 pub(super) fn checks(round: &Round<'_>) -> HealthCheckMap {
     let mut checks = HealthCheckMap::default();
     let times = &round.settings.manager;
@@ -15,8 +16,7 @@ pub(super) fn checks(round: &Round<'_>) -> HealthCheckMap {
     if current(round).active_gid != 0 || age <= times.mkfs_grace || !has_osds(round) {
         return checks;
     }
-    let since = round.live.mgr.inactive_since;
-    let inactive = since.map_or(Duration::ZERO, |since| round.now.mono.saturating_sub(since));
+    let inactive = round.live.mgr.inactive_for;
     let severity = if inactive > times.inactive_grace { Severity::Error } else { Severity::Warning };
     checks.add("MGR_DOWN", severity, "no active mgr").count = 0;
     checks

@@ -60,6 +60,10 @@ pub(super) fn keep_always_on(round: &mut Round<'_>) {
     if current(round).always_on != wanted {
         edit(round).always_on = wanted;
     }
+    // The always-on module `orchestrator` has replaced it.
+    if current(round).modules.contains("orchestrator_cli") {
+        edit(round).modules.remove("orchestrator_cli");
+    }
 }
 
 /// Returns the always-on modules of the release that this monitor presents.
@@ -114,12 +118,14 @@ fn is_always_on(round: &Round<'_>, module: &str) -> bool {
     always_on_for_release(current(round), round.identity.release).contains(module)
 }
 
+fn is_force_disabled(round: &Round<'_>, module: &str) -> bool {
+    current(round).force_disabled.as_ref().is_some_and(|disabled| disabled.contains(module))
+}
+
 fn enable(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     let (module, force) = (module(call)?, call.arguments.switch("force"));
-    if is_always_on(round, module) {
-        let is_back = edit(round).force_disabled.as_mut().is_some_and(|disabled| disabled.remove(module));
-        let text = format!("module '{module}' is already enabled (always-on)");
-        return Ok(done(round, if is_back { String::new() } else { text }));
+    if is_always_on(round, module) && !is_force_disabled(round, module) {
+        return Ok(done(round, format!("module '{module}' is already enabled (always-on)")));
     }
     let map = current(round);
     let find = |modules: &[ModuleInfo]| modules.iter().position(|known| known.name == module);
@@ -141,7 +147,9 @@ fn enable(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
         }
         Some(_) => {}
     }
-    let is_new = edit(round).modules.insert(module.to_owned());
+    let map = edit(round);
+    let is_back = map.force_disabled.as_mut().is_some_and(|disabled| disabled.remove(module));
+    let is_new = is_back || map.modules.insert(module.to_owned());
     Ok(done(round, if is_new { String::new() } else { format!("module '{module}' is already enabled") }))
 }
 
@@ -167,7 +175,11 @@ fn force_disable(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure
         let text = format!("Always-on module named \"{module}\" does not exist");
         return Err(Failure::refused(Errno::EINVAL, text));
     }
-    if current(round).force_disabled.as_ref().is_some_and(|disabled| disabled.contains(module)) {
+    if current(round).modules.contains(module) {
+        let text = format!("module '{module}' was enabled explicitly, so it does not count as always-on");
+        return Err(Failure::refused(Errno::EINVAL, text));
+    }
+    if is_force_disabled(round, module) {
         return Ok(done(round, format!("Module \"{module}\" is already disabled")));
     }
     if !call.arguments.switch("yes_i_really_mean_it") {

@@ -62,7 +62,8 @@ fn modules(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
     if form == Format::Plain && release >= Release::Quincy {
         let mut table = TextTable::new(&[("MODULE", Align::Left), ("", Align::Left)]);
         for name in always_on {
-            let state = if is_forced_off(name) { "off (always on)" } else { "on (always on)" };
+            let state =
+                if is_forced_off(name) { "off (always on but force-disabled)" } else { "on (always on)" };
             table.row([name.clone(), state.into()]);
         }
         enabled.iter().for_each(|name| table.row([(*name).clone(), "on".into()]));

@@ -105,9 +105,9 @@ fn status(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
     for pool in pools.values() {
         let each = |seconds: u64| seconds.checked_div(pool.failures).unwrap_or_default();
         let (between, to_repair) = (each(pool.uptime_secs), each(pool.downtime_secs));
-        let score = match between + to_repair {
+        let score = match between {
             0 => 1.0,
-            sum => between as f64 / sum as f64,
+            _ => between as f64 / (between as f64 + to_repair as f64),
         };
         table.row([
             pool.pool_name.clone(),

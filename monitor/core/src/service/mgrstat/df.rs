@@ -6,6 +6,7 @@ use mon_types::encode::DecodeError;
 use mon_types::message::opaque::Versioned;
 use mon_types::message::{MGetPoolStats, MGetPoolStatsReply, MStatfs, MStatfsReply};
 use mon_types::pgmap::{PgMapDigest, StoreStatfs};
+use mon_types::release::Release;
 use serde_json::{Map, Value, json};
 
 use super::pools::{Pool, pools};
@@ -24,9 +25,10 @@ pub(super) const COMMANDS: &[Command] =
 fn df(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
     let detail = call.arguments.text("detail") == Some("detail");
     let (digest, pools) = (&read.maps.mgrstat.stat.digest, pools(read));
+    let release = read.identity.release;
     Ok(CommandReply::output(match call.arguments.format() {
-        Format::Plain => text(digest, &pools, detail).into(),
-        form => format::json(form, &value(digest, &pools, detail)),
+        Format::Plain => text(digest, &pools, detail, release).into(),
+        form => format::json(form, &value(digest, &pools, detail, release)),
     }))
 }
 
@@ -34,11 +36,12 @@ fn df(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
 fn pool_usages<'a>(
     digest: &'a PgMapDigest,
     pools: &'a [Pool],
+    release: Release,
 ) -> impl Iterator<Item = (&'a Pool, Usage<'a>)> {
-    pools.iter().filter_map(|pool| Some((pool, Usage::of(digest, pool)?)))
+    pools.iter().filter_map(move |pool| Some((pool, Usage::of(digest, pool, release)?)))
 }
 
-fn value(digest: &PgMapDigest, pools: &[Pool], detail: bool) -> Value {
+fn value(digest: &PgMapDigest, pools: &[Pool], detail: bool, release: Release) -> Value {
     let sum = &digest.osd_sum;
     let mut stats = capacity_json(&sum.statfs);
     for (key, count) in [
@@ -51,7 +54,7 @@ fn value(digest: &PgMapDigest, pools: &[Pool], detail: bool) -> Value {
     let classes = digest.osd_sum_by_class.iter();
     let classes: Map<_, _> =
         classes.map(|(name, sum)| (name.clone(), capacity_json(&sum.statfs).into())).collect();
-    let pools = pool_usages(digest, pools)
+    let pools = pool_usages(digest, pools, release)
         .map(|(pool, usage)| json!({ "name": pool.name, "id": pool.id, "stats": usage.json(pool, detail) }));
     json!({ "stats": stats, "stats_by_class": classes, "pools": pools.collect::<Vec<_>>() })
 }
@@ -67,7 +70,7 @@ fn capacity_json(statfs: &StoreStatfs) -> Map<String, Value> {
     all.into_iter().map(|(key, value)| (key.to_owned(), value)).collect()
 }
 
-fn text(digest: &PgMapDigest, pools: &[Pool], detail: bool) -> String {
+fn text(digest: &PgMapDigest, pools: &[Pool], detail: bool, release: Release) -> String {
     let mut raw = TextTable::new(&[
         ("CLASS", Align::Left),
         ("SIZE", Align::AllRight),
@@ -83,7 +86,7 @@ fn text(digest: &PgMapDigest, pools: &[Pool], detail: bool) -> String {
         raw.row([name.to_owned()].into_iter().chain(sizes).chain([percent]));
     }
     let mut by_pool = TextTable::new(&Usage::columns(detail));
-    pool_usages(digest, pools).for_each(|(pool, usage)| by_pool.row(usage.row(pool, detail)));
+    pool_usages(digest, pools, release).for_each(|(pool, usage)| by_pool.row(usage.row(pool, detail)));
     format!("--- RAW STORAGE ---\n{} \n--- POOLS ---\n{}", raw.to_text(), by_pool.to_text())
 }
 
@@ -93,8 +96,8 @@ pub(crate) fn statfs(view: &View<'_>, asked: &MStatfs) -> Option<MStatfsReply> {
     let (fsid, version) = (asked.fsid, view.maps.mgrstat.versions.last);
     if let Some(id) = asked.data_pool {
         let pool = pools(view).into_iter().find(|pool| pool.id == id)?;
-        if let Some(usage) = Usage::of(digest, &pool) {
-            let (used, avail) = (usage.stored_by_clients() >> 10, usage.max_avail() >> 10);
+        if let Some(usage) = Usage::of(digest, &pool, view.identity.release) {
+            let (used, avail) = usage.statfs_kib(&pool);
             let num_objects = usage.objects();
             return Some(MStatfsReply {
                 fsid,

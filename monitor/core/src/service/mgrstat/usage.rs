@@ -1,6 +1,7 @@
 //! Used and free space of a pool.
 
 use mon_types::pgmap::{PgMapDigest, PoolStats};
+use mon_types::release::Release;
 use serde_json::{Map, Value};
 
 use super::pools::Pool;
@@ -12,7 +13,7 @@ pub(super) struct Usage<'a> {
     stats: &'a PoolStats,
     /// Free bytes on its OSDs.
     avail_raw: u64,
-    /// Current raw bytes per byte of data: lower than nominal while replicas are missing.
+    /// Raw bytes per byte of data. Before release 20, it is lower than nominal while replicas are missing.
     rate: f32,
     /// Whether all OSDs report per-pool usage. `per_pool_omap` is the same for omap data.
     per_pool: bool,
@@ -21,11 +22,13 @@ pub(super) struct Usage<'a> {
 
 impl<'a> Usage<'a> {
     /// Returns a pool's usage, or `None` if the manager has not reported the pool.
-    pub(super) fn of(digest: &'a PgMapDigest, pool: &Pool) -> Option<Self> {
+    pub(super) fn of(digest: &'a PgMapDigest, pool: &Pool, release: Release) -> Option<Self> {
         let stats = digest.pool(pool.id)?;
         let (sum, osds) = (&stats.stats.sum, &digest.osd_sum);
         let avail = digest.avail_space_by_rule.get(&pool.crush_rule).copied().unwrap_or(0);
-        let there = if sum.copies > 0 { (sum.copies - sum.degraded) as f32 / sum.copies as f32 } else { 1.0 };
+        let is_scaled = sum.copies > 0 && release < Release::Tentacle;
+        let there =
+            if is_scaled { sum.copies.saturating_sub(sum.degraded) as f32 / sum.copies as f32 } else { 1.0 };
         Some(Self {
             stats,
             avail_raw: u64::try_from(avail).unwrap_or(0),
@@ -41,7 +44,12 @@ impl<'a> Usage<'a> {
     }
 
     fn used_omap(&self) -> u64 {
-        if self.per_pool_omap { positive(self.stats.store_stats.omap_allocated) } else { 0 }
+        let stats = self.stats;
+        positive(if self.per_pool_omap {
+            stats.store_stats.omap_allocated
+        } else {
+            stats.stats.sum.omap_bytes
+        })
     }
 
     fn used(&self) -> u64 {
@@ -69,7 +77,7 @@ impl<'a> Usage<'a> {
         self.stored_data() + self.stored_omap()
     }
 
-    pub(super) fn stored_by_clients(&self) -> u64 {
+    fn stored_by_clients(&self) -> u64 {
         let sum = &self.stats.stats.sum;
         positive(sum.bytes) + positive(sum.bytes_hit_set_archive)
     }
@@ -83,8 +91,14 @@ impl<'a> Usage<'a> {
     }
 
     /// Returns how many bytes clients can still write.
-    pub(super) fn max_avail(&self) -> u64 {
+    fn max_avail(&self) -> u64 {
         if self.rate > 0.0 { (self.avail_raw as f32 / self.rate) as u64 } else { 0 }
+    }
+
+    /// Returns the used and the available KiB for statfs, which assumes that all replicas exist in every release.
+    pub(super) fn statfs_kib(&self, pool: &Pool) -> (u64, u64) {
+        let nominal = Self { rate: pool.raw_used_rate, ..*self };
+        (positive(self.stats.stats.sum.bytes) >> 10, nominal.max_avail() >> 10)
     }
 
     fn used_ratio(&self) -> f32 {

@@ -51,24 +51,36 @@ fn digest() -> PgMapDigest {
 #[test]
 fn usage_matches_ceph_mon() {
     let wanted: Value = serde_json::from_str(JSON).unwrap();
-    assert_eq!(value(&digest(), &pools(), true).to_string(), wanted.to_string());
-    assert_eq!(text(&digest(), &pools(), true), TEXT);
+    assert_eq!(value(&digest(), &pools(), true, Release::Tentacle).to_string(), wanted.to_string());
+    assert_eq!(text(&digest(), &pools(), true, Release::Tentacle), TEXT);
 }
 
 #[test]
 fn less_detail_has_fewer_columns() {
-    let shown = value(&digest(), &pools(), false);
+    let shown = value(&digest(), &pools(), false, Release::Tentacle);
     let keys: Vec<_> = shown["pools"][1]["stats"].as_object().unwrap().keys().cloned().collect();
     assert_eq!(keys, ["stored", "objects", "kb_used", "bytes_used", "percent_used", "max_avail"]);
     assert!(
-        text(&digest(), &pools(), false)
+        text(&digest(), &pools(), false, Release::Tentacle)
             .contains("\nPOOL  ID  PGS  STORED  OBJECTS    USED  %USED  MAX AVAIL\n")
     );
 }
 
 #[test]
-fn missing_copies_leave_more_room() {
+fn missing_copies_leave_more_room_only_in_df_before_release_20() {
     let mut digest = digest();
     digest.pools[2].1.stats.sum.degraded = 12;
-    assert_eq!(value(&digest, &pools(), true)["pools"][1]["stats"]["max_avail"], 2_039_366_016);
+    digest.pools[2].1.stats.sum.bytes_hit_set_archive = 4096;
+    for (release, max_avail) in [(Release::Reef, 2_039_366_016), (Release::Tentacle, 1_359_577_344)] {
+        assert_eq!(value(&digest, &pools(), true, release)["pools"][1]["stats"]["max_avail"], max_avail);
+        let usage = Usage::of(&digest, &pools()[1], release).unwrap();
+        assert_eq!(usage.statfs_kib(&pools()[1]), (48, 1_359_577_344 >> 10));
+    }
+}
+
+#[test]
+fn omap_bytes_count_as_used_without_per_pool_statistics() {
+    let mut digest = digest();
+    digest.pools[1].1.stats.sum.omap_bytes = 700;
+    assert_eq!(value(&digest, &pools(), true, Release::Reef)["pools"][0]["stats"]["bytes_used"], 700);
 }
