@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use mon_types::encode::DecodeError;
 use mon_types::release::Release;
 
-use super::{CrushMap, slot};
+use super::{Bucket, CrushMap, slot};
 
 /// The maximum depth. Ceph's default types have twelve levels.
 const DEPTH_MAX: u32 = 64;
@@ -65,6 +65,21 @@ impl CrushMap {
             return if item >= 0 { [item].into() } else { BTreeSet::new() };
         };
         bucket.items.iter().flat_map(|item| self.devices_under(*item)).collect()
+    }
+
+    /// Returns the buckets of a type, as `CrushWrapper::get_subtree_of_type` finds them: once for each path from a root,
+    /// and not below a bucket of that type or a lower one.
+    #[must_use]
+    pub fn subtrees_of_type(&self, type_id: i32) -> Vec<&Bucket> {
+        let (mut found, mut queue) = (Vec::new(), VecDeque::from(self.roots(false)));
+        while let Some(id) = queue.pop_front() {
+            match self.bucket(id) {
+                Some(bucket) if i32::from(bucket.type_id) == type_id => found.push(bucket),
+                Some(bucket) if i32::from(bucket.type_id) > type_id => queue.extend(&bucket.items),
+                Some(_) | None => {}
+            }
+        }
+        found
     }
 
     /// Returns each device's share of the weight under a rule, as `CrushWrapper::get_rule_weight_osd_map` of `release`

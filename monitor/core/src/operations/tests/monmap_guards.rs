@@ -191,6 +191,16 @@ fn one_live_monitor_must_remain_an_allowed_leader() {
     assert_eq!(world.run(&json!({"prefix": "mon rm", "name": "c"})).code, -22);
 }
 
+#[test]
+fn the_classic_strategy_clears_the_disallowed_leaders_and_says_so() {
+    let mut world = with_quorum(&[0, 1, 2]);
+    let strategy = |name: &str| json!({"prefix": "mon set election_strategy", "strategy": name});
+    world.run(&strategy("disallow"));
+    world.run(&json!({"prefix": "mon add disallowed_leader", "name": "a"}));
+    assert!(world.run(&strategy("classic")).message.contains("cleared the disallowed leaders"));
+    assert!(world.services.monmap().disallowed_leaders.is_empty());
+}
+
 /// With a mistyped address, the quorum would wait forever for a monitor that does not exist.
 #[test]
 fn monitor_that_never_connected_does_not_count_toward_the_quorum() {

@@ -15,7 +15,7 @@ use serde_json::{Value, json};
 
 use super::failover::{become_peon, forwards};
 use super::harness::{World, addrs, fsid};
-use super::health_checks::logged;
+use super::health_checks::{check, logged};
 use super::manager::{available, report};
 use crate::effect::Effect;
 use crate::event::SessionId;
@@ -268,4 +268,16 @@ fn a_monitor_without_a_location_is_rejected_in_the_cluster_log() {
     world.peer_send(&addrs(3309), join);
     assert!(!world.services.monmap().mons.contains_key("x"));
     assert_eq!(logged(&mut world, "x attempted to join").len(), 1);
+}
+
+#[test]
+fn sites_are_counted_from_the_roots() {
+    for (prefix, name, place) in
+        [("osd crush move", "default", "host=h9"), ("osd crush link", "dc1", "root=other")]
+    {
+        let (mut world, code) = (stretched(), "INCORRECT_NUM_BUCKETS_STRETCH_MODE");
+        assert_eq!(check(&mut world, code), [""; 0]);
+        run_all(&mut world, &[json!({"prefix": prefix, "name": name, "args": [place]})]);
+        assert_eq!(check(&mut world, code), ["Stretch mode buckets != 2"], "{prefix}");
+    }
 }

@@ -40,9 +40,8 @@ fn check_locations(view: &View<'_>, checks: &mut HealthCheckMap) {
 
 fn check_sites(view: &View<'_>, checks: &mut HealthCheckMap) {
     let map = &view.maps.osd.map;
-    let buckets = map.crush.all_buckets().filter(|bucket| !map.crush.is_shadow(bucket.id));
-    let sites = buckets.filter(|bucket| i32::from(bucket.type_id) == map.stretch.bucket);
-    let weights: Vec<_> = sites.map(|bucket| bucket.weight).collect();
+    let weights: Vec<_> =
+        map.crush.subtrees_of_type(map.stretch.bucket).iter().map(|bucket| bucket.weight).collect();
     let (code, summary) = match weights[..] {
         [one, other] if view.identity.release >= Release::Tentacle => {
             let delta = view.option(opt::MON_STRETCH_MAX_BUCKET_WEIGHT_DELTA);

@@ -81,10 +81,12 @@ fn set_strategy(round: &mut Round<'_>, call: &Call) -> Result<Change, Failure> {
     }
     let map = edit(round);
     map.strategy = strategy;
-    if strategy == ElectionStrategy::Classic {
-        map.disallowed_leaders.clear();
+    if strategy != ElectionStrategy::Classic || map.disallowed_leaders.is_empty() {
+        return Ok(Change::Done(String::new()));
     }
-    Ok(Change::Done(String::new()))
+    // ceph-mon keeps them, and asserts when the classic strategy elects one.
+    map.disallowed_leaders.clear();
+    Ok(Change::Done("the classic strategy lets any monitor lead: cleared the disallowed leaders".into()))
 }
 
 fn is_disallowed(round: &Round<'_>, name: &str) -> Result<bool, Failure> {

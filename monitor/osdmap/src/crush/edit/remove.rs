@@ -88,10 +88,14 @@ impl CrushMap {
             return Err(EditError::InUse(item));
         }
         let mut found = false;
-        for below in self.bucket(ancestor).ok_or(EditError::WrongKind(ancestor))?.items.clone() {
+        let mut children =
+            self.bucket(ancestor).ok_or(EditError::WrongKind(ancestor))?.items.clone().into_iter();
+        while let Some(below) = children.next() {
             if below == item {
                 self.detach(ancestor, item);
                 found = true;
+                // Ceph does not search the next child, so an item that is also linked there stays.
+                children.next();
             } else if below < 0 {
                 found |= self.detach_under(item, below, policy).is_ok();
             }

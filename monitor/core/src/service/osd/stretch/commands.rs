@@ -169,10 +169,7 @@ fn check_sites(round: &Round<'_>, kind: &str, places: &BTreeSet<String>) -> Resu
     let site_type = crush.type_named(kind).filter(|kind| *kind > 0);
     let site_type =
         site_type.ok_or_else(|| refused(Errno::ENOENT, format!("unrecognized crush bucket type {kind}")))?;
-    let sites: Vec<_> = crush
-        .all_buckets()
-        .filter(|bucket| i32::from(bucket.type_id) == site_type && !crush.is_shadow(bucket.id))
-        .collect();
+    let sites = crush.subtrees_of_type(site_type);
     let [first, second] = sites[..] else {
         let text = format!(
             "there are {} {kind}'s in the cluster but stretch mode currently only works with 2!",

@@ -89,10 +89,7 @@ fn set(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     if barrier == 0 {
         return Err(invalid(format!("peering_crush_bucket_barrier {kind} is not a bucket type")));
     }
-    let there = crush
-        .all_buckets()
-        .filter(|bucket| i32::from(bucket.type_id) == barrier && !crush.is_shadow(bucket.id))
-        .count();
+    let there = crush.subtrees_of_type(barrier).len();
     let count = |name: &str| {
         let count = call.arguments.int(name).and_then(|count| u32::try_from(count).ok());
         count.filter(|count| *count > 0).ok_or_else(|| invalid(format!("{name} must be a positive integer")))
