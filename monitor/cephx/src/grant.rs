@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use mon_types::crypto_key::CryptoKey;
+use mon_types::crypto_key::{CryptoKey, CryptoKind};
 use mon_types::encode::Encode;
 use mon_types::entity::{EntityName, EntityType};
 use mon_types::id::GlobalId;
@@ -68,8 +68,8 @@ pub(crate) fn encode_service_tickets(
 }
 
 /// Issues one ticket. Its session key has the type of `like`: the owner's own key, or the AUTH session key, which
-/// has that type. The blob has the type of the service's current secret. (Measured with aes and aes256k clients of
-/// a 20.2.4 cluster.)
+/// has that type. The blob has the type of the service's current secret. While that is `aes`, so is the session key
+/// for a daemon, which may know no other type (`KeyServer::_build_session_auth_info`).
 pub(crate) fn issue_ticket(
     view: &AuthView,
     owner: Owner<'_>,
@@ -84,7 +84,9 @@ pub(crate) fn issue_ticket(
     let known_until = secrets.secrets.last_key_value().map_or(owner.wall, |(_, newest)| newest.expires);
     let known_for = known_until.to_duration().saturating_sub(owner.wall.to_duration());
     let validity = view.ttl_of(service).min(known_for);
-    let session_key = generate_key(like.kind(), owner.wall, rng);
+    let is_limited = service != EntityType::Auth && secret.key.kind() == CryptoKind::Aes;
+    let kind = if is_limited { CryptoKind::Aes } else { like.kind() };
+    let session_key = generate_key(kind, owner.wall, rng);
     let info = TicketInfo {
         ticket: AuthTicket {
             name: owner.entity.clone(),

@@ -103,6 +103,8 @@ fn wrong_keys_unknown_entities_and_empty_caps_are_rejected() {
         assert_eq!(refusal_of(&view, &nobody, 1), Rejection::UnknownEntity);
         let powerless = with_entity(&view, admin(), |auth| auth.set_caps("mon", ""));
         assert_eq!(refusal_of(&powerless, &admin(), 1), Rejection::NoCaps);
+        let invalid = with_entity(&view, admin(), |auth| auth.set_caps("mon", "allow nothing"));
+        assert_eq!(refusal_of(&invalid, &admin(), 1), Rejection::BadCaps);
         let other = if kind == CryptoKind::Aes { CryptoKind::Aes256k } else { CryptoKind::Aes };
         let strict = AuthView { allowed_ciphers: BTreeSet::from([other]), ..view };
         assert_eq!(refusal_of(&strict, &admin(), 1), Rejection::Cipher(kind));

@@ -41,6 +41,9 @@ pub enum Rejection {
     /// The entity has no mon caps.
     #[error("the entity has no mon caps")]
     NoCaps,
+    /// The entity's mon caps cannot be parsed.
+    #[error("the entity has invalid mon caps; replace them with 'ceph auth caps'")]
+    BadCaps,
     /// A request for a new global ID included a ticket.
     #[error("an old ticket came with a request for a new global id")]
     SuperfluousTicket,
@@ -86,6 +89,7 @@ impl Rejection {
             | Self::WrongKey
             | Self::Cipher(_)
             | Self::NoCaps
+            | Self::BadCaps
             | Self::TicketMissing
             | Self::TicketBad
             | Self::TicketExpired

@@ -13,6 +13,7 @@
 
 use bytes::Bytes;
 use mon_types::auth::EntityAuth;
+use mon_types::caps::MonCap;
 use mon_types::crypto_key::CryptoKey;
 use mon_types::encode::{Decode, Encode, Reader};
 use mon_types::entity::{EntityName, EntityType};
@@ -377,6 +378,7 @@ fn finish_client(context: &mut Context<'_>, proven: Proven, id: GlobalId) -> Res
     // A peer with the `mon.` key can do everything anyway, so its keyring need not list caps.
     let own = (proven.entity == EntityName::mon()).then(|| "allow *".to_owned());
     let caps = caps.filter(|caps| !caps.is_empty()).or(own).ok_or(Rejection::NoCaps)?;
+    caps.parse::<MonCap>().map_err(|_| Rejection::BadCaps)?;
     let connection_secret = connection_secret(*secure, *rng);
 
     let Proven { entity, key, used_pending_key, other_keys, is_msgr1, origin, old_session_key } = proven;

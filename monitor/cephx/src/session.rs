@@ -97,6 +97,7 @@ fn service_tickets(
     if ticket.is_expired(owner.wall) {
         return Err(Rejection::TicketExpired);
     }
+    view.entity(owner.entity).ok_or(Rejection::UnknownEntity)?;
     let ServiceTicketRequest { keys } = ServiceTicketRequest::decode(input)?;
     let mut out = Vec::new();
     ResponseHeader { request: GET_PRINCIPAL_SESSION_KEY, status: 0 }.encode(&mut out);

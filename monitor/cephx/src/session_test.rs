@@ -32,6 +32,28 @@ fn more_service_tickets_are_issued_inside_the_session() {
     }
 }
 
+#[test]
+fn session_keys_for_daemons_are_aes_while_the_service_cipher_is() {
+    let view = view(CryptoKind::Aes256k, CryptoKind::Aes);
+    let (_, client) = log_in(&view, &admin(), &key(CryptoKind::Aes256k, 1));
+    assert_eq!(client.auth.session_key.kind(), CryptoKind::Aes256k);
+    let kinds: Vec<_> = client.tickets.iter().map(|ticket| ticket.session_key.kind()).collect();
+    assert_eq!(kinds, [CryptoKind::Aes; 3]);
+}
+
+#[test]
+fn a_removed_entity_gets_no_more_tickets() {
+    let mut view = view(CryptoKind::Aes, CryptoKind::Aes);
+    let (_, client) = log_in(&view, &admin(), &key(CryptoKind::Aes, 1));
+    view.entities.remove_mut(&admin());
+    let principal = Principal { entity: &admin(), global_id: client.global_id };
+    let request = client.service_tickets_request(EntityType::Osd as u32, &mut rng()).unwrap();
+    assert_eq!(
+        handle_request(&view, principal, &request, at(NOW), &mut rng()),
+        Err(Rejection::UnknownEntity)
+    );
+}
+
 /// Raising `auth_service_ticket_ttl` does not change the expiry of the existing secrets.
 #[test]
 fn a_ticket_does_not_outlive_its_rotating_secret() {

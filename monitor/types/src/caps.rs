@@ -300,18 +300,19 @@ fn has_class_escape(pattern: &str) -> bool {
 
 impl Network {
     /// Returns whether `addr` is in the network. Returns false for `None`, and if the clause is not `ADDRESS/BITS`.
+    /// As in Ceph, an address in brackets is invalid, and more bits than the address has mean all of them.
     #[must_use]
     pub fn contains(&self, addr: Option<IpAddr>) -> bool {
         let inside = || {
             let (base, bits) = self.0.split_once('/')?;
             let bits: u32 = bits.parse().ok()?;
-            let base: IpAddr = base.trim_matches(['[', ']']).parse().ok()?;
+            let base: IpAddr = base.parse().ok()?;
             Some(match (base, addr?.to_canonical()) {
-                (IpAddr::V4(base), IpAddr::V4(addr)) if bits <= 32 => {
-                    (base.to_bits() ^ addr.to_bits()).checked_shr(32 - bits).unwrap_or(0) == 0
+                (IpAddr::V4(base), IpAddr::V4(addr)) => {
+                    (base.to_bits() ^ addr.to_bits()).checked_shr(32 - bits.min(32)).unwrap_or(0) == 0
                 }
-                (IpAddr::V6(base), IpAddr::V6(addr)) if bits <= 128 => {
-                    (base.to_bits() ^ addr.to_bits()).checked_shr(128 - bits).unwrap_or(0) == 0
+                (IpAddr::V6(base), IpAddr::V6(addr)) => {
+                    (base.to_bits() ^ addr.to_bits()).checked_shr(128 - bits.min(128)).unwrap_or(0) == 0
                 }
                 _ => false,
             })

@@ -85,7 +85,7 @@ pub struct Table {
 }
 
 /// Hidden parameters of Ceph commands: moncluster's additions, and one that MDS daemons send as confirmation.
-const HIDDEN_PARAMS: [&str; 3] = ["operation_id", "confirm", "fast_read"];
+const HIDDEN_PARAMS: [&str; 4] = ["level", "operation_id", "confirm", "fast_read"];
 
 impl Table {
     /// Returns ceph-mon's commands for `release`, plus moncluster's additions.

@@ -48,7 +48,9 @@ impl Operations {
         let takes_bundles = quorum.all_moncluster && matches!(operation.message, Message::MonCommand(_));
         let message = EmbeddedMessage {
             seq: if takes_bundles { MForward::TAKES_BUNDLES } else { 0 },
-            source: requester.instance(),
+            // ceph-mon takes an OSD's ID from the source. moncluster takes it from the entity name, and needs the
+            // global ID to detect duplicates.
+            source: if quorum.all_moncluster { requester.global_instance() } else { requester.instance() },
             raw: RawMessage { tid: operation.tid, ..operation.message.to_raw() },
         };
         let kind = if requester.socket.is_some() { AddrType::Any } else { AddrType::None };

@@ -112,7 +112,9 @@ fn versions(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
         ("osd", json!(osd::count_by_property(&read.view, "ceph_version")?)),
         ("mds", json!(fs::count_metadata(&read.view, "ceph_version")?)),
     ];
+    let hides_gateways = read.identity.release >= Release::Tentacle;
     let services = read.maps.mgrstat.stat.service_map.services.iter();
+    let services = services.filter(|(name, _)| !(hides_gateways && *name == "nvmeof"));
     for (name, service) in
         services.filter(|(name, _)| !["client", "mds", "mgr", "mon", "osd"].contains(&name.as_str()))
     {
@@ -171,8 +173,12 @@ fn time_sync(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
             let name = read.monmap().name_of(*rank)?;
             let skew = skews.skews.get(rank).copied().unwrap_or(0.0);
             let latency = skews.latencies.get(rank).copied().unwrap_or(0.0);
-            let health = if skew.abs() > skews.allowed { "HEALTH_WARN" } else { "HEALTH_OK" };
-            Some((name.to_owned(), json!({ "skew": skew, "latency": latency, "health": health })))
+            let mut entry = json!({ "skew": skew, "latency": latency, "health": "HEALTH_OK" });
+            if skew.abs() > skews.allowed {
+                entry["health"] = "HEALTH_WARN".into();
+                entry["details"] = format!("clock skew {:.6}s > max {}s", skew.abs(), skews.allowed).into();
+            }
+            Some((name.to_owned(), entry))
         })
         .collect();
     let status = json!({

@@ -210,8 +210,16 @@ impl Errno {
 }
 
 impl Requester {
-    /// Returns the entity type with the global ID, as logs show it (`client.4123`).
+    /// Returns the name that the sender uses in messages, as logs show it: `client.4123`, but `osd.0`.
     pub(crate) fn instance(&self) -> EntityInstanceName {
+        match (self.entity.kind, self.entity.id.parse()) {
+            (EntityType::Osd, Ok(number)) => EntityInstanceName { kind: EntityType::Osd as u8, number },
+            _ => self.global_instance(),
+        }
+    }
+
+    /// Returns the entity type with the global ID.
+    pub(crate) fn global_instance(&self) -> EntityInstanceName {
         let number = i64::try_from(self.global_id.0).unwrap_or(-1);
         EntityInstanceName { kind: self.entity.kind as u8, number: if number == 0 { -1 } else { number } }
     }

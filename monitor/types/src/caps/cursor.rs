@@ -61,7 +61,7 @@ impl<'a> Cursor<'a> {
         })
     }
 
-    /// Parses one or more pairs, each preceded by spaces.
+    /// Parses one or more pairs, each preceded by spaces. Of two pairs with the same name, the first counts.
     pub(super) fn pairs(
         &mut self,
         pair: impl Fn(&mut Self) -> Option<(String, Constraint)>,
@@ -69,7 +69,7 @@ impl<'a> Cursor<'a> {
         let next = |cursor: &mut Self| cursor.spaces().and_then(|()| pair(cursor));
         let mut pairs = BTreeMap::from([self.attempt(next)?]);
         while let Some((name, constraint)) = self.attempt(next) {
-            pairs.insert(name, constraint);
+            pairs.entry(name).or_insert(constraint);
         }
         Some(pairs)
     }

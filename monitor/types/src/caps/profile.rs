@@ -67,6 +67,9 @@ fn base_scopes(profile: &str) -> Vec<Scope> {
             command("auth caps", &[]),
             command("auth rm", &[]),
             command("smart", &[]),
+            // For the telemetry module.
+            command("heap", &[]),
+            command("dump_mempools", &[]),
         ],
         "bootstrap-osd" => vec![
             service("mon", R),

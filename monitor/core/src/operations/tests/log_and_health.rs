@@ -174,6 +174,7 @@ fn a_full_disk_warns_and_then_stops_writes() {
 #[test]
 fn insecure_global_id_reclaim_is_reported() {
     let mut world = World::of_release(Release::Reef);
+    super::health_checks::set(&mut world, "auth_allow_insecure_global_id_reclaim", "true");
     world.id_origin = IdOrigin::ReclaimedInsecurely;
     world.open_session(1, "client.old", "allow r");
     world.with(|services, cx| services.set_disk_usage(cx, DiskUse::default()));

@@ -27,8 +27,8 @@ fn invalid(text: impl Into<String>) -> Failure {
 }
 
 fn authorize(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
-    let fs = call.arguments.text("filesystem").unwrap_or_default();
-    let fs = Some(fs.to_owned()).filter(|fs| fs != "*" && fs != "all");
+    let fs_word = call.arguments.text("filesystem").unwrap_or_default();
+    let fs = Some(fs_word.to_owned()).filter(|fs| fs != "*" && fs != "all");
     if let Some(name) = fs.as_ref().filter(|name| !fs::exists(round, name)) {
         return Err(invalid(format!("filesystem {name} does not exist.")));
     }
@@ -41,7 +41,7 @@ fn authorize(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
 
     let given = match &known {
         Some(known) if is_new => merge_caps(known, fs.as_ref(), &wanted)?,
-        _ => new_caps(fs.as_ref(), &wanted),
+        _ => new_caps(round.identity.release, fs.as_ref(), fs_word, &wanted),
     };
     for service in ["mds", "mon", "osd"] {
         let text = given.get(service).map_or("", String::as_str);
@@ -111,22 +111,31 @@ fn parse_grants(release: Release, fs: Option<&String>, words: &[&str]) -> Result
 
 fn check_access(release: Release, access: &str) -> Result<(), Failure> {
     let rest = access.strip_prefix("rw").or_else(|| access.strip_prefix('r'));
-    let is_good = matches!(access, "*" | "all")
-        || rest.is_some_and(|rest| rest.chars().all(|letter| "fps".contains(letter)));
+    let is_good = (access == "*" && release >= Release::Reef)
+        || rest.is_some_and(|rest| rest.chars().all(|letter| "ps".contains(letter)));
     if is_good {
         return Ok(());
     }
-    let unknown = access.chars().find(|letter| !"rwfps".contains(*letter));
+    let unknown = access.chars().find(|letter| !"rwps".contains(*letter));
     Err(invalid(match (release, unknown) {
+        (_, Some(letter)) if access.starts_with("rw") => format!("Unknown permission flag '{letter}'."),
         (Release::Pacific | Release::Quincy, _) => "Permission flags must start with 'r' or 'rw'.".into(),
         (Release::Squid | Release::Tentacle, Some(letter)) => format!("Unknown permission flag '{letter}'."),
         _ => "Permission flags in MDS caps must start with 'r' or 'rw' or be '*' or 'all'".to_owned(),
     }))
 }
 
-/// Returns the caps of a new client.
-fn new_caps(fs: Option<&String>, wanted: &[MdsGrant]) -> BTreeMap<String, String> {
-    let osd = osd_grant(fs, wanted.iter().any(MdsGrant::allows_write));
+/// Returns the caps of a new client. `fs_word` is the file system as the command names it, which may be `all`.
+fn new_caps(
+    release: Release,
+    fs: Option<&String>,
+    fs_word: &str,
+    wanted: &[MdsGrant],
+) -> BTreeMap<String, String> {
+    // Up to Ceph 18, `*` gives no write access to the data pools.
+    let writes =
+        |grant: &MdsGrant| grant.allows_write() && (grant.access != "*" || release >= Release::Squid);
+    let osd = osd_grant(fs_word, wanted.iter().any(writes));
     let all = [("mds", joined(wanted)), ("mon", mon_grant(fs)), ("osd", osd)];
     all.map(|(service, text)| (service.to_owned(), text)).into()
 }
@@ -135,8 +144,8 @@ fn mon_grant(fs: Option<&String>) -> String {
     fs.map_or_else(|| "allow r".into(), |fs| format!("allow r fsname={fs}"))
 }
 
-fn osd_grant(fs: Option<&String>, writes: bool) -> String {
-    format!("allow {} tag cephfs data={}", if writes { "rw" } else { "r" }, fs.map_or("*", String::as_str))
+fn osd_grant(fs: &str, writes: bool) -> String {
+    format!("allow {} tag cephfs data={fs}", if writes { "rw" } else { "r" })
 }
 
 fn joined(grants: &[impl ToString]) -> String {
@@ -229,9 +238,9 @@ fn merge_osd_grants(
             if writes == wrote {
                 return None;
             }
-            all[index] = osd_grant(fs, writes);
+            all[index] = osd_grant(&tag.value, writes);
         }
-        None => all.push(osd_grant(fs, writes)),
+        None => all.push(osd_grant(&tag.value, writes)),
     }
     Some(joined(&all))
 }

@@ -3,6 +3,8 @@
 //! There may be tens of thousands of entities, and the checks run on every change. Findings are therefore kept per
 //! entity, and only changed entities are checked again.
 
+use std::collections::BTreeMap;
+
 use mon_options::opt;
 use mon_types::auth::EntityAuth;
 use mon_types::crypto_key::CryptoKind;
@@ -20,8 +22,8 @@ use crate::service::{Round, View, monmap};
 /// Findings per entity. Clones share unchanged data.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Findings {
-    /// Caps that no daemon can parse, one line for each service.
-    bad_caps: RedBlackTreeMapSync<EntityName, Vec<String>>,
+    /// Caps that no daemon can parse, one line by service.
+    bad_caps: RedBlackTreeMapSync<EntityName, BTreeMap<String, String>>,
     /// Clients with keys of an insecure type.
     weak_clients: RedBlackTreeMapSync<EntityName, ()>,
     /// Daemons with keys of an insecure type.
@@ -72,8 +74,8 @@ fn is_insecure(kind: CryptoKind) -> bool {
 }
 
 /// Returns a line for each cap that does not parse. Such caps predate validation or come from a keyring file.
-fn bad_caps(name: &EntityName, auth: &EntityAuth) -> Vec<String> {
-    let why = |(service, text): (&str, String)| match caps::check(service, &text) {
+fn bad_caps(name: &EntityName, auth: &EntityAuth) -> BTreeMap<String, String> {
+    let why = |service: &str, text: &str| match caps::check(service, text) {
         Ok(()) => None,
         Err(BadCaps::Malformed { at, text, .. }) => {
             Some(format!("{name} {service} capability parse failed, stopped at '{at}' of '{text}'"))
@@ -82,7 +84,7 @@ fn bad_caps(name: &EntityName, auth: &EntityAuth) -> Vec<String> {
             Some(format!("{name} {error}"))
         }
     };
-    auth.caps_text().filter_map(why).collect()
+    auth.caps_text().filter_map(|(service, text)| Some((service.to_owned(), why(service, &text)?))).collect()
 }
 
 pub(super) fn checks(
@@ -96,12 +98,15 @@ pub(super) fn checks(
         check_key_types(&mut checks, &round.view, policy, keys, findings);
     }
     // Every release has this check (`AuthMonitor::encode_pending`; measured with 16.2.15).
-    let bad = &findings.bad_caps;
+    let validates_all = round.option(opt::MON_AUTH_VALIDATE_ALL_CAPS);
+    let is_checked = |service: &String| validates_all || service == "mon";
+    let bad: Vec<_> = findings.bad_caps.values().filter(|lines| lines.keys().any(is_checked)).collect();
     if !bad.is_empty() {
-        let summary = format!("{} auth entities have invalid capabilities", bad.size());
+        let summary = format!("{} auth entities have invalid capabilities", bad.len());
         let check = checks.add("AUTH_BAD_CAPS", Severity::Error, summary);
-        check.count = i64::try_from(bad.size()).unwrap_or(i64::MAX);
-        check.detail = bad.values().flatten().take(DETAIL_MAX).cloned().collect();
+        check.count = i64::try_from(bad.len()).unwrap_or(i64::MAX);
+        let lines = bad.into_iter().flatten().filter(|(service, _)| is_checked(service));
+        check.detail = lines.take(DETAIL_MAX).map(|(_, line)| line.clone()).collect();
     }
     checks
 }

@@ -84,13 +84,13 @@ fn from_keyring(input: &[u8], name: &EntityName) -> Result<(CryptoKey, BTreeMap<
 }
 
 /// Checks that an existing entity matches the request. Adding an identical entity succeeds.
-fn check_matches_existing(
+pub(super) fn check_matches_existing(
     name: &EntityName,
     known: &EntityAuth,
     key: Option<&CryptoKey>,
     given: &BTreeMap<String, String>,
 ) -> Result<(), Failure> {
-    if key.is_some_and(|key| *key != known.key) {
+    if key.is_some_and(|key| key.secret() != known.key.secret()) {
         return Err(Failure::refused(Errno::EEXIST, format!("entity {name} exists but key does not match")));
     }
     if given.len() != known.caps.len() {

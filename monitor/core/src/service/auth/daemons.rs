@@ -6,7 +6,7 @@ use mon_types::entity::EntityName;
 
 use super::{keys, stored_release};
 use crate::service::Round;
-use crate::service::request::{Errno, Failure};
+use crate::service::request::Failure;
 
 /// An entity with its key and its caps by service.
 pub(crate) struct Daemon {
@@ -20,17 +20,15 @@ pub(crate) fn exists(round: &Round<'_>, name: &EntityName) -> bool {
     keys::find(round, name).is_some()
 }
 
-/// Fails if an entity already exists with a different key.
+/// Fails if an entity already exists with a different key or different caps.
 pub(crate) fn check(round: &Round<'_>, daemons: &[Daemon]) -> Result<(), Failure> {
-    let other = daemons.iter().find(|daemon| {
-        keys::find(round, &daemon.name).is_some_and(|known| known.key.secret() != daemon.key.secret())
-    });
-    match other {
-        None => Ok(()),
-        Some(Daemon { name, .. }) => {
-            Err(Failure::refused(Errno::EEXIST, format!("entity {name} exists but key does not match")))
+    for Daemon { name, key, caps } in daemons {
+        if let Some(known) = keys::find(round, name) {
+            let caps = caps.iter().map(|(service, text)| ((*service).to_owned(), text.clone())).collect();
+            super::commands::check_matches_existing(name, &known, Some(key), &caps)?;
         }
     }
+    Ok(())
 }
 
 pub(crate) fn create(round: &mut Round<'_>, daemons: Vec<Daemon>) -> Result<(), Failure> {

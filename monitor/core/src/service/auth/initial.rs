@@ -1,4 +1,4 @@
-//! Initial auth state of a new cluster: the keys from mkfs, the bootstrap keys that deployment tools expect,
+//! Initial auth state of a new cluster: the keys from mkfs, the admin and bootstrap keys that deployment tools expect,
 //! rotating secrets, and a first block of global IDs.
 
 use mon_types::entity::{EntityName, EntityType};
@@ -25,6 +25,7 @@ pub(super) fn create(round: &mut Round<'_>) -> Result<(), Halt> {
         keys::set(round, name, auth);
     }
     for id in [
+        "admin",
         "bootstrap-mds",
         "bootstrap-mgr",
         "bootstrap-osd",
@@ -36,7 +37,13 @@ pub(super) fn create(round: &mut Round<'_>) -> Result<(), Halt> {
         if !keys::current(round).secrets.contains_key(&name) {
             let kind = policy(round).preferred.0;
             let mut auth = keys::generate(round, kind);
-            auth.set_caps("mon", &format!("allow profile {id}"));
+            if id == "admin" {
+                for service in ["mds", "mgr", "mon", "osd"] {
+                    auth.set_caps(service, "allow *");
+                }
+            } else {
+                auth.set_caps("mon", &format!("allow profile {id}"));
+            }
             keys::set(round, name, auth);
         }
     }

@@ -70,7 +70,7 @@ fn print_key(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
 
 fn export(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
     let form = call.arguments.format();
-    if call.arguments.text("entity").is_some() {
+    if call.arguments.text("entity").is_some_and(|text| !text.is_empty()) {
         let (name, auth) = find(read, call, |name| format!("no key for {name}"))?;
         return Ok(CommandReply::output(keyring(form, &name, &auth)));
     }
@@ -83,7 +83,10 @@ fn export(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
 
 fn ls(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
     let keys = &read.maps.auth.keys;
-    let dump = || json!({ "auth_dump": keys.secrets.iter().map(|(n, a)| entity(n, a)).collect::<Vec<_>>() });
+    // As in Ceph, pending keys are not listed.
+    let listed =
+        |(name, auth): (_, &EntityAuth)| entity(name, &EntityAuth { pending_key: None, ..auth.clone() });
+    let dump = || json!({ "auth_dump": keys.secrets.iter().map(listed).collect::<Vec<_>>() });
     let reply = CommandReply::output(format::text_or_json(call.arguments.format(), || listing(keys), dump));
     Ok(if has_verbose_replies(read) { reply.with_message("installed auth entries:\n") } else { reply })
 }
@@ -100,9 +103,6 @@ fn listing(keys: &KeyServerData) -> String {
     for (name, auth) in &keys.secrets {
         // Writing to a string cannot fail.
         let _ = writeln!(out, "{name}\n\tkey: {}", auth.key.to_base64().as_str());
-        if let Some(pending) = auth.pending() {
-            let _ = writeln!(out, "\tpending key: {}", pending.to_base64().as_str());
-        }
         for (service, text) in auth.caps_text() {
             let _ = writeln!(out, "\tcaps: [{service}] {text}");
         }

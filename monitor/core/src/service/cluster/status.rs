@@ -2,6 +2,7 @@
 
 use std::fmt::Write as _;
 
+use mon_types::fsmap::FsMap;
 use mon_types::release::Release;
 use mon_types::service_map::ProgressEvent;
 use serde_json::{Map, Value, json};
@@ -15,21 +16,30 @@ use crate::service::request::{Call, Failure};
 use crate::service::{Read, fs, mgr, osd};
 
 pub(super) fn status(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
-    Ok(CommandReply::output(format::text_or_json(call.arguments.format(), || text(read), || json(read))))
+    let fsmap = fs::visible(read, &call.requester);
+    Ok(CommandReply::output(format::text_or_json(
+        call.arguments.format(),
+        || text(read, &fsmap),
+        || json(read, &fsmap),
+    )))
 }
 
-fn text(read: &Read<'_>) -> String {
+/// `fsmap` has the file systems that the client may see. As in Ceph, the number of volumes includes the others.
+fn text(read: &Read<'_>, fsmap: &FsMap) -> String {
     let map = read.monmap();
     let (_, names) = members(map, read.quorum);
     let checks = health::merged(read);
     let mutes = &read.maps.health.mutes;
     let mut out = String::new();
     let _ = writeln!(out, "  cluster:\n    id:     {}", map.fsid);
+    if map.stretch_mode && read.identity.release >= Release::Tentacle {
+        out.push_str("    stretch_mode: ENABLED\n");
+    }
     let _ = writeln!(out, "    health: {}", render::status(&checks, mutes));
     for (_, check) in render::unmuted(&checks, mutes) {
         let _ = writeln!(out, "            {}", check.summary);
     }
-    let note = render::muted_note(&checks, mutes, read.now.wall);
+    let note = render::muted_note(mutes, read.now.wall);
     if !note.is_empty() {
         let _ = writeln!(out, "            {note}");
     }
@@ -56,7 +66,7 @@ fn text(read: &Read<'_>) -> String {
     let managers = mgr::render::summary(&read.maps.mgr.map, read.now.wall);
     let osds = osd::summary(&read.maps.osd.map, read.now.wall, false, &" ".repeat(width + 6));
     let _ = writeln!(out, "\n    mgr: {space}{managers}");
-    if let Some(daemons) = fs::render::daemons(&read.maps.fs.map) {
+    if let Some(daemons) = fs::render::daemons(fsmap) {
         let _ = writeln!(out, "    mds: {space}{daemons}");
     }
     let _ = writeln!(out, "    osd: {space}{osds}");
@@ -85,7 +95,7 @@ fn section(out: &mut String, heading: &str, lines: &str) {
     }
 }
 
-fn json(read: &Read<'_>) -> Value {
+fn json(read: &Read<'_>, fsmap: &FsMap) -> Value {
     let map = read.monmap();
     let (ranks, names) = members(map, read.quorum);
     let checks = health::merged(read);
@@ -113,7 +123,7 @@ fn json(read: &Read<'_>) -> Value {
         },
         "osdmap": osd::summary_json(&read.maps.osd.map),
         "pgmap": summary::json(&stat.digest),
-        "fsmap": fs::render::summary_json(&read.maps.fs.map),
+        "fsmap": fs::render::summary_json(fsmap),
         "mgrmap": mgr::render::summary_json(&read.maps.mgr.map),
         "servicemap": mgrstat::service_map(&stat.service_map),
         "progress_events": progress,

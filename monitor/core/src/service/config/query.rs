@@ -5,6 +5,7 @@ use std::ops::ControlFlow;
 use mon_options::{ChangeSet, entity, history_prefix, option_name, show};
 use mon_types::id::Version;
 use mon_types::kv::{KvRead, StoreError};
+use mon_types::release::Release;
 
 use super::subscribe::with_entity;
 use super::{database, options};
@@ -42,7 +43,8 @@ fn dump(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
 }
 
 fn get(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
-    let name = entity(call.arguments.text("who").unwrap_or_default())?;
+    let who = call.arguments.text("who").unwrap_or_default();
+    let name = entity(if read.identity.release >= Release::Tentacle { who.trim() } else { who })?;
     let (database, options) = (database(read), options(read));
     let key = call.arguments.text("key").map(option_name);
     if key.as_deref() == Some("fsid") {

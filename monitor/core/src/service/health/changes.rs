@@ -55,7 +55,11 @@ pub(super) fn log(
         lines.push((priority(check.severity), format!("Health check {verb}: {} ({code})", check.summary)));
     }
     for (code, old) in before.0.iter().filter(|(code, _)| !after.0.contains_key(*code)) {
-        lines.push((Priority::INFO, format!("Health check cleared: {code} (was: {})", old.summary)));
+        let line = match code.as_str() {
+            "OSD_FLAGS" => "OSD flags cleared".into(),
+            _ => format!("Health check cleared: {code} (was: {})", old.summary),
+        };
+        lines.push((Priority::INFO, line));
     }
     if !before.0.is_empty() && after.status() == Severity::Ok {
         lines.push((Priority::INFO, "Cluster is now healthy".into()));

@@ -50,7 +50,8 @@ fn merge_members(members: &QuorumChecks, map: &MonMap) -> HealthCheckMap {
         all.merge(checks);
     }
     for (code, check) in &mut all.0 {
-        let names = names.get(code.as_str()).map(Vec::as_slice).unwrap_or_default();
+        let mut names = names.remove(code.as_str()).unwrap_or_default();
+        names.sort_unstable();
         let many = names.len() > 1;
         let word = |one: &'static str, more: &'static str| if many { more } else { one };
         check.summary = check
@@ -85,7 +86,9 @@ pub(super) fn leader_checks(view: &View<'_>, quorum: &QuorumView, skews: &ClockS
         .skews
         .iter()
         .filter(|(rank, skew)| skew.abs() > skews.allowed && quorum.members.contains(rank))
-        .filter_map(|(rank, skew)| Some((map.name_of(*rank)?, *skew, skews.latencies.get(rank).copied())))
+        .filter_map(|(rank, skew)| {
+            Some((map.name_of(*rank)?, skew.abs(), skews.latencies.get(rank).copied()))
+        })
         .collect();
     if !off.is_empty() {
         let names: Vec<_> = off.iter().map(|(name, ..)| format!("mon.{name}")).collect();

@@ -39,7 +39,7 @@ fn local_checks(here: &LocalContext<'_>) -> HealthCheckMap {
         } else {
             ("MON_DISK_LOW", Severity::Warning, "low on available space")
         };
-        if percent <= settings.disk_warn_percent {
+        if percent <= settings.disk_warn_percent.max(settings.disk_error_percent) {
             let check = checks.add(code, severity, format!("mon%plurals% %names% %isorare% {words}"));
             check.detail.push(format!("mon.{name} has {percent}% avail"));
         }
@@ -67,7 +67,10 @@ fn local_checks(here: &LocalContext<'_>) -> HealthCheckMap {
     check_address(&mut checks, here);
     let insecure = here.sessions.iter().map(|(_, session)| &session.requester);
     let mut insecure = insecure.filter(|client| client.id_origin == IdOrigin::ReclaimedInsecurely).peekable();
-    if here.option(opt::MON_WARN_ON_INSECURE_GLOBAL_ID_RECLAIM) && insecure.peek().is_some() {
+    if settings.allow_insecure_reclaim
+        && here.option(opt::MON_WARN_ON_INSECURE_GLOBAL_ID_RECLAIM)
+        && insecure.peek().is_some()
+    {
         let summary = "client%plurals% %isorare% using insecure global_id reclaim";
         let check = checks.add("AUTH_INSECURE_GLOBAL_ID_RECLAIM", Severity::Warning, summary);
         let line = |client: &Arc<Requester>| {

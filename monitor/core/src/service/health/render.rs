@@ -31,12 +31,11 @@ pub(crate) fn unmuted<'a>(
     checks.0.iter().filter(|(code, _)| !mutes.0.contains_key(*code))
 }
 
-/// Returns `(muted: CODE(59m))`; empty if no raised check is muted.
-pub(crate) fn muted_note(checks: &HealthCheckMap, mutes: &HealthMutes, wall: UTime) -> String {
+/// Returns `(muted: CODE(59m))`; empty without mutes.
+pub(crate) fn muted_note(mutes: &HealthMutes, wall: UTime) -> String {
     let notes: Vec<_> = mutes
         .0
         .values()
-        .filter(|mute| checks.0.contains_key(&mute.code) || !mute.ttl.is_zero())
         .map(|mute| match remaining_ttl(mute.ttl, wall) {
             None => mute.code.clone(),
             Some(left) => format!("{}({left})", mute.code),
@@ -56,14 +55,16 @@ pub(crate) fn age(seconds: u64) -> String {
         120..7_200 => format!("{}m", seconds / 60),
         7_200..172_800 => format!("{}h", seconds / 3600),
         172_800..1_209_600 => format!("{}d", seconds / 86_400),
-        _ => format!("{}w", seconds / 604_800),
+        1_209_600..7_257_600 => format!("{}w", seconds / 604_800),
+        7_257_600..62_208_000 => format!("{}M", seconds / 2_592_000),
+        _ => format!("{}y", seconds / 31_536_000),
     }
 }
 
 pub(super) fn text(checks: &HealthCheckMap, mutes: &HealthMutes, wall: UTime, detail: bool) -> String {
     let mut out = status(checks, mutes).to_string();
     let mut parts: Vec<String> = unmuted(checks, mutes).map(|(_, check)| check.summary.clone()).collect();
-    let note = muted_note(checks, mutes, wall);
+    let note = muted_note(mutes, wall);
     if !note.is_empty() {
         parts.push(note);
     }

@@ -200,9 +200,9 @@ fn compare_and_swap(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Fail
     Ok(Prepared::changed(CommandReply::output(outcome(revision, true))))
 }
 
-/// Formats a value for `config-key dump`: as a string if it is printable text.
+/// Formats a value for `config-key dump`: as a string if it is printable ASCII.
 fn dump_value(value: &Bytes) -> Value {
-    let printable = |c: char| !c.is_control() || matches!(c, '\n' | '\t' | '\r');
+    let printable = |c: char| matches!(c, ' '..='~' | '\n' | '\t');
     match std::str::from_utf8(value) {
         Ok(text) if text.chars().all(printable) => text.into(),
         _ => format!("<<< binary blob of length {} >>>", value.len()).into(),

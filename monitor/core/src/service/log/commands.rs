@@ -79,6 +79,7 @@ fn log(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
         rank: EntityInstanceName { kind: requester.entity.kind as u8, number: -1 },
         addrs: requester.addrs.clone(),
         stamp: round.now.wall,
+        priority: call.arguments.text("level").and_then(Priority::from_word).unwrap_or(Priority::INFO),
         message,
         channel: CHANNEL_CLUSTER.into(),
         ..entry::blank()
