@@ -25,6 +25,10 @@ pub(crate) fn soak(report: &mut Report) -> Result<()> {
             &["--release", &release, "--live", "--seeds", "5", "--steps", "40", "--frozen", "1000"],
             report,
         )?;
+        interop::differ(&["--release", &release, "--quorum", "--total", "3000"], report)?;
+        for name in ["a", "c"] {
+            interop::differ(&["--release", &release, "--quorum", "--mixed", name], report)?;
+        }
     }
     ceph_test::run(report)?;
     dist::test("dist", &build_now, report)?;

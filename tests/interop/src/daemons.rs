@@ -78,7 +78,9 @@ impl Daemons {
         let (kind, id) = name.split_once('.').context("a daemon's name has a dot")?;
         let folder = cluster.chroot_path(name);
         let output = File::options().create(true).append(true).open(cluster.path(&format!("{name}.out")))?;
-        let mut command = cluster.ceph_root.daemon(program);
+        // Without /proc in the chroot, an MDS can respawn only if it was started with its full path.
+        let folder_of_program = if kind == "mds" { "/usr/bin/" } else { "" };
+        let mut command = cluster.ceph_root.daemon(format!("{folder_of_program}{program}"));
         command.args(["-f", "-i", id, "-c"]).arg(cluster.chroot_path("ceph.conf"));
         command.arg(format!("--{kind}-data")).arg(&folder).arg("--keyring").arg(folder.join("keyring"));
         command.arg("--admin-socket").arg(folder.join("asok"));
@@ -123,12 +125,21 @@ impl Daemons {
 
     /// Shuts a daemon down cleanly. Only then does an OSD on memstore keep its data.
     pub(crate) fn stop(&mut self, name: &str) -> Result<()> {
-        let daemon = self.running.iter_mut().find(|(running, _)| running == name);
-        let (_, daemon) = daemon.with_context(|| format!("{name} does not run"))?;
-        kill_process(Pid::from_child(daemon), Signal::TERM)?;
+        self.signal(name, Signal::TERM)?;
+        let daemon = self.process(name)?;
         wait::until(&format!("{name} to exit"), DAEMON_TIMEOUT, || Ok(daemon.try_wait()?))?;
         self.running.retain(|(running, _)| running != name);
         Ok(())
+    }
+
+    /// Sends a signal to a daemon.
+    pub(crate) fn signal(&mut self, name: &str, signal: Signal) -> Result<()> {
+        Ok(kill_process(Pid::from_child(self.process(name)?), signal)?)
+    }
+
+    fn process(&mut self, name: &str) -> Result<&mut Child> {
+        let daemon = self.running.iter_mut().find(|(running, _)| running == name);
+        daemon.map(|(_, process)| process).with_context(|| format!("{name} does not run"))
     }
 
     /// Sends SIGSTOP to all daemons whose names start with `prefix`.

@@ -5,6 +5,7 @@
 mod arguments;
 mod client;
 mod coverage;
+mod episodes;
 mod explained;
 mod generator;
 mod live;
@@ -50,6 +51,12 @@ pub(crate) struct Options {
     /// Run three OSDs, a manager and an MDS in each cluster, and add I/O and daemon failures to the steps.
     #[arg(long)]
     live: bool,
+    /// Run three monitors in each cluster, and add elections, monmap changes and stretch mode to the steps.
+    #[arg(long)]
+    quorum: bool,
+    /// Run ceph-mon as this monitor (a, b or c) of moncluster's cluster too, for a mixed quorum.
+    #[arg(long, value_name = "NAME", requires = "quorum", value_parser = ["a", "b", "c"])]
+    mixed: Option<String>,
     /// After the live steps, freeze the daemons and send this many commands from the signature table.
     #[arg(long, default_value_t = 0, value_name = "STEPS", requires = "live")]
     frozen: usize,
@@ -70,7 +77,13 @@ pub(crate) struct Options {
 /// Runs the tester and prints the differences. Returns `true` if there were none.
 pub(crate) fn run(binary: &Path, roots: &Path, options: &Options) -> Result<bool> {
     let ceph_root = CephRoot::find(roots, options.release).map_err(|why| anyhow!(why))?;
-    let setup = Setup { binary, ceph_root: &ceph_root, is_live: options.live };
+    let setup = Setup {
+        binary,
+        ceph_root: &ceph_root,
+        is_live: options.live,
+        is_quorum: options.quorum,
+        mixed: options.mixed.as_deref(),
+    };
     if let Some(file) = &options.replay {
         let text =
             std::fs::read_to_string(file).with_context(|| format!("cannot read {}", file.display()))?;
@@ -172,7 +185,7 @@ fn explore(setup: Setup<'_>, seed: u32, plan: Plan<'_>, coverage: &mut Coverage)
 
 /// Runs the gate's sample of generated steps. The seeds are fixed, so that a run of the gate can be repeated.
 pub(crate) fn sample(world: &World) -> Result<()> {
-    let setup = Setup { binary: &world.binary, ceph_root: &world.ceph_root, is_live: false };
+    let setup = Setup::of(world);
     let mut coverage = Coverage::default();
     let plan = Plan { steps: 500, frozen: 0, only: &[] };
     for seed in 1..=2 {
@@ -187,15 +200,15 @@ pub(crate) fn sample(world: &World) -> Result<()> {
 /// Replays steps that once showed a difference between the monitors alone.
 pub(crate) fn regressions(world: &World) -> Result<()> {
     // An empty line starts new clusters.
-    include_str!("differ/regressions.jsonl").split("\n\n").try_for_each(|steps| replay(world, steps, false))
+    let setup = Setup::of(world);
+    include_str!("differ/regressions.jsonl").split("\n\n").try_for_each(|steps| replay(setup, steps))
 }
 
 /// Replays steps that once showed a difference with OSDs, a manager and an MDS running.
 pub(crate) fn live_regressions(world: &World) -> Result<()> {
-    replay(world, include_str!("differ/live-regressions.jsonl"), true)
+    replay(Setup { is_live: true, ..Setup::of(world) }, include_str!("differ/live-regressions.jsonl"))
 }
 
-fn replay(world: &World, steps: &str, is_live: bool) -> Result<()> {
-    let setup = Setup { binary: &world.binary, ceph_root: &world.ceph_root, is_live };
+fn replay(setup: Setup<'_>, steps: &str) -> Result<()> {
     Pair::replay(setup, &step::parse(steps)?)?.map_or(Ok(()), |difference| bail!("{difference}"))
 }

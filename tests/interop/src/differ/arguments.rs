@@ -130,6 +130,7 @@ impl<'a> Arguments<'a> {
 
     fn list(&mut self, name: &str, parameter: &Value) -> Value {
         match (name, self.prefix) {
+            ("args", "mon set_location") => json!([self.word("rack=rack0 rack=rack1 rack=rack2 host=h0")]),
             ("args", _) => self.location().into(),
             ("profile", _) => {
                 PROFILES.choose(self.rng).into_iter().flat_map(|words| words.split(' ')).collect()
@@ -205,7 +206,10 @@ impl<'a> Arguments<'a> {
             "role" | "role_or_gid" if self.rng.random_bool(0.3) => self.word("0 1 m 1:0 f0:1 nonsense"),
             "role" | "role_or_gid" => format!("{}:0", self.file_system()),
             "who" | "ids" | "id" if is("mds ") || is("mgr ") => self.word("m x 1 nonsense"),
-            "id" | "ids" if is("mon ") => self.word("a b"),
+            "id" | "ids" | "name" | "tiebreaker_mon" if is("mon ") => self.word("a a b c c d"),
+            "strategy" => self.word("classic disallow connectivity connectivity nonsense"),
+            "feature_name" => self.word("kraken pacific reef nonsense"),
+            "dividing_bucket" => self.word("rack rack host nonsense"),
             "module" => self.word("iostat balancer nfs nonsense"),
             "property" => self.word("arch osd_objectstore nonsense"),
             "key_type" => self.word("aes aes256k aes256k preferred nonsense"),
@@ -217,7 +221,7 @@ impl<'a> Arguments<'a> {
             "name" if is("osd crush rule create") => self.fresh("r"),
             "dstname" if is("osd crush rule") => self.fresh("r"),
             "name" | "srcname" if is("osd crush rule") => self.rule(),
-            "rule" | "crush_rule" => self.rule(),
+            "rule" | "crush_rule" | "new_crush_rule" => self.rule(),
             "name" if is("osd erasure-code-profile") => self.word("e0 e1 default"),
             "profile" | "erasure_code_profile" => self.word("e0 e1 default"),
             "name" | "key" if is("config ") => self.word(OPTIONS),

@@ -4,6 +4,7 @@ Bytes travel as Latin-1 text. The steps are those of step.rs.
 """
 import json
 import os
+import socket
 import sys
 import time
 
@@ -108,7 +109,60 @@ def trims_maps(_):
     return becomes_true(is_trimmed, interval=2)
 
 
+def mon_status(path):
+    """Asks a monitor's admin socket. Returns an empty status while nothing listens there."""
+    try:
+        with socket.socket(socket.AF_UNIX) as admin:
+            admin.connect(path)
+            admin.sendall(b'{"prefix": "mon_status", "format": "json"}\0')
+            stream = admin.makefile("rb")
+            return json.loads(stream.read(int.from_bytes(stream.read(4), "big")))
+    except (OSError, ValueError):
+        return {}
+
+
+def has_quorum(*sockets):
+    """Returns whether all monitors come to be in one quorum, with the newest monmap."""
+
+    def is_formed():
+        statuses = [mon_status(path) for path in sockets]
+        if any(len(status.get("quorum", [])) != len(sockets) for status in statuses):
+            return False
+        epochs = {(status["election_epoch"], status["monmap"]["epoch"]) for status in statuses}
+        return len(epochs) == 1 and query("mon dump")["epoch"] == statuses[0]["monmap"]["epoch"]
+
+    return becomes_true(is_formed, interval=0.05)
+
+
+def has_state(_, osd, name, value):
+    """Returns whether a field of an OSD in the map comes to have this value."""
+    return becomes_true(lambda: query("osd info", id=osd)[name] == value)
+
+
+def has_flag(_, pool, flag, is_set):
+    """Returns whether a pool comes to have, or to lose, a flag."""
+
+    def flags():
+        return next(one for one in query("osd dump")["pools"] if one["pool_name"] == pool)["flags_names"].split(",")
+
+    return becomes_true(lambda: (flag in flags()) == is_set)
+
+
+def manager_command(_, words):
+    """Returns whether the monitor comes to relay a command to the manager, with success."""
+    return becomes_true(lambda: command("admin", words)["code"] == 0)
+
+
+def purges_snaps(_):
+    """Returns whether the OSDs come to trim all removed snapshots, which then leave the OSD map."""
+    return becomes_true(lambda: not query("osd dump")["removed_snaps_queue"])
+
+
 CALLS = {
+    "has_state": has_state,
+    "has_flag": has_flag,
+    "manager_command": manager_command,
+    "purges_snaps": purges_snaps,
     "tell": tell,
     "has_option": has_option,
     "has_objects": has_objects,
@@ -129,6 +183,8 @@ CALLS = {
 
 
 def call(user, name, args):
+    if name == "has_quorum":  # the only call that works without a quorum
+        return {"code": 0, "message": "", "output": json.dumps(has_quorum(*args))}
     cluster = connect(user)
     try:
         cluster.wait_for_latest_osdmap()

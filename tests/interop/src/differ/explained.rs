@@ -4,28 +4,32 @@
 use serde_json::{Value, json};
 
 use super::client::Reply;
+use super::pair::Setup;
 use super::state::State;
 use super::step::Step;
 
-/// Commands that are not generated, by the start of their prefix.
+/// Commands that are not generated, by their prefix or its first word.
 const NOT_GENERATED: &[(&[&str], &str)] = &[
     (
-        &[
-            "mon add",
-            "mon rm",
-            "mon remove",
-            "mon set",
-            "mon enable",
-            "mon disable",
-            "mon feature set",
-            "mon scrub",
-        ],
-        "they change or need a quorum of several monitors, which the cases `leader` and `cli` cover",
+        &["mon add", "mon rm", "mon remove", "mon set-addrs", "mon enable-msgr2"],
+        "they change the members or their addresses, which the cases `leader` and `cli` cover",
     ),
-    (&["osd force_healthy_stretch_mode", "osd force_recovery_stretch_mode"], "they need stretch mode"),
-    (&["nvme-gw "], "NVMe-oF gateways are not served"),
+    (&["mon set"], "it can lock the client out"),
+    (&["nvme-gw"], "NVMe-oF gateways are not served"),
     (&["tell"], "the CLI sends it to the daemon, as the call `tell` does"),
     (&["config reset"], "the two clusters number the versions of their config databases differently"),
+];
+
+/// Commands that are generated only with `--quorum`, by the start of their prefix.
+const NEEDS_QUORUM: &[&str] = &[
+    "mon add",
+    "mon rm",
+    "mon set",
+    "mon enable",
+    "mon disable",
+    "mon feature set",
+    "mon scrub",
+    "osd force_",
 ];
 
 /// Commands whose output is not compared, by the start of their prefix.
@@ -86,6 +90,10 @@ const REJECTED_ON_PURPOSE: &[(&str, &str)] = &[
     ("mds set_state", "does not exist"),
     ("fs set", "invalid hex value"),
     ("osd create", "ids must be below"),
+    // ceph-mon rejects this too, but resets the first pool's size with the next epoch.
+    ("mon disable_stretch_mode", "crush rule"),
+    // ceph-mon rejects this too, but only after it has created the pool's CRUSH rule.
+    ("osd pool create", "stretch mode does not support"),
 ];
 
 /// Commands that are generated but cannot succeed.
@@ -166,14 +174,14 @@ pub(super) fn why_no_failure(prefix: &str, has_parameters: bool) -> Option<&'sta
     never.map(|(_, why)| *why).or_else(|| (!has_parameters).then_some("it has no arguments"))
 }
 
-fn is_listed(table: &[(&[&str], &str)], prefix: &str) -> bool {
-    table.iter().flat_map(|(starts, _)| *starts).any(|start| prefix.starts_with(start))
-}
-
-pub(super) fn is_generated(prefix: &str, release: u8, has_manager: bool) -> bool {
+pub(super) fn is_generated(prefix: &str, setup: Setup<'_>) -> bool {
     // ceph-mon 16 leaks the snapshot's clones, while moncluster has them trimmed as later releases do.
-    let leaks = release == 16 && prefix == "osd pool rmsnap";
-    !leaks && (has_manager || !prefix.starts_with("mgr ")) && !is_listed(NOT_GENERATED, prefix)
+    let leaks = setup.ceph_root.release == 16 && prefix == "osd pool rmsnap";
+    let mut excluded = NOT_GENERATED.iter().flat_map(|(names, _)| *names);
+    !leaks
+        && (setup.is_live || !prefix.starts_with("mgr "))
+        && (setup.is_quorum || !NEEDS_QUORUM.iter().any(|start| prefix.starts_with(start)))
+        && !excluded.any(|name| *name == prefix || prefix.split(' ').next() == Some(name))
 }
 
 /// Whether a command is skipped in this state, because it would end the seed for a known reason.
@@ -222,6 +230,10 @@ pub(super) fn is_avoided(command: &Value, state: &State, release: u8) -> bool {
             let ids = state.of("osd crush dump")["choose_args"].as_object().into_iter().flatten();
             ids.filter_map(|(id, _)| id.parse::<u64>().ok())
                 .any(|id| list("osd dump", "pools").all(|pool| pool["pool"] != id))
+        }
+        // ceph-mon keeps the disallowed leaders, and asserts when the classic strategy elects one.
+        "mon set election_strategy" => {
+            command["strategy"] == "classic" && state.of("mon dump")["disallowed_leaders"] != ""
         }
         "osd crush swap-bucket" => command["source"] == command["dest"],
         // ceph-mon 20 garbles grants that it did not write, and a grant to read removes the right to write.
@@ -272,7 +284,7 @@ pub(super) fn has_varying_text(prefix: &str) -> bool {
 }
 
 pub(super) fn has_own_output(prefix: &str) -> bool {
-    is_listed(OWN_OUTPUT, prefix)
+    OWN_OUTPUT.iter().flat_map(|(starts, _)| *starts).any(|start| prefix.starts_with(start))
 }
 
 /// Whether ceph-mon's output is wrong. When ceph-mon 20 lists an entity's options, each row has the section, mask and

@@ -10,8 +10,8 @@ use serde_json::{Map, Value, json};
 
 use super::arguments::{Arguments, uuid};
 use super::pair::{Pair, Setup};
-use super::step::{ADMIN, Event, Step, USERS};
-use super::{Plan, explained, live};
+use super::step::{ADMIN, Step, USERS};
+use super::{Plan, episodes, explained};
 
 /// Flags of commands that are obsolete, that the manager serves, and that go to `ceph tell`.
 const NOT_FOR_THE_QUORUM: [u64; 3] = [0x2, 0x8, 0x21];
@@ -31,6 +31,7 @@ pub(super) struct Generator {
     signatures: Vec<Signature>,
     /// Steps that come before any random one.
     queue: VecDeque<Step>,
+    mons: &'static [&'static str],
     /// Earlier CRUSH maps, for `osd setcrushmap`.
     crush_maps: Vec<String>,
     has_calls: bool,
@@ -45,7 +46,7 @@ impl Generator {
         let only = plan.only;
         let described = descriptions.as_object().context("the command table is not an object")?.values();
         let is_wanted = |prefix: &str| {
-            explained::is_generated(prefix, setup.ceph_root.release, is_live)
+            explained::is_generated(prefix, setup)
                 && (only.is_empty() || only.iter().any(|start| prefix.starts_with(start)))
         };
         let mut signatures: Vec<Signature> =
@@ -55,12 +56,17 @@ impl Generator {
         for command in &mut signatures {
             command.weight *= if rng.random_bool(0.2) { 5 } else { 1 };
         }
-        let queue = if is_live { VecDeque::new() } else { prelude(&mut rng).into() };
+        let queue = match (is_live, setup.is_quorum && rng.random_bool(0.5)) {
+            (true, _) => Vec::new(),
+            (false, true) => stretch_prelude(&mut rng),
+            (false, false) => prelude(&mut rng),
+        };
         let live_steps = is_live.then_some(plan.steps);
         Ok(Self {
             rng,
             signatures,
-            queue,
+            queue: queue.into(),
+            mons: setup.mons(),
             crush_maps: Vec::new(),
             has_calls: only.is_empty(),
             is_live,
@@ -75,7 +81,9 @@ impl Generator {
 
     pub(super) fn next(&mut self, pair: &mut Pair) -> Result<Step> {
         if let Some(left) = self.live_steps.filter(|_| self.queue.is_empty()) {
-            self.queue = if left > 0 { live::episode(&mut self.rng, pair) } else { live::freeze() }.into();
+            self.queue =
+                if left > 0 { episodes::episode(&mut self.rng, pair, self.mons) } else { episodes::freeze() }
+                    .into();
             self.live_steps = (left > 0).then(|| left.saturating_sub(self.queue.len()));
         }
         if let Some(step) = self.queue.pop_front() {
@@ -92,8 +100,8 @@ impl Generator {
         }
         let user = USERS.choose(&mut self.rng).map(|(user, ..)| *user);
         let user = user.filter(|_| self.rng.random_bool(0.2)).unwrap_or(ADMIN).to_owned();
-        if !self.is_live && self.rng.random_bool(0.001) {
-            return Ok(Step::Event { event: Event::Restart, daemon: "mon.a".into() });
+        if !self.is_live && self.rng.random_bool(0.001 * self.mons.len() as f64) {
+            return Ok(Step::restart_monitor(&mut self.rng, self.mons));
         }
         if self.has_calls && self.rng.random_bool(0.06) {
             let (call, args) = Arguments::new(&mut self.rng, pair.state(), "").call();
@@ -165,9 +173,8 @@ fn signature(description: &Value) -> Option<Signature> {
     Some(Signature { prefix, parameters: parameters.into_iter().cloned().collect(), weight, is_query })
 }
 
-/// Builds the initial cluster: six OSDs on three hosts, and pools; in some runs also a file system and a
-/// weight-set.
-fn prelude(rng: &mut ChaCha8Rng) -> Vec<Step> {
+/// Creates six OSDs on three hosts, and four pools.
+fn osds_and_pools() -> Vec<Value> {
     let mut commands = Vec::new();
     for id in 0..6 {
         let (host, class) = (format!("host=h{}", id / 2), ["hdd", "ssd"][id % 2]);
@@ -180,6 +187,32 @@ fn prelude(rng: &mut ChaCha8Rng) -> Vec<Step> {
     commands.extend(
         (0..4).map(|pool| json!({"prefix": "osd pool create", "pool": format!("p{pool}"), "pg_num": 4})),
     );
+    commands
+}
+
+/// Builds a cluster with two racks and a tiebreaker, and mostly enables stretch mode.
+fn stretch_prelude(rng: &mut ChaCha8Rng) -> Vec<Step> {
+    let mut commands = osds_and_pools();
+    commands.push(json!({"prefix": "osd crush reweight-subtree", "name": "h2", "weight": 2.0}));
+    for (host, rack) in [("h0", "rack=rack0"), ("h1", "rack=rack0"), ("h2", "rack=rack1")] {
+        commands.push(json!({"prefix": "osd crush move", "name": host, "args": [rack, "root=default"]}));
+    }
+    for (mon, rack) in [("a", "rack=rack0"), ("b", "rack=rack1"), ("c", "rack=rack2")] {
+        commands.push(json!({"prefix": "mon set_location", "name": mon, "args": [rack]}));
+    }
+    commands.extend([
+        json!({"prefix": "mon set election_strategy", "strategy": "connectivity"}),
+        json!({"prefix": "osd crush rule create-replicated", "name": "r0", "root": "default", "type": "rack"}),
+    ]);
+    commands.extend(rng.random_bool(0.7).then(|| {
+        json!({"prefix": "mon enable_stretch_mode", "tiebreaker_mon": "c", "new_crush_rule": "r0", "dividing_bucket": "rack"})
+    }));
+    commands.into_iter().map(Step::command).collect()
+}
+
+/// Builds the initial cluster: OSDs and pools; in some runs also a file system and a weight-set.
+fn prelude(rng: &mut ChaCha8Rng) -> Vec<Step> {
+    let mut commands = osds_and_pools();
     let optional = [
         json!({"prefix": "osd pool create", "pool": "p4", "pg_num": 4, "pool_type": "erasure"}),
         json!({"prefix": "osd set-require-min-compat-client", "version": "luminous"}),

@@ -1,21 +1,13 @@
 //! Live mode: each cluster has Ceph's OSDs, a manager and an MDS.
-//!
-//! Random commands would soon leave PGs inactive and clients blocked on both sides, after which nothing more is learned. So
-//! live steps come in episodes, each of which leaves the cluster able to serve I/O.
 
 use anyhow::Result;
 use moncluster_wait as wait;
-use rand::RngExt;
-use rand::seq::IndexedRandom;
-use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
 
-use super::pair::Pair;
 use super::side::Side;
-use super::step::{Event, Step};
 use crate::daemons::{self, DAEMON_TIMEOUT, active_ranks};
 
-const OSDS: usize = 3;
+pub(super) const OSDS: usize = 3;
 
 /// Returns the live settings: daemons report often, and the manager changes nothing by itself but `pg_num` and
 /// `pgp_num`.
@@ -105,139 +97,4 @@ pub(super) fn activity(side: &mut Side) -> Result<Option<String>> {
     } else {
         None
     })
-}
-
-/// Generates the next episode of steps.
-pub(super) fn episode(rng: &mut ChaCha8Rng, pair: &Pair) -> Vec<Step> {
-    let (id, tag) = (rng.random_range(0..OSDS), rng.random_range(0..1_000_000));
-    let (osd, ids, name) = (format!("osd.{id}"), json!([id.to_string()]), format!("n{tag}"));
-    let command = Step::command;
-    let event = |event| Step::Event { event, daemon: osd.clone() };
-    let write = |pool: &str, text: &str| Step::call("write", vec![json!(pool), json!("object"), json!(text)]);
-    let fill = |kind: &str| Step::call("fill_osd", vec![json!(id), json!(kind)]);
-    let delete = |pool: &str| Step::call("delete_pool", vec![json!(pool)]);
-    let pgs = pair.state().of("osd dump")["pools"][0]["pg_num"].as_u64().unwrap_or(1);
-    match rng.random_range(0..15) {
-        0 => vec![event(Event::Stop), write("p0", &name), event(Event::Start)],
-        1 => vec![
-            command(json!({"prefix": "osd out", "ids": ids})),
-            command(json!({"prefix": "osd in", "ids": ids})),
-        ],
-        2 => {
-            let kind = ["nearfull", "backfillfull", "full"].choose(rng).copied().unwrap_or_default();
-            vec![fill(kind), event(Event::Stop), event(Event::Start)]
-        }
-        3 => {
-            vec![command(json!({"prefix": "pg repeer", "pgid": format!("1.{:x}", rng.random_range(0..pgs))}))]
-        }
-        4 => {
-            let pg_num = rng.random_range(3..=6).to_string();
-            vec![command(json!({"prefix": "osd pool set", "pool": "p0", "var": "pg_num", "val": pg_num}))]
-        }
-        5 => vec![
-            write("p0", "before"),
-            Step::call("create_snap", vec![json!("p0"), json!(name)]),
-            write("p0", "after"),
-            Step::call("read", vec![json!("p0"), json!("object"), json!(name)]),
-            Step::call("remove_snap", vec![json!("p0"), json!(name)]),
-        ],
-        6 => vec![
-            Step::call("mkdir", vec![json!(format!("/.snap/{name}"))]),
-            Step::call("write_file", vec![json!("/file"), json!(name)]),
-            Step::call("rmdir", vec![json!(format!("/.snap/{name}"))]),
-        ],
-        7 => {
-            let codes = ["technique=reed_sol_van", "technique=cauchy_good", "technique=cauchy_orig"];
-            let profile =
-                json!(["plugin=jerasure", "k=2", "m=1", "crush-failure-domain=osd", codes.choose(rng)]);
-            vec![
-                command(json!({"prefix": "osd erasure-code-profile set", "name": name, "profile": profile})),
-                command(
-                    json!({"prefix": "osd pool create", "pool": name, "pool_type": "erasure", "erasure_code_profile": name}),
-                ),
-                write(&name, "data"),
-                Step::call("read", vec![json!(name), json!("object")]),
-                delete(&name),
-            ]
-        }
-        8 => vec![Step::Event { event: Event::Restart, daemon: "mon.a".into() }],
-        9 => with_option(
-            &osd,
-            "osd_inject_bad_map_crc_probability",
-            "1",
-            vec![event(Event::Stop), event(Event::Start)],
-        ),
-        10 => {
-            let (option, value) = ("osd_max_trimming_pgs", rng.random_range(3..100).to_string());
-            let check = Step::call("has_option", vec![json!(id), json!(option), json!(value)]);
-            with_option("osd/root:default", option, &value, vec![check])
-        }
-        11 => snapshot_behind_tier(&name),
-        12 => guards_of_used_pool(&name),
-        13 => {
-            let mark = |prefix: &str| command(json!({"prefix": prefix, "ids": ids}));
-            let trims = Step::call("trims_maps", Vec::new());
-            let steps = vec![mark("osd out"), event(Event::Stop), trims, event(Event::Start), mark("osd in")];
-            let steps = with_option("mon", "paxos_service_trim_min", "1", steps);
-            with_option("mon", "mon_min_osdmap_epochs", "2", steps)
-        }
-        _ => {
-            let weight = [0.0, 0.5, 1.0].choose(rng);
-            vec![command(json!({"prefix": "osd primary-affinity", "id": id, "weight": weight}))]
-        }
-    }
-}
-
-/// Sets an option for the duration of some steps.
-fn with_option(who: &str, name: &str, value: &str, mut steps: Vec<Step>) -> Vec<Step> {
-    steps.insert(0, Step::command(json!({"prefix": "config set", "who": who, "name": name, "value": value})));
-    steps.push(Step::command(json!({"prefix": "config rm", "who": who, "name": name})));
-    steps
-}
-
-fn call(name: &str, args: &[&str]) -> Step {
-    Step::call(name, args.iter().map(|arg| json!(arg)).collect())
-}
-
-fn snapshot_behind_tier(base: &str) -> Vec<Step> {
-    let cache = format!("{base}-cache");
-    vec![
-        call("create_pool", &[base]),
-        call("create_pool", &[&cache]),
-        Step::command(
-            json!({"prefix": "osd tier add-cache", "pool": base, "tierpool": cache, "size": 1 << 30}),
-        ),
-        call("write", &[base, "object", "before"]),
-        call("create_snap", &[base, "s"]),
-        call("write", &[base, "object", "after"]),
-        call("read", &[base, "object", "s"]),
-        Step::command(json!({"prefix": "osd tier remove-overlay", "pool": base})),
-        Step::command(json!({"prefix": "osd tier remove", "pool": base, "tierpool": cache})),
-        call("delete_pool", &[&cache]),
-        call("delete_pool", &[base]),
-    ]
-}
-
-/// Tries commands that must be rejected for a pool with objects.
-fn guards_of_used_pool(pool: &str) -> Vec<Step> {
-    vec![
-        call("create_pool", &[pool]),
-        call("write", &[pool, "object", "data"]),
-        call("has_objects", &[pool]),
-        Step::command(json!({"prefix": "fs new", "fs_name": pool, "metadata": pool, "data": "p0"})),
-        Step::command(json!({"prefix": "osd tier add", "pool": "p0", "tierpool": pool})),
-        call("delete_pool", &[pool]),
-    ]
-}
-
-/// Freezes all daemons. The maps still show them as running, but no longer change by themselves, so any command can follow.
-pub(super) fn freeze() -> Vec<Step> {
-    let commands = [
-        // ceph-mon primes only if a background job has finished in time.
-        json!({"prefix": "config set", "who": "mon", "name": "mon_osd_prime_pg_temp", "value": "false"}),
-        json!({"prefix": "osd set-require-min-compat-client", "version": "reef", "yes_i_really_mean_it": true}),
-        json!({"prefix": "osd pool create", "pool": "p1", "pool_type": "erasure"}),
-    ];
-    let freeze = Step::Event { event: Event::Freeze, daemon: String::new() };
-    [freeze].into_iter().chain(commands.map(Step::command)).collect()
 }

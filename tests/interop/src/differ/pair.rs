@@ -17,6 +17,7 @@ use super::{explained, generator, live};
 use crate::ceph_root::CephRoot;
 use crate::cluster::Kind;
 use crate::daemons::DAEMON_TIMEOUT;
+use crate::runner::World;
 
 /// Without daemons, only ceph-mon's health checks may lag behind a reply.
 const SETTLE_TIMEOUT: Duration = Duration::from_secs(12);
@@ -29,6 +30,28 @@ pub(super) struct Setup<'a> {
     pub(super) binary: &'a Path,
     pub(super) ceph_root: &'a CephRoot,
     pub(super) is_live: bool,
+    /// Whether a cluster has three monitors instead of one.
+    pub(super) is_quorum: bool,
+    /// The monitor that is a ceph-mon in both clusters.
+    pub(super) mixed: Option<&'a str>,
+}
+
+impl<'a> Setup<'a> {
+    /// Returns the setup of a test case: one monitor on each side, and no daemons.
+    pub(super) fn of(world: &'a World) -> Self {
+        Self {
+            binary: &world.binary,
+            ceph_root: &world.ceph_root,
+            is_live: false,
+            is_quorum: false,
+            mixed: None,
+        }
+    }
+
+    /// Returns the names of a cluster's monitors.
+    pub(super) fn mons(self) -> &'static [&'static str] {
+        if self.is_quorum { &["a", "b", "c"] } else { &["a"] }
+    }
 }
 
 pub(super) enum Outcome {

@@ -66,7 +66,8 @@ pub(super) struct Side {
 impl Side {
     pub(super) fn start(setup: Setup<'_>, kind: Kind) -> Result<Self> {
         let settings = format!("{SETTINGS}{}", if setup.is_live { live::settings() } else { ECONOMY.into() });
-        let mons = [("a", kind)];
+        let kind_of = |name| if setup.mixed == Some(name) { Kind::CephMon } else { kind };
+        let mons: Vec<_> = setup.mons().iter().map(|name| (*name, kind_of(*name))).collect();
         let plan = Plan { settings: &settings, ..plan(&mons, setup.ceph_root) };
         let cluster =
             Cluster::launch(setup.binary, setup.ceph_root, std::env::var_os("KEEP").is_some(), plan)?;
@@ -79,6 +80,7 @@ impl Side {
             osd_stat: String::new(),
             kind,
         };
+        side.wait_for_quorum()?;
         for (user, mon, osd) in USERS {
             let entity = format!("client.{user}");
             side.command(
@@ -93,7 +95,27 @@ impl Side {
             return self.apply_event(*event, daemon).map(|()| Reply::default());
         }
         self.client.send(step)?;
-        self.receive()
+        let reply = self.receive()?;
+        // A new monmap causes an election.
+        if reply.code == 0 && step.name().starts_with("mon ") {
+            self.wait_for_quorum()?;
+        }
+        Ok(reply)
+    }
+
+    /// Waits until every monitor reports that it is in a full quorum with the same monmap. ceph-mon may run a command twice
+    /// if an election interrupts it.
+    fn wait_for_quorum(&mut self) -> Result<()> {
+        let sockets =
+            self.cluster.mons.iter().map(|mon| self.cluster.chroot_path(&format!("{}.asok", mon.name)));
+        let sockets: Vec<Value> = sockets.map(|path| json!(path)).collect();
+        if sockets.len() > 1 {
+            self.client.send(&Step::call("has_quorum", sockets))?;
+            if self.receive()?.output != "true" {
+                return Err(self.failure("the monitors formed no full quorum".into()));
+            }
+        }
+        Ok(())
     }
 
     /// Runs a command that must succeed, and returns its output.
@@ -142,13 +164,16 @@ impl Side {
     }
 
     fn check_alive(&mut self) -> Result<()> {
-        if !self.cluster.is_running("a")? {
-            let log = self.cluster.log("a");
+        for name in self.cluster.mons.iter().map(|mon| mon.name.clone()).collect::<Vec<_>>() {
+            if self.cluster.is_running(&name)? {
+                continue;
+            }
+            let log = self.cluster.log(&name);
             let cause = log
                 .lines()
                 .find(|line| line.contains("FAILED ceph_assert") || line.contains("Caught signal"));
             let cause = cause.map_or_else(|| self.cluster.log_tails(), str::to_owned);
-            return Err(self.failure(format!("mon.a has exited: {cause}")));
+            return Err(self.failure(format!("mon.{name} has exited: {cause}")));
         }
         let reason = self.daemons.exited()?.map(|name| format!("{name} has exited"));
         reason.map_or(Ok(()), |reason| Err(self.failure(reason)))
@@ -160,16 +185,29 @@ impl Side {
         }
         let (kind, id) = daemon.split_once('.').with_context(|| format!("not a daemon's name: {daemon}"))?;
         if kind == "mon" {
-            ensure!(event == Event::Restart, "the only monitor can only be restarted");
+            ensure!(event == Event::Restart, "a monitor can only be restarted");
             self.cluster.stop(id, Signal::KILL)?;
             // The maps that it loads must be compared, although their versions stay.
             (self.osd_stat, self.state.crush_version) = (String::new(), None);
-            return self.cluster.start(id);
+            self.cluster.start(id)?;
+            return self.wait_for_quorum();
         }
         // Shrinking may have dropped the step that stopped or started it.
         match (event, self.daemons.is_running(daemon)) {
             (Event::Stop, true) => return self.daemons.stop(daemon),
-            (Event::Stop, false) | (Event::Start, true) | (Event::Freeze, _) => return Ok(()),
+            (Event::Kill, true) => return self.daemons.kill(daemon),
+            (Event::Pause, true) => {
+                self.daemons.signal(daemon, Signal::STOP)?;
+                self.command(json!({"prefix": "osd down", "ids": [id]}))?;
+                return self.daemons.signal(daemon, Signal::CONT);
+            }
+            (Event::Recreate, false) => {
+                std::fs::remove_dir_all(self.cluster.path(daemon))?;
+                return self.daemons.new_osd(&self.cluster, id.parse()?);
+            }
+            (Event::Stop | Event::Kill | Event::Pause, false)
+            | (Event::Start | Event::Recreate, true)
+            | (Event::Freeze, _) => return Ok(()),
             (Event::Restart, true) => self.daemons.kill(daemon)?,
             (Event::Start | Event::Restart, false) => {}
         }

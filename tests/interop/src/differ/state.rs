@@ -40,6 +40,7 @@ const VARYING: &[&str] = &[
     "qdb_leader",
     "stamp",
     "state_seq",
+    "time_added",
     "timestamp",
     "ttl",
     "until",
@@ -61,8 +62,16 @@ pub(super) struct State {
 
 impl State {
     /// The commands whose outputs are the state.
-    pub(super) const COMMANDS: [&str; 7] =
-        ["osd dump", "osd crush dump", "fs dump", "auth ls", "config dump", "config-key dump", "health"];
+    pub(super) const COMMANDS: [&str; 8] = [
+        "osd dump",
+        "osd crush dump",
+        "fs dump",
+        "auth ls",
+        "config dump",
+        "config-key dump",
+        "mon dump",
+        "health",
+    ];
 
     pub(super) fn update(&mut self, command: &'static str, output: String) -> Result<()> {
         if self.parts.get(command).is_none_or(|(known, _)| *known != output) {
@@ -106,6 +115,13 @@ pub(super) fn normalise(command: &str, mut json: Value) -> Value {
         // The config database's history has times, and managers keep their own data here.
         "config-key dump" => {
             retain(&mut json, |key| !key.starts_with("config-history/") && !key.starts_with("mgr/"))
+        }
+        "mon dump" => {
+            // The quorum is no part of the map, and ceph-mon may be in an election.
+            retain(&mut json, |key| key != "quorum");
+            // Before Squid, the names of some fields end with a colon and a space.
+            let members = json.as_object().into_iter().flatten();
+            json = members.map(|(key, value)| (key.trim_end_matches(": "), value.clone())).collect();
         }
         "osd dump" => {
             for list in ["blocklist", "range_blocklist"] {

@@ -3,6 +3,8 @@
 use std::fmt;
 
 use anyhow::{Context, Result};
+use rand::seq::IndexedRandom;
+use rand_chacha::ChaCha8Rng;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -54,6 +56,12 @@ pub(super) enum Event {
     Start,
     /// SIGKILL, then a start.
     Restart,
+    /// SIGKILL.
+    Kill,
+    /// SIGSTOP for an OSD, which continues once it is marked down.
+    Pause,
+    /// A new, empty OSD with the ID of a stopped one.
+    Recreate,
     /// SIGSTOP for all daemons whose names start with the given text, for the rest of the run.
     Freeze,
 }
@@ -75,6 +83,11 @@ impl Step {
     /// Creates a call step for the admin user.
     pub(super) fn call(call: &str, args: Vec<Value>) -> Self {
         Self::Call { call: call.to_owned(), args, user: admin() }
+    }
+
+    /// Creates a step that restarts one of these monitors.
+    pub(super) fn restart_monitor(rng: &mut ChaCha8Rng, mons: &[&str]) -> Self {
+        Self::Event { event: Event::Restart, daemon: format!("mon.{}", mons.choose(rng).unwrap_or(&"a")) }
     }
 
     /// Returns the command's prefix, or the name of the call or event.
