@@ -41,7 +41,9 @@ fn every_mixture_of_principal_and_service_key_types_logs_in() {
             let services: Vec<_> = client.tickets.iter().map(|ticket| ticket.service).collect();
             assert_eq!(services, [EntityType::Mon, EntityType::Osd, EntityType::Mgr]);
             for ticket in client.tickets.iter().chain([&client.auth]) {
-                assert_eq!(ticket.session_key.kind(), principal, "session keys follow the principal");
+                // A daemon's session key has the older of the two types, which both ends know.
+                let is_older = ticket.service != EntityType::Auth && service == CryptoKind::Aes;
+                assert_eq!(ticket.session_key.kind(), if is_older { service } else { principal });
                 assert_eq!(kind_of_blob(&view, ticket), service, "blobs follow the rotating secret");
             }
         }

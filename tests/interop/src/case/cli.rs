@@ -234,9 +234,14 @@ pub(crate) fn tell_ping_daemon(world: &World) -> Result<()> {
         cluster.ceph(&["daemon", &socket, "compact"])?.prints("compacted rocksdb in ")?.ok()?;
     }
     let leader = cluster.wait_for_quorum(&["a", "b", "c"])?;
-    cluster.ceph(&["config-key", "set", "remembered", "no matter what"])?.ok()?;
-    let history = cluster.ceph(&["tell", &format!("mon.{leader}"), "dump_historic_ops"])?.json()?;
+    let leader = format!("mon.{leader}");
+    let history = cluster.ceph(&["tell", &leader, "dump_historic_ops"])?.json()?;
     ensure!(history["size"] == 20 && history["duration"] == 600, "{history}");
+    // A full history keeps only the slowest operations, which need not include the next one.
+    cluster.ceph(&["tell", &leader, "config", "set", "mon_op_history_size", "1000"])?.ok()?;
+    cluster.ceph(&["config-key", "set", "remembered", "no matter what"])?.ok()?;
+    let history = cluster.ceph(&["tell", &leader, "dump_historic_ops"])?.json()?;
+    ensure!(history["size"] == 1000, "{history}");
     let ops = history["ops"].as_array().context("no list of operations")?;
     // The fields that ceph-mon of these releases shows.
     let mut expected = vec!["age", "description", "duration", "initiated_at", "type_data"];

@@ -122,7 +122,7 @@ fn is_answered(world: &mut World, caps: &str, message: impl Into<Message>) -> bo
 
 #[test]
 fn subscriptions_need_mon_r_except_for_the_monmap_and_config() {
-    let mut world = World::of_release(mon_types::release::Release::Reef);
+    let mut world = World::of_release(Release::Reef);
     world.run(&json!({"prefix": "log", "logtext": ["hello"]}));
     for (caps, expected) in [
         ("allow r", "monmap config osdmap fsmap mgrmap mgrdigest log-info"),
