@@ -3,15 +3,16 @@
 use std::net::TcpStream;
 use std::sync::atomic::{AtomicU16, Ordering};
 
-/// The first port. The range is below the kernel's ephemeral ports.
-const FIRST: u16 = 21_000;
-const COUNT: u16 = 10_000;
+/// The first port. The range is below the kernel's ephemeral ports, and below those of `mon`'s own tests, which run
+/// at the same time: the port of a monitor that they have killed looks free.
+const FIRST: u16 = 15_000;
+const COUNT: u16 = 5_000;
 
-/// Returns a free port that this process has not returned before.
+/// Returns a free port that this process has not returned recently.
 pub(crate) fn free() -> u16 {
     static NEXT: AtomicU16 = AtomicU16::new(0);
     // Two runners on one machine start at different offsets.
-    let start = (std::process::id() % 97) as u16 * 100;
+    let start = (std::process::id() % 97) as u16 * 50;
     loop {
         let port = FIRST + (start + NEXT.fetch_add(1, Ordering::Relaxed)) % COUNT;
         if is_free(port) {
