@@ -74,6 +74,8 @@ pub(crate) struct LocalState {
     log: Option<String>,
     /// Whether to reload: a ceph-mon leader may have written service checks without a new health version.
     is_stale: bool,
+    /// Whether the quorum has a ceph-mon, so that any commit may hold such checks.
+    is_mixed: bool,
     pub(crate) disk: DiskUse,
     /// Sync latency while the disk is slow.
     pub(crate) slow_sync: Option<std::time::Duration>,
@@ -97,7 +99,7 @@ impl Service for Health {
 
     fn refresh(map: &mut Arc<Committed>, live: &mut LocalState, cx: &mut Cx<'_>) -> Result<bool, Halt> {
         let versions = Versions::read(cx.store, Self::NAME)?;
-        if versions == map.versions && !std::mem::take(&mut live.is_stale) {
+        if versions == map.versions && !std::mem::take(&mut live.is_stale) && !live.is_mixed {
             return Ok(false);
         }
         let mut services = BTreeMap::new();
@@ -119,8 +121,9 @@ impl Service for Health {
         Ok(true)
     }
 
-    fn quorum_formed(here: &mut LocalContext<'_>, _quorum: &QuorumView) {
+    fn quorum_formed(here: &mut LocalContext<'_>, quorum: &QuorumView) {
         let live = &mut here.live.health;
+        live.is_mixed = !quorum.all_moncluster;
         live.members.clear();
         live.log = None;
         live.leader = None;
@@ -129,7 +132,6 @@ impl Service for Health {
     }
 
     fn tick(here: &mut LocalContext<'_>) {
-        here.live.health.is_stale |= here.quorum.is_some_and(|quorum| !quorum.all_moncluster);
         local::report_checks(here);
     }
 

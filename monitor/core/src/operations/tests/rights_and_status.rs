@@ -1,6 +1,7 @@
 //! Caps, keys, health and status, compared with the source of Ceph 18.2.7 and 20.2.4.
 
 use mon_store::KvStore;
+use mon_types::encode::Encode;
 use mon_types::health::{HealthCheckMap, Severity};
 use mon_types::id::{Rank, Version};
 use mon_types::kv::Transaction;
@@ -8,7 +9,7 @@ use mon_types::message::{MCommand, MMonHealthChecks, MMonSubscribe, Message, Sub
 use mon_types::release::Release;
 use serde_json::{Value, json};
 
-use super::failover::forwards;
+use super::failover::{become_peon, forwards};
 use super::harness::{World, addrs, command_message, fsid};
 use super::health_checks::{check, run, set};
 use crate::event::{DiskUse, IdOrigin};
@@ -39,6 +40,23 @@ fn a_ceph_mon_leader_gets_the_osd_id_as_the_source() {
         let session = world.open_session(1, "osd.3", "profile osd");
         world.client_send(session, 1, command_message(&json!({"prefix": "osd set", "key": "noout"})));
         assert_eq!(forwards(&mut world)[0].message.source.to_string(), source);
+    }
+}
+
+/// ceph-mon stores a service's checks with that service's value, without a new health version.
+#[test]
+fn a_peon_loads_the_health_checks_of_every_ceph_mon_commit() {
+    let mut world = World::new();
+    world.view.all_moncluster = false;
+    become_peon(&mut world);
+    for code in ["OSD_DOWN", "OSD_FULL"] {
+        let (mut checks, mut bytes, mut value) = (HealthCheckMap::default(), Vec::new(), Transaction::new());
+        checks.add(code, Severity::Warning, "summary");
+        checks.encode(&mut bytes);
+        value.put("health", "osdmap", bytes);
+        world.in_flight = Some(value);
+        world.commit();
+        assert!(world.json(json!({"prefix": "health"}))["checks"][code].is_object(), "{code}");
     }
 }
 
