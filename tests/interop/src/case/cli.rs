@@ -259,11 +259,11 @@ pub(crate) fn tell_ping_daemon(world: &World) -> Result<()> {
     Ok(())
 }
 
-/// Runs `ceph ping`. Ceph 16's library sometimes dies of a signal while it pings, whichever monitor replies; then
-/// this retries.
+/// Runs `ceph ping`. `MonClient::ping_monitor` connects before it creates its `MonConnection`, so the client
+/// segfaults if the monitor's greeting arrives in between; then this retries.
 fn ping(cluster: &Cluster, target: &str) -> Result<Value> {
     wait::until("ceph ping to exit normally", Duration::from_secs(20), || {
         let said = cluster.ceph(&["ping", target])?;
-        if said.code == KILLED && cluster.ceph_root.release == 16 { Ok(None) } else { said.json().map(Some) }
+        if said.code == KILLED { Ok(None) } else { said.json().map(Some) }
     })
 }
