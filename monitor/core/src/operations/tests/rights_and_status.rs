@@ -240,8 +240,12 @@ fn config_get_trims_the_entity_at_release_20() {
 #[test]
 fn log_takes_a_level() {
     let mut world = World::new();
-    run(&mut world, json!({"prefix": "log", "logtext": ["hello"], "level": "warn"}));
-    assert!(world.text(&json!({"prefix": "log last"})).contains("[WRN] hello"));
+    let log = |level: &str| json!({"prefix": "log", "logtext": [level], "level": level});
+    for (level, tag) in [("warn", "WRN"), ("WARNING", "WRN"), ("err", "ERR")] {
+        run(&mut world, log(level));
+        assert!(world.text(&json!({"prefix": "log last"})).contains(&format!("[{tag}] {level}")));
+    }
+    assert_eq!(world.run(&log("fatal")).code, -22);
 }
 
 #[test]

@@ -79,13 +79,24 @@ fn log(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
         rank: EntityInstanceName { kind: requester.entity.kind as u8, number: -1 },
         addrs: requester.addrs.clone(),
         stamp: round.now.wall,
-        priority: call.arguments.text("level").and_then(Priority::from_word).unwrap_or(Priority::INFO),
+        priority: parse_level(call.arguments.text("level").unwrap_or("info"))?,
         message,
         channel: CHANNEL_CLUSTER.into(),
         ..entry::blank()
     };
     round.next.log.push(entry);
     Ok(Prepared::changed(CommandReply::default()))
+}
+
+/// Parses the level of `log`, with the spellings of `LogEntry::str_to_level`.
+fn parse_level(level: &str) -> Result<Priority, Failure> {
+    match level.to_lowercase().as_str() {
+        "warning" => Ok(Priority::WARN),
+        "err" => Ok(Priority::ERROR),
+        word => Priority::from_word(word).ok_or_else(|| {
+            Failure::refused(Errno::EINVAL, "invalid log level: use debug, info, sec, warn or error")
+        }),
+    }
 }
 
 /// Number of entries that `log last` shows by default.
