@@ -2,12 +2,15 @@
 
 use mon_osdmap::PoolId;
 use mon_osdmap::pool::{Pool, PoolFlags};
-use mon_types::encode::Encode;
-use mon_types::kv::Transaction;
-use mon_types::message::{MPoolOp, MRemoveSnaps, Message};
+use mon_types::encode::{Decode, Encode};
+use mon_types::kv::{KvRead, Transaction};
+use mon_types::message::{MMonMgrReport, MPoolOp, MRemoveSnaps, Message};
+use mon_types::pgmap::PgMapDigest;
 use serde_json::json;
 
 use super::harness::{World, fsid};
+use super::manager::report;
+use super::pool_guards::start_manager;
 use super::stretch::run_all;
 
 const CREATE_SNAP: u32 = 0x11;
@@ -134,4 +137,25 @@ fn force_remove_snap_spares_snapshots_that_exist_or_are_to_come() {
     assert_eq!((force(&mut world, 2), queued(&world, 1)), (-16, vec![]));
     assert_eq!(pool_op(&mut world, 1, DELETE_SNAP, 0), 0);
     assert_eq!([force(&mut world, 100), force(&mut world, 2)], [-34, 0]);
+}
+
+#[test]
+fn adjacent_purged_snapshots_share_one_key() {
+    let mut world = with_pools();
+    let manager = start_manager(&mut world);
+    let mut purge = |snaps: &[u64]| -> Vec<(String, (u64, u64))> {
+        assert!(remove_snaps(&mut world, "allow profile mds", &[(5, snaps)]));
+        let mut digest = PgMapDigest::from_bytes(&report(11).digest).unwrap();
+        digest.purged_snaps = vec![(5, queued(&world, 5))];
+        world.client_send(manager, 0, MMonMgrReport { digest: digest.to_bytes(), ..report(11) });
+        world.advance_secs(5);
+        assert_eq!(queued(&world, 5), []);
+        let keys = world.store.scan("osd_snap", "purged_snap_", 10).unwrap().into_iter();
+        keys.map(|(key, value)| (key, Decode::from_bytes(&value[..16]).unwrap())).collect()
+    };
+    let run = |first: u64, end: u64| (format!("purged_snap_5_{:016x}", end - 1), (first, end));
+    assert_eq!(purge(&[3, 7, 20]), [run(3, 4), run(7, 8), run(20, 21)]);
+    assert_eq!(purge(&[2, 8, 9]), [run(2, 4), run(7, 10), run(20, 21)]);
+    // Two new runs touch the same stored one.
+    assert_eq!(purge(&[4, 5, 6, 10]), [run(2, 11), run(20, 21)]);
 }

@@ -80,7 +80,7 @@ pub(super) fn is_removed(round: &mut Round<'_>, pool: PoolId, snap: u64) -> Resu
 /// Returns the first run of a pool's purged snapshots that ends after `snap`. A run's key contains its last ID.
 pub(super) fn purged_run(view: &View<'_>, pool: PoolId, snap: u64) -> Result<Option<Range<u64>>, Halt> {
     let of_pool = format!("purged_snap_{pool}_");
-    let found = view.store.scan(PREFIX, &format!("{of_pool}{snap:016x}"), 1)?;
+    let found = view.store.scan(PREFIX, &run_key(pool, snap), 1)?;
     let Some((key, value)) = found.first().filter(|(key, _)| key.starts_with(&of_pool)) else {
         return Ok(None);
     };
@@ -160,22 +160,42 @@ pub(super) fn prune_purged_snaps(round: &mut Round<'_>) {
     }
 }
 
-/// Records the snapshots that the next epoch marks as purged.
-pub(super) fn store(inc: &Incremental, value: &mut Transaction) {
-    if inc.new_purged_snaps.is_empty() {
-        return;
+/// Records the snapshots that an epoch marks as purged, and the IDs that it skips. Adjacent runs are merged, so
+/// that a pool needs one key for each gap instead of one for each snapshot.
+pub(super) fn store(
+    view: &View<'_>,
+    inc: &Incremental,
+    skipped: &[(PoolId, u64)],
+    value: &mut Transaction,
+) -> Result<(), Halt> {
+    if !inc.new_purged_snaps.is_empty() {
+        value.put(PREFIX, format!("{BY_EPOCH}{:08x}", inc.epoch.0), inc.new_purged_snaps.to_bytes());
     }
-    let epoch = inc.epoch.0;
-    value.put(PREFIX, format!("{BY_EPOCH}{epoch:08x}"), inc.new_purged_snaps.to_bytes());
-    for (pool, snaps) in &inc.new_purged_snaps {
+    let mut purged = inc.new_purged_snaps.clone();
+    for (pool, snap) in skipped {
+        purged.entry(*pool).or_default().insert(*snap, 1);
+    }
+    for (pool, snaps) in purged {
+        let mut merged = snaps.clone();
         for (first, count) in snaps.iter() {
-            store_run(*pool, first..first + count, inc.epoch, value);
+            let mut from = first.saturating_sub(1);
+            while let Some(run) = purged_run(view, pool, from)?.filter(|run| run.start <= first + count) {
+                value.erase(PREFIX, run_key(pool, run.end - 1));
+                merged.insert(run.start, run.end.saturating_sub(run.start));
+                from = run.end;
+            }
+        }
+        for (first, count) in merged.iter() {
+            value.put(
+                PREFIX,
+                run_key(pool, first + count - 1),
+                ((first, first + count), inc.epoch).to_bytes(),
+            );
         }
     }
+    Ok(())
 }
 
-/// Records a run of a pool's snapshot IDs as purged.
-pub(super) fn store_run(pool: PoolId, run: Range<u64>, epoch: MapEpoch, value: &mut Transaction) {
-    let entry = ((run.start, run.end), epoch).to_bytes();
-    value.put(PREFIX, format!("purged_snap_{pool}_{:016x}", run.end - 1), entry);
+fn run_key(pool: PoolId, last: u64) -> String {
+    format!("purged_snap_{pool}_{last:016x}")
 }

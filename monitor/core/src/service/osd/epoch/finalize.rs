@@ -67,9 +67,7 @@ pub(in crate::service::osd) fn finalize_epoch(
     };
     check_base(round)?;
     value.put_u64(Osd::NAME, LAST_COMMITTED, draft.inc.epoch.0.into());
-    for (pool, snap) in std::mem::take(&mut round.next.osd.unused_snap_ids) {
-        snaps::store_run(pool, snap..snap + 1, draft.inc.epoch, value);
-    }
+    snaps::store(&round.view, &draft.inc, &std::mem::take(&mut round.next.osd.unused_snap_ids), value)?;
     metadata::store(&round.next.osd.metadata, value);
     let map = &base.map;
     let entries = map.osds.len() + map.pg_temp.len() + map.pg_upmap.len() + map.pg_upmap_items.len();
@@ -113,7 +111,6 @@ impl Draft {
         value.put(CREATING_PREFIX, CREATING_KEY, creating.to_bytes());
         let map = if bug::is_on(Bug::MapWithoutCleanup) { next } else { apply(&inc)? };
         inc.encode_features = map.encode_features();
-        snaps::store(&inc, &mut value);
         store(&mut value, inc, &map)?;
         Ok(value)
     }

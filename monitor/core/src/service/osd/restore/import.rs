@@ -65,7 +65,8 @@ pub(super) fn import(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Fai
     value.put_u64(Osd::NAME, FULL_LATEST, version.0);
     value.put_u64(Osd::NAME, LAST_COMMITTED, version.0);
     value.put(CREATING_PREFIX, CREATING_KEY, base.creating.after_import(&base.map, &map).to_bytes());
-    snaps::store(&Incremental { new_purged_snaps: (*map.new_purged_snaps).clone(), ..inc }, &mut value);
+    let purging = Incremental { new_purged_snaps: (*map.new_purged_snaps).clone(), ..inc };
+    snaps::store(&round.view, &purging, &[], &mut value)?;
     round.next.osd.restore.imported = Some(Arc::new(value));
     Ok(Prepared::changed(CommandReply::done(format!("imported epoch {version}"))))
 }
