@@ -1,6 +1,7 @@
 //! Health checks of the monitors, mutes, and their lines in the cluster log.
 
 use mon_types::connection_tracker::{ConnectionReport, ConnectionTracker};
+use mon_types::id::Rank;
 use mon_types::message::MMgrBeacon;
 use serde_json::{Value, json};
 
@@ -158,4 +159,24 @@ fn emergency_ciphers_are_a_warning() {
     let lines =
         ["Monitors are configured to use emergency allowed ciphers", "mon.a accepts keys of type aes"];
     assert_eq!(check(&mut world, "AUTH_EMERGENCY_CIPHERS_SET"), lines);
+}
+
+#[test]
+fn cleared_osd_flags_have_their_own_log_line() {
+    let mut world = World::new();
+    run(&mut world, json!({"prefix": "osd create"}));
+    for (prefix, lines) in [("osd add-noout", 0), ("osd rm-noout", 1)] {
+        run(&mut world, json!({"prefix": prefix, "ids": ["0"]}));
+        world.advance_secs(5);
+        assert_eq!(logged(&mut world, "OSD flags cleared").len(), lines);
+    }
+}
+
+#[test]
+fn time_sync_status_explains_a_skew() {
+    let mut world = World::new();
+    let skews = &mut world.services.state.live.health.skews;
+    (skews.allowed, skews.skews) = (0.05, [(Rank(0), -0.25)].into());
+    let status = world.json(json!({"prefix": "time-sync-status"}));
+    assert_eq!(status["time_skew_status"]["a"]["details"], "clock skew 0.250000s > max 0.05s");
 }

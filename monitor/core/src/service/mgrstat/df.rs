@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use mon_types::encode::DecodeError;
 use mon_types::message::opaque::Versioned;
-use mon_types::message::{MGetPoolStats, MGetPoolStatsReply, MStatfs, MStatfsReply};
+use mon_types::message::{MGetPoolStats, MGetPoolStatsReply, MStatfs, MStatfsReply, PaxosServiceMessage};
 use mon_types::pgmap::{PgMapDigest, StoreStatfs};
 use mon_types::release::Release;
 use serde_json::{Map, Value, json};
@@ -130,7 +130,8 @@ pub(crate) fn pool_stats(view: &View<'_>, asked: &MGetPoolStats) -> Result<MGetP
         .collect::<Result<_, DecodeError>>()
         .map_err(|error| Halt::Invariant(format!("statistics of a pool: {error}")))?;
     let per_pool = digest.osd_sum.num_osds == digest.osd_sum.num_per_pool_osds;
-    Ok(MGetPoolStatsReply { fsid: asked.fsid, pool_stats, per_pool, ..Default::default() })
+    let paxos = PaxosServiceMessage::at(view.maps.mgrstat.versions.last);
+    Ok(MGetPoolStatsReply { paxos, fsid: asked.fsid, pool_stats, per_pool })
 }
 
 #[cfg(test)]

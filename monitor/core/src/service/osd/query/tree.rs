@@ -169,13 +169,13 @@ fn tree(read: &Read<'_>, call: &Call) -> Result<Job, Failure> {
 
 fn tree_from(read: &Read<'_>, call: &Call) -> Result<Job, Failure> {
     let map = requested_map(read, call)?;
-    let wanted = StateFilter::from_args(call)?;
     let name = call.arguments.text("bucket").unwrap_or_default();
     let missing = || Failure::refused(Errno::ENOENT, format!("bucket '{name}' does not exist"));
     let id = map.crush.item_named(name).ok_or_else(missing)?;
     if id >= 0 {
         return Err(Failure::refused(Errno::EINVAL, format!("\"{name}\" is not a bucket")));
     }
+    let wanted = StateFilter::from_args(call)?;
     let format = call.arguments.format();
     Ok(Job::reply(move || {
         let (nodes, _) = filter_nodes(&map, Some(id), &wanted);
