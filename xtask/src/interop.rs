@@ -7,7 +7,7 @@ use anyhow::{Result, ensure};
 
 use crate::gate::{Build, build_now, cargo};
 use crate::report::Report;
-use crate::rotation::Rotation;
+use crate::rotation::{self, Rotation};
 use crate::{kernel, native, paths, previous, stock};
 
 /// Provides the Ceph roots, builds the daemon and the runner, and runs the tests whose name contains the filter,
@@ -34,6 +34,7 @@ pub(crate) fn run(
     }
     let mut runner = Command::new(paths::target().join("mon-interop"));
     runner.arg("test").arg("--mon").arg(paths::target().join("mon")).arg("--stock").arg(stock::folder());
+    runner.args(["--seed", &rotation::seed().to_string()]);
     if has_client {
         runner.arg("--rados-client").arg(client.join("debug/rados-client-check"));
     }

@@ -13,7 +13,7 @@ pub(crate) struct Rotation(pub(crate) u64);
 impl Rotation {
     /// Returns the requested rotation, or else that of the commit.
     pub(crate) fn choose(asked: Option<u64>) -> Self {
-        Self(asked.unwrap_or_else(|| of_commit(&git(&["rev-parse", "HEAD"]).unwrap_or_default())))
+        Self(asked.unwrap_or_else(|| u64::from(seed()) % TURNS))
     }
 
     /// Returns whether the item with this index is in the rotation's quarter.
@@ -29,8 +29,13 @@ impl std::fmt::Display for Rotation {
     }
 }
 
-fn of_commit(hash: &str) -> u64 {
-    u64::from_str_radix(hash.get(..8).unwrap_or_default(), 16).unwrap_or_default() % TURNS
+/// Returns the seed of the current commit.
+pub(crate) fn seed() -> u32 {
+    of_commit(&git(&["rev-parse", "HEAD"]).unwrap_or_default())
+}
+
+fn of_commit(hash: &str) -> u32 {
+    u32::from_str_radix(hash.get(..8).unwrap_or_default(), 16).unwrap_or_default()
 }
 
 #[cfg(test)]
@@ -42,7 +47,7 @@ mod tests {
         for member in 0..9 {
             assert_eq!((0..TURNS).filter(|turn| Rotation(*turn).has(member)).count(), 3, "{member}");
         }
-        assert_eq!(of_commit("0000000d7c"), 1);
+        assert_eq!(of_commit("0000000d7c"), 13);
         assert_eq!(of_commit("no commit"), 0);
         assert_eq!(Rotation::choose(Some(7)), Rotation(7));
     }

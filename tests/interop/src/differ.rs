@@ -60,9 +60,12 @@ pub(crate) struct Options {
     /// After the live steps, freeze the daemons and send this many commands from the signature table.
     #[arg(long, default_value_t = 0, value_name = "STEPS", requires = "live")]
     frozen: usize,
-    /// Generate only commands that start with one of these prefixes.
-    #[arg(long, value_name = "PREFIX")]
+    /// Generate only commands that start with one of these texts, and live episodes with a step that contains one.
+    #[arg(long, value_name = "TEXT")]
     only: Vec<String>,
+    /// Do not compare the fields with this name in the clusters' states, to look past a known difference.
+    #[arg(long, value_name = "FIELD")]
+    ignore: Vec<String>,
     /// Maximum number of reruns for shrinking each new difference.
     #[arg(long, default_value_t = 40, value_name = "RUNS")]
     shrink: usize,
@@ -83,6 +86,7 @@ pub(crate) fn run(binary: &Path, roots: &Path, options: &Options) -> Result<bool
         is_live: options.live,
         is_quorum: options.quorum,
         mixed: options.mixed.as_deref(),
+        ignored: &options.ignore,
     };
     if let Some(file) = &options.replay {
         let text =
@@ -183,17 +187,18 @@ fn explore(setup: Setup<'_>, seed: u32, plan: Plan<'_>, coverage: &mut Coverage)
     Ok(run)
 }
 
-/// Runs the gate's sample of generated steps. The seeds are fixed, so that a run of the gate can be repeated.
+/// Runs the gate's sample of generated steps. The commit determines the seeds, so that each commit tries new ones,
+/// and a run of the gate can be repeated.
 pub(crate) fn sample(world: &World) -> Result<()> {
     let setup = Setup::of(world);
     let mut coverage = Coverage::default();
-    let plan = Plan { steps: 500, frozen: 0, only: &[] };
-    for seed in 1..=2 {
+    let plan = Plan { steps: 1000, frozen: 0, only: &[] };
+    for seed in [world.seed, world.seed.wrapping_add(1)] {
         if let Some((_, difference)) = explore(setup, seed, plan, &mut coverage)?.differences.first() {
             bail!("cargo xtask differ --release {} --seed {seed}\n{difference}", world.ceph_root.release);
         }
     }
-    note(format!("{} steps", coverage.steps()));
+    note(format!("{} steps from seed {}", coverage.steps(), world.seed));
     Ok(())
 }
 

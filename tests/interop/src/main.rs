@@ -53,6 +53,9 @@ enum Command {
         /// still run against all.
         #[arg(long)]
         rotation: Option<usize>,
+        /// The first seed of the case `differ::sample`.
+        #[arg(long, default_value_t = 1)]
+        seed: u32,
         /// Run only the cases whose name contains this.
         #[arg(default_value = "")]
         filter: String,
@@ -87,12 +90,13 @@ enum Command {
 
 fn main() -> ExitCode {
     let ok = match Arguments::parse().command {
-        Command::Test { places, rados_client, rotation, filter } => {
+        Command::Test { places, rados_client, rotation, seed, filter } => {
             let run = runner::Run {
                 binary: &places.mon,
                 ceph_roots: &places.stock,
                 rados_client: rados_client.as_deref(),
                 rotation,
+                seed,
                 filter: &filter,
             };
             let long = if rotation.is_none() { case::LONG } else { &[] };

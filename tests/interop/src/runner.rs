@@ -25,6 +25,8 @@ pub(crate) struct World {
     pub(crate) keep: bool,
     /// Whether this is a rotation of the gate, in which a case may leave out variants.
     pub(crate) is_rotated: bool,
+    /// The first seed of the differential tester's sample.
+    pub(crate) seed: u32,
 }
 
 /// A test that runs once per Ceph release.
@@ -76,6 +78,8 @@ pub(crate) struct Run<'a> {
     pub(crate) rados_client: Option<&'a Path>,
     /// Selects the one release that each case runs against. `None` runs all releases.
     pub(crate) rotation: Option<usize>,
+    /// The first seed of the differential tester's sample.
+    pub(crate) seed: u32,
     /// Only cases whose name contains this.
     pub(crate) filter: &'a str,
 }
@@ -140,6 +144,7 @@ fn run_case(case: &Case, release: u8, run: &Run<'_>) -> Option<String> {
             rados_client: run.rados_client.map(Into::into),
             keep: std::env::var_os("KEEP").is_some(),
             is_rotated: run.rotation.is_some(),
+            seed: run.seed,
         },
         Err(reason) => {
             println!("test {name} ... skipped: {reason}");

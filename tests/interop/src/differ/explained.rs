@@ -235,6 +235,26 @@ pub(super) fn is_avoided(command: &Value, state: &State, release: u8) -> bool {
         "mon set election_strategy" => {
             command["strategy"] == "classic" && state.of("mon dump")["disallowed_leaders"] != ""
         }
+        // ceph-mon 16 resets `max_mds` of a file system that is not down.
+        "fs set" if release == 16 && command["var"] == "down" => {
+            ["0", "false", "no"].iter().any(|word| command["val"] == *word)
+                && list("fs dump", "filesystems")
+                    .map(|fs| &fs["mdsmap"])
+                    .any(|fs| fs["fs_name"] == command["fs_name"] && fs["max_mds"] != 0)
+        }
+        // If the value is invalid, ceph-mon keeps the previous one until it restarts.
+        "config set" if command["force"] == true => {
+            let is_for_mons = |who: &Value| {
+                who.as_str().is_some_and(|who| who.starts_with("mon") || who.starts_with("global"))
+            };
+            let mut options = state.of("config dump").as_array().into_iter().flatten();
+            is_for_mons(&command["who"])
+                && options.any(|set| set["name"] == command["name"] && is_for_mons(&set["section"]))
+        }
+        // ceph-mon fails while the shadow bucket of a rule has the old name of a renamed bucket.
+        "osd crush rule ls-by-class" => buckets()
+            .filter_map(|shadow| shadow["name"].as_str()?.split_once('~'))
+            .any(|(name, _)| buckets().all(|bucket| bucket["name"] != name)),
         "osd crush swap-bucket" => command["source"] == command["dest"],
         // ceph-mon 20 garbles grants that it did not write, and a grant to read removes the right to write.
         "fs authorize" if release >= 20 => {
@@ -255,6 +275,16 @@ pub(super) fn is_avoided(command: &Value, state: &State, release: u8) -> bool {
                 && names.any(|(_, name)| buckets().all(|bucket| bucket["name"] != name))
         }
     }
+}
+
+/// Returns the monitors that may be restarted while no OSD runs. In stretch mode a site then fails with its monitor.
+/// moncluster notices that at once, and ceph-mon only if the restart is slow.
+pub(super) fn restartable<'a>(mons: &[&'a str], state: &State) -> Vec<&'a str> {
+    let map = state.of("mon dump");
+    mons.iter()
+        .copied()
+        .filter(|name| map["stretch_mode"] != true || map["tiebreaker_mon"] == *name)
+        .collect()
 }
 
 /// Returns the command that must come next, because this one leaves a state in which later steps differ for a known reason.

@@ -16,6 +16,9 @@ use super::{Plan, episodes, explained};
 /// Flags of commands that are obsolete, that the manager serves, and that go to `ceph tell`.
 const NOT_FOR_THE_QUORUM: [u64; 3] = [0x2, 0x8, 0x21];
 
+/// Maximum number of random episodes that are tried to find one that `--only` selects.
+const EPISODE_DRAWS_MAX: usize = 10_000;
+
 /// A command of the table.
 #[derive(Debug)]
 struct Signature {
@@ -34,7 +37,8 @@ pub(super) struct Generator {
     mons: &'static [&'static str],
     /// Earlier CRUSH maps, for `osd setcrushmap`.
     crush_maps: Vec<String>,
-    has_calls: bool,
+    /// The texts of `--only`.
+    only: Vec<String>,
     is_live: bool,
     /// The number of steps after which the daemons are frozen, or `None` once they are or if there are none.
     live_steps: Option<usize>,
@@ -51,7 +55,10 @@ impl Generator {
         };
         let mut signatures: Vec<Signature> =
             described.filter_map(signature).filter(|command| is_wanted(&command.prefix)).collect();
-        ensure!(!signatures.is_empty(), "no command starts with any of {only:?}");
+        ensure!(
+            !signatures.is_empty() || (is_live && plan.frozen == 0),
+            "no command starts with any of {only:?}"
+        );
         // Each seed favours some commands, so that sequences of related ones occur.
         for command in &mut signatures {
             command.weight *= if rng.random_bool(0.2) { 5 } else { 1 };
@@ -68,7 +75,7 @@ impl Generator {
             queue: queue.into(),
             mons: setup.mons(),
             crush_maps: Vec::new(),
-            has_calls: only.is_empty(),
+            only: only.to_vec(),
             is_live,
             live_steps,
         })
@@ -81,9 +88,7 @@ impl Generator {
 
     pub(super) fn next(&mut self, pair: &mut Pair) -> Result<Step> {
         if let Some(left) = self.live_steps.filter(|_| self.queue.is_empty()) {
-            self.queue =
-                if left > 0 { episodes::episode(&mut self.rng, pair, self.mons) } else { episodes::freeze() }
-                    .into();
+            self.queue = if left > 0 { self.episode(pair)? } else { episodes::freeze() }.into();
             self.live_steps = (left > 0).then(|| left.saturating_sub(self.queue.len()));
         }
         if let Some(step) = self.queue.pop_front() {
@@ -101,9 +106,12 @@ impl Generator {
         let user = USERS.choose(&mut self.rng).map(|(user, ..)| *user);
         let user = user.filter(|_| self.rng.random_bool(0.2)).unwrap_or(ADMIN).to_owned();
         if !self.is_live && self.rng.random_bool(0.001 * self.mons.len() as f64) {
-            return Ok(Step::restart_monitor(&mut self.rng, self.mons));
+            return Ok(Step::restart_monitor(
+                &mut self.rng,
+                &explained::restartable(self.mons, pair.state()),
+            ));
         }
-        if self.has_calls && self.rng.random_bool(0.06) {
+        if self.only.is_empty() && self.rng.random_bool(0.06) {
             let (call, args) = Arguments::new(&mut self.rng, pair.state(), "").call();
             // Without the cap `osd r`, librados waits for a map forever.
             let user = if ["bootstrap", "roles", "crash"].contains(&user.as_str()) {
@@ -135,6 +143,15 @@ impl Generator {
             command["format"] = json!("plain");
         }
         Ok(Step::Command { command, user, input })
+    }
+
+    fn episode(&mut self, pair: &Pair) -> Result<Vec<Step>> {
+        let is_wanted = |step: &Step| {
+            self.only.is_empty() || self.only.iter().any(|text| step.to_string().contains(text))
+        };
+        let mut episodes = (0..EPISODE_DRAWS_MAX).map(|_| episodes::episode(&mut self.rng, pair, self.mons));
+        let found = episodes.find(|steps| steps.iter().any(is_wanted));
+        found.with_context(|| format!("no live episode contains any of {:?}", self.only))
     }
 }
 

@@ -34,6 +34,8 @@ pub(super) struct Setup<'a> {
     pub(super) is_quorum: bool,
     /// The monitor that is a ceph-mon in both clusters.
     pub(super) mixed: Option<&'a str>,
+    /// Names of state fields that are not compared.
+    pub(super) ignored: &'a [String],
 }
 
 impl<'a> Setup<'a> {
@@ -45,6 +47,7 @@ impl<'a> Setup<'a> {
             is_live: false,
             is_quorum: false,
             mixed: None,
+            ignored: &[],
         }
     }
 
@@ -107,6 +110,7 @@ pub(super) struct Pair {
     pub(super) descriptions: Value,
     /// The commands that only read.
     queries: BTreeSet<String>,
+    ignored: Vec<String>,
 }
 
 impl Pair {
@@ -117,8 +121,16 @@ impl Pair {
             serde_json::from_str(&ceph_mon.command(json!({"prefix": "get_command_descriptions"}))?)?;
         let (is_live, release, queries) =
             (setup.is_live, setup.ceph_root.release, generator::queries(&descriptions));
-        let mut pair =
-            Self { moncluster, ceph_mon, is_live, has_daemons: is_live, release, descriptions, queries };
+        let mut pair = Self {
+            moncluster,
+            ceph_mon,
+            is_live,
+            has_daemons: is_live,
+            release,
+            descriptions,
+            queries,
+            ignored: setup.ignored.to_vec(),
+        };
         if setup.is_live {
             live::deploy([&mut pair.ceph_mon, &mut pair.moncluster], setup.ceph_root.release)?;
         }
@@ -226,7 +238,7 @@ impl Pair {
         // moncluster first, so that a crash of ceph-mon does not hide one of moncluster.
         self.moncluster.observe(scope)?;
         self.ceph_mon.observe(scope)?;
-        Ok(self.moncluster.state.mismatch(&self.ceph_mon.state))
+        Ok(self.moncluster.state.mismatch(&self.ceph_mon.state, &self.ignored))
     }
 
     /// Waits until the states are equal and, in live mode, idle. Returns what still differs at the timeout.

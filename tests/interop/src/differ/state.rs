@@ -87,11 +87,24 @@ impl State {
         self.parts.get(command).map_or(&Value::Null, |(_, json)| json)
     }
 
-    /// Returns the first field that differs from ceph-mon's state.
-    pub(super) fn mismatch(&self, ceph_mon: &Self) -> Option<Mismatch> {
-        Self::COMMANDS
-            .into_iter()
-            .find_map(|command| mismatch(command, self.of(command), ceph_mon.of(command)))
+    /// Returns the first field that differs from ceph-mon's state, apart from those with an ignored name.
+    pub(super) fn mismatch(&self, ceph_mon: &Self, ignored: &[String]) -> Option<Mismatch> {
+        let mut differing =
+            Self::COMMANDS.into_iter().filter(|command| self.of(command) != ceph_mon.of(command));
+        differing.find_map(|command| {
+            mismatch(command, &without(self.of(command), ignored), &without(ceph_mon.of(command), ignored))
+        })
+    }
+}
+
+fn without(json: &Value, names: &[String]) -> Value {
+    match json {
+        Value::Object(members) => {
+            let kept = members.iter().filter(|(key, _)| !names.contains(key));
+            kept.map(|(key, value)| (key, without(value, names))).collect()
+        }
+        Value::Array(items) => items.iter().map(|item| without(item, names)).collect(),
+        Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => json.clone(),
     }
 }
 
@@ -227,8 +240,9 @@ mod tests {
         let dump =
             |epoch, ratio, size| json!({"epoch": epoch, "full_ratio": ratio, "pools": [{"size": size}]});
         let ceph_mon = state(&dump(7, 0.949_999_988, 3));
-        assert!(state(&dump(9, 0.95, 3)).mismatch(&ceph_mon).is_none());
-        let found = state(&dump(7, 0.95, 2)).mismatch(&ceph_mon).unwrap();
+        assert!(state(&dump(9, 0.95, 3)).mismatch(&ceph_mon, &[]).is_none());
+        assert!(state(&dump(7, 0.95, 2)).mismatch(&ceph_mon, &["size".into()]).is_none());
+        let found = state(&dump(7, 0.95, 2)).mismatch(&ceph_mon, &[]).unwrap();
         assert_eq!(
             (&*found.path, &*found.moncluster, &*found.ceph_mon),
             ("osd dump.pools[0].size", "2", "3")
