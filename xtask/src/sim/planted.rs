@@ -14,6 +14,8 @@ use crate::{paths, tidy};
 /// The list of planted bugs, and the simulator that must find them.
 const LIST: &str = "monitor/core/src/bug.rs";
 const SIMULATOR: &str = "monitor/sim";
+/// The digest of the last simulator that found all bugs. It is committed, so that a fresh machine knows it too.
+const RECORD: &str = "xtask/planted-bugs-found.txt";
 
 /// The planted bugs of a run.
 #[derive(Debug)]
@@ -29,7 +31,8 @@ pub(super) struct Planted {
 impl Planted {
     pub(super) fn choose(effort: Effort) -> Result<Self> {
         let digest = digest()?;
-        let known = fs::read_to_string(record()).is_ok_and(|record| record == digest);
+        let known =
+            records().iter().any(|path| fs::read_to_string(path).is_ok_and(|record| record.trim() == digest));
         let rotation = match effort {
             Effort::Gate(rotation) if known => Some(rotation),
             Effort::Gate(_) | Effort::Soak => None,
@@ -50,9 +53,11 @@ impl Planted {
     /// Records that the current simulator found all bugs.
     pub(super) fn remember(&self) -> Result<()> {
         if self.rotation.is_none() {
-            let record = record();
             fs::create_dir_all(paths::cache())?;
-            fs::write(&record, &self.digest).with_context(|| format!("cannot write {}", record.display()))?;
+            for record in records() {
+                fs::write(&record, format!("{}\n", self.digest))
+                    .with_context(|| format!("cannot write {}", record.display()))?;
+            }
         }
         Ok(())
     }
@@ -88,8 +93,9 @@ fn digest() -> Result<String> {
     Ok(digest.finalize().iter().map(|byte| format!("{byte:02x}")).collect())
 }
 
-fn record() -> PathBuf {
-    paths::cache().join("planted-bugs-found")
+/// Returns the committed record, and a copy in the cache for CI, which cannot commit.
+fn records() -> [PathBuf; 2] {
+    [RECORD.into(), paths::cache().join("planted-bugs-found")]
 }
 
 #[cfg(test)]
