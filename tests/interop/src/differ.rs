@@ -45,7 +45,7 @@ pub(crate) struct Options {
     /// Continue with further seeds until this many steps have run in all. A crash of ceph-mon ends a seed early.
     #[arg(long, default_value_t = 0, value_name = "STEPS")]
     total: usize,
-    /// Steps per seed.
+    /// Steps per seed. The last live episode runs to its end.
     #[arg(long, default_value_t = 1000)]
     steps: usize,
     /// Run three OSDs, a manager and an MDS in each cluster, and add I/O and daemon failures to the steps.
@@ -159,7 +159,8 @@ fn explore(setup: Setup<'_>, seed: u32, plan: Plan<'_>, coverage: &mut Coverage)
         coverage.expect(generator.commands());
     }
     let mut run = Run::default();
-    for at in 0..plan.steps + plan.frozen {
+    while run.steps.len() < plan.steps + plan.frozen || generator.is_in_episode() {
+        let at = run.steps.len();
         let step = generator.next(&mut pair)?;
         let start = Instant::now();
         let outcome = pair.run(&step).with_context(|| format!("seed {seed}, step {at}: {step}"))?;

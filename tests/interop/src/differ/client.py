@@ -158,7 +158,19 @@ def purges_snaps(_):
     return becomes_true(lambda: not query("osd dump")["removed_snaps_queue"])
 
 
+def remove_cephfs_snap(_, name):
+    """Returns whether the removal comes to reach the data pool. The MDS tells the monitor only at its next tick."""
+
+    def snap_seq():
+        return next(one for one in query("osd dump")["pools"] if one["pool_name"] == "data")["snap_seq"]
+
+    before = snap_seq()
+    mount().rmdir(f"/.snap/{name}")
+    return becomes_true(lambda: snap_seq() > before)
+
+
 CALLS = {
+    "remove_cephfs_snap": remove_cephfs_snap,
     "has_state": has_state,
     "has_flag": has_flag,
     "manager_command": manager_command,
@@ -177,7 +189,6 @@ CALLS = {
     "read": in_pool(read),
     "fill_osd": fill_osd,
     "mkdir": lambda _, path: mount().mkdir(path, 0o755),
-    "rmdir": lambda _, path: mount().rmdir(path),
     "write_file": write_file,
 }
 

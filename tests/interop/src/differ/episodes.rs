@@ -49,7 +49,7 @@ pub(super) fn episode(rng: &mut ChaCha8Rng, pair: &Pair, mons: &[&str]) -> Vec<S
         6 => vec![
             Step::call("mkdir", vec![json!(format!("/.snap/{name}"))]),
             Step::call("write_file", vec![json!("/file"), json!(name)]),
-            Step::call("rmdir", vec![json!(format!("/.snap/{name}"))]),
+            call("remove_cephfs_snap", &[&name]),
         ],
         7 => {
             let codes = ["technique=reed_sol_van", "technique=cauchy_good", "technique=cauchy_orig"];

@@ -86,6 +86,11 @@ impl Generator {
         self.signatures.iter().map(|command| (&*command.prefix, !command.parameters.is_empty()))
     }
 
+    /// Whether a live episode has steps left.
+    pub(super) fn is_in_episode(&self) -> bool {
+        self.live_steps.is_some() && !self.queue.is_empty()
+    }
+
     pub(super) fn next(&mut self, pair: &mut Pair) -> Result<Step> {
         if let Some(left) = self.live_steps.filter(|_| self.queue.is_empty()) {
             self.queue = if left > 0 { self.episode(pair)? } else { episodes::freeze() }.into();
