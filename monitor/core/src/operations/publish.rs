@@ -28,7 +28,13 @@ impl Operations {
             self.state.live.health.skews = ClockSkews { skews, latencies, allowed, round: report.round };
             self.state.upkeep_due = true;
         }
-        let urgent = consensus.role() != self.published.state
+        // After `quorum exit`, ceph-mon stays in an election in which it takes no part.
+        let role = if consensus.has_exited() && consensus.role() == Role::Probing {
+            Role::Electing
+        } else {
+            consensus.role()
+        };
+        let urgent = role != self.published.state
             || consensus.epoch() != self.published.election_epoch
             || self.state.quorum.is_some() != self.published.ready
             || self.monmap().epoch != self.published.monmap_epoch
@@ -36,8 +42,7 @@ impl Operations {
         if !urgent && cx.now.mono < self.published_at + PUBLISH_INTERVAL {
             return;
         }
-        let mut status =
-            Status { state: consensus.role(), election_epoch: consensus.epoch(), ..Status::default() };
+        let mut status = Status { state: role, election_epoch: consensus.epoch(), ..Status::default() };
         if status.state == Role::Electing && status.election_epoch != self.published.election_epoch {
             self.count("election_call");
         }
