@@ -213,6 +213,8 @@ pub(super) fn is_avoided(command: &Value, state: &State, release: u8) -> bool {
         }),
         // With one unknown name, ceph-mon reports success whichever other monitors are named.
         "mon ok-to-stop" => command["ids"][1].is_string() && command["ids"][0] != command["ids"][1],
+        // ceph-mon ignores a word that is not `type=name`, and then reports another error first.
+        "osd crush set" if command["args"][0].as_str().is_some_and(|word| !word.contains('=')) => true,
         // ceph-mon asserts when it moves an OSD while a weight-set lacks a bucket.
         "osd crush set" | "osd crush create-or-move" | "osd crush move"
             if names_osd && sets().any(|set| set[buckets().count().saturating_sub(1)].is_null()) =>
