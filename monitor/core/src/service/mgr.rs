@@ -209,7 +209,7 @@ fn current<'a>(round: &'a Round<'_>) -> &'a MgrMap {
 }
 
 /// Returns the next epoch's map for editing.
-fn edit<'a>(round: &'a mut Round<'_>) -> &'a mut MgrMap {
+pub(crate) fn edit<'a>(round: &'a mut Round<'_>) -> &'a mut MgrMap {
     let view = round.view;
     let release = view.identity.release;
     round.next.mgr.map.get_or_insert_with(|| {

@@ -56,6 +56,7 @@ use crate::quorum::QuorumView;
 
 pub(crate) use self::commands::blocklist::blocklist_addrs;
 pub(crate) use self::epoch::messages::MapQuery;
+pub(crate) use self::epoch::pending::request_epoch;
 pub(crate) use self::epoch::prune::pinned_epochs;
 pub(crate) use self::epoch::share::{OSDMAP_TOPIC, is_catching_up, is_old_epoch, last_epoch_in, maps_from};
 pub(crate) use self::epoch::trim::clean_epochs;

@@ -180,3 +180,19 @@ fn time_sync_status_explains_a_skew() {
     let status = world.json(json!({"prefix": "time-sync-status"}));
     assert_eq!(status["time_skew_status"]["a"]["details"], "clock skew 0.250000s > max 0.05s");
 }
+
+#[test]
+fn beside_a_ceph_mon_changed_osd_checks_come_with_an_epoch() {
+    for (all_moncluster, epochs) in [(true, 1), (false, 2)] {
+        let mut world = World::new();
+        world.lose_quorum();
+        world.view.all_moncluster = all_moncluster;
+        world.form_quorum();
+        world.advance_secs(10);
+        let before = world.services.osdmap().epoch.0;
+        flag(&mut world, "set", "noout");
+        assert_eq!(check(&mut world, "OSDMAP_FLAGS")[0], "noout flag(s) set");
+        world.advance_secs(10);
+        assert_eq!(world.services.osdmap().epoch.0 - before, epochs);
+    }
+}

@@ -16,7 +16,7 @@ pub(super) fn current<'a>(round: &'a Round<'_>) -> &'a FsMap {
 }
 
 /// Returns the next epoch's map for editing.
-pub(super) fn edit<'a>(round: &'a mut Round<'_>) -> &'a mut FsMap {
+pub(crate) fn edit<'a>(round: &'a mut Round<'_>) -> &'a mut FsMap {
     let view = round.view;
     round.next.fs.map.get_or_insert_with(|| {
         let mut map = view.maps.fs.map.clone();

@@ -10,7 +10,10 @@ use super::{
     CHECKING_SERVICES, Pending, changes, check, filestore, mute, netsplit, old_version, render, stretch,
 };
 use crate::effect::Halt;
-use crate::service::{Round, log};
+use crate::service::fs::{self, Fs};
+use crate::service::mgr::{self, Mgr};
+use crate::service::osd::{self, Osd};
+use crate::service::{Round, Service, log};
 
 pub(super) fn evaluate_health(round: &mut Round<'_>) -> Result<(), Halt> {
     let Some(quorum) = round.view.quorum.filter(|quorum| quorum.is_leader) else { return Ok(()) };
@@ -47,9 +50,28 @@ pub(super) fn evaluate_health(round: &mut Round<'_>) -> Result<(), Halt> {
     changes::log(round, if changed { &logged } else { &all }, &all, &wanted.mutes);
     log_overall(round, &all, &wanted.mutes);
     if changed {
+        if !quorum.all_moncluster {
+            request_epochs(round, &wanted.services);
+        }
         round.next.health = Some(wanted);
     }
     Ok(())
+}
+
+/// Requests a new epoch of each map whose checks change. A ceph-mon peon loads those checks only with a new epoch
+/// (`update_from_paxos`), and would show the old ones until the map changes again.
+fn request_epochs(round: &mut Round<'_>, wanted: &BTreeMap<String, HealthCheckMap>) {
+    let (stored, none) = (&round.view.maps.health.services, HealthCheckMap::default());
+    let changes = |name: &str| wanted.get(name).unwrap_or(&none) != stored.get(name).unwrap_or(&none);
+    if changes(Osd::NAME) && !round.maps.osd.is_paused() {
+        osd::request_epoch(round);
+    }
+    if changes(Fs::NAME) {
+        fs::edit(round);
+    }
+    if changes(Mgr::NAME) {
+        mgr::edit(round);
+    }
 }
 
 /// Logs the overall status on a new leader and whenever it changes (`Monitor::do_health_to_clog`). The entry is

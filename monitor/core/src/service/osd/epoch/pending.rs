@@ -36,7 +36,7 @@ pub(in crate::service::osd) fn set_crush(round: &mut Round<'_>, crush: CrushMap)
 }
 
 /// Ensures that this round proposes a new epoch, even an empty one.
-pub(in crate::service::osd) fn request_epoch(round: &mut Round<'_>) {
+pub(crate) fn request_epoch(round: &mut Round<'_>) {
     if round.next.osd.inc.is_none() {
         let _ = round.next_osdmap();
     }
