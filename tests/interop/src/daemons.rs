@@ -78,8 +78,8 @@ impl Daemons {
         let (kind, id) = name.split_once('.').context("a daemon's name has a dot")?;
         let folder = cluster.chroot_path(name);
         let output = File::options().create(true).append(true).open(cluster.path(&format!("{name}.out")))?;
-        // Without /proc in the chroot, an MDS can respawn only if it was started with its full path.
-        let folder_of_program = if kind == "mds" { "/usr/bin/" } else { "" };
+        // Without /proc in the chroot, an MDS or a manager can respawn only if it was started with its full path.
+        let folder_of_program = if matches!(kind, "mds" | "mgr") { "/usr/bin/" } else { "" };
         let mut command = cluster.ceph_root.daemon(format!("{folder_of_program}{program}"));
         command.args(["-f", "-i", id, "-c"]).arg(cluster.chroot_path("ceph.conf"));
         command.arg(format!("--{kind}-data")).arg(&folder).arg("--keyring").arg(folder.join("keyring"));

@@ -14,6 +14,7 @@ mod shrink;
 mod side;
 mod state;
 mod step;
+mod texts;
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -66,6 +67,9 @@ pub(crate) struct Options {
     /// Do not compare the fields with this name in the clusters' states, to look past a known difference.
     #[arg(long, value_name = "FIELD")]
     ignore: Vec<String>,
+    /// Also compare the messages of replies and health checks. Many differ on purpose, so review the report by hand.
+    #[arg(long)]
+    texts: bool,
     /// Maximum number of reruns for shrinking each new difference.
     #[arg(long, default_value_t = 40, value_name = "RUNS")]
     shrink: usize,
@@ -87,6 +91,7 @@ pub(crate) fn run(binary: &Path, roots: &Path, options: &Options) -> Result<bool
         is_quorum: options.quorum,
         mixed: options.mixed.as_deref(),
         ignored: &options.ignore,
+        compares_texts: options.texts,
     };
     if let Some(file) = &options.replay {
         let text =

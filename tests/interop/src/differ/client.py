@@ -49,6 +49,11 @@ def mount():
     return mounts[0]
 
 
+def unmount(_):
+    while mounts:
+        mounts.pop().shutdown()
+
+
 def write_file(_, path, text):
     file = mount().open(path, os.O_CREAT | os.O_WRONLY | os.O_TRUNC, 0o644)
     mount().write(file, text.encode(), 0)
@@ -148,6 +153,45 @@ def has_flag(_, pool, flag, is_set):
     return becomes_true(lambda: (flag in flags()) == is_set)
 
 
+def has_mds_state(_, name, state):
+    """Returns whether an MDS comes to have this state in the FSMap. None means that it is not listed."""
+
+    def current():
+        fs_map = query("fs dump")
+        daemons = fs_map["standbys"] + [mds for fs in fs_map["filesystems"] for mds in fs["mdsmap"]["info"].values()]
+        return next((mds["state"] for mds in daemons if mds["name"] == name), None)
+
+    return becomes_true(lambda: current() == state)
+
+
+def has_managers(_, active, standbys):
+    """Returns whether this manager comes to be active and available, with this number of standbys."""
+    wanted = {"active_name": active, "available": True, "num_standby": standbys}
+    return becomes_true(lambda: wanted.items() <= query("mgr stat").items())
+
+
+def has_check(_, code, is_raised):
+    """Returns whether a health check comes to be raised, or cleared."""
+    return becomes_true(lambda: (code in query("health")["checks"]) == is_raised)
+
+
+def post_crash(_, name):
+    """Reports a crash of osd.0 as ceph-crash does, and returns the result code."""
+    now = time.strftime("%Y-%m-%dT%H:%M:%S.000000Z", time.gmtime())
+    report = {"crash_id": name, "timestamp": now, "entity_name": "osd.0", "backtrace": []}
+    return command("admin", {"prefix": "crash post"}, json.dumps(report))["code"]
+
+
+def subvolume_caps(_, name):
+    """Returns the caps that a client of a subvolume gets, without the random path, and removes the client."""
+    subvolume = {"vol_name": "f0", "sub_name": name}
+    path = command("admin", {"prefix": "fs subvolume getpath", **subvolume})["output"].strip()
+    command("admin", {"prefix": "fs subvolume authorize", "auth_id": name, **subvolume})
+    entities = query("auth ls")["auth_dump"]
+    command("admin", {"prefix": "fs subvolume deauthorize", "auth_id": name, **subvolume})
+    return [json.dumps(one["caps"]).replace(path, "PATH") for one in entities if one["entity"] == f"client.{name}"]
+
+
 def manager_command(_, words):
     """Returns whether the monitor comes to relay a command to the manager, with success."""
     return becomes_true(lambda: command("admin", words)["code"] == 0)
@@ -173,6 +217,12 @@ CALLS = {
     "remove_cephfs_snap": remove_cephfs_snap,
     "has_state": has_state,
     "has_flag": has_flag,
+    "has_mds_state": has_mds_state,
+    "has_managers": has_managers,
+    "has_check": has_check,
+    "post_crash": post_crash,
+    "subvolume_caps": subvolume_caps,
+    "unmount": unmount,
     "manager_command": manager_command,
     "purges_snaps": purges_snaps,
     "tell": tell,

@@ -3,8 +3,12 @@
 //! Random commands would soon leave PGs inactive and clients blocked on both sides, after which nothing more is learned. So
 //! live steps come in episodes, each of which leaves the cluster able to serve I/O.
 
+mod filesystem;
+mod maintenance;
+mod manager;
+
 use rand::RngExt;
-use rand::seq::IndexedRandom;
+use rand::seq::{IndexedRandom, SliceRandom};
 use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
 
@@ -12,17 +16,53 @@ use super::live::OSDS;
 use super::pair::Pair;
 use super::step::{Event, Step};
 
-/// Generates the next episode of steps.
-pub(super) fn episode(rng: &mut ChaCha8Rng, pair: &Pair, mons: &[&str]) -> Vec<Step> {
-    let (id, tag) = (rng.random_range(0..OSDS), rng.random_range(0..1_000_000));
-    let (osd, ids, name) = (format!("osd.{id}"), json!([id.to_string()]), format!("n{tag}"));
+/// Number of episodes in [`basic`].
+const BASIC: usize = 26;
+
+/// Probability that a monitor restarts during an episode.
+const RESTART_PROBABILITY: f64 = 0.25;
+
+/// Generates an episode's steps, given a new name for the pools or other things that it creates.
+type Episode = fn(&mut ChaCha8Rng, &str) -> Vec<Step>;
+
+/// Draws episodes at random, and each of them once before it repeats one.
+#[derive(Default)]
+pub(super) struct Episodes {
+    left: Vec<usize>,
+}
+
+impl Episodes {
+    /// Generates the next episode of steps.
+    pub(super) fn next(&mut self, rng: &mut ChaCha8Rng, pair: &Pair, mons: &[&str]) -> Vec<Step> {
+        let others = [filesystem::EPISODES, manager::EPISODES, maintenance::EPISODES].concat();
+        if self.left.is_empty() {
+            self.left = (0..BASIC + others.len()).collect();
+            self.left.shuffle(rng);
+        }
+        let (number, name) =
+            (self.left.pop().unwrap_or_default(), format!("n{}", rng.random_range(0..1_000_000)));
+        let mut steps = match number.checked_sub(BASIC) {
+            Some(index) => others[index](rng, &name),
+            None => basic(number, name, rng, pair, mons),
+        };
+        if rng.random_bool(RESTART_PROBABILITY) {
+            steps.insert(rng.random_range(1..=steps.len()), Step::restart_monitor(rng, mons));
+        }
+        steps
+    }
+}
+
+/// Generates one of the episodes on OSD failures, pools and snapshots.
+fn basic(number: usize, name: String, rng: &mut ChaCha8Rng, pair: &Pair, mons: &[&str]) -> Vec<Step> {
+    let id = rng.random_range(0..OSDS);
+    let (osd, ids) = (format!("osd.{id}"), json!([id.to_string()]));
     let command = Step::command;
     let event = |event| Step::Event { event, daemon: osd.clone() };
     let write = |pool: &str, text: &str| Step::call("write", vec![json!(pool), json!("object"), json!(text)]);
     let fill = |kind: &str| Step::call("fill_osd", vec![json!(id), json!(kind)]);
     let delete = |pool: &str| Step::call("delete_pool", vec![json!(pool)]);
     let pgs = pair.state().of("osd dump")["pools"][0]["pg_num"].as_u64().unwrap_or(1);
-    match rng.random_range(0..26) {
+    match number {
         0 => vec![event(Event::Stop), write("p0", &name), event(Event::Start)],
         1 => vec![
             command(json!({"prefix": "osd out", "ids": ids})),
@@ -122,8 +162,7 @@ pub(super) fn episode(rng: &mut ChaCha8Rng, pair: &Pair, mons: &[&str]) -> Vec<S
                 json!({"prefix": "osd df"}),
                 json!({"prefix": "config show", "who": "mon.a"}),
             ];
-            let relayed = Step::call("manager_command", vec![json!(words.choose(rng))]);
-            vec![Step::Event { event: Event::Restart, daemon: "mgr.x".into() }, relayed]
+            vec![self::event(Event::Restart, "mgr.x"), relayed(json!(words.choose(rng)))]
         }
         21 => exceeded_quota(&name),
         22 => vec![
@@ -168,6 +207,19 @@ fn with_option(who: &str, name: &str, value: &str, mut steps: Vec<Step>) -> Vec<
 
 fn call(name: &str, args: &[&str]) -> Step {
     Step::call(name, args.iter().map(|arg| json!(arg)).collect())
+}
+
+fn event(event: Event, daemon: &str) -> Step {
+    Step::Event { event, daemon: daemon.to_owned() }
+}
+
+/// Sends a command of the manager to the monitor, until it succeeds.
+fn relayed(command: Value) -> Step {
+    Step::call("manager_command", vec![command])
+}
+
+fn has_check(code: &str, is_raised: bool) -> Step {
+    Step::call("has_check", vec![json!(code), json!(is_raised)])
 }
 
 fn snapshot_behind_tier(base: &str) -> Vec<Step> {

@@ -9,6 +9,7 @@ use rand_chacha::ChaCha8Rng;
 use serde_json::{Map, Value, json};
 
 use super::arguments::{Arguments, uuid};
+use super::episodes::Episodes;
 use super::pair::{Pair, Setup};
 use super::step::{ADMIN, Step, USERS};
 use super::{Plan, episodes, explained};
@@ -34,6 +35,7 @@ pub(super) struct Generator {
     signatures: Vec<Signature>,
     /// Steps that come before any random one.
     queue: VecDeque<Step>,
+    episodes: Episodes,
     mons: &'static [&'static str],
     /// Earlier CRUSH maps, for `osd setcrushmap`.
     crush_maps: Vec<String>,
@@ -73,6 +75,7 @@ impl Generator {
             rng,
             signatures,
             queue: queue.into(),
+            episodes: Episodes::default(),
             mons: setup.mons(),
             crush_maps: Vec::new(),
             only: only.to_vec(),
@@ -154,7 +157,7 @@ impl Generator {
         let is_wanted = |step: &Step| {
             self.only.is_empty() || self.only.iter().any(|text| step.to_string().contains(text))
         };
-        let mut episodes = (0..EPISODE_DRAWS_MAX).map(|_| episodes::episode(&mut self.rng, pair, self.mons));
+        let mut episodes = (0..EPISODE_DRAWS_MAX).map(|_| self.episodes.next(&mut self.rng, pair, self.mons));
         let found = episodes.find(|steps| steps.iter().any(is_wanted));
         found.with_context(|| format!("no live episode contains any of {:?}", self.only))
     }

@@ -5,9 +5,12 @@ use moncluster_wait as wait;
 use serde_json::{Value, json};
 
 use super::side::Side;
-use crate::daemons::{self, DAEMON_TIMEOUT, active_ranks};
+use crate::daemons::{self, DAEMON_TIMEOUT};
 
 pub(super) const OSDS: usize = 3;
+
+/// The MDSMap flag that `fs fail` sets.
+const NOT_JOINABLE: u64 = 1;
 
 /// Returns the live settings: daemons report often, and the manager changes nothing by itself but `pg_num` and
 /// `pgp_num`.
@@ -71,9 +74,11 @@ pub(super) fn activity(side: &mut Side) -> Result<Option<String>> {
     let status = status(side)?;
     let map = side.state.of("osd dump");
     let list = |name: &str| map[name].as_array().into_iter().flatten();
-    if let Some(osd) =
-        list("osds").find(|osd| (osd["up"] == 1) != side.daemons.is_running(&format!("osd.{}", osd["osd"])))
-    {
+    let is_changing = |osd: &&Value| {
+        let (is_up, flags) = (osd["up"] == 1, format!("{} {}", map["flags_set"], osd["state"]));
+        is_up != side.daemons.is_running(&format!("osd.{}", osd["osd"])) && (is_up || !flags.contains("noup"))
+    };
+    if let Some(osd) = list("osds").find(is_changing) {
         return Ok(Some(format!("osd.{} has up = {}", osd["osd"], osd["up"])));
     }
     let is_resizing = |pool: &&Value| {
@@ -92,9 +97,19 @@ pub(super) fn activity(side: &mut Side) -> Result<Option<String>> {
         states.as_array().into_iter().flatten().filter(is_quiet).filter_map(|s| s["count"].as_u64()).sum();
     Ok(if quiet != list("pools").filter_map(|pool| pool["pg_num"].as_u64()).sum::<u64>() {
         Some(format!("PGs: {states}"))
-    } else if active_ranks(&status).is_empty() {
-        Some("no MDS is active".into())
     } else {
-        None
+        filesystem_activity(side.state.of("fs dump"))
+    })
+}
+
+/// Returns the first file system that has an MDS in transition, or that should have one and has none.
+fn filesystem_activity(fs_map: &Value) -> Option<String> {
+    let mut maps = fs_map["filesystems"].as_array()?.iter().map(|fs| &fs["mdsmap"]);
+    maps.find_map(|map| {
+        let states: Vec<&Value> = map["info"].as_object()?.values().map(|mds| &mds["state"]).collect();
+        let is_offline = map["max_mds"] == 0 || map["flags"].as_u64()? & NOT_JOINABLE != 0;
+        let is_steady = states.iter().all(|state| *state == "up:active" || *state == "up:standby-replay");
+        (!is_steady || (states.is_empty() && !is_offline))
+            .then(|| format!("{} has MDS states {}", map["fs_name"], json!(states)))
     })
 }

@@ -13,7 +13,7 @@ use super::client::Reply;
 use super::side::{Failed, Scope, Side};
 use super::state::{self, Mismatch, State};
 use super::step::{Event, Step};
-use super::{explained, generator, live};
+use super::{explained, generator, live, texts};
 use crate::ceph_root::CephRoot;
 use crate::cluster::Kind;
 use crate::daemons::DAEMON_TIMEOUT;
@@ -36,6 +36,8 @@ pub(super) struct Setup<'a> {
     pub(super) mixed: Option<&'a str>,
     /// Names of state fields that are not compared.
     pub(super) ignored: &'a [String],
+    /// Whether the messages of replies and health checks are compared too.
+    pub(super) compares_texts: bool,
 }
 
 impl<'a> Setup<'a> {
@@ -48,6 +50,7 @@ impl<'a> Setup<'a> {
             is_quorum: false,
             mixed: None,
             ignored: &[],
+            compares_texts: false,
         }
     }
 
@@ -82,6 +85,9 @@ impl Difference {
         let path: String = self.mismatch.path.chars().filter(|letter| !letter.is_ascii_digit()).collect();
         let code =
             |shown: &str| shown.split(' ').next().filter(|_| path == "code").unwrap_or_default().to_owned();
+        if path.starts_with("health message") {
+            return path;
+        }
         format!(
             "{}: {path} {} {}",
             self.step.name(),
@@ -111,6 +117,9 @@ pub(super) struct Pair {
     /// The commands that only read.
     queries: BTreeSet<String>,
     ignored: Vec<String>,
+    compares_texts: bool,
+    /// The health messages that were reported as different. They stay so for many steps.
+    reported: BTreeSet<String>,
 }
 
 impl Pair {
@@ -130,6 +139,8 @@ impl Pair {
             descriptions,
             queries,
             ignored: setup.ignored.to_vec(),
+            compares_texts: setup.compares_texts,
+            reported: BTreeSet::new(),
         };
         if setup.is_live {
             live::deploy([&mut pair.ceph_mon, &mut pair.moncluster], setup.ceph_root.release)?;
@@ -205,6 +216,11 @@ impl Pair {
         // Most steps only read, or are rejected by both. If one of those changes anything, the next comparison shows it.
         let is_query = !self.is_live && self.queries.contains(&step.name());
         let ceph_mon = self.ceph_mon.run(step)?;
+        if matches!(step, Step::Call { .. })
+            && [&moncluster, &ceph_mon].iter().all(|reply| reply.output == "false")
+        {
+            println!("both clusters timed out in {step}");
+        }
         if self.has_daemons && explained::is_unreported_quota(&moncluster, &ceph_mon) {
             return Ok(Outcome::Explained);
         }
@@ -220,10 +236,27 @@ impl Pair {
             (_, Some(found)) if explained::is_freed_memory(&found.path, &found.ceph_mon) => {
                 Outcome::CephMonCrashed(format!("{} is a heap address", found.path))
             }
-            (None, None) => Outcome::Same { code: moncluster.code },
+            (None, None) => match self.compare_texts(&moncluster, &ceph_mon)? {
+                Some(mismatch) => Outcome::RepliesDiffer(difference(mismatch)),
+                None => Outcome::Same { code: moncluster.code },
+            },
             (Some(mismatch), None) => Outcome::RepliesDiffer(difference(mismatch)),
             (Some(mismatch), Some(_)) | (None, Some(mismatch)) => Outcome::Diverged(difference(mismatch)),
         })
+    }
+
+    /// With `--texts`, returns the first message that differs: the reply's, or that of a health check.
+    fn compare_texts(&mut self, moncluster: &Reply, ceph_mon: &Reply) -> Result<Option<Mismatch>> {
+        if !self.compares_texts {
+            return Ok(None);
+        }
+        let health = |side: &mut Side| -> Result<Value> {
+            let output = side.command(json!({"prefix": "health", "detail": "detail", "format": "json"}))?;
+            Ok(serde_json::from_str(&output)?)
+        };
+        let checks = texts::of_health(&health(&mut self.moncluster)?, &health(&mut self.ceph_mon)?);
+        let mut all = texts::of_replies(moncluster, ceph_mon).into_iter().chain(checks);
+        Ok(all.find(|found| !found.path.starts_with("health") || self.reported.insert(found.path.clone())))
     }
 
     /// Returns what to compare after a step. A change outside of that shows with the next command of another service.

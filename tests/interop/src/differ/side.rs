@@ -60,6 +60,8 @@ pub(super) struct Side {
     pub(super) state: State,
     /// The output of `osd stat` at that time, which has the epoch.
     osd_stat: String,
+    /// The same for `mgr stat`.
+    mgr_stat: String,
     kind: Kind,
 }
 
@@ -78,6 +80,7 @@ impl Side {
             cluster,
             state: State::default(),
             osd_stat: String::new(),
+            mgr_stat: String::new(),
             kind,
         };
         side.wait_for_quorum()?;
@@ -130,8 +133,8 @@ impl Side {
     pub(super) fn observe(&mut self, scope: Scope) -> Result<()> {
         self.check_alive()?;
         let query = |prefix: &str| json!({"prefix": prefix, "format": "json"});
-        let [osd_map, crush_map, others @ ..] = State::COMMANDS;
-        // The two large dumps are read only if their version has changed.
+        let [osd_map, crush_map, mgr_map, others @ ..] = State::COMMANDS;
+        // The three large dumps are read only if their version has changed.
         let (osd_stat, crush_version) = (self.command(query("osd stat"))?, self.state.crush_version);
         if osd_stat != self.osd_stat {
             let output = self.command(query(osd_map))?;
@@ -140,7 +143,13 @@ impl Side {
         }
         let crush_map = Some(crush_map).filter(|_| self.state.crush_version != crush_version);
         let others = others.into_iter().filter(|prefix| scope == Scope::All || *prefix == "health");
-        for prefix in crush_map.into_iter().chain(others) {
+        let mut mgr_map = Some(mgr_map).filter(|_| scope == Scope::All);
+        if mgr_map.is_some() {
+            let mgr_stat = self.command(query("mgr stat"))?;
+            mgr_map = mgr_map.filter(|_| mgr_stat != self.mgr_stat);
+            self.mgr_stat = mgr_stat;
+        }
+        for prefix in crush_map.into_iter().chain(mgr_map).chain(others) {
             let output = self.command(query(prefix))?;
             self.state.update(prefix, output)?;
         }
@@ -188,7 +197,7 @@ impl Side {
             ensure!(event == Event::Restart, "a monitor can only be restarted");
             self.cluster.stop(id, Signal::KILL)?;
             // The maps that it loads must be compared, although their versions stay.
-            (self.osd_stat, self.state.crush_version) = (String::new(), None);
+            (self.osd_stat, self.mgr_stat, self.state.crush_version) = (String::new(), String::new(), None);
             self.cluster.start(id)?;
             return self.wait_for_quorum();
         }
@@ -201,6 +210,8 @@ impl Side {
                 self.command(json!({"prefix": "osd down", "ids": [id]}))?;
                 return self.daemons.signal(daemon, Signal::CONT);
             }
+            (Event::Recreate, false) if kind == "mds" => return self.daemons.new_mds(&self.cluster, id),
+            (Event::Recreate, false) if kind == "mgr" => return self.daemons.new_manager(&self.cluster, id),
             (Event::Recreate, false) => {
                 std::fs::remove_dir_all(self.cluster.path(daemon))?;
                 return self.daemons.new_osd(&self.cluster, id.parse()?);

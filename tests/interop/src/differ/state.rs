@@ -52,6 +52,10 @@ const VARYING: &[&str] = &[
 const HEALTH_NOT_COMPARED: &[&str] =
     &["AUTH_", "MGR_", "MON_", "OSD_NO_DOWN_OUT_INTERVAL", "POOL_ERASURE_CODE_MISMATCH"];
 
+/// The compared fields of the MgrMap, besides the names of the standbys.
+const MGR_MAP_COMPARED: &[&str] =
+    &["active_name", "always_on_modules", "available", "flags", "force_disabled_modules", "modules"];
+
 #[derive(Debug, Default)]
 pub(super) struct State {
     /// The raw and the normalised output of each command.
@@ -62,9 +66,10 @@ pub(super) struct State {
 
 impl State {
     /// The commands whose outputs are the state.
-    pub(super) const COMMANDS: [&str; 8] = [
+    pub(super) const COMMANDS: [&str; 9] = [
         "osd dump",
         "osd crush dump",
+        "mgr dump",
         "fs dump",
         "auth ls",
         "config dump",
@@ -135,6 +140,14 @@ pub(super) fn normalise(command: &str, mut json: Value) -> Value {
             // Before Squid, the names of some fields end with a colon and a space.
             let members = json.as_object().into_iter().flatten();
             json = members.map(|(key, value)| (key.trim_end_matches(": "), value.clone())).collect();
+        }
+        // The modules' descriptions come from the managers, and are large.
+        "mgr dump" => {
+            let standbys = json["standbys"].as_array().into_iter().flatten();
+            let mut names: Vec<_> = standbys.map(|standby| standby["name"].to_string()).collect();
+            names.sort();
+            retain(&mut json, |key| MGR_MAP_COMPARED.contains(&key));
+            json["standbys"] = names.into();
         }
         "osd dump" => {
             for list in ["blocklist", "range_blocklist"] {

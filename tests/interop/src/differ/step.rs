@@ -60,7 +60,7 @@ pub(super) enum Event {
     Kill,
     /// SIGSTOP for an OSD, which continues once it is marked down.
     Pause,
-    /// A new, empty OSD with the ID of a stopped one.
+    /// A new daemon with the name of one that does not run. An OSD is empty.
     Recreate,
     /// SIGSTOP for all daemons whose names start with the given text, for the rest of the run.
     Freeze,
