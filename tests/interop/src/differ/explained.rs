@@ -325,6 +325,12 @@ pub(super) fn is_garbled(step: &Step, release: u8) -> bool {
     release >= 20 && command["prefix"] == "config get" && command["key"].as_str().is_none_or(str::is_empty)
 }
 
+/// Whether ceph-mon's output has file systems that the user's `fsname=` caps hide in every other command.
+pub(super) fn is_unfiltered(step: &Step) -> bool {
+    let Step::Command { command, user, .. } = step else { return false };
+    user == "files" && command["prefix"] == "mds stat" && command["format"] == "json"
+}
+
 /// Whether ceph-mon shows a heap address as the ID of a data pool. ceph-mon 18 has done so in a run that could not be
 /// repeated. Its memory is then corrupt, which counts as a crash.
 pub(super) fn is_freed_memory(path: &str, ceph_mon: &str) -> bool {

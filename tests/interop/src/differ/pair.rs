@@ -317,7 +317,8 @@ fn compare(step: &Step, release: u8, moncluster: &Reply, ceph_mon: &Reply) -> Op
         return Some(Mismatch { path: "code".into(), moncluster, ceph_mon });
     }
     let name = step.name();
-    if moncluster.code != 0 || explained::has_own_output(&name) || explained::is_garbled(step, release) {
+    let is_wrong = explained::is_garbled(step, release) || explained::is_unfiltered(step);
+    if moncluster.code != 0 || explained::has_own_output(&name) || is_wrong {
         return None;
     }
     let [moncluster, ceph_mon] = [moncluster, ceph_mon].map(|reply| match state::parse(&reply.output) {
