@@ -71,7 +71,6 @@ const OWN_OUTPUT: &[(&[&str], &str)] = &[
 const REJECTED_ON_PURPOSE: &[(&str, &str)] = &[
     ("osd new", "the input is not valid JSON"),
     ("osd new", "ids must be below"),
-    ("osd crush", "is not a valid CRUSH location"),
     ("osd pool force-remove-snap", "still exists"),
     ("osd pool force-remove-snap", "are not assigned yet"),
     // ceph-mon checks the caps of `osd info` and `fs compat show` for these two, so that `allow r` is enough.
@@ -214,6 +213,8 @@ pub(super) fn is_avoided(command: &Value, state: &State, release: u8) -> bool {
         }),
         // With one unknown name, ceph-mon reports success whichever other monitors are named.
         "mon ok-to-stop" => command["ids"][1].is_string() && command["ids"][0] != command["ids"][1],
+        // ceph-mon ignores a word that is not `type=name`, and then reports another error first.
+        "osd crush set" if command["args"][0].as_str().is_some_and(|word| !word.contains('=')) => true,
         // ceph-mon asserts when it moves an OSD while a weight-set lacks a bucket.
         "osd crush set" | "osd crush create-or-move" | "osd crush move"
             if names_osd && sets().any(|set| set[buckets().count().saturating_sub(1)].is_null()) =>

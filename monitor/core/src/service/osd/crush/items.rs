@@ -45,22 +45,13 @@ pub(in crate::service::osd) const COMMANDS: &[Command] = &[
     }),
 ];
 
-/// Returns the error for an invalid weight, which contains only the errno.
+/// Returns the error for an invalid location or weight, which contains only the errno.
 fn invalid() -> Failure {
     Failure::refused(Errno::EINVAL, "(22) Invalid argument")
 }
 
 fn location_arg(call: &Call) -> Result<Location, Failure> {
-    Location::parse(&call.arguments.texts("args"))
-        .map_err(|bad| Failure::refused(Errno::EINVAL, bad.to_string()))
-}
-
-/// Returns the location up to its first invalid word, as Ceph reads it, and a warning to append to the reply.
-fn lenient_location_arg(call: &Call) -> (Location, String) {
-    match Location::parse(&call.arguments.texts("args")) {
-        Ok(location) => (location, String::new()),
-        Err(bad) => (bad.before, format!("; ignored the location from '{}' on: use type=name", bad.argument)),
-    }
+    Location::parse(&call.arguments.texts("args")).map_err(|_| invalid())
 }
 
 fn weight_arg(call: &Call) -> Result<(f64, u32), Failure> {
@@ -130,13 +121,17 @@ fn create_or_move(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failur
 
 fn add_bucket(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     let (name, kind) = (name_arg(call), call.arguments.text("type").unwrap_or_default());
-    let (location, warning) = lenient_location_arg(call);
+    // A location that fails to parse is not an error here.
+    let location = match Location::parse(&call.arguments.texts("args")) {
+        Ok(location) => location,
+        Err(bad) => bad.before,
+    };
     if round.next_crush().item_named(name).is_some() {
         return unchanged(format!("bucket '{name}' already exists"));
     }
     edit_crush(round, |crush| crush.add_bucket(name, kind, &location))?;
     let to = if location.0.is_empty() { "crush map".into() } else { format!("location {location}") };
-    Ok(changed(round, format!("added bucket {name} type {kind} to {to}{warning}")))
+    Ok(changed(round, format!("added bucket {name} type {kind} to {to}")))
 }
 
 /// Looks up a CRUSH item by name.
@@ -166,13 +161,16 @@ fn move_item(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
 fn link(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     let name = name_arg(call);
     let id = lookup_item(round, name)?;
-    let (location, warning) = lenient_location_arg(call);
+    let location = match Location::parse(&call.arguments.texts("args")) {
+        Ok(location) => location,
+        Err(bad) => bad.before,
+    };
     let what = format!("item id {id} name '{name}' to location {location}");
     if round.next_crush().weight_at(id, &location).is_some() {
         return unchanged(format!("no need to move {what} in crush map"));
     }
     match edit_crush(round, |crush| crush.link_bucket(id, &location)) {
-        Ok(()) => Ok(changed(round, format!("linked {what} in crush map{warning}"))),
+        Ok(()) => Ok(changed(round, format!("linked {what} in crush map"))),
         Err(Failure::Refused(errno, _)) => Err(Failure::refused(errno, format!("cannot link {what}"))),
         Err(halt) => Err(halt),
     }
