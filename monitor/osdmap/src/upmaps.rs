@@ -25,12 +25,12 @@ struct Requirements {
 
 impl OsdMap {
     /// Removes the upmaps that `inc` makes redundant or invalid, as ceph-mon of `release` does. `inc` leads to this map,
-    /// and receives the removals. `previous` is the incremental before it; without that, every upmap is checked.
-    pub fn clean_upmaps(&self, release: Release, previous: Option<&Incremental>, inc: &mut Incremental) {
+    /// and receives the removals. `previous` has the PGs whose `pg_upmap_items` the epoch before has changed; without
+    /// that, every upmap is checked.
+    pub fn clean_upmaps(&self, release: Release, previous: Option<&BTreeSet<PgId>>, inc: &mut Incremental) {
         let touched = AffectedPgs::from_incremental(inc);
         // An entry from which the previous epoch pruned a pair may be invalid without that pair.
-        let may_be_pruned =
-            |pg: &PgId| previous.is_none_or(|previous| previous.new_pg_upmap_items.contains_key(pg));
+        let may_be_pruned = |pg: &PgId| previous.is_none_or(|previous| previous.contains(pg));
         let pgs =
             self.pg_upmap.keys().chain(self.pg_upmap_items.keys()).chain(self.pg_upmap_primaries.keys());
         let mut pgs: Vec<PgId> =

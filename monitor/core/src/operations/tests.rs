@@ -3,6 +3,7 @@
 
 mod audit;
 mod auth;
+mod batched_osd_commands;
 mod batched_writes;
 mod bundles;
 mod caps;

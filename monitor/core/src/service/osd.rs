@@ -55,6 +55,7 @@ use crate::effect::Halt;
 use crate::quorum::QuorumView;
 
 pub(crate) use self::commands::blocklist::blocklist_addrs;
+pub(crate) use self::epoch::conflicts::conflicts_with_pending;
 pub(crate) use self::epoch::messages::MapQuery;
 pub(crate) use self::epoch::pending::request_epoch;
 pub(crate) use self::epoch::prune::pinned_epochs;
@@ -79,6 +80,8 @@ pub(crate) struct Committed {
     /// The creating PGs by primary OSD, computed on first use.
     creating_by_primary: OnceLock<BTreeMap<OsdId, Vec<PgId>>>,
     recent: recent::IncrementalCache,
+    /// The PGs whose `pg_upmap_items` this epoch has changed. `None` if it was loaded as a full map.
+    changed_upmaps: Option<BTreeSet<PgId>>,
     /// The stored encoding of `map`, read on first use. Every new client needs it.
     encoded: OnceLock<Bytes>,
     /// Cached health findings for this map.

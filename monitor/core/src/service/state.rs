@@ -13,7 +13,7 @@ use rand_chacha::rand_core::SeedableRng;
 use super::config::{self, ConfigDb, Origin};
 use super::handler::{Handle, find_handler};
 use super::monmap::{self, Monmap};
-use super::osd::restore;
+use super::osd::{conflicts_with_pending, restore};
 use super::request::{Answer, Call, Failure, Prepared, Requester, rejection_to_reply};
 use super::session::Sessions;
 use super::{Changed, Live, LocalContext, Maps, Next, Read, Round, Service, View};
@@ -233,6 +233,9 @@ impl State {
         run: fn(&mut Round<'_>, &Call) -> Result<Prepared, Failure>,
         call: &Call,
     ) -> Result<Prepared, Halt> {
+        if conflicts_with_pending(&self.round(cx), call) {
+            return Ok(Prepared::NextRound);
+        }
         // Frequent commands need no rollback copy: they validate everything before they change anything.
         let before = (!call.command.is_frequent).then(|| self.next.clone());
         let result = restore::guard(&mut self.round(cx), |round| run(round, call));

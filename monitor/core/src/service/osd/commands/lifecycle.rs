@@ -401,9 +401,6 @@ fn set_max_osd(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> 
             format!("cannot shrink max_osd to {max} because osd.{used} (and possibly others) still in use");
         return Err(Failure::refused(Errno::EBUSY, text));
     }
-    if map.next.new_state.keys().any(|id| i64::from(id.0) >= max && map.is_being_removed(*id)) {
-        return Ok(Prepared::NextRound);
-    }
     map.next.new_max_osd = Some(max.max(0) as u32);
     Ok(changed(round, format!("set new max_osd = {max}")))
 }

@@ -7,7 +7,7 @@ use mon_options::opt;
 use mon_osdmap::crush::CrushMap;
 use mon_osdmap::osd::{FixedWeight, OsdState};
 use mon_osdmap::{ApplyError, Incremental, OsdMap, PgId};
-use mon_types::encode::{Decode, Encode};
+use mon_types::encode::Encode;
 use mon_types::features::Features;
 use mon_types::id::Version;
 use mon_types::kv::Transaction;
@@ -96,12 +96,7 @@ impl Draft {
             prime::prime_pg_temps(&base.map, &next, &base.creating, index, &mut inc);
         }
         clean::remove_obsolete_temps(&next, &mut inc);
-        let has_upmaps = !(base.map.pg_upmap_items.is_empty()
-            && base.map.pg_upmap.is_empty()
-            && base.map.pg_upmap_primaries.is_empty());
-        let previous = base.recent.find(base.versions.last).filter(|_| has_upmaps);
-        let previous = previous.and_then(|encoded| Incremental::from_bytes(&encoded).ok());
-        next.clean_upmaps(self.release, previous.as_ref(), &mut inc);
+        next.clean_upmaps(self.release, base.changed_upmaps.as_ref(), &mut inc);
         fullness::update_pool_full_flags(&next, &mut inc);
         let cleaned = apply(&inc)?;
         // Without its upmap, a PG's up set may equal its `pg_temp`. No OSD requests the removal of such an entry.

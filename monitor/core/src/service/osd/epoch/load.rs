@@ -11,7 +11,6 @@ use crate::bug::{self, Bug};
 use crate::cx::Cx;
 use crate::effect::Halt;
 use crate::service::Service;
-use crate::service::osd::epoch::recent::IncrementalCache;
 use crate::service::osd::{Committed, Osd};
 use crate::service::versions::{Versions, read_optional, read_required};
 
@@ -20,20 +19,14 @@ pub(in crate::service::osd) fn refresh(map: &mut Arc<Committed>, cx: &mut Cx<'_>
     if versions == map.versions {
         return Ok(false);
     }
-    let (next, recent) = match apply_incrementals(map, versions, cx.store)? {
+    let next = match apply_incrementals(map, versions, cx.store)? {
         Some(next) => next,
-        None => (read_full_map(cx.store, versions.last)?, IncrementalCache::default()),
+        None => Committed { map: read_full_map(cx.store, versions.last)?, ..Committed::default() },
     };
     let creating = read_optional(cx.store, CREATING_PREFIX, CREATING_KEY)?;
     let is_lost = bug::is_on(Bug::CreatingGroupsLost) && map.versions.last.0 == 0;
     let creating = creating.filter(|_| !is_lost).unwrap_or_default();
-    *map = Arc::new(Committed {
-        versions,
-        map: next,
-        creating: Arc::new(creating),
-        recent,
-        ..Committed::default()
-    });
+    *map = Arc::new(Committed { versions, creating: Arc::new(creating), ..next });
     if cx.store.read_version(Osd::NAME, FULL_LATEST)? != versions.last {
         // Each ceph-mon writes this key locally, and a scrub compares it.
         let mut note = Transaction::new();
@@ -49,25 +42,27 @@ fn apply_incrementals(
     from: &Committed,
     versions: Versions,
     store: &dyn KvRead,
-) -> Result<Option<(OsdMap, IncrementalCache)>, Halt> {
+) -> Result<Option<Committed>, Halt> {
     let have = Version(from.map.epoch.0.into());
     if have.0 == 0 || have > versions.last || versions.last.0 - have.0 > INCREMENTALS_APPLIED_MAX {
         return Ok(None);
     }
     let (mut map, mut recent) = (from.map.clone(), from.recent.clone());
+    let mut changed_upmaps = from.changed_upmaps.clone();
     for version in have.0 + 1..=versions.last.0 {
         let key = version.to_string();
         let Some(step) = store.read(Osd::NAME, &key)? else { return Ok(None) };
         let inc = Incremental::from_bytes(&step)
             .map_err(|error| StoreError::undecodable(Osd::NAME, &key, &error))?;
         recent.push(Version(version), step);
+        changed_upmaps = Some(inc.new_pg_upmap_items.keys().copied().collect());
         match map.apply(&inc) {
             Ok(next) => map = next,
             // The in-memory map is from a different history.
             Err(_) => return Ok(None),
         }
     }
-    Ok(Some((map, recent)))
+    Ok(Some(Committed { map, recent, changed_upmaps, ..Committed::default() }))
 }
 
 /// Loads the full map of an epoch. The newest is always stored. A pruned one is rebuilt from the nearest earlier
