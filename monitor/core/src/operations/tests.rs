@@ -19,6 +19,7 @@ mod fresh_subscriptions;
 mod fs_replay;
 mod harness;
 mod health_checks;
+mod health_summary;
 mod jobs;
 mod lockout;
 mod log_and_health;

@@ -71,7 +71,9 @@ pub(crate) struct LocalState {
     /// This member's checks, as last sent to the leader.
     leader: Option<HealthCheckMap>,
     /// The overall status that this leader last wrote to the log.
-    log: Option<String>,
+    logged_overall: String,
+    /// The time of that entry, in units of `mon_health_to_clog_interval`. `None` after an election.
+    logged_period: Option<i64>,
     /// Whether to reload: a ceph-mon leader may have written service checks without a new health version.
     is_stale: bool,
     /// Whether the quorum has a ceph-mon, so that any commit may hold such checks.
@@ -125,7 +127,7 @@ impl Service for Health {
         let live = &mut here.live.health;
         live.is_mixed = !quorum.all_moncluster;
         live.members.clear();
-        live.log = None;
+        live.logged_period = None;
         live.leader = None;
         live.is_stale = true;
         local::report_checks(here);

@@ -104,8 +104,8 @@ pub(crate) const NO_EFFECT: &[(&str, &[&str])] = &[
     ),
     ("pool availability is updated on every report from the manager", &["pool_availability_update_interval"]),
     (
-        "health is logged when it changes, so that an idle cluster commits nothing",
-        &["mon_health_to_clog_interval", "mon_health_to_clog_tick_interval"],
+        "mon_health_to_clog_interval alone schedules health summaries, as in ceph-mon",
+        &["mon_health_to_clog_tick_interval"],
     ),
     ("only mon_down_mkfs_grace delays MON_DOWN", &["mon_down_added_grace", "mon_down_uptime_grace"]),
     ("mon_max_mdsmap_epochs alone limits the FSMap history", &["mon_mds_force_trim_to"]),

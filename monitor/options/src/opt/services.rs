@@ -10,9 +10,13 @@ options! {
 
     [Health]
     MON_HEALTH_TO_CLOG: bool = ceph("mon_health_to_clog", "Log health changes and summaries to the cluster log");
+    MON_HEALTH_TO_CLOG_INTERVAL: i64 = ceph("mon_health_to_clog_interval",
+        "Seconds between health summaries in the cluster log; 0 disables them");
     MON_HEALTH_DETAIL_TO_CLOG: bool = ceph("mon_health_detail_to_clog", "Include health detail in the summaries in the cluster log");
     MON_HEALTH_LOG_UPDATE_PERIOD: Duration = ceph("mon_health_log_update_period",
         "Minimum seconds between cluster log entries about one health check");
+    MON_WARN_ON_AUTH_NOT_REQUIRED: bool = own("mon_warn_on_auth_not_required", "true",
+        "Raise AUTH_NOT_REQUIRED if a monitor runs without cephx; ceph-mon has no such health check");
     AUTH_EXPOSE_INSECURE_GLOBAL_ID_RECLAIM: bool = ceph("auth_expose_insecure_global_id_reclaim",
         "Make clients without the fix for CVE-2021-20288 reconnect after login, so that they are reported or rejected at once");
     MON_HEALTH_MAX_DETAIL: i64 = ceph("mon_health_max_detail", "Maximum clients that AUTH_INSECURE_GLOBAL_ID_RECLAIM lists");

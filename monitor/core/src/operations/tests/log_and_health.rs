@@ -236,13 +236,13 @@ fn insecure_key_types_are_reported_since_tentacle() {
     assert!(more.iter().all(|code| names.iter().any(|name| name == code)), "{names:?}");
 }
 
-fn log(world: &mut World) -> Vec<String> {
+pub(super) fn log(world: &mut World) -> Vec<String> {
     let log = world.text(&json!({"prefix": "log last", "num": 1000}));
     log.lines().filter_map(|line| Some(line.split_once(" : cluster ")?.1.to_owned())).collect()
 }
 
 /// Calls an election and forms the quorum again. `world.view` determines the leader.
-fn election(world: &mut World) {
+pub(super) fn election(world: &mut World) {
     world.with(|services, cx| services.election_called(cx));
     world.lose_quorum();
     world.form_quorum();
@@ -321,32 +321,6 @@ fn peon_resends_its_election_entries_until_they_are_committed() {
     mon_store::KvStore::apply(&world.store, &[commit], true).unwrap();
     world.with(|services, cx| services.refresh(cx).unwrap());
     assert_eq!(reported(&mut world), []);
-}
-
-#[test]
-fn overall_health_is_logged_on_change_and_on_a_new_leader() {
-    let mut world = World::of_release(Release::Reef);
-    assert!(log(&mut world).contains(&"[INF] overall HEALTH_OK".to_owned()));
-    world.view.members = BTreeSet::from([Rank(0), Rank(1)]);
-    election(&mut world);
-    world.advance_secs(5);
-    let lines = log(&mut world);
-    let latest: Vec<_> = lines.iter().rev().take(3).rev().map(String::as_str).collect();
-    let detail = "[WRN]     mon.c (rank 2) addr v2:127.0.0.1:3302/0 is down (out of quorum)";
-    let summary = "[WRN] Health detail: HEALTH_WARN 1/3 mons down, quorum a,b";
-    assert_eq!(latest, [summary, "[WRN] [WRN] MON_DOWN: 1/3 mons down, quorum a,b", detail], "{lines:?}");
-    world.run(&json!({"prefix": "health mute", "code": "MON_DOWN", "ttl": "1h"}));
-    (0..100).for_each(|_| world.advance_secs(5));
-    world.view.members.insert(Rank(2));
-    election(&mut world);
-    world.advance_secs(5);
-    let lines = log(&mut world);
-    let count = |text: &str| lines.iter().filter(|line| line.contains(text)).count();
-    // Logged at startup, when the check was muted, and when all monitors were back.
-    assert_eq!(
-        (count("overall HEALTH_OK"), count("Health detail"), count("Cluster is now healthy")),
-        (3, 1, 1)
-    );
 }
 
 /// Measured with ceph-mon 16.2.15 and such a keyring.
@@ -439,6 +413,9 @@ fn health_reports_monitors_without_authentication() {
     );
     assert!(text.contains("    mon.a has auth_service_required = none: "), "{text}");
     assert!(text.contains("    mon.a has auth_cluster_required = none: "), "{text}");
+    world.run(&json!({"prefix": "config set", "who": "mon", "name": "mon_warn_on_auth_not_required", "value": "false"}));
+    world.advance_secs(10);
+    assert!(!world.text(&detail).contains("AUTH_NOT_REQUIRED"));
 }
 
 #[test]

@@ -74,21 +74,23 @@ fn request_epochs(round: &mut Round<'_>, wanted: &BTreeMap<String, HealthCheckMa
     }
 }
 
-/// Logs the overall status on a new leader and whenever it changes (`Monitor::do_health_to_clog`). The entry is
-/// committed with the next change. Unlike Ceph, it is not repeated every ten minutes, so that an idle cluster
-/// commits nothing.
+/// Logs the overall status on a new leader and at each multiple of `mon_health_to_clog_interval`, with details if it has
+/// changed (`Monitor::do_health_to_clog`). The entry is committed with the next change, so an idle cluster commits nothing.
 fn log_overall(round: &mut Round<'_>, all: &HealthCheckMap, mutes: &HealthMutes) {
-    if !round.option(opt::MON_HEALTH_TO_CLOG) {
+    let interval_secs = round.option(opt::MON_HEALTH_TO_CLOG_INTERVAL);
+    if !round.option(opt::MON_HEALTH_TO_CLOG) || interval_secs <= 0 {
+        return;
+    }
+    let period = i64::from(round.now.wall.sec) / interval_secs;
+    if round.live.health.logged_period.replace(period) == Some(period) {
         return;
     }
     let status = render::status(all, mutes);
     let summaries: Vec<&str> = render::unmuted(all, mutes).map(|(_, check)| check.summary.as_str()).collect();
     let overall = format!("{status} {}", summaries.join("; "));
-    if round.live.health.log.as_ref() == Some(&overall) {
-        return;
-    }
-    round.live.health.log = Some(overall);
-    let detail = status != Severity::Ok && round.option(opt::MON_HEALTH_DETAIL_TO_CLOG);
+    let has_changed = round.live.health.logged_overall != overall;
+    round.live.health.logged_overall = overall;
+    let detail = has_changed && status != Severity::Ok && round.option(opt::MON_HEALTH_DETAIL_TO_CLOG);
     let text = render::text(all, mutes, round.now.wall, detail);
     let head = if detail { "Health detail: " } else { "overall " };
     for (number, line) in text.lines().enumerate() {

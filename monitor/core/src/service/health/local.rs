@@ -63,7 +63,9 @@ fn local_checks(here: &LocalContext<'_>) -> HealthCheckMap {
         let detail = format!("mon.{name} has mon_osd_down_out_interval set to 0");
         checks.add("OSD_NO_DOWN_OUT_INTERVAL", Severity::Warning, summary).detail.push(detail);
     }
-    check_auth_disabled(&mut checks, name, settings);
+    if here.option(opt::MON_WARN_ON_AUTH_NOT_REQUIRED) {
+        check_auth_disabled(&mut checks, name, settings);
+    }
     check_address(&mut checks, here);
     let insecure = here.sessions.iter().map(|(_, session)| &session.requester);
     let mut insecure = insecure.filter(|client| client.id_origin == IdOrigin::ReclaimedInsecurely).peekable();
