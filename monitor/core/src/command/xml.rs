@@ -95,8 +95,7 @@ impl<'a> Writer<'a> {
             Value::Bool(_) | Value::Number(_) => self.out.push_str(&value.to_string()),
             Value::String(text) => escape(text, &mut self.out),
             Value::Array(all) => self.write_children(name, |writer| {
-                let name = xml_names::element(&writer.path, all.first().is_some_and(Value::is_object));
-                all.iter().for_each(|value| writer.element(name, value));
+                all.iter().for_each(|item| writer.element(xml_names::element(&writer.path, item), item));
             }),
             Value::Object(all) => self.write_children(name, |writer| {
                 all.iter().for_each(|(name, value)| writer.element(name, value));

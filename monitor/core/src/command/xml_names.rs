@@ -1,5 +1,7 @@
 //! The names that XML has and JSON lacks: of the root element, and of the elements of a list.
 
+use serde_json::Value;
+
 use super::arguments::Arguments;
 
 /// Returns the name of the root element for a command whose table entry sets none.
@@ -15,8 +17,10 @@ pub(crate) fn root<'a>(command: &'a str, arguments: &Arguments) -> &'a str {
         "osd getmaxosd" => "getmaxosd",
         "osd find" => "osd_location",
         "osd utilization" => "utilization",
-        "osd lspools" | "osd pool ls" => "pools",
-        "osd pool get" => "pool",
+        "osd lspools" | "osd pool availability-status" | "osd pool ls" => "pools",
+        "osd pool get" | "osd pool stretch show" => "pool",
+        "osd create" | "osd new" => "created_osd",
+        "osd crush get-tunable" => "tunable",
         "osd pool get-quota" => "pool_quotas",
         "osd crush rule dump" if arguments.has("name") => "rule",
         "osd crush rule dump"
@@ -37,8 +41,8 @@ pub(crate) fn root<'a>(command: &'a str, arguments: &Arguments) -> &'a str {
     }
 }
 
-/// Returns the name of a list's elements. `path` holds the names from the root element to the list.
-pub(super) fn element(path: &[&str], is_object: bool) -> &'static str {
+/// Returns the name of a list's element. `path` holds the names from the root element to the list.
+pub(super) fn element(path: &[&str], item: &Value) -> &'static str {
     match path {
         ["status", "quorum"] => "rank",
         ["status", "quorum_names"] => "id",
@@ -69,6 +73,9 @@ pub(super) fn element(path: &[&str], is_object: bool) -> &'static str {
             "modules" | "available_modules" | "enabled_modules" | "disabled_modules" | "always_on_modules",
         ]
         | [.., "always_on_modules", _] => "module",
+        [.., "force_disabled_modules"] => "module",
+        [.., "see_also"] => "option",
+        [.., "tags"] => "tag",
         [.., "enum_allowed"] => "value",
         [.., "active_clients"] => "client",
         [.., "reports"] => "report",
@@ -77,7 +84,7 @@ pub(super) fn element(path: &[&str], is_object: bool) -> &'static str {
         [.., "options" | "flags"] => "option",
         [.., "services"] => "service",
         [.., "sig"] => "arg",
-        _ => fs_element(path).or_else(|| osd_element(path, is_object)).unwrap_or("item"),
+        _ => fs_element(path).or_else(|| osd_element(path, item)).unwrap_or("item"),
     }
 }
 
@@ -87,7 +94,8 @@ fn fs_element(path: &[&str]) -> Option<&'static str> {
         ["filesystems", _, "data_pools"] => "data_pool",
         [.., "filesystems"] => "filesystem",
         [.., "standbys"] if path.contains(&"fsmap") => "info",
-        [.., "by_rank"] | [.., "mdsmap", "in" | "failed" | "damaged" | "stopped"] => "mds",
+        [.., "standbys"] => "standby",
+        [.., "by_rank" | "export_targets"] | [.., "mdsmap", "in" | "failed" | "damaged" | "stopped"] => "mds",
         [.., "mdsmap", "data_pools"] => "pool",
         [.., "qdb_cluster"] => "member",
         ["cephfs_features"] => "feature",
@@ -95,15 +103,27 @@ fn fs_element(path: &[&str]) -> Option<&'static str> {
     })
 }
 
-fn osd_element(path: &[&str], is_object: bool) -> Option<&'static str> {
+fn osd_element(path: &[&str], item: &Value) -> Option<&'static str> {
     Some(match path {
         ["pg map", "up"] => "up_osd",
         ["pg map", "acting"] => "acting_osd",
         ["osd map", "up" | "acting"] | [.., "osd_metadata" | "osd_epochs"] => "osd",
-        ["pools"] if !is_object => "pool_name",
-        ["rules"] if !is_object => "name",
+        ["pools"] if !item.is_object() => "pool_name",
+        ["rules"] if !item.is_object() => "name",
         [.., "pools" | "purged_snaps" | "weight_sets"] => "pool",
-        [.., "osds"] if is_object => "osd_info",
+        [.., "removed_snaps_queue" | "new_removed_snaps" | "new_purged_snaps" | "per_pool"] => "pool",
+        [.., "snaps"] => "interval",
+        [.., "tiers"] => "pool_id",
+        [.., "grade_table"] => "value",
+        [.., "pg_upmap" | "pg_upmap_items" | "mappings"] => "mapping",
+        [.., "pg_upmap_primaries"] => "primary_mapping",
+        [.., "pg_temp"] => "osds",
+        [.., "primary_temp"] if item.is_string() => "pgid",
+        [.., "primary_temp"] => "osd",
+        ["blocklist" | "range_blocklist"] => "entry",
+        [.., "crush_node_flags" | "device_class_flags", _] => "flag",
+        [.., "ids"] => "id",
+        [.., "osds"] if item.get("uuid").is_some() => "osd_info",
         [.., "osds"] => "osd",
         [.., "flags_set"] => "flag",
         [.., "osd_xinfo"] => "xinfo",

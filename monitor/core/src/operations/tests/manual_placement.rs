@@ -74,3 +74,13 @@ fn crush_map_with_unbounded_tries_is_rejected() {
     crush.tunables.choose_total_tries = u32::MAX;
     assert_eq!(set(&mut world, &crush), -22);
 }
+
+#[test]
+fn an_ignored_location_word_is_logged() {
+    let mut world = World::new();
+    run(
+        &mut world,
+        &json!({"prefix": "osd crush add-bucket", "name": "h", "type": "host", "args": ["rack1"]}),
+    );
+    assert!(world.text(&json!({"prefix": "log last"})).contains("ignored the location from \"rack1\" on"));
+}

@@ -321,7 +321,8 @@ fn ranks_weights_addresses_and_strategies_are_set() {
 #[test]
 fn unknown_names_and_out_of_range_ranks_succeed_like_ceph_mon() {
     let mut world = World::new();
-    ok(&mut world, &json!({"prefix": "mon ok-to-stop", "ids": ["zz"]}));
+    let unknown = world.run(&json!({"prefix": "mon ok-to-stop", "ids": ["zz"]}));
+    assert_eq!((unknown.code, &*unknown.message), (0, "invalid mon(s) specified: [zz]"));
     ok(&mut world, &json!({"prefix": "mon ok-to-rm", "id": "zz"}));
     let reply = world.run(&json!({"prefix": "mon set-rank", "name": "a", "rank": 5}));
     assert_eq!(

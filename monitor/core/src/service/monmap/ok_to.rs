@@ -50,12 +50,17 @@ fn remove(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
 
 fn stop(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
     let ids = call.arguments.texts("ids");
-    // As in Ceph, unknown names are ignored.
     let left: Vec<_> = quorum_names(read).into_iter().filter(|one| !ids.contains(one)).collect();
-    let stopped = ids.join(",");
-    if left.len() >= read.monmap().majority() {
-        let text = format!("quorum should be preserved ({}) after stopping [{stopped}]", left.join(","));
-        return Ok(CommandReply::done(text));
+    let (available, stopped) = (left.join(","), ids.join(","));
+    if left.len() < read.monmap().majority() {
+        return busy(format!(
+            "not enough monitors would be available ({available}) after stopping mons [{stopped}]"
+        ));
     }
-    busy(format!("stopping {stopped} would leave too few monitors in quorum"))
+    // As in Ceph, an unknown name is not an error.
+    let unknown: Vec<_> = ids.into_iter().filter(|name| !read.monmap().mons.contains_key(*name)).collect();
+    Ok(CommandReply::done(match unknown.is_empty() {
+        true => format!("quorum should be preserved ({available}) after stopping [{stopped}]"),
+        false => format!("invalid mon(s) specified: [{}]", unknown.join(",")),
+    }))
 }

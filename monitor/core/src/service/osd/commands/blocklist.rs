@@ -8,7 +8,7 @@ use mon_types::time::UTime;
 use serde_json::{Value, json};
 
 use crate::command::arguments::Format;
-use crate::command::timestamp;
+use crate::command::{format, timestamp, xml};
 use crate::effect::CommandReply;
 use crate::service::command::{Command, Xml, read, write};
 use crate::service::osd::epoch::pending::{changed, request_epoch};
@@ -156,13 +156,22 @@ fn list(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
             lines(&map.blocklist, "") + &lines(&map.range_blocklist, "cidr:")
         }
         Format::Json | Format::JsonPretty => {
-            // ceph-mon prints two concatenated JSON arrays.
+            // ceph-mon prints two documents in a row.
             let entries = |list: &Blocklist, key: &str| -> Value {
                 list.iter()
                     .map(|(addr, until)| json!({ key: shown(&addr.0), "until": timestamp::text(*until) }))
                     .collect()
             };
-            format!("{}{}", entries(&map.blocklist, "addr"), entries(&map.range_blocklist, "range"))
+            let print = |root: &str, list: Value| {
+                let json = CommandReply::output(format::json(call.arguments.format(), &list));
+                let output = xml::reply(&call.arguments, Some(root), json).output;
+                let is_indented =
+                    output.trim_ascii_end().contains(&b'\n') || call.arguments.format() != Format::Json;
+                String::from_utf8_lossy(if is_indented { &output } else { output.trim_ascii_end() })
+                    .into_owned()
+            };
+            print("blocklist", entries(&map.blocklist, "addr"))
+                + &print("range_blocklist", entries(&map.range_blocklist, "range"))
         }
     };
     let count = map.blocklist.len() + map.range_blocklist.len();

@@ -4,14 +4,15 @@ use mon_options::opt;
 use mon_osdmap::OsdId;
 use mon_osdmap::crush::{Bucket, CrushMap, EditError, Location, WeightSets, fixed_weight};
 use mon_osdmap::osd::OsdState;
+use mon_types::log::{CHANNEL_CLUSTER, Priority};
 
 use super::edit_crush;
 use crate::effect::CommandReply;
-use crate::service::Round;
 use crate::service::command::{Command, write};
 use crate::service::osd::commands::osd_arg;
 use crate::service::osd::epoch::pending::changed;
 use crate::service::request::{Call, Errno, Failure, Prepared};
+use crate::service::{Round, log};
 
 pub(in crate::service::osd) const COMMANDS: &[Command] = &[
     write(
@@ -52,6 +53,16 @@ fn invalid() -> Failure {
 
 fn location_arg(call: &Call) -> Result<Location, Failure> {
     Location::parse(&call.arguments.texts("args")).map_err(|_| invalid())
+}
+
+/// As in Ceph, ignores the location from its first invalid word on. The reply stays Ceph's, so the cluster log reports it.
+fn lenient_location_arg(round: &mut Round<'_>, call: &Call) -> Location {
+    Location::parse(&call.arguments.texts("args")).unwrap_or_else(|bad| {
+        let text =
+            format!("{} ignored the location from {:?} on: expected type=name", call.name(), bad.argument);
+        log::write(round, Priority::WARN, CHANNEL_CLUSTER, text);
+        bad.before
+    })
 }
 
 fn weight_arg(call: &Call) -> Result<(f64, u32), Failure> {
@@ -121,15 +132,21 @@ fn create_or_move(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failur
 
 fn add_bucket(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     let (name, kind) = (name_arg(call), call.arguments.text("type").unwrap_or_default());
-    // A location that fails to parse is not an error here.
-    let location = match Location::parse(&call.arguments.texts("args")) {
-        Ok(location) => location,
-        Err(bad) => bad.before,
-    };
+    let location = lenient_location_arg(round, call);
     if round.next_crush().item_named(name).is_some() {
         return unchanged(format!("bucket '{name}' already exists"));
     }
-    edit_crush(round, |crush| crush.add_bucket(name, kind, &location))?;
+    let mut crush = round.next_crush().clone();
+    let id = crush.add_bucket(name, kind, &Location::default())?;
+    if !location.0.is_empty() {
+        crush.move_bucket(id, &location).map_err(|error| {
+            Failure::refused(
+                Errno::from(&error),
+                format!("error moving bucket '{name}' to location {location}"),
+            )
+        })?;
+    }
+    super::set_crush(round, crush);
     let to = if location.0.is_empty() { "crush map".into() } else { format!("location {location}") };
     Ok(changed(round, format!("added bucket {name} type {kind} to {to}")))
 }
@@ -161,10 +178,7 @@ fn move_item(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
 fn link(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     let name = name_arg(call);
     let id = lookup_item(round, name)?;
-    let location = match Location::parse(&call.arguments.texts("args")) {
-        Ok(location) => location,
-        Err(bad) => bad.before,
-    };
+    let location = lenient_location_arg(round, call);
     let what = format!("item id {id} name '{name}' to location {location}");
     if round.next_crush().weight_at(id, &location).is_some() {
         return unchanged(format!("no need to move {what} in crush map"));
@@ -258,7 +272,11 @@ fn swap(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
         );
         return Err(Failure::refused(Errno::EPERM, text));
     }
-    edit_crush(round, |crush| crush.swap_buckets(first, second))?;
+    let mut crush = round.next_crush().clone();
+    crush.swap_buckets(first, second).map_err(|error| {
+        Failure::refused(Errno::from(&error), format!("failed to swap bucket contents: {error}"))
+    })?;
+    super::set_crush(round, crush);
     Ok(changed(round, format!("swapped bucket of {source} to {dest}")))
 }
 

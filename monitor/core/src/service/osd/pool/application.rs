@@ -8,6 +8,7 @@ use serde_json::{Map, Value};
 
 use super::{pool_arg, refused, store_with_last_change, unrecognized_pool};
 use crate::command::format::json as to_json;
+use crate::command::xml;
 use crate::effect::CommandReply;
 use crate::service::command::{Command, Xml, read, write};
 use crate::service::request::{Call, Errno, Failure, Prepared};
@@ -164,20 +165,27 @@ fn get(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
         all.collect::<Map<_, _>>().into()
     };
     let (name, app, key) = (text_arg(call, "pool"), text_arg(call, "app"), text_arg(call, "key"));
-    let form = call.arguments.format();
+    // A single value is printed as it is, even if it looks like JSON.
+    let print = |root: &str, value: Value| {
+        Ok(xml::reply(
+            &call.arguments,
+            Some(root),
+            CommandReply::output(to_json(call.arguments.format(), &value)),
+        ))
+    };
     if name.is_empty() {
         let pools = map.pools.iter().map(|(id, pool)| (map.pool_name_or_empty(*id), apps(pool)));
-        return Ok(CommandReply::output(to_json(form, &pools.collect::<Map<_, _>>().into())));
+        return print("pools", pools.collect::<Map<_, _>>().into());
     }
     let pool = map.pool_named(name).and_then(|id| map.pool(id)).ok_or_else(|| unrecognized_pool(name))?;
     if app.is_empty() {
-        return Ok(CommandReply::output(to_json(form, &apps(pool))));
+        return print(name, apps(pool));
     }
     let metadata = pool.application_metadata.get(app.as_bytes());
     let metadata = metadata
         .ok_or_else(|| refused(Errno::ENOENT, format!("pool '{name}' has no application '{app}'")))?;
     if key.is_empty() {
-        return Ok(CommandReply::output(to_json(form, &json(metadata))));
+        return print(app, json(metadata));
     }
     let value = metadata.get(key.as_bytes()).ok_or_else(|| refused(Errno::ENOENT, no_key(app, name, key)))?;
     Ok(CommandReply::output(format!("{value}\n")))
