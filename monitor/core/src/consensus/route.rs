@@ -59,7 +59,7 @@ impl Consensus {
                     self.paxos.handle_read_index(cx, from, &m);
                 }
             }
-            Message::StepDown(m) => self.handle_step_down(cx, from, &m),
+            Message::StepDown(m) => self.handle_step_down(cx, from, &m)?,
             Message::Follow(m) => {
                 if m.fsid == self.identity.fsid {
                     self.paxos.handle_follow(cx, from, &m)?;

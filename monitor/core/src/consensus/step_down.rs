@@ -58,6 +58,16 @@ impl Consensus {
         match then {
             AfterStepDown::TakePart => Ok(()),
             AfterStepDown::StayOut => {
+                // Otherwise the leader would list this peon until its heartbeat timeout.
+                if let Some(view) =
+                    self.view.as_ref().filter(|view| view.all_moncluster && self.role == Role::Peon)
+                {
+                    cx.out.send(
+                        &view.leader_addrs,
+                        StepDown { epoch: view.epoch, successor: view.leader },
+                        None,
+                    );
+                }
                 self.exited = true;
                 self.bootstrap(cx, "quorum exit requested")
             }
@@ -130,13 +140,21 @@ impl Consensus {
         self.stepping.map(|stepping| stepping.deadline)
     }
 
-    /// Handles the leader's announcement that it steps down.
-    pub(super) fn handle_step_down(&mut self, cx: &mut Cx<'_>, from: &AddrVec, m: &StepDown) {
+    /// Handles the announcement that the leader steps down, or that a peon leaves the quorum.
+    pub(super) fn handle_step_down(
+        &mut self,
+        cx: &mut Cx<'_>,
+        from: &AddrVec,
+        m: &StepDown,
+    ) -> Result<(), Halt> {
+        if self.view.as_ref().is_some_and(|view| view.is_leader && view.epoch == m.epoch) {
+            return self.lost_peer(cx, from);
+        }
         let of_our_leader = self.view.as_ref().is_some_and(|view| {
             view.epoch == m.epoch && view.leader_addrs == *from && self.role == Role::Peon
         });
         if !of_our_leader {
-            return;
+            return Ok(());
         }
         if self.members.me() == Some(m.successor) {
             cx.out.log(Level::Info, "the leader hands over to this monitor");
@@ -144,5 +162,6 @@ impl Consensus {
         } else {
             self.with_elector(cx, |elector, cx, input| elector.expect_successor(cx, input, m.successor));
         }
+        Ok(())
     }
 }

@@ -145,6 +145,15 @@ fn quorum_enter_does_not_disturb_members_in_quorum() {
 }
 
 #[test]
+fn quorum_exit_shrinks_the_quorum_without_a_timeout() {
+    for node in 0..3 {
+        let mut c = Cluster::up(1, 3);
+        c.execute(node, ConsensusCommand::QuorumExit);
+        c.run_until("a quorum of two", ms(100), |c| c.quorum_size() == 2);
+    }
+}
+
+#[test]
 fn quorum_exit_of_a_leader_hands_over_first() {
     for seed in seeds(6) {
         let mut c = Cluster::up(seed, 3);
