@@ -14,13 +14,22 @@ use crate::bench::BenchArgs;
 use crate::ctl::Ctl;
 use mon_daemon::config::ceph_conf::CephConf;
 use mon_daemon::startup::exit::Failed;
+use mon_daemon::startup::host;
 use mon_options::{BadYaml, Group, Kind, MonName, Options, Row, Source, Update, YamlConf, flag_name};
 use mon_types::release::Release;
 
 /// A parsed `ceph-mon` command line.
 #[derive(Debug)]
 pub(crate) enum Invocation {
-    Perform { action: Action, options: Box<Options> },
+    Perform {
+        action: Action,
+        options: Box<Options>,
+    },
+    /// Print one option or all, as the local sources set them.
+    ShowConfig {
+        name: Option<String>,
+        options: Box<Options>,
+    },
     Help,
     Version,
 }
@@ -28,8 +37,8 @@ pub(crate) enum Invocation {
 /// An operation on a monitor's data directory.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Action {
-    /// Run the monitor.
-    Run { foreground: bool },
+    /// Run the monitor. With `force_sync` it first copies the store of another monitor.
+    Run { foreground: bool, force_sync: bool },
     /// Create the data directory.
     Mkfs { monmap: Option<PathBuf> },
     /// Write the newest monmap of the store to a file.
@@ -235,7 +244,7 @@ impl Sources {
     pub(crate) fn merge(self, variable: impl Fn(&str) -> Option<String>) -> Result<Options, Failed> {
         let mut options = Options::new(MonName { id: self.id, cluster: self.cluster })
             .given_to_ceph_mon(self.as_ceph_mon)
-            .in_process(short_host_name(), std::process::id());
+            .in_process(host::short_name(&variable), std::process::id());
         let found = || find_default_ceph_conf(&options.who().cluster, &variable);
         let path = self.ceph_conf.or_else(|| if self.as_ceph_mon { found() } else { None });
         if let Some(path) = path {
@@ -253,12 +262,6 @@ impl Sources {
         }
         Ok(options)
     }
-}
-
-/// Returns the host name up to the first dot.
-fn short_host_name() -> String {
-    let system = rustix::system::uname();
-    system.nodename().to_string_lossy().split('.').next().unwrap_or_default().to_owned()
 }
 
 fn read_yaml(path: &Path) -> Result<YamlConf, BadYaml> {

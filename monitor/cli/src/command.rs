@@ -1,6 +1,6 @@
 //! Dispatch of the parsed command line.
 
-use std::io::ErrorKind;
+use std::io::{ErrorKind, Write};
 use std::net::SocketAddr;
 use std::path::Path;
 
@@ -27,6 +27,7 @@ use mon_daemon::startup::release;
 use mon_daemon::startup::run;
 use mon_daemon::startup::user;
 use mon_options::Options;
+use mon_options::conf::normal_name;
 
 /// Parses this process's command line and runs the command.
 pub(crate) fn main() -> Result<Exit, Failed> {
@@ -37,7 +38,7 @@ pub(crate) fn main() -> Result<Exit, Failed> {
     }
     match Cli::parse().command {
         Command::Run { monitor, background } => {
-            perform(Action::Run { foreground: !background }, &monitor.options()?)
+            perform(Action::Run { foreground: !background, force_sync: false }, &monitor.options()?)
         }
         Command::Mkfs { monitor, monmap } => perform(Action::Mkfs { monmap }, &monitor.options()?),
         Command::ExtractMonmap { monitor, file } => perform(Action::ExtractMonmap(file), &monitor.options()?),
@@ -96,6 +97,7 @@ fn ceph_mon(arguments: impl IntoIterator<Item = String>) -> Result<Exit, Failed>
     let default = release.map(|release| format!("--default-mon-release={release}"));
     match ceph_mon::parse(default.into_iter().chain(arguments), |name| std::env::var(name).ok())? {
         Invocation::Perform { action, options } => perform(action, &options),
+        Invocation::ShowConfig { name, options } => show_config(name.as_deref(), &options),
         Invocation::Help => {
             println!("{}", ceph_mon::HELP);
             Ok(Exit::Success)
@@ -107,8 +109,21 @@ fn ceph_mon(arguments: impl IntoIterator<Item = String>) -> Result<Exit, Failed>
     }
 }
 
+fn show_config(name: Option<&str>, options: &Options) -> Result<Exit, Failed> {
+    let text = match name {
+        Some(name) => options.show(&normal_name(name)).map(|value| value + "\n").ok_or_else(|| {
+            Failed::new(Exit::Failure, format!("failed to get config option '{name}': option not found"))
+        })?,
+        None => options.show_all().map(|(name, value)| format!("{name} = {value}\n")).collect(),
+    };
+    match std::io::stdout().write_all(text.as_bytes()) {
+        Err(error) if error.kind() != ErrorKind::BrokenPipe => Err(Failed::new(Exit::Failure, error)),
+        Ok(()) | Err(_) => Ok(Exit::Success),
+    }
+}
+
 fn perform(action: Action, options: &Options) -> Result<Exit, Failed> {
-    let foreground = !matches!(action, Action::Run { foreground: false });
+    let foreground = !matches!(action, Action::Run { foreground: false, .. });
     let settings = Settings::from_options(options, foreground)?;
     // The parent of a detached process has already printed the same warnings.
     if !detach::is_detached() {
@@ -121,7 +136,7 @@ fn perform(action: Action, options: &Options) -> Result<Exit, Failed> {
         user::become_user(&settings.process, &[])?;
     }
     match action {
-        Action::Run { .. } => return run::run(&settings),
+        Action::Run { force_sync, .. } => return run::run(&settings, force_sync),
         Action::Mkfs { monmap } => {
             let data = settings.data.display();
             match mkfs::mkfs(&settings, monmap.as_deref())? {
@@ -129,7 +144,9 @@ fn perform(action: Action, options: &Options) -> Result<Exit, Failed> {
                     println!("created mon.{} of cluster {fsid} in {data}", settings.name)
                 }
                 MkfsOutcome::AlreadyExists(fsid) => {
-                    println!("{data} already holds a monitor of cluster {fsid}; left unchanged")
+                    println!(
+                        "'{data}' already exists: it already holds a monitor of cluster {fsid}; left unchanged"
+                    )
                 }
             }
         }

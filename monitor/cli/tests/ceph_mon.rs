@@ -257,3 +257,19 @@ fn ceph_conf_overrides_default_flags_and_flags_override_ceph_conf() {
     assert!(!start(&in_file, "--default-log-to-file=true --no-log-to-file"), "an option overrides the file");
     assert!(!start(&in_file, "--log_to_file=false"), "in its other spelling, too");
 }
+
+/// Deployment scripts ask for the data directory this way.
+#[test]
+fn show_config_prints_options_and_starts_no_monitor() {
+    let folder = Folder::new();
+    std::fs::write(folder.path("ceph.conf"), "[mon.a]\nmon data = /srv/$cluster-$id\n").unwrap();
+    assert_eq!(folder.ceph_mon(0, "-i a -c ceph.conf --show-config-value mon-data"), "/srv/ceph-a\n");
+    let default = folder.ceph_mon(0, "-i a --no-config-file --show-config-value mon_data");
+    assert_eq!(default, "/var/lib/ceph/mon/ceph-a\n");
+    let all = folder.ceph_mon(0, "-i a -c ceph.conf --show-config");
+    assert!(
+        all.starts_with("name = mon.a\ncluster = ceph\n") && all.contains("\nmon_data = /srv/ceph-a\n"),
+        "{all}"
+    );
+    assert!(folder.ceph_mon(1, "-c ceph.conf --show-config-value nothing").contains("option not found"));
+}

@@ -263,8 +263,7 @@ impl Consensus {
                 }
             }
             ConsensusCommand::SyncForce => {
-                let mut write = Transaction::new();
-                SyncMarks::put_force(&mut write);
+                let write = sync::force_sync();
                 cx.out.persist(write, true);
             }
             ConsensusCommand::AddPeerHint(addrs) => {

@@ -29,4 +29,5 @@ pub mod mkfs;
 pub mod now;
 pub mod restore;
 
+pub use consensus::sync::force_sync;
 pub use service::config::stored_options;

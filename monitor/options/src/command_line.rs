@@ -17,6 +17,12 @@ pub struct CommandLine {
     pub monmap: Option<PathBuf>,
     pub extract: Option<PathBuf>,
     pub inject: Option<PathBuf>,
+    pub force_sync: bool,
+    /// Whether `--yes-i-really-mean-it` was given.
+    pub is_confirmed: bool,
+    pub no_config_file: bool,
+    pub show_config: bool,
+    pub show_config_value: Option<String>,
     pub help: bool,
     pub version: bool,
     /// Name, value and source of each option.
@@ -58,6 +64,8 @@ impl CommandLine {
             Some('c') => "conf",
             Some('m') => "mon_host",
             Some('k') => "keyring",
+            Some('K') => "keyfile",
+            Some('M') => "monmap",
             Some('f') => "foreground",
             Some('d') => {
                 self.options.push(("log_to_stderr".into(), "true".into(), source.clone()));
@@ -106,9 +114,16 @@ impl CommandLine {
             "compact" => self.options.push(("mon_compact_on_start".into(), "true".into(), source.clone())),
             "help" => self.help = true,
             "version" => self.version = true,
-            // Accepted for compatibility: these confirm or request what happens anyway.
-            "osdmap" => drop(value()?),
-            "yes_i_really_mean_it" | "nodaemon" => {}
+            "force_sync" => self.force_sync = true,
+            "yes_i_really_mean_it" => self.is_confirmed = true,
+            "no_config_file" => self.no_config_file = true,
+            "show_config" => self.show_config = true,
+            "show_config_value" => self.show_config_value = Some(value()?),
+            // A caller expects output, and must not get a running monitor instead.
+            "show_conf" => return Err("--show-conf is not supported: use --show-config".into()),
+            "use_mon_keyring" => self.options.push(("mon_use_keyring".into(), "true".into(), source.clone())),
+            // Accepted for compatibility: these request what happens anyway.
+            "nodaemon" | "mon_config" => {}
             _ => {
                 let Flag { name, value, is_default } = Flag::read(long, arguments)?;
                 self.options.push((

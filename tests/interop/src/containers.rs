@@ -73,6 +73,7 @@ impl Containers {
                 (command, self.cluster.path(""))
             }
         };
+        command.env("CONTAINER_IMAGE", "ceph:test").env("NODE_NAME", format!("node-{name}"));
         let arguments = format!("{arguments} --mon-data=@/mon.{name} --admin-socket=@/{name}.asok");
         let directory = directory.display().to_string();
         command.args(

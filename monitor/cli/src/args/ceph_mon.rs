@@ -23,6 +23,12 @@ usage: ceph-mon --id NAME [--mkfs | --extract-monmap FILE | --inject-monmap FILE
       --monmap FILE         for mkfs: the monmap
       --extract-monmap FILE write the newest monmap of the store to a file
       --inject-monmap FILE  store the monmap from a file as the newest one
+      --force-sync          replace the store with a copy from another monitor; needs --yes-i-really-mean-it
+      --use-mon-keyring     use the mon. key of the keyring file, even after 'auth rotate mon.'
+      --no-config-file      do not search the default locations for a ceph.conf
+      --show-config         print all options, without those of the config database, and exit
+      --show-config-value OPTION
+                            print the value of one option, and exit
       --OPTION=VALUE        any option of docs/reference/options.md
       --default-OPTION=VALUE
                             default for an option; ceph.conf overrides it
@@ -45,24 +51,38 @@ pub(crate) fn parse(
     if given.version {
         return Ok(Invocation::Version);
     }
-    let Some(id) = given.id else { return Err(usage_error("missing monitor name: pass --id NAME")) };
+    let shows_config = given.show_config || given.show_config_value.is_some();
+    // Ceph's programs default to the ID `admin`.
+    let Some(id) = given.id.or_else(|| shows_config.then(|| "admin".into())) else {
+        return Err(usage_error("missing monitor name: pass --id NAME"));
+    };
+    if given.force_sync && !given.is_confirmed {
+        return Err(usage_error("--force-sync replaces this monitor's store: pass --yes-i-really-mean-it"));
+    }
     let action = match (given.mkfs, given.extract, given.inject) {
         (true, None, None) => Action::Mkfs { monmap: given.monmap },
         (false, Some(path), None) => Action::ExtractMonmap(path),
         (false, None, Some(path)) => Action::InjectMonmap(path),
-        (false, None, None) => Action::Run { foreground: given.foreground },
+        (false, None, None) => Action::Run { foreground: given.foreground, force_sync: given.force_sync },
         _ => return Err(usage_error("only one of --mkfs, --extract-monmap and --inject-monmap at a time")),
     };
+    if given.force_sync && !matches!(action, Action::Run { .. }) {
+        return Err(usage_error("--force-sync applies only when the monitor runs"));
+    }
+    let ceph_conf = given.conf.or_else(|| variable("CEPH_CONF").map(PathBuf::from));
     let sources = Sources {
         id,
         cluster: given.cluster.unwrap_or_else(|| "ceph".into()),
-        ceph_conf: given.conf.or_else(|| variable("CEPH_CONF").map(PathBuf::from)),
+        ceph_conf: ceph_conf.or_else(|| given.no_config_file.then(|| "/dev/null".into())),
         as_ceph_mon: true,
         yaml: None,
         options: given.options,
     };
-    let options = sources.merge(variable)?;
-    Ok(Invocation::Perform { action, options: Box::new(options) })
+    let options = Box::new(sources.merge(variable)?);
+    Ok(match shows_config {
+        true => Invocation::ShowConfig { name: given.show_config_value, options },
+        false => Invocation::Perform { action, options },
+    })
 }
 
 fn usage_error(message: impl std::fmt::Display) -> Failed {
@@ -107,7 +127,7 @@ mod tests {
         let run = "--foreground --public-addr=10.0.0.1 --setuser-match-path=/var/lib/ceph/mon/ceph-a/store.db \
                    --public-bind-addr=10.1.0.1 --set-crush-location=datacenter=a";
         let (action, read) = settings(&format!("{common} {run}"));
-        assert_eq!(action, Action::Run { foreground: true });
+        assert_eq!(action, Action::Run { foreground: true, force_sync: false });
         assert_eq!(read.addresses.bind_addr, Some("10.1.0.1:3300".parse().unwrap()));
         assert_eq!(read.crush_location, [("datacenter".to_owned(), "a".to_owned())]);
     }
@@ -119,7 +139,7 @@ mod tests {
              --default-log-to-journald=true --default-log-to-stderr=false --default-mon-cluster-log-to-file=false \
              --default-mon-cluster-log-to-journald=true --no-err-to-stderr -c/dev/null",
         );
-        assert_eq!(action, Action::Run { foreground: true });
+        assert_eq!(action, Action::Run { foreground: true, force_sync: false });
         assert_eq!((read.name.as_str(), read.warnings.len()), ("host1", 0));
         let (action, _) = settings(
             "--mkfs -i host1 --fsid 0f6b4a3e-1a0f-4a3c-9d8e-3b6d2a1c5e7f -c /dev/null --monmap /tmp/monmap --keyring /tmp/keyring --setuser ceph --setgroup ceph",
@@ -161,10 +181,21 @@ mod tests {
         assert_eq!(exit("-i a stray"), Exit::Usage);
         assert_eq!(exit("-i a -z"), Exit::Usage);
         assert_eq!(exit("-i a --mkfs --extract-monmap m"), Exit::Usage);
+        assert_eq!(exit("-i a --force-sync"), Exit::Usage);
+        assert_eq!(exit("-i a --force-sync --yes-i-really-mean-it --mkfs"), Exit::Usage);
+        assert_eq!(exit("-i a --show-conf"), Exit::Usage);
         assert_eq!(exit("-n osd.1"), Exit::Usage);
         assert_eq!(exit("-i a -c /nowhere/ceph.conf"), Exit::Configuration);
         assert!(matches!(job("--version"), Ok(Invocation::Version)));
         assert!(matches!(job("-h"), Ok(Invocation::Help)));
+    }
+
+    #[test]
+    fn host_in_a_container_is_the_node() {
+        let variable = |name: &str| (name == "NODE_NAME").then(|| "node1.example.com".to_owned());
+        let words = ["-ia", "--no-config-file", "--mon-data=/srv/$host"].map(str::to_owned);
+        let Invocation::Perform { options, .. } = parse(words, variable).unwrap() else { panic!() };
+        assert_eq!(options.show("mon_data").unwrap(), "/srv/node1");
     }
 
     #[test]

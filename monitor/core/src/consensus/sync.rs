@@ -21,6 +21,7 @@ use crate::effect::{Effect, Halt, Level, WriteId};
 
 pub(crate) use forced::ForcedSync;
 pub(crate) use marks::SyncMarks;
+pub use marks::force_sync;
 pub(crate) use prefixes::PREFIXES;
 pub(crate) use provider::Provider;
 pub(crate) use requester::{Kind, Requester, chunk_values};

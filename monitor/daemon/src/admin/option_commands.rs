@@ -72,12 +72,7 @@ impl OptionCommands {
         let options = &self.settings.options;
         let help = |name: &str| options.spec(name).map(|spec| help_json(&spec));
         let given = match (command, text(arguments, "var")) {
-            ("config show", _) => {
-                let who = options.who();
-                let identity = [("name", format!("mon.{}", who.id)), ("cluster", who.cluster.clone())];
-                let values = options.names().into_iter().filter_map(|name| Some((name, options.show(name)?)));
-                return Ok(identity.into_iter().chain(values).collect());
-            }
+            ("config show", _) => return Ok(options.show_all().collect()),
             ("config diff", _) => {
                 let diff =
                     options.names_set().filter_map(|name| Some((name.to_owned(), options.diff(name)?)));

@@ -90,7 +90,10 @@ fn existing_fsid(settings: &Settings) -> Result<Option<Fsid>, Failed> {
     if store.read("monitor", "magic")?.is_none() {
         return Ok(None);
     }
-    Ok(Some(check::check(&store, settings.fsid, settings.release)?))
+    let fsid = check::check(&store, settings.fsid, settings.release).map_err(Failed::from);
+    fsid.map(Some).map_err(|Failed { exit, message }| {
+        Failed::new(exit, format!("'{}' already exists: {message}", settings.data.display()))
+    })
 }
 
 fn read_monmap(path: &Path) -> Result<MonMap, Failed> {

@@ -52,8 +52,18 @@ pub fn read_creation_info(data: &Path) -> impl Iterator<Item = (String, String)>
     })
 }
 
-/// Returns the same metadata keys that ceph-mon reports.
-pub fn metadata(addrs: &AddrVec, release: Release) -> BTreeMap<String, String> {
+/// Returns the host name up to the first dot. Rook and cephadm pass the name of a container's host in `NODE_NAME`.
+pub fn short_name(variable: impl Fn(&str) -> Option<String>) -> String {
+    let own = || rustix::system::uname().nodename().to_string_lossy().into_owned();
+    variable("NODE_NAME").unwrap_or_else(own).split('.').next().unwrap_or_default().to_owned()
+}
+
+/// Returns the same metadata keys that ceph-mon reports. `variable` looks up an environment variable.
+pub fn metadata(
+    addrs: &AddrVec,
+    release: Release,
+    variable: impl Fn(&str) -> Option<String>,
+) -> BTreeMap<String, String> {
     let system = rustix::system::uname();
     let text = |part: &std::ffi::CStr| part.to_string_lossy().into_owned();
     let (memory, swap) = memory_kb(&read("/proc/meminfo"));
@@ -86,7 +96,23 @@ pub fn metadata(addrs: &AddrVec, release: Release) -> BTreeMap<String, String> {
         metadata.insert("ceph_version_short".into(), replaced.number.clone());
         metadata.insert("moncluster_version".into(), env!("CARGO_PKG_VERSION").into());
     }
+    add_container(&mut metadata, variable);
     metadata
+}
+
+/// Adds what Rook and cephadm say about the container. The manager lists a daemon under its `hostname`, so that must
+/// be the node's.
+fn add_container(metadata: &mut BTreeMap<String, String>, variable: impl Fn(&str) -> Option<String>) {
+    let entry = |name: &str| Some((name.to_lowercase(), variable(name)?));
+    let container: Vec<_> =
+        ["POD_NAME", "CONTAINER_NAME", "CONTAINER_IMAGE"].into_iter().filter_map(entry).collect();
+    if container.is_empty() {
+        return;
+    }
+    metadata.extend(container.into_iter().chain(entry("POD_NAMESPACE")));
+    if let Some(own) = variable("NODE_NAME").and_then(|node| metadata.insert("hostname".into(), node)) {
+        metadata.insert("container_hostname".into(), own);
+    }
 }
 
 fn read(path: &str) -> String {
@@ -156,7 +182,7 @@ mod tests {
 
     #[test]
     fn metadata_keys_match_ceph_mon() {
-        let metadata = metadata(&AddrVec::default(), Release::Tentacle);
+        let metadata = metadata(&AddrVec::default(), Release::Tentacle, |_| None);
         assert_eq!(metadata.len(), 19);
         assert!(metadata["ceph_version"].starts_with("ceph version 20.2.4 ("));
     }

@@ -23,6 +23,7 @@ use mon_core::monitor::{self, Monitor};
 use mon_core::status::Status;
 use mon_options::opt;
 use mon_store::DiskSpace;
+use mon_store::KvStore;
 use mon_types::auth::EntityAuth;
 use mon_types::crypto_key::CryptoKey;
 use mon_types::entity::{EntityName, EntityType};
@@ -77,7 +78,8 @@ const SHUTDOWN_TIMEOUT: Duration = Duration::from_millis(500);
 const FEED_ENTRIES_MAX: usize = 100_000;
 const FEED_BYTES_MAX: usize = 16 << 20;
 
-pub fn run(settings: &Settings) -> Result<Exit, Failed> {
+/// Runs the monitor until it exits. With `force_sync` it first copies the store of another monitor.
+pub fn run(settings: &Settings, force_sync: bool) -> Result<Exit, Failed> {
     if !settings.process.foreground && !detach::is_detached() {
         return detach::detach();
     }
@@ -91,6 +93,9 @@ pub fn run(settings: &Settings) -> Result<Exit, Failed> {
     let _pid_file = settings.process.pid_file.as_deref().map(PidFile::write).transpose()?;
     let logs = logging::start(&prepared.settings.log)?;
     panics::install_hook();
+    if force_sync {
+        prepared.store.apply(&[mon_core::force_sync()], true)?;
+    }
     loop {
         let presented = prepared.settings.release;
         let halt = run_once(prepared, &logs).inspect_err(|failed| error!("{failed}"))?;
@@ -226,7 +231,7 @@ async fn serve(settings: &Settings, prepared: Prepared, logs: Logs) -> Result<Ha
 
 fn identity(settings: &Settings, prepared: &Prepared) -> Identity {
     let release = settings.release;
-    let mut metadata = host::metadata(&prepared.addrs, release);
+    let mut metadata = host::metadata(&prepared.addrs, release, |name| std::env::var(name).ok());
     metadata.extend(settings.crush_location.iter().cloned());
     metadata.extend(host::read_creation_info(&settings.data));
     Identity {

@@ -23,6 +23,13 @@ impl Options {
         Some(hide(name, self.value(name)?))
     }
 
+    /// Returns the monitor's name and cluster, and then every option with its value.
+    pub fn show_all(&self) -> impl Iterator<Item = (&str, String)> {
+        let who = self.who();
+        let identity = [("name", format!("mon.{}", who.id)), ("cluster", who.cluster.clone())];
+        identity.into_iter().chain(self.names().into_iter().filter_map(|name| Some((name, self.show(name)?))))
+    }
+
     /// Returns the names of the options that any source sets.
     pub fn names_set(&self) -> impl Iterator<Item = &'static str> + '_ {
         self.values.keys().copied()

@@ -29,6 +29,8 @@ options! {
          Unset: the cluster's release, or the newest for a new cluster").local();
     MON_CIPHERS: String = own("mon_ciphers", "compatible",
         "Cephx key types of a new tentacle cluster: compatible (aes and aes256k) or strict (aes256k only)").local();
+    MON_USE_KEYRING: bool = own("mon_use_keyring", "false",
+        "Authenticate monitors with the mon. key of the keyring file, even after auth rotate mon.; ceph-mon's --use-mon-keyring").local();
     MON_LEARNER: bool = own("mon_learner", "false", "Follow the quorum as a non-voting learner").local();
     MON_MKFS_IF_EMPTY: bool = own("mon_mkfs_if_empty", "false",
         "Run mkfs at startup if the data directory has no store. Unsafe for a monitor that has voted before").local();

@@ -25,18 +25,34 @@ pub(crate) fn there_and_back(world: &World) -> Result<()> {
     let mut containers = Containers::new(world)?;
     let journal = UnixDatagram::bind(containers.cluster.path("journal"))?;
     bootstrap(&mut containers)?;
+    check_metadata(&containers.cluster, "host1")?;
     upgrade(&mut containers, "host1", Kind::Moncluster, &["host1"])?;
     if containers.cluster.mon("host1")?.kind == Kind::Moncluster {
         check_logs(&containers.cluster, &journal)?;
     }
     drop(journal);
     add_monitor(&mut containers)?;
+    check_metadata(&containers.cluster, "host2")?;
     check_manager_commands(&containers.cluster)?;
     // cephadm restarts the monitors of such a small cluster without checking `ok-to-stop`.
     containers.cluster.ceph(&["mon", "ok-to-stop", "host2"])?.fails_with(16)?;
     for name in ["host2", "host1"] {
         upgrade(&mut containers, name, Kind::CephMon, &["host1", "host2"])?;
     }
+    Ok(())
+}
+
+/// Checks that a monitor reports its node and image. cephadm takes a daemon on another host name for a stray one.
+fn check_metadata(cluster: &Cluster, name: &str) -> Result<()> {
+    let metadata = wait::until("the monitor's metadata", DAEMON_TIMEOUT, || {
+        Ok(cluster.ceph(&["mon", "metadata", name])?.json().ok())
+    })?;
+    ensure!(
+        metadata["hostname"] == format!("node-{name}")
+            && metadata["container_image"] == "ceph:test"
+            && metadata["container_hostname"].is_string(),
+        "{metadata}"
+    );
     Ok(())
 }
 

@@ -34,8 +34,8 @@ pub(crate) fn to_ceph_mon(world: &World) -> Result<()> {
     both_kinds(cluster, [["sync_start", "full"], ["sync_start", "recent"]])
 }
 
-/// The last monitor loses its store and returns; then it misses only a few writes. `marks` are the words that it
-/// logs when it starts each kind of sync.
+/// The last monitor loses its store and returns; then it misses only a few writes; then it is forced to sync.
+/// `marks` are the words that it logs when it starts each kind of sync.
 fn both_kinds(mut cluster: Cluster, marks: [[&str; 2]; 2]) -> Result<()> {
     let begun = |cluster: &Cluster, mark: [&str; 2]| {
         cluster.log("c").lines().filter(|line| mark.iter().all(|word| line.contains(word))).count()
@@ -55,6 +55,17 @@ fn both_kinds(mut cluster: Cluster, marks: [[&str; 2]; 2]) -> Result<()> {
             ceph_via(&cluster, "c", &["config-key", "get", &format!("{key}/{number}")])?.prints("x")?.ok()?;
         }
     }
+    cluster.stop("c", Signal::KILL)?;
+    write_many(&cluster, "one", 1)?;
+    let before = begun(&cluster, marks[0]);
+    cluster.start_with("c", &["--force-sync", "--yes-i-really-mean-it"])?;
+    cluster.wait_until_in_quorum("c")?;
+    cluster.wait_for_quorum(&["a", "b", "c"])?;
+    ensure!(
+        begun(&cluster, marks[0]) > before,
+        "--force-sync started no full sync:\n{}",
+        cluster.log_tails()
+    );
     check_logs(&cluster)?;
     check_stores(&mut cluster)
 }

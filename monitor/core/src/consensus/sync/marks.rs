@@ -38,6 +38,14 @@ pub(crate) struct SyncMarks {
     pub(crate) accepted: Option<Uncommitted>,
 }
 
+/// Returns the write that makes a monitor copy the whole store of another at its next start.
+#[must_use]
+pub fn force_sync() -> Transaction {
+    let mut write = Transaction::new();
+    write.put_u64(PREFIX, FORCE, 1);
+    write
+}
+
 impl SyncMarks {
     pub(crate) fn load(store: &dyn KvRead) -> Result<Self, StoreError> {
         Ok(Self {
@@ -70,10 +78,6 @@ impl SyncMarks {
     /// Whether a full sync is in progress, or was interrupted before this start.
     pub(crate) fn is_half_filled(&self) -> bool {
         self.in_sync
-    }
-
-    pub(crate) fn put_force(write: &mut Transaction) {
-        write.put_u64(PREFIX, FORCE, 1);
     }
 
     /// Erases the `force_sync` marker.

@@ -92,3 +92,14 @@ fn the_nearest_mask_wins_and_follows_the_crush_map() {
     run(&mut world, json!({"prefix": "osd crush reweight", "name": "osd.0", "weight": 2.0}));
     assert_eq!(sent(&mut world, osd), [""; 0]);
 }
+
+#[test]
+fn a_monitor_with_a_fully_qualified_host_name_is_found_in_crush() {
+    let mut world = cluster();
+    world.services.state.identity.metadata.insert("hostname".into(), "host1.example.com".into());
+    run(
+        &mut world,
+        json!({"prefix": "config set", "who": "mon/rack:r1", "name": "mon_max_osd", "value": "7"}),
+    );
+    assert_eq!(world.run(&json!({"prefix": "osd setmaxosd", "newmax": 8})).code, -34);
+}

@@ -87,3 +87,11 @@ fn a_restored_monitor_uses_the_rotated_key() {
     assert_eq!(view.mon_fallback, None);
     assert_eq!(world.json(of_mon("auth get")), rotated);
 }
+
+#[test]
+fn use_mon_keyring_prefers_the_file_to_the_rotated_key() {
+    let mut world = World::with_options(Release::Tentacle, &[("mon_use_keyring", "true")]);
+    let of_file = published(&world).mon.key.clone();
+    assert_ne!(world.json(of_mon("auth rotate"))[0]["key"], of_file.to_base64().as_str());
+    assert_eq!(published(&world).mon.key, of_file);
+}

@@ -5,6 +5,7 @@
 //! key of its file, so that a monitor that missed a rotation rejoins once its file has the new key. Releases without
 //! `cephx_auth_aes256k` use only the file between monitors.
 
+use mon_options::opt;
 use mon_types::auth::EntityAuth;
 use mon_types::crypto_key::CryptoKey;
 use mon_types::entity::EntityName;
@@ -19,7 +20,9 @@ pub(super) fn can_rotate(view: &View<'_>) -> bool {
 
 /// Returns the key that is accepted from other monitors, and offered to them first.
 pub(super) fn current<'a>(view: &'a View<'_>) -> &'a EntityAuth {
-    stored(view).filter(|_| can_rotate(view)).unwrap_or(&view.settings.mon_key)
+    stored(view)
+        .filter(|_| can_rotate(view) && !view.option(opt::MON_USE_KEYRING))
+        .unwrap_or(&view.settings.mon_key)
 }
 
 /// Returns the key to offer to a monitor that rejects [`current`]. A quorum member has none: it knows the right

@@ -26,7 +26,9 @@ pub fn stored_options(store: &dyn KvRead, name: &str, release: Release) -> Resul
 /// Returns the config database's values for this monitor.
 pub(crate) fn own_values(identity: &Identity, maps: &Maps, crush: &CrushIndex) -> BTreeMap<String, String> {
     let name = EntityName::new(EntityType::Mon, &identity.name);
-    let place = crush.locate(&name, identity.metadata.get("hostname").map_or("", String::as_str));
+    // CRUSH has short host names.
+    let host = identity.metadata.get("hostname").and_then(|name| name.split('.').next());
+    let place = crush.locate(&name, host.unwrap_or_default());
     with_entity(maps, &name, &place, |entity| maps.config.database(identity.release).values(entity))
 }
 
