@@ -22,10 +22,11 @@ pub(crate) fn soak(report: &mut Report) -> Result<()> {
     for release in stock::RELEASES.map(|release| release.to_string()) {
         interop::differ(&["--release", &release, "--total", "100000"], report)?;
         interop::differ(
-            &["--release", &release, "--live", "--seeds", "5", "--steps", "40", "--frozen", "1000"],
+            &["--release", &release, "--live", "--all-episodes", "--seeds", "2", "--frozen", "1000"],
             report,
         )?;
         interop::differ(&["--release", &release, "--quorum", "--total", "3000"], report)?;
+        interop::differ(&["--release", &release, "--batched", "--total", "10000"], report)?;
         for name in ["a", "c"] {
             interop::differ(&["--release", &release, "--quorum", "--mixed", name], report)?;
         }

@@ -3,6 +3,7 @@
 //! how to run it.
 
 mod arguments;
+mod batched;
 mod client;
 mod coverage;
 mod episodes;
@@ -52,6 +53,12 @@ pub(crate) struct Options {
     /// Run three OSDs, a manager and an MDS in each cluster, and add I/O and daemon failures to the steps.
     #[arg(long)]
     live: bool,
+    /// Run each live episode once, instead of a number of steps.
+    #[arg(long, requires = "live", conflicts_with = "steps")]
+    all_episodes: bool,
+    /// Also send the writes in batches to a second moncluster monitor, which must give the same results.
+    #[arg(long, conflicts_with_all = ["live", "quorum"])]
+    batched: bool,
     /// Run three monitors in each cluster, and add elections, monmap changes and stretch mode to the steps.
     #[arg(long)]
     quorum: bool,
@@ -89,6 +96,7 @@ pub(crate) fn run(binary: &Path, roots: &Path, options: &Options) -> Result<bool
         ceph_root: &ceph_root,
         is_live: options.live,
         is_quorum: options.quorum,
+        is_batched: options.batched,
         mixed: options.mixed.as_deref(),
         ignored: &options.ignore,
         compares_texts: options.texts,
@@ -102,7 +110,12 @@ pub(crate) fn run(binary: &Path, roots: &Path, options: &Options) -> Result<bool
     }
     let first = options.seed.unwrap_or_else(rand::random);
     let (mut coverage, mut kinds) = (Coverage::default(), BTreeSet::new());
-    let plan = Plan { steps: options.steps, frozen: options.frozen, only: &options.only };
+    let plan = Plan {
+        steps: options.steps,
+        all_episodes: options.all_episodes,
+        frozen: options.frozen,
+        only: &options.only,
+    };
     for number in 0..u32::MAX {
         if number >= options.seeds && coverage.steps() >= options.total {
             break;
@@ -138,6 +151,7 @@ pub(crate) fn run(binary: &Path, roots: &Path, options: &Options) -> Result<bool
 #[derive(Clone, Copy)]
 struct Plan<'a> {
     steps: usize,
+    all_episodes: bool,
     frozen: usize,
     only: &'a [String],
 }
@@ -164,9 +178,8 @@ fn explore(setup: Setup<'_>, seed: u32, plan: Plan<'_>, coverage: &mut Coverage)
         coverage.expect(generator.commands());
     }
     let mut run = Run::default();
-    while run.steps.len() < plan.steps + plan.frozen || generator.is_in_episode() {
+    while let Some(step) = generator.next(&mut pair)? {
         let at = run.steps.len();
-        let step = generator.next(&mut pair)?;
         let start = Instant::now();
         let outcome = pair.run(&step).with_context(|| format!("seed {seed}, step {at}: {step}"))?;
         if !setup.is_live && start.elapsed() > SLOW_STEP {
@@ -196,12 +209,16 @@ fn explore(setup: Setup<'_>, seed: u32, plan: Plan<'_>, coverage: &mut Coverage)
 /// Runs the gate's sample of generated steps. The commit determines the seeds, so that each commit tries new ones,
 /// and a run of the gate can be repeated.
 pub(crate) fn sample(world: &World) -> Result<()> {
-    let setup = Setup::of(world);
     let mut coverage = Coverage::default();
-    let plan = Plan { steps: 1000, frozen: 0, only: &[] };
-    for seed in [world.seed, world.seed.wrapping_add(1)] {
+    let plan = Plan { steps: 1000, all_episodes: false, frozen: 0, only: &[] };
+    for (seed, is_batched) in [(world.seed, false), (world.seed.wrapping_add(1), true)] {
+        let (setup, flag) =
+            (Setup { is_batched, ..Setup::of(world) }, if is_batched { " --batched" } else { "" });
         if let Some((_, difference)) = explore(setup, seed, plan, &mut coverage)?.differences.first() {
-            bail!("cargo xtask differ --release {} --seed {seed}\n{difference}", world.ceph_root.release);
+            bail!(
+                "cargo xtask differ --release {} --seed {seed}{flag}\n{difference}",
+                world.ceph_root.release
+            );
         }
     }
     note(format!("{} steps from seed {}", coverage.steps(), world.seed));

@@ -103,7 +103,7 @@ const RULES: &[Rule] = &[
         may_use: &["mon-options", "mon-types", "mon-cephx", "mon-wire", "mon-core", "mon-osdmap"],
         must_not_use: &["tokio", "rocksdb"],
     },
-    Rule { name: "mon-interop", may_use: &["moncluster-wait"], must_not_use: &[] },
+    Rule { name: "mon-interop", may_use: &["mon-client", "moncluster-wait"], must_not_use: &[] },
     Rule { name: "moncluster-docs", may_use: &[], must_not_use: &[] },
     Rule { name: "moncluster-wait", may_use: &[], must_not_use: &[] },
     Rule { name: "xtask", may_use: &[], must_not_use: &[] },

@@ -20,10 +20,12 @@ mounts = []
 
 def connect(user):
     if user not in clients:
-        conf = {}
+        # If a keepalive is acknowledged within microseconds, librados takes the negative delay for a timeout and
+        # reconnects. It then resends the operation in flight, which may run twice.
+        conf = {"mon_client_ping_timeout": "0"}
         if user != "admin":
             key = command("admin", {"prefix": "auth get-key", "entity": f"client.{user}"})["output"]
-            conf = {"key": key.strip(), "keyring": ""}
+            conf |= {"key": key.strip(), "keyring": ""}
         clients[user] = rados.Rados(conffile=CONF, name=f"client.{user}", conf=conf)
         clients[user].connect(timeout=TIMEOUT)
     return clients[user]
@@ -213,7 +215,33 @@ def remove_cephfs_snap(_, name):
     return becomes_true(lambda: snap_seq() > before)
 
 
+def unrecovered_pg(cluster):
+    """Describes a PG that has not reported all its data on the OSDs that the current map gives it, or returns None.
+
+    The summary in `status` lags by seconds. It can show clean PGs while a replaced or killed OSD is still empty, and the
+    next episode would then remove the only other copy.
+    """
+    osd_map = query("osd dump")
+    up_from = {osd["osd"]: osd["up_from"] for osd in osd_map["osds"]}
+    sizes = {str(pool["pool"]): pool["size"] for pool in osd_map["pools"]}
+    code, output, message = cluster.mgr_command(json.dumps({"prefix": "pg ls", "format": "json"}), b"")
+    pgs = json.loads(output).get("pg_stats", []) if code == 0 else []
+    if len(pgs) != sum(pool["pg_num"] for pool in osd_map["pools"]):
+        return f"the manager lists {len(pgs)} PGs {message}"
+    for pg in pgs:
+        reply = command("admin", {"prefix": "pg map", "pgid": pg["pgid"], "format": "json"})
+        if reply["code"] != 0:
+            return reply["message"]
+        up = [osd for osd in json.loads(reply["output"])["up"] if osd in up_from]
+        is_current = all(osd in pg["acting"] and int(pg["reported_epoch"]) >= up_from[osd] for osd in up)
+        is_undersized = len(up) < sizes[pg["pgid"].split(".")[0]]
+        if not (is_current and (is_undersized or "clean" in pg["state"])):
+            return f"{pg['pgid']} maps to {up}, and was {pg['state']} on {pg['acting']} in epoch {pg['reported_epoch']}"
+    return None
+
+
 CALLS = {
+    "unrecovered_pg": unrecovered_pg,
     "remove_cephfs_snap": remove_cephfs_snap,
     "has_state": has_state,
     "has_flag": has_flag,

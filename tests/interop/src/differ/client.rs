@@ -11,7 +11,7 @@ use serde::Deserialize;
 use super::step::Step;
 use crate::cluster::Cluster;
 
-#[derive(Debug, Default, Deserialize)]
+#[derive(Debug, Default, Clone, Deserialize)]
 pub(super) struct Reply {
     /// 0 or a negative errno.
     pub(super) code: i32,

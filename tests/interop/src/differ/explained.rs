@@ -300,9 +300,14 @@ pub(super) fn follow_up(command: &Value, release: u8) -> Option<Value> {
         "auth caps" if release < 20 && command["caps"][0] == command["caps"][2] => {
             Some(json!({"prefix": "auth caps", "entity": command["entity"], "caps": ["mon", "allow r"]}))
         }
-        // A ratio of 0 lasts one epoch, and ceph-mon commits an empty one for some requests that change nothing.
-        _ => (command["ratio"] == 0.0).then(|| json!({"prefix": "osd unpause"})),
+        // ceph-mon commits an empty epoch for some requests that change nothing.
+        _ => lasts_one_epoch(command).then(|| json!({"prefix": "osd unpause"})),
     }
+}
+
+/// Whether the next epoch undoes a command. In a mixed quorum moncluster commits that epoch at once, for the health checks.
+pub(super) fn lasts_one_epoch(command: &Value) -> bool {
+    command["ratio"] == 0.0
 }
 
 /// Whether the plain output of a command has epochs, times or keys, which can be removed only from JSON.
@@ -313,6 +318,11 @@ pub(super) fn has_varying_text(prefix: &str) -> bool {
         .iter()
         .chain(&["fs dump", "fs get", "mds last-seen", "osd getmaxosd"])
         .any(|start| prefix.starts_with(start))
+}
+
+/// Whether the XML output of a command has elements that only one cluster has. The case `shapes::xml` covers these.
+pub(super) fn has_varying_xml(prefix: &str) -> bool {
+    ["health", "config-key dump"].contains(&prefix)
 }
 
 pub(super) fn has_own_output(prefix: &str) -> bool {
@@ -329,7 +339,7 @@ pub(super) fn is_garbled(step: &Step, release: u8) -> bool {
 /// Whether ceph-mon's output has file systems that the user's `fsname=` caps hide in every other command.
 pub(super) fn is_unfiltered(step: &Step) -> bool {
     let Step::Command { command, user, .. } = step else { return false };
-    user == "files" && command["prefix"] == "mds stat" && command["format"] == "json"
+    user == "files" && command["prefix"] == "mds stat" && command["format"] != "plain"
 }
 
 /// Whether ceph-mon shows a heap address as the ID of a data pool. ceph-mon 18 has done so in a run that could not be

@@ -20,6 +20,9 @@ const NOT_FOR_THE_QUORUM: [u64; 3] = [0x2, 0x8, 0x21];
 /// Maximum number of random episodes that are tried to find one that `--only` selects.
 const EPISODE_DRAWS_MAX: usize = 10_000;
 
+/// With `--batched`, the probability that a step ends the batch.
+const FLUSH_PROBABILITY: f64 = 0.015;
+
 /// A command of the table.
 #[derive(Debug)]
 struct Signature {
@@ -42,8 +45,13 @@ pub(super) struct Generator {
     /// The texts of `--only`.
     only: Vec<String>,
     is_live: bool,
+    is_batched: bool,
+    is_mixed: bool,
     /// The number of steps after which the daemons are frozen, or `None` once they are or if there are none.
     live_steps: Option<usize>,
+    runs_all_episodes: bool,
+    /// The number of steps still to generate outside of episodes.
+    steps_left: usize,
 }
 
 impl Generator {
@@ -80,7 +88,11 @@ impl Generator {
             crush_maps: Vec::new(),
             only: only.to_vec(),
             is_live,
+            is_batched: setup.is_batched,
+            is_mixed: setup.mixed.is_some(),
             live_steps,
+            runs_all_episodes: plan.all_episodes,
+            steps_left: if is_live { plan.frozen } else { plan.steps },
         })
     }
 
@@ -89,16 +101,27 @@ impl Generator {
         self.signatures.iter().map(|command| (&*command.prefix, !command.parameters.is_empty()))
     }
 
-    /// Whether a live episode has steps left.
-    pub(super) fn is_in_episode(&self) -> bool {
-        self.live_steps.is_some() && !self.queue.is_empty()
+    /// Returns the next step, or `None` at the end of the run.
+    pub(super) fn next(&mut self, pair: &mut Pair) -> Result<Option<Step>> {
+        if let Some(left) = self.live_steps.filter(|_| self.queue.is_empty()) {
+            let continues = if self.runs_all_episodes { !self.episodes.has_drawn_all() } else { left > 0 };
+            self.queue = if continues { self.episode(pair)? } else { episodes::freeze() }.into();
+            self.live_steps = continues.then(|| left.saturating_sub(self.queue.len()));
+        }
+        if self.live_steps.is_some() {
+            return Ok(self.queue.pop_front());
+        }
+        let Some(left) = self.steps_left.checked_sub(1) else { return Ok(None) };
+        self.steps_left = left;
+        if self.is_batched
+            && (left == 0 || (self.queue.is_empty() && self.rng.random_bool(FLUSH_PROBABILITY)))
+        {
+            return Ok(Some(Step::flush()));
+        }
+        self.draw(pair).map(Some)
     }
 
-    pub(super) fn next(&mut self, pair: &mut Pair) -> Result<Step> {
-        if let Some(left) = self.live_steps.filter(|_| self.queue.is_empty()) {
-            self.queue = if left > 0 { self.episode(pair)? } else { episodes::freeze() }.into();
-            self.live_steps = (left > 0).then(|| left.saturating_sub(self.queue.len()));
-        }
+    fn draw(&mut self, pair: &mut Pair) -> Result<Step> {
         if let Some(step) = self.queue.pop_front() {
             return Ok(step);
         }
@@ -119,7 +142,7 @@ impl Generator {
                 &explained::restartable(self.mons, pair.state()),
             ));
         }
-        if self.only.is_empty() && self.rng.random_bool(0.06) {
+        if self.only.is_empty() && !self.is_batched && self.rng.random_bool(0.06) {
             let (call, args) = Arguments::new(&mut self.rng, pair.state(), "").call();
             // Without the cap `osd r`, librados waits for a map forever.
             let user = if ["bootstrap", "roles", "crash"].contains(&user.as_str()) {
@@ -134,10 +157,12 @@ impl Generator {
 
         let mut arguments = Arguments::new(&mut self.rng, pair.state(), prefix);
         let mut command = arguments.command(parameters);
-        if explained::is_avoided(&command, pair.state(), pair.release) {
+        if explained::is_avoided(&command, pair.state(), pair.release)
+            || (self.is_mixed && explained::lasts_one_epoch(&command))
+        {
             return Ok(Step::command(json!({"prefix": "osd crush tree", "format": "json"})));
         }
-        self.queue.extend(explained::follow_up(&command, pair.release).map(Step::command));
+        let follow_up = explained::follow_up(&command, pair.release).map(Step::command);
         let input = match prefix.as_str() {
             "osd new" => arguments.secrets(),
             "auth import" => arguments.keyring(),
@@ -149,15 +174,29 @@ impl Generator {
         };
         if !explained::has_varying_text(prefix) && self.rng.random_bool(0.3) {
             command["format"] = json!("plain");
+        } else if !explained::has_varying_xml(prefix) && self.rng.random_bool(0.3) {
+            command["format"] = json!("xml");
         }
-        Ok(Step::Command { command, user, input })
+        let step = Step::Command { command, user, input };
+        match follow_up {
+            // Its effect depends on what else is committed with it, so it runs alone.
+            Some(next) if self.is_batched => {
+                self.queue.extend([step, Step::flush(), next, Step::flush()]);
+                Ok(Step::flush())
+            }
+            next => {
+                self.queue.extend(next);
+                Ok(step)
+            }
+        }
     }
 
     fn episode(&mut self, pair: &Pair) -> Result<Vec<Step>> {
         let is_wanted = |step: &Step| {
             self.only.is_empty() || self.only.iter().any(|text| step.to_string().contains(text))
         };
-        let mut episodes = (0..EPISODE_DRAWS_MAX).map(|_| self.episodes.next(&mut self.rng, pair, self.mons));
+        let mut episodes =
+            (0..EPISODE_DRAWS_MAX).map(|_| self.episodes.next(&mut self.rng, pair.state(), self.mons));
         let found = episodes.find(|steps| steps.iter().any(is_wanted));
         found.with_context(|| format!("no live episode contains any of {:?}", self.only))
     }

@@ -1,10 +1,11 @@
 //! Live mode: each cluster has Ceph's OSDs, a manager and an MDS.
 
-use anyhow::Result;
+use anyhow::{Context, Result};
 use moncluster_wait as wait;
 use serde_json::{Value, json};
 
 use super::side::Side;
+use super::step::Step;
 use crate::daemons::{self, DAEMON_TIMEOUT};
 
 pub(super) const OSDS: usize = 3;
@@ -14,14 +15,17 @@ const NOT_JOINABLE: u64 = 1;
 
 /// Returns the live settings: daemons report often, and the manager changes nothing by itself but `pg_num` and
 /// `pgp_num`.
-pub(super) fn settings() -> String {
+pub(super) fn settings(release: u8) -> String {
     let own = "osd pool default size = 2\nosd heartbeat interval = 1\nosd mon report interval = 1\n\
         osd beacon report interval = 5\nosd fast shutdown = false\nosd op queue = wpq\nosd crush initial weight = 1\n\
         osd heartbeat grace = 60\nmgr stats period = 1\nmgr tick period = 1\nmon tick interval = 1\nmds tick interval = 1\n\
         mgr initial modules = iostat\nmon warn on pool no app = false\nmds standby count wanted = 0\n\
         enable availability tracking = true\n\
         mds beacon grace = 3600\nmon mgr beacon grace = 3600\nmon osd report timeout = 3600\nmon session timeout = 3600\n";
-    format!("{}{own}", daemons::SETTINGS)
+    // On either monitor, a starting MDS of 16 may take a dentry for corrupt because it has not loaded the snapshot table
+    // yet (Ceph's issue 64058).
+    let workaround = if release == 16 { "mds go bad corrupt dentry = false\n" } else { "" };
+    format!("{}{own}{workaround}", daemons::SETTINGS)
 }
 
 /// Starts the daemons of both clusters, and creates the pool `p0` and a file system.
@@ -95,11 +99,14 @@ pub(super) fn activity(side: &mut Side) -> Result<Option<String>> {
     };
     let quiet: u64 =
         states.as_array().into_iter().flatten().filter(is_quiet).filter_map(|s| s["count"].as_u64()).sum();
-    Ok(if quiet != list("pools").filter_map(|pool| pool["pg_num"].as_u64()).sum::<u64>() {
-        Some(format!("PGs: {states}"))
-    } else {
-        filesystem_activity(side.state.of("fs dump"))
-    })
+    if quiet != list("pools").filter_map(|pool| pool["pg_num"].as_u64()).sum::<u64>() {
+        return Ok(Some(format!("PGs: {states}")));
+    }
+    if let Some(activity) = filesystem_activity(side.state.of("fs dump")) {
+        return Ok(Some(activity));
+    }
+    let reply = side.run(&Step::call("unrecovered_pg", Vec::new()))?;
+    serde_json::from_str(&reply.output).context(reply.message)
 }
 
 /// Returns the first file system that has an MDS in transition, or that should have one and has none.

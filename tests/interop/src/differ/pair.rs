@@ -9,6 +9,7 @@ use anyhow::{Context, Result, bail};
 use moncluster_wait as wait;
 use serde_json::{Value, json};
 
+use super::batched::Batched;
 use super::client::Reply;
 use super::side::{Failed, Scope, Side};
 use super::state::{self, Mismatch, State};
@@ -32,6 +33,8 @@ pub(super) struct Setup<'a> {
     pub(super) is_live: bool,
     /// Whether a cluster has three monitors instead of one.
     pub(super) is_quorum: bool,
+    /// Whether a third cluster gets the writes in batches.
+    pub(super) is_batched: bool,
     /// The monitor that is a ceph-mon in both clusters.
     pub(super) mixed: Option<&'a str>,
     /// Names of state fields that are not compared.
@@ -48,6 +51,7 @@ impl<'a> Setup<'a> {
             ceph_root: &world.ceph_root,
             is_live: false,
             is_quorum: false,
+            is_batched: false,
             mixed: None,
             ignored: &[],
             compares_texts: false,
@@ -108,6 +112,7 @@ impl fmt::Display for Difference {
 pub(super) struct Pair {
     moncluster: Side,
     ceph_mon: Side,
+    batched: Option<Batched>,
     /// Whether daemons run and are not frozen.
     is_live: bool,
     has_daemons: bool,
@@ -133,6 +138,7 @@ impl Pair {
         let mut pair = Self {
             moncluster,
             ceph_mon,
+            batched: setup.is_batched.then(|| Batched::start(setup)).transpose()?,
             is_live,
             has_daemons: is_live,
             release,
@@ -208,7 +214,16 @@ impl Pair {
 
     fn run_and_compare(&mut self, step: &Step) -> Result<Outcome> {
         let difference = |mismatch| Difference { step: step.clone(), mismatch };
+        if let Step::Event { event: Event::Flush, .. } = step {
+            let batched = self.batched.as_mut().context("this step needs --batched")?;
+            self.moncluster.observe(Scope::All)?;
+            let found = batched.flush(&self.moncluster.state, &self.ignored)?;
+            return Ok(found.map_or(Outcome::Same { code: 0 }, |found| Outcome::Diverged(difference(found))));
+        }
         let moncluster = self.moncluster.run(step)?;
+        if let Some(batched) = self.batched.as_mut().filter(|_| !self.queries.contains(&step.name())) {
+            batched.push(step, &moncluster)?;
+        }
         self.is_live &= !matches!(step, Step::Event { event: Event::Freeze, .. });
         if explained::is_rejected_on_purpose(step, &moncluster) {
             return Ok(Outcome::Explained);
@@ -219,7 +234,7 @@ impl Pair {
         if matches!(step, Step::Call { .. })
             && [&moncluster, &ceph_mon].iter().all(|reply| reply.output == "false")
         {
-            println!("both clusters timed out in {step}");
+            bail!("the wait timed out on both clusters, so the episode did not reach its state");
         }
         if self.has_daemons && explained::is_unreported_quota(&moncluster, &ceph_mon) {
             return Ok(Outcome::Explained);
@@ -323,6 +338,7 @@ fn compare(step: &Step, release: u8, moncluster: &Reply, ceph_mon: &Reply) -> Op
     }
     let [moncluster, ceph_mon] = [moncluster, ceph_mon].map(|reply| match state::parse(&reply.output) {
         Some(json) => state::normalise(&name, json),
+        None if reply.output.starts_with('<') => state::xml_paths(&reply.output),
         None => reply.output.trim_end().lines().collect(),
     });
     state::mismatch("output", &moncluster, &ceph_mon)

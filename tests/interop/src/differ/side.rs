@@ -16,8 +16,11 @@ use crate::case::plan;
 use crate::cluster::{Cluster, Kind, Plan};
 use crate::daemons::{DAEMON_TIMEOUT, Daemons};
 
-/// Settings with which ceph-mon commits at once instead of once a second, and pools can be deleted.
-const SETTINGS: &str = "paxos propose interval = 0.001\npaxos min wait = 0.001\nmon allow pool delete = true\n\
+/// Settings with which ceph-mon commits at once instead of once a second.
+const PACING: &str = "paxos propose interval = 0.001\npaxos min wait = 0.001\n";
+
+/// Settings for small pools that can be deleted, and clients that reconnect quickly.
+const SETTINGS: &str = "mon allow pool delete = true\n\
     mon allow pool size one = true\nmon client hunt interval = 0.2\nosd pool default pg num = 4\n";
 
 /// Settings that save CPU time without daemons. By default ceph-mon commits an audit entry for every read.
@@ -67,10 +70,22 @@ pub(super) struct Side {
 
 impl Side {
     pub(super) fn start(setup: Setup<'_>, kind: Kind) -> Result<Self> {
-        let settings = format!("{SETTINGS}{}", if setup.is_live { live::settings() } else { ECONOMY.into() });
+        let settings = format!(
+            "{PACING}{SETTINGS}{}",
+            if setup.is_live { live::settings(setup.ceph_root.release) } else { ECONOMY.into() }
+        );
+        Self::start_with(setup, kind, &settings)
+    }
+
+    /// Starts a moncluster monitor that does not delay OSD map changes, so that it runs writes in the order of arrival.
+    pub(super) fn start_unpaced(setup: Setup<'_>) -> Result<Self> {
+        Self::start_with(setup, Kind::Moncluster, &format!("{SETTINGS}{ECONOMY}"))
+    }
+
+    fn start_with(setup: Setup<'_>, kind: Kind, settings: &str) -> Result<Self> {
         let kind_of = |name| if setup.mixed == Some(name) { Kind::CephMon } else { kind };
         let mons: Vec<_> = setup.mons().iter().map(|name| (*name, kind_of(*name))).collect();
-        let plan = Plan { settings: &settings, ..plan(&mons, setup.ceph_root) };
+        let plan = Plan { settings, ..plan(&mons, setup.ceph_root) };
         let cluster =
             Cluster::launch(setup.binary, setup.ceph_root, std::env::var_os("KEEP").is_some(), plan)?;
         let client = Client::start(&cluster)?;
@@ -218,7 +233,7 @@ impl Side {
             }
             (Event::Stop | Event::Kill | Event::Pause, false)
             | (Event::Start | Event::Recreate, true)
-            | (Event::Freeze, _) => return Ok(()),
+            | (Event::Freeze | Event::Flush, _) => return Ok(()),
             (Event::Restart, true) => self.daemons.kill(daemon)?,
             (Event::Start | Event::Restart, false) => {}
         }

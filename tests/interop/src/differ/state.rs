@@ -1,6 +1,6 @@
 //! The compared state of a cluster: its maps as JSON, without the fields that differ between any two clusters.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::{Context, Result};
 use serde_json::{Map, Value, json};
@@ -163,21 +163,37 @@ pub(super) fn normalise(command: &str, mut json: Value) -> Value {
     strip(json)
 }
 
+/// Returns the paths of an XML output's elements. The values are compared in JSON, where the varying ones are known.
+pub(super) fn xml_paths(output: &str) -> Value {
+    let (mut open, mut paths) = (Vec::new(), BTreeSet::new());
+    for (tag, _) in output.split('<').filter_map(|rest| rest.split_once('>')) {
+        if tag.starts_with('/') {
+            open.pop();
+            continue;
+        }
+        // An MDS is listed under its global ID.
+        open.push(if tag.starts_with("gid_") { "gid_" } else { tag });
+        // The blocklist has the addresses of daemons as names.
+        if !matches!(open[..], [_, "blocklist", _]) && !open.iter().any(|name| varies(name)) {
+            paths.insert(open.join("/"));
+        }
+    }
+    paths.into_iter().collect()
+}
+
 fn retain(json: &mut Value, keeps: impl Fn(&str) -> bool) {
     if let Some(members) = json.as_object_mut() {
         members.retain(|key, _| keeps(key));
     }
 }
 
+fn varies(key: &str) -> bool {
+    VARYING.contains(&key) || key.starts_with("last_") || key.ends_with("_epoch") || key.ends_with("_stamp")
+}
+
 fn strip(json: Value) -> Value {
     match json {
         Value::Object(members) => {
-            let varies = |key: &str| {
-                VARYING.contains(&key)
-                    || key.starts_with("last_")
-                    || key.ends_with("_epoch")
-                    || key.ends_with("_stamp")
-            };
             let kept = members.into_iter().filter(|(key, _)| !varies(key));
             // An MDS is listed under its global ID.
             let named = |(key, value): (String, Value)| match key.starts_with("gid_") {
@@ -246,6 +262,12 @@ mod tests {
         let mut state = State::default();
         state.update("osd dump", osd_dump.to_string()).unwrap();
         state
+    }
+
+    #[test]
+    fn xml_is_compared_by_the_paths_that_do_not_vary() {
+        let xml = "<map><epoch>3</epoch><pools><pool>1</pool><pool>2</pool></pools><gid_7></gid_7></map>";
+        assert_eq!(xml_paths(xml), json!(["map", "map/gid_", "map/pools", "map/pools/pool"]));
     }
 
     #[test]

@@ -45,7 +45,11 @@ pub(super) enum Step {
         user: String,
     },
     /// An event for a daemon, such as `osd.1` or `mon.a`.
-    Event { event: Event, daemon: String },
+    Event {
+        event: Event,
+        #[serde(default, skip_serializing_if = "String::is_empty")]
+        daemon: String,
+    },
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -64,6 +68,8 @@ pub(super) enum Event {
     Recreate,
     /// SIGSTOP for all daemons whose names start with the given text, for the rest of the run.
     Freeze,
+    /// With `--batched`, sends the writes since the last flush to the third cluster at once.
+    Flush,
 }
 
 fn admin() -> String {
@@ -83,6 +89,11 @@ impl Step {
     /// Creates a call step for the admin user.
     pub(super) fn call(call: &str, args: Vec<Value>) -> Self {
         Self::Call { call: call.to_owned(), args, user: admin() }
+    }
+
+    /// Creates the step that ends a batch.
+    pub(super) fn flush() -> Self {
+        Self::Event { event: Event::Flush, daemon: String::new() }
     }
 
     /// Creates a step that restarts one of these monitors.

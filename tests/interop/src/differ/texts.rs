@@ -36,3 +36,25 @@ pub(super) fn of_health(moncluster: &Value, ceph_mon: &Value) -> Vec<Mismatch> {
     }
     found
 }
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_reply_may_add_words_and_change_numbers() {
+        let reply = |message: &str| Reply { message: message.into(), ..Reply::default() };
+        let ceph_mon = reply("pool 3  does not exist");
+        assert!(of_replies(&reply("pool 17 does not exist: create it"), &ceph_mon).is_none());
+        assert_eq!(of_replies(&reply("no pool 3"), &ceph_mon).unwrap().path, "message (pool does not exist)");
+    }
+
+    #[test]
+    fn only_health_checks_of_both_sides_are_compared() {
+        let moncluster = json!({"checks": {"A": {"summary": "a", "detail": ["x"]}, "B": {"summary": "b"}}});
+        let found = of_health(&moncluster, &json!({"checks": {"A": {"summary": "a", "detail": ["y"]}}}));
+        assert_eq!(found.iter().map(|found| &found.path).collect::<Vec<_>>(), ["health message A.detail"]);
+    }
+}

@@ -10,15 +10,22 @@ const STANDBY: Option<&str> = Some("up:standby");
 const STANDBY_REPLAY: Option<&str> = Some("up:standby-replay");
 
 pub(super) const EPISODES: &[Episode] = &[
-    |_, name| with_standby([fail_over("m", "n", STANDBY, name), fail_over("n", "m", STANDBY, name)].concat()),
-    |_, name| with_standby(second_rank(name)),
-    |_, name| with_standby(standby_replay(name)),
-    |_, name| with_standby(affinity(name)),
-    |_, name| with_standby(second_filesystem(name)),
-    |_, name| failed_and_rejoined(name),
-    |_, name| stopped_and_started(name),
-    |_, name| missing_daemons(name),
-    |_, name| second_data_pool(name),
+    |draw| {
+        with_standby(
+            [fail_over("m", "n", STANDBY, draw.name), fail_over("n", "m", STANDBY, draw.name)].concat(),
+        )
+    },
+    |draw| with_standby(second_rank(draw.name)),
+    |draw| with_standby(standby_replay(draw.name)),
+    |draw| with_standby(affinity(draw.name)),
+    |draw| with_standby(second_filesystem(draw.name)),
+    |draw| failed_and_rejoined(draw.name),
+    |draw| stopped_and_started(draw.name),
+    |draw| missing_daemons(draw.name),
+    |draw| second_data_pool(draw.name),
+    |draw| snapshot(draw.name),
+    |draw| vec![event(Event::Restart, "mds.m"), write(draw.name)],
+    |draw| vec![Step::command(json!({"prefix": "mds fail", "role_or_gid": "f0:0"})), write(draw.name)],
 ];
 
 fn has_state(mds: &str, state: Option<&str>) -> Step {
@@ -150,4 +157,8 @@ fn second_data_pool(pool: &str) -> Vec<Step> {
         command("fs rm_data_pool"),
         call("delete_pool", &[pool]),
     ]
+}
+
+fn snapshot(name: &str) -> Vec<Step> {
+    vec![call("mkdir", &[&format!("/.snap/{name}")]), write(name), call("remove_cephfs_snap", &[name])]
 }

@@ -1,36 +1,23 @@
 //! Episodes on an administrator's routine work with OSDs and pools.
 
 use rand::RngExt;
-use rand_chacha::ChaCha8Rng;
 use serde_json::json;
 
-use super::{Episode, call, event, relayed};
+use super::{Episode, call, event, on_osd, relayed, set_pool};
 use crate::differ::live::OSDS;
 use crate::differ::step::{Event, Step};
 
 pub(super) const EPISODES: &[Episode] = &[
-    |rng, text| kept_down(rng.random_bool(0.5), any_osd(rng), text),
-    |rng, _| purged_and_created(any_osd(rng)),
-    |rng, name| device_class(any_osd(rng), name),
-    |rng, text| host_maintenance(any_osd(rng), text),
-    |rng, name| upmap_and_size(any_osd(rng), name),
-    |_, name| renamed_pool(name),
+    |draw| kept_down(draw.rng.random_bool(0.5), draw.osd, draw.name),
+    |draw| purged_and_created(draw.osd),
+    |draw| device_class(draw.osd, draw.name),
+    |draw| host_maintenance(draw.osd, draw.name),
+    |draw| upmap_and_size(draw.osd, draw.name),
+    |draw| renamed_pool(draw.name),
 ];
-
-fn any_osd(rng: &mut ChaCha8Rng) -> usize {
-    rng.random_range(0..OSDS)
-}
-
-fn on_osd(prefix: &str, id: usize) -> Step {
-    Step::command(json!({"prefix": prefix, "ids": [id.to_string()]}))
-}
 
 fn flag(verb: &str, key: &str) -> Step {
     Step::command(json!({"prefix": format!("osd {verb}"), "key": key}))
-}
-
-fn set_pool(pool: &str, var: &str, val: &str) -> Step {
-    Step::command(json!({"prefix": "osd pool set", "pool": pool, "var": var, "val": val}))
 }
 
 /// Marks a running OSD down while `noup` is set, for the cluster or for that OSD.

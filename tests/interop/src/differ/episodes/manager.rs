@@ -6,11 +6,24 @@ use serde_json::json;
 use super::{Episode, call, event, has_check, relayed};
 use crate::differ::step::{Event, Step};
 
-pub(super) const EPISODES: &[Episode] =
-    &[|_, _| failover(), |_, _| module_toggled(), |_, name| crash_report(name), |_, name| subvolume(name)];
+pub(super) const EPISODES: &[Episode] = &[
+    |_| restart(),
+    |_| failover(),
+    |_| module_toggled(),
+    |draw| crash_report(draw.name),
+    |draw| subvolume(draw.name),
+];
 
 fn has_managers(active: &str, standbys: u8) -> Step {
     Step::call("has_managers", vec![json!(active), json!(standbys)])
+}
+
+fn restart() -> Vec<Step> {
+    vec![
+        event(Event::Restart, "mgr.x"),
+        relayed(json!({"prefix": "osd df"})),
+        relayed(json!({"prefix": "config show", "who": "mon.a"})),
+    ]
 }
 
 fn failover() -> Vec<Step> {
