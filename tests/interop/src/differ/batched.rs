@@ -5,10 +5,13 @@
 //! monitors have agreed.
 
 use anyhow::{Context, Result, bail};
-use futures::future::join_all;
-use mon_client::{Client, Target};
+use futures::future::{join, try_join_all};
+use mon_client::{Client, CommandReply, Target};
+use rustix::process::Signal;
 use serde_json::{Value, json};
-use tokio::runtime::{Builder, Runtime};
+use tokio::runtime::Builder;
+use tokio::task::yield_now;
+use tokio::time::timeout;
 
 use super::client::Reply;
 use super::pair::Setup;
@@ -18,9 +21,7 @@ use super::step::{ADMIN, Step};
 use crate::daemons::DAEMON_TIMEOUT;
 
 pub(super) struct Batched {
-    /// librados cannot pipeline commands in a known order.
-    client: Client,
-    runtime: Runtime,
+    target: Target,
     side: Side,
     queue: Vec<Write>,
 }
@@ -36,9 +37,7 @@ impl Batched {
     pub(super) fn start(setup: Setup<'_>) -> Result<Self> {
         let side = Side::start_unpaced(setup)?;
         let target = Target::from_conf(&side.cluster.path("moncluster.conf"), "client.admin".parse()?, None)?;
-        let runtime = Builder::new_multi_thread().worker_threads(1).enable_all().build()?;
-        let client = runtime.block_on(Client::open(Target { resend: false, ..target }))?;
-        Ok(Self { client, runtime, side, queue: Vec::new() })
+        Ok(Self { target: Target { resend: false, ..target }, side, queue: Vec::new() })
     }
 
     /// Adds a step that is not a query to the batch.
@@ -64,16 +63,13 @@ impl Batched {
         let command = json!({"prefix": "log", "logtext": ["start of a batch"]});
         self.queue.insert(0, Write { command, input: Vec::new(), expected: Reply::default() });
         let writes = std::mem::take(&mut self.queue);
-        let sent = writes
-            .iter()
-            .map(|write| self.client.command(write.command.to_string(), write.input.clone().into()));
-        let replies =
-            self.runtime.block_on(async { tokio::time::timeout(DAEMON_TIMEOUT, join_all(sent)).await });
+        let runtime = Builder::new_current_thread().enable_all().build()?;
+        let replies = runtime.block_on(async { timeout(DAEMON_TIMEOUT, self.send(&writes)).await });
+        // A crash explains an error of the client, so it is reported first.
         self.side.observe(Scope::All)?;
         for (Write { command, expected, .. }, reply) in
-            writes.iter().zip(replies.context("a batch timed out")?)
+            writes.iter().zip(replies.context("a batch timed out")??)
         {
-            let reply = reply?;
             if reply.code != expected.code {
                 return Ok(Some(Mismatch {
                     path: format!("code of {} in a batch", command["prefix"]),
@@ -83,5 +79,24 @@ impl Batched {
             }
         }
         Ok(self.side.state.mismatch(expected, ignored))
+    }
+
+    /// Pipelines the writes, which librados cannot do in a known order. The monitor is paused meanwhile, or it would
+    /// commit the first ones before the others arrive.
+    async fn send(&self, writes: &[Write]) -> Result<Vec<CommandReply>> {
+        let client = Client::open(self.target.clone()).await?;
+        self.side.cluster.signal("a", Signal::STOP)?;
+        let sent =
+            writes.iter().map(|write| client.command(write.command.to_string(), write.input.clone().into()));
+        let resume = async {
+            // The client's task writes to the socket while this one yields.
+            for _ in writes {
+                yield_now().await;
+            }
+            self.side.cluster.signal("a", Signal::CONT)
+        };
+        let (replies, resumed) = join(try_join_all(sent), resume).await;
+        resumed?;
+        Ok(replies?)
     }
 }
