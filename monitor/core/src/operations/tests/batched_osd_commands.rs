@@ -61,3 +61,21 @@ fn commands_for_different_osds_and_pgs_share_an_epoch() {
     assert_eq!(run_batch(&mut world, &commands), [0; 4]);
     assert_eq!(world.services.state.maps.osd.map.epoch, before.next());
 }
+
+#[test]
+fn weight_sets_beside_straw_buckets_do_not_depend_on_batching() {
+    let commands = [
+        json!({"prefix": "osd crush weight-set create-compat"}),
+        json!({"prefix": "osd crush tunables", "profile": "legacy"}),
+        json!({"prefix": "osd crush add", "id": 0, "weight": 2.5, "args": ["rack=r", "root=default"]}),
+        json!({"prefix": "osd crush reweight-all"}),
+    ];
+    let [mut serial, mut batched] = [World::new(), World::new()].map(|mut world| {
+        world.run(&json!({"prefix": "osd create"}));
+        world
+    });
+    assert_eq!(commands.each_ref().map(|command| serial.run(command).code), [0; 4]);
+    assert_eq!(run_batch(&mut batched, &commands), [0; 4]);
+    let dump = |world: &mut World| world.json(json!({"prefix": "osd crush weight-set dump"}));
+    assert_eq!(dump(&mut batched), dump(&mut serial));
+}

@@ -4,6 +4,7 @@
 //! additions before removals. So it cannot express every sequence of two changes to the same item. Commands for different
 //! OSDs or PGs still share an epoch.
 
+use mon_osdmap::crush::{Alg, CrushMap};
 use mon_osdmap::{Incremental, OsdId, PgId};
 
 use crate::service::Round;
@@ -33,6 +34,11 @@ pub(crate) fn conflicts_with_pending(round: &Round<'_>, call: &Call) -> bool {
         }
         // A tier gets the snapshots of its base pool when the epoch is built.
         name if name.starts_with("osd tier ") => !inc.new_pools.is_empty(),
+        name if (name.starts_with("osd crush ") || name.starts_with("osd purge"))
+            && round.next.osd.crush.as_deref().is_some_and(has_transient_weight_sets) =>
+        {
+            true
+        }
         // These read only whether the OSD exists, and every starting OSD sends one.
         "osd crush create-or-move" | "osd crush add" | "osd crush set" => false,
         name if name.starts_with("osd ") => {
@@ -40,6 +46,12 @@ pub(crate) fn conflicts_with_pending(round: &Round<'_>, call: &Call) -> bool {
         }
         _ => false,
     }
+}
+
+/// Whether a weight-set has entries that loading the map drops. Only straw2 buckets keep theirs.
+fn has_transient_weight_sets(crush: &CrushMap) -> bool {
+    let mut slots = crush.choose_args.values().flat_map(|args| args.keys());
+    slots.any(|slot| crush.bucket(-1 - *slot as i32).is_none_or(|bucket| bucket.alg() != Alg::Straw2))
 }
 
 /// Returns the OSDs whose state or weight changes. An OSD may occur more than once.
