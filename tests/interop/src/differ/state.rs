@@ -188,7 +188,9 @@ fn retain(json: &mut Value, keeps: impl Fn(&str) -> bool) {
 }
 
 fn varies(key: &str) -> bool {
-    VARYING.contains(&key) || key.starts_with("last_") || key.ends_with("_epoch") || key.ends_with("_stamp")
+    VARYING.contains(&key)
+        || key.starts_with("last_")
+        || ["_committed", "_epoch", "_stamp"].iter().any(|end| key.ends_with(end))
 }
 
 fn strip(json: Value) -> Value {
@@ -205,10 +207,10 @@ fn strip(json: Value) -> Value {
             kept.map(named).collect::<Map<_, _>>().into()
         }
         Value::Array(items) => items.into_iter().map(strip).collect(),
-        // The two monitors print floats with different numbers of digits.
+        // The two monitors print floats with different numbers of digits, and ceph-mon computes some as f32.
         Value::Number(number) => match number.as_f64().filter(|float| number.is_f64() && float.abs() < 1e9) {
             Some(float) if float.fract() == 0.0 => json!(float as i64),
-            Some(float) => json!((float * 1e5).round() / 1e5),
+            Some(float) => json!((f64::from(float as f32) * 1e5).round() / 1e5),
             None => number.into(),
         },
         Value::Null | Value::Bool(_) | Value::String(_) => json,
@@ -262,6 +264,11 @@ mod tests {
         let mut state = State::default();
         state.update("osd dump", osd_dump.to_string()).unwrap();
         state
+    }
+
+    #[test]
+    fn single_and_double_precision_round_alike() {
+        assert_eq!(strip(json!(11.5f64.sqrt())), strip(json!(f64::from(11.5f32.sqrt()))));
     }
 
     #[test]
