@@ -37,6 +37,7 @@ pub struct ReadIndex {
 }
 
 /// The leader steps down. The receivers start an election at once instead of waiting for a timeout.
+/// From a peon to the leader, it means that the peon leaves the quorum.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
 #[denc(version = 1, compat = 1)]
 pub struct StepDown {
