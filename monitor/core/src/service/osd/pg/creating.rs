@@ -12,7 +12,7 @@ use std::sync::Arc;
 
 use mon_osdmap::placement::{PgMapping, Placement};
 use mon_osdmap::pool::{Pool, PoolFlags};
-use mon_osdmap::{Incremental, OsdId, OsdMap, PgId, PoolId};
+use mon_osdmap::{Incremental, OsdId, OsdMap, Pending, PgId, PoolId};
 use mon_types::caps::Access;
 use mon_types::encode::{Decode, Encode};
 use mon_types::entity::EntityType;
@@ -122,7 +122,7 @@ impl Creating {
                 list.queue.entry(*id).or_insert(queued);
             }
             let listed_max = LISTED_MAX.max(next.osds.len() * LISTED_PER_OSD_MAX);
-            list.take_from_queue(placement, listed_max, next.epoch, inc.modified);
+            list.take_from_queue(placement, listed_max, next, inc);
         }
         list.last_scan_epoch = before.epoch;
         list.finish_pools(next, inc);
@@ -148,9 +148,11 @@ impl Creating {
         &mut self,
         placement: &Placement<'_>,
         listed_max: usize,
-        epoch: MapEpoch,
-        stamp: UTime,
+        next: &OsdMap,
+        inc: &mut Incremental,
     ) {
+        let (epoch, stamp) = (next.epoch, inc.modified);
+        let mut pending = Pending::new(next, inc);
         let (pools, pgs) = (self.queue.len().max(1), &mut self.pgs);
         let room = (listed_max.saturating_sub(pgs.len()) / pools) as u64;
         self.queue.retain(|id, queued| {
@@ -159,6 +161,15 @@ impl Creating {
             let end = queued.end.min(queued.start + room.max(LISTED_PER_POOL_MIN.saturating_sub(listed)));
             for seed in queued.start as u32..end as u32 {
                 pgs.insert(PgId::new(*id, seed), Arc::new(CreatingPg::new(epoch, stamp, pool.place(seed))));
+            }
+            // OSDs drop operations from before a PG's first interval, and clients see no change that makes them resend.
+            if queued.start < end
+                && queued.created < epoch
+                && let Some(pool) = pending.pool_mut(*id)
+            {
+                pool.last_force_op_resend = epoch;
+                pool.last_force_op_resend_prenautilus = epoch;
+                pool.last_force_op_resend_preluminous = epoch;
             }
             queued.start = end;
             end < queued.end
@@ -330,6 +341,23 @@ mod tests {
         let (rest, unfinished) = step(None, &first);
         assert_eq!((rest[0], rest.len(), unfinished), (PgId::new(PoolId(1), 4_096), 904, 1));
         assert_eq!(step(None, &rest), (Vec::new(), 0));
+    }
+
+    #[test]
+    fn clients_resend_when_queued_pgs_are_listed() {
+        let (mut map, mut list) = (OsdMap::default(), Creating::default());
+        let pool = Pool { pg_num: 5_000, pgp_num: 5_000, flags: PoolFlags::CREATING, ..Pool::default() };
+        let mut resend_epochs = Vec::new();
+        // The list is full in epochs 1 and 2. Epoch 3 lists the rest.
+        for epoch in 1..=4 {
+            let mut inc = Incremental::after(&map);
+            inc.new_pools.extend((epoch == 1).then(|| (PoolId(1), pool.clone())));
+            let created: BTreeSet<PgId> = list.pgs.keys().copied().filter(|_| epoch > 2).collect();
+            list = list.advance(&map, &map.apply(&inc).unwrap(), (&created, &[]), false, &mut inc);
+            map = map.apply(&inc).unwrap();
+            resend_epochs.push(map.pool(PoolId(1)).unwrap().last_force_op_resend.0);
+        }
+        assert_eq!(resend_epochs, [0, 0, 3, 3]);
     }
 
     #[test]
