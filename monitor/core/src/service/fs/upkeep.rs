@@ -112,16 +112,15 @@ fn check_beacon_timeouts(round: &mut Round<'_>) {
     let silent: Vec<MdsInfo> =
         all.into_iter().filter(|info| late(info) || live.dead.contains_key(&info.gid)).collect();
     let has_recent_beacon = live.last_beacon.values().any(|heard| now.saturating_sub(*heard) < recent);
-    for info in silent {
-        if !info.is_laggy() {
-            let wall = round.now.wall;
-            if let Some(info) = edit_daemon(edit(round), info.gid, wall) {
-                info.laggy_since = wall;
-            }
+    // Mark all of them first, so that none is chosen as the replacement of another.
+    let wall = round.now.wall;
+    for info in silent.iter().filter(|info| !info.is_laggy()) {
+        if let Some(info) = edit_daemon(edit(round), info.gid, wall) {
+            info.laggy_since = wall;
         }
-        if has_recent_beacon && !info.is_frozen() {
-            replace_laggy(round, &info);
-        }
+    }
+    for info in silent.iter().filter(|info| has_recent_beacon && !info.is_frozen()) {
+        replace_laggy(round, info);
     }
 }
 

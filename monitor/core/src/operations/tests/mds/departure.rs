@@ -45,3 +45,18 @@ fn an_mds_whose_features_change_is_failed_with_a_warning() {
     assert!(map(&world).daemon(Gid(11)).is_none());
     assert_eq!(logged(&mut world, "daemon mds.a compat changed unexpectedly").len(), 1);
 }
+
+#[test]
+fn a_standby_that_times_out_with_the_active_mds_does_not_replace_it() {
+    let (mut world, a, mut b) = active_and_standby();
+    ok(&mut world, json!({"prefix": "fs set", "fs_name": "f", "var": "max_mds", "val": "2"}));
+    b.become_active(&mut world);
+    let c = Mds::boot(&mut world, 13, "c");
+    for _ in 0..20 {
+        b.send_periodic_beacon(&mut world);
+        world.advance_secs(5);
+    }
+    assert!(map(&world).daemon(Gid(a.gid)).is_some_and(|info| info.is_laggy()));
+    assert!(map(&world).daemon(Gid(c.gid)).is_none());
+    assert_eq!((fs(&world).failed.len(), blocklisted(&world)), (0, 0));
+}
