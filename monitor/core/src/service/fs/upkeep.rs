@@ -29,6 +29,8 @@ pub(crate) struct Live {
     first_upkeep: Option<Duration>,
     /// Time of the last upkeep.
     last_upkeep: Option<Duration>,
+    /// Time at which upkeep was last due, even if it was postponed.
+    last_due: Option<Duration>,
 }
 
 /// Upkeep waits for a round without map changes, but not longer than this: the map may change continuously.
@@ -36,19 +38,19 @@ const UPKEEP_INTERVAL_MAX: Duration = Duration::from_secs(11);
 
 pub(super) fn upkeep(round: &mut Round<'_>) {
     let now = round.now.mono;
-    let pause = round.live.fs.last_upkeep.map_or(Duration::ZERO, |last| now.saturating_sub(last));
-    if round.next.fs.map.is_some() && pause <= UPKEEP_INTERVAL_MAX {
-        return;
-    }
+    let pause = round.live.fs.last_due.replace(now).map_or(Duration::ZERO, |last| now.saturating_sub(last));
     // After a long pause the leader may have missed beacons too, and restarts their grace period.
     let slack = round.option(opt::MDS_BEACON_GRACE).saturating_sub(round.option(opt::MDS_BEACON_INTERVAL));
-    let is_late = pause > slack.max(round.settings.tick_interval.saturating_mul(2));
+    if pause > slack.max(round.settings.tick_interval.saturating_mul(2)) {
+        round.live.fs.last_beacon.values_mut().for_each(|heard| *heard = now);
+    }
+    let postponed = now.saturating_sub(*round.live.fs.last_upkeep.get_or_insert(now));
+    if round.next.fs.map.is_some() && postponed <= UPKEEP_INTERVAL_MAX {
+        return;
+    }
     let live = &mut round.live.fs;
     live.last_upkeep = Some(now);
     live.first_upkeep.get_or_insert(now);
-    if is_late {
-        live.last_beacon.values_mut().for_each(|heard| *heard = now);
-    }
     default_standby_count(round);
     check_beacon_timeouts(round);
     let ids: Vec<FsId> = current(round).filesystems.keys().copied().collect();

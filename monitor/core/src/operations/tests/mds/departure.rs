@@ -60,3 +60,21 @@ fn a_standby_that_times_out_with_the_active_mds_does_not_replace_it() {
     assert!(map(&world).daemon(Gid(c.gid)).is_none());
     assert_eq!((fs(&world).failed.len(), blocklisted(&world)), (0, 0));
 }
+
+#[test]
+fn a_silent_mds_is_replaced_while_every_round_changes_the_map() {
+    let (mut world, a, mut b) = active_and_standby();
+    let change = json!({"prefix": "fs flag set", "flag_name": "enable_multiple", "val": "true"});
+    world.commits = false;
+    world.send(&change, &[]);
+    world.settle();
+    let mut passed_secs = 0;
+    while map(&world).daemon(Gid(a.gid)).is_some() {
+        assert!(passed_secs < 100);
+        world.send(&change, &[]);
+        b.send_beacon(&mut world, MdsState::STANDBY);
+        world.commit();
+        world.advance_secs(4);
+        passed_secs += 4;
+    }
+}
