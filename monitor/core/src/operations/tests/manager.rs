@@ -398,3 +398,13 @@ fn a_force_disabled_module_needs_a_manager_that_has_it() {
     }
     assert_eq!(map(&world).force_disabled, Some([].into()));
 }
+
+#[test]
+fn a_module_option_is_limited_only_if_it_has_both_limits() {
+    let (mut world, ..) = two_managers();
+    for (option, code) in [("upmap_max_deviation", 0), ("crush_compat_max_iterations", -22)] {
+        let name = format!("mgr/balancer/{option}");
+        let set = json!({"prefix": "config set", "who": "mgr", "name": name, "value": "0"});
+        assert_eq!(world.run(&set).code, code, "{option}");
+    }
+}

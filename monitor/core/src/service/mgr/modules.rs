@@ -88,13 +88,16 @@ pub(crate) fn options<'a>(view: &View<'a>) -> &'a Schema {
 /// Converts a module option. Returns `None` for a value type that only newer managers have.
 fn module_option(option: &mgrmap::ModuleOption) -> Option<ModuleOption> {
     let list = |words: &BTreeSet<String>| words.iter().cloned().collect();
+    // ceph-mon applies the limits only if the module declares both (`MgrMonitor::update_from_paxos`).
+    let has_limits = !option.min.is_empty() && !option.max.is_empty();
+    let limit = |text: &str| if has_limits { text.to_owned() } else { String::new() };
     Some(ModuleOption {
         kind: OptionType::from_number(option.kind)?,
         level: Level::from_number(option.level),
         flags: OptionFlags(option.flags),
         default: option.default.clone(),
-        min: option.min.clone(),
-        max: option.max.clone(),
+        min: limit(&option.min),
+        max: limit(&option.max),
         allowed: list(&option.allowed),
         desc: option.desc.clone(),
         long_desc: option.long_desc.clone(),
