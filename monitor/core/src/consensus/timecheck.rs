@@ -79,8 +79,11 @@ impl Timecheck {
             self.finish(cx, config, epoch, peers.iter().map(|(_, addrs)| addrs));
         }
         self.report.round += 1;
-        self.report.skews = [(me, 0.0)].into();
-        self.report.latencies = [(me, 0.0)].into();
+        // A measurement stays until the next one replaces it, or `MON_CLOCK_SKEW` would clear in every round.
+        for measured in [&mut self.report.skews, &mut self.report.latencies] {
+            measured.retain(|rank, _| peers.iter().any(|(peer, _)| peer == rank));
+            measured.insert(me, 0.0);
+        }
         self.ping_sent_at = peers.iter().map(|(rank, _)| (*rank, now)).collect();
         for (_, addrs) in peers {
             cx.out.send(addrs, message(TimeCheckOp::Ping, epoch, self.report.round, cx.now.wall), durability);
@@ -161,7 +164,28 @@ fn message(op: TimeCheckOp, epoch: Epoch, round: u64, timestamp: UTime) -> MTime
 
 #[cfg(test)]
 mod tests {
+    use mon_store::MemoryStore;
+
     use super::*;
+    use crate::effect::Effects;
+    use crate::now::Now;
+
+    #[test]
+    fn a_skew_stays_while_the_next_round_runs() {
+        let (store, mut out, config) = (MemoryStore::new(), Effects::default(), Config::default());
+        let mut cx = Cx { now: Now::default(), store: &store, out: &mut out };
+        let addrs = AddrVec::msgr2(([127, 0, 0, 1], 3301).into());
+        let peers = [(Rank(1), addrs.clone())];
+        let mut timecheck = Timecheck::default();
+        timecheck.start(cx.now.mono, true);
+        timecheck.tick(&mut cx, &config, (Epoch(2), None), Rank(0), &peers);
+        let pong = message(TimeCheckOp::Pong, Epoch(2), 1, UTime { sec: 1, nsec: 0 });
+        timecheck.handle(&mut cx, &config, (Rank(1), &addrs), Rank(0), &peers, pong);
+        cx.now.mono = timecheck.next_deadline();
+        timecheck.tick(&mut cx, &config, (Epoch(2), None), Rank(0), &peers);
+        assert_eq!(timecheck.report().round, 3);
+        assert_eq!(timecheck.report().skews, BTreeMap::from([(Rank(0), 0.0), (Rank(1), 1.0)]));
+    }
 
     #[test]
     fn the_round_trip_explains_small_differences() {
