@@ -182,6 +182,26 @@ fn time_sync_status_explains_a_skew() {
 }
 
 #[test]
+fn a_muted_clock_skew_survives_an_election() {
+    let mut world = World::new();
+    let measure = |world: &mut World, round: u64, skew: f64| {
+        let skews = &mut world.services.state.live.health.skews;
+        (skews.round, skews.allowed, skews.skews) = (round, 0.05, [(Rank(1), skew)].into());
+    };
+    let mutes =
+        |world: &mut World| world.json(json!({"prefix": "health"}))["mutes"].as_array().unwrap().len();
+    measure(&mut world, 2, 0.25);
+    assert_eq!(check(&mut world, "MON_CLOCK_SKEW").len(), 2);
+    run(&mut world, json!({"prefix": "health mute", "code": "MON_CLOCK_SKEW"}));
+    world.lose_quorum();
+    measure(&mut world, 0, 0.0);
+    world.form_quorum();
+    assert_eq!((check(&mut world, "MON_CLOCK_SKEW").len(), mutes(&mut world)), (2, 1));
+    measure(&mut world, 2, 0.0);
+    assert_eq!((check(&mut world, "MON_CLOCK_SKEW").len(), mutes(&mut world)), (0, 0));
+}
+
+#[test]
 fn beside_a_ceph_mon_changed_osd_checks_come_with_an_epoch() {
     for (all_moncluster, epochs) in [(true, 1), (false, 2)] {
         let mut world = World::new();

@@ -36,6 +36,13 @@ pub(super) fn evaluate_health(round: &mut Round<'_>) -> Result<(), Halt> {
         }
     }
     let mut leader = check::leader_checks(&round.view, quorum, &round.live.health.skews);
+    // An election discards the skews. The committed check and its mute stay until the first round has finished.
+    if round.live.health.skews.round < 2
+        && quorum.members.len() > 1
+        && let Some((code, check)) = committed.leader.0.get_key_value("MON_CLOCK_SKEW")
+    {
+        leader.0.insert(code.clone(), check.clone());
+    }
     stretch::check(&round.view, &mut leader);
     netsplit::check(round, quorum, &mut leader);
     old_version::check(round, &mut leader)?;
