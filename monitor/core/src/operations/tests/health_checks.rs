@@ -2,10 +2,10 @@
 
 use mon_types::connection_tracker::{ConnectionReport, ConnectionTracker};
 use mon_types::id::Rank;
-use mon_types::message::MMgrBeacon;
+use mon_types::message::{MMgrBeacon, Message};
 use serde_json::{Value, json};
 
-use super::harness::{World, fsid};
+use super::harness::{World, addrs, fsid};
 use crate::event::DiskUse;
 
 pub(super) fn run(world: &mut World, command: Value) {
@@ -53,6 +53,23 @@ fn options_raise_and_silence_the_checks_of_a_monitor() {
         set(&mut world, option, value);
         assert_eq!(check(&mut world, code), [""; 0]);
     }
+}
+
+#[test]
+fn a_peon_repeats_its_checks_until_they_are_committed() {
+    let mut world = World::new();
+    let view = &mut world.view;
+    (view.is_leader, view.leader, view.leader_addrs) = (false, Rank(1), addrs(3301));
+    world.form_quorum();
+    let reports_at_tick = |world: &mut World| {
+        world.effects.clear();
+        world.advance_secs(5);
+        world.sent_to(&addrs(3301)).iter().any(|message| matches!(message, Message::HealthChecks(_)))
+    };
+    assert!(!reports_at_tick(&mut world));
+    let disk = DiskUse { bytes_total: 100 << 30, bytes_available: 20 << 30, bytes_store: 1 };
+    world.with(|services, cx| services.set_disk_usage(cx, disk));
+    assert!(reports_at_tick(&mut world));
 }
 
 #[test]

@@ -13,11 +13,13 @@ use crate::event::IdOrigin;
 use crate::service::LocalContext;
 use crate::service::request::Requester;
 
-/// Sends the local checks to the leader, unless it already has them.
+/// Sends the local checks to the leader. A peon repeats them until they are committed, because messages to the leader
+/// can be lost (`HealthMonitor::check_member_health`).
 pub(super) fn report_checks(here: &mut LocalContext<'_>) {
     let Some(quorum) = here.view.quorum else { return };
     let checks = local_checks(here);
-    if here.live.health.leader.as_ref() == Some(&checks) {
+    if here.live.health.leader.as_ref() == Some(&checks) && (quorum.is_leader || is_committed(here, &checks))
+    {
         return;
     }
     here.live.health.leader = Some(checks.clone());
@@ -27,6 +29,13 @@ pub(super) fn report_checks(here: &mut LocalContext<'_>) {
     } else {
         here.send_to_leader(MMonHealthChecks { health_checks: checks, ..Default::default() });
     }
+}
+
+/// Returns whether these are the committed checks of this member.
+fn is_committed(here: &LocalContext<'_>, checks: &HealthCheckMap) -> bool {
+    let rank = here.monmap().rank_of(&here.identity.name).and_then(|rank| i32::try_from(rank.0).ok());
+    let committed = rank.and_then(|rank| here.maps.health.quorum.0.get(&rank));
+    committed.map_or(checks.0.is_empty(), |committed| committed == checks)
 }
 
 /// Runs the local checks.
