@@ -33,7 +33,9 @@ const COMMANDS: &[Command] = &[
     read("quorum_status", "print the monitors in quorum, the leader and the monmap", quorum_status),
     read("versions", "count running daemons by version", versions).xml(Xml::Root("version")),
     read("features", "count connected daemons and clients by release and features", feature_map).on_leader(),
-    long_read("report", "print all maps, health and monitor state as JSON, for bug reports", report::report),
+    // Only the leader knows `osdmap_clean_epochs`.
+    long_read("report", "print all maps, health and monitor state as JSON, for bug reports", report::report)
+        .on_leader(),
     read("node ls", "print which daemons run on which host", nodes).xml(Xml::Argument("type", "nodes")),
     read("time-sync-status", "print the clock skew and latency of each monitor", time_sync)
         .xml(Xml::Root("time_sync")),

@@ -51,6 +51,18 @@ fn a_peon_reports_new_features_at_once_and_forwards_the_command() {
 }
 
 #[test]
+fn a_peon_forwards_the_report() {
+    let mut world = World::new();
+    let view = &mut world.view;
+    (view.is_leader, view.leader, view.leader_addrs) = (false, Rank(1), addrs(3301));
+    world.form_quorum();
+    let session = world.open_session(1, "client.x", "allow r");
+    world.effects.clear();
+    world.client_send(session, 1, command_message(&json!({"prefix": "report"})));
+    assert!(matches!(world.sent_to(&addrs(3301))[..], [Message::Forward(_)]));
+}
+
+#[test]
 fn the_report_has_the_sections_of_ceph_mon_20() {
     let report = World::new().json(json!({"prefix": "report"}));
     let keys: Vec<_> = report.as_object().unwrap().keys().map(String::as_str).collect();
