@@ -8,6 +8,7 @@ use serde_json::json;
 
 use super::failover::{become_peon, forwards};
 use super::harness::{World, addrs, fsid};
+use super::health_checks::set;
 use super::stretch::{boot, two_sites};
 use crate::event::SessionId;
 
@@ -69,6 +70,19 @@ fn uncanceled_report_expires() {
     send_report(&mut world, 1, 3, FailureFlags::FAILED);
     assert_eq!(up(&world), [0, 1, 2, 3]);
     send_report(&mut world, 2, 3, FailureFlags::FAILED);
+    assert_eq!(up(&world), [0, 1, 2]);
+}
+
+#[test]
+fn a_failure_from_before_the_monitor_started_counts_in_full() {
+    let mut world = two_sites();
+    set(&mut world, "osd_heartbeat_grace", "150");
+    assert!(world.now.mono.as_secs() < 150);
+    for by in [0, 1] {
+        let reporter = session(&mut world, by);
+        let old = MOSDFailure { failed_for_secs: 200, ..report(&world, 3, FailureFlags::FAILED) };
+        world.client_send(reporter, 0, old);
+    }
     assert_eq!(up(&world), [0, 1, 2]);
 }
 

@@ -27,8 +27,23 @@ use crate::service::{Round, View, log};
 pub(in crate::service::osd) struct Reports {
     /// The epoch in which the reported OSD booted.
     up_from: MapEpoch,
-    /// For each reporter, the monotonic time since which the OSD has not responded.
-    since: BTreeMap<OsdId, Duration>,
+    /// For each reporter, since when the OSD has not responded.
+    since: BTreeMap<OsdId, FailedSince>,
+}
+
+/// The start of a failure. It has two parts, because it may precede the start of the monotonic clock.
+#[derive(Debug, Clone, Copy)]
+struct FailedSince {
+    /// The time of the report, on the monotonic clock.
+    reported_at: Duration,
+    /// How long the OSD had not responded by then.
+    failed_for: Duration,
+}
+
+impl FailedSince {
+    fn elapsed(self, now: Duration) -> Duration {
+        now.saturating_sub(self.reported_at).saturating_add(self.failed_for)
+    }
 }
 
 impl Reports {
@@ -84,7 +99,7 @@ pub(in crate::service::osd) fn handle_failure(
         return changed_sending_maps(round, message.epoch.next());
     }
     let failed_for = Duration::from_secs(u64::try_from(message.failed_for_secs).unwrap_or_default());
-    let since = round.now.mono.saturating_sub(failed_for);
+    let since = FailedSince { reported_at: round.now.mono, failed_for };
     let up_from = map.osd(target).map_or(message.epoch, |osd| osd.info.up_from);
     let reports =
         round.live.osd.reports.entry(target).or_insert_with(|| Reports { up_from, since: BTreeMap::new() });
@@ -113,8 +128,7 @@ fn check_failure(round: &mut Round<'_>, target: OsdId) -> bool {
     };
     let reporter_subtrees: BTreeSet<i32> =
         reports.since.keys().filter(|id| map.exists(**id)).map(subtree_of).collect();
-    let Some(last) = reports.since.values().max() else { return false };
-    let failed_for = now.saturating_sub(*last);
+    let Some(failed_for) = reports.since.values().map(|since| since.elapsed(now)).min() else { return false };
     let mut grace = round.option(opt::OSD_HEARTBEAT_GRACE).as_secs_f64();
     if round.option(opt::MON_OSD_ADJUST_HEARTBEAT_GRACE) {
         let since_down = |osd: &Osd| {
@@ -182,7 +196,7 @@ pub(in crate::service::osd) fn upkeep(round: &mut Round<'_>) {
         round.option(opt::OSD_HEARTBEAT_GRACE).saturating_add(round.option(opt::OSD_HEARTBEAT_STALE)),
     );
     round.live.osd.reports.retain(|_, reports| {
-        reports.since.retain(|_, since| now.saturating_sub(*since) < kept);
+        reports.since.retain(|_, since| since.elapsed(now) < kept);
         !reports.since.is_empty()
     });
     let targets: Vec<OsdId> = round.live.osd.reports.keys().copied().collect();
