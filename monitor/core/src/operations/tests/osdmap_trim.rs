@@ -9,6 +9,7 @@ use mon_types::release::Release;
 use serde_json::{Value, json};
 
 use super::harness::World;
+use super::health_checks::set;
 
 fn first(world: &World) -> u64 {
     world.store.read_u64("osdmap", "first_committed").unwrap().unwrap()
@@ -77,4 +78,16 @@ fn pruned_maps_are_rebuilt_and_trimmed_later() {
     create_epochs(&mut world, 1);
     assert!(first(&world) > 290 && full(&world, first(&world)).is_some());
     assert_eq!(world.store.read("osdmap", "osdmap_manifest").unwrap(), None);
+}
+
+#[test]
+fn pruning_continues_without_new_epochs() {
+    let mut world = World::with_options(Release::Reef, &[("mon_min_osdmap_epochs", "10")]);
+    assert_eq!(world.run(&json!({"prefix": "osd pool create", "pool": "data", "pg_num": 1})).code, 0);
+    create_epochs(&mut world, 300);
+    let newest = world.services.osdmap().epoch;
+    set(&mut world, "mon_osdmap_full_prune_min", "100");
+    (0..3).for_each(|_| world.advance_secs(5));
+    assert!(world.store.read("osdmap", "full_275").unwrap().is_none());
+    assert_eq!((world.run(&dump(275)).code, world.services.osdmap().epoch), (0, newest));
 }

@@ -23,8 +23,8 @@ pub(in crate::service::osd) fn trim(round: &Round<'_>, value: &mut Transaction) 
     let least = versions.first.0.saturating_add(count(opt::PAXOS_SERVICE_TRIM_MIN).max(1));
     let until = if most >= least { most.min(trim_floor(round)) } else { 0 };
     if until < least {
-        let has_new_map = round.next.osd.needs_epoch;
-        return if has_new_map { prune::prune(&round.view, most, value) } else { Ok(()) };
+        // Pruning needs no new epoch: ceph-mon reloads the manifest after every commit.
+        return prune::prune(&round.view, most, value);
     }
     let until = match count(opt::PAXOS_SERVICE_TRIM_MAX) {
         0 => until,
