@@ -234,13 +234,14 @@ impl Service for Osd {
     }
 
     fn quorum_formed(here: &mut LocalContext<'_>, quorum: &QuorumView) {
-        let Live { index, reports, down_since, last_epoch_clean, mut beacons, .. } =
+        let Live { index, reports, down_since, last_epoch_clean, beacons, .. } =
             std::mem::take(&mut here.live.osd);
-        // Beacons may have gone to another leader, so their timeouts restart. Their epochs still limit trimming.
-        beacons.values_mut().for_each(|beacon| beacon.at = here.view.now.mono);
         // OSDs do not resend failure reports, and they send cancellations to the current leader.
         let reports = if quorum.is_leader { reports } else { BTreeMap::new() };
         here.live.osd = Live { index, reports, down_since, last_epoch_clean, beacons, ..Live::default() };
+        if quorum.is_leader {
+            beacon::restart_timeouts(here);
+        }
         beacon::map_changed(here);
     }
 

@@ -126,6 +126,19 @@ fn one_round_marks_no_more_down_than_the_ratio_allows() {
     assert_eq!(up(&world), [3]);
 }
 
+/// OSDs send a beacon every 300 s, and only a beacon tells the leader so.
+#[test]
+fn a_new_leader_waits_twice_the_timeout_for_the_first_beacon() {
+    let mut world = two_sites();
+    set(&mut world, "mon_osd_report_timeout", "200");
+    world.lose_quorum();
+    world.form_quorum();
+    world.advance_secs(300);
+    assert_eq!(up(&world), [0, 1, 2, 3]);
+    world.advance_secs(105);
+    assert_eq!(up(&world), [3]);
+}
+
 #[test]
 fn message_from_a_down_osd_is_answered_with_the_map() {
     let mut world = two_sites();

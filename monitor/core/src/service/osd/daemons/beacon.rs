@@ -22,7 +22,7 @@ use crate::service::{LocalContext, Round, log};
 pub(in crate::service::osd) struct Beacon {
     /// The time of receipt, on the monotonic clock.
     pub(in crate::service::osd) at: Duration,
-    /// The OSD's beacon interval.
+    /// The OSD's beacon interval, or the assumed one until its first beacon.
     interval: Duration,
     /// The OSD's newest map epoch. `None` until its first beacon to this leader.
     pub(in crate::service::osd) epoch: Option<MapEpoch>,
@@ -133,6 +133,19 @@ pub(in crate::service::osd) fn map_changed(here: &mut LocalContext<'_>) {
     here.live.osd.reports.retain(|id, reports| map.osd(*id).is_some_and(|osd| reports.are_current_for(osd)));
 }
 
+/// Restarts the beacon timeouts for a new leader, because beacons may have gone to another one. Their epochs still
+/// limit trimming. As in Ceph, an OSD whose interval is unknown gets the timeout twice: its interval may be the longer
+/// one, and an election does not make it send a beacon.
+pub(in crate::service::osd) fn restart_timeouts(here: &mut LocalContext<'_>) {
+    let (at, interval) = (here.view.now.mono, here.view.option(opt::MON_OSD_REPORT_TIMEOUT));
+    let beacons = &mut here.live.osd.beacons;
+    for (id, _) in here.view.maps.osd.map.existing().filter(|(_, osd)| osd.is_up()) {
+        let known = beacons.get(&id).filter(|beacon| beacon.epoch.is_some());
+        let beacon = known.map_or(Beacon { at, interval, epoch: None }, |known| Beacon { at, ..*known });
+        beacons.insert(id, beacon);
+    }
+}
+
 /// Runs the leader's periodic work: marks silent OSDs down, marks down OSDs out, and expires blocklist entries.
 pub(in crate::service::osd) fn upkeep(round: &mut Round<'_>) {
     mark_silent_down(round);
@@ -144,13 +157,14 @@ fn mark_silent_down(round: &mut Round<'_>) {
     let (now, timeout) = (round.now.mono, round.option(opt::MON_OSD_REPORT_TIMEOUT));
     let up: Vec<OsdId> = round.osdmap().existing().filter(|(_, osd)| osd.is_up()).map(|(id, _)| id).collect();
     let beacons = &mut round.live.osd.beacons;
-    // Only OSDs that are up have an entry. A new leader has not received any beacons yet.
+    // Only OSDs that are up have an entry. One that has just booted may not have sent a beacon yet.
     if beacons.len() < up.len() {
         for id in up {
             beacons.entry(id).or_insert(Beacon { at: now, interval: Duration::ZERO, epoch: None });
         }
     }
-    let is_silent = |beacon: &Beacon| now.saturating_sub(beacon.at) > timeout.max(beacon.interval * 2);
+    let is_silent =
+        |beacon: &Beacon| now.saturating_sub(beacon.at) > timeout.max(beacon.interval.saturating_mul(2));
     let silent: Vec<_> =
         beacons.iter().filter(|(_, it)| is_silent(it)).map(|(id, it)| (*id, it.at)).collect();
     for (id, at) in silent {
