@@ -211,6 +211,15 @@ fn a_boot_message_from_before_the_last_boot_is_ignored() {
 }
 
 #[test]
+fn a_boot_message_from_before_the_last_boot_does_not_mark_the_osd_down() {
+    let mut world = with_osds();
+    let old = boot_message(&world, 0);
+    send_as(&mut world, 0, MOSDBoot { cluster: addrs(6801), ..old.clone() });
+    send_as(&mut world, 0, old);
+    assert!(world.services.osdmap().is_up(OsdId(0)));
+}
+
+#[test]
 fn an_osd_without_an_ip_address_cannot_boot() {
     let mut world = with_osds();
     let session = world.open_session_at("osd.0", "allow profile osd", "v2:0.0.0.0:6800/1");

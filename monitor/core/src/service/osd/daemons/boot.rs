@@ -41,6 +41,11 @@ pub(in crate::service::osd) fn handle_boot(
         return Prepared::Unchanged(Answer::Nothing);
     }
     let at = &osd.addrs;
+    // A process binds new cluster addresses whenever it boots again, so only the public ones identify it.
+    if at.client == requester.addrs && u64::from(osd.info.up_from.0) > message.paxos.version.0 {
+        // The message is from before the last boot.
+        return only_maps;
+    }
     let has_same_addrs = at.client == requester.addrs && at.cluster == message.cluster;
     if osd.is_up() {
         if has_same_addrs {
@@ -53,9 +58,7 @@ pub(in crate::service::osd) fn handle_boot(
         }
         return Prepared::NextRound;
     }
-    // A process binds new cluster addresses whenever it boots again, so only the public ones identify it.
-    let is_old = at.client == requester.addrs && u64::from(osd.info.up_from.0) > message.paxos.version.0;
-    if is_old || !can_mark_up(round, id, &osd) {
+    if !can_mark_up(round, id, &osd) {
         return only_maps;
     }
     if round.next_osdmap().next.new_state.get(&id).is_some_and(|change| change.contains(OsdState::UP)) {
