@@ -234,11 +234,12 @@ impl Service for Osd {
     }
 
     fn quorum_formed(here: &mut LocalContext<'_>, quorum: &QuorumView) {
-        let Live { index, reports, down_since, last_epoch_clean, beacons, .. } =
+        let Live { index, reports, down_since, last_epoch_clean, beacons, recovery, .. } =
             std::mem::take(&mut here.live.osd);
         // OSDs do not resend failure reports, and they send cancellations to the current leader.
         let reports = if quorum.is_leader { reports } else { BTreeMap::new() };
-        here.live.osd = Live { index, reports, down_since, last_epoch_clean, beacons, ..Live::default() };
+        here.live.osd =
+            Live { index, reports, down_since, last_epoch_clean, beacons, recovery, ..Live::default() };
         if quorum.is_leader {
             beacon::restart_timeouts(here);
         }

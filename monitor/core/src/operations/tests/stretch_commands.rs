@@ -135,6 +135,22 @@ fn a_cluster_without_pools_finishes_recovery() {
 }
 
 #[test]
+fn an_election_does_not_restart_the_minimum_wait_of_a_recovery() {
+    let mut world = stretched();
+    remove_pool(&mut world);
+    lose_site(&mut world);
+    with_members(&mut world, &[0, 1, 2]);
+    let manager = start_manager(&mut world);
+    run_all(&mut world, &[confirmed("osd force_recovery_stretch_mode")]);
+    world.advance_secs(10);
+    with_members(&mut world, &[0, 1, 2]);
+    world.client_send(manager, 2, report(11));
+    assert_eq!(mode_flags(&world), (1, 1));
+    world.advance_secs(5);
+    assert_eq!(mode_flags(&world), (0, 0));
+}
+
+#[test]
 fn disabling_checks_the_rule_and_allows_all_leaders() {
     let mut world = stretched();
     run_all(

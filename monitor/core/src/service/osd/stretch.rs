@@ -25,7 +25,7 @@ pub(crate) use self::sessions::osds_in_other_sites;
 
 use crate::service::osd::epoch::pending::request_epoch;
 use crate::service::request::{Errno, Failure};
-use crate::service::{Round, View, log, monmap};
+use crate::service::{LocalContext, Round, View, log, monmap};
 
 /// A data site.
 #[derive(Debug, Default)]
@@ -68,6 +68,14 @@ fn sites(view: &View<'_>) -> BTreeMap<String, Site> {
     sites
 }
 
+/// Records when a recovery starts. Every member does, so an election does not restart the minimum wait.
+pub(super) fn map_changed(here: &mut LocalContext<'_>) {
+    let maps = here.view.maps;
+    let now = Recovery { since: here.view.now.mono, report: maps.mgrstat.versions.last };
+    let began = here.live.osd.recovery.unwrap_or(now);
+    here.live.osd.recovery = (maps.osd.map.stretch.recovering > 0).then_some(began);
+}
+
 /// Moves between healthy, degraded and recovery stretch mode when the conditions are met.
 pub(super) fn upkeep(round: &mut Round<'_>) {
     let mode = round.osdmap().stretch;
@@ -78,7 +86,6 @@ pub(super) fn upkeep(round: &mut Round<'_>) {
     let sites = sites(&round.view);
     let (alive, lost): (Vec<_>, Vec<_>) = sites.iter().partition(|(_, site)| site.has_mon || site.has_osd);
     if mode.degraded == 0 {
-        round.live.osd.recovery = None;
         if let ([(left, site)], [(name, gone)]) = (&alive[..], &lost[..]) {
             let text = format!("site {name} is down: entering degraded stretch mode on site {left}");
             log::write(round, Priority::WARN, CHANNEL_CLUSTER, text);
@@ -119,14 +126,13 @@ fn enter_healthy_mode(round: &mut Round<'_>) {
     if !monmap::current(round).stretch_marked_down.is_empty() {
         monmap::edit(round).stretch_marked_down.clear();
     }
-    round.live.osd.recovery = None;
     request_epoch(round);
 }
 
 /// Whether all PGs are clean according to a manager report from after the site returned. Earlier reports are stale.
-fn has_caught_up(round: &mut Round<'_>) -> bool {
+fn has_caught_up(round: &Round<'_>) -> bool {
     let (now, report) = (round.now.mono, round.view.maps.mgrstat.versions.last);
-    let began = *round.live.osd.recovery.get_or_insert(Recovery { since: now, report });
+    let Some(began) = round.live.osd.recovery else { return false };
     let least = round.option(opt::MON_STRETCH_RECOVERY_MIN_WAIT);
     now.saturating_sub(began.since) > least
         && report > began.report

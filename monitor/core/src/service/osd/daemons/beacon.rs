@@ -14,6 +14,7 @@ use mon_types::time::UTime;
 
 use crate::service::osd::daemons::down_out;
 use crate::service::osd::epoch::pending::{changed_sending_maps, request_epoch};
+use crate::service::osd::stretch;
 use crate::service::request::{Answer, Prepared, Requester};
 use crate::service::{LocalContext, Round, log};
 
@@ -128,6 +129,7 @@ pub(in crate::service::osd) fn handle_full(
 pub(in crate::service::osd) fn map_changed(here: &mut LocalContext<'_>) {
     let map = &here.view.maps.osd.map;
     down_out::map_changed(here);
+    stretch::map_changed(here);
     here.live.osd.last_epoch_clean.map_changed(map);
     here.live.osd.beacons.retain(|id, _| map.is_up(*id));
     here.live.osd.reports.retain(|id, reports| map.osd(*id).is_some_and(|osd| reports.are_current_for(osd)));
