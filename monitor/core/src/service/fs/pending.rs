@@ -25,6 +25,10 @@ pub(crate) fn edit<'a>(round: &'a mut Round<'_>) -> &'a mut FsMap {
         if view.identity.release >= Release::Squid {
             map.btime.get_or_insert_default();
         }
+        // A missing data pool leaves the map with any new epoch (`MDSMonitor::create_pending`).
+        for fs in map.filesystems.values_mut() {
+            fs.mds_map.data_pools.retain(|pool| view.maps.osd.map.pool(*pool).is_some());
+        }
         map
     })
 }

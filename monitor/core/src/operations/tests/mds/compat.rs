@@ -3,6 +3,7 @@
 use mon_types::encode::Encode;
 use mon_types::fsmap::MdsRank;
 use mon_types::kv::Transaction;
+use mon_types::osd::PoolId;
 use mon_types::release::Release;
 
 use super::*;
@@ -26,6 +27,15 @@ fn one_active(release: Release) -> (World, Mds) {
     create_fs(&mut world, "f");
     a.become_active(&mut world);
     (world, a)
+}
+
+/// Commits a map that another leader wrote.
+fn commit_map(world: &mut World, written: &FsMap) {
+    let (mut value, version) = (Transaction::default(), u64::from(written.epoch.0));
+    value.put_version("mdsmap", Version(version), written.to_bytes());
+    value.put_u64("mdsmap", "last_committed", version);
+    mon_store::KvStore::apply(&world.store, &[value], true).unwrap();
+    world.with(|services, cx| services.refresh(cx).unwrap());
 }
 
 /// This is how cephadm upgrades with `fail_fs`.
@@ -98,11 +108,7 @@ fn an_older_leader_maintains_the_quiesce_members_of_a_newer_map() {
         fs.version = MdsMap::version_of(Release::Tentacle);
         (fs.quiesce_leader, fs.quiesce_members) = (Gid(a.gid), vec![Gid(a.gid)]);
     }
-    let (mut value, version) = (Transaction::default(), u64::from(newer.epoch.0));
-    value.put_version("mdsmap", Version(version), newer.to_bytes());
-    value.put_u64("mdsmap", "last_committed", version);
-    mon_store::KvStore::apply(&world.store, &[value], true).unwrap();
-    world.with(|services, cx| services.refresh(cx).unwrap());
+    commit_map(&mut world, &newer);
     ok(&mut world, json!({"prefix": "mds fail", "role_or_gid": "a"}));
     assert_eq!((fs(&world).quiesce_leader, fs(&world).quiesce_members.len()), (Gid(0), 0));
 }
@@ -119,4 +125,15 @@ fn reef_wants_confirmation_for_the_warning_of_another_daemon() {
         assert_eq!(fs(&world).daemons[&Gid(a.gid)].state_seq, a.seq);
         assert_eq!(world.run(&json!({"prefix": "mds fail", "role_or_gid": "b"})).code, code);
     }
+}
+
+#[test]
+fn a_missing_data_pool_leaves_the_map_with_the_next_epoch() {
+    let (mut world, _a) = one_active(Release::Tentacle);
+    let (existing, mut stale) = (fs(&world).data_pools.clone(), map(&world).clone());
+    stale.epoch = stale.epoch.next();
+    stale.filesystems.values_mut().for_each(|fs| fs.mds_map.data_pools.push(PoolId(99)));
+    commit_map(&mut world, &stale);
+    Mds::boot(&mut world, 12, "b");
+    assert_eq!(fs(&world).data_pools, existing);
 }
