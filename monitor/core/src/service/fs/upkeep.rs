@@ -178,17 +178,19 @@ fn enforce_affinity(round: &mut Round<'_>, id: FsId) {
     if !is_stable(round, id) {
         return;
     }
-    let with_better = |info: &MdsInfo| {
+    let with_replacement = |info: &MdsInfo| {
         let other = match info.state.holds_rank() {
             true => find_replacement(map, id, info.rank),
             false => find_standby(map, id, info.rank),
         };
         let other = map.daemon(other?)?;
         let is_better = other.join_fs == id || (other.join_fs == FsId::NONE && info.join_fs != FsId::NONE);
-        is_better.then(|| (info.clone(), other.gid))
+        Some((info.clone(), other.gid, is_better))
     };
-    let mut low_affinity = fs.mds_map.daemons.values().filter(|info| info.join_fs != id && !info.is_frozen());
-    let Some((info, better)) = low_affinity.find_map(with_better) else { return };
+    let low_affinity = fs.mds_map.daemons.values().filter(|info| info.join_fs != id && !info.is_frozen());
+    // The search ends at the first daemon without a replacement (`MDSMonitor::check_health`).
+    let found = low_affinity.map_while(with_replacement).find(|(.., is_better)| *is_better);
+    let Some((info, better, _)) = found else { return };
     let role = if info.state.holds_rank() { "active" } else { "standby-replay" };
     let text =
         format!("Dropping low affinity {role} daemon mds.{} in favor of higher affinity standby.", info.name);

@@ -68,6 +68,25 @@ fn an_mds_with_affinity_replaces_the_standby_replay_and_then_the_active_one() {
 }
 
 #[test]
+fn affinity_is_not_enforced_past_an_mds_without_a_replacement() {
+    let mut world = World::new();
+    let mut a = Mds::boot(&mut world, 12, "a");
+    create_fs(&mut world, "f");
+    a.become_active(&mut world);
+    let mut b = Mds::boot(&mut world, 11, "b");
+    ok(&mut world, json!({"prefix": "fs set", "fs_name": "f", "var": "max_mds", "val": "2"}));
+    b.become_active(&mut world);
+    ok(&mut world, json!({"prefix": "fs set", "fs_name": "f", "var": "allow_standby_replay", "val": "true"}));
+    // c follows a. b is checked first, and has no replacement.
+    let mut c = Mds::boot(&mut world, 13, "c");
+    c.join_fs = "f";
+    c.send_beacon(&mut world, MdsState::STANDBY_REPLAY);
+    assert_eq!(state(&world, &a), Some(MdsState::ACTIVE));
+    Mds::boot(&mut world, 14, "d");
+    assert_eq!([state(&world, &a), state(&world, &c)], [None, Some(MdsState::REPLAY)]);
+}
+
+#[test]
 fn damage_that_either_mds_of_a_rank_reports_stops_both() {
     for reporter in 0..2 {
         let (mut world, a, b) = with_standby_replay();
