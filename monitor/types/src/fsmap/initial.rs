@@ -68,6 +68,13 @@ impl FsMap {
 }
 
 impl CompatSet {
+    /// Returns the features of an MDS of 16.2.4 or older, whose boot beacon lists none (`FSMap::insert`).
+    #[must_use]
+    pub fn of_old_mds() -> Self {
+        let known = FEATURES.into_iter().filter(|(number, _)| *number <= 10).chain([INLINE_DATA]);
+        Self { incompat: known.map(|(number, name)| (number, name.to_owned())).collect(), ..Self::default() }
+    }
+
     fn fill_if_empty(&mut self, other: &Self) {
         if *self == Self::default() {
             self.clone_from(other);

@@ -28,6 +28,8 @@ struct Mds {
     metrics: Vec<MdsMetric>,
     /// Whether it has a feature that new file systems do not require.
     is_newer: bool,
+    /// Whether its boot beacon lists no features, as up to 16.2.4.
+    is_old: bool,
 }
 
 /// A message that an MDS receives: a map with its state in that map, a null map, or a beacon reply.
@@ -51,7 +53,17 @@ impl Mds {
 
     fn connect(world: &mut World, gid: u64, name: &'static str) -> Self {
         let session = world.open_mds(gid, name);
-        Self { session, gid, name, seq: 0, epoch: 0, join_fs: "", metrics: Vec::new(), is_newer: false }
+        Self {
+            session,
+            gid,
+            name,
+            seq: 0,
+            epoch: 0,
+            join_fs: "",
+            metrics: Vec::new(),
+            is_newer: false,
+            is_old: false,
+        }
     }
 
     fn start(self, world: &mut World) -> Self {
@@ -75,6 +87,9 @@ impl Mds {
         compat.incompat.insert(7, "mds uses inline data");
         if self.is_newer {
             compat.incompat.insert(40, "newer");
+        }
+        if self.is_old && state == MdsState::BOOT {
+            compat = CompatSet::default();
         }
         let beacon = MMDSBeacon {
             paxos: PaxosServiceMessage::at(Version(self.epoch.into())),

@@ -6,6 +6,7 @@
 
 use mon_options::opt;
 use mon_types::caps::Access;
+use mon_types::compat_set::CompatSet;
 use mon_types::fsmap::{FsId, FsMap, Gid, MdsInfo, MdsMap, MdsRank, MdsState};
 use mon_types::id::{MapEpoch, Version};
 use mon_types::log::{CHANNEL_CLUSTER, Priority};
@@ -177,6 +178,7 @@ fn boot(round: &mut Round<'_>, requester: &Requester, beacon: &MMDSBeacon) -> Pr
     }
     let text = format!("mds.? {} up:boot", requester.addrs);
     log::write(round, Priority::DEBUG, CHANNEL_CLUSTER, text);
+    let is_old = beacon.compat == CompatSet::default();
     let (gid, map) = (beacon.gid, edit(round));
     let info = MdsInfo {
         gid,
@@ -191,7 +193,7 @@ fn boot(round: &mut Round<'_>, requester: &Requester, beacon: &MMDSBeacon) -> Pr
         features: beacon.features,
         join_fs: map.find_by_name(&beacon.join_fs).map_or(FsId::NONE, |(id, _)| id),
         flags: 0,
-        compat: beacon.compat.clone(),
+        compat: if is_old { CompatSet::of_old_mds() } else { beacon.compat.clone() },
     };
     let epoch = map.epoch;
     map.standbys.insert(gid, info);

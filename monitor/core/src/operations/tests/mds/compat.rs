@@ -67,6 +67,17 @@ fn a_newer_daemon_never_joins_an_older_one() {
 }
 
 #[test]
+fn an_mds_that_boots_without_features_has_those_of_pacific() {
+    for (release, wanted) in [(Release::Reef, MdsState::CREATING), (Release::Tentacle, MdsState::STANDBY)] {
+        let mut world = World::of_release(release);
+        create_fs(&mut world, "f");
+        Mds { is_old: true, ..Mds::connect(&mut world, 11, "a") }.start(&mut world);
+        let info = map(&world).daemon(Gid(11)).unwrap();
+        assert_eq!((info.state, info.compat.incompat.mask()), (wanted, 0b111_1111_1110));
+    }
+}
+
+#[test]
 fn the_map_of_a_standby_requires_no_features() {
     let mut world = World::new();
     let mds = Mds::connect(&mut world, 11, "a");
