@@ -374,6 +374,21 @@ fn a_dropped_manager_that_claims_to_be_active_is_restarted() {
 }
 
 #[test]
+fn a_starting_manager_sees_that_it_was_failed() {
+    use mon_types::encode::Decode;
+    let mut world = World::new();
+    let x = manager(&mut world, 1, "x");
+    world.client_send(x, 0, beacon("x", 11));
+    world.client_send(x, 0, subscribe("mgrmap"));
+    world.take_replies(x);
+    // The command and the beacon wait for the same value.
+    world.send(&json!({"prefix": "mgr fail"}), &[]);
+    world.client_send(x, 0, beacon("x", 11));
+    let Message::MgrMap(sent) = world.take_replies(x).remove(0).message else { panic!() };
+    assert_eq!(MgrMap::from_bytes(&sent.map.0).map(|map| map.active_gid), Ok(0));
+}
+
+#[test]
 fn a_beacon_without_client_names_is_decoded() {
     let sent = MMgrBeacon { clients: vec![(String::new(), addrs(0))], ..available("x", 11) };
     let raw = Message::from(sent.clone()).with_tid(0).to_raw();

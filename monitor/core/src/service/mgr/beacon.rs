@@ -28,6 +28,11 @@ pub(super) fn prepare(round: &mut Round<'_>, beacon: &MMgrBeacon) -> Prepared {
         let map = MgrMap { epoch: MapEpoch(u32::MAX), ..MgrMap::default() };
         return Prepared::Unchanged(Answer::Message(Box::new(MMgrMap { map: Rest(map.to_bytes()) }.into())));
     }
+    // A manager that this round dropped must see that map. Its beacon could otherwise make it active again in the
+    // same epoch, and it would keep its blocklisted clients (`MgrMonitor::drop_active`).
+    if round.view.maps.mgr.map.active_gid == beacon.gid && current(round).active_gid != beacon.gid {
+        return Prepared::NextRound;
+    }
     drop_restarted(round, beacon);
     round.live.mgr.beacons.insert(beacon.gid, round.view.now.mono);
     let map = current(round);
