@@ -46,7 +46,7 @@ use super::handler::Handler;
 use super::request::{Answer, Prepared};
 use super::topic::Topic;
 use super::versions::{Versions, read_optional, read_required};
-use super::{LocalContext, Round, Service};
+use super::{Changed, LocalContext, Round, Service};
 use crate::cx::Cx;
 use crate::effect::Halt;
 use crate::quorum::QuorumView;
@@ -157,6 +157,14 @@ impl Service for Mgr {
         let (encoded, options) = (new.to_bytes(), OnceLock::new());
         *map = Arc::new(Committed { versions, map: new, encoded, commands, options });
         Ok(true)
+    }
+
+    fn after_refresh(here: &mut LocalContext<'_>, changed: &Changed) -> Result<(), Halt> {
+        if changed.contains(&Self::NAME) {
+            // Recompute `MGR_DOWN` for the new map.
+            here.request_upkeep();
+        }
+        Ok(())
     }
 
     /// Resets beacon tracking: beacons sent to another leader are unknown here.

@@ -211,8 +211,7 @@ fn mgr_down_is_raised_once_there_are_osds() {
     assert_eq!(checks(&mut world)["severity"], "HEALTH_WARN");
     let x = manager(&mut world, 1, "x");
     world.client_send(x, 0, beacon("x", 11));
-    world.advance_secs(5);
-    assert_eq!(checks(&mut world), Value::Null);
+    assert_eq!(checks(&mut world), Value::Null, "it clears before the next tick");
     // Only a map that is created after the grace period makes it an error.
     for severity in ["HEALTH_WARN", "HEALTH_ERR"] {
         world.run(&json!({"prefix": "mgr fail"}));
