@@ -6,7 +6,8 @@ use serde_json::Value;
 
 /// Returns every argument as text. The caps that a command grants (`"caps": ["mon", "allow r"]`) become one
 /// argument per service, such as `caps_mon`. The bootstrap profiles use these to restrict the keys that they may
-/// create.
+/// create. A service that is named twice with different caps has no argument, and so meets no constraint: which
+/// entry is stored depends on the command and the release.
 #[must_use]
 pub fn arguments<'a>(
     command: impl IntoIterator<Item = (impl AsRef<str>, &'a Value)>,
@@ -17,8 +18,7 @@ pub fn arguments<'a>(
         if let ("caps", Value::Array(all)) = (name, value) {
             let words: Vec<_> = all.iter().filter_map(Value::as_str).collect();
             if words.len() == all.len() && words.len().is_multiple_of(2) {
-                let pairs = words.chunks_exact(2);
-                arguments.extend(pairs.map(|pair| (format!("caps_{}", pair[0]), pair[1].to_owned())));
+                arguments.extend(caps_arguments(&words));
                 continue;
             }
         }
@@ -29,6 +29,22 @@ pub fn arguments<'a>(
         }
     }
     arguments
+}
+
+/// Returns `caps_SERVICE` for each service whose entries in `words` all agree.
+fn caps_arguments(words: &[&str]) -> Vec<(String, String)> {
+    let mut agreed: BTreeMap<&str, Option<&str>> = BTreeMap::new();
+    for pair in words.chunks_exact(2) {
+        let text = Some(pair[1]);
+        let known = agreed.entry(pair[0]).or_insert(text);
+        if *known != text {
+            *known = None;
+        }
+    }
+    agreed
+        .into_iter()
+        .filter_map(|(service, text)| Some((format!("caps_{service}"), text?.to_owned())))
+        .collect()
 }
 
 /// Formats a value as ceph-mon does for the comparison: `1` for true, `[a,b]` for a list.

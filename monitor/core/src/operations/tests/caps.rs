@@ -223,3 +223,28 @@ fn destroying_an_osd_removes_its_private_keys() {
     let keys = world.json(json!({"prefix": "config-key dump", "key": "daemon-private/"}));
     assert_eq!(keys, json!({"daemon-private/osd.01/a": "v"}));
 }
+
+#[test]
+fn a_service_named_twice_does_not_evade_a_constraint() {
+    let (own, all) = ("allow profile mgr", "allow *");
+    let named = |prefix: &str| format!("allow command \"{prefix}\" with caps_mon=\"{own}\"");
+    for release in [Release::Reef, Release::Tentacle] {
+        for (prefix, caps) in [
+            ("auth get-or-create", "allow profile bootstrap-mgr".to_owned()),
+            ("auth get-or-create-key", named("auth get-or-create-key")),
+            ("auth add", named("auth add")),
+            ("auth caps", named("auth caps")),
+        ] {
+            let mut world = World::of_release(release);
+            if prefix == "auth caps" {
+                world.run(&json!({"prefix": "auth add", "entity": "mgr.x"}));
+            }
+            let session = world.open_session(1, "client.x", &caps);
+            for (first, last, code) in [(all, own, EACCES), (own, all, EACCES), (own, own, 0)] {
+                let command =
+                    json!({"prefix": prefix, "entity": "mgr.x", "caps": ["mon", first, "mon", last]});
+                assert_eq!(world.run_as(session, &command).code, code, "{release:?} {command}");
+            }
+        }
+    }
+}
