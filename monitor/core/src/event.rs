@@ -7,7 +7,7 @@ pub use mon_cephx::server::IdOrigin;
 use mon_types::addr::AddrVec;
 use mon_types::caps::MonCap;
 use mon_types::crypto_key::CryptoKey;
-use mon_types::entity::EntityName;
+use mon_types::entity::{EntityName, EntityType};
 use mon_types::id::GlobalId;
 use mon_types::message::{DaemonProbe, Envelope};
 use mon_types::release::Release;
@@ -115,6 +115,8 @@ pub enum ProbeResult {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ClientInfo {
     pub entity: EntityName,
+    /// The type that the peer claims for its connection: `client` for librados with any key. It grants nothing.
+    pub con_type: EntityType,
     pub global_id: GlobalId,
     /// Whether the global ID is new, or was reclaimed and how.
     pub id_origin: IdOrigin,

@@ -118,6 +118,7 @@ impl Daemon {
         let socket = SocketAddr::from(([10, 128 + high, middle, low], 6800));
         let me = ClientInfo {
             entity: EntityName { kind, id },
+            con_type: kind,
             global_id: GlobalId(GLOBAL_IDS + u64::from(number)),
             id_origin: IdOrigin::New,
             // Invalid caps would permit nothing, and no daemon would come up.

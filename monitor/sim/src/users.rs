@@ -200,6 +200,7 @@ impl User {
         let socket: std::net::SocketAddr = ([10, 1, 0, self.number as u8], 40_000).into();
         ClientInfo {
             entity: self.entity(),
+            con_type: self.entity().kind,
             global_id: self.global_id.unwrap_or(GlobalId(0)),
             id_origin: IdOrigin::New,
             caps: self.profile.caps(),

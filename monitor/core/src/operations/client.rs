@@ -35,7 +35,7 @@ impl Operations {
         if let Some(key) = client.used_pending_key.clone() {
             auth::used_pending_key(&mut self.state.local_context(cx), client.entity.clone(), key);
         }
-        let (kind, features) = (client.entity.kind, Features(client.features));
+        let (kind, features) = (client.con_type, Features(client.features));
         let requester = Requester::from(client);
         if requester.uses_msgr1() {
             // librados does not request the monmap after a msgr1 login, because ceph-mon sends it.

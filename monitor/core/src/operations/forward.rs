@@ -120,6 +120,7 @@ impl Operations {
             }
         };
         let requester = Requester {
+            con_type: forward.entity_name.kind,
             entity: forward.entity_name,
             global_id: GlobalId(u64::try_from(forward.message.source.number).unwrap_or(0)),
             id_origin: IdOrigin::None,

@@ -100,7 +100,7 @@ pub(super) fn sessions(sessions: &Sessions, by: Release) -> Value {
             "entity_name": requester.entity.to_string(),
             "addrs": render::addrvec(&requester.addrs),
             "socket_addr": render::addr(&socket),
-            "con_type": requester.entity.kind.as_str(),
+            "con_type": requester.con_type.as_str(),
             "con_features": features,
             "con_features_hex": format!("{features:x}"),
             "con_features_release": Features(features).release_shown(by).name(),

@@ -23,6 +23,8 @@ use crate::event::{ClientInfo, IdOrigin};
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) struct Requester {
     pub(crate) entity: EntityName,
+    /// The type that the peer claims for its connection. It grants nothing.
+    pub(crate) con_type: EntityType,
     pub(crate) global_id: GlobalId,
     pub(crate) id_origin: IdOrigin,
     pub(crate) caps: MonCap,
@@ -228,6 +230,7 @@ impl Requester {
     pub(crate) fn own() -> Self {
         Self {
             entity: EntityName::new(EntityType::Client, "admin"),
+            con_type: EntityType::Client,
             global_id: GlobalId(0),
             id_origin: IdOrigin::None,
             caps: MonCap::allow_all(),
@@ -275,6 +278,7 @@ impl From<ClientInfo> for Requester {
     fn from(client: ClientInfo) -> Self {
         let ClientInfo {
             entity,
+            con_type,
             global_id,
             id_origin,
             caps,
@@ -284,6 +288,6 @@ impl From<ClientInfo> for Requester {
             used_pending_key: _,
             release,
         } = client;
-        Self { entity, global_id, id_origin, caps, addrs, socket, features, release }
+        Self { entity, con_type, global_id, id_origin, caps, addrs, socket, features, release }
     }
 }

@@ -7,6 +7,7 @@ use mon_cephx::server::Authenticated;
 use mon_core::event::{ClientInfo, Event, SessionId};
 use mon_types::addr::AddrVec;
 use mon_types::caps::MonCap;
+use mon_types::entity::EntityType;
 use mon_types::features::Features;
 use mon_types::message::Envelope;
 use mon_wire::{Incoming, Policy, Session, SessionError, SessionEvent, SessionFrame};
@@ -30,6 +31,7 @@ struct Client<'a, T> {
     id: SessionId,
     session: T,
     authenticated: Box<Authenticated>,
+    con_type: Option<EntityType>,
     remote: SocketAddr,
     opened: bool,
 }
@@ -47,6 +49,7 @@ pub(super) async fn serve(
     let global_seq = shared.global_seq.clone();
     let mut session =
         Session::new(Policy::Server, Arc::new(identity), AddrVec::default(), limits, global_seq);
+    let con_type = EntityType::from_number(established.connection.peer_kind().into());
     match session.attach_incoming(established.connection, ident, 0) {
         Ok(Incoming::Attached) => {}
         Ok(Incoming::Rejected(mut connection, error)) => {
@@ -62,15 +65,16 @@ pub(super) async fn serve(
         }
         Ok(Incoming::Answered(_)) | Err(_) => return,
     }
-    run(shared, session, socket, established.authenticated, remote).await;
+    run(shared, session, socket, established.authenticated, con_type, remote).await;
 }
 
-/// Serves an open session of either protocol until it ends.
+/// Serves an open session of either protocol until it ends. Without `con_type`, it has the type of its key.
 pub(super) async fn run(
     shared: &Shared,
     session: impl Transport,
     mut socket: Socket,
     authenticated: Box<Authenticated>,
+    con_type: Option<EntityType>,
     remote: SocketAddr,
 ) {
     let replies_max = shared.config.client_limits.queue_messages_max.clamp(1, Semaphore::MAX_PERMITS);
@@ -83,7 +87,7 @@ pub(super) async fn run(
         shared.throttled_log.log(remote.ip(), Reason::Full, text);
         return;
     };
-    let mut client = Client { shared, id, session, authenticated, remote, opened: false };
+    let mut client = Client { shared, id, session, authenticated, con_type, remote, opened: false };
     if let Err(Stopping) = client.run(&mut socket, Replies::new(replies, shared.bulk_permits.clone())).await
         && let Some(bytes) = client.session.poll_transmit(shared.clock.mono())
     {
@@ -188,6 +192,7 @@ impl<T: Transport> Client<'_, T> {
         });
         ClientInfo {
             entity: entity.clone(),
+            con_type: self.con_type.unwrap_or(entity.kind),
             global_id: *global_id,
             id_origin: *origin,
             caps,

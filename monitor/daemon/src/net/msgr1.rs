@@ -73,7 +73,7 @@ pub(super) async fn serve(
     shared.registry.remove_handshake(id);
     match result {
         Ok((Login { session, socket, .. }, authenticated)) => {
-            client::run(&shared, session, socket, authenticated, remote).await;
+            client::run(&shared, session, socket, authenticated, None, remote).await;
         }
         Err(error) => debug!("msgr1 connection from {remote}: {error}"),
     }

@@ -29,6 +29,16 @@ fn the_leader_counts_the_clients_of_peons() {
 }
 
 #[test]
+fn sessions_are_counted_by_the_type_of_their_connection() {
+    let mut world = World::new();
+    world.open_session(1, "mgr.x", "profile mgr");
+    world.con_type = Some(EntityType::Client);
+    world.open_session(2, "mgr.x", "profile mgr");
+    let shown = world.json(json!({"prefix": "features"}));
+    assert_eq!((&shown["mgr"][0]["num"], &shown["client"][0]["num"]), (&json!(1), &json!(1)));
+}
+
+#[test]
 fn a_peon_reports_new_features_at_once_and_forwards_the_command() {
     for all_moncluster in [true, false] {
         let mut world = World::new();

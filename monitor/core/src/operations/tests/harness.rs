@@ -51,6 +51,8 @@ pub(super) struct World {
     pub(super) used_pending_key: Option<CryptoKey>,
     /// How the next session obtains its global ID.
     pub(super) id_origin: IdOrigin,
+    /// The connection type of the next session, if it is not the type of its key.
+    pub(super) con_type: Option<EntityType>,
 }
 
 pub(super) fn addrs(port: u16) -> AddrVec {
@@ -173,6 +175,7 @@ impl World {
             values: 0,
             used_pending_key: None,
             id_origin: IdOrigin::New,
+            con_type: None,
         };
         world.with(|services, cx| services.refresh(cx).unwrap());
         world
@@ -316,8 +319,10 @@ impl World {
     }
 
     pub(super) fn open_session(&mut self, id: u64, entity: &str, caps: &str) -> SessionId {
+        let entity: EntityName = entity.parse().unwrap();
         let client = ClientInfo {
-            entity: entity.parse().unwrap(),
+            con_type: self.con_type.take().unwrap_or(entity.kind),
+            entity,
             global_id: GlobalId(4100 + id),
             id_origin: self.id_origin,
             caps: caps.parse::<MonCap>().unwrap(),
@@ -345,6 +350,7 @@ impl World {
     pub(super) fn open_mds(&mut self, gid: u64, name: &str) -> SessionId {
         let client = ClientInfo {
             entity: format!("mds.{name}").parse().unwrap(),
+            con_type: EntityType::Mds,
             global_id: GlobalId(gid),
             id_origin: self.id_origin,
             caps: "allow profile mds".parse::<MonCap>().unwrap(),

@@ -2,6 +2,7 @@
 
 use mon_cephx::server::IdOrigin;
 use mon_types::command_desc::CommandDesc;
+use mon_types::entity::EntityType;
 use mon_types::features::Features;
 use mon_types::id::{GlobalId, Version};
 use mon_types::message::{MMonGetMap, MMonSubscribe, Message, SubscribeItem};
@@ -17,6 +18,7 @@ const LINUX_5_10: Features = Features(0x2f01_8fb8_6aa4_2ada);
 fn open(world: &mut World, id: u64, addr: &str, features: Features) -> SessionId {
     let client = ClientInfo {
         entity: "client.admin".parse().unwrap(),
+        con_type: EntityType::Client,
         global_id: GlobalId(4100 + id),
         id_origin: IdOrigin::New,
         caps: "allow *".parse().unwrap(),

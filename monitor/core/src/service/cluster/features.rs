@@ -53,7 +53,7 @@ pub(crate) fn local(identity: &Identity, sessions: &Sessions) -> FeatureMap {
     let mut map = FeatureMap::default();
     map.add(EntityType::Mon, identity.features);
     for (_, session) in sessions.iter() {
-        map.add(session.requester.entity.kind, Features(session.requester.features));
+        map.add(session.requester.con_type, Features(session.requester.features));
     }
     map
 }
