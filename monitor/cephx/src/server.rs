@@ -80,6 +80,8 @@ pub struct Authenticated {
     pub origin: IdOrigin,
     /// The entity's pending key, if the peer authenticated with it.
     pub used_pending_key: Option<CryptoKey>,
+    /// The server's challenge, which a client also uses for renewals in the session; 0 for other peers.
+    pub challenge: u64,
 }
 
 /// How a client obtained its global ID (`global_id_status_t`).
@@ -162,6 +164,7 @@ struct Proven {
     /// The key that the client proved; the reply is encrypted with it.
     key: CryptoKey,
     used_pending_key: bool,
+    challenge: u64,
     other_keys: u32,
     is_msgr1: bool,
     origin: IdOrigin,
@@ -293,6 +296,7 @@ impl ServerHandshake {
             entity: login.entity,
             key: key.clone(),
             used_pending_key,
+            challenge,
             other_keys: request.other_keys,
             is_msgr1: self.is_msgr1,
             origin: if request.is_legacy { IdOrigin::NewToLegacy } else { IdOrigin::New },
@@ -381,7 +385,8 @@ fn finish_client(context: &mut Context<'_>, proven: Proven, id: GlobalId) -> Res
     caps.parse::<MonCap>().map_err(|_| Rejection::BadCaps)?;
     let connection_secret = connection_secret(*secure, *rng);
 
-    let Proven { entity, key, used_pending_key, other_keys, is_msgr1, origin, old_session_key } = proven;
+    let Proven { entity, key, used_pending_key, challenge, other_keys, is_msgr1, origin, old_session_key } =
+        proven;
     let used_pending_key = used_pending_key.then(|| key.clone());
     let mut payload = Vec::new();
     let owner = Owner { entity: &entity, global_id: id, wall: *wall };
@@ -408,6 +413,7 @@ fn finish_client(context: &mut Context<'_>, proven: Proven, id: GlobalId) -> Res
         is_monitor: false,
         origin,
         used_pending_key,
+        challenge,
     })))
 }
 
@@ -435,6 +441,7 @@ fn unauthenticated(entity: EntityName, is_monitor: bool) -> Authenticated {
         is_monitor,
         origin: IdOrigin::None,
         used_pending_key: None,
+        challenge: 0,
     }
 }
 
@@ -466,6 +473,7 @@ fn finish_monitor(context: &mut Context<'_>, challenge: u64, payload: &[u8]) -> 
         is_monitor: true,
         origin: IdOrigin::None,
         used_pending_key: None,
+        challenge: 0,
     })))
 }
 

@@ -7,6 +7,7 @@
 //! ```
 
 use bytes::Bytes;
+use mon_types::crypto_key::CryptoKey;
 use mon_types::encode::{Decode, Encode, Reader};
 use mon_types::entity::{EntityName, EntityType};
 use mon_types::id::GlobalId;
@@ -15,6 +16,7 @@ use rand_core::CryptoRng;
 
 use crate::authorizer::decrypt_authorizer;
 use crate::grant::{Owner, encode_auth_ticket, encode_service_tickets};
+use crate::proof::{self, Challenges};
 use crate::protocol::{
     Authenticate, GET_AUTH_SESSION_KEY, GET_PRINCIPAL_SESSION_KEY, GET_ROTATING_KEY, ResponseHeader,
     ServiceTicketRequest,
@@ -48,30 +50,57 @@ pub fn handle_request(
     let owner = Owner { entity: principal.entity, global_id: principal.global_id, wall };
     let mut input = Reader::new(payload);
     match u16::decode(&mut input)? {
-        GET_AUTH_SESSION_KEY => renew(view, owner, &mut input, rng),
+        GET_AUTH_SESSION_KEY => {
+            let request = Authenticate::decode(&mut input)?;
+            let auth = view.entity(owner.entity).ok_or(Rejection::UnknownEntity)?;
+            renew(view, owner, &request, &auth.key, rng)
+        }
         GET_PRINCIPAL_SESSION_KEY => service_tickets(view, owner, &mut input, rng),
         GET_ROTATING_KEY => rotating_secrets(view, owner, rng),
         other => Err(Rejection::UnknownRequest(other)),
     }
 }
 
-/// Renews the AUTH ticket. The proof in the request uses the challenge of a finished handshake, which is no longer
-/// known. It is not needed: the session is authenticated, the old ticket is presented, and decrypting the reply
-/// requires the entity's key.
+/// Renews the AUTH ticket of a daemon that has switched to its pending key inside the session (`rotate-key`).
+/// `challenge` is the server's challenge in the handshake. Returns the payload of the reply and the pending key, or
+/// `None` if the request is for [`handle_request`].
+pub fn renew_with_pending_key(
+    view: &AuthView,
+    principal: Principal<'_>,
+    challenge: u64,
+    payload: &[u8],
+    wall: UTime,
+    rng: &mut dyn CryptoRng,
+) -> Option<(Bytes, CryptoKey)> {
+    let key = view.entity(principal.entity)?.pending()?;
+    let mut input = Reader::new(payload);
+    if !view.ready || u16::decode(&mut input).ok()? != GET_AUTH_SESSION_KEY {
+        return None;
+    }
+    let request = Authenticate::decode(&mut input).ok()?;
+    let challenges = Challenges { server: challenge, client: request.challenge };
+    if !proof::verify(key, challenges, request.proof).ok()? {
+        return None;
+    }
+    let owner = Owner { entity: principal.entity, global_id: principal.global_id, wall };
+    Some((renew(view, owner, &request, key, rng).ok()?, key.clone()))
+}
+
+/// Renews the AUTH ticket. The proof in the request is not needed: the session is authenticated, the old ticket is
+/// presented, and decrypting the reply requires the entity's `key`.
 fn renew(
     view: &AuthView,
     owner: Owner<'_>,
-    input: &mut Reader<'_>,
+    request: &Authenticate,
+    key: &CryptoKey,
     rng: &mut dyn CryptoRng,
 ) -> Result<Bytes, Rejection> {
-    let request = Authenticate::decode(input)?;
-    let auth = view.entity(owner.entity).ok_or(Rejection::UnknownEntity)?;
-    if !view.allowed_ciphers.contains(&auth.key.kind()) {
-        return Err(Rejection::Cipher(auth.key.kind()));
+    if !view.allowed_ciphers.contains(&key.kind()) {
+        return Err(Rejection::Cipher(key.kind()));
     }
-    let old_session_key = reclaim(view, owner.entity, owner.global_id, &request)?;
+    let old_session_key = reclaim(view, owner.entity, owner.global_id, request)?;
     let mut out = Vec::new();
-    let session_key = encode_auth_ticket(&mut out, view, owner, &auth.key, Some(&old_session_key), rng)?;
+    let session_key = encode_auth_ticket(&mut out, view, owner, key, Some(&old_session_key), rng)?;
     if request.other_keys != 0 {
         Bytes::new().encode(&mut out);
         let mut extra = Vec::new();

@@ -129,6 +129,8 @@ pub struct ClientInfo {
     pub features: u64,
     /// The entity's pending key (`auth get-or-create-pending`), if the client logged in with it.
     pub used_pending_key: Option<CryptoKey>,
+    /// The server's challenge in the handshake, which the client also uses to renew its ticket; 0 without cephx.
+    pub challenge: u64,
     /// The release that its features belong to, for `ceph features`; 0 if unknown.
     pub release: u8,
 }

@@ -128,6 +128,7 @@ impl Daemon {
             features: Features::all(Release::Tentacle).0,
             release: Release::Tentacle as u8,
             used_pending_key: None,
+            challenge: 0,
         };
         (me, program)
     }

@@ -209,6 +209,7 @@ impl User {
             features: Features::all(Release::Tentacle).0,
             release: Release::Tentacle as u8,
             used_pending_key: None,
+            challenge: 0,
         }
     }
 }

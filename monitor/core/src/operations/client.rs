@@ -137,7 +137,12 @@ impl Operations {
                 );
             }
             Message::Auth(auth) => {
-                auth::renew(&self.state.live, &mut self.state.rng, cx.now, &requester, &auth).into()
+                let (reply, pending_key) =
+                    auth::renew(&self.state.live, &mut self.state.rng, cx.now, &requester, &auth);
+                if let Some(key) = pending_key {
+                    auth::used_pending_key(&mut self.state.local_context(cx), requester.entity.clone(), key);
+                }
+                reply.into()
             }
             Message::Command(command) => return self.tell(cx, session, tid, &command),
             message if is_operation(&message) => {

@@ -124,6 +124,7 @@ impl Operations {
             entity: forward.entity_name,
             global_id: GlobalId(u64::try_from(forward.message.source.number).unwrap_or(0)),
             id_origin: IdOrigin::None,
+            challenge: 0,
             caps: forward.client_caps,
             addrs: forward.client_addrs,
             socket: forward.client_socket_addr.socket,

@@ -27,6 +27,8 @@ pub(crate) struct Requester {
     pub(crate) con_type: EntityType,
     pub(crate) global_id: GlobalId,
     pub(crate) id_origin: IdOrigin,
+    /// The server's challenge in the session's handshake; 0 if there is none.
+    pub(crate) challenge: u64,
     pub(crate) caps: MonCap,
     pub(crate) addrs: AddrVec,
     pub(crate) socket: Option<std::net::SocketAddr>,
@@ -233,6 +235,7 @@ impl Requester {
             con_type: EntityType::Client,
             global_id: GlobalId(0),
             id_origin: IdOrigin::None,
+            challenge: 0,
             caps: MonCap::allow_all(),
             addrs: AddrVec::default(),
             socket: None,
@@ -286,8 +289,9 @@ impl From<ClientInfo> for Requester {
             socket,
             features,
             used_pending_key: _,
+            challenge,
             release,
         } = client;
-        Self { entity, con_type, global_id, id_origin, caps, addrs, socket, features, release }
+        Self { entity, con_type, global_id, id_origin, challenge, caps, addrs, socket, features, release }
     }
 }

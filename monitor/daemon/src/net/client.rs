@@ -184,7 +184,8 @@ impl<T: Transport> Client<'_, T> {
     }
 
     fn info(&self, addrs: AddrVec, features: u64) -> ClientInfo {
-        let Authenticated { entity, global_id, origin, caps, used_pending_key, .. } = &*self.authenticated;
+        let Authenticated { entity, global_id, origin, caps, used_pending_key, challenge, .. } =
+            &*self.authenticated;
         let caps = caps.parse().unwrap_or_else(|error| {
             let text = format_args!("{entity} has invalid mon caps and is denied all access: {error}");
             self.shared.throttled_log.log(self.remote.ip(), Reason::Caps, text);
@@ -200,6 +201,7 @@ impl<T: Transport> Client<'_, T> {
             socket: Some(self.remote),
             features,
             used_pending_key: used_pending_key.clone(),
+            challenge: *challenge,
             release: Features(features).release().map_or(0, |release| release as u8),
         }
     }

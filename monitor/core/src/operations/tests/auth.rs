@@ -1,12 +1,16 @@
 //! Entities, keys, rotating secrets and global IDs.
 
+use mon_cephx::client::ClientHandshake;
+use mon_cephx::server::{Context, METHOD_CEPHX, ServerHandshake, Step};
 use mon_types::auth::EntityAuth;
 use mon_types::crypto_key::CryptoKey;
-use mon_types::entity::EntityType;
-use mon_types::id::Rank;
+use mon_types::entity::{EntityName, EntityType};
+use mon_types::id::{GlobalId, Rank};
 use mon_types::keyring::Keyring;
-use mon_types::message::{MMonUsedPendingKeys, Message};
+use mon_types::message::{MAuth, MMonUsedPendingKeys, Message};
 use mon_types::release::Release;
+use rand_chacha::ChaCha20Rng;
+use rand_chacha::rand_core::SeedableRng;
 use serde_json::json;
 
 use super::harness::{World, addrs};
@@ -182,6 +186,49 @@ fn a_pending_key_becomes_the_key_when_it_is_first_used() {
     let version = world.services.versions()["auth"];
     world.advance_secs(60);
     assert_eq!(world.services.versions()["auth"], version, "the key is committed only once");
+}
+
+/// `ceph tell osd.0 rotate-key` replaces a daemon's key while its session stays open.
+#[test]
+fn a_ticket_is_renewed_with_the_pending_key_inside_a_session() {
+    let mut world = World::new();
+    let pending = with_pending_key(&mut world);
+    world.run(&json!({"prefix": "auth caps", "entity": "client.x", "caps": ["mon", "allow r"]}));
+    let (old, _) = keys_of_x(&mut world);
+    let published = world.effects.iter().rev().find_map(|effect| match effect {
+        Effect::PublishAuth(view) => Some(view.clone()),
+        _ => None,
+    });
+    let view = published.unwrap();
+    let (mut rng, mut server_rng) = (ChaCha20Rng::from_seed([1; 32]), ChaCha20Rng::from_seed([2; 32]));
+    let mut context = Context {
+        view: &view,
+        wall: world.now.wall,
+        secure: false,
+        allow_unauthenticated_monitors: false,
+        rng: &mut server_rng,
+    };
+    let (name, id) = (EntityName::new(EntityType::Client, "x"), GlobalId(4101));
+    let (mut server, client) = (ServerHandshake::new(), ClientHandshake::new(name.clone(), old.clone()));
+    let Step::More(challenge) = server.request(&mut context, METHOD_CEPHX, &client.request()) else {
+        panic!("no challenge")
+    };
+    let proof = client.respond_to_challenge(&challenge, &mut rng).unwrap();
+    assert!(matches!(server.more(&mut context, &proof), Step::NeedGlobalId));
+    let Step::Done(done) = server.global_id(&mut context, Some(id)) else { panic!("rejected") };
+    let tickets = client.finish(id, &done.payload).unwrap();
+
+    world.challenge = done.challenge;
+    let session = world.open_session(1, "client.x", "allow r");
+    for (key, is_pending) in [(old, true), (pending, false)] {
+        let client = ClientHandshake::reclaim(name.clone(), key.clone(), &tickets);
+        let auth_payload = client.respond_to_challenge(&challenge, &mut rng).unwrap();
+        world.client_send(session, 0, MAuth { protocol: METHOD_CEPHX, auth_payload, ..Default::default() });
+        let reply = world.take_replies(session).pop().map(|envelope| envelope.message);
+        let Some(Message::AuthReply(reply)) = reply else { panic!("no reply") };
+        client.finish(id, &reply.result_bl).unwrap();
+        assert_eq!(keys_of_x(&mut world), (key, is_pending));
+    }
 }
 
 #[test]

@@ -53,6 +53,8 @@ pub(super) struct World {
     pub(super) id_origin: IdOrigin,
     /// The connection type of the next session, if it is not the type of its key.
     pub(super) con_type: Option<EntityType>,
+    /// The server's challenge in the handshake of the next session.
+    pub(super) challenge: u64,
 }
 
 pub(super) fn addrs(port: u16) -> AddrVec {
@@ -176,6 +178,7 @@ impl World {
             used_pending_key: None,
             id_origin: IdOrigin::New,
             con_type: None,
+            challenge: 0,
         };
         world.with(|services, cx| services.refresh(cx).unwrap());
         world
@@ -330,6 +333,7 @@ impl World {
             socket: Some(([127, 0, 0, 1], 4000).into()),
             features: Features::all(Release::Tentacle).0,
             used_pending_key: self.used_pending_key.take(),
+            challenge: self.challenge,
             release: 20,
         };
         let session = SessionId(id);
@@ -358,6 +362,7 @@ impl World {
             socket: Some(([127, 0, 0, 1], 4000).into()),
             features: Features::all(Release::Tentacle).0,
             used_pending_key: None,
+            challenge: 0,
             release: 20,
         };
         let session = SessionId(1000 + gid);

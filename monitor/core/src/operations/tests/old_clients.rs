@@ -26,6 +26,7 @@ fn open(world: &mut World, id: u64, addr: &str, features: Features) -> SessionId
         socket: Some(([10, 0, 0, 9], 4000).into()),
         features: features.0,
         used_pending_key: None,
+        challenge: 0,
         release: 0,
     };
     world.with(|services, cx| services.client_opened(cx, SessionId(id), client));

@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use mon_cephx::session::{Principal, handle_request};
+use mon_cephx::session::{Principal, handle_request, renew_with_pending_key};
 use mon_cephx::view::AuthView;
-use mon_types::crypto_key::CryptoKind;
+use mon_types::crypto_key::{CryptoKey, CryptoKind};
 use mon_types::id::{MapEpoch, Version};
 use mon_types::message::{MAuth, MAuthReply};
 use rand_chacha::ChaCha20Rng;
@@ -78,20 +78,24 @@ fn view(from: &View<'_>, ready: bool) -> AuthView {
     }
 }
 
-/// Issues new tickets and rotating secrets for an open session.
+/// Issues new tickets and rotating secrets for an open session. Also returns the entity's pending key, if the request
+/// used it.
 pub(crate) fn renew(
     live: &Live,
     rng: &mut ChaCha20Rng,
     now: Now,
     requester: &Requester,
     auth: &MAuth,
-) -> MAuthReply {
-    let Some(view) = &live.auth.published.view else { return MAuthReply::default() };
-    let principal = Principal { entity: &requester.entity, global_id: requester.global_id };
+) -> (MAuthReply, Option<CryptoKey>) {
+    let Some(view) = &live.auth.published.view else { return (MAuthReply::default(), None) };
+    let (global_id, request) = (requester.global_id, &auth.auth_payload);
+    let principal = Principal { entity: &requester.entity, global_id };
+    let (renewed, pending_key) =
+        renew_with_pending_key(view, principal, requester.challenge, request, now.wall, rng).unzip();
     let (result, result_bl, result_msg) =
-        match handle_request(view, principal, &auth.auth_payload, now.wall, rng) {
+        match renewed.map_or_else(|| handle_request(view, principal, request, now.wall, rng), Ok) {
             Ok(payload) => (0, payload, String::new()),
             Err(refusal) => (refusal.code(), bytes::Bytes::new(), refusal.to_string()),
         };
-    MAuthReply { protocol: auth.protocol, result, global_id: requester.global_id, result_bl, result_msg }
+    (MAuthReply { protocol: auth.protocol, result, global_id, result_bl, result_msg }, pending_key)
 }
