@@ -1,8 +1,10 @@
 //! Health checks of the monitors, mutes, and their lines in the cluster log.
 
 use mon_types::connection_tracker::{ConnectionReport, ConnectionTracker};
+use mon_types::health::{HealthCheckMap, Severity};
 use mon_types::id::Rank;
-use mon_types::message::{MMgrBeacon, Message};
+use mon_types::message::{MMgrBeacon, MMonHealthChecks, Message};
+use mon_types::release::Release;
 use serde_json::{Value, json};
 
 use super::harness::{World, addrs, fsid};
@@ -232,4 +234,23 @@ fn beside_a_ceph_mon_changed_osd_checks_come_with_an_epoch() {
         world.advance_secs(10);
         assert_eq!(world.services.osdmap().epoch.0 - before, epochs);
     }
+}
+
+/// Sends the check `TEST` from the peon at this port. Its summary names the monitors that have it.
+fn report(world: &mut World, port: u16, severity: Severity) {
+    let mut health_checks = HealthCheckMap::default();
+    health_checks.add("TEST", severity, "%names%");
+    world.peer_send(&addrs(port), MMonHealthChecks { health_checks, ..Default::default() });
+}
+
+/// A manager module raises such a check with the severity `info`.
+#[test]
+fn a_check_of_severity_ok_does_not_log_a_recovery() {
+    let mut world = World::of_release(Release::Reef);
+    let before = logged(&mut world, "Cluster is now healthy").len();
+    report(&mut world, 3301, Severity::Ok);
+    assert_eq!(check(&mut world, "TEST"), ["b"]);
+    assert_eq!(logged(&mut world, "Cluster is now healthy").len(), before);
+    world.peer_send(&addrs(3301), MMonHealthChecks::default());
+    assert_eq!(logged(&mut world, "Cluster is now healthy").len(), before + 1);
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use mon_options::opt;
-use mon_types::health::{HealthCheckMap, HealthMutes, Severity};
+use mon_types::health::{HealthCheckMap, HealthMutes};
 use mon_types::log::{CHANNEL_CLUSTER, Priority};
 use mon_types::release::Release;
 
@@ -61,7 +61,7 @@ pub(super) fn log(
         };
         lines.push((Priority::INFO, line));
     }
-    if !before.0.is_empty() && after.status() == Severity::Ok {
+    if !before.0.is_empty() && after.0.is_empty() {
         lines.push((Priority::INFO, "Cluster is now healthy".into()));
     }
     for (priority, line) in lines {
