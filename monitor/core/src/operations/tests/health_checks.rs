@@ -254,3 +254,13 @@ fn a_check_of_severity_ok_does_not_log_a_recovery() {
     world.peer_send(&addrs(3301), MMonHealthChecks::default());
     assert_eq!(logged(&mut world, "Cluster is now healthy").len(), before + 1);
 }
+
+#[test]
+fn the_detail_of_a_disk_warning_follows_the_disk() {
+    let mut world = World::new();
+    for percent in [29, 6] {
+        let disk = DiskUse { bytes_total: 100, bytes_available: percent, bytes_store: 1 };
+        world.with(|services, cx| services.set_disk_usage(cx, disk));
+        assert_eq!(check(&mut world, "MON_DISK_LOW")[1], format!("mon.a has {percent}% avail"));
+    }
+}

@@ -107,13 +107,11 @@ fn log_overall(round: &mut Round<'_>, all: &HealthCheckMap, mutes: &HealthMutes)
 }
 
 impl Pending {
-    /// Whether two states differ only in values that members measure all the time, such as a percentage.
+    /// Whether two states differ only in values that members measure all the time, such as a latency.
     fn is_equivalent(&self, other: &Self) -> bool {
         type Gist = Vec<(String, Severity, String, i64, Vec<String>)>;
         let detail = |code: &str, lines: &[String]| {
-            let is_measured =
-                ["MON_CLOCK_SKEW", "MON_DISK_BIG", "MON_DISK_CRIT", "MON_DISK_LOW", "MON_DISK_SLOW"]
-                    .contains(&code);
+            let is_measured = ["MON_CLOCK_SKEW", "MON_DISK_SLOW"].contains(&code);
             if is_measured { Vec::new() } else { lines.to_vec() }
         };
         let gist = |map: &HealthCheckMap| -> Gist {
