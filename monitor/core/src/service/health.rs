@@ -16,6 +16,7 @@ mod commands;
 mod evaluate;
 mod filestore;
 mod local;
+mod members;
 mod mute;
 mod netsplit;
 mod old_version;

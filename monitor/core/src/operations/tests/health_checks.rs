@@ -264,3 +264,22 @@ fn the_detail_of_a_disk_warning_follows_the_disk() {
         assert_eq!(check(&mut world, "MON_DISK_LOW")[1], format!("mon.a has {percent}% avail"));
     }
 }
+
+/// Forms a new quorum of these ranks.
+fn elect(world: &mut World, ranks: &[u32]) {
+    world.lose_quorum();
+    world.view.members = ranks.iter().copied().map(Rank).collect();
+    world.form_quorum();
+}
+
+#[test]
+fn a_muted_check_of_a_peon_survives_a_change_of_its_rank() {
+    let mut world = World::new();
+    report(&mut world, 3302, Severity::Warning);
+    run(&mut world, json!({"prefix": "health mute", "code": "TEST"}));
+    run(&mut world, json!({"prefix": "mon rm", "name": "b"}));
+    elect(&mut world, &[0, 1]);
+    report(&mut world, 3302, Severity::Warning);
+    assert_eq!(check(&mut world, "TEST"), ["c"]);
+    assert_eq!(logged(&mut world, "Health alert mute"), [""; 0]);
+}

@@ -7,7 +7,8 @@ use mon_types::health::{HealthCheckMap, HealthMutes, QuorumChecks, Severity};
 use mon_types::log::{CHANNEL_CLUSTER, Priority};
 
 use super::{
-    CHECKING_SERVICES, Pending, changes, check, filestore, mute, netsplit, old_version, render, stretch,
+    CHECKING_SERVICES, Pending, changes, check, filestore, members, mute, netsplit, old_version, render,
+    stretch,
 };
 use crate::effect::Halt;
 use crate::service::fs::{self, Fs};
@@ -18,15 +19,7 @@ use crate::service::{Round, Service, log};
 pub(super) fn evaluate_health(round: &mut Round<'_>) -> Result<(), Halt> {
     let Some(quorum) = round.view.quorum.filter(|quorum| quorum.is_leader) else { return Ok(()) };
     let committed = &round.view.maps.health;
-    let mut members = QuorumChecks::default();
-    for rank in &quorum.members {
-        let Ok(number) = i32::try_from(rank.0) else { continue };
-        // A member that has not reported yet keeps its committed checks.
-        let checks = round.live.health.members.get(rank).or_else(|| committed.quorum.0.get(&number));
-        if let Some(checks) = checks {
-            members.0.insert(number, checks.clone());
-        }
-    }
+    let members = members::collect_checks(round, quorum);
     let current = Pending::of(round);
     let mut services = current.services.clone();
     for (name, checks) in round.checks().into_iter().filter(|(name, _)| CHECKING_SERVICES.contains(name)) {

@@ -1,0 +1,34 @@
+//! The local checks of all members, as the leader collects them.
+
+use std::time::Duration;
+
+use mon_types::health::QuorumChecks;
+
+use crate::quorum::QuorumView;
+use crate::service::Round;
+
+/// How long committed checks stand in for missing reports.
+const GRACE: Duration = Duration::from_secs(15);
+
+/// Returns the checks to commit for each rank.
+pub(super) fn collect_checks(round: &Round<'_>, quorum: &QuorumView) -> QuorumChecks {
+    let (view, live) = (round.view, &round.live.health);
+    let (committed, map) = (&view.maps.health.quorum, view.monmap());
+    // After a removal, the committed checks of a rank may be those of another monitor. Mixing them with new reports
+    // would drop a check or count it twice, and either ends its mute.
+    let age = view.now.wall.to_duration().abs_diff(map.changed.to_duration());
+    let are_ranks_new = !map.removed_ranks.is_empty() && age < GRACE;
+    if are_ranks_new && !quorum.members.iter().all(|rank| live.members.contains_key(rank)) {
+        return committed.clone();
+    }
+    let mut members = QuorumChecks::default();
+    for rank in &quorum.members {
+        let Ok(number) = i32::try_from(rank.0) else { continue };
+        // A member that has not reported yet keeps its committed checks.
+        let checks = live.members.get(rank).or_else(|| committed.0.get(&number));
+        if let Some(checks) = checks {
+            members.0.insert(number, checks.clone());
+        }
+    }
+    members
+}
