@@ -69,6 +69,8 @@ pub(crate) struct Pending {
 pub(crate) struct LocalState {
     /// On the leader: checks that members have reported since the quorum was formed.
     members: BTreeMap<Rank, HealthCheckMap>,
+    /// On the leader: since when each monitor is outside this quorum. A monitor returns only by an election.
+    absent_since: BTreeMap<Rank, std::time::Duration>,
     /// This member's checks, as last sent to the leader.
     leader: Option<HealthCheckMap>,
     /// The overall status that this leader last wrote to the log.
@@ -128,6 +130,7 @@ impl Service for Health {
         let live = &mut here.live.health;
         live.is_mixed = !quorum.all_moncluster;
         live.members.clear();
+        live.absent_since.clear();
         live.logged_period = None;
         live.leader = None;
         live.is_stale = true;

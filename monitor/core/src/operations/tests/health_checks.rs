@@ -283,3 +283,20 @@ fn a_muted_check_of_a_peon_survives_a_change_of_its_rank() {
     assert_eq!(check(&mut world, "TEST"), ["c"]);
     assert_eq!(logged(&mut world, "Health alert mute"), [""; 0]);
 }
+
+#[test]
+fn a_muted_check_survives_the_restart_of_a_monitor() {
+    let mut world = World::new();
+    for port in [3301, 3302] {
+        report(&mut world, port, Severity::Warning);
+    }
+    run(&mut world, json!({"prefix": "health mute", "code": "TEST"}));
+    elect(&mut world, &[0, 1]);
+    assert_eq!(check(&mut world, "TEST"), ["b,c"]);
+    elect(&mut world, &[0, 1, 2]);
+    report(&mut world, 3302, Severity::Warning);
+    assert_eq!(logged(&mut world, "Health alert mute"), [""; 0]);
+    elect(&mut world, &[0, 1]);
+    world.advance_secs(10);
+    assert_eq!(check(&mut world, "TEST"), ["b"], "the monitor stays away");
+}
