@@ -5,7 +5,7 @@ use mon_types::log::{LogEntry, Priority, StoredEntry};
 use mon_types::message::paxos_service::PaxosServiceMessage;
 use mon_types::message::{MLog, Message};
 
-use super::stored_version;
+use super::{entry, stored_version};
 use crate::effect::Halt;
 use crate::service::View;
 use crate::service::session::Session;
@@ -33,8 +33,18 @@ fn update(view: &View<'_>, _: &Session, name: &str, next: Version) -> Result<Vec
         let newest = log.recent().find(|entry| entry.priority >= level);
         newest.iter().map(StoredEntry::to_entry).collect()
     } else {
-        let mut entries = Vec::new();
-        for version in next.max(log.versions.first).0..=last.0 {
+        let (first, mut entries) = (log.versions.first, Vec::new());
+        if next < first {
+            // As in ceph-mon, this entry has no sender and no channel, and is sent at every level.
+            let message = format!("skipped log messages from {next} to {first}");
+            entries.push(LogEntry {
+                stamp: view.now.wall,
+                priority: Priority::WARN,
+                message,
+                ..entry::blank()
+            });
+        }
+        for version in next.max(first).0..=last.0 {
             let stored = stored_version(view.store, version)?;
             entries
                 .extend(stored.iter().filter(|entry| entry.priority >= level).map(|entry| entry.to_entry()));
