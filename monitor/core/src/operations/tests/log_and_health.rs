@@ -435,3 +435,18 @@ fn health_reports_a_monitor_that_needs_a_restart_for_its_new_address() {
     let text = moved_to("[v2:127.0.0.1:3300,v1:127.0.0.1:6789]");
     assert!(!text.contains("MON_MOVED"), "{text}");
 }
+
+#[test]
+fn a_burst_of_tell_commands_displaces_no_entry() {
+    let mut world = World::new();
+    election(&mut world);
+    for _ in 0..40 {
+        world.with(|services, cx| {
+            crate::service::log::report_tell_command(&mut services.state.local_context(cx), "told".into());
+        });
+    }
+    world.advance_secs(5);
+    let audit = world.text(&json!({"prefix": "log last", "num": 1000, "channel": "audit"}));
+    assert_eq!(audit.matches("[INF] told").count(), 40);
+    assert!(log(&mut world).iter().any(|line| line.ends_with("calling monitor election")));
+}

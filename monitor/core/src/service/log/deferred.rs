@@ -13,7 +13,7 @@
 use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;
 
-use mon_types::log::{LogEntry, StoredLog};
+use mon_types::log::{CHANNEL_AUDIT, LogEntry, StoredLog};
 
 #[derive(Debug, Default)]
 pub(crate) struct Deferred {
@@ -35,7 +35,13 @@ impl Deferred {
     }
 
     pub(super) fn note_event(&mut self, entry: LogEntry) {
-        push(&mut self.events, entry, EVENTS_MAX);
+        let max = if entry.channel == CHANNEL_AUDIT { AUDIT_EVENTS_MAX } else { EVENTS_MAX };
+        let of_channel = self.events.iter().enumerate().filter(|(_, own)| own.channel == entry.channel);
+        let surplus = of_channel.map(|(at, _)| at).nth_back(max - 1);
+        if let Some(at) = surplus {
+            self.events.remove(at);
+        }
+        self.events.push_back(entry);
     }
 
     /// Turns the newest note into an event.
@@ -123,8 +129,10 @@ fn push(entries: &mut VecDeque<LogEntry>, entry: LogEntry, max: usize) {
 
 /// Maximum number of notes: enough for two per operation of a value.
 const NOTES_MAX: usize = 4096;
-/// Maximum number of events. A member that is out of quorum for long keeps only the latest.
+/// Maximum number of events in the cluster channel. A member that is out of quorum for long keeps only the latest.
 const EVENTS_MAX: usize = 16;
+/// Maximum number of events in the audit channel. A script may send many `tell` commands within one tick.
+const AUDIT_EVENTS_MAX: usize = 1024;
 /// Number of reads of secrets that triggers a commit without further waiting.
 const READS_FLUSH_COUNT: usize = 256;
 /// Maximum number of reads kept while there is no quorum.
