@@ -119,6 +119,8 @@ impl Service for Log {
         here.live.log.deferred.set_due(false);
         if quorum.is_leader {
             report_leadership(here, quorum);
+        } else {
+            here.live.log.deferred.keep_notes();
         }
     }
 

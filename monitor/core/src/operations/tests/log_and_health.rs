@@ -450,3 +450,19 @@ fn a_burst_of_tell_commands_displaces_no_entry() {
     assert_eq!(audit.matches("[INF] told").count(), 40);
     assert!(log(&mut world).iter().any(|line| line.ends_with("calling monitor election")));
 }
+
+#[test]
+fn a_former_leader_sends_its_deferred_entries_to_the_new_one() {
+    let mut world = World::new();
+    world.with(|services, cx| {
+        let round = &mut services.state.round(cx);
+        crate::service::log::write_lazily(round, Priority::WARN, "cluster", "deferred".into());
+    });
+    let view = &mut world.view;
+    (view.is_leader, view.leader, view.leader_addrs) = (false, Rank(1), addrs(3301));
+    election(&mut world);
+    world.advance_secs(5);
+    assert!(world.sent_to(&addrs(3301)).iter().any(|message| {
+        matches!(message, Message::Log(log) if log.entries.iter().any(|entry| entry.message == "deferred"))
+    }));
+}

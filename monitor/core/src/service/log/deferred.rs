@@ -1,7 +1,8 @@
 //! This monitor's log entries that wait for a Paxos value to commit with.
 //!
 //! * Notes: the leader's entries about commands and health. They go into the next value, whatever triggers it, and
-//!   are lost if the process exits. An idle cluster therefore commits nothing.
+//!   are lost if the process exits. An idle cluster therefore commits nothing. They become events when another
+//!   monitor takes the lead.
 //! * Events: elections, which each member reports itself as in Ceph, and scrub results. If no value has included
 //!   them by the leader's next tick, the leader commits all of them in one value; peons send theirs to the leader
 //!   on their tick. The first value after a failover thus serves waiting clients, and many elections cause few
@@ -50,6 +51,12 @@ impl Deferred {
         if let Some(entry) = self.notes.pop_back_if(|entry| Some(entry.seq) > newest) {
             self.note_event(entry);
         }
+    }
+
+    /// Turns all notes into events.
+    pub(super) fn keep_notes(&mut self) {
+        self.events.append(&mut self.notes);
+        self.events.make_contiguous().sort_by_key(|entry| entry.seq);
     }
 
     pub(super) fn note_read(&mut self, entry: LogEntry, now: Duration) {
