@@ -36,7 +36,10 @@ pub struct Settings {
     pub sessions_max: usize,
     /// Idle time after which a session is closed. Default 300 s (`mon_session_timeout`).
     pub session_timeout: Duration,
-    /// Maximum number of pending operations per session; exceeding it closes the session. Default 1024.
+    /// Number of pending operations of a session at which its commands get EAGAIN. The balancer sends one command
+    /// per OSD without waiting. Default 12000.
+    pub session_commands_max: usize,
+    /// Maximum number of pending operations per session; exceeding it closes the session. Default 16000.
     pub session_operations_max: usize,
     /// Maximum number of pending operations in total; a further one closes its client's session. Default 50000.
     pub operations_max: usize,
@@ -152,7 +155,8 @@ impl Default for Settings {
             global_id_block: 10_000,
             sessions_max: 20_000,
             session_timeout: Duration::from_secs(300),
-            session_operations_max: 1024,
+            session_commands_max: 12_000,
+            session_operations_max: 16_000,
             operations_max: 50_000,
             operations_bytes_max: 256 << 20,
             quorum_timeout: Duration::from_secs(5),

@@ -13,11 +13,11 @@ use super::Operations;
 use super::operation::{Operation, Origin};
 use crate::command::parsed::Parsed;
 use crate::cx::Cx;
-use crate::effect::{Effect, Halt, Level};
+use crate::effect::{CommandReply, Effect, Halt, Level};
 use crate::event::{ClientInfo, IdOrigin, SessionId};
 use crate::service::cluster::features::session_opened;
 use crate::service::handler::find_handler;
-use crate::service::request::Requester;
+use crate::service::request::{Answer, Errno, Requester};
 use crate::service::{auth, config, osd};
 
 /// The counter of dropped messages: `moncluster_unhandled_messages_total`.
@@ -109,7 +109,13 @@ impl Operations {
         }
         let Some(found) = self.state.sessions.find_mut(session) else { return Ok(()) };
         found.last_seen = cx.now.mono;
-        if found.operations >= self.state.settings.session_operations_max {
+        let pending = found.operations;
+        if pending >= self.state.settings.session_operations_max {
+            let text = format!(
+                "closing the session of {}: {pending} operations are pending",
+                found.requester.entity
+            );
+            cx.out.log(Level::Warn, text);
             self.close_session(cx, session);
             return Ok(());
         }
@@ -150,8 +156,16 @@ impl Operations {
                 if let (Message::OsdFailure(report), EntityType::Osd) = (&message, requester.entity.kind) {
                     self.record_failure_report(cx.now.mono, session, report);
                 }
-                let origin = Origin::Client(session);
-                return self.begin(cx, Operation::new(origin, requester, tid, message, cx.now.mono), parsed);
+                let is_command = matches!(message, Message::MonCommand(_));
+                let operation = Operation::new(Origin::Client(session), requester, tid, message, cx.now.mono);
+                let max = self.state.settings.session_commands_max;
+                if is_command && pending >= max {
+                    // Closing the session would not help: librados resends all unanswered commands at once.
+                    let text = format!("this session has {max} pending operations: wait for their replies");
+                    self.deliver(cx, &operation, Answer::Command(CommandReply::refused(Errno::EAGAIN, text)));
+                    return Ok(());
+                }
+                return self.begin(cx, operation, parsed);
             }
             other => {
                 self.drop_unhandled(cx, &requester.entity, &other);

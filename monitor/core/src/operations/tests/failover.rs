@@ -2,7 +2,7 @@
 
 use mon_types::id::Rank;
 use mon_types::kv::KvRead;
-use mon_types::message::{MForward, MMonCommandAck, MRoute, Message};
+use mon_types::message::{Envelope, MForward, MMonCommandAck, MRoute, Message};
 use mon_types::release::Release;
 use serde_json::{Value, json};
 
@@ -299,6 +299,26 @@ fn idle_sessions_are_closed() {
         })
         .collect();
     assert_eq!(closed, [session]);
+}
+
+/// The balancer sends one command per OSD without waiting.
+#[test]
+fn a_burst_of_commands_is_answered_and_only_its_excess_is_rejected() {
+    let mut world = World::new();
+    let session = world.open_session(1, "mgr.x", "allow profile mgr");
+    world.commits = false;
+    for tid in 1..=12_003 {
+        world.client_send(session, tid, command_message(&set(&tid.to_string())));
+    }
+    world.commits = true;
+    world.settle();
+    let code = |reply: Envelope| match reply.message {
+        Message::MonCommandAck(ack) => ack.code,
+        other => panic!("unexpected {other:?}"),
+    };
+    let codes: Vec<i32> = world.take_replies(session).into_iter().map(code).collect();
+    assert_eq!(codes, [vec![-11; 3], vec![0; 12_000]].concat());
+    assert_eq!(world.text(&json!({"prefix": "config-key get", "key": "k"})), "12000");
 }
 
 #[test]
