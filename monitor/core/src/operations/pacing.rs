@@ -70,6 +70,11 @@ impl Pacer {
 impl Operations {
     /// On the leader: queues a write for the next value, or holds it for a later OSD map epoch.
     pub(super) fn enqueue(&mut self, now: Duration, operation: Operation) {
+        if is_beacon(&operation) {
+            // Behind a backlog of commands, a healthy daemon's grace period would end.
+            let behind_others = self.queue.iter().rposition(is_beacon).map_or(0, |last| last + 1);
+            return self.queue.insert(behind_others, operation);
+        }
         if !is_paced(&operation, self.osdmap().osds.len()) {
             return self.queue.push_back(operation);
         }
@@ -125,6 +130,10 @@ impl Operations {
         pacer.paid_at = now + debt;
         pacer.throttled_until = if debt >= burst { now + interval } else { Duration::ZERO };
     }
+}
+
+fn is_beacon(operation: &Operation) -> bool {
+    matches!(operation.message, Message::MdsBeacon(_) | Message::MgrBeacon(_))
 }
 
 fn is_paced(operation: &Operation, osds: usize) -> bool {

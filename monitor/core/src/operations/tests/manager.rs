@@ -422,3 +422,20 @@ fn a_module_option_is_limited_only_if_it_has_both_limits() {
         assert_eq!(world.run(&set).code, code, "{option}");
     }
 }
+
+#[test]
+fn beacons_overtake_a_backlog_of_commands() {
+    let (mut world, x, y) = two_managers();
+    world.services.state.settings.value_operations_max = 3;
+    world.commits = false;
+    for number in 0..100 {
+        world.send(&json!({"prefix": "config-key set", "key": "k", "val": number.to_string()}), &[]);
+    }
+    for _ in 0..20 {
+        world.client_send(x, 0, available("x", 11));
+        world.client_send(y, 0, beacon("y", 12));
+        world.commit();
+        world.advance_secs(4);
+        assert_eq!((map(&world).active_gid, map(&world).standbys.len()), (11, 1));
+    }
+}
