@@ -56,6 +56,13 @@ pub(crate) struct Committed {
     pub(crate) mutes: HealthMutes,
 }
 
+impl Committed {
+    /// Returns the checks of the service with this name.
+    pub(crate) fn of_service(&self, name: &str) -> Option<&HealthCheckMap> {
+        self.services.get(name)
+    }
+}
+
 /// Content of the next version.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) struct Pending {

@@ -36,7 +36,7 @@ use super::command::Command;
 use super::handler::Handler;
 use super::request::{Answer, Prepared};
 use super::topic::Topic;
-use super::versions::{Versions, read_optional, read_required};
+use super::versions::{Versions, read_required};
 use super::{Changed, LocalContext, Round, Service};
 use crate::cx::Cx;
 use crate::effect::Halt;
@@ -54,7 +54,8 @@ pub(crate) struct Committed {
 /// On the leader: health checks of the manager.
 #[derive(Debug, Default)]
 pub(crate) struct MgrChecks {
-    checks: HealthCheckMap,
+    /// `None` until the first report in this quorum. The committed checks apply until then.
+    checks: Option<HealthCheckMap>,
     /// Whether the health service has yet to see the checks.
     are_new: bool,
 }
@@ -111,9 +112,7 @@ impl Service for Mgrstat {
 
     /// The last leader's report applies until the manager sends a new one.
     fn quorum_formed(here: &mut LocalContext<'_>, _: &QuorumView) {
-        // The health service reads the same value, and stops the process if it is damaged.
-        let checks = read_optional(here.store, "health", Self::NAME).ok().flatten().unwrap_or_default();
-        here.live.mgrstat = MgrChecks { checks, are_new: false };
+        here.live.mgrstat = MgrChecks::default();
     }
 
     fn encode(round: &mut Round<'_>, value: &mut Transaction) -> Result<(), Halt> {
@@ -129,7 +128,8 @@ impl Service for Mgrstat {
     }
 
     fn health_checks(round: &Round<'_>) -> HealthCheckMap {
-        round.live.mgrstat.checks.clone()
+        let committed = || round.maps.health.of_service(Self::NAME);
+        round.live.mgrstat.checks.as_ref().or_else(committed).cloned().unwrap_or_default()
     }
 }
 

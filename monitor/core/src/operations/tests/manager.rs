@@ -1,8 +1,10 @@
 //! Manager beacons, timeouts and failover, and the active manager's reports.
 
 use bytes::Bytes;
+use mon_store::KvStore;
 use mon_types::command_desc::{CommandDesc, ManagerCommands};
 use mon_types::encode::Encode;
+use mon_types::health::Severity;
 use mon_types::kv::KvRead;
 use mon_types::message::{
     Envelope, MMgrBeacon, MMonMgrReport, MMonSubscribe, Message, RawMessage, SubscribeItem,
@@ -438,4 +440,31 @@ fn beacons_overtake_a_backlog_of_commands() {
         world.advance_secs(4);
         assert_eq!((map(&world).active_gid, map(&world).standbys.len()), (11, 1));
     }
+}
+
+#[test]
+fn a_new_leader_keeps_the_checks_that_paxos_recovers() {
+    let (mut world, x, _) = two_managers();
+    let mut slow = report(11);
+    slow.health_checks.add("SLOW_OPS", Severity::Warning, "1 slow ops");
+    world.commits = false;
+    world.client_send(x, 0, slow);
+    // The election ends before this monitor has the last values.
+    let mut recovered = Vec::new();
+    let behind = world.store.clone();
+    while let Some(value) = world.in_flight.clone() {
+        recovered.push(value);
+        world.commit();
+        world.settle();
+    }
+    world.lose_quorum();
+    world.store = behind;
+    world.services = world.restarted().unwrap();
+    let view = world.view.clone();
+    world.with(|services, cx| services.quorum_formed(cx, &view).unwrap());
+    world.store.apply(&recovered, true).unwrap();
+    world.with(|services, cx| services.refresh(cx).unwrap());
+    world.commits = true;
+    world.advance_secs(5);
+    assert!(world.json(json!({"prefix": "health"}))["checks"]["SLOW_OPS"].is_object());
 }

@@ -52,8 +52,8 @@ pub(super) fn prepare(round: &mut Round<'_>, report: &MMonMgrReport) -> Prepared
     let (digest, progress_events) = (report.digest.clone(), report.progress_events.clone());
     round.next.mgrstat = Some(Report { digest, service_map, progress_events, availability });
     let found = &mut round.live.mgrstat;
-    if found.checks != report.health_checks {
-        found.checks.clone_from(&report.health_checks);
+    if found.checks.as_ref() != Some(&report.health_checks) {
+        found.checks = Some(report.health_checks.clone());
         found.are_new = true;
     }
     Prepared::Changed(Answer::Nothing)
