@@ -21,7 +21,7 @@ pub struct MMonMgrReport {
     pub service_map: Bytes,
     /// Long-running operations, by ID.
     pub progress_events: BTreeMap<String, ProgressEvent>,
-    /// The sender's global ID.
+    /// The sender's global ID, or 0 in versions before 3.
     pub gid: u64,
     /// The encoded `PGMapDigest`. It travels in the data segment.
     pub digest: Bytes,
@@ -48,20 +48,23 @@ impl Encode for MMonMgrReport {
 
 impl Decode for MMonMgrReport {
     fn decode(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        Ok(Self {
-            paxos: Decode::decode(input)?,
-            health_checks: Decode::decode(input)?,
-            service_map: Decode::decode(input)?,
-            progress_events: Decode::decode(input)?,
-            gid: Decode::decode(input)?,
-            digest: Bytes::new(),
-        })
+        Self::decode_version(Self::VERSION, input)
     }
 }
 
 impl Payload for MMonMgrReport {
     const KIND: u16 = 0x706;
     const VERSION: u16 = 3;
+    fn decode_version(version: u16, input: &mut Reader<'_>) -> Result<Self, DecodeError> {
+        Ok(Self {
+            paxos: Decode::decode(input)?,
+            health_checks: Decode::decode(input)?,
+            service_map: Decode::decode(input)?,
+            progress_events: if version >= 2 { Decode::decode(input)? } else { BTreeMap::new() },
+            gid: if version >= 3 { Decode::decode(input)? } else { 0 },
+            digest: Bytes::new(),
+        })
+    }
     fn data(&self) -> Bytes {
         self.digest.clone()
     }

@@ -468,3 +468,13 @@ fn a_new_leader_keeps_the_checks_that_paxos_recovers() {
     world.advance_secs(5);
     assert!(world.json(json!({"prefix": "health"}))["checks"]["SLOW_OPS"].is_object());
 }
+
+#[test]
+fn the_report_of_an_older_manager_has_no_gid() {
+    let (mut world, x, _) = two_managers();
+    let (front, data) = (captured!("t1798_osd.front"), captured!("t1798_osd.data"));
+    let front = front.slice(..front.len() - size_of::<u64>());
+    let raw = RawMessage { kind: 0x706, version: 2, compat: 1, front, data, ..Default::default() };
+    world.client_send(x, 0, Envelope::decode(&raw).unwrap().message);
+    assert_eq!(world.services.state.maps.mgrstat.versions.last.0, 2);
+}

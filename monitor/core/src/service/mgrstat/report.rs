@@ -27,9 +27,10 @@ pub(crate) struct Report {
     availability: Rest,
 }
 
-/// Whether the report is from the active manager. A report from a replaced manager is stale.
+/// Whether the report is from the active manager. A report from a replaced manager is stale. Older managers do not
+/// name themselves (`MgrStatMonitor::preprocess_report`).
 pub(super) fn is_allowed(round: &Round<'_>, requester: &Requester, report: &MMonMgrReport) -> bool {
-    requester.may("mgr", Access::EXECUTE) && report.gid != 0 && report.gid == round.maps.mgr.map.active_gid
+    requester.may("mgr", Access::EXECUTE) && (report.gid == 0 || report.gid == round.maps.mgr.map.active_gid)
 }
 
 pub(super) fn prepare(round: &mut Round<'_>, report: &MMonMgrReport) -> Prepared {
