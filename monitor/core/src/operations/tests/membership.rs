@@ -267,6 +267,9 @@ fn monitor_reports_its_location_and_an_administrator_can_override_it() {
     assert_eq!((epoch(&world), location(&world)), (before, vec!["datacenter=y".into()]));
     world.peer_send(&addrs(3303), join(&[("datacenter", "z"), ("rack", "1")], true));
     assert_eq!(location(&world), ["datacenter=z", "rack=1"]);
+    world.peer_send(&addrs(3303), MMonJoin { name: "e".into(), ..join(&[("datacenter", "x")], false) });
+    let mons = &world.services.monmap().mons;
+    assert_eq!((mons.contains_key("d"), &*mons["e"].crush_location["datacenter"]), (false, "z"));
 }
 
 /// A cluster that starts from addresses alone knows a member that came late as `noname-X` in its first map.

@@ -53,6 +53,8 @@ fn apply_join(round: &mut Round<'_>, join: &MMonJoin) -> Result<bool, Failure> {
     }
     // Another monitor had these addresses: it was renamed, or replaced by this one.
     let taken = map.rank_of_addrs(&addrs).and_then(|rank| map.name_of(rank)).map(String::from);
+    let replaced = taken.as_ref().and_then(|name| map.mons.get(name));
+    let inherited = replaced.map(|info| info.crush_location.clone()).filter(|there| !moves(there));
     let wall = round.now.wall;
     let map = edit(round);
     if let Some(stand_in) = taken.as_deref().filter(|name| is_placeholder_name(name))
@@ -74,7 +76,7 @@ fn apply_join(round: &mut Round<'_>, join: &MMonJoin) -> Result<bool, Failure> {
         }
     } else {
         let time_added = map.ciphers.is_some().then_some(wall);
-        let crush_location = join.crush_loc.clone();
+        let crush_location = inherited.unwrap_or_else(|| join.crush_loc.clone());
         let info = MonInfo { time_added, crush_location, ..MonInfo::new(&join.name, addrs) };
         map.add(info).map_err(change::refused)?;
     }
