@@ -46,7 +46,6 @@ numbers! {
     MOSDBoot = 71, 7/7;
     MOSDFailure = 72, 4/4;
     MOSDAlive = 73, 1/1;
-    MOSDMarkMeDown = 74, 4/3;
     MOSDFull = 75, 1/1;
     MMonGetPurgedSnaps = 76, 1/1;
     MMonGetPurgedSnapsReply = 77, 1/1;

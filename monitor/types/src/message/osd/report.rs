@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 
 use crate::addr::AddrVec;
-use crate::encode::{Decode, Encode};
+use crate::encode::{Decode, DecodeError, Encode, Reader};
 use crate::id::{Fsid, MapEpoch};
-use crate::message::PaxosServiceMessage;
+use crate::message::{PaxosServiceMessage, Payload};
 use crate::osd::{OsdId, PgId};
 use crate::time::UTime;
 
@@ -88,6 +88,28 @@ pub struct MOSDMarkMeDown {
     pub is_dead: bool,
 }
 
+impl Payload for MOSDMarkMeDown {
+    const KIND: u16 = 74;
+    const VERSION: u16 = 4;
+    const COMPAT: u16 = 3;
+
+    /// Version 3, from Nautilus to the early point releases of Pacific, ends before `is_dead`.
+    fn decode_version(version: u16, input: &mut Reader<'_>) -> Result<Self, DecodeError> {
+        if version >= 4 {
+            return Self::decode(input);
+        }
+        Ok(Self {
+            paxos: Decode::decode(input)?,
+            fsid: Decode::decode(input)?,
+            target: Decode::decode(input)?,
+            target_addrs: Decode::decode(input)?,
+            epoch: Decode::decode(input)?,
+            wants_answer: Decode::decode(input)?,
+            is_dead: false,
+        })
+    }
+}
+
 /// A down OSD's request to be marked dead.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Encode, Decode)]
 pub struct MOSDMarkMeDead {
@@ -134,4 +156,24 @@ pub struct MMonGetPurgedSnapsReply {
     pub last: MapEpoch,
     /// The purged snapshots by epoch and pool, as (first, count) intervals.
     pub purged_snaps: BTreeMap<MapEpoch, BTreeMap<i64, BTreeMap<u64, u64>>>,
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::message::{Envelope, Message, RawMessage};
+
+    /// Decodes a message as an older version, which lacks the last `missing_bytes`.
+    fn decode_older(message: &Message, version: u16, missing_bytes: usize) -> Message {
+        let raw = message.to_raw();
+        let front = raw.front.slice(..raw.front.len() - missing_bytes);
+        Envelope::decode(&RawMessage { version, front, ..raw }).unwrap().message
+    }
+
+    #[test]
+    fn an_older_osd_marks_itself_down_but_not_dead() {
+        let request = MOSDMarkMeDown { target: OsdId(3), wants_answer: true, ..Default::default() };
+        let request = Message::from(request);
+        assert_eq!(decode_older(&request, 3, 1), request);
+    }
 }
