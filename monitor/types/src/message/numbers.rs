@@ -50,7 +50,6 @@ numbers! {
     MMonGetPurgedSnaps = 76, 1/1;
     MMonGetPurgedSnapsReply = 77, 1/1;
     MOSDPGTemp = 78, 2/1;
-    MOSDBeacon = 79, 3/1;
     MRemoveSnaps = 90, 1/1;
     MFSMapUser = 103, 1/1;
     MOSDPGCreated = 116, 1/1;

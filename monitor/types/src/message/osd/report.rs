@@ -29,8 +29,27 @@ pub struct MOSDBeacon {
     pub min_last_epoch_clean: MapEpoch,
     /// The time of the last scrub for leftovers of purged snapshots.
     pub last_purged_snaps_scrub: UTime,
-    /// Seconds until the next beacon.
+    /// Seconds until the next beacon, or 0 in versions before 3.
     pub interval_secs: i32,
+}
+
+impl Payload for MOSDBeacon {
+    const KIND: u16 = 79;
+    const VERSION: u16 = 3;
+
+    /// Version 1 (Nautilus) ends before the time of the scrub, and version 2 (Octopus) before the interval.
+    fn decode_version(version: u16, input: &mut Reader<'_>) -> Result<Self, DecodeError> {
+        if version >= 3 {
+            return Self::decode(input);
+        }
+        Ok(Self {
+            paxos: Decode::decode(input)?,
+            pgs: Decode::decode(input)?,
+            min_last_epoch_clean: Decode::decode(input)?,
+            last_purged_snaps_scrub: if version == 2 { Decode::decode(input)? } else { UTime::default() },
+            interval_secs: 0,
+        })
+    }
 }
 
 /// The flags of a failure report.
@@ -175,5 +194,17 @@ mod tests {
         let request = MOSDMarkMeDown { target: OsdId(3), wants_answer: true, ..Default::default() };
         let request = Message::from(request);
         assert_eq!(decode_older(&request, 3, 1), request);
+    }
+
+    #[test]
+    fn beacons_of_nautilus_and_octopus_decode() {
+        for (version, missing_bytes, sec) in [(1, 12, 0), (2, 4, 9)] {
+            let beacon = Message::from(MOSDBeacon {
+                min_last_epoch_clean: MapEpoch(7),
+                last_purged_snaps_scrub: UTime { sec, nsec: 0 },
+                ..Default::default()
+            });
+            assert_eq!(decode_older(&beacon, version, missing_bytes), beacon);
+        }
     }
 }
