@@ -33,6 +33,16 @@ pub fn of_release(required: ReleaseNumber) -> Features {
         .fold(SIGNIFICANT, |features, (_, bit)| features.without(Features(bit)))
 }
 
+/// Returns the release of an OSD with these features, at least Nautilus (14). Nautilus still sets the bit that
+/// Tentacle has reused, so [`Features::release`] alone would mistake it.
+#[must_use]
+pub fn osd_release(features: Features) -> ReleaseNumber {
+    if !features.contains(SERVER_OCTOPUS) {
+        return ReleaseNumber(14);
+    }
+    features.release().map_or(ReleaseNumber(15), ReleaseNumber::from)
+}
+
 /// Encodes a key-value map whose values depend on features.
 pub(crate) fn encode_map<'a, K: Encode + 'a, V: 'a>(
     out: &mut Vec<u8>,

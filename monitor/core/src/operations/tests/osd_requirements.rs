@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use mon_osdmap::PoolId;
 use mon_osdmap::pool::CacheMode;
+use mon_osdmap::{OsdId, PoolId};
 use mon_types::features::Features;
 use mon_types::id::Rank;
 use mon_types::message::MOSDBoot;
@@ -126,4 +126,19 @@ fn pools_are_converted_when_the_osd_release_passes_octopus() {
     Arc::make_mut(pools.get_mut(&PoolId(1)).unwrap()).cache_mode = CacheMode::Forward;
     run(&mut world, require_osds("pacific"));
     assert_eq!(world.services.osdmap().pool(PoolId(1)).unwrap().cache_mode, CacheMode::Proxy);
+}
+
+#[test]
+fn osds_of_nautilus_and_octopus_boot_and_limit_the_required_release() {
+    let (nautilus, octopus) = (0x3ffd_dff8_ffec_ffff, 0x3f01_cfb8_ffed_ffff);
+    for (osd_features, expected) in [(nautilus, [-1, -1]), (octopus, [-1, 0])] {
+        let mut world = with_osds();
+        set_required_osd_release(&mut world, 14);
+        let boot = MOSDBoot { osd_features, ..boot_message(&world, 0) };
+        send_as(&mut world, 0, boot);
+        assert!(world.services.osdmap().is_up(OsdId(0)));
+        let codes = ["pacific", "octopus"]
+            .map(|release| world.run(&json!({"prefix": "osd require-osd-release", "release": release})).code);
+        assert_eq!(codes, expected);
+    }
 }

@@ -1,10 +1,11 @@
 //! Commands that set the full ratios and the oldest allowed OSD and client releases.
 
 use mon_osdmap::Pending;
+use mon_osdmap::features::osd_release;
 use mon_osdmap::pool::{CacheMode, Pool};
 use mon_types::entity::EntityType;
 use mon_types::features::Features;
-use mon_types::release::{Release, ReleaseNumber};
+use mon_types::release::ReleaseNumber;
 
 use crate::effect::CommandReply;
 use crate::quorum::QuorumView;
@@ -160,9 +161,7 @@ fn set_required_osd_release(round: &mut Round<'_>, call: &Call) -> Result<Prepar
     if !round.view.quorum.is_none_or(all_have_it) {
         return Err(Failure::refused(Errno::EPERM, format!("not all mons are {release}")));
     }
-    let is_older =
-        |features: Features| features.release().is_none_or(|known: Release| known.number() < release);
-    if up().any(|(_, osd)| is_older(osd.xinfo.features)) && !confirmed {
+    if up().any(|(_, osd)| osd_release(osd.xinfo.features) < release) && !confirmed {
         return Err(Failure::refused(
             Errno::EPERM,
             format!("not all up OSDs have CEPH_FEATURE_SERVER_{} feature", name.to_uppercase()),

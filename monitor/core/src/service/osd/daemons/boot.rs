@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use mon_options::opt;
+use mon_osdmap::features::osd_release;
 use mon_osdmap::map::MapFlags;
 use mon_osdmap::osd::{FixedWeight, LaggyProbability, Osd, OsdState, OsdXinfo};
 use mon_osdmap::{OsdId, Pending};
@@ -100,7 +101,7 @@ fn rejection_reason(
         return Some("it is a crimson-osd, and the OSD map lacks the flag allow_crimson".into());
     }
     let required = map.require_osd_release;
-    let release = Features(message.osd_features).release().map_or(OCTOPUS, ReleaseNumber::from);
+    let release = osd_release(Features(message.osd_features));
     if release < required {
         let (name, required) = (release.name(), required.name());
         return Some(format!("it runs {name}, but require_osd_release is {required}"));
@@ -208,6 +209,3 @@ fn update_laggy_stats(xinfo: &mut OsdXinfo, boot_epoch: MapEpoch, now: u32, (wei
 
 /// The number of releases that an OSD may be ahead of `require_osd_release`.
 const RELEASES_AHEAD_MAX: u8 = 2;
-
-/// The release assumed for an OSD that is older than all supported ones.
-const OCTOPUS: ReleaseNumber = ReleaseNumber(15);

@@ -1,12 +1,13 @@
 //! Health checks for flags and settings that restrict the cluster or parts of it.
 
 use mon_osdmap::OsdMap;
+use mon_osdmap::features::osd_release;
 use mon_osdmap::map::MapFlags;
 use mon_osdmap::osd::OsdState;
 use mon_types::addr::EntityAddr;
 use mon_types::caps::Network;
 use mon_types::health::{HealthCheckMap, Severity};
-use mon_types::release::{Release, ReleaseNumber};
+use mon_types::release::Release;
 
 use super::{Options, add_check};
 use crate::service::osd::commands::flags::SETTABLE;
@@ -129,7 +130,7 @@ fn check_tunables(checks: &mut HealthCheckMap, map: &OsdMap, options: &Options) 
 /// Warns if all OSDs run a release newer than `require_osd_release`, whose features therefore stay disabled.
 fn check_upgrade_finished(checks: &mut HealthCheckMap, map: &OsdMap, options: &Options) {
     let up = map.existing().filter(|(_, osd)| osd.is_up());
-    let releases = up.map(|(_, osd)| osd.xinfo.features.release().map_or(ReleaseNumber(0), Release::number));
+    let releases = up.map(|(_, osd)| osd_release(osd.xinfo.features));
     let Some(release) = releases.min().map(|oldest| oldest.min(options.release.number())) else { return };
     if map.require_osd_release < release {
         let summary = format!("all OSDs are running {release} or later but require_osd_release < {release}");
