@@ -107,6 +107,19 @@ fn running_osds_must_support_stretch_mode() {
 }
 
 #[test]
+fn an_osd_boots_in_stretch_mode_only_if_it_supports_that() {
+    let mut world = stretched();
+    run_all(&mut world, &[json!({"prefix": "osd down", "ids": ["0"]})]);
+    let session = world.open_session(300, "osd.0", "allow profile osd");
+    for (missing, is_up) in [(1_u64 << 32, false), (0, true)] {
+        let mut boot = boot_message(&world, 0);
+        boot.osd_features = Features::all(Release::Tentacle).0 & !missing;
+        world.client_send(session, 1, boot);
+        assert_eq!(world.services.osdmap().is_up(OsdId(0)), is_up);
+    }
+}
+
+#[test]
 fn healthy_mode_can_be_forced_only_during_recovery() {
     let mut world = stretched();
     lose_site(&mut world);

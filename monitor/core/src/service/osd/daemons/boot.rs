@@ -100,6 +100,9 @@ fn rejection_reason(
     if message.metadata.get("osd_type").is_some_and(|kind| kind == "crimson") && !map.allow_crimson {
         return Some("it is a crimson-osd, and the OSD map lacks the flag allow_crimson".into());
     }
+    if map.stretch.enabled && !Features(message.osd_features).contains(Features::STRETCH_MODE) {
+        return Some("it does not support stretch mode: upgrade it".into());
+    }
     let required = map.require_osd_release;
     let release = osd_release(Features(message.osd_features));
     if release < required {
