@@ -72,7 +72,8 @@ impl Payload for MMgrBeacon {
     const VERSION: u16 = 11;
     const COMPAT: u16 = 8;
 
-    /// Version 10, which early point releases of 16 and 17 send, has no names of clients.
+    /// Version 10, which early point releases of 16 and 17 send, has no names of clients. Version 9 has no
+    /// clients, and version 8, which a manager of release 14 sends, has no features either.
     fn decode_version(version: u16, input: &mut Reader<'_>) -> Result<Self, DecodeError> {
         let (paxos, server_addrs) = Decode::decode(input)?;
         let (gid, available) = Decode::decode(input)?;
@@ -89,8 +90,23 @@ impl Payload for MMgrBeacon {
             metadata: Decode::decode(input)?,
             services: Decode::decode(input)?,
             available_modules: Decode::decode(input)?,
-            features: Decode::decode(input)?,
-            clients: decode_clients(input, version >= 11)?,
+            features: if version >= 9 { Decode::decode(input)? } else { 0 },
+            clients: if version >= 10 { decode_clients(input, version >= 11)? } else { Vec::new() },
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn older_versions_lack_the_last_fields() {
+        let beacon = MMgrBeacon { gid: 11, name: "x".into(), ..MMgrBeacon::default() };
+        let bytes = beacon.to_bytes();
+        for (version, missing) in [(10, 4), (9, 8), (8, 16)] {
+            let mut input = Reader::new(&bytes[..bytes.len() - missing]);
+            assert_eq!(MMgrBeacon::decode_version(version, &mut input).as_ref(), Ok(&beacon));
+        }
     }
 }
