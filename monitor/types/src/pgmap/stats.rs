@@ -161,7 +161,7 @@ pub struct PoolStats {
     pub num_store_stats: u32,
 }
 
-#[derive(Debug, Clone, Default, PartialEq, Eq, Encode, Decode)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Encode)]
 #[denc(version = 14, compat = 2)]
 pub struct OsdStats {
     /// Total KiB.
@@ -249,6 +249,41 @@ impl StoreStatfs {
     }
 }
 
+impl Decode for OsdStats {
+    /// Accepts v10 and newer. The point releases of 14 added the last fields one by one.
+    fn decode(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
+        input.envelope("OsdStats", 14, |version, input| {
+            if version < 10 {
+                return Err(DecodeError::Invalid { what: "osd_stat_t version", value: version.into() });
+            }
+            Ok(Self {
+                kb: Decode::decode(input)?,
+                kb_used: Decode::decode(input)?,
+                kb_avail: Decode::decode(input)?,
+                snap_trim_queue_len: Decode::decode(input)?,
+                num_snap_trimming: Decode::decode(input)?,
+                hb_peers: Decode::decode(input)?,
+                hb_peers_out: Decode::decode(input)?,
+                op_queue_age_hist: Decode::decode(input)?,
+                perf: Decode::decode(input)?,
+                up_from: Decode::decode(input)?,
+                seq: Decode::decode(input)?,
+                num_pgs: Decode::decode(input)?,
+                kb_used_data: Decode::decode(input)?,
+                kb_used_omap: Decode::decode(input)?,
+                kb_used_meta: Decode::decode(input)?,
+                statfs: Decode::decode(input)?,
+                alerts: Decode::decode(input)?,
+                num_shards_repaired: if version >= 11 { Decode::decode(input)? } else { 0 },
+                num_osds: if version >= 12 { Decode::decode(input)? } else { 0 },
+                num_per_pool_osds: if version >= 12 { Decode::decode(input)? } else { 0 },
+                num_per_pool_omap_osds: if version >= 13 { Decode::decode(input)? } else { 0 },
+                hb_pingtime: if version >= 14 { Decode::decode(input)? } else { BTreeMap::new() },
+            })
+        })
+    }
+}
+
 impl Encode for PingTimes {
     fn encode(&self, out: &mut Vec<u8>) {
         self.0.iter().for_each(|time| time.encode(out));
@@ -264,4 +299,21 @@ impl Decode for PingTimes {
         Ok(Self(times))
     }
     const SIZE_MIN: usize = 84;
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::encode::envelope;
+
+    #[test]
+    fn older_osd_stats_lack_the_last_fields() {
+        let stats = OsdStats { kb: 100, num_pgs: 3, ..OsdStats::default() };
+        let bytes = stats.to_bytes();
+        for (version, missing) in [(14, 0), (13, 4), (12, 8), (11, 16), (10, 24)] {
+            let mut older = Vec::new();
+            envelope(&mut older, version, 2, |out| out.extend_from_slice(&bytes[6..bytes.len() - missing]));
+            assert_eq!(OsdStats::from_bytes(&older).as_ref(), Ok(&stats));
+        }
+    }
 }
