@@ -218,7 +218,8 @@ impl Decode for LogEntry {
                 stamp: Decode::decode(input)?,
                 seq: Decode::decode(input)?,
                 priority: Decode::decode(input)?,
-                message: Decode::decode(input)?,
+                // Daemons log file names, which may be any bytes.
+                message: String::from_utf8_lossy(input.slice()?).into_owned(),
                 channel: Decode::decode(input)?,
                 tail: Tail::take(version, ENTRY_VERSION, input),
             })

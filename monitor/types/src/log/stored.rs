@@ -22,7 +22,7 @@ pub struct StoredLog {
     pruned_to: Option<BTreeMap<String, u64>>,
 }
 
-/// A [`LogEntry`] in a [`StoredLog`]. Its text fields are valid UTF-8.
+/// A [`LogEntry`] in a [`StoredLog`]. Its text fields other than the message are valid UTF-8.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct StoredEntry<'a> {
     /// The author's type and ID.
@@ -109,20 +109,20 @@ impl From<Vec<LogEntry>> for StoredLog {
 impl Spans {
     /// Accepts exactly what [`LogEntry::decode`] accepts. `input` must be a reader over a suffix of `all`.
     fn read(all: &[u8], input: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        let text = |input: &mut Reader<'_>| {
-            let text = input.text()?;
-            let start = text.as_ptr().addr() - all.as_ptr().addr();
-            Ok(start..start + text.len())
+        let span = |part: &[u8]| {
+            let start = part.as_ptr().addr() - all.as_ptr().addr();
+            start..start + part.len()
         };
         let start = all.len() - input.remaining();
         let spans = input.envelope("LogEntry", ENTRY_VERSION, |version, input| {
             super::check_version(version)?;
-            let name = (EntityType::decode(input)?, text(input)?);
+            let name = (EntityType::decode(input)?, span(input.text()?.as_bytes()));
             let rank = EntityInstanceName::decode(input)?;
             AddrVec::skip_encoded(input)?;
             let key = LogEntryKey { rank, stamp: UTime::decode(input)?, seq: u64::decode(input)? };
             let priority = Priority::decode(input)?;
-            Ok(Self { name, key, priority, message: text(input)?, channel: text(input)?, bytes: 0..0 })
+            let (message, channel) = (span(input.slice()?), span(input.text()?.as_bytes()));
+            Ok(Self { name, key, priority, message, channel, bytes: 0..0 })
         })?;
         Ok(Self { bytes: start..all.len() - input.remaining(), ..spans })
     }
@@ -173,8 +173,8 @@ mod tests {
             assert_eq!(LogEntry::from_bytes(&stored.bytes_of(&read)).as_ref(), Ok(entry));
             assert_eq!((read.name, read.key), ((entry.name.kind, entry.name.id.as_bytes()), entry.key()));
             assert_eq!(
-                (read.priority, read.message, read.channel),
-                (entry.priority, entry.message.as_bytes(), entry.channel.as_bytes())
+                (read.priority, &*String::from_utf8_lossy(read.message), read.channel),
+                (entry.priority, entry.message.as_str(), entry.channel.as_bytes())
             );
         }
         match &decoded {
@@ -196,6 +196,18 @@ mod tests {
                     assert_read_alike(&changed.into());
                 }
             }
+        }
+    }
+
+    #[test]
+    fn a_message_may_have_any_bytes() {
+        for bytes in both_forms() {
+            let mut latin1 = bytes.to_vec();
+            latin1[bytes.windows(3).position(|word| word == b"one").unwrap() + 2] = 0xe9;
+            let stored = StoredLog::new(&latin1.into()).unwrap();
+            let first = stored.iter().next().unwrap();
+            assert_eq!(first.message, b"on\xe9");
+            assert_eq!(first.to_entry().message, "on\u{fffd}");
         }
     }
 }
