@@ -1,8 +1,8 @@
-//! Throttling of large OSD map messages.
+//! Throttling of large map messages.
 //!
 //! After a boot storm, thousands of OSDs need the same megabytes of maps. While such a message waits, it shares
 //! them with the others. Encoding and encrypting all of them at once would take gigabytes, and delay the quorum's
-//! heartbeats by seconds.
+//! heartbeats by seconds. A new manager map or MDS map goes to thousands of clients too.
 
 use std::pin::Pin;
 use std::sync::Arc;
@@ -67,10 +67,7 @@ impl Replies {
     }
 
     fn admit(&mut self, reply: Box<Envelope>) -> Option<Box<Envelope>> {
-        let Message::OsdMap(update) = &reply.message else { return Some(reply) };
-        let bytes: usize =
-            update.maps.values().chain(update.incremental_maps.values()).map(|map| map.len()).sum();
-        if bytes < LARGE_BYTES {
+        if map_bytes(&reply.message) < LARGE_BYTES {
             return Some(reply);
         }
         let turns = self.permits.clone();
@@ -85,9 +82,22 @@ impl Replies {
     }
 }
 
+/// Returns the size of the maps in a message that many clients get at once, and 0 for any other message.
+fn map_bytes(message: &Message) -> usize {
+    match message {
+        Message::OsdMap(update) => {
+            update.maps.values().chain(update.incremental_maps.values()).map(|map| map.len()).sum()
+        }
+        Message::MgrMap(update) => update.map.0.len(),
+        Message::MdsMap(update) => update.encoded.len(),
+        _ => 0,
+    }
+}
+
 #[cfg(test)]
 mod tests {
-    use mon_types::message::MOSDMap;
+    use mon_types::message::opaque::Rest;
+    use mon_types::message::{MMDSMap, MMgrMap, MOSDMap};
 
     use super::*;
 
@@ -118,5 +128,15 @@ mod tests {
         // The client never reads.
         assert_eq!(second.next().await.map(|reply| reply.tid), Some(2));
         assert_eq!(turns.available_permits(), 1);
+    }
+
+    #[test]
+    fn large_manager_and_mds_maps_wait_too() {
+        let manager = MMgrMap { map: Rest(vec![0; LARGE_BYTES].into()) };
+        let mds = MMDSMap { encoded: vec![0; LARGE_BYTES].into(), ..MMDSMap::default() };
+        for message in [Message::from(manager), Message::from(mds)] {
+            let mut replies = queued_maps(&[], &Arc::new(Semaphore::new(0)));
+            assert!(replies.admit(message.with_tid(0).into()).is_none());
+        }
     }
 }
