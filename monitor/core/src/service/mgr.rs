@@ -85,8 +85,9 @@ pub(crate) struct BeaconTracker {
     checked: Option<Duration>,
     /// When this monitor loaded the newest map.
     loaded: Option<Duration>,
-    /// For how long no manager had been available when the newest map was created.
-    inactive_for: Duration,
+    /// For how long no manager had been available when the newest map was created. `None` if that was before this
+    /// process started.
+    inactive_for: Option<Duration>,
     /// The manager that is proven or reported dead, and when.
     dead: Option<(u64, Duration)>,
     /// The manager that was active when the module set changed, and when. It respawns for that change and keeps its
@@ -146,8 +147,8 @@ impl Service for Mgr {
             tracker.respawning = Some((old.active_gid, cx.now.mono));
         }
         let stays_inactive = !old.available && !old.active_change.is_zero() && new.active_gid == 0;
-        let loaded = tracker.loaded.replace(cx.now.mono).filter(|_| stays_inactive);
-        tracker.inactive_for = loaded.map_or(Duration::ZERO, |loaded| cx.now.mono.saturating_sub(loaded));
+        let elapsed = tracker.loaded.replace(cx.now.mono).map(|loaded| cx.now.mono.saturating_sub(loaded));
+        tracker.inactive_for = elapsed.map(|elapsed| if stays_inactive { elapsed } else { Duration::ZERO });
         // The list is long, and only changes when a manager becomes available.
         let are_new = new.available && (!map.map.available || map.map.active_gid != new.active_gid);
         let commands = match are_new || map.versions.last.0 == 0 {

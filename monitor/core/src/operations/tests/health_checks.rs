@@ -300,3 +300,24 @@ fn a_muted_check_survives_the_restart_of_a_monitor() {
     world.advance_secs(10);
     assert_eq!(check(&mut world, "TEST"), ["b"], "the monitor stays away");
 }
+
+#[test]
+fn mgr_down_stays_an_error_after_a_restart() {
+    let mut world = World::new();
+    let severity =
+        |world: &mut World| world.json(json!({"prefix": "health"}))["checks"]["MGR_DOWN"]["severity"].clone();
+    run(&mut world, json!({"prefix": "osd new", "uuid": "00000000-0000-4000-8000-000000000001"}));
+    let x = world.open_session(1, "mgr.x", "allow profile mgr");
+    let mut beacon = super::manager::available("x", 11);
+    beacon.available = false;
+    world.client_send(x, 0, beacon);
+    for _ in 0..2 {
+        world.run(&json!({"prefix": "mgr fail"}));
+        (0..13).for_each(|_| world.advance_secs(5));
+    }
+    assert_eq!(severity(&mut world), "HEALTH_ERR");
+    world.services = world.restarted().unwrap();
+    world.form_quorum();
+    world.advance_secs(5);
+    assert_eq!(severity(&mut world), "HEALTH_ERR");
+}

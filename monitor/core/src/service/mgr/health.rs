@@ -2,8 +2,8 @@
 
 use mon_types::health::{HealthCheckMap, Severity};
 
-use super::current;
-use crate::service::Round;
+use super::{Mgr, current};
+use crate::service::{Round, Service};
 
 /// Raises `MGR_DOWN` only if there are OSDs, whose statistics then go unreported.
 ///
@@ -16,8 +16,13 @@ pub(super) fn checks(round: &Round<'_>) -> HealthCheckMap {
     if current(round).active_gid != 0 || age <= times.mkfs_grace || !has_osds(round) {
         return checks;
     }
-    let inactive = round.live.mgr.inactive_for;
-    let severity = if inactive > times.inactive_grace { Severity::Error } else { Severity::Warning };
+    let is_error = match round.live.mgr.inactive_for {
+        Some(inactive) => inactive > times.inactive_grace,
+        None => {
+            round.maps.health.of_service(Mgr::NAME).is_some_and(|known| known.status() == Severity::Error)
+        }
+    };
+    let severity = if is_error { Severity::Error } else { Severity::Warning };
     checks.add("MGR_DOWN", severity, "no active mgr").count = 0;
     checks
 }
