@@ -33,8 +33,7 @@ pub fn of_release(required: ReleaseNumber) -> Features {
         .fold(SIGNIFICANT, |features, (_, bit)| features.without(Features(bit)))
 }
 
-/// Returns the release of an OSD with these features, at least Nautilus (14). Nautilus still sets the bit that
-/// Tentacle has reused, so [`Features::release`] alone would mistake it.
+/// Returns the release of an OSD with these features, at least Nautilus (14).
 #[must_use]
 pub fn osd_release(features: Features) -> ReleaseNumber {
     if !features.contains(SERVER_OCTOPUS) {

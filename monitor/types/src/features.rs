@@ -129,8 +129,9 @@ impl Features {
     #[must_use]
     pub fn release(self) -> Option<Release> {
         [
-            (Self::SERVER_TENTACLE, Release::Tentacle),
-            (Self::SERVER_SQUID, Release::Squid),
+            // Up to Nautilus these two bits are set too, with older meanings.
+            (Self::SERVER_QUINCY | Self::SERVER_TENTACLE, Release::Tentacle),
+            (Self::SERVER_QUINCY | Self::SERVER_SQUID, Release::Squid),
             (Self::SERVER_QUINCY | Self::SERVER_REEF, Release::Reef),
             (Self::SERVER_QUINCY, Release::Quincy),
             (Self::REQUIRED_PACIFIC, Release::Pacific),
@@ -320,7 +321,8 @@ mod tests {
         for release in Release::ALL {
             assert_eq!(Features::all(release).release(), Some(release));
         }
-        assert_eq!(Features(0).release(), None);
+        let nautilus = Features(0x3ffd_dff8_ffec_ffff);
+        assert_eq!([Features(0).release(), nautilus.release()], [None, None]);
     }
 
     #[test]
