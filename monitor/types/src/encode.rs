@@ -17,7 +17,7 @@ use bytes::Bytes;
 pub use mon_derive::{Decode, Encode};
 use rpds::RedBlackTreeMapSync;
 
-pub use self::reader::{DEPTH_MAX, Reader};
+pub use self::reader::{DEPTH_MAX, Lossy, Reader};
 
 /// A value that can be written in Ceph's encoding.
 pub trait Encode {
@@ -204,7 +204,7 @@ impl Encode for String {
 
 impl Decode for String {
     fn decode(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        input.text().map(Into::into)
+        input.string()
     }
     const SIZE_MIN: usize = 4;
 }

@@ -11,13 +11,30 @@ pub const DEPTH_MAX: u8 = 32;
 pub struct Reader<'a> {
     bytes: &'a [u8],
     depth: u8,
+    /// Whether a string may have bytes that are not UTF-8. See [`Lossy`].
+    is_lossy: bool,
+}
+
+/// A value in whose strings U+FFFD replaces bytes that are not UTF-8. For text that is only displayed: daemons pass
+/// on file names, host names and device models unchecked. Names that identify something are never lossy.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Lossy<T>(pub T);
+
+impl<T: Decode> Decode for Lossy<T> {
+    fn decode(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
+        let was_lossy = std::mem::replace(&mut input.is_lossy, true);
+        let value = T::decode(input);
+        input.is_lossy = was_lossy;
+        value.map(Self)
+    }
+    const SIZE_MIN: usize = T::SIZE_MIN;
 }
 
 impl<'a> Reader<'a> {
     /// Creates a reader at the first byte.
     #[must_use]
     pub fn new(bytes: &'a [u8]) -> Self {
-        Self { bytes, depth: 0 }
+        Self { bytes, depth: 0, is_lossy: false }
     }
 
     /// Returns the number of bytes left.
@@ -85,6 +102,13 @@ impl<'a> Reader<'a> {
     #[inline]
     pub fn text(&mut self) -> Result<&'a str, DecodeError> {
         std::str::from_utf8(self.slice()?).map_err(|_| DecodeError::NotUtf8)
+    }
+
+    pub(super) fn string(&mut self) -> Result<String, DecodeError> {
+        match self.is_lossy {
+            true => Ok(String::from_utf8_lossy(self.slice()?).into_owned()),
+            false => self.text().map(Into::into),
+        }
     }
 
     /// Reads a u32 element count and checks it against the minimum element size.
@@ -157,6 +181,6 @@ impl<'a> Reader<'a> {
         if depth > DEPTH_MAX {
             return Err(DecodeError::TooDeep);
         }
-        Ok(Self { bytes: self.slice()?, depth })
+        Ok(Self { bytes: self.slice()?, depth, is_lossy: self.is_lossy })
     }
 }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use mon_types::encode::Lossy;
 use mon_types::metadata::Metadata;
 use serde_json::{Map, Value, json};
 
@@ -21,7 +22,7 @@ pub(super) const COMMANDS: &[Command] = &[
 ];
 
 fn load_metadata(view: &View<'_>, name: &str) -> Result<Option<Metadata>, Halt> {
-    read_optional(view.store, METADATA_PREFIX, name)
+    Ok(read_optional(view.store, METADATA_PREFIX, name)?.map(|Lossy(metadata)| metadata))
 }
 
 /// Counts managers by the value of a property.
