@@ -73,7 +73,7 @@ pub async fn run(
         identity: config.identity.as_str().into(),
     };
     let ended = tokio::select! {
-        () = run_as_leader(tools, &config.namespaces) => ExitReason::StopRequested,
+        () = boxed_leader(tools, &config.namespaces) => ExitReason::StopRequested,
         () = election.renew_until_lost() => ExitReason::LeaseLost,
         () = &mut stop => ExitReason::StopRequested,
     };
@@ -82,6 +82,11 @@ pub async fn run(
         election.release().await;
     }
     ended
+}
+
+/// Boxes the future, so that it is compiled once in this crate, and not again in each program that awaits [`run`].
+fn boxed_leader(tools: WorkerContext, namespaces: &[String]) -> BoxFuture<'_, ()> {
+    Box::pin(run_as_leader(tools, namespaces))
 }
 
 /// Runs the watches and a worker for every cluster. Never returns.
