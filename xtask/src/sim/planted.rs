@@ -16,6 +16,8 @@ const LIST: &str = "monitor/core/src/bug.rs";
 const SIMULATOR: &str = "monitor/sim";
 /// The digest of the last simulator that found all bugs. It is committed, so that a fresh machine knows it too.
 const RECORD: &str = "xtask/planted-bugs-found.txt";
+/// Bugs that no quarter has, because each takes over a thousand seeds, and so several minutes.
+const SLOW: [&str; 1] = ["OlderResultsIgnored"];
 
 /// The planted bugs of a run.
 #[derive(Debug)]
@@ -40,9 +42,13 @@ impl Planted {
         let names = names(&fs::read_to_string(LIST)?);
         ensure!(!names.is_empty(), "{LIST} has no list of planted bugs that can be read");
         let mut planted = Self { bugs: Vec::new(), rotation, digest };
-        planted.bugs =
-            names.into_iter().enumerate().filter(|(i, _)| planted.has(*i)).map(|(_, name)| name).collect();
+        planted.bugs = planted.select(names);
         Ok(planted)
+    }
+
+    fn select(&self, names: Vec<String>) -> Vec<String> {
+        let chosen = names.into_iter().enumerate().filter(|(i, _)| self.has(*i)).map(|(_, name)| name);
+        chosen.filter(|name| self.rotation.is_none() || !SLOW.contains(&name.as_str())).collect()
     }
 
     /// Returns whether the bug with this index is selected.
@@ -101,6 +107,16 @@ fn records() -> [PathBuf; 2] {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_quarters_have_all_bugs_but_the_slow_ones() {
+        let names = names(&fs::read_to_string(paths::workspace().join(LIST)).unwrap());
+        let select =
+            |rotation| Planted { bugs: Vec::new(), rotation, digest: String::new() }.select(names.clone());
+        let quarters: Vec<String> = (0..4).flat_map(|turn| select(Some(Rotation(turn)))).collect();
+        assert_eq!(names.iter().filter(|name| !quarters.contains(name)).collect::<Vec<_>>(), SLOW);
+        assert_eq!(select(None), names);
+    }
 
     #[test]
     fn names_are_those_of_the_list() {
