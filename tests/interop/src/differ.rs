@@ -108,6 +108,9 @@ pub(crate) fn run(binary: &Path, roots: &Path, options: &Options) -> Result<bool
         println!("{}", found.as_ref().map_or_else(|| "no difference".to_owned(), Difference::to_string));
         return Ok(found.is_none());
     }
+    if let Some(folder) = &options.save {
+        std::fs::create_dir_all(folder).with_context(|| format!("cannot create {}", folder.display()))?;
+    }
     let first = options.seed.unwrap_or_else(rand::random);
     let (mut coverage, mut kinds) = (Coverage::default(), BTreeSet::new());
     let plan = Plan {
