@@ -157,6 +157,12 @@ pub(super) fn normalise(command: &str, mut json: Value) -> Value {
                 entries.sort();
                 json[list] = entries.into();
             }
+            // A deleted pool's entry stays for good, unless its OSDs happened to purge the snapshots first.
+            let pools: Vec<Value> =
+                json["pools"].as_array().into_iter().flatten().map(|pool| pool["pool"].clone()).collect();
+            if let Some(queue) = json.get_mut("removed_snaps_queue").and_then(Value::as_array_mut) {
+                queue.retain(|entry| pools.contains(&entry["pool"]));
+            }
         }
         _ => {}
     }
@@ -264,6 +270,16 @@ mod tests {
         let mut state = State::default();
         state.update("osd dump", osd_dump.to_string()).unwrap();
         state
+    }
+
+    #[test]
+    fn removed_snapshots_count_only_while_their_pool_exists() {
+        let queued = |pools: &[u8]| {
+            let queue: Vec<Value> = pools.iter().map(|pool| json!({"pool": pool})).collect();
+            state(&json!({"pools": [{"pool": 1}], "removed_snaps_queue": queue}))
+        };
+        assert!(queued(&[1, 2]).mismatch(&queued(&[1]), &[]).is_none());
+        assert!(queued(&[1]).mismatch(&queued(&[]), &[]).is_some());
     }
 
     #[test]
