@@ -19,7 +19,7 @@ pub struct MOSDAlive {
 }
 
 /// An OSD's periodic beacon.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Encode, Decode)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Encode)]
 pub struct MOSDBeacon {
     /// The Paxos service header, with the sender's newest map epoch.
     pub paxos: PaxosServiceMessage,
@@ -33,21 +33,24 @@ pub struct MOSDBeacon {
     pub interval_secs: i32,
 }
 
+impl Decode for MOSDBeacon {
+    fn decode(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
+        Self::decode_version(Self::VERSION, input)
+    }
+}
+
 impl Payload for MOSDBeacon {
     const KIND: u16 = 79;
     const VERSION: u16 = 3;
 
     /// Version 1 (Nautilus) ends before the time of the scrub, and version 2 (Octopus) before the interval.
     fn decode_version(version: u16, input: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        if version >= 3 {
-            return Self::decode(input);
-        }
         Ok(Self {
             paxos: Decode::decode(input)?,
             pgs: Decode::decode(input)?,
             min_last_epoch_clean: Decode::decode(input)?,
-            last_purged_snaps_scrub: if version == 2 { Decode::decode(input)? } else { UTime::default() },
-            interval_secs: 0,
+            last_purged_snaps_scrub: if version >= 2 { Decode::decode(input)? } else { UTime::default() },
+            interval_secs: if version >= 3 { Decode::decode(input)? } else { 0 },
         })
     }
 }
@@ -89,7 +92,7 @@ pub struct MOSDFailure {
 }
 
 /// A stopping OSD's request to be marked down, and the acknowledgement that it waits for.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Encode, Decode)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Encode)]
 pub struct MOSDMarkMeDown {
     /// The Paxos service header.
     pub paxos: PaxosServiceMessage,
@@ -107,6 +110,12 @@ pub struct MOSDMarkMeDown {
     pub is_dead: bool,
 }
 
+impl Decode for MOSDMarkMeDown {
+    fn decode(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
+        Self::decode_version(Self::VERSION, input)
+    }
+}
+
 impl Payload for MOSDMarkMeDown {
     const KIND: u16 = 74;
     const VERSION: u16 = 4;
@@ -114,9 +123,6 @@ impl Payload for MOSDMarkMeDown {
 
     /// Version 3, from Nautilus to the early point releases of Pacific, ends before `is_dead`.
     fn decode_version(version: u16, input: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        if version >= 4 {
-            return Self::decode(input);
-        }
         Ok(Self {
             paxos: Decode::decode(input)?,
             fsid: Decode::decode(input)?,
@@ -124,7 +130,7 @@ impl Payload for MOSDMarkMeDown {
             target_addrs: Decode::decode(input)?,
             epoch: Decode::decode(input)?,
             wants_answer: Decode::decode(input)?,
-            is_dead: false,
+            is_dead: version >= 4 && bool::decode(input)?,
         })
     }
 }
