@@ -9,6 +9,7 @@ use mon_types::message::{Message, SessionFeatures};
 use mon_types::release::Release;
 use serde_json::json;
 
+use super::failover::become_peon;
 use super::harness::{World, addrs, command_message};
 
 #[test]
@@ -42,11 +43,8 @@ fn sessions_are_counted_by_the_type_of_their_connection() {
 fn a_peon_reports_new_features_at_once_and_forwards_the_command() {
     for all_moncluster in [true, false] {
         let mut world = World::new();
-        let view = &mut world.view;
-        (view.is_leader, view.leader, view.leader_addrs, view.all_moncluster) =
-            (false, Rank(1), addrs(3301), all_moncluster);
-        world.form_quorum();
-        world.effects.clear();
+        world.view.all_moncluster = all_moncluster;
+        become_peon(&mut world);
         let session = world.open_session(1, "client.x", "allow r");
         world.open_session(2, "client.y", "allow r");
         let mut features = FeatureMap::default();
@@ -63,9 +61,7 @@ fn a_peon_reports_new_features_at_once_and_forwards_the_command() {
 #[test]
 fn a_peon_forwards_the_report() {
     let mut world = World::new();
-    let view = &mut world.view;
-    (view.is_leader, view.leader, view.leader_addrs) = (false, Rank(1), addrs(3301));
-    world.form_quorum();
+    become_peon(&mut world);
     let session = world.open_session(1, "client.x", "allow r");
     world.effects.clear();
     world.client_send(session, 1, command_message(&json!({"prefix": "report"})));

@@ -7,6 +7,7 @@ use mon_types::message::{MMgrBeacon, MMonHealthChecks, Message};
 use mon_types::release::Release;
 use serde_json::{Value, json};
 
+use super::failover::become_peon;
 use super::harness::{World, addrs, fsid};
 use crate::event::DiskUse;
 
@@ -60,9 +61,7 @@ fn options_raise_and_silence_the_checks_of_a_monitor() {
 #[test]
 fn a_peon_repeats_its_checks_until_they_are_committed() {
     let mut world = World::new();
-    let view = &mut world.view;
-    (view.is_leader, view.leader, view.leader_addrs) = (false, Rank(1), addrs(3301));
-    world.form_quorum();
+    become_peon(&mut world);
     let reports_at_tick = |world: &mut World| {
         world.effects.clear();
         world.advance_secs(5);

@@ -13,6 +13,7 @@ use super::pool_guards::start_manager;
 use super::stretch::{
     boot_message, enable, mode, run_all, set_location, stretched, two_sites_in, with_members,
 };
+use crate::event::SessionId;
 
 /// Creates a cluster that meets all conditions for stretch mode.
 fn prepared(release: Release) -> World {
@@ -54,6 +55,17 @@ fn remove_pool(world: &mut World) {
     set(world, "mon_allow_pool_delete", "true");
     let remove = json!({"prefix": "osd pool rm", "pool": "data", "pool2": "data", "yes_i_really_really_mean_it": true});
     run_all(world, &[remove]);
+}
+
+/// Creates a cluster without pools that has just begun to recover a site. Also returns the manager's session.
+fn recovering_without_pools() -> (World, SessionId) {
+    let mut world = stretched();
+    remove_pool(&mut world);
+    lose_site(&mut world);
+    with_members(&mut world, &[0, 1, 2]);
+    let manager = start_manager(&mut world);
+    run_all(&mut world, &[confirmed("osd force_recovery_stretch_mode")]);
+    (world, manager)
 }
 
 #[test]
@@ -134,12 +146,7 @@ fn healthy_mode_can_be_forced_only_during_recovery() {
 
 #[test]
 fn a_cluster_without_pools_finishes_recovery() {
-    let mut world = stretched();
-    remove_pool(&mut world);
-    lose_site(&mut world);
-    with_members(&mut world, &[0, 1, 2]);
-    let manager = start_manager(&mut world);
-    run_all(&mut world, &[confirmed("osd force_recovery_stretch_mode")]);
+    let (mut world, manager) = recovering_without_pools();
     world.advance_secs(5);
     world.advance_secs(16);
     world.client_send(manager, 2, report(11));
@@ -149,12 +156,7 @@ fn a_cluster_without_pools_finishes_recovery() {
 
 #[test]
 fn an_election_does_not_restart_the_minimum_wait_of_a_recovery() {
-    let mut world = stretched();
-    remove_pool(&mut world);
-    lose_site(&mut world);
-    with_members(&mut world, &[0, 1, 2]);
-    let manager = start_manager(&mut world);
-    run_all(&mut world, &[confirmed("osd force_recovery_stretch_mode")]);
+    let (mut world, manager) = recovering_without_pools();
     world.advance_secs(10);
     with_members(&mut world, &[0, 1, 2]);
     world.client_send(manager, 2, report(11));
