@@ -58,6 +58,8 @@ pub struct Session {
     addr: EntityAddr,
     /// The features that both sides have.
     features: Features,
+    /// The entity type in the client's connect request.
+    peer_kind: u32,
     input: BytesMut,
     /// Bytes that were received before authentication.
     handshake_bytes: usize,
@@ -98,6 +100,7 @@ impl Session {
             state: State::Banner,
             addr: EntityAddr::default(),
             features: Features(0),
+            peer_kind: 0,
             input: BytesMut::new(),
             handshake_bytes: 0,
             control: connect::greeting(public, remote),
@@ -115,6 +118,12 @@ impl Session {
     #[must_use]
     pub fn features(&self) -> Features {
         self.features
+    }
+
+    /// Returns the entity type in the client's connect request, or 0 before that. It is not authenticated.
+    #[must_use]
+    pub fn peer_kind(&self) -> u32 {
+        self.peer_kind
     }
 
     /// Returns whether the session is closed. [`Self::poll_transmit`] may still have a connect reply that rejects
@@ -293,6 +302,7 @@ impl Session {
         self.input.advance(CONNECT_LEN);
         connect.write_reply(&self.identity, &mut self.control)?;
         self.features = Features(connect.features & self.identity.features_supported);
+        self.peer_kind = connect.host_type;
         self.state = State::Login;
         Ok(true)
     }

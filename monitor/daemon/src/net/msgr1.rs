@@ -12,6 +12,7 @@ use mon_cephx::rejection::Rejection;
 use mon_cephx::server::{Authenticated, ServerHandshake, Step};
 use mon_types::addr::AddrVec;
 use mon_types::encode::{Decode, DecodeError, Reader};
+use mon_types::entity::EntityType;
 use mon_types::features::Features;
 use mon_types::id::GlobalId;
 use mon_types::message::{Envelope, MAuth, MAuthReply, Message, Payload};
@@ -73,7 +74,8 @@ pub(super) async fn serve(
     shared.registry.remove_handshake(id);
     match result {
         Ok((Login { session, socket, .. }, authenticated)) => {
-            client::run(&shared, session, socket, authenticated, None, remote).await;
+            let con_type = EntityType::from_number(session.peer_kind());
+            client::run(&shared, session, socket, authenticated, con_type, remote).await;
         }
         Err(error) => debug!("msgr1 connection from {remote}: {error}"),
     }

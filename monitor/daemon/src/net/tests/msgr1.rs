@@ -151,6 +151,16 @@ async fn a_client_logs_in_exchanges_messages_and_reclaims_its_id() {
     assert_eq!(without_ticket.log_in("client.admin", GlobalId(4100), &first).await.unwrap().result, -13);
 }
 
+/// librados connects as a client with any key, and `ceph features` counts it as one.
+#[tokio::test]
+async fn a_session_has_the_type_of_its_connection() {
+    let entities = [("mgr.x".parse().unwrap(), entity(1))].into_iter().collect();
+    let (mut mon, at) = mon_with(AuthView { entities, ..view() }, |_| ()).await;
+    let ((mut client, _), cephx) = (Msgr1Client::connect(at, LIBRADOS).await, cephx("mgr.x", 1));
+    let (_, (_, info)) = tokio::join!(client.log_in("mgr.x", GlobalId(0), &cephx), opened(&mut mon));
+    assert_eq!((info.entity.kind, info.con_type), (EntityType::Mgr, EntityType::Client));
+}
+
 /// Clients disconnect unless the banner has the address that they dialled.
 #[tokio::test]
 async fn behind_a_service_the_banner_has_the_public_address() {
