@@ -123,6 +123,8 @@ pub struct Operations {
     counters: BTreeMap<&'static str, u64>,
     /// Message types without a handler for which a warning was logged.
     unhandled: BTreeSet<u16>,
+    /// The earliest time for the next warning about a session that a monitor-wide limit closes.
+    next_overload_warning: Duration,
     consensus_commands: Vec<ConsensusCommand>,
     /// A larger clock skew is a health warning.
     clock_drift_allowed: Duration,
@@ -171,6 +173,7 @@ impl Operations {
             mgr_proxy: mgr_proxy::MgrProxy::default(),
             counters: COUNTERS.map(|name| (name, 0)).into(),
             unhandled: BTreeSet::new(),
+            next_overload_warning: Duration::ZERO,
             consensus_commands: Vec::new(),
             clock_drift_allowed: config.clock_drift_allowed,
             bootstrap: mon_status::Bootstrap::default(),

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::fmt::Display;
+use std::time::Duration;
 
 use mon_options::opt;
 use mon_types::entity::{EntityName, EntityType};
@@ -24,6 +25,8 @@ use crate::service::{auth, config, osd};
 pub(super) const UNHANDLED: &str = "unhandled_messages";
 /// Limits warnings, so that a client that tries every message type cannot fill the log.
 const UNHANDLED_WARNINGS_MAX: usize = 100;
+/// Minimum time between warnings about monitor-wide limits, which can close thousands of sessions at once.
+const OVERLOAD_WARNING_INTERVAL: Duration = Duration::from_secs(10);
 
 impl Operations {
     pub fn client_opened(&mut self, cx: &mut Cx<'_>, session: SessionId, client: ClientInfo) {
@@ -89,6 +92,15 @@ impl Operations {
             cx.out.push(Effect::CloseSession { session });
             self.count("session_rm");
         }
+    }
+
+    /// Logs that a monitor-wide limit closes a session: one warning per interval, and debug lines in between.
+    pub(super) fn log_overload(&mut self, cx: &mut Cx<'_>, text: String) {
+        let is_due = cx.now.mono >= self.next_overload_warning;
+        if is_due {
+            self.next_overload_warning = cx.now.mono + OVERLOAD_WARNING_INTERVAL;
+        }
+        cx.out.log(if is_due { Level::Warn } else { Level::Debug }, text);
     }
 
     /// Replies to a client's message immediately, or creates an operation for it.

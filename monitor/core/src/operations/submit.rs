@@ -47,6 +47,15 @@ impl Operations {
         let is_over_limit =
             waiting >= settings.operations_max || self.pending_bytes.bytes() > settings.operations_bytes_max;
         if is_over_limit && let Origin::Client(session) = operation.origin {
+            let text = format!(
+                "closing the session of {}: this monitor has {waiting} pending operations with {} bytes; the limits \
+                 are {} operations and {} bytes (mon_client_bytes_max)",
+                operation.requester.entity,
+                self.pending_bytes.bytes(),
+                settings.operations_max,
+                settings.operations_bytes_max
+            );
+            self.log_overload(cx, text);
             self.trace_command(cx, &operation, || "dropped with its session: too many pending operations");
             self.close_session(cx, session);
             return;

@@ -2,12 +2,13 @@
 
 use mon_types::id::Rank;
 use mon_types::kv::KvRead;
-use mon_types::message::{Envelope, MForward, MMonCommandAck, MRoute, Message};
+use mon_types::message::{Envelope, MForward, MMonCommandAck, MMonGetVersion, MRoute, Message};
 use mon_types::release::Release;
 use serde_json::{Value, json};
 
 use super::harness::{World, addrs, command_message};
-use crate::effect::Effect;
+use crate::effect::{Effect, Level};
+use crate::event::SessionId;
 
 pub(super) fn set(value: &str) -> Value {
     json!({"prefix": "config-key set", "key": "k", "val": value})
@@ -319,6 +320,58 @@ fn a_burst_of_commands_is_answered_and_only_its_excess_is_rejected() {
     let codes: Vec<i32> = world.take_replies(session).into_iter().map(code).collect();
     assert_eq!(codes, [vec![-11; 3], vec![0; 12_000]].concat());
     assert_eq!(world.text(&json!({"prefix": "config-key get", "key": "k"})), "12000");
+}
+
+/// Removes all effects, and returns the closed sessions and the warnings among them.
+fn take_closed_and_warnings(world: &mut World) -> (Vec<SessionId>, Vec<String>) {
+    let (mut closed, mut warnings) = (Vec::new(), Vec::new());
+    for effect in std::mem::take(&mut world.effects) {
+        match effect {
+            Effect::CloseSession { session } => closed.push(session),
+            Effect::Log(Level::Warn, text) => warnings.push(text),
+            _ => {}
+        }
+    }
+    (closed, warnings)
+}
+
+fn request_version(world: &mut World, session: SessionId) {
+    world.client_send(session, 0, MMonGetVersion { handle: 1, what: "osdmap".into() });
+}
+
+#[test]
+fn a_session_with_too_many_pending_operations_is_closed() {
+    let mut world = World::new();
+    let [busy, other] = [1, 2].map(|id| world.open_session(id, "client.admin", "allow *"));
+    world.lose_quorum();
+    world.effects.clear();
+    for _ in 0..16_000 {
+        request_version(&mut world, busy);
+    }
+    request_version(&mut world, other);
+    assert_eq!(take_closed_and_warnings(&mut world), (Vec::new(), Vec::new()));
+    request_version(&mut world, busy);
+    let (closed, warnings) = take_closed_and_warnings(&mut world);
+    assert_eq!(closed, [busy]);
+    assert_eq!(warnings, ["closing the session of client.admin: 16000 operations are pending"]);
+}
+
+#[test]
+fn the_total_of_pending_operations_closes_sessions_with_a_throttled_warning() {
+    let mut world = World::new();
+    world.services.state.settings.operations_max = 2;
+    let sessions = [1, 2, 3, 4, 5].map(|id| world.open_session(id, "client.admin", "allow *"));
+    world.lose_quorum();
+    world.effects.clear();
+    for session in &sessions[..4] {
+        request_version(&mut world, *session);
+    }
+    let (closed, warnings) = take_closed_and_warnings(&mut world);
+    assert_eq!((closed, warnings.len()), (sessions[2..4].to_vec(), 1));
+    assert!(warnings[0].contains("client.admin: this monitor has 2 pending operations"), "{warnings:?}");
+    world.now.mono += std::time::Duration::from_secs(10);
+    request_version(&mut world, sessions[4]);
+    assert_eq!(take_closed_and_warnings(&mut world).1.len(), 1);
 }
 
 #[test]
