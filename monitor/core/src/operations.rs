@@ -94,7 +94,7 @@ const COUNTERS: [&str; 7] = [
 pub struct Operations {
     state: State,
     table: &'static Table,
-    /// On the leader: writes that wait for the next value, in order.
+    /// On the leader: writes that wait for the next value, in order. MDS and manager beacons precede all others.
     queue: VecDeque<Operation>,
     batch_delay: batch_delay::BatchDelay,
     pacer: pacing::Pacer,

@@ -72,7 +72,7 @@ impl Operations {
     pub(super) fn enqueue(&mut self, now: Duration, operation: Operation) {
         if is_beacon(&operation) {
             // Behind a backlog of commands, a healthy daemon's grace period would end.
-            let behind_others = self.queue.iter().rposition(is_beacon).map_or(0, |last| last + 1);
+            let behind_others = self.queued_beacons();
             return self.queue.insert(behind_others, operation);
         }
         if !is_paced(&operation, self.osdmap().osds.len()) {
@@ -88,6 +88,17 @@ impl Operations {
             }
         }
         pacer.held.push_back(operation);
+    }
+
+    /// Returns an operation to the queue: a beacon to its front, any other directly behind the beacons.
+    pub(super) fn requeue(&mut self, operation: Operation) {
+        let at = if is_beacon(&operation) { 0 } else { self.queued_beacons() };
+        self.queue.insert(at, operation);
+    }
+
+    /// Counts by bisection, because the queue has all its beacons at the front.
+    fn queued_beacons(&self) -> usize {
+        self.queue.partition_point(is_beacon)
     }
 
     /// Queues the held changes once their release time is reached.

@@ -116,7 +116,7 @@ impl Operations {
         let Some(unproposed) = self.unproposed.take() else { return };
         self.unproposed = (!matches!(unproposed, Unproposed::Ready(_))).then_some(Unproposed::Abandoned);
         for (operation, _) in self.in_flight.take().into_iter().flat_map(|round| round.waiters).rev() {
-            self.queue.push_front(operation);
+            self.requeue(operation);
         }
     }
 

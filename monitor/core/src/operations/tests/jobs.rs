@@ -4,6 +4,7 @@ use mon_store::KvStore;
 use serde_json::json;
 
 use super::harness::World;
+use super::manager::available;
 use crate::effect::Effect;
 
 #[test]
@@ -83,4 +84,18 @@ fn epoch_overtaken_by_another_value_is_rebuilt() {
     assert_eq!(world.reply_to(request).unwrap().code, 0);
     assert_eq!(world.services.osdmap().epoch.0, before + 2);
     assert!(world.text(&json!({"prefix": "osd stat"})).contains("noout,noin"));
+}
+
+#[test]
+fn beacons_stay_in_order_and_ahead_of_the_commands_of_an_abandoned_value() {
+    let mut world = large(200);
+    let manager = world.open_session(1, "mgr.x", "allow profile mgr");
+    world.computes = false;
+    world.send(&json!({"prefix": "osd set", "key": "noout"}), &[]);
+    world.settle();
+    world.client_send(manager, 1, available("x", 11));
+    world.with(|services, cx| services.abandon_overtaken_value(cx));
+    world.client_send(manager, 2, available("x", 11));
+    let tids: Vec<u64> = world.services.queue.iter().map(|operation| operation.tid).collect();
+    assert_eq!(tids, [1, 2, 0]);
 }
