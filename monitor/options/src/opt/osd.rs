@@ -18,7 +18,7 @@ options! {
     MON_OSD_MIN_DOWN_REPORTERS: i64 = ceph("mon_osd_min_down_reporters",
         "Failure reports from distinct subtrees that are needed to mark an OSD down");
     MON_OSD_REPORTER_SUBTREE_LEVEL: String = ceph("mon_osd_reporter_subtree_level", "CRUSH bucket type by which failure reporters are counted");
-    MON_OSD_REPORT_TIMEOUT: Duration = ceph("mon_osd_report_timeout", "Seconds without a beacon after which an OSD is marked down");
+    MON_OSD_REPORT_TIMEOUT: Duration = ceph("mon_osd_report_timeout", "Seconds without a beacon after which an OSD is marked down; every election, such as a change of leader, restarts the wait, and doubles it for an OSD whose beacon interval the leader does not know");
     MON_OSD_MIN_UP_RATIO: f64 = ceph("mon_osd_min_up_ratio", "Fraction of up OSDs below which no more OSDs are marked down");
     MON_OSD_DOWN_OUT_INTERVAL: Duration = ceph("mon_osd_down_out_interval", "Seconds after which a down OSD is marked out; 0: never");
     MON_OSD_ADJUST_DOWN_OUT_INTERVAL: bool = ceph("mon_osd_adjust_down_out_interval", "Extend mon_osd_down_out_interval for OSDs that were laggy");
