@@ -167,7 +167,8 @@ mod tests {
     use std::os::unix::net::UnixDatagram;
     use std::time::Duration;
 
-    use mon_types::log::{LogEntry, Priority};
+    use mon_types::encode::Encode;
+    use mon_types::log::{LogEntry, LogIncremental, Priority};
 
     use super::*;
     use crate::config::Settings;
@@ -258,6 +259,23 @@ mod tests {
             CEPH_RANK=mon.0\nCEPH_SEQ=12\nCEPH_CHANNEL=cluster\nMESSAGE\n\n\0\0\0\0\0\0\0hello warn\n";
         assert_eq!(receive(&journal), expected);
         assert!(receive(&journal).contains("CEPH_CHANNEL\n\x0c\0\0\0\0\0\0\0x\nPRIORITY=0\nMESSAGE\n"));
+    }
+
+    /// A ceph-mon leader stores a message with any bytes.
+    #[test]
+    fn line_breaks_and_bytes_that_are_not_utf8_reach_every_output() {
+        let folder = tempfile::tempdir().unwrap();
+        let [syslog, journal] =
+            ["syslog", "journal"].map(|name| UnixDatagram::bind(folder.path().join(name)).unwrap());
+        let given = [("mon_cluster_log_to_journald", "true"), ("mon_cluster_log_to_syslog", "true")];
+        let mut stored = LogIncremental::Embedded(vec![log_line("caf?\nau lait")]).to_bytes().to_vec();
+        let at = stored.windows(4).position(|word| word == b"caf?").unwrap();
+        stored[at + 3] = 0xe9;
+        let mut outputs = outputs(folder.path(), &given);
+        outputs.write(&[StoredLog::new(&stored.into()).unwrap()]);
+        assert!(std::fs::read(folder.path().join("ceph.log")).unwrap().ends_with(b" caf\xe9\nau lait\n"));
+        assert!(receive(&syslog).ends_with(" : caf\u{fffd}\nau lait"));
+        assert!(receive(&journal).ends_with("MESSAGE\n\x0c\0\0\0\0\0\0\0caf\u{fffd}\nau lait\n"));
     }
 
     #[test]
