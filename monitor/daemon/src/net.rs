@@ -42,6 +42,7 @@ use mon_types::features::Features;
 use mon_types::id::Rank;
 use mon_types::message::{DaemonProbe, Envelope};
 use mon_wire::{GlobalSeq, Identity};
+use rustix::process::{Resource, getrlimit};
 use tokio::task::JoinHandle;
 
 use crate::engine::clock::Clock;
@@ -56,6 +57,9 @@ use throttled_log::ThrottledLog;
 /// Timeout for the handshakes that are running when the monitor stops.
 const LAST_HANDSHAKES_TIMEOUT: Duration = Duration::from_millis(500);
 
+/// File descriptors that sessions leave to the store, handshakes, monitors and HTTP; at most a quarter of all.
+const RESERVED_FILES: usize = 4096;
+
 /// State shared by all network tasks.
 pub(crate) struct Shared {
     config: NetConfig,
@@ -69,6 +73,8 @@ pub(crate) struct Shared {
     /// The features that the OSD map requires of clients.
     map_features: AtomicU64,
     registry: Registry,
+    /// The maximum of client sessions: `mon_sessions_max`, or what the open file limit allows.
+    sessions_max: usize,
     budget: Budget,
     bulk_permits: Arc<tokio::sync::Semaphore>,
     probes: tokio::sync::Semaphore,
@@ -108,10 +114,13 @@ pub(crate) async fn start(
         listeners.push(listener);
     }
     let wall = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+    let sessions_max =
+        config.client_limits.sessions_max.min(sessions_within(getrlimit(Resource::Nofile).current));
     let shared = Arc::new(Shared {
         identity: ArcSwap::from_pointee(identity(&config, None)),
         registry: Registry::new(config.client_limits.unauthenticated_max),
-        budget: Budget::new(config.client_bytes_max, config.client_limits.sessions_max),
+        sessions_max,
+        budget: Budget::new(config.client_bytes_max, sessions_max),
         bulk_permits: tokio::sync::Semaphore::new(bulk::PERMITS).into(),
         probes: tokio::sync::Semaphore::new(probe::PROBES_MAX),
         map_features: AtomicU64::new(0),
@@ -144,6 +153,13 @@ pub(crate) async fn start(
     let logging = shared.clone();
     tasks.push(tokio::spawn(async move { logging.throttled_log.run().await }));
     Ok(NetHandle { shared, tasks: Arc::new(Mutex::new(tasks)), mgr: Arc::default() })
+}
+
+/// Returns how many client sessions fit into an open file limit. Each takes a descriptor, and the store cannot
+/// write without new ones.
+fn sessions_within(open_files_max: Option<u64>) -> usize {
+    let files = open_files_max.and_then(|max| usize::try_from(max).ok()).unwrap_or(usize::MAX);
+    files - RESERVED_FILES.min(files / 4)
 }
 
 fn identity(config: &NetConfig, rank: Option<Rank>) -> Identity {

@@ -62,7 +62,7 @@ impl Limits {
             backoff_min: Duration::from_millis(50),
             backoff_max: Duration::from_secs(1),
             unauthenticated_max: 1024,
-            sessions_max: 16 << 10,
+            sessions_max: 128 << 10,
         }
     }
 

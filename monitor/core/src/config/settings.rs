@@ -32,7 +32,7 @@ pub struct Settings {
     /// Number of global IDs reserved at a time. Default 10000 (`mon_globalid_prealloc`).
     pub global_id_block: u64,
 
-    /// Maximum number of client sessions; further ones are closed immediately. Default 20000.
+    /// Maximum number of client sessions; further ones are closed immediately. Default 131072 (`mon_sessions_max`).
     pub sessions_max: usize,
     /// Idle time after which a session is closed. Default 300 s (`mon_session_timeout`).
     pub session_timeout: Duration,
@@ -153,7 +153,7 @@ impl Default for Settings {
             allow_unauthenticated_monitors: false,
             ticket_ttl: TicketTtl::default(),
             global_id_block: 10_000,
-            sessions_max: 20_000,
+            sessions_max: 128 << 10,
             session_timeout: Duration::from_secs(300),
             session_commands_max: 12_000,
             session_operations_max: 16_000,

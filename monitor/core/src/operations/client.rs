@@ -30,7 +30,15 @@ const OVERLOAD_WARNING_INTERVAL: Duration = Duration::from_secs(10);
 
 impl Operations {
     pub fn client_opened(&mut self, cx: &mut Cx<'_>, session: SessionId, client: ClientInfo) {
-        let is_full = self.state.sessions.count() >= self.state.settings.sessions_max;
+        let max = self.state.settings.sessions_max;
+        let is_full = self.state.sessions.count() >= max;
+        if is_full {
+            let text = format!(
+                "client {} refused: session limit of {max} reached; raise mon_sessions_max",
+                client.entity
+            );
+            self.log_overload(cx, text);
+        }
         if is_full || osd_of(&client.entity).is_some_and(|osd| self.misplaced_osds(cx).contains(&osd)) {
             cx.out.push(Effect::CloseSession { session });
             return;

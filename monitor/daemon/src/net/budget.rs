@@ -3,6 +3,10 @@
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 
+/// The budget has at most this many fair shares: 16 KiB each by default. Smaller ones would not hold an ordinary
+/// reply, and a few slow clients would get the others closed.
+const SHARES_MAX: usize = 16_384;
+
 /// The bytes buffered for all sessions, and their limit.
 #[derive(Debug)]
 pub(crate) struct Budget {
@@ -26,7 +30,11 @@ pub(crate) struct OverBudget(usize);
 impl Budget {
     /// Creates a budget of `bytes_max`, which is enforced on sessions that exceed an equal share of it.
     pub(crate) fn new(bytes_max: usize, sessions_max: usize) -> Self {
-        Self { used: AtomicUsize::new(0), bytes_max, fair_share: bytes_max / sessions_max.max(1) }
+        Self {
+            used: AtomicUsize::new(0),
+            bytes_max,
+            fair_share: bytes_max / sessions_max.clamp(1, SHARES_MAX),
+        }
     }
 
     pub(crate) fn share(&self) -> Share<'_> {
@@ -61,6 +69,11 @@ impl Drop for Share<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_high_session_limit_does_not_shrink_the_fair_share() {
+        assert_eq!(Budget::new(256 << 20, 128 << 10).fair_share, 16 << 10);
+    }
 
     #[test]
     fn only_sessions_above_their_fair_share_are_closed() {

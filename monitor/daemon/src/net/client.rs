@@ -79,9 +79,15 @@ pub(super) async fn run(
 ) {
     let replies_max = shared.config.client_limits.queue_messages_max.clamp(1, Semaphore::MAX_PERMITS);
     let (sender, replies) = mpsc::channel(replies_max);
-    let Some(id) = shared.registry.add_client(shared.config.client_limits.sessions_max, sender) else {
+    let max = shared.sessions_max;
+    let Some(id) = shared.registry.add_client(max, sender) else {
+        let limit = if max < shared.config.client_limits.sessions_max {
+            "the open file limit"
+        } else {
+            "mon_sessions_max"
+        };
         let text = format_args!(
-            "client {} from {remote} refused: session limit reached; see mon_sessions_max",
+            "client {} from {remote} refused: session limit of {max} reached; raise {limit} and restart",
             authenticated.entity
         );
         shared.throttled_log.log(remote.ip(), Reason::Full, text);

@@ -382,6 +382,12 @@ async fn idle_unauthenticated_connections_do_not_block_clients() {
     assert!(mon.net.counts().handshakes <= limits().unauthenticated_max);
 }
 
+#[test]
+fn sessions_leave_file_descriptors_to_the_store() {
+    assert_eq!([Some(1024), Some(65_536)].map(sessions_within), [768, 61_440]);
+    assert!(sessions_within(None) > Limits::client().sessions_max);
+}
+
 #[tokio::test]
 async fn garbage_closes_only_its_own_connection() {
     let mut mon = mon().await;

@@ -141,5 +141,5 @@ options! {
         "Maximum bytes in the buffers of all client connections; queued requests have a second limit of this size").of(Size).min("65536").restart();
     MON_UNAUTHENTICATED_MAX: i64 = own("mon_unauthenticated_max", "1024", "Maximum connections that have not authenticated yet").min("1").restart();
     MON_UNAUTHENTICATED_AGE_MAX: Duration = own("mon_unauthenticated_age_max", "10", "Timeout in seconds for a connection to authenticate").min("0.1").restart();
-    MON_SESSIONS_MAX: i64 = own("mon_sessions_max", "16384", "Maximum client sessions").min("1").restart();
+    MON_SESSIONS_MAX: i64 = own("mon_sessions_max", "131072", "Maximum client sessions; a low open file limit reduces it").min("1").restart();
 }
