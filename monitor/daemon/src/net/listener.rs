@@ -42,7 +42,16 @@ pub(super) async fn run<F: Future<Output = ()> + Send + 'static>(
             Ok((stream, remote)) => {
                 // With too many handshakes the oldest is evicted, so a flood of idle connections cannot keep out
                 // active clients.
-                let (id, evicted) = shared.registry.add_handshake();
+                let (id, evicted, has_evicted) = shared.registry.add_handshake();
+                if has_evicted {
+                    let max = shared.config.client_limits.unauthenticated_max;
+                    let text = format_args!(
+                        "closing the oldest of {max} connections that have not authenticated yet, for one from \
+                         {remote}; see mon_unauthenticated_max"
+                    );
+                    // Not throttled by address: the thousands of clients of a failed monitor come at once.
+                    shared.throttled_log.log(Ipv4Addr::UNSPECIFIED.into(), Reason::Evicted, text);
+                }
                 tokio::spawn(serve(stream, remote, id, evicted, shared.clone()));
             }
             Err(error) => {

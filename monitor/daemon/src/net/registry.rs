@@ -64,16 +64,17 @@ impl Registry {
     }
 
     /// Adds a handshake, and evicts the oldest if there are too many. The receiver completes when this one is
-    /// evicted.
-    pub(super) fn add_handshake(&self) -> (u64, oneshot::Receiver<()>) {
+    /// evicted, and the flag says whether another one was.
+    pub(super) fn add_handshake(&self) -> (u64, oneshot::Receiver<()>, bool) {
         let (sender, evicted) = oneshot::channel();
         let mut handshakes = lock(&self.handshakes);
         let id = self.next_id();
         handshakes.insert(id, sender);
-        if handshakes.len() > self.handshakes_max {
+        let is_over_limit = handshakes.len() > self.handshakes_max;
+        if is_over_limit {
             handshakes.pop_first();
         }
-        (id, evicted)
+        (id, evicted, is_over_limit)
     }
 
     /// Removes a finished handshake.

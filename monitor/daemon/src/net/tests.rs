@@ -380,6 +380,9 @@ async fn idle_unauthenticated_connections_do_not_block_clients() {
     let (client, _) = tokio::join!(Client::connect(&addrs, key(1), &[Mode::Crc]), mon.next());
     assert!(client.is_ok());
     assert!(mon.net.counts().handshakes <= limits().unauthenticated_max);
+    let logged = mon.net.shared.throttled_log.written();
+    let [(_, warning)] = &logged[..] else { panic!("{logged:?}") };
+    assert!(warning.ends_with("see mon_unauthenticated_max"), "{warning}");
 }
 
 #[test]

@@ -38,6 +38,8 @@ pub(super) enum Reason {
     Protocol,
     /// There are too many sessions.
     Full,
+    /// There are too many handshakes.
+    Evicted,
     /// The client buffers too many bytes.
     Budget,
     /// A client sent a message that cannot be decoded.
@@ -76,7 +78,12 @@ impl Reason {
     /// Returns whether the fault may be on this monitor's side.
     fn is_warning(self) -> bool {
         match self {
-            Self::Full | Self::Unreadable | Self::Caps | Self::RejectedByPeer | Self::Accept => true,
+            Self::Full
+            | Self::Evicted
+            | Self::Unreadable
+            | Self::Caps
+            | Self::RejectedByPeer
+            | Self::Accept => true,
             Self::Login(_) | Self::Session | Self::Protocol | Self::Budget | Self::Message => false,
         }
     }
