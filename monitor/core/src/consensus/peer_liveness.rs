@@ -1,6 +1,6 @@
 //! Peer liveness, inferred from connections, messages and silence.
 //!
-//! Every monitor pings each connected peer once a second (`MMonPing`, which ceph-mon answers and counts in its
+//! Every monitor pings the other members once a second (`MMonPing`, which ceph-mon answers and counts in its
 //! connection scores). Liveness only determines which members an election waits for. Data safety never depends on
 //! it.
 
@@ -36,6 +36,8 @@ struct Peer {
     /// Whether `is_moncluster` was learned on the current connection. Otherwise another program may run at that
     /// address now.
     is_kind_current: bool,
+    /// Whether the peer has shown on the current connection that its monmap has this monitor's address.
+    lists_this_monitor: bool,
     /// The features of the session.
     features: Option<Features>,
 }
@@ -90,6 +92,15 @@ impl Liveness {
     pub(crate) fn set_is_moncluster(&mut self, addrs: &AddrVec, is_moncluster: bool) {
         let peer = self.peers.entry(addrs.clone()).or_default();
         (peer.is_moncluster, peer.is_kind_current) = (Some(is_moncluster), true);
+    }
+
+    pub(crate) fn set_lists_this_monitor(&mut self, addrs: &AddrVec, lists: bool) {
+        self.peers.entry(addrs.clone()).or_default().lists_this_monitor = lists;
+    }
+
+    /// Whether the monmap of the process that is connected now is known to have this monitor's address.
+    pub(crate) fn lists_this_monitor(&self, addrs: &AddrVec) -> bool {
+        self.peers.get(addrs).is_some_and(|peer| peer.lists_this_monitor)
     }
 
     /// Whether the process that is connected now is known to be moncluster.

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use bytes::Bytes;
 use mon_types::addr::AddrVec;
 use mon_types::connection_tracker::ConnectionTracker;
 use mon_types::encode::{Decode, Encode};
@@ -43,21 +44,42 @@ impl Consensus {
         self.tick_disks(cx)
     }
 
-    /// Whether it is safe to ping a peer. It is not after this monitor's removal: its sessions still carry the old
-    /// rank, and ceph-mon 18 looks that up in the new monmap without a check and crashes (observed in
-    /// `MonMap::get_addrs`, called by `Elector::begin_peer_ping`). The peer may commit that monmap first, but never
-    /// before this monitor has accepted it.
+    /// Whether it is safe to ping a peer. ceph-mon aborts on a ping or a ping reply from an address that its monmap
+    /// lacks: `Elector::handle_ping` passes rank -1 to `MonMap::get_addrs`. That rules out a monitor that has yet to
+    /// join, and one that is being removed. The peer may commit the removal first, but never before this monitor
+    /// has accepted it.
     fn may_ping(&self, peer: &AddrVec) -> bool {
         let keeps_rank = || {
             let next = self.paxos.accepted_map().map(|map| Members::new(map, &self.identity).me());
             next.is_none_or(|rank| rank == self.members.me())
         };
-        self.leaving.is_none() && (self.liveness.is_moncluster(peer) || keeps_rank())
+        self.leaving.is_none()
+            && (self.liveness.is_moncluster(peer) || (self.is_listed_by(peer) && keeps_rank()))
+    }
+
+    /// Whether a peer's monmap is known to have this monitor's address.
+    fn is_listed_by(&self, peer: &AddrVec) -> bool {
+        let view = self.view.as_ref().filter(|view| !view.learner);
+        let shares_quorum =
+            view.zip(self.members.rank_of(peer)).is_some_and(|(view, rank)| view.members.contains(&rank));
+        shares_quorum || self.liveness.lists_this_monitor(peer)
+    }
+
+    /// Records whether the monmap in a peer's probe reply has this monitor's address.
+    pub(super) fn record_peer_monmap(&mut self, peer: &AddrVec, encoded: &Bytes) {
+        let Ok(other) = self.members.decode_if_different(encoded) else { return };
+        let map = other.as_ref().unwrap_or_else(|| self.members.monmap());
+        let lists = map.rank_of_addrs(&self.identity.addrs).is_some();
+        self.liveness.set_lists_this_monitor(peer, lists);
     }
 
     pub(super) fn handle_ping(&mut self, cx: &mut Cx<'_>, from: &AddrVec, m: &MMonPing) {
         if let Ok(view) = ConnectionTracker::from_bytes(&m.tracker) {
             self.elector.scores.merge(view);
+        }
+        if m.op == MonPingOp::Ping {
+            // A monitor pings only the members of its monmap.
+            self.liveness.set_lists_this_monitor(from, true);
         }
         match m.op {
             MonPingOp::Ping if !self.may_ping(from) => {}

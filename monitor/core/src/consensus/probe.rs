@@ -145,6 +145,9 @@ impl Consensus {
             self.log_foreign_monitor(cx, from, &format!("mon.{}", m.name), m.fsid);
             return Ok(());
         }
+        if m.op == ProbeOp::Reply {
+            self.record_peer_monmap(from, &m.monmap);
+        }
         let (first, last) = (m.paxos_first_version, m.paxos_last_version);
         match m.op {
             ProbeOp::Probe => {

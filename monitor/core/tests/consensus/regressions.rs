@@ -223,3 +223,19 @@ fn a_monitor_catching_up_does_not_treat_an_old_monmap_as_current() {
     let consensus = c.nodes[2].consensus();
     assert_eq!((consensus.monmap().epoch, consensus.role()), (MapEpoch(7), Role::Probing));
 }
+
+/// ceph-mon aborts on a ping from an address that its monmap lacks.
+#[test]
+fn a_joining_monitor_pings_no_ceph_mon_until_it_is_a_member() {
+    let mut c = Cluster::new(1, 4, 3, &Config { ceph_mon_rule: true, ..Config::default() });
+    (0..3).for_each(|node| c.start(node));
+    crate::ceph_mon_rule::wait_for_stable_quorum(&mut c);
+    c.start(3);
+    c.run(ms(5000));
+    assert_eq!(c.nodes[3].pings, 0);
+
+    let mut write = Transaction::new();
+    put_map(&mut write, &monmap(2, &[0, 1, 2, 3]));
+    c.commit(write);
+    c.run_until("a ping of the new member", ms(20_000), |c| c.nodes[3].pings > 0);
+}
