@@ -465,7 +465,7 @@ impl Consensus {
             PaxosEvent::PeonSilent(rank) => self.peon_lost(cx, rank),
             PaxosEvent::QuorumChanged(quorum) => {
                 self.paxos.set_quorum(quorum.clone());
-                self.change_view(quorum);
+                self.change_view(cx, quorum);
                 Ok(())
             }
         }

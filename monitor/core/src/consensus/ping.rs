@@ -104,7 +104,7 @@ impl Consensus {
     }
 
     /// Returns the other quorum members.
-    fn quorum_peers(&self) -> Vec<(Rank, AddrVec)> {
+    pub(super) fn quorum_peers(&self) -> Vec<(Rank, AddrVec)> {
         let members = self.view.iter().flat_map(|view| view.members.iter().copied());
         let others = members.filter(|rank| Some(*rank) != self.members.me());
         others.filter_map(|rank| self.members.addrs_of(rank).map(|addrs| (rank, addrs.clone()))).collect()

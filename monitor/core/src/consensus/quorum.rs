@@ -286,16 +286,19 @@ impl Consensus {
         }
         self.election_cause.quorum_formed();
         self.paxos.remove_peon(cx, rank);
-        self.change_view(left);
+        self.change_view(cx, left);
         Ok(())
     }
 
-    pub(crate) fn change_view(&mut self, members: BTreeSet<Rank>) {
+    pub(crate) fn change_view(&mut self, cx: &mut Cx<'_>, members: BTreeSet<Rank>) {
         if let Some(view) = &mut self.view
             && view.members != members
         {
             view.members = members;
             self.outcomes.push(Outcome::QuorumChanged(view.clone()));
+            let epoch = view.epoch;
+            let peers = self.quorum_peers();
+            self.timecheck.retain_peers(cx, &self.config, epoch, &peers);
         }
     }
 }

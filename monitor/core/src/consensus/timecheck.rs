@@ -90,6 +90,27 @@ impl Timecheck {
         }
     }
 
+    /// Stops waiting for peons that have left the quorum, and drops their measurements. `peers` are the remaining
+    /// peons.
+    pub(crate) fn retain_peers(
+        &mut self,
+        cx: &mut Cx<'_>,
+        config: &Config,
+        epoch: Epoch,
+        peers: &[(Rank, AddrVec)],
+    ) {
+        let stays = |rank: &Rank| peers.iter().any(|(peer, _)| peer == rank);
+        let left: Vec<Rank> = self.ping_sent_at.keys().copied().filter(|rank| !stays(rank)).collect();
+        for rank in &left {
+            self.ping_sent_at.remove(rank);
+            self.report.skews.remove(rank);
+            self.report.latencies.remove(rank);
+        }
+        if !left.is_empty() && self.ping_sent_at.is_empty() {
+            self.finish(cx, config, epoch, peers.iter().map(|(_, addrs)| addrs));
+        }
+    }
+
     fn finish<'a>(
         &mut self,
         cx: &mut Cx<'_>,

@@ -58,6 +58,21 @@ fn clocks_are_compared_as_soon_as_there_is_a_quorum() {
 }
 
 #[test]
+fn a_clock_round_ends_without_a_peon_that_died() {
+    let mut c = Cluster::new(1, 3, 3, &Config { timecheck_interval: ms(10_000), ..Config::default() });
+    (0..3).for_each(|node| c.start(node));
+    c.run_until("a quorum", ms(3000), |c| c.quorum_size() == 3);
+    c.write();
+    c.run(ms(2000));
+    let leader = c.leader().unwrap();
+    let round = |c: &Cluster| c.nodes[leader].consensus().clock_report().round;
+    c.run_until("the second round", ms(10_000), |c| round(c) == 3);
+    c.kill((leader + 1) % 3);
+    c.run_until("the end of the round", ms(3000), |c| round(c) == 4);
+    assert_eq!(c.nodes[leader].consensus().clock_report().skews.len(), 2);
+}
+
+#[test]
 fn three_form_a_quorum_within_a_second() {
     for seed in seeds(8) {
         let mut c = Cluster::new(seed, 3, 3, &Default::default());
