@@ -227,6 +227,7 @@ fn run_until_idle(
             let last = consensus.last_committed().0;
             let lag = |(name, has): (&str, Version)| (name.to_owned(), last.saturating_sub(has.0));
             operations.set_follower_lags(consensus.following_learners().map(lag).collect());
+            operations.set_scrubbing(consensus.is_scrubbing());
         }
         if consensus.can_propose()
             && !operations.should_delay_batch(cx.now)

@@ -126,6 +126,8 @@ pub struct Operations {
     /// The earliest time for the next warning about a session that a monitor-wide limit closes.
     next_overload_warning: Duration,
     consensus_commands: Vec<ConsensusCommand>,
+    /// On the leader: whether a scrub is in progress.
+    is_scrubbing: bool,
     /// A larger clock skew is a health warning.
     clock_drift_allowed: Duration,
     bootstrap: mon_status::Bootstrap,
@@ -175,6 +177,7 @@ impl Operations {
             unhandled: BTreeSet::new(),
             next_overload_warning: Duration::ZERO,
             consensus_commands: Vec::new(),
+            is_scrubbing: false,
             clock_drift_allowed: config.clock_drift_allowed,
             bootstrap: mon_status::Bootstrap::default(),
             connection_scores: ConnectionTracker::default(),
@@ -245,6 +248,11 @@ impl Operations {
     /// Records which learners follow this leader, and how many committed values each lacks.
     pub fn set_follower_lags(&mut self, followers: BTreeMap<String, u64>) {
         self.state.live.monmap.followers = followers;
+    }
+
+    /// On the leader: records whether a scrub is in progress.
+    pub(crate) fn set_scrubbing(&mut self, is_scrubbing: bool) {
+        self.is_scrubbing = is_scrubbing;
     }
 
     /// Before the first quorum: records the members that probing has found, for the first monmap.

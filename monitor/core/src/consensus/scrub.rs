@@ -100,6 +100,11 @@ impl Consensus {
         Ok(())
     }
 
+    /// Whether this monitor leads a scrub that is in progress.
+    pub(crate) fn is_scrubbing(&self) -> bool {
+        self.scrub.running.is_some()
+    }
+
     pub(super) fn scrub_deadline(&self) -> Option<Duration> {
         self.scrub.running.as_ref().map(|running| running.due).or(self.scrub.next)
     }

@@ -9,6 +9,7 @@ use super::reply_cache::ReplyCache;
 use crate::bug::{self, Bug};
 use crate::cx::Cx;
 use crate::effect::{CommandReply, Effect, Halt};
+use crate::quorum::ConsensusCommand;
 use crate::service::command::Run;
 use crate::service::request::{Answer, Errno, Prepared};
 use crate::service::versions::OWN_PREFIX;
@@ -152,8 +153,8 @@ impl Operations {
             {
                 self.audit(cx, &operation, false);
                 log::keep_last(&mut self.state.local_context(cx));
-                self.consensus_commands.push(order());
-                self.deliver(cx, &operation, Answer::Command(CommandReply::done(answer)));
+                let reply = self.queue_consensus_command(cx, order(), answer);
+                self.deliver(cx, &operation, Answer::Command(reply));
                 continue;
             }
             let prepared = self.prepare(cx, &operation)?;
@@ -255,5 +256,21 @@ impl Operations {
 
     fn proposal_key(&self) -> String {
         format!("proposal/{}", self.state.identity.name)
+    }
+
+    /// Queues a command for the consensus, and returns its reply. A second scrub is rejected
+    /// (`Monitor::scrub_start`).
+    fn queue_consensus_command(
+        &mut self,
+        cx: &mut Cx<'_>,
+        command: ConsensusCommand,
+        answer: &str,
+    ) -> CommandReply {
+        if command == ConsensusCommand::Scrub && self.is_scrubbing {
+            log::report_scrub_in_progress(&mut self.state.local_context(cx));
+            return CommandReply::refused(Errno::EBUSY, "");
+        }
+        self.consensus_commands.push(command);
+        CommandReply::done(answer)
     }
 }

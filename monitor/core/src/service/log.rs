@@ -28,7 +28,7 @@ use mon_types::log::{
 };
 use mon_types::message::{MLog, MLogAck, Message};
 
-pub(crate) use self::scrub::report_scrub;
+pub(crate) use self::scrub::{report_scrub, report_scrub_in_progress};
 
 use self::deferred::Deferred;
 use super::command::Command;

@@ -362,6 +362,17 @@ fn unparsable_caps_are_a_health_error() {
 }
 
 #[test]
+fn a_second_scrub_is_rejected_and_logged() {
+    let mut world = World::new();
+    world.services.set_scrubbing(true);
+    assert_eq!(world.run(&json!({"prefix": "mon scrub"})).code, -16);
+    assert!(world.services.take_consensus_commands().is_empty());
+    world.advance_secs(10);
+    let text = world.text(&json!({"prefix": "log last"}));
+    assert!(text.contains("cluster [INF] scrub already in progress\n"), "{text}");
+}
+
+#[test]
 fn scrub_results_are_logged_on_an_idle_cluster() {
     let mut world = World::new();
     let reply = world.run(&json!({"prefix": "mon scrub"}));

@@ -28,6 +28,10 @@ pub(crate) fn report_scrub(here: &mut LocalContext<'_>, scrub: &ScrubReport) {
     }
 }
 
+pub(crate) fn report_scrub_in_progress(here: &mut LocalContext<'_>) {
+    report(here, Priority::INFO, CHANNEL_CLUSTER, "scrub already in progress".into());
+}
+
 fn list<T: Display>(by_prefix: &BTreeMap<String, T>) -> String {
     let all: Vec<String> = by_prefix.iter().map(|(prefix, value)| format!("{prefix}={value}")).collect();
     format!("{{{}}}", all.join(","))
