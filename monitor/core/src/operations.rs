@@ -192,6 +192,7 @@ impl Operations {
         self.clock_drift_allowed = config.clock_drift_allowed;
         self.state.live.health.skews.allowed = config.clock_drift_allowed.as_secs_f64();
         self.state.set_settings(settings(config));
+        log::report_bad_lease_factors(&mut self.state.local_context(cx), config);
         auth::force_publish(&mut self.state.local_context(cx));
         self.next_tick = cx.now.mono;
     }

@@ -13,6 +13,7 @@ mod commands;
 mod deferred;
 mod encode;
 mod entry;
+mod lease_factors;
 mod scrub;
 mod subscribe;
 
@@ -28,6 +29,7 @@ use mon_types::log::{
 };
 use mon_types::message::{MLog, MLogAck, Message};
 
+pub(crate) use self::lease_factors::report_bad_lease_factors;
 pub(crate) use self::scrub::{report_scrub, report_scrub_in_progress};
 
 use self::deferred::Deferred;

@@ -115,3 +115,19 @@ fn only_mon_caps_are_validated_without_mon_auth_validate_all_caps() {
     set(&mut world, "mon", "mon_auth_validate_all_caps", "false");
     assert_eq!([add(&mut world, "mon"), add(&mut world, "osd")], [-22, 0]);
 }
+
+#[test]
+fn lease_factors_that_ceph_mon_rejects_are_logged() {
+    let mut world = World::new();
+    let lease = Config::default().lease;
+    let bad =
+        Config { lease_renew_interval: lease.mul_f64(1.1), lease_ack_timeout: lease, ..Config::default() };
+    for config in [Config::default(), bad] {
+        world.with(|services, cx| services.set_config(cx, &config));
+    }
+    world.advance_secs(10);
+    let text = world.text(&json!({"prefix": "log last"}));
+    assert_eq!(text.matches("[ERR] mon_lease").count(), 2, "{text}");
+    assert!(text.contains("mon_lease_renew_interval_factor (1.1) must be less than 1.0\n"), "{text}");
+    assert!(text.contains("mon_lease_ack_timeout_factor (1) must be greater than 1.0\n"), "{text}");
+}
