@@ -330,11 +330,18 @@ impl Encode for MonMap {
 }
 
 impl Decode for MonMap {
-    /// Accepts v6 and newer, which Nautilus and later write.
+    /// Accepts v2 and newer. Monmaps are never trimmed, and ceph-mon keeps the one of its last sync for good.
     fn decode(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
+        if input.clone().array::<2>()? == [2, 0] {
+            u16::decode(input)?;
+            return Self::decode_legacy(2, input);
+        }
         input.envelope("MonMap", MONMAP_VERSION, |version, input| {
-            if version < 6 {
+            if version < 3 {
                 return Err(DecodeError::Invalid { what: "MonMap version", value: version.into() });
+            }
+            if version < 6 {
+                return Self::decode_legacy(version, input);
             }
             let mut map = Self {
                 fsid: Decode::decode(input)?,

@@ -1,4 +1,4 @@
-//! The monmap for clients that predate Nautilus. They know one address per monitor.
+//! The monmap of clients and monitors that predate Nautilus. They know one address per monitor.
 //!
 //! ```text
 //! no MONNAMES (Linux before 5.11): u16 1 | fsid | u32 epoch | vec<u8 1, i64 rank, addr> | utime changed, created
@@ -6,14 +6,18 @@
 //! no SERVER_NAUTILUS:              ENCODE(5,3){ as version 2 | mon_feature_t persistent, optional
 //!                                  | map<string, ENCODE(2,1){ mon_info_t with one address }> }
 //! ```
+//! Monitors also stored versions 3 and 4, which end before the features and before the last map.
+
+use std::collections::BTreeMap;
 
 use bytes::Bytes;
 
 use super::{MonInfo, MonMap};
-use crate::addr::{AddrType, EntityAddr};
-use crate::encode::{Encode, envelope};
+use crate::addr::{AddrType, AddrVec, EntityAddr};
+use crate::encode::{Decode, DecodeError, Encode, Reader, envelope};
 use crate::entity::EntityType;
 use crate::features::Features;
+use crate::release::ReleaseNumber;
 
 impl MonMap {
     /// Returns the newest encoding that a client with these features can decode.
@@ -72,10 +76,78 @@ impl MonMap {
     }
 }
 
+impl MonMap {
+    /// Decodes the fields of versions 2 to 5.
+    pub(super) fn decode_legacy(version: u8, input: &mut Reader<'_>) -> Result<Self, DecodeError> {
+        let mut map = Self { fsid: Decode::decode(input)?, epoch: Decode::decode(input)?, ..Self::default() };
+        let addrs: BTreeMap<String, OldAddr> = Decode::decode(input)?;
+        map.changed = Decode::decode(input)?;
+        map.created = Decode::decode(input)?;
+        if version >= 4 {
+            map.persistent_features = Decode::decode(input)?;
+            map.optional_features = Decode::decode(input)?;
+        }
+        if version >= 5 {
+            map.mons = Decode::decode(input)?;
+        } else {
+            for (name, OldAddr(addr)) in addrs {
+                map.mons.insert(name.clone(), MonInfo::new(name, AddrVec([addr].into())));
+            }
+        }
+        // Bits 0 to 2 are the features of Kraken (11), Luminous and Mimic.
+        let newest = (0..3_u8).rfind(|bit| map.persistent_features.0 & (1_u64 << *bit) != 0);
+        map.min_mon_release = ReleaseNumber(newest.map_or(0, |bit| 11 + bit));
+        map.rank_by_address();
+        if !map.is_consistent() {
+            return Err(DecodeError::Invalid { what: "MonMap ranks", value: map.ranks.len() as u64 });
+        }
+        Ok(map)
+    }
+}
+
+/// An address that was encoded with or without `MSG_ADDR2`.
+struct OldAddr(EntityAddr);
+
+impl Decode for OldAddr {
+    fn decode(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
+        match input.clone().array::<1>()? {
+            [0] => EntityAddr::decode_legacy(input).map(Self),
+            _ => EntityAddr::decode(input).map(Self),
+        }
+    }
+}
+
 impl MonInfo {
     /// A monitor without msgr1 is listed with its first address, because librados needs distinct addresses.
     fn single_addr(&self) -> EntityAddr {
         let first = || self.addrs.0.first().copied().unwrap_or_default();
         EntityAddr { kind: AddrType::Legacy, ..self.addrs.legacy().unwrap_or_else(first) }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::features::MonFeatures;
+    use crate::id::MapEpoch;
+
+    #[test]
+    fn maps_that_were_stored_before_nautilus_decode() {
+        let mut map = MonMap { epoch: MapEpoch(3), ..MonMap::default() };
+        for (name, addr) in [("a", "v1:10.0.0.9:6789"), ("b", "v1:10.0.0.5:6789")] {
+            map.mons.insert(name.into(), MonInfo::new(name, addr.parse().unwrap()));
+        }
+        map.ranks = vec!["b".into(), "a".into()];
+        let argonaut = map.to_bytes_for(Features::MONNAMES);
+        assert_eq!(MonMap::from_bytes(&argonaut).unwrap(), map);
+        let mut jewel = Vec::new();
+        envelope(&mut jewel, 3, 3, |out| out.extend_from_slice(&argonaut[2..]));
+        assert_eq!(MonMap::from_bytes(&jewel).unwrap(), map);
+
+        map.persistent_features = MonFeatures(0b11);
+        let luminous = map.to_bytes_for(Features::MONNAMES | Features::MONENC | Features::MSG_ADDR2);
+        let read = MonMap::from_bytes(&luminous).unwrap();
+        assert_eq!((read.min_mon_release, &read.ranks), (ReleaseNumber(12), &map.ranks));
+        assert_eq!(read.mons["a"].addrs, map.mons["a"].addrs);
     }
 }
