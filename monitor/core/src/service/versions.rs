@@ -5,6 +5,7 @@ use mon_types::encode::{Decode, DecodeError};
 use mon_types::id::Version;
 use mon_types::kv::{KvRead, StoreError, Transaction};
 
+use super::request::{Errno, Failure};
 use crate::effect::Halt;
 
 /// Store prefix for all data that only moncluster has.
@@ -72,5 +73,21 @@ pub(crate) fn read_optional<T: Decode>(
     match T::from_bytes(&bytes) {
         Ok(value) => Ok(Some(value)),
         Err(error) => Err(StoreError::undecodable(prefix, key, &error).into()),
+    }
+}
+
+/// Reads the map of an epoch that a command names; `None` if it does not exist. A map that does not decode fails only
+/// the command: a much older release may have stored it.
+pub(crate) fn read_old_map<T: Decode>(
+    store: &dyn KvRead,
+    prefix: &str,
+    epoch: &str,
+) -> Result<Option<T>, Failure> {
+    let Some(bytes): Option<Bytes> = store.read(prefix, epoch)? else { return Ok(None) };
+    match T::from_bytes(&bytes) {
+        Ok(map) => Ok(Some(map)),
+        Err(error) => {
+            Err(Failure::refused(Errno::EIO, format!("cannot decode the map of epoch {epoch}: {error}")))
+        }
     }
 }

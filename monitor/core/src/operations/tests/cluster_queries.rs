@@ -1,10 +1,11 @@
-//! `ceph features` and `ceph report`.
+//! `ceph features`, `ceph report`, and dumps of old maps.
 
 use mon_types::encode::Encode;
 use mon_types::entity::EntityType;
 use mon_types::feature_map::FeatureMap;
 use mon_types::features::Features;
 use mon_types::id::Rank;
+use mon_types::kv::Transaction;
 use mon_types::message::{Message, SessionFeatures};
 use mon_types::release::Release;
 use serde_json::json;
@@ -79,4 +80,15 @@ fn the_report_has_the_sections_of_ceph_mon_20() {
         pool_pg_unavailable_map num_pg_by_osd purged_snaps servicemap mgrstat_first_committed mgrstat_last_committed \
         logm_first_committed logm_last_committed paxos";
     assert_eq!(keys.join(" "), expected);
+}
+
+#[test]
+fn an_old_map_that_does_not_decode_fails_only_its_dump() {
+    let mut world = World::new();
+    for (service, prefix) in [("monmap", "mon dump"), ("mgr", "mgr dump"), ("mdsmap", "fs dump")] {
+        let mut old = Transaction::new();
+        old.put(service, "900", ((1_u8, 1_u8), 0_u32).to_bytes());
+        mon_store::KvStore::apply(&world.store, &[old], true).unwrap();
+        assert_eq!(world.run(&json!({"prefix": prefix, "epoch": 900})).code, -5, "{prefix}");
+    }
 }

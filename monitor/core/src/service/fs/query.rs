@@ -13,10 +13,10 @@ use super::filter::{filtered, visible};
 use super::{Fs, render};
 use crate::command::arguments::Format;
 use crate::command::format::{json as to_json, text_or_json};
-use crate::effect::{CommandReply, Halt};
+use crate::effect::CommandReply;
 use crate::service::command::{Command, Xml, read};
 use crate::service::request::{Call, Errno, Failure};
-use crate::service::versions::read_optional;
+use crate::service::versions::read_old_map;
 use crate::service::{Read, Service};
 
 pub(super) const COMMANDS: &[Command] = &[
@@ -92,8 +92,8 @@ fn dump(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
 }
 
 /// Loads the map of an epoch; `None` if it is not stored.
-fn load_epoch(read: &Read<'_>, epoch: Version) -> Result<Option<FsMap>, Halt> {
-    let mut map: Option<FsMap> = read_optional(read.store, Fs::NAME, &epoch.to_string())?;
+fn load_epoch(read: &Read<'_>, epoch: Version) -> Result<Option<FsMap>, Failure> {
+    let mut map: Option<FsMap> = read_old_map(read.store, Fs::NAME, &epoch.to_string())?;
     map.iter_mut().for_each(FsMap::add_implied_compat);
     Ok(map)
 }

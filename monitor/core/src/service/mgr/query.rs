@@ -11,7 +11,7 @@ use crate::command::format;
 use crate::effect::CommandReply;
 use crate::service::command::{Command, Xml, read};
 use crate::service::request::{Call, Errno, Failure};
-use crate::service::versions::read_optional;
+use crate::service::versions::read_old_map;
 use crate::service::{Read, Service};
 use mon_types::release::Release;
 
@@ -29,7 +29,7 @@ fn dump(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
     if epoch == i64::from(newest.epoch.0) {
         return Ok(CommandReply::output(format::serialized(form, &render::dump(newest))));
     }
-    match read_optional::<MgrMap>(read.store, Mgr::NAME, &epoch.to_string())? {
+    match read_old_map::<MgrMap>(read.store, Mgr::NAME, &epoch.to_string())? {
         Some(map) => Ok(CommandReply::output(format::serialized(form, &render::dump(&map)))),
         None => Err(Failure::refused(Errno::ENOENT, format!("there is no map for epoch {epoch}"))),
     }

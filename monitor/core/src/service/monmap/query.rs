@@ -8,7 +8,7 @@ use crate::command::format;
 use crate::effect::CommandReply;
 use crate::service::command::{Command, Xml, read};
 use crate::service::request::{Call, Errno, Failure};
-use crate::service::versions::read_optional;
+use crate::service::versions::read_old_map;
 use crate::service::{Read, Service};
 
 pub(super) const COMMANDS: &[Command] = &[
@@ -23,7 +23,7 @@ fn map_of(read: &Read<'_>, call: &Call) -> Result<MonMap, Failure> {
     if epoch == 0 {
         return Ok(read.monmap().clone());
     }
-    match read_optional(read.store, Monmap::NAME, &epoch.to_string())? {
+    match read_old_map(read.store, Monmap::NAME, &epoch.to_string())? {
         Some(map) => Ok(map),
         None => Err(Failure::refused(Errno::ENOENT, format!("there is no map for epoch {epoch}"))),
     }
