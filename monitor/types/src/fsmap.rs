@@ -167,7 +167,7 @@ impl Encode for FsMap {
 }
 
 impl Decode for FsMap {
-    /// Accepts v7 and newer, which release 16 and later write.
+    /// Accepts v7 and newer, which Jewel and later write.
     fn decode(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
         input.envelope("FSMap", VERSION, |version, input| {
             if version < 7 {

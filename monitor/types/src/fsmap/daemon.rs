@@ -229,10 +229,10 @@ pub(super) fn encode_daemons(daemons: &BTreeMap<Gid, MdsInfo>, out: &mut Vec<u8>
 const VERSION: u8 = 10;
 
 impl Decode for MdsInfo {
-    /// Accepts v9, which early monitors of release 16 wrote, and newer.
+    /// Accepts v7, which Luminous and Mimic wrote, and newer.
     fn decode(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
         input.envelope("MDSMap::mds_info_t", VERSION, |version, input| {
-            if version < 9 {
+            if version < 7 {
                 return Err(DecodeError::Invalid { what: "mds_info_t version", value: version.into() });
             }
             let (gid, name) = Decode::decode(input)?;
@@ -255,7 +255,7 @@ impl Decode for MdsInfo {
                 export_targets,
                 features,
                 join_fs,
-                flags: Decode::decode(input)?,
+                flags: if version >= 9 { Decode::decode(input)? } else { 0 },
                 compat: if version >= 10 { Decode::decode(input)? } else { CompatSet::default() },
             })
         })

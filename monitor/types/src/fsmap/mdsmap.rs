@@ -9,7 +9,8 @@
 //!         | i32 standby_count_wanted, old_max_mds | u8 min_compat_client | feature_bitset required_client_features
 //!         | ev17: string bal_rank_mask | ev18: u64 max_xattr_size | ev19: u64 qdb_leader, vec<u64> qdb_members }
 //! ```
-//! Release 16 writes ev 16, 18 writes 18, and 20 writes 19.
+//! Release 16 writes ev 16, 18 writes 18, and 20 writes 19. Jewel's ev 10 ends before `balancer`, and each later
+//! version adds a field; ev 15 only changes the type of `min_compat_client`.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -104,6 +105,9 @@ pub struct MdsMap {
     pub tail: Bytes,
 }
 
+/// The oldest version that is decoded: the first inside an FSMap.
+const VERSION_JEWEL: u16 = 10;
+/// The oldest version that is encoded.
 const VERSION_MIN: u16 = 16;
 const VERSION: u16 = 19;
 
@@ -264,7 +268,7 @@ impl Encode for MdsMap {
 }
 
 impl Decode for MdsMap {
-    /// Accepts the encodings of release 16 and later.
+    /// Accepts the encodings of Jewel and later. An upgrade does not rewrite the FSMap while no MDS runs.
     fn decode(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
         input.envelope("MDSMap", 5, |_, input| {
             let mut map = Self {
@@ -282,10 +286,11 @@ impl Decode for MdsMap {
                 version: Decode::decode(input)?,
                 ..Self::default()
             };
-            if map.version < VERSION_MIN {
+            if map.version < VERSION_JEWEL {
                 return Err(DecodeError::Invalid { what: "MDSMap version", value: map.version.into() });
             }
             map.read_rest(input)?;
+            map.version = map.version.max(VERSION_MIN);
             Ok(map)
         })
     }
@@ -311,11 +316,21 @@ impl MdsMap {
         self.enabled = Decode::decode(input)?;
         self.fs_name = Decode::decode(input)?;
         self.damaged = Decode::decode(input)?;
-        self.balancer = Decode::decode(input)?;
-        self.standby_count_wanted = Decode::decode(input)?;
-        self.old_max_mds = Decode::decode(input)?;
-        u8::decode(input)?;
-        self.required_client_features = Decode::decode(input)?;
+        if self.version >= 11 {
+            self.balancer = Decode::decode(input)?;
+        }
+        if self.version >= 12 {
+            self.standby_count_wanted = Decode::decode(input)?;
+        }
+        if self.version >= 13 {
+            self.old_max_mds = Decode::decode(input)?;
+        }
+        if self.version >= 14 {
+            self.required_client_features = feature_of_release(u8::decode(input)?).into_iter().collect();
+        }
+        if self.version >= 16 {
+            self.required_client_features = Decode::decode(input)?;
+        }
         if self.version >= 17 {
             self.balancer_ranks = Decode::decode(input)?;
         }
@@ -330,5 +345,43 @@ impl MdsMap {
             self.tail = Bytes::copy_from_slice(input.take_rest());
         }
         Ok(())
+    }
+}
+
+/// Returns the client feature that replaces a `min_compat_client`. Version 14 stores "none" as -1.
+fn feature_of_release(release: u8) -> Option<usize> {
+    match release {
+        // Jewel to Mimic.
+        10..=13 => Some(usize::from(release) - 5),
+        14 => Some(12),
+        15..=127 => Some(13),
+        _ => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn maps_that_were_stored_before_pacific_decode() {
+        let map = MdsMap { fs_name: "old".into(), ..MdsMap::default() };
+        let bytes = map.to_bytes();
+        // Without daemons and data pools, `ev` follows the envelope's 6 bytes and 52 bytes of fields.
+        assert_eq!(bytes[58], 16);
+        let decode_as = |version: u8, cut: usize, last: &[u8]| {
+            let mut old = Vec::new();
+            envelope(&mut old, 5, 4, |out| {
+                out.extend_from_slice(&bytes[6..bytes.len() - cut]);
+                out.extend_from_slice(last);
+            });
+            old[58] = version;
+            MdsMap::from_bytes(&old).unwrap()
+        };
+        for (version, cut) in [(10, 17), (11, 13), (12, 9), (13, 5), (15, 4)] {
+            assert_eq!(decode_as(version, cut, &[]), map, "{version}");
+        }
+        assert_eq!(decode_as(14, 5, &[0xff]), map);
+        assert_eq!(decode_as(15, 5, &[14]).required_client_features.iter().collect::<Vec<_>>(), [12]);
     }
 }
