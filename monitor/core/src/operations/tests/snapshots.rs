@@ -1,11 +1,14 @@
 //! Pool snapshots, self-managed snapshots and those of CephFS.
 
+use std::sync::Arc;
+
 use mon_osdmap::PoolId;
 use mon_osdmap::pool::{Pool, PoolFlags};
 use mon_types::encode::{Decode, Encode};
 use mon_types::kv::{KvRead, Transaction};
 use mon_types::message::{MMonMgrReport, MPoolOp, MRemoveSnaps, Message};
 use mon_types::pgmap::PgMapDigest;
+use mon_types::release::{Release, ReleaseNumber};
 use serde_json::json;
 
 use super::harness::{World, fsid};
@@ -158,4 +161,19 @@ fn adjacent_purged_snapshots_share_one_key() {
     assert_eq!(purge(&[2, 8, 9]), [run(2, 4), run(7, 10), run(20, 21)]);
     // Two new runs touch the same stored one.
     assert_eq!(purge(&[4, 5, 6, 10]), [run(2, 11), run(20, 21)]);
+}
+
+#[test]
+fn pools_list_their_removed_snapshots_while_nautilus_osds_are_allowed() {
+    for (release, expected) in [(14, vec![(1, 2), (4, 1), (9, 1)]), (15, vec![])] {
+        let mut world = World::of_release(Release::Pacific);
+        run_all(&mut world, &[json!({"prefix": "osd pool create", "pool": "rbd", "pg_num": 1})]);
+        Arc::make_mut(&mut world.services.state.maps.osd).map.require_osd_release = ReleaseNumber(release);
+        for (op, snap) in [(CREATE_UNMANAGED_SNAP, 0), (CREATE_UNMANAGED_SNAP, 0), (DELETE_UNMANAGED_SNAP, 2)]
+        {
+            assert_eq!(pool_op(&mut world, 1, op, snap), 0);
+        }
+        assert!(remove_snaps(&mut world, "allow profile mds", &[(1, &[9])]));
+        assert_eq!(pool(&world, 1).removed_snaps.iter().collect::<Vec<_>>(), expected);
+    }
 }

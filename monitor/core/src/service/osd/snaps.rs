@@ -17,6 +17,7 @@ use mon_types::encode::{Decode, Encode, Reader};
 use mon_types::id::MapEpoch;
 use mon_types::kv::{StoreError, Transaction};
 use mon_types::message::{MMonGetPurgedSnaps, MMonGetPurgedSnapsReply, MRemoveSnaps};
+use mon_types::release::ReleaseNumber;
 
 use crate::effect::Halt;
 use crate::service::osd::epoch::pending::request_epoch;
@@ -49,11 +50,14 @@ pub(super) fn handle_remove_snaps(
                 continue;
             }
             let mut map = round.next_osdmap();
-            let epoch = map.next.epoch;
+            let (epoch, is_listed) = (map.next.epoch, pools_list_removed_snaps(&map));
             let Some(pool) = map.pool_mut(id) else { break };
             pool.flags = pool.flags.with(PoolFlags::SELFMANAGED_SNAPS);
             pool.snap_seq = pool.snap_seq.max(snap);
             pool.snap_epoch = epoch;
+            if is_listed {
+                pool.removed_snaps.insert(snap, 1);
+            }
             map.next.new_removed_snaps.entry(id).or_default().insert(snap, 1);
             has_changed = true;
         }
@@ -65,6 +69,11 @@ pub(super) fn handle_remove_snaps(
     }
     request_epoch(round);
     Ok(Prepared::Changed(ack))
+}
+
+/// Whether each pool also lists its removed self-managed snapshots, for OSDs older than Octopus (15).
+pub(super) fn pools_list_removed_snaps(map: &Pending<'_>) -> bool {
+    map.require_osd_release() < ReleaseNumber(15)
 }
 
 /// Whether a snapshot is queued for trimming, as of this round, or purged already.

@@ -17,7 +17,7 @@ use super::{snapshots, store};
 use crate::effect::Halt;
 use crate::service::Round;
 use crate::service::osd::epoch::pending::request_epoch;
-use crate::service::osd::snaps::is_removed;
+use crate::service::osd::snaps::{is_removed, pools_list_removed_snaps};
 use crate::service::request::{Answer, Errno, Failure, Prepared, Requester};
 
 const CREATE: u32 = 0x01;
@@ -130,7 +130,12 @@ fn execute(round: &mut Round<'_>, requester: &Requester, request: &MPoolOp) -> R
             let Some(snap) = find_snap(&pool, &request.name) else { return Ok(Outcome::AlreadyDone) };
             remove_snap(round, id, &mut pool, snap);
         }
-        CREATE_UNMANAGED_SNAP => response = Some(allocate_unmanaged_snap(&mut pool, epoch)),
+        CREATE_UNMANAGED_SNAP => {
+            if pool.snap_seq == 0 && pools_list_removed_snaps(&round.next_osdmap()) {
+                pool.removed_snaps.insert(1, 1);
+            }
+            response = Some(allocate_unmanaged_snap(&mut pool, epoch));
+        }
         DELETE_UNMANAGED_SNAP => {
             if is_removed(round, id, request.snapid)? {
                 return Ok(Outcome::AlreadyDone);
@@ -141,10 +146,17 @@ fn execute(round: &mut Round<'_>, requester: &Requester, request: &MPoolOp) -> R
             if request.snapid > pool.snap_seq {
                 return Err(refused(Errno::ENOENT));
             }
+            let is_listed = pools_list_removed_snaps(&round.next_osdmap());
             // Up to Reef (18), a removal also consumes a snapshot ID.
             if round.identity.release <= Release::Reef {
                 pool.snap_seq += 1;
                 round.next.osd.unused_snap_ids.push((id, pool.snap_seq));
+                if is_listed {
+                    pool.removed_snaps.insert(pool.snap_seq, 1);
+                }
+            }
+            if is_listed {
+                pool.removed_snaps.insert(request.snapid, 1);
             }
             pool.snap_epoch = epoch;
             queue_snap_trim(round, id, request.snapid, 1);
