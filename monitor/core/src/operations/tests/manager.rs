@@ -141,6 +141,15 @@ fn a_silent_manager_is_replaced() {
     assert_eq!((map(&world).active_gid, map(&world).active_name.as_str()), (0, ""));
 }
 
+#[test]
+fn a_promoted_standby_gets_the_whole_grace() {
+    let (mut world, ..) = two_managers();
+    (0..5).for_each(|_| world.advance_secs(5));
+    assert_eq!(world.run(&json!({"prefix": "mgr fail"})).code, 0);
+    (0..5).for_each(|_| world.advance_secs(5));
+    assert_eq!(map(&world).active_name, "y");
+}
+
 /// A newly elected leader has received no beacons yet, however long there was no leader.
 #[test]
 fn a_new_leader_waits_for_the_whole_grace() {

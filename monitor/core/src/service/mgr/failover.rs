@@ -124,6 +124,8 @@ pub(super) fn promote(round: &mut Round<'_>) -> Option<String> {
     map.available = false;
     map.active_addrs = AddrVec::default();
     map.active_change = now;
+    // A manager that becomes active gets the full grace period.
+    round.live.mgr.beacons.insert(gid, round.view.now.mono);
     let text = format!("Activating manager daemon {}", standby.name);
     log::write(round, Priority::INFO, CHANNEL_CLUSTER, text);
     Some(standby.name)
