@@ -142,3 +142,21 @@ fn osds_of_nautilus_and_octopus_boot_and_limit_the_required_release() {
         assert_eq!(codes, expected);
     }
 }
+
+#[test]
+fn an_osd_that_boots_in_the_same_round_needs_the_feature_too() {
+    let mut world = with_osds();
+    let osd_features = Features::all(Release::Tentacle).0 & !(1 << 34);
+    let boot = MOSDBoot { osd_features, ..boot_message(&world, 0) };
+    world.commits = false;
+    world.send(&json!({"prefix": "config-key set", "key": "in-flight", "val": "1"}), &[]);
+    world.settle();
+    send_as(&mut world, 0, boot);
+    let command =
+        json!({"prefix": "osd blocklist", "range": "range", "blocklistop": "add", "addr": "192.0.2.0/24"});
+    let request = world.send(&command, &[]);
+    world.commits = true;
+    world.commit();
+    world.settle();
+    assert_eq!(world.reply_to(request).unwrap().code, -95);
+}

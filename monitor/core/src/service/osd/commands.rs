@@ -113,7 +113,7 @@ pub(in crate::service::osd) fn parse_osd(map: &OsdMap, word: &str) -> Result<Osd
     Err(BadOsdId { why, code })
 }
 
-/// Rejects a change that a monitor of the quorum or a running OSD could not decode or apply.
+/// Rejects a change that a monitor of the quorum or a running or booting OSD could not decode or apply.
 pub(in crate::service::osd) fn require_cluster_features(
     round: &Round<'_>,
     needed: Features,
@@ -123,6 +123,13 @@ pub(in crate::service::osd) fn require_cluster_features(
         round.osdmap().existing().filter(|(_, osd)| osd.is_up() && !osd.xinfo.features.contains(needed));
     let mut lacking = Vec::from_iter(monitors.map(|_| "the monitor cluster".to_owned()));
     lacking.extend(osds.map(|(id, _)| format!("osd.{id}")));
+    if let Some(next) = &round.next.osd.inc {
+        for (id, xinfo) in &next.new_xinfo {
+            if next.new_up_client.contains_key(id) && !xinfo.features.contains(needed) {
+                lacking.push(format!("osd.{id}"));
+            }
+        }
+    }
     if lacking.is_empty() {
         return Ok(());
     }
