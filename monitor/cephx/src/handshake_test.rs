@@ -153,6 +153,22 @@ fn auth_none_is_accepted_only_if_configured() {
 }
 
 #[test]
+fn only_daemons_log_in_without_a_key_if_the_cluster_requires_none() {
+    let view = view(CryptoKind::Aes, CryptoKind::Aes);
+    let request = |name: &str| ClientHandshake::new(name.parse().unwrap(), CryptoKey::default()).request();
+    let mut server = Server::new(&view);
+    assert_eq!(rejected(server.request(METHOD_NONE, &request("osd.0"))), Rejection::Method(METHOD_NONE));
+    server.allow_unauthenticated_monitors = true;
+    for name in ["osd.0", "mds.a", "mgr.x"] {
+        assert!(matches!(server.request(METHOD_NONE, &request(name)), Step::NeedGlobalId), "{name}");
+    }
+    assert_eq!(
+        rejected(server.request(METHOD_NONE, &request("client.admin"))),
+        Rejection::Method(METHOD_NONE)
+    );
+}
+
+#[test]
 fn unauthenticated_monitors_are_accepted_only_if_configured() {
     // Clients may connect without authentication here, but that does not let a peer pose as a monitor.
     let view = AuthView { allow_none: true, ..view(CryptoKind::Aes, CryptoKind::Aes) };

@@ -42,7 +42,7 @@ pub struct Context<'a> {
     pub wall: UTime,
     /// Whether the connection will be in secure mode, and needs a secret for it.
     pub secure: bool,
-    /// Whether monitors may connect without authentication (`auth_cluster_required = none`).
+    /// Whether monitors and other daemons may connect without authentication (`auth_cluster_required = none`).
     pub allow_unauthenticated_monitors: bool,
     /// The source of challenges and keys.
     pub rng: &'a mut dyn CryptoRng,
@@ -238,7 +238,7 @@ impl ServerHandshake {
                 self.state = State::Client { login, challenge };
                 Ok(Step::More(ServerChallenge { challenge }.to_bytes()))
             }
-            (METHOD_NONE, Some(AUTH_MODE_MON)) if context.view.allow_none => {
+            (METHOD_NONE, Some(AUTH_MODE_MON)) if context.allows_keyless_login(payload) => {
                 let Login { entity, claimed } = Login::decode(context.view, payload)?;
                 match claimed {
                     Some(id) => Ok(finish_unauthenticated(entity, id)),

@@ -108,7 +108,7 @@ options! {
     MON_BACKUP_S3_CONFIG_FILE: String = own("mon_backup_s3_config_file", "", "File with the S3 endpoint and credentials").of(Path).local();
 
     [Security]
-    AUTH_CLUSTER_REQUIRED: String = ceph("auth_cluster_required", "Authentication between monitors: cephx or none; must match on all monitors").local();
+    AUTH_CLUSTER_REQUIRED: String = ceph("auth_cluster_required", "Authentication of monitors and other daemons: cephx or none; must match on all monitors").local();
     AUTH_SERVICE_REQUIRED: String = ceph("auth_service_required", "Authentication of clients: cephx or none").local();
     AUTH_SUPPORTED: String = ceph("auth_supported", "Deprecated; overrides auth_cluster_required and auth_service_required").local();
     AUTH_ALLOW_INSECURE_GLOBAL_ID_RECLAIM: bool = ceph("auth_allow_insecure_global_id_reclaim",
