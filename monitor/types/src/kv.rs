@@ -213,7 +213,11 @@ impl StoreError {
     /// Creates the error for a stored value that does not decode.
     #[must_use]
     pub fn undecodable(prefix: &str, key: &str, error: &DecodeError) -> Self {
-        Self::Damaged { what: format!("{prefix}/{key}"), why: error.to_string() }
+        let mut why = error.to_string();
+        if *error == DecodeError::NotUtf8 {
+            why += " (if ceph-mon stored such a name, a sync does not help: go back to ceph-mon and run `mon check-takeover`)";
+        }
+        Self::Damaged { what: format!("{prefix}/{key}"), why }
     }
 }
 
