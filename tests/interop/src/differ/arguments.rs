@@ -99,6 +99,31 @@ impl<'a> Arguments<'a> {
         }
     }
 
+    /// Generates commands that create a client with grants of its own, add paths with `fs authorize`, and remove the client.
+    ///
+    /// ceph-mon 20 garbles most grants in a cap that it rewrites. So either the `mon` and `osd` caps already cover the one
+    /// file system, or they have only grants that ceph-mon can write.
+    pub(super) fn authorizations(&mut self) -> Vec<Value> {
+        let (entity, fs, is_covered) = ("client.host", self.file_system(), self.rng.random_bool(0.5));
+        let (mon, osd) = match is_covered {
+            true => (
+                format!("allow r fsname={fs}, profile rbd"),
+                format!("allow rw tag cephfs data={fs}, allow rwx pool=p0"),
+            ),
+            false => ("allow r".to_owned(), "allow rwx".to_owned()),
+        };
+        let caps = json!(["mon", mon, "osd", osd, "mds", format!("allow rw fsname={fs} path=/a")]);
+        let mut commands = vec![json!({"prefix": "auth add", "entity": entity, "caps": caps})];
+        for _ in 0..3 {
+            let fs = if is_covered { fs.clone() } else { self.file_system() };
+            let grant = [self.word("/ /a /b /a/b"), self.word("rw rwp rws rwps")];
+            commands
+                .push(json!({"prefix": "fs authorize", "filesystem": fs, "entity": entity, "caps": grant}));
+        }
+        commands.push(json!({"prefix": "auth rm", "entity": entity}));
+        commands
+    }
+
     /// Generates the input of `osd new`.
     pub(super) fn secrets(&mut self) -> String {
         let key = self.word(&KEYS.join(" "));

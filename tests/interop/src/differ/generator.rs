@@ -155,6 +155,11 @@ impl Generator {
         let Signature { prefix, parameters, .. } =
             self.signatures.choose_weighted(&mut self.rng, |command| command.weight)?;
 
+        if prefix == "fs authorize" && self.rng.random_bool(0.3) {
+            let commands = Arguments::new(&mut self.rng, pair.state(), prefix).authorizations();
+            self.queue.extend(commands.into_iter().map(Step::command));
+            return self.queue.pop_front().context("no command was generated");
+        }
         let mut arguments = Arguments::new(&mut self.rng, pair.state(), prefix);
         let mut command = arguments.command(parameters);
         if explained::is_avoided(&command, pair.state(), pair.release)
@@ -231,6 +236,7 @@ fn signature(description: &Value) -> Option<Signature> {
         "osd pool set" => 60,
         "osd pool create" | "fs set" | "config set" => 20,
         "osd new" | "osd crush add" | "osd erasure-code-profile set" | "fs new" | "osd tier add" => 10,
+        "fs authorize" => 10,
         _ if is_query => 1 + u32::from(!parameters.is_empty()),
         _ => 3,
     };
