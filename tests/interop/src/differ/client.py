@@ -93,10 +93,29 @@ def tell(cluster, prefix):
     return cluster.mon_command(json.dumps({"prefix": prefix}), b"", target="a")[0]
 
 
+def query_osd(cluster, osd, prefix, **arguments):
+    return json.loads(cluster.osd_command(osd, json.dumps({"prefix": prefix, "format": "json", **arguments}), b"")[1])
+
+
 def has_option(cluster, osd, name, value):
     """Returns whether an OSD comes to run with this value of an option."""
-    words = json.dumps({"prefix": "config get", "var": name, "format": "json"})
-    return becomes_true(lambda: json.loads(cluster.osd_command(osd, words, b"")[1])[name] == value)
+    return becomes_true(lambda: query_osd(cluster, osd, "config get", var=name)[name] == value)
+
+
+def commit_osd_maps():
+    """Commits two OSD map epochs that together change nothing."""
+    for prefix in ["osd set", "osd unset"]:
+        command("admin", {"prefix": prefix, "key": "notieragent"})
+
+
+def gets_full_maps(cluster, osd):
+    """Returns whether an OSD that rejects every incremental map reaches a new epoch, which takes MMonGetOSDMap."""
+    option = "osd_inject_bad_map_crc_probability"
+    if not becomes_true(lambda: float(query_osd(cluster, osd, "config get", var=option)[option]) == 1):
+        return False
+    commit_osd_maps()
+    epoch = query("osd stat")["epoch"]
+    return becomes_true(lambda: int(query_osd(cluster, osd, "status")["newest_map"]) >= epoch)
 
 
 def has_objects(_, pool):
@@ -109,8 +128,7 @@ def trims_maps(_):
     epoch = query("osd stat")["epoch"]
 
     def is_trimmed():
-        for prefix in ["osd set", "osd unset"]:
-            command("admin", {"prefix": prefix, "key": "notieragent"})
+        commit_osd_maps()
         return query("report")["osdmap_first_committed"] > epoch
 
     return becomes_true(is_trimmed, interval=2)
@@ -255,6 +273,7 @@ CALLS = {
     "purges_snaps": purges_snaps,
     "tell": tell,
     "has_option": has_option,
+    "gets_full_maps": gets_full_maps,
     "has_objects": has_objects,
     "trims_maps": trims_maps,
     "create_pool": lambda cluster, pool: cluster.create_pool(pool),

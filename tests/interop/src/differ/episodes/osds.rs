@@ -50,8 +50,9 @@ fn filled(draw: &mut Draw<'_>) -> Vec<Step> {
 }
 
 fn full_maps_requested(draw: &mut Draw<'_>) -> Vec<Step> {
-    let restart = vec![draw.event(Event::Stop), draw.event(Event::Start)];
-    with_option(&draw.osd_name(), "osd_inject_bad_map_crc_probability", "1", restart)
+    let check = Step::call("gets_full_maps", vec![json!(draw.osd)]);
+    let steps = vec![check, draw.event(Event::Stop), draw.event(Event::Start)];
+    with_option(&draw.osd_name(), "osd_inject_bad_map_crc_probability", "1", steps)
 }
 
 fn config_mask(draw: &mut Draw<'_>) -> Vec<Step> {
