@@ -85,10 +85,11 @@ impl<'a> Arguments<'a> {
         self.command.clone()
     }
 
-    /// Generates a librados call on pools and snapshots.
+    /// Generates a librados call that needs no OSD.
     pub(super) fn call(&mut self) -> (&'static str, Vec<Value>) {
         let pool = json!(self.pool());
-        match self.rng.random_range(0..13) {
+        match self.rng.random_range(0..14) {
+            13 => ("first_config", Vec::new()),
             12 => ("tell", vec![json!(self.word("mon_status sessions ops version nonsense"))]),
             0 => ("create_pool", vec![json!(self.fresh("p"))]),
             1 => ("delete_pool", vec![pool]),

@@ -18,15 +18,20 @@ clients = {}
 mounts = []
 
 
+def new_client(user, **conf):
+    """Returns a client that is not connected yet. A `with` statement connects it, and shuts it down."""
+    # If a keepalive is acknowledged within microseconds, librados takes the negative delay for a timeout and
+    # reconnects. It then resends the operation in flight, which may run twice.
+    conf["mon_client_ping_timeout"] = "0"
+    if user != "admin":
+        key = command("admin", {"prefix": "auth get-key", "entity": f"client.{user}"})["output"]
+        conf |= {"key": key.strip(), "keyring": ""}
+    return rados.Rados(conffile=CONF, name=f"client.{user}", conf=conf)
+
+
 def connect(user):
     if user not in clients:
-        # If a keepalive is acknowledged within microseconds, librados takes the negative delay for a timeout and
-        # reconnects. It then resends the operation in flight, which may run twice.
-        conf = {"mon_client_ping_timeout": "0"}
-        if user != "admin":
-            key = command("admin", {"prefix": "auth get-key", "entity": f"client.{user}"})["output"]
-            conf |= {"key": key.strip(), "keyring": ""}
-        clients[user] = rados.Rados(conffile=CONF, name=f"client.{user}", conf=conf)
+        clients[user] = new_client(user)
         clients[user].connect(timeout=TIMEOUT)
     return clients[user]
 
@@ -116,6 +121,21 @@ def gets_full_maps(cluster, osd):
     commit_osd_maps()
     epoch = query("osd stat")["epoch"]
     return becomes_true(lambda: int(query_osd(cluster, osd, "status")["newest_map"]) >= epoch)
+
+
+def first_config(_):
+    """Returns the values of an option that new clients get, each at a random monitor and right after `config set`.
+
+    The option cannot change at run time, so a client keeps the value of its subscription's first update.
+    """
+    option, values = {"who": "client.reader", "name": "rgw_dns_name"}, []
+    for value in ["one", "two", "three"]:
+        client = new_client("reader", mon_client_hunt_parallel="1")
+        command("admin", {"prefix": "config set", "value": value, **option})
+        with client:
+            values.append(client.conf_get(option["name"]))
+    command("admin", {"prefix": "config rm", **option})
+    return values
 
 
 def has_objects(_, pool):
@@ -273,6 +293,7 @@ CALLS = {
     "purges_snaps": purges_snaps,
     "tell": tell,
     "has_option": has_option,
+    "first_config": first_config,
     "gets_full_maps": gets_full_maps,
     "has_objects": has_objects,
     "trims_maps": trims_maps,
