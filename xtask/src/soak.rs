@@ -6,7 +6,7 @@ use anyhow::{Result, ensure};
 use crate::gate::{self, build_now};
 use crate::report::Report;
 use crate::sim::{self, Effort};
-use crate::{ceph_test, disk_space, dist, interop, k8s, native, nemesis, stock};
+use crate::{ceph_test, disk_space, dist, interop, k8s, native, nemesis, paths, stock};
 
 /// Number of nemesis rounds.
 const ROUNDS: &str = "200";
@@ -20,15 +20,15 @@ pub(crate) fn soak(report: &mut Report) -> Result<()> {
     gate::unit_tests(true, &MORE, report);
     interop::run("", None, &build_now, report)?;
     for release in stock::RELEASES.map(|release| release.to_string()) {
-        interop::differ(&["--release", &release, "--total", "100000"], report)?;
-        interop::differ(
-            &["--release", &release, "--live", "--all-episodes", "--seeds", "2", "--frozen", "1000"],
-            report,
-        )?;
-        interop::differ(&["--release", &release, "--quorum", "--total", "3000"], report)?;
-        interop::differ(&["--release", &release, "--batched", "--total", "10000"], report)?;
+        let saved = paths::target().join("differ").join(&release).display().to_string();
+        let common = ["--release", release.as_str(), "--save", saved.as_str()];
+        let mut differ = |mode: &[&str]| interop::differ(&[common.as_slice(), mode].concat(), report);
+        differ(&["--total", "100000"])?;
+        differ(&["--live", "--all-episodes", "--seeds", "2", "--frozen", "1000"])?;
+        differ(&["--quorum", "--total", "3000"])?;
+        differ(&["--batched", "--total", "10000"])?;
         for name in ["a", "c"] {
-            interop::differ(&["--release", &release, "--quorum", "--mixed", name], report)?;
+            differ(&["--quorum", "--mixed", name])?;
         }
     }
     ceph_test::run(report)?;

@@ -80,7 +80,7 @@ pub(crate) struct Options {
     /// Maximum number of reruns for shrinking each new difference.
     #[arg(long, default_value_t = 40, value_name = "RUNS")]
     shrink: usize,
-    /// Write the steps of each seed that shows a difference to `SEED.jsonl` in this directory, and the last states to `SEED.json`.
+    /// Save each failing seed in this directory: its steps in `SEED.jsonl`, its last states in `SEED.json`, and its logs in `SEED/`.
     #[arg(long, value_name = "DIRECTORY")]
     save: Option<PathBuf>,
     /// Run the steps in this file, one JSON object per line, instead of generated ones.
@@ -118,6 +118,7 @@ pub(crate) fn run(binary: &Path, roots: &Path, options: &Options) -> Result<bool
         all_episodes: options.all_episodes,
         frozen: options.frozen,
         only: &options.only,
+        save: options.save.as_deref(),
     };
     for number in 0..u32::MAX {
         if number >= options.seeds && coverage.steps() >= options.total {
@@ -125,10 +126,6 @@ pub(crate) fn run(binary: &Path, roots: &Path, options: &Options) -> Result<bool
         }
         let seed = first.wrapping_add(number);
         let run = explore(setup, seed, plan, &mut coverage)?;
-        if let Some(folder) = options.save.as_ref().filter(|_| !run.differences.is_empty()) {
-            std::fs::write(folder.join(format!("{seed}.jsonl")), step::print(&run.steps))?;
-            std::fs::write(folder.join(format!("{seed}.json")), run.states.to_string())?;
-        }
         println!(
             "seed {seed}: {} steps, {} differences{}",
             run.steps.len(),
@@ -150,13 +147,14 @@ pub(crate) fn run(binary: &Path, roots: &Path, options: &Options) -> Result<bool
     Ok(kinds.is_empty())
 }
 
-/// The steps to generate for each seed, as in [`Options`].
+/// The steps to generate for each seed, and where to save a failure, as in [`Options`].
 #[derive(Clone, Copy)]
 struct Plan<'a> {
     steps: usize,
     all_episodes: bool,
     frozen: usize,
     only: &'a [String],
+    save: Option<&'a Path>,
 }
 
 /// The result of one seed.
@@ -165,32 +163,58 @@ struct Run {
     steps: Vec<Step>,
     /// For each step, whether it only read or was rejected.
     inert: Vec<bool>,
-    /// The states of both clusters after the last step.
-    states: serde_json::Value,
     /// The differences, each with the index of the step that showed it.
     differences: Vec<(usize, Difference)>,
     /// The reason why the run ended early, if it did.
     remark: String,
 }
 
-/// Runs a seed until all steps are done or the clusters' states have diverged.
+/// Runs a seed on new clusters, and saves it if it fails.
 fn explore(setup: Setup<'_>, seed: u32, plan: Plan<'_>, coverage: &mut Coverage) -> Result<Run> {
-    let mut pair = Pair::start(setup)?;
-    let mut generator = Generator::new(seed, &pair.descriptions, plan, setup)?;
+    let (mut pair, mut run) = (Pair::launch(setup)?, Run::default());
+    let generator = Generator::new(seed, &pair.descriptions, plan, setup)?;
     if !setup.is_live || plan.frozen > 0 {
         coverage.expect(generator.commands());
     }
-    let mut run = Run::default();
-    while let Some(step) = generator.next(&mut pair)? {
+    let result = pair.prepare().and_then(|()| run_steps(setup, &mut pair, generator, coverage, &mut run));
+    // Without daemons, random commands crash ceph-mon too often to keep its logs.
+    let has_failed =
+        result.is_err() || !run.differences.is_empty() || (setup.is_live && !run.remark.is_empty());
+    if let Some(folder) = plan.save.filter(|_| has_failed) {
+        match save(&folder.join(seed.to_string()), &pair, &run) {
+            Ok(()) => println!("seed {seed} is saved in {}", folder.display()),
+            Err(error) => println!("cannot save seed {seed} in {}: {error:#}", folder.display()),
+        }
+    }
+    result.with_context(|| format!("seed {seed}"))?;
+    Ok(run)
+}
+
+/// Writes the logs into a directory, and the steps and the last states beside it.
+fn save(folder: &Path, pair: &Pair, run: &Run) -> Result<()> {
+    std::fs::write(folder.with_extension("jsonl"), step::print(&run.steps))?;
+    std::fs::write(folder.with_extension("json"), pair.dump_states().to_string())?;
+    pair.save_logs(folder)
+}
+
+/// Runs steps until all are done or the clusters' states have diverged.
+fn run_steps(
+    setup: Setup<'_>,
+    pair: &mut Pair,
+    mut generator: Generator,
+    coverage: &mut Coverage,
+    run: &mut Run,
+) -> Result<()> {
+    while let Some(step) = generator.next(pair)? {
         let at = run.steps.len();
+        run.steps.push(step.clone());
         let start = Instant::now();
-        let outcome = pair.run(&step).with_context(|| format!("seed {seed}, step {at}: {step}"))?;
+        let outcome = pair.run(&step).with_context(|| format!("step {at}: {step}"))?;
         if !setup.is_live && start.elapsed() > SLOW_STEP {
             println!("slow step, {:.1?}: {:.200}", start.elapsed(), step.to_string());
         }
         coverage.count(&step, &outcome);
         run.inert.push(pair.is_inert(&step, &outcome));
-        run.steps.push(step);
         match outcome {
             Outcome::Same { .. } | Outcome::Explained => {}
             Outcome::RepliesDiffer(difference) => run.differences.push((at, difference)),
@@ -200,20 +224,19 @@ fn explore(setup: Setup<'_>, seed: u32, plan: Plan<'_>, coverage: &mut Coverage)
                 break;
             }
             Outcome::CephMonCrashed(reason) => {
-                run.remark = format!(", then ceph-mon crashed on {}: {reason}", run.steps[at]);
+                run.remark = format!(", then ceph-mon crashed on {step}: {reason}");
                 break;
             }
         }
     }
-    run.states = pair.dump_states();
-    Ok(run)
+    Ok(())
 }
 
 /// Runs the gate's sample of generated steps. The commit determines the seeds, so that each commit tries new ones,
 /// and a run of the gate can be repeated.
 pub(crate) fn sample(world: &World) -> Result<()> {
     let mut coverage = Coverage::default();
-    let plan = Plan { steps: 1000, all_episodes: false, frozen: 0, only: &[] };
+    let plan = Plan { steps: 1000, all_episodes: false, frozen: 0, only: &[], save: None };
     for (seed, is_batched) in [(world.seed, false), (world.seed.wrapping_add(1), true)] {
         let (setup, flag) =
             (Setup { is_batched, ..Setup::of(world) }, if is_batched { " --batched" } else { "" });

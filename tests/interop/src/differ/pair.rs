@@ -128,14 +128,22 @@ pub(super) struct Pair {
 }
 
 impl Pair {
+    /// Starts both clusters, ready for the first step.
     pub(super) fn start(setup: Setup<'_>) -> Result<Self> {
+        let mut pair = Self::launch(setup)?;
+        pair.prepare()?;
+        Ok(pair)
+    }
+
+    /// Starts only the monitors. [`Self::prepare`] must follow.
+    pub(super) fn launch(setup: Setup<'_>) -> Result<Self> {
         let (mut ceph_mon, moncluster) =
             (Side::start(setup, Kind::CephMon)?, Side::start(setup, Kind::Moncluster)?);
         let descriptions =
             serde_json::from_str(&ceph_mon.command(json!({"prefix": "get_command_descriptions"}))?)?;
         let (is_live, release, queries) =
             (setup.is_live, setup.ceph_root.release, generator::queries(&descriptions));
-        let mut pair = Self {
+        Ok(Self {
             moncluster,
             ceph_mon,
             batched: setup.is_batched.then(|| Batched::start(setup)).transpose()?,
@@ -147,12 +155,16 @@ impl Pair {
             ignored: setup.ignored.to_vec(),
             compares_texts: setup.compares_texts,
             reported: BTreeSet::new(),
-        };
-        if setup.is_live {
-            live::deploy([&mut pair.ceph_mon, &mut pair.moncluster], setup.ceph_root.release)?;
+        })
+    }
+
+    /// Starts the daemons of live mode, and waits until both clusters are in the same state.
+    pub(super) fn prepare(&mut self) -> Result<()> {
+        if self.is_live {
+            live::deploy([&mut self.ceph_mon, &mut self.moncluster], self.release)?;
         }
-        match pair.settle(Scope::All)? {
-            None => Ok(pair),
+        match self.settle(Scope::All)? {
+            None => Ok(()),
             Some(Mismatch { path, moncluster, ceph_mon }) => {
                 bail!("new clusters differ in {path}\n  ceph-mon:   {ceph_mon}\n  moncluster: {moncluster}")
             }
@@ -190,6 +202,12 @@ impl Pair {
             State::COMMANDS.into_iter().map(|command| (command, side.state.of(command).clone())).collect()
         };
         json!({"ceph-mon": dump(&self.ceph_mon), "moncluster": dump(&self.moncluster)})
+    }
+
+    /// Copies the logs of each cluster into a subdirectory.
+    pub(super) fn save_logs(&self, folder: &Path) -> Result<()> {
+        self.ceph_mon.save_logs(&folder.join("ceph-mon"))?;
+        self.moncluster.save_logs(&folder.join("moncluster"))
     }
 
     /// Whether a step with this outcome should have left the state as it was.

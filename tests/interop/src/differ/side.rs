@@ -1,7 +1,8 @@
 //! One of the two clusters, with its client and, in live mode, its daemons.
 
-use std::fmt;
+use std::path::Path;
 use std::time::{Duration, Instant};
+use std::{fmt, fs};
 
 use anyhow::{Context, Result, ensure};
 use rustix::process::Signal;
@@ -171,10 +172,25 @@ impl Side {
         Ok(())
     }
 
+    /// Copies the logs and the standard output of the monitors, the daemons and the client into a directory.
+    pub(super) fn save_logs(&self, folder: &Path) -> Result<()> {
+        fs::create_dir_all(folder)?;
+        for entry in fs::read_dir(self.cluster.path("."))? {
+            let entry = entry?;
+            let (path, name) = (entry.path(), entry.file_name());
+            if path.extension().is_some_and(|extension| extension == "log" || extension == "out") {
+                fs::copy(&path, folder.join(name))?;
+            } else if path.join("log").is_file() {
+                fs::copy(path.join("log"), folder.join(format!("{}.log", name.to_string_lossy())))?;
+            }
+        }
+        Ok(())
+    }
+
     fn receive(&mut self) -> Result<Reply> {
         let start = Instant::now();
         while start.elapsed() < DAEMON_TIMEOUT {
-            let output = || std::fs::read_to_string(self.cluster.path("client.out")).unwrap_or_default();
+            let output = || fs::read_to_string(self.cluster.path("client.out")).unwrap_or_default();
             if let Some(reply) = self.client.receive(LIVENESS_INTERVAL).with_context(output)? {
                 return Ok(reply);
             }
@@ -228,7 +244,7 @@ impl Side {
             (Event::Recreate, false) if kind == "mds" => return self.daemons.new_mds(&self.cluster, id),
             (Event::Recreate, false) if kind == "mgr" => return self.daemons.new_manager(&self.cluster, id),
             (Event::Recreate, false) => {
-                std::fs::remove_dir_all(self.cluster.path(daemon))?;
+                fs::remove_dir_all(self.cluster.path(daemon))?;
                 return self.daemons.new_osd(&self.cluster, id.parse()?);
             }
             (Event::Stop | Event::Kill | Event::Pause, false)
