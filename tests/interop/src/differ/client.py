@@ -2,6 +2,8 @@
 
 Bytes travel as Latin-1 text. The steps are those of step.rs.
 """
+import contextlib
+import errno
 import json
 import os
 import socket
@@ -39,6 +41,29 @@ def connect(user):
 def command(user, words, data=""):
     code, output, message = connect(user).mon_command(json.dumps(words), data.encode("latin-1"))
     return {"code": code, "message": message, "output": output.decode("latin-1")}
+
+
+def error_code(error):
+    return -abs(getattr(error, "errno", None) or 1)
+
+
+def result_code(function, *args):
+    """Calls librados, and returns 0 or a negative errno."""
+    try:
+        function(*args)
+        return 0
+    except rados.Error as error:
+        return error_code(error)
+
+
+@contextlib.contextmanager
+def temporary_user(user, mon, osd):
+    """Creates a user with these caps for the duration of a `with` statement."""
+    command("admin", {"prefix": "auth add", "entity": f"client.{user}", "caps": ["mon", mon, "osd", osd]})
+    try:
+        yield
+    finally:
+        command("admin", {"prefix": "auth rm", "entity": f"client.{user}"})
 
 
 def in_pool(function):
@@ -253,6 +278,101 @@ def remove_cephfs_snap(_, name):
     return becomes_true(lambda: snap_seq() > before)
 
 
+def fences_client(cluster):
+    """Returns whether a client's writes fail while it is blocklisted, and only then."""
+    with new_client("admin") as client, client.open_ioctx("p0") as ioctx:
+
+        def write():
+            client.wait_for_latest_osdmap()
+            return result_code(ioctx.write_full, "object", b"data")
+
+        could_write = write() == 0
+        cluster.blocklist_add(client.get_addrs())
+        is_fenced = becomes_true(lambda: write() == -errno.ESHUTDOWN)
+        command("admin", {"prefix": "osd blocklist", "blocklistop": "rm", "addr": client.get_addrs()})
+        return could_write and is_fenced and becomes_true(lambda: write() == 0)
+
+
+def keeps_rbd_snapshot(_, pool):
+    """Returns whether a self-managed snapshot of a user with `profile rbd` keeps an object's content, and removes it."""
+    with temporary_user(pool, "profile rbd", f"profile rbd pool={pool}"):
+        with new_client(pool) as client, client.open_ioctx(pool) as ioctx:
+            ioctx.write_full("object", b"before")
+            snap = ioctx.create_self_managed_snap()
+            ioctx.set_self_managed_snap_write([snap])
+            ioctx.write_full("object", b"after")
+            ioctx.set_read(snap)
+            content = ioctx.read("object")
+            ioctx.remove_self_managed_snap(snap)
+            return content == b"before"
+
+
+def revoke_caps(_, user):
+    """Reduces a user's caps and then removes the user. Returns the result codes of a connected client and of new ones."""
+
+    def attempts(client):
+        logged = client.mon_command(json.dumps({"prefix": "log", "logtext": [user]}), b"")[0]
+        with client.open_ioctx("p0") as ioctx:
+            return [logged, result_code(ioctx.write_full, "object", b"data"), result_code(ioctx.read, "object")]
+
+    entity = f"client.{user}"
+    with temporary_user(user, "allow rw", "allow rw"), new_client(user) as connected:
+        codes = {"at first": attempts(connected)}
+        command("admin", {"prefix": "auth caps", "entity": entity, "caps": ["mon", "allow r", "osd", "allow r"]})
+        codes["connected, after auth caps"] = attempts(connected)
+        with new_client(user) as client:
+            codes["new, after auth caps"] = attempts(client)
+        client = new_client(user)
+        command("admin", {"prefix": "auth rm", "entity": entity})
+        codes["connected, after auth rm"] = attempts(connected)
+        codes["new, after auth rm"] = result_code(client.connect)
+        client.shutdown()
+        return codes
+
+
+def lists_service(_, name):
+    """Returns whether `status` comes to list a service daemon with its metadata, and to drop it after its shutdown."""
+
+    def listed():
+        return query("status")["servicemap"]["services"].get("gateway", {}).get("daemons", {}).get(name, {})
+
+    with new_client("admin") as client:
+        client.service_daemon_register("gateway", name, {"zone": name})
+        is_listed = becomes_true(lambda: listed().get("metadata", {}).get("zone") == name)
+    return is_listed and becomes_true(lambda: not listed())
+
+
+def follows_log(_, text):
+    """Returns whether a subscriber of the cluster log gets another client's lines, each once and in order."""
+    received, lines = [], [f"{text} {number}" for number in range(3)]
+
+    def log(line):
+        command("admin", {"prefix": "log", "logtext": [line]})
+
+    def is_subscribed():
+        log(text)
+        return text.encode() in received
+
+    with new_client("reader") as client:
+        client.monitor_log("info", lambda *fields: received.append(fields[-1]), None)
+        if not becomes_true(is_subscribed):
+            return False
+        for line in lines:
+            log(line)
+        becomes_true(lambda: lines[-1].encode() in received)
+    wanted = [line.encode() for line in lines]
+    return [line for line in received if line in wanted] == wanted
+
+
+def reports_usage(cluster, pool):
+    """Returns whether pool statistics come to count a pool's one object, and statfs to agree with `df`."""
+    with cluster.open_ioctx(pool) as ioctx:
+        return becomes_true(
+            lambda: ioctx.get_stats()["num_objects"] == 1
+            and 0 < cluster.get_cluster_stats()["kb"] == query("df")["stats"]["total_bytes"] // 1024
+        )
+
+
 def unrecovered_pg(cluster):
     """Describes a PG that has not reported all its data on the OSDs that the current map gives it, or returns None.
 
@@ -280,6 +400,12 @@ def unrecovered_pg(cluster):
 
 CALLS = {
     "unrecovered_pg": unrecovered_pg,
+    "fences_client": fences_client,
+    "keeps_rbd_snapshot": keeps_rbd_snapshot,
+    "revoke_caps": revoke_caps,
+    "lists_service": lists_service,
+    "follows_log": follows_log,
+    "reports_usage": reports_usage,
     "remove_cephfs_snap": remove_cephfs_snap,
     "has_state": has_state,
     "has_flag": has_flag,
@@ -319,7 +445,7 @@ def call(user, name, args):
         cluster.wait_for_latest_osdmap()
         return {"code": 0, "message": "", "output": json.dumps(CALLS[name](cluster, *args))}
     except (rados.Error, cephfs.Error) as error:
-        return {"code": -abs(getattr(error, "errno", None) or 1), "message": str(error), "output": ""}
+        return {"code": error_code(error), "message": str(error), "output": ""}
 
 
 for line in sys.stdin:

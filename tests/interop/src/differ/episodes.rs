@@ -3,6 +3,7 @@
 //! Random commands would soon leave PGs inactive and clients blocked on both sides, after which nothing more is learned. So
 //! live steps come in episodes, each of which leaves the cluster able to serve I/O.
 
+mod clients;
 mod filesystem;
 mod maintenance;
 mod manager;
@@ -18,8 +19,14 @@ use super::live::OSDS;
 use super::state::State;
 use super::step::{Event, Step};
 
-const EPISODES: [&[Episode]; 5] =
-    [osds::EPISODES, pools::EPISODES, filesystem::EPISODES, manager::EPISODES, maintenance::EPISODES];
+const EPISODES: [&[Episode]; 6] = [
+    osds::EPISODES,
+    pools::EPISODES,
+    filesystem::EPISODES,
+    manager::EPISODES,
+    maintenance::EPISODES,
+    clients::EPISODES,
+];
 
 /// Probability that a monitor restarts during an episode.
 const RESTART_PROBABILITY: f64 = 0.25;
