@@ -133,7 +133,8 @@ pub(crate) fn cipher(key: &CryptoKey) -> Result<Cipher<'_>, SealError> {
     let unusable = || SealError::UnusableKey { kind: key.kind() };
     match key.kind() {
         CryptoKind::None => Err(unusable()),
-        CryptoKind::Aes => key.secret().try_into().map(Cipher::Aes128).map_err(|_| unusable()),
+        // Ceph ignores the rest of a longer secret (`CryptoAESKeyHandler::init`).
+        CryptoKind::Aes => key.secret().first_chunk().map(Cipher::Aes128).ok_or_else(unusable),
         CryptoKind::Aes256k => key.secret().try_into().map(Cipher::Aes256k).map_err(|_| unusable()),
     }
 }
@@ -156,5 +157,18 @@ mod tests {
     fn an_empty_key_cannot_encrypt() {
         let error = encrypt(&CryptoKey::default(), Usage::Authorize, &1u8, &mut rng());
         assert_eq!(error, Err(SealError::UnusableKey { kind: CryptoKind::None }));
+    }
+
+    #[test]
+    fn a_long_aes_key_encrypts_with_its_first_16_bytes() {
+        let key_of = |length: u8| {
+            let mut bytes = vec![1, 0, 0, 0, 0, 0, 0, 0, 0, 0, length, 0];
+            bytes.extend(0..length);
+            CryptoKey::from_bytes(&bytes).unwrap()
+        };
+        let encrypted = encrypt(&key_of(32), Usage::Authorize, &7u64, &mut rng()).unwrap();
+        assert_eq!(decrypt(&key_of(16), Usage::Authorize, &encrypted), Ok(7u64));
+        let error = encrypt(&key_of(0), Usage::Authorize, &7u64, &mut rng());
+        assert_eq!(error, Err(SealError::UnusableKey { kind: CryptoKind::Aes }));
     }
 }

@@ -152,7 +152,7 @@ impl CryptoKey {
         self.created
     }
 
-    /// Returns the secret, which is [`CryptoKind::secret_len`] bytes long.
+    /// Returns the secret. That of a decoded key may be empty, or longer than [`CryptoKind::secret_len`].
     #[must_use]
     pub fn secret(&self) -> &[u8] {
         &self.secret
@@ -217,18 +217,19 @@ impl Encode for CryptoKey {
     fn encode(&self, out: &mut Vec<u8>) {
         self.kind.encode(out);
         self.created.encode(out);
-        // The constructors and the decoder admit only 0, 16 and 32.
+        // The constructors admit only 0, 16 and 32, and the decoder reads the length as a u16.
         (self.secret.len() as u16).encode(out);
         out.extend_from_slice(&self.secret);
     }
 }
 
 impl Decode for CryptoKey {
+    /// Also accepts an empty secret and one that is too long, because ceph-mon stores them (`CryptoKey::_set_secret`).
     fn decode(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
         let kind = CryptoKind::decode(input)?;
         let created = UTime::decode(input)?;
         let length = u16::decode(input)?;
-        if usize::from(length) != kind.secret_len() {
+        if (1..kind.secret_len()).contains(&usize::from(length)) {
             return Err(DecodeError::Invalid { what: "key length", value: length.into() });
         }
         let secret = Zeroizing::new(input.take(length.into())?.to_vec());
@@ -272,5 +273,15 @@ mod tests {
         ));
         assert!(matches!("AwAAAAAAAAAAAAAA".parse::<CryptoKey>(), Err(BadKey::Malformed(_))));
         assert_eq!("not base64!".parse::<CryptoKey>(), Err(BadKey::NotBase64));
+    }
+
+    #[test]
+    fn empty_and_long_secrets_decode_unchanged() {
+        for (length, is_valid) in [(0_u8, true), (1, false), (15, false), (17, true), (32, true)] {
+            let mut bytes = vec![1, 0, 0, 0, 0, 0, 0, 0, 0, 0, length, 0];
+            bytes.extend(0..length);
+            let again = CryptoKey::from_bytes(&bytes).map(|key| key.to_bytes().to_vec());
+            assert_eq!(again.ok(), is_valid.then_some(bytes), "{length}");
+        }
     }
 }
