@@ -2,10 +2,12 @@
 
 use mon_cephx::server::IdOrigin;
 use mon_types::command_desc::CommandDesc;
+use mon_types::encode::Encode;
 use mon_types::entity::EntityType;
 use mon_types::features::Features;
 use mon_types::id::{GlobalId, Version};
-use mon_types::message::{MMonGetMap, MMonSubscribe, Message, SubscribeItem};
+use mon_types::kv::Transaction;
+use mon_types::message::{MMonGetMap, MMonGetOSDMap, MMonSubscribe, Message, SubscribeItem};
 use mon_types::release::Release;
 use serde_json::{Value, json};
 
@@ -97,4 +99,30 @@ fn an_unpatched_client_must_reconnect_after_it_has_the_monmap() {
         world.client_send(session, 0, MMonSubscribe { what, hostname: String::new() });
         assert_eq!(world.services.state.sessions.find(session).is_some(), is_served, "{expose} {origin:?}");
     }
+}
+
+#[test]
+fn an_osdmap_from_before_luminous_is_sent_as_stored_and_fails_only_its_dump() {
+    let mut world = World::of_release(Release::Reef);
+    for _ in 0..2 {
+        assert_eq!(world.run(&json!({"prefix": "osd unset", "key": "noout"})).code, 0);
+    }
+    // The outer envelope, around an empty client part of version 3.
+    let jewel = (((8_u8, 7_u8), 6_u32), ((3_u8, 1_u8), 0_u32)).to_bytes();
+    let mut old = Transaction::new();
+    old.put("osdmap", "1", jewel.clone());
+    old.put("osdmap", "full_1", jewel.clone());
+    mon_store::KvStore::apply(&world.store, &[old], true).unwrap();
+    for prefix in ["osd dump", "osd getcrushmap"] {
+        assert_eq!(world.run(&json!({"prefix": prefix, "epoch": 1})).code, -5, "{prefix}");
+    }
+    let session = open(&mut world, 1, "any:10.0.0.9:0/77", LINUX_5_10);
+    let request =
+        MMonGetOSDMap { full_first: 1, full_last: 1, inc_first: 1, inc_last: 1, ..MMonGetOSDMap::default() };
+    world.client_send(session, 0, request);
+    let sent = world.take_replies(session).into_iter().find_map(|envelope| match envelope.message {
+        Message::OsdMap(sent) => Some((sent.maps[&1].clone(), sent.incremental_maps[&1].clone())),
+        _ => None,
+    });
+    assert_eq!(sent, Some((jewel.clone(), jewel)));
 }

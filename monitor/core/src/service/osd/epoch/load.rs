@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use mon_osdmap::{Incremental, OsdMap};
-use mon_types::encode::Decode;
+use mon_types::encode::{Decode, DecodeError};
 use mon_types::id::Version;
 use mon_types::kv::{KvRead, StoreError, Transaction};
 
@@ -65,15 +65,26 @@ fn apply_incrementals(
     Ok(Some(Committed { map, recent, changed_upmaps, ..Committed::default() }))
 }
 
-/// Loads the full map of an epoch. The newest is always stored. A pruned one is rebuilt from the nearest earlier
-/// full map.
+/// Loads the full map of an epoch that must decode.
 pub(in crate::service::osd) fn read_full_map(store: &dyn KvRead, epoch: Version) -> Result<OsdMap, Halt> {
+    read_old_full_map(store, epoch)?
+        .map_err(|error| StoreError::undecodable(Osd::NAME, &format!("full_{epoch}"), &error).into())
+}
+
+/// Loads the full map of an epoch. The newest is always stored. A pruned one is rebuilt from the nearest earlier
+/// full map. The inner error need not mean damage: maps from before Luminous do not decode.
+pub(in crate::service::osd) fn read_old_full_map(
+    store: &dyn KvRead,
+    epoch: Version,
+) -> Result<Result<OsdMap, DecodeError>, Halt> {
     let first = store.read_version(Osd::NAME, crate::service::versions::FIRST_COMMITTED)?;
     let mut base = epoch;
     let mut map = loop {
         if let Some(bytes) = store.read(Osd::NAME, &format!("full_{base}"))? {
-            let damaged = |error| StoreError::undecodable(Osd::NAME, &format!("full_{base}"), &error);
-            break OsdMap::from_bytes(&bytes).map_err(damaged)?;
+            match OsdMap::from_bytes(&bytes) {
+                Ok(map) => break map,
+                Err(error) => return Ok(Err(error)),
+            }
         }
         if base <= first {
             let what = format!("{}/full_{epoch}", Osd::NAME);
@@ -93,7 +104,7 @@ pub(in crate::service::osd) fn read_full_map(store: &dyn KvRead, epoch: Version)
         };
         map = map.apply(&inc).map_err(damaged)?;
     }
-    Ok(map)
+    Ok(Ok(map))
 }
 
 pub(in crate::service::osd) const FULL_LATEST: &str = "full_latest";

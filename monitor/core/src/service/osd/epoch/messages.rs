@@ -191,7 +191,8 @@ impl<'a> MapSource<'a> {
         }
     }
 
-    /// Returns a full map, encoded for a peer with the features `reader`.
+    /// Returns a full map, encoded for a peer with the features `reader`. An old map that does not decode is returned
+    /// as stored: Ceph's decoders accept the encodings from before Luminous.
     pub(in crate::service::osd) fn full_map(&self, reader: Features, epoch: Version) -> Result<Bytes, Halt> {
         if self.can_send_as_stored(reader)
             && let Some(stored) = self.read_stored_full_map(epoch)?
@@ -201,7 +202,12 @@ impl<'a> MapSource<'a> {
         if epoch == self.osd.versions.last {
             return Ok(self.osd.map.to_bytes_for(reader).into());
         }
-        Ok(load::read_full_map(self.store, epoch)?.to_bytes_for(reader).into())
+        match load::read_old_full_map(self.store, epoch)? {
+            Ok(map) => Ok(map.to_bytes_for(reader).into()),
+            Err(error) => self
+                .read_stored_full_map(epoch)?
+                .ok_or_else(|| StoreError::undecodable(Osd::NAME, &format!("full_{epoch}"), &error).into()),
+        }
     }
 
     /// Returns a full map as it is stored, unless it is pruned. All readers of the newest share one copy.
@@ -228,9 +234,9 @@ impl<'a> MapSource<'a> {
         if self.can_send_as_stored(reader) {
             return Ok(stored);
         }
-        let undecodable = |error| StoreError::undecodable(Osd::NAME, &key, &error);
-        let inc = Incremental::from_bytes(&stored).map_err(undecodable)?;
-        Ok(inc.to_bytes_for(reader).map_err(undecodable)?.into())
+        // Like a full map, an incremental that does not decode is sent as stored.
+        let encoded = Incremental::from_bytes(&stored).and_then(|inc| inc.to_bytes_for(reader));
+        Ok(encoded.map_or(stored, Bytes::from))
     }
 
     /// Whether maps can be sent as stored, without re-encoding. No map is encoded with more features than the newest.

@@ -10,7 +10,7 @@ use super::load;
 use super::messages::{MAPS_MAX, MapSource};
 use crate::effect::Halt;
 use crate::service::View;
-use crate::service::request::Requester;
+use crate::service::request::{Errno, Failure, Requester};
 use crate::service::session::Session;
 use crate::service::topic::Topic;
 
@@ -75,13 +75,15 @@ pub(crate) fn is_catching_up(map: &OsdMap, from: MapEpoch, sent: MapEpoch) -> bo
 }
 
 /// Returns the map of an epoch, unless it is trimmed, for commands that take an epoch.
-pub(in crate::service::osd) fn map_at(view: &View<'_>, epoch: Version) -> Result<Option<OsdMap>, Halt> {
+pub(in crate::service::osd) fn map_at(view: &View<'_>, epoch: Version) -> Result<Option<OsdMap>, Failure> {
     let versions = view.maps.osd.versions;
     if epoch == versions.last {
         return Ok(Some(view.maps.osd.map.clone()));
     }
     match versions.first <= epoch && epoch < versions.last {
-        true => load::read_full_map(view.store, epoch).map(Some),
+        true => load::read_old_full_map(view.store, epoch)?.map(Some).map_err(|error| {
+            Failure::refused(Errno::EIO, format!("cannot decode the map of epoch {epoch}: {error}"))
+        }),
         false => Ok(None),
     }
 }
