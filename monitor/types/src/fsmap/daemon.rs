@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use super::FsId;
-use crate::addr::AddrVec;
+use crate::addr::{AddrVec, EntityAddr};
 use crate::compat_set::CompatSet;
 use crate::encode::{Decode, DecodeError, Encode, Reader, envelope};
 use crate::features::Features;
@@ -229,20 +229,27 @@ pub(super) fn encode_daemons(daemons: &BTreeMap<Gid, MdsInfo>, out: &mut Vec<u8>
 const VERSION: u8 = 10;
 
 impl Decode for MdsInfo {
-    /// Accepts v7, which Luminous and Mimic wrote, and newer.
+    /// Accepts v4 and newer. The entry of an MDS that stopped under Jewel stays in the map until a standby replaces it.
     fn decode(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
         input.envelope("MDSMap::mds_info_t", VERSION, |version, input| {
-            if version < 7 {
+            if version < 4 {
                 return Err(DecodeError::Invalid { what: "mds_info_t version", value: version.into() });
             }
             let (gid, name) = Decode::decode(input)?;
             let (rank, incarnation) = Decode::decode(input)?;
             let (state, state_seq) = Decode::decode(input)?;
-            let (addrs, laggy_since) = Decode::decode(input)?;
+            let addrs = match input.clone().array::<1>()? {
+                [0] => AddrVec([EntityAddr::decode_legacy(input)?].into()),
+                _ => AddrVec::decode(input)?,
+            };
+            let laggy_since = Decode::decode(input)?;
             <(MdsRank, String)>::decode(input)?;
-            let (export_targets, features) = Decode::decode(input)?;
-            let join_fs = Decode::decode(input)?;
-            bool::decode(input)?;
+            let export_targets = Decode::decode(input)?;
+            let features = if version >= 5 { u64::decode(input)? } else { 0 };
+            let join_fs = if version >= 6 { FsId::decode(input)? } else { FsId::NONE };
+            if version >= 7 {
+                bool::decode(input)?;
+            }
             Ok(Self {
                 gid,
                 name,
@@ -261,4 +268,35 @@ impl Decode for MdsInfo {
         })
     }
     const SIZE_MIN: usize = 80;
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn entries_that_jewel_stored_decode() {
+        let info = MdsInfo {
+            gid: Gid(4107),
+            name: "a".into(),
+            rank: MdsRank(0),
+            incarnation: 3,
+            state: MdsState::ACTIVE,
+            state_seq: 9,
+            addrs: "v1:10.0.0.9:6800/77".parse().unwrap(),
+            laggy_since: UTime { sec: 5, nsec: 0 },
+            export_targets: BTreeSet::new(),
+            features: 0,
+            join_fs: FsId::NONE,
+            flags: 0,
+            compat: CompatSet::default(),
+        };
+        let mut bytes = Vec::new();
+        info.write(&mut bytes, Encoding::OneAddress(Features(0)));
+        for (version, cut) in [(7, 0), (6, 1), (5, 5), (4, 13)] {
+            let mut old = Vec::new();
+            envelope(&mut old, version, 4, |out| out.extend_from_slice(&bytes[6..bytes.len() - cut]));
+            assert_eq!(MdsInfo::from_bytes(&old).unwrap(), info, "{version}");
+        }
+    }
 }
