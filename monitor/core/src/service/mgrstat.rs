@@ -20,7 +20,7 @@ mod usage;
 
 use std::sync::Arc;
 
-use mon_types::encode::Encode;
+use mon_types::encode::{Decode, Encode};
 use mon_types::health::HealthCheckMap;
 use mon_types::id::Version;
 use mon_types::kv::Transaction;
@@ -36,10 +36,10 @@ use super::command::Command;
 use super::handler::Handler;
 use super::request::{Answer, Prepared};
 use super::topic::Topic;
-use super::versions::{Versions, read_required};
+use super::versions::{Versions, read_required_with};
 use super::{Changed, LocalContext, Round, Service};
 use crate::cx::Cx;
-use crate::effect::Halt;
+use crate::effect::{Halt, Level};
 use crate::quorum::QuorumView;
 
 /// The service.
@@ -98,7 +98,17 @@ impl Service for Mgrstat {
         if versions == map.versions {
             return Ok(false);
         }
-        let stat = read_required(cx.store, Self::NAME, &versions.last.to_string())?;
+        let key = versions.last.to_string();
+        let decoded =
+            read_required_with(cx.store, Self::NAME, &key, |bytes| Ok(MgrStat::from_bytes(&bytes)))?;
+        // ceph-mon continues too (`MgrStatMonitor::update_from_paxos`): the manager's next report replaces the value.
+        let stat = decoded.unwrap_or_else(|error| {
+            cx.out.log(Level::Warn, format!("ignoring the manager's report in mgrstat/{key}: {error}"));
+            let mut stat = map.stat.clone();
+            // A manager sends no service map until it has received one, and epoch 0 is not sent.
+            stat.service_map.epoch = stat.service_map.epoch.max(1);
+            stat
+        });
         *map = Arc::new(Committed { versions, stat });
         Ok(true)
     }

@@ -1,4 +1,4 @@
-//! `ceph features`, `ceph report`, and dumps of old maps.
+//! `ceph features`, `ceph report`, and stored values of old releases.
 
 use mon_types::encode::Encode;
 use mon_types::entity::EntityType;
@@ -91,4 +91,14 @@ fn an_old_map_that_does_not_decode_fails_only_its_dump() {
         mon_store::KvStore::apply(&world.store, &[old], true).unwrap();
         assert_eq!(world.run(&json!({"prefix": prefix, "epoch": 900})).code, -5, "{prefix}");
     }
+}
+
+#[test]
+fn a_manager_report_that_does_not_decode_is_ignored() {
+    let world = World::new();
+    let mut old = Transaction::new();
+    old.put("mgrstat", "900", ((1_u8, 1_u8), 0_u32).to_bytes());
+    old.put_u64("mgrstat", "last_committed", 900);
+    mon_store::KvStore::apply(&world.store, &[old], true).unwrap();
+    assert_eq!(world.restarted().unwrap().versions()["mgrstat"].0, 900);
 }
