@@ -6,6 +6,7 @@ mod cephadm;
 mod cli;
 mod filesystems;
 mod hostile;
+mod join;
 mod kernel;
 mod leader;
 mod managers;
@@ -77,6 +78,7 @@ pub(crate) const ALL: &[Case] = &[
     case("peon::catches_up", ALL_RELEASES, peon::catches_up),
     case("peon::votes_and_forwards", ALL_RELEASES, peon::votes_and_forwards),
     case("ranks::ceph_mon_returns_after_a_change", ALL_RELEASES, ranks::ceph_mon_returns_after_a_change),
+    case("join::waits_outside_the_monmap", ALL_RELEASES, join::waits_outside_the_monmap),
     case("store::ceph_mon_takes_over", ALL_RELEASES, store::ceph_mon_takes_over),
     case("store::created_by_ceph_mon", ALL_RELEASES, store::created_by_ceph_mon),
     case("store::read_by_ceph_tools", ALL_RELEASES, store::read_by_ceph_tools),
