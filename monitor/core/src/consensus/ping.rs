@@ -47,14 +47,14 @@ impl Consensus {
     /// Whether it is safe to ping a peer. ceph-mon aborts on a ping or a ping reply from an address that its monmap
     /// lacks: `Elector::handle_ping` passes rank -1 to `MonMap::get_addrs`. That rules out a monitor that has yet to
     /// join, and one that is being removed. The peer may commit the removal first, but never before this monitor
-    /// has accepted it.
+    /// has accepted it. A moncluster peer that has reconnected may be a ceph-mon by now.
     fn may_ping(&self, peer: &AddrVec) -> bool {
         let keeps_rank = || {
             let next = self.paxos.accepted_map().map(|map| Members::new(map, &self.identity).me());
             next.is_none_or(|rank| rank == self.members.me())
         };
         self.leaving.is_none()
-            && (self.liveness.is_moncluster(peer) || (self.is_listed_by(peer) && keeps_rank()))
+            && (self.liveness.is_confirmed_moncluster(peer) || (self.is_listed_by(peer) && keeps_rank()))
     }
 
     /// Whether a peer's monmap is known to have this monitor's address.

@@ -153,6 +153,22 @@ fn a_removed_monitor_exits_after_its_pending_replies() {
     }
 }
 
+/// ceph-mon aborts on a ping from an address that its monmap lacks.
+#[test]
+fn a_learner_does_not_ping_a_leader_that_returns_as_a_ceph_mon() {
+    let mut c = three_and_a_learner(1);
+    c.run_until("a ping of the learner", ms(5000), |c| c.nodes[3].pings > 0);
+    (0..3).for_each(|node| c.kill(node));
+    c.run(ms(100));
+    let before = c.nodes[3].pings;
+    for node in 0..3 {
+        c.nodes[node].config.ceph_mon_rule = true;
+        c.start(node);
+    }
+    c.run(ms(5000));
+    assert_eq!(c.nodes[3].pings, before);
+}
+
 /// Found on Kubernetes: a promoted learner closed its sessions to reopen them under its rank. The leader considered
 /// it dead and elected without it, and it took seconds and another election to admit it.
 #[test]
