@@ -65,6 +65,20 @@ fn a_full_sync_reports_its_progress() {
     assert!(c.nodes[0].consensus().accepted_pn().0 > 0);
 }
 
+/// ceph-mon aborts at the end of a full sync without that value, and it may be trimmed during the copy.
+#[test]
+fn a_full_sync_sends_the_value_of_its_start_version_first() {
+    let mut c = behind(1);
+    c.run(ms(100));
+    let start = c.nodes[0].consensus().last_committed();
+    c.start(2);
+    c.run_until("the first chunk on disk", ms(2000), |c| {
+        let store = &c.nodes[2].store;
+        store.read("mon_sync", "in_sync").unwrap().is_some() && count_keys(store, "kv") > 0
+    });
+    assert!(c.nodes[2].store.read("paxos", &start.to_string()).unwrap().is_some());
+}
+
 #[test]
 fn a_recent_sync_brings_what_is_missing() {
     let mut c = Cluster::up(4, 3);

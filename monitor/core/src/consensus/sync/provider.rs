@@ -26,6 +26,9 @@ pub(crate) struct Provider {
 struct Session {
     peer: AddrVec,
     kind: Kind,
+    /// The version at which a full sync started, until its value is sent. ceph-mon replays that value too, and
+    /// aborts without it (`Monitor::sync_finish`). It may be trimmed before the key copy reaches it.
+    start: Option<Version>,
     /// The last value sent.
     sent: Version,
     /// Where the key copy resumes: an index into the prefixes, and the first key.
@@ -88,9 +91,10 @@ impl Provider {
             Kind::Full => paxos.applied(),
             Kind::Recent => have,
         };
+        let start = (kind == Kind::Full && sent > Version(0)).then_some(sent);
         let cursor = (kind == Kind::Full).then(|| (0, String::new()));
         let deadline = now + config.sync_timeout * 2;
-        self.sessions.insert(cookie, Session { peer: peer.clone(), kind, sent, cursor, deadline });
+        self.sessions.insert(cookie, Session { peer: peer.clone(), kind, start, sent, cursor, deadline });
         Some((cookie, sent))
     }
 
@@ -104,13 +108,19 @@ impl Provider {
         store: &dyn KvRead,
     ) -> Result<Option<Chunk>, StoreError> {
         let Some(session) = self.sessions.get_mut(&cookie) else { return Ok(None) };
-        if session.deadline <= now || session.sent.next() < paxos.first_committed() {
+        let oldest_needed = session.start.unwrap_or_else(|| session.sent.next());
+        if session.deadline <= now || oldest_needed < paxos.first_committed() {
             self.sessions.remove(&cookie);
             return Ok(None);
         }
         session.deadline = now + config.sync_timeout * 2;
         let mut budget = Budget { bytes: config.sync_payload_bytes_max, keys: config.sync_payload_keys_max };
         let mut copy = Transaction::new();
+        if let Some(start) = session.start.take()
+            && let Some(value) = paxos.values(store, start, 1)?.remove(&start)
+        {
+            copy.put_version(log::PREFIX, start, value);
+        }
         // Also send the values committed while keys were being copied.
         let last_committed = match session.kind {
             Kind::Full if bug::is_on(Bug::ProviderMovesOn) => session.sent,
