@@ -178,8 +178,10 @@ impl Consensus {
     /// new one.
     fn warn_if_moved(&self, cx: &mut Cx<'_>, before: &Members) {
         let (name, here) = (&self.identity.name, &self.identity.addrs);
-        let place =
-            |members: &Members| members.monmap().mons.get(name).and_then(|info| info.addrs.msgr2_socket());
+        let place = |members: &Members| {
+            let info = members.monmap().mons.get(name).filter(|info| !info.addrs.is_blank());
+            info.and_then(|info| info.addrs.msgr2_socket())
+        };
         let there = place(&self.members);
         if there.is_some() && there != here.msgr2_socket() && there != place(before) {
             let addrs =

@@ -409,7 +409,10 @@ impl Consensus {
     /// Reacts to an existing quorum: calls an election, follows as a learner, or requests to join the monmap.
     fn join_quorum(&mut self, cx: &mut Cx<'_>, from: &AddrVec, m: &MMonProbe) {
         let leader = m.leader.and_then(|rank| self.members.addrs_of(rank)).cloned();
-        if self.members.me().is_some() {
+        // The first quorum may have listed this monitor by name only. Its members ignore proposals from an
+        // unlisted address.
+        let listed_addrs = self.members.me().and_then(|me| self.members.addrs_of(me));
+        if listed_addrs.is_some_and(|addrs| !addrs.is_blank()) {
             // In a moncluster quorum, a member that cannot reach the leader would only disrupt it.
             let reaches = leader.as_ref().is_none_or(|leader| !self.liveness.is_dead(leader, cx.now.mono));
             if reaches || !self.liveness.is_moncluster(from) {

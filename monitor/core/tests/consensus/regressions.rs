@@ -13,10 +13,11 @@ use mon_core::consensus::Role;
 use mon_core::effect::{Effect, Halt};
 use mon_core::event::Event;
 use mon_store::KvStore;
+use mon_types::addr::AddrVec;
 use mon_types::encode::Encode;
-use mon_types::id::{MapEpoch, Version};
+use mon_types::id::{MapEpoch, Rank, Version};
 use mon_types::kv::{KvRead, Transaction};
-use mon_types::message::{MMonProbe, ProbeOp};
+use mon_types::message::{MMonProbe, Message, ProbeOp};
 
 use crate::cluster::{Cluster, monmap, ms, put_map, seeds};
 use crate::node::{addrs, fsid};
@@ -238,4 +239,30 @@ fn a_joining_monitor_pings_no_ceph_mon_until_it_is_a_member() {
     put_map(&mut write, &monmap(2, &[0, 1, 2, 3]));
     c.commit(write);
     c.run_until("a ping of the new member", ms(20_000), |c| c.nodes[3].pings > 0);
+}
+
+/// The first quorum commits an absent member of `mon_initial_members` with a blank address.
+#[test]
+fn a_monitor_listed_without_an_address_requests_to_join() {
+    let mut c = Cluster::new(1, 3, 3, &Config::default());
+    c.isolate(2);
+    c.start(2);
+    let mut map = monmap(1, &[0, 1, 2]);
+    map.mons.get_mut("c").unwrap().addrs = AddrVec::msgr2("0.0.0.0:0".parse().unwrap());
+    let mut reply = MMonProbe::new(fsid(), ProbeOp::Reply, "a".to_owned());
+    (reply.monmap, reply.has_ever_joined) = (map.to_bytes(), true);
+    (reply.quorum, reply.leader) = ([Rank(0), Rank(1)].into(), Some(Rank(0)));
+    // The first reply only brings the monmap.
+    c.feed(2, Event::PeerMessage { peer: addrs(0), message: reply.clone().into() });
+    c.run(ms(50));
+    assert!(c.nodes[2].warnings.is_empty(), "{:?}", c.nodes[2].warnings);
+
+    let (time, event) = (c.time, Event::PeerMessage { peer: addrs(0), message: reply.into() });
+    let effects = c.nodes[2].handle(time, event, &mut c.oracle);
+    let is_join = |effect: &Effect| match effect {
+        Effect::Send { to, message, .. } => *to == addrs(0) && matches!(message.message, Message::Join(_)),
+        _ => false,
+    };
+    assert!(effects.iter().any(is_join), "{effects:?}");
+    assert_eq!(c.nodes[2].consensus().role(), Role::Probing);
 }
