@@ -99,7 +99,7 @@ impl Elector {
         if let Some(view) = decode_view(&m.scoring) {
             self.scores.merge(view);
         }
-        if !m.epoch.is_electing() {
+        if !m.epoch.is_electing() || is_ignored_by_tiebreaker(input, from) {
             return;
         }
         if self.should_ignore(input, from, &m, peer_info) {
@@ -359,6 +359,16 @@ impl Elector {
         let after = self.epoch_write.filter(|_| !bug::is_on(Bug::VoteBeforeSync));
         send(cx, addrs, self.message(cx.now.mono, input, ElectionOp::Ack), after);
     }
+}
+
+/// Whether this monitor is the tiebreaker, and the proposer was marked down with its site. Such a monitor cannot
+/// lead, and in a netsplit its proposals would interrupt the elections of the surviving site
+/// (`ElectionLogic::propose_connectivity_handler`).
+fn is_ignored_by_tiebreaker(input: &ElectionInput<'_>, from: Rank) -> bool {
+    let map = input.members.monmap();
+    map.stretch_mode
+        && input.me().and_then(|me| map.name_of(me)) == Some(map.tiebreaker.as_str())
+        && map.name_of(from).is_some_and(|name| map.stretch_marked_down.contains(name))
 }
 
 fn decode_view(bytes: &[u8]) -> Option<ConnectionTracker> {

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use mon_core::config::Config;
+use mon_core::consensus::Role;
 use mon_core::effect::Effect;
 use mon_core::event::Event;
 use mon_store::KvStore;
@@ -12,8 +13,8 @@ use mon_types::kv::Transaction;
 use mon_types::message::{ElectionOp, MMonElection, Message};
 use mon_types::monmap::ElectionStrategy;
 
-use super::elections::next_election;
-use crate::cluster::{Cluster, monmap, ms, seeds};
+use super::elections::{feed_proposal, next_election};
+use crate::cluster::{Cluster, monmap, ms, put_map, seeds};
 use crate::node::{addrs, fsid};
 
 /// Builds a tracker in which every other member reports the score `scores[i]` for rank `i`.
@@ -84,4 +85,31 @@ fn all_monitors_compare_scores_exactly_when_a_ceph_mon_takes_part() {
             assert_eq!(sent, Some(reply), "seed {seed}");
         }
     }
+}
+
+/// In a netsplit between the sites, the tiebreaker still receives the proposals of both.
+#[test]
+fn the_tiebreaker_ignores_proposals_from_a_site_that_is_marked_down() {
+    let mut c = Cluster::up(1, 3);
+    c.kill(0);
+    c.write_with_retry(ms(5000));
+    let mut map = monmap(2, &[0, 1, 2]);
+    (map.strategy, map.stretch_mode) = (ElectionStrategy::Connectivity, true);
+    map.tiebreaker = "c".into();
+    map.stretch_marked_down.insert("a".into());
+    let mut write = Transaction::new();
+    put_map(&mut write, &map);
+    c.commit(write);
+    c.run(ms(10_000));
+    let state = |c: &Cluster| (c.nodes[2].consensus().role(), c.nodes[2].consensus().epoch());
+    let before = state(&c);
+    assert_eq!(before.0, Role::Peon, "{}", c.describe());
+
+    let epoch = next_election(&c, 2);
+    feed_proposal(&mut c, 2, 0, epoch, &map, "1 1 99 1");
+    assert_eq!(state(&c), before);
+
+    // The monitor rejoins through the leader.
+    c.start(0);
+    c.run_until("a quorum of three", ms(20_000), |c| c.quorum_size() == 3);
 }
