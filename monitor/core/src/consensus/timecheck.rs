@@ -121,13 +121,13 @@ impl Timecheck {
         self.report.round += 1;
         self.ping_sent_at.clear();
         let drift = config.clock_drift_allowed.as_secs_f64();
-        if self.report.skews.values().any(|skew| skew.abs() > drift) {
-            // Check more often during a skew, with a growing interval.
-            self.skewed_rounds += 1;
-            let soon = config.timecheck_skew_interval * self.skewed_rounds;
+        let is_skewed = self.report.skews.values().any(|skew| skew.abs() > drift);
+        if is_skewed || self.skewed_rounds > 0 {
+            // Check more often during a skew, with a growing interval, and once more soon after it
+            // (`Monitor::timecheck_check_skews`).
+            self.skewed_rounds = if is_skewed { self.skewed_rounds + 1 } else { 0 };
+            let soon = config.timecheck_skew_interval * self.skewed_rounds.max(1);
             self.next = Some(cx.now.mono + soon.min(config.timecheck_interval));
-        } else {
-            self.skewed_rounds = 0;
         }
         for addrs in peers {
             let mut m = message(TimeCheckOp::Report, epoch, self.report.round, UTime::default());
@@ -206,6 +206,24 @@ mod tests {
         timecheck.tick(&mut cx, &config, (Epoch(2), None), Rank(0), &peers);
         assert_eq!(timecheck.report().round, 3);
         assert_eq!(timecheck.report().skews, BTreeMap::from([(Rank(0), 0.0), (Rank(1), 1.0)]));
+    }
+
+    #[test]
+    fn a_skew_that_clears_is_checked_once_more_soon() {
+        let (store, mut out, config) = (MemoryStore::new(), Effects::default(), Config::default());
+        let mut cx = Cx { now: Now::default(), store: &store, out: &mut out };
+        let addrs = AddrVec::msgr2(([127, 0, 0, 1], 3301).into());
+        let peers = [(Rank(1), addrs.clone())];
+        let mut timecheck = Timecheck::default();
+        timecheck.start(cx.now.mono, true);
+        let soon = config.timecheck_skew_interval;
+        for (sec, pause) in [(1, soon), (1, soon * 2), (0, soon), (0, config.timecheck_interval)] {
+            timecheck.tick(&mut cx, &config, (Epoch(2), None), Rank(0), &peers);
+            let pong = message(TimeCheckOp::Pong, Epoch(2), timecheck.report().round, UTime { sec, nsec: 0 });
+            timecheck.handle(&mut cx, &config, (Rank(1), &addrs), Rank(0), &peers, pong);
+            cx.now.mono += pause;
+            assert_eq!(timecheck.next_deadline(), cx.now.mono);
+        }
     }
 
     #[test]
