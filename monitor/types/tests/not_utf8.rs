@@ -7,7 +7,7 @@ use std::fmt::Debug;
 use mon_types::encode::{Decode, DecodeError, Encode, Lossy};
 use mon_types::fsmap::{Gid, MdsHealth, MdsMetric, MdsMetricKind, MdsState};
 use mon_types::health::{HealthCheckMap, Severity};
-use mon_types::message::{MMDSBeacon, MMgrBeacon, MOSDBoot};
+use mon_types::message::{MCommandReply, MMDSBeacon, MMgrBeacon, MMgrCommandReply, MOSDBoot};
 use mon_types::metadata::{LastMetadata, Metadata};
 use mon_types::service_map::ServiceDaemon;
 
@@ -69,6 +69,13 @@ fn health_texts_may_have_any_bytes() {
         checks.add("MDS_TRIM", Severity::Warning, text).detail.push(text.into());
         checks
     });
+}
+
+#[test]
+fn the_status_of_a_command_may_have_any_bytes() {
+    let reply = |text: &str| MCommandReply { code: -2, message: text.into(), ..Default::default() };
+    assert_is_replaced(reply);
+    assert_is_replaced(|text| MMgrCommandReply(reply(text)));
 }
 
 #[test]

@@ -5,7 +5,7 @@
 use bytes::Bytes;
 
 use super::{PaxosServiceMessage, Payload};
-use crate::encode::{Decode, DecodeError, Encode, Reader};
+use crate::encode::{Decode, DecodeError, Encode, Lossy, Reader};
 use crate::id::Fsid;
 
 /// A command to the quorum.
@@ -150,7 +150,7 @@ impl Encode for MCommandReply {
 
 impl Decode for MCommandReply {
     fn decode(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        Ok(Self { code: Decode::decode(input)?, message: Decode::decode(input)?, output: Bytes::new() })
+        Ok(Self { code: Decode::decode(input)?, message: Lossy::decode(input)?.0, output: Bytes::new() })
     }
 }
 
