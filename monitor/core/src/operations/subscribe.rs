@@ -228,8 +228,11 @@ impl Operations {
             }
         }
         let osdmap_sent = messages.last().and_then(osd::last_epoch_in);
-        let sent = osdmap_sent.map_or(available.last, |epoch| Version(epoch.0.into()));
-        if sent < available.last && !wanted.onetime {
+        // An MDS map has an epoch of its own, which may be older than the FSMap's (`MDSMonitor::check_sub`).
+        let mdsmap_sent =
+            if let Some(Message::MdsMap(map)) = messages.last() { Some(MapEpoch(map.epoch)) } else { None };
+        let sent = osdmap_sent.or(mdsmap_sent).map_or(available.last, |epoch| Version(epoch.0.into()));
+        if osdmap_sent.is_some() && sent < available.last && !wanted.onetime {
             self.next_backlog.get_or_insert(cx.now.mono + BACKLOG_PAUSE);
         }
         for message in messages {

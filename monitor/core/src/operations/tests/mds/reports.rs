@@ -113,3 +113,20 @@ fn a_standby_learns_that_its_file_system_was_removed() {
     ok(&mut world, json!({"prefix": "fs rm", "fs_name": "f", "yes_i_really_mean_it": true}));
     assert_eq!(a.receive(&mut world), [Map(Some(MdsState::STANDBY))]);
 }
+
+#[test]
+fn a_subscriber_gets_the_newer_map_of_a_new_default_file_system() {
+    let (mut world, ..) = active_and_standby();
+    create_fs(&mut world, "g");
+    let client = world.open_session(31, "client.x", "allow r");
+    let what = [("mdsmap".to_owned(), SubscribeItem::default())].into();
+    world.client_send(client, 0, MMonSubscribe { what, hostname: String::new() });
+    for name in ["f", "g", "g"] {
+        ok(&mut world, json!({"prefix": "fs set-default", "fs_name": name}));
+    }
+    let names = world.take_replies(client).into_iter().map(|envelope| {
+        let Message::MdsMap(sent) = envelope.message else { panic!("not an MDS map") };
+        MdsMap::from_bytes(&sent.encoded).unwrap().fs_name
+    });
+    assert_eq!(names.collect::<Vec<_>>(), ["f", "g"]);
+}
