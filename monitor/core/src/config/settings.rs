@@ -44,7 +44,7 @@ pub struct Settings {
     /// Maximum number of pending operations in total; a further one closes its client's session. Default 50000.
     pub operations_max: usize,
     /// Maximum input bytes of all pending operations; beyond it, a client's next operation closes its session.
-    /// Default 256 MiB.
+    /// Also the maximum size of a command's reply. Default 256 MiB.
     pub operations_bytes_max: usize,
     /// Time that an operation waits for a quorum before its session is closed, so that the client tries another
     /// monitor. Default 5 s (`mon_lease`).

@@ -12,7 +12,12 @@ use crate::effect::{CommandReply, Effect, Halt, Level};
 use crate::job::Computed;
 use crate::service::command::Run;
 use crate::service::osd;
-use crate::service::request::{Answer, rejection_to_reply};
+use crate::service::request::{Answer, Errno, rejection_to_reply};
+
+/// The largest message that the wire sends.
+const MESSAGE_BYTES_MAX: usize = 1 << 30;
+/// An upper bound of the bytes that headers and encryption add to a reply.
+const FRAMING_BYTES: usize = 4 << 10;
 
 impl Operations {
     /// Serves a read from committed state.
@@ -108,6 +113,7 @@ impl Operations {
             }
             (answer, _) => answer,
         };
+        let answer = self.reject_oversized(operation, answer);
         match &operation.origin {
             Origin::Admin(request) => {
                 let reply = match answer {
@@ -138,6 +144,27 @@ impl Operations {
                 cx.out.send(addrs, route, None);
             }
         }
+    }
+
+    /// Replaces a command's reply with an error if no session could buffer it. The reply would close the session,
+    /// and librados would resend the command without end.
+    fn reject_oversized(&self, operation: &Operation, answer: Answer) -> Answer {
+        let Answer::Command(reply) = &answer else { return answer };
+        let repeated: usize = if let Message::MonCommand(command) = &operation.message {
+            command.cmd.iter().map(String::len).sum()
+        } else {
+            0
+        };
+        let bytes = reply.output.len() + reply.message.len() + repeated + FRAMING_BYTES;
+        let bytes_max = self.state.settings.operations_bytes_max.min(MESSAGE_BYTES_MAX);
+        if bytes <= bytes_max || matches!(operation.origin, Origin::Admin(_)) {
+            return answer;
+        }
+        let text = format!(
+            "the reply needs {bytes} bytes, and the limit is {bytes_max} (mon_client_bytes_max, at most 1 GiB): \
+             request less, or raise that option and restart the monitors"
+        );
+        Answer::Command(CommandReply::refused(Errno::EFBIG, text))
     }
 
     /// Returns the OSD maps starting at epoch `from`, for a client or OSD that needs them.

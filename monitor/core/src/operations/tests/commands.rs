@@ -220,3 +220,20 @@ fn invalid_commands_are_rejected_immediately() {
     let all: serde_json::Value = serde_json::from_slice(&descriptions.output).unwrap();
     assert!(all.as_object().unwrap().len() > 200);
 }
+
+#[test]
+fn a_reply_that_no_session_can_buffer_becomes_an_error() {
+    let mut world = World::new();
+    for key in ["k/a", "k/b"] {
+        let set = json!({"prefix": "config-key set", "key": key});
+        assert_eq!(world.run_with_input(&set, &vec![b'x'; 40_000]).code, 0);
+    }
+    world.services.state.settings.operations_bytes_max = 64 << 10;
+    let client = world.open_session(1, "client.admin", "allow *");
+    let dump = |key: &str| json!({"prefix": "config-key dump", "key": key});
+    assert_eq!(world.run_as(client, &dump("k/a")).code, 0);
+    let reply = world.run_as(client, &dump("k/"));
+    assert_eq!((reply.code, reply.output.len()), (-27, 0));
+    assert!(reply.message.contains("mon_client_bytes_max"), "{}", reply.message);
+    assert_eq!(world.run(&dump("k/")).code, 0, "HTTP and the admin socket do not use the buffers");
+}
