@@ -88,9 +88,13 @@ impl Operations {
     ) -> Result<(), Halt> {
         // No job starts until all answers are matched with their waiters.
         let queries = self.old_maps.reading.replace(Vec::new()).unwrap_or_default();
+        let first = self.state.maps.osd.versions.first;
         for (query, answer) in queries.into_iter().zip(answers) {
             let Some(waiter) = self.old_maps.queue.pop_front() else { break };
             let is_current = self.map_query(waiter, 0) == query;
+            // An OSD may know of a trim already. Tentacle then aborts on a full map that is older than the trim bound
+            // (`OSD::track_pools_and_pg_num_changes`).
+            let answer = answer.filter(|messages| messages.iter().all(|it| has_trim_bound(it, first)));
             let mut messages = match answer {
                 _ if !is_current => Vec::new(),
                 Some(messages) => messages,
@@ -153,4 +157,9 @@ impl Operations {
         };
         query.unwrap_or(MapQuery::Nothing)
     }
+}
+
+/// Returns whether a message was built while `first` was the oldest stored epoch.
+fn has_trim_bound(message: &Message, first: Version) -> bool {
+    matches!(message, Message::OsdMap(maps) if u64::from(maps.cluster_osdmap_trim_lower_bound) == first.0)
 }

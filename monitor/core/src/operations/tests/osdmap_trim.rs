@@ -10,6 +10,7 @@ use serde_json::{Value, json};
 
 use super::harness::World;
 use super::health_checks::set;
+use crate::effect::Effect;
 
 fn first(world: &World) -> u64 {
     world.store.read_u64("osdmap", "first_committed").unwrap().unwrap()
@@ -47,6 +48,28 @@ fn maps_left_after_a_trim_lead_to_the_newest() {
     }
     let newest = world.services.versions()["osdmap"].0;
     assert_eq!((full, incrementals), (vec![kept], (kept + 1..=newest).collect()));
+}
+
+#[test]
+fn maps_that_a_job_read_before_a_trim_are_read_again() {
+    let mut world = World::with_options(Release::Reef, &[("mon_min_osdmap_epochs", "10")]);
+    // Only a job reads epochs that have left the cache of incrementals.
+    create_epochs(&mut world, 1100);
+    world.computes = false;
+    let osd = world.open_session(1, "osd.0", "allow profile osd");
+    let what = BTreeMap::from([("osdmap".to_owned(), SubscribeItem { start: Version(2), flags: 1 })]);
+    world.client_send(osd, 1, MMonSubscribe { what, hostname: "h".into() });
+    let job = world.effects.extract_if(.., |effect| matches!(effect, Effect::Compute(_))).next();
+    let Some(Effect::Compute(job)) = job else { panic!("no job") };
+    let (result, before) = (job.run(&world.store), first(&world));
+    create_epochs(&mut world, 300);
+    let kept = first(&world);
+    assert!(kept > before);
+
+    world.with(|services, cx| services.computed(cx, result).unwrap());
+    let Message::OsdMap(message) = world.take_replies(osd).remove(0).message else { panic!("no maps") };
+    let full: Vec<u64> = message.maps.keys().map(|epoch| u64::from(*epoch)).collect();
+    assert_eq!((full, u64::from(message.cluster_osdmap_trim_lower_bound)), (vec![kept], kept));
 }
 
 #[test]
