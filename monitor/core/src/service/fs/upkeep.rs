@@ -149,13 +149,21 @@ fn replace_laggy(round: &mut Round<'_>, info: &MdsInfo) {
     log::write(round, Priority::INFO, CHANNEL_CLUSTER, removed);
 }
 
-/// Fails the daemon of a rank, and assigns the rank to `successor` in the same epoch.
+/// Fails the daemon of a rank, and assigns the rank to `successor` in the same epoch. A rank that was being created
+/// beside running ranks is left to [`resize`] in the next epoch: their daemons abort if a rank goes from one
+/// creating MDS to another (`MDSRankDispatcher::handle_mds_map`).
 fn replace(round: &mut Round<'_>, id: FsId, old: &MdsInfo, successor: Gid) {
     let (name, rank) = (&old.name, old.rank);
     let new = current(round).daemon(successor).map(|info| info.name.as_str()).unwrap_or_default();
     let text = format!("Replacing daemon mds.{name} as rank {rank} with standby daemon mds.{new}");
     log::write(round, Priority::WARN, CHANNEL_CLUSTER, text);
     fail(round, old.gid);
+    let is_running = |info: &MdsInfo| ![MdsState::CREATING, MdsState::STARTING].contains(&info.state);
+    if old.state == MdsState::CREATING
+        && current(round).filesystems.get(&id).is_some_and(|fs| fs.mds_map.holders().any(is_running))
+    {
+        return;
+    }
     let now = round.now.wall;
     ranks::promote(edit(round), successor, id, rank, now);
 }

@@ -78,3 +78,17 @@ fn a_silent_mds_is_replaced_while_every_round_changes_the_map() {
         passed_secs += 4;
     }
 }
+
+#[test]
+fn running_ranks_see_a_creating_mds_leave_before_its_successor_joins() {
+    let (mut world, a, _b) = active_and_standby();
+    ok(&mut world, json!({"prefix": "fs set", "fs_name": "f", "var": "max_mds", "val": "2"}));
+    Mds::boot(&mut world, 13, "c");
+    world.take_replies(a.session);
+    ok(&mut world, json!({"prefix": "mds gone", "who": "b", "ip": "127.0.0.1"}));
+    let seen = world.take_replies(a.session).into_iter().map(|envelope| {
+        let Message::MdsMap(sent) = envelope.message else { panic!("not an MDS map") };
+        MdsMap::from_bytes(&sent.encoded).unwrap().up.into_values().collect::<Vec<_>>()
+    });
+    assert_eq!(seen.collect::<Vec<_>>(), [vec![Gid(11)], vec![Gid(11), Gid(13)]]);
+}
