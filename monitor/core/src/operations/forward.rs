@@ -119,6 +119,11 @@ impl Operations {
                 return Ok(());
             }
         };
+        if matches!(envelope.message, Message::Unknown(_)) {
+            self.drop_unhandled(cx, &forward.entity_name, &envelope.message);
+            cx.out.send(from, MRoute { session_mon_tid: forward.tid, ..MRoute::default() }, None);
+            return Ok(());
+        }
         let requester = Requester {
             con_type: forward.entity_name.kind,
             entity: forward.entity_name,

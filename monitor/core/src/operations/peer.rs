@@ -40,6 +40,9 @@ impl Operations {
             }
             // ceph-mon's responses to requests that this monitor does not send.
             Message::Subscribe(_) | Message::MonGetMap(_) => {}
+            unknown @ Message::Unknown(_) => {
+                self.drop_unhandled(cx, format!("the monitor at {from}"), &unknown);
+            }
             message if matches!(message, Message::MonCommand(_)) || find_handler(&message).is_some() => {
                 self.handle_monitor_request(cx, from, tid, message);
             }

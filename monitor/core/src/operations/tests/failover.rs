@@ -2,7 +2,7 @@
 
 use mon_types::id::Rank;
 use mon_types::kv::KvRead;
-use mon_types::message::{Envelope, MForward, MMonCommandAck, MMonGetVersion, MRoute, Message};
+use mon_types::message::{Envelope, MForward, MMonCommandAck, MMonGetVersion, MRoute, Message, RawMessage};
 use mon_types::release::Release;
 use serde_json::{Value, json};
 
@@ -93,6 +93,26 @@ pub(super) fn forwards(world: &mut World) -> Vec<MForward> {
             _ => None,
         })
         .collect()
+}
+
+/// A ceph-mon peon forwards types that moncluster does not know, such as the beacons of NVMe-oF gateways.
+#[test]
+fn unknown_types_from_another_monitor_are_counted_and_logged() {
+    let mut peon = World::new();
+    become_peon(&mut peon);
+    let session = peon.open_session(1, "client.admin", "allow *");
+    peon.client_send(session, 9, command_message(&set("1")));
+    let [mut forward] = forwards(&mut peon).try_into().unwrap();
+    forward.message.raw.kind = 0x7001;
+    let route = MRoute { session_mon_tid: forward.tid, ..MRoute::default() };
+
+    let mut leader = World::new();
+    leader.effects.clear();
+    leader.peer_send(&addrs(3301), forward);
+    leader.peer_send(&addrs(3301), Message::Unknown(RawMessage { kind: 0x7002, ..Default::default() }));
+    let warnings = leader.effects.iter().filter(|effect| matches!(effect, Effect::Log(Level::Warn, _)));
+    assert_eq!((warnings.count(), leader.services.counters["unhandled_messages"]), (2, 2));
+    assert!(leader.sent_to(&addrs(3301)).contains(&Message::Route(route)));
 }
 
 #[test]
