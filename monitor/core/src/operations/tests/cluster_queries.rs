@@ -1,4 +1,4 @@
-//! `ceph features`, `ceph report`, and stored values of old releases.
+//! `ceph features`, `ceph versions`, `ceph report`, and stored values of old releases.
 
 use mon_types::encode::Encode;
 use mon_types::entity::EntityType;
@@ -6,12 +6,27 @@ use mon_types::feature_map::FeatureMap;
 use mon_types::features::Features;
 use mon_types::id::Rank;
 use mon_types::kv::Transaction;
-use mon_types::message::{Message, SessionFeatures};
+use mon_types::message::{MMonMgrReport, Message, SessionFeatures};
 use mon_types::release::Release;
+use mon_types::service_map::{ServiceDaemon, ServiceMap};
 use serde_json::json;
 
 use super::failover::become_peon;
 use super::harness::{World, addrs, command_message};
+use super::manager::report;
+
+#[test]
+fn versions_counts_the_daemons_of_the_service_map() {
+    let mut world = World::new();
+    let manager = world.open_session(1, "mgr.x", "allow profile mgr");
+    let metadata = [("ceph_version".to_owned(), "old".to_owned())].into();
+    let mut map = ServiceMap { epoch: 2, ..Default::default() };
+    let gateways = &mut map.services.entry("rgw".into()).or_default().daemons;
+    gateways.insert("a".into(), ServiceDaemon { metadata, ..Default::default() });
+    world.client_send(manager, 0, MMonMgrReport { service_map: map.to_bytes(), ..report(0) });
+    let versions = world.json(json!({"prefix": "versions"}));
+    assert_eq!((&versions["rgw"], &versions["overall"]["old"]), (&json!({"old": 1}), &json!(1)));
+}
 
 #[test]
 fn the_leader_counts_the_clients_of_peons() {

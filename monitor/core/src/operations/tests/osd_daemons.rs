@@ -228,6 +228,18 @@ fn an_osd_without_an_ip_address_cannot_boot() {
 }
 
 #[test]
+fn a_crimson_osd_cannot_boot_without_allow_crimson() {
+    let mut world = with_osds();
+    let mut boot = boot_message(&world, 0);
+    boot.metadata.insert("osd_type".into(), "crimson".into());
+    send_as(&mut world, 0, boot);
+    assert!(!world.services.osdmap().is_up(OsdId(0)));
+    let boot = boot_message(&world, 0);
+    send_as(&mut world, 0, boot);
+    assert!(world.services.osdmap().is_up(OsdId(0)));
+}
+
+#[test]
 fn an_osd_that_boots_under_an_unused_id_is_marked_in() {
     let mut world = with_osds();
     run(&mut world, json!({"prefix": "osd setmaxosd", "newmax": 3}));
