@@ -1,5 +1,5 @@
-//! Round trips of messages captured from Ceph monitors and clients of releases 16, 18 and 20. The few types that
-//! were not captured are checked byte by byte against Ceph's layout.
+//! Round trips of messages captured from Ceph monitors and clients of releases 16, 18 and 20. Some types are also
+//! checked field by field against Ceph's layout.
 //!
 //! `testdata/messages/<release>/t<type>[_op<n>]_<k>.json` holds the header, and `.front`, `.middle` and `.data`
 //! beside it hold the segments. They were captured in CRC mode between unmodified Ceph daemons.
@@ -22,6 +22,20 @@ use mon_types::message::{
     RawMessage, ReadIndex, ReadIndexOp, StepDown,
 };
 use proptest::prelude::*;
+
+/// Types without a sample in a release's folder.
+const WITHOUT_SAMPLE: [&str; 4] = [
+    // Sent only to clients that are older than Jewel.
+    "MMonSubscribeAck",
+    // No program of Ceph sends it. monitor/options/tests/messages.rs has a request and ceph-mon's reply.
+    "MGetConfig",
+    // These two are in `reports/`.
+    "MMgrOpen",
+    "MMgrReport",
+];
+
+/// Message types from this number on are moncluster's own.
+const OWN_TYPES: u16 = 0x6d00;
 
 fn samples() -> Vec<(PathBuf, RawMessage)> {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("testdata/messages");
@@ -76,9 +90,9 @@ fn ceph_messages_decode_and_encode_to_the_same_bytes() {
         assert_eq!(envelope.to_raw(), raw, "{}: {envelope:?}", path.display());
         kinds.insert(raw.kind);
     }
-    let expected =
-        [2, 4, 5, 13, 14, 15, 41, 46, 47, 48, 49, 50, 51, 60, 62, 64, 65, 66, 67, 68, 69, 140, 0x608, 0x609];
-    assert!(expected.iter().all(|kind| kinds.contains(kind)), "captured types: {kinds:?}");
+    let missing = Message::TYPES.iter().filter(|(.., kind)| *kind < OWN_TYPES && !kinds.contains(kind));
+    let missing: BTreeSet<&str> = missing.map(|(_, name, _)| *name).collect();
+    assert_eq!(missing, BTreeSet::from(WITHOUT_SAMPLE), "every type needs a sample from Ceph");
 }
 
 /// Decodes a hex string, in which spaces separate fields.
@@ -159,7 +173,7 @@ fn ceph_mon_reports_options_counters_and_slow_ops() {
 }
 
 #[test]
-fn layouts_of_types_that_were_not_captured() {
+fn layouts_of_short_messages() {
     let ack = MMonSubscribeAck { interval: 60, fsid: fsid() };
     check_layout(ack, 16, (1, 1), &format!("3c000000 {FSID}"));
     let auth =
