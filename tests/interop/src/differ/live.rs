@@ -15,17 +15,25 @@ const NOT_JOINABLE: u64 = 1;
 
 /// Returns the live settings: daemons report often, and the manager changes nothing by itself but `pg_num` and
 /// `pgp_num`.
-pub(super) fn settings(release: u8) -> String {
+pub(super) fn settings(release: u8) -> Result<String> {
     let own = "osd pool default size = 2\nosd heartbeat interval = 1\nosd mon report interval = 1\n\
         osd beacon report interval = 5\nosd fast shutdown = false\nosd op queue = wpq\nosd crush initial weight = 1\n\
         osd heartbeat grace = 60\nmgr stats period = 1\nmgr tick period = 1\nmon tick interval = 1\nmds tick interval = 1\n\
         mgr initial modules = iostat\nmon warn on pool no app = false\nmds standby count wanted = 0\n\
         enable availability tracking = true\n\
-        mds beacon grace = 3600\nmon mgr beacon grace = 3600\nmon osd report timeout = 3600\nmon session timeout = 3600\n";
+        mds beacon grace = 3600\nmon osd report timeout = 3600\nmon session timeout = 3600\n";
     // On either monitor, a starting MDS of 16 may take a dentry for corrupt because it has not loaded the snapshot table
     // yet (Ceph's issue 64058).
     let workaround = if release == 16 { "mds go bad corrupt dentry = false\n" } else { "" };
-    format!("{}{own}{workaround}", daemons::SETTINGS)
+    Ok(format!("{}{own}mon mgr beacon grace = {}\n{workaround}", daemons::SETTINGS, mgr_beacon_grace_s()?))
+}
+
+/// Returns an hour, so that a frozen manager stays active, or less on a machine that has just booted. ceph-mon subtracts
+/// the grace from its unsigned monotonic clock (`MgrMonitor::tick`), and drops every manager if that wraps around.
+fn mgr_beacon_grace_s() -> Result<u64> {
+    let text = std::fs::read_to_string("/proc/uptime")?;
+    let uptime: u64 = text.split('.').next().unwrap_or_default().parse().context("invalid /proc/uptime")?;
+    Ok(uptime.min(3600))
 }
 
 /// Starts the daemons of both clusters, and creates the pool `p0` and a file system.

@@ -73,7 +73,7 @@ impl Side {
     pub(super) fn start(setup: Setup<'_>, kind: Kind) -> Result<Self> {
         let settings = format!(
             "{PACING}{SETTINGS}{}",
-            if setup.is_live { live::settings(setup.ceph_root.release) } else { ECONOMY.into() }
+            if setup.is_live { live::settings(setup.ceph_root.release)? } else { ECONOMY.into() }
         );
         Self::start_with(setup, kind, &settings)
     }
