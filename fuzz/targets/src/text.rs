@@ -38,7 +38,15 @@ pub(crate) fn caps(input: &[u8]) {
     let (entity, all) = (EntityName::mon(), MonCap::allow_all());
     for need in [Access::READ, Access::WRITE, Access::EXECUTE, Access::ALL] {
         for addr in [None, Some(IpAddr::from([10, 0, 0, 1]))] {
-            let request = Request { entity: &entity, service, command, args: &args, need, addr };
+            let request = Request {
+                entity: &entity,
+                service,
+                command,
+                args: &args,
+                need,
+                addr,
+                release: Release::Tentacle,
+            };
             assert!(cap != all || cap.allows(&request));
         }
     }

@@ -18,6 +18,7 @@ use regex_lite::Regex;
 
 use crate::encode::{Decode, DecodeError, Encode, Reader, envelope};
 use crate::entity::EntityName;
+use crate::release::Release;
 
 mod arguments;
 mod cursor;
@@ -128,6 +129,8 @@ pub struct Request<'a> {
     pub need: Access,
     /// The peer's IP address.
     pub addr: Option<IpAddr>,
+    /// The release whose profiles apply.
+    pub release: Release,
 }
 
 impl Access {
@@ -265,7 +268,7 @@ impl Scope {
                 if args.iter().all(matches) { Access::ALL } else { Access::NONE }
             }
             Self::Service { .. } | Self::Command { .. } => Access::NONE,
-            Self::Profile(name) => profile::expand(name, request.entity)
+            Self::Profile(name) => profile::expand(name, request.entity, request.release)
                 .iter()
                 .fold(Access::NONE, |access, scope| access | scope.allowed(request)),
         }

@@ -99,7 +99,8 @@ impl Operations {
         let letters: String = permissions.matches(['r', 'w', 'x']).collect();
         let need = Access::from_letters(&letters).unwrap_or(Access::ALL);
         let mut arguments = parsed.sent.to_json();
-        if !requester.may_run(service, name, &caps::arguments(&arguments), need) {
+        let release = self.state.identity.release;
+        if !requester.may_run_at(release, service, name, &caps::arguments(&arguments), need) {
             return Some(Err(denied(requester, name)));
         }
         if flags.contains(Flags::OBSOLETE) {

@@ -3,10 +3,11 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use mon_types::caps::{self, Access, Request};
+use mon_types::caps::{self, Access};
 use mon_types::features::Features;
 use mon_types::id::Fsid;
 use mon_types::message::Message;
+use mon_types::release::Release;
 
 use super::mgr_proxy::MgrCall;
 use super::operation::Operation;
@@ -79,9 +80,10 @@ impl Operations {
         let rejection = |error: CommandError| CommandReply::refused(errno_of(&error), error.to_string());
         let Parsed { sent, checked } = parsed.map_err(rejection)?;
         let name = sent.prefix().unwrap_or_default();
+        let release = self.state.identity.release;
         // As in Ceph, missing caps are reported before invalid arguments.
         if checked.is_err()
-            && self.table.find(name).is_some_and(|desc| !is_allowed(requester, desc, name, &sent))
+            && self.table.find(name).is_some_and(|desc| !is_allowed(requester, release, desc, name, &sent))
         {
             return Err(denied(requester, name));
         }
@@ -89,7 +91,7 @@ impl Operations {
         let left_to_others = bug::is_on(Bug::CapsUncheckedOnForward)
             && desc.perm.contains('w')
             && self.state.quorum.as_ref().is_some_and(|quorum| !quorum.is_leader || requester.release == 0);
-        if !is_allowed(requester, desc, name, &sent) && !left_to_others {
+        if !is_allowed(requester, release, desc, name, &sent) && !left_to_others {
             return Err(denied(requester, name));
         }
         if desc.flags.contains(Flags::OBSOLETE) {
@@ -139,15 +141,14 @@ fn errno_of(error: &CommandError) -> Errno {
 }
 
 /// Returns whether a requester's caps allow a command.
-pub(super) fn is_allowed(requester: &Requester, desc: &CommandDesc, name: &str, sent: &RawCommand) -> bool {
+pub(super) fn is_allowed(
+    requester: &Requester,
+    release: Release,
+    desc: &CommandDesc,
+    name: &str,
+    sent: &RawCommand,
+) -> bool {
     let Some(need) = Access::from_letters(&desc.perm) else { return false };
     requester.caps.is_unlimited()
-        || requester.caps.allows(&Request {
-            entity: &requester.entity,
-            service: &desc.module,
-            command: name,
-            args: &caps::arguments(&sent.to_json()),
-            need,
-            addr: requester.ip(),
-        })
+        || requester.may_run_at(release, &desc.module, name, &caps::arguments(&sent.to_json()), need)
 }

@@ -59,7 +59,8 @@ impl Operations {
             return Err(CommandReply::refused(Errno::EINVAL, "a command is a JSON object with a prefix"));
         };
         let arguments = sent.to_json();
-        if !requester.may_run("mon", prefix, &caps::arguments(&arguments), Access::ALL) {
+        let release = self.state.identity.release;
+        if !requester.may_run_at(release, "mon", prefix, &caps::arguments(&arguments), Access::ALL) {
             let text = format!("insufficient caps: {} needs mon 'allow rwx' for tell", requester.entity);
             return Err(CommandReply::refused(Errno::EACCES, text));
         }

@@ -1,5 +1,6 @@
 //! Requests to services and their replies.
 
+use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::Arc;
 
@@ -265,15 +266,28 @@ impl Requester {
         self.may_run(service, "", &Default::default(), need)
     }
 
-    /// Whether the caps allow a command with these arguments.
+    /// Whether the caps allow a command with these arguments in every release. Later releases only add to profiles.
     pub(crate) fn may_run(
         &self,
         service: &str,
         command: &str,
-        args: &std::collections::BTreeMap<String, String>,
+        args: &BTreeMap<String, String>,
         need: Access,
     ) -> bool {
-        self.caps.allows(&Request { entity: &self.entity, service, command, args, need, addr: self.ip() })
+        self.may_run_at(Release::Pacific, service, command, args, need)
+    }
+
+    /// Whether the caps allow a command with these arguments, with the profiles of `release`.
+    pub(crate) fn may_run_at(
+        &self,
+        release: Release,
+        service: &str,
+        command: &str,
+        args: &BTreeMap<String, String>,
+        need: Access,
+    ) -> bool {
+        let addr = self.ip();
+        self.caps.allows(&Request { entity: &self.entity, service, command, args, need, addr, release })
     }
 }
 

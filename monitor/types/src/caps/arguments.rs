@@ -68,6 +68,7 @@ mod tests {
 
     use super::super::{Access, MonCap, Request};
     use super::*;
+    use crate::release::Release;
 
     fn allows(profile: &str, command: &Value) -> bool {
         let cap: MonCap = format!("allow profile {profile}").parse().unwrap();
@@ -78,6 +79,7 @@ mod tests {
             args: &arguments(command.as_object().unwrap()),
             need: Access::ALL,
             addr: None,
+            release: Release::Tentacle,
         })
     }
 

@@ -4,6 +4,7 @@ use std::net::IpAddr;
 
 use super::{Access, MonCap, Scope, profile};
 use crate::entity::EntityName;
+use crate::release::Release;
 
 impl MonCap {
     /// Returns the file systems that the entity may see, or `None` for all. As in Ceph, one grant without `fsname`
@@ -33,7 +34,10 @@ impl MonCap {
                 }
                 Scope::Service { access, .. } => access.covers(Access::WRITE),
                 Scope::Command { .. } => false,
-                Scope::Profile(profile) => profile::expand(profile, entity).iter().any(writes_fs),
+                // No later release adds such a grant to a profile.
+                Scope::Profile(profile) => {
+                    profile::expand(profile, entity, Release::Pacific).iter().any(writes_fs)
+                }
             };
             writes && grant.network.as_ref().is_none_or(|network| network.contains(addr))
         })

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use super::{Access, Constraint, Scope};
 use crate::entity::EntityName;
+use crate::release::Release;
 
 const R: Access = Access::READ;
 const W: Access = Access::WRITE;
@@ -16,8 +17,11 @@ const RBD_PROFILES: &str =
     r#"^([ ,]*profile(=|[ ]+)['"]?rbd[^ ,'"]*['"]?([ ]+pool(=|[ ]+)['"]?[^,'"]+['"]?)?)+$"#;
 
 /// Returns the profile's grants for `entity`. An unknown profile grants nothing.
-pub(super) fn expand(profile: &str, entity: &EntityName) -> Vec<Scope> {
+pub(super) fn expand(profile: &str, entity: &EntityName, release: Release) -> Vec<Scope> {
     let mut scopes = base_scopes(profile);
+    if release >= Release::Quincy {
+        scopes.extend(scopes_since_quincy(profile));
+    }
     if matches!(profile, "mon" | "osd" | "mds" | "mgr") {
         let own = format!("daemon-private/{entity}/");
         for verb in ["get", "put", "set", "exists", "delete"] {
@@ -38,11 +42,6 @@ fn base_scopes(profile: &str) -> Vec<Scope> {
             service("pg", R | W),
             service("log", W),
             command("config set", &[("name", regex("osd_mclock_max_capacity_iops_(hdd|ssd)"))]),
-            // Since release 17, an OSD also removes settings that its scheduler overrides.
-            command(
-                "config rm",
-                &[("name", regex("osd_max_backfills|osd_recovery_max_active.*|osd_mclock_scheduler_.*"))],
-            ),
         ],
         "mds" => vec![
             service("mds", Access::ALL),
@@ -67,9 +66,6 @@ fn base_scopes(profile: &str) -> Vec<Scope> {
             command("auth caps", &[]),
             command("auth rm", &[]),
             command("smart", &[]),
-            // For the telemetry module.
-            command("heap", &[]),
-            command("dump_mempools", &[]),
         ],
         "bootstrap-osd" => vec![
             service("mon", R),
@@ -112,6 +108,19 @@ fn base_scopes(profile: &str) -> Vec<Scope> {
         // Full access to auth, and read access to the mon service.
         "role-definer" => vec![service("mon", R), service("auth", Access::ALL)],
         rbd if rbd.starts_with("rbd") => rbd_client(rbd),
+        _ => Vec::new(),
+    }
+}
+
+fn scopes_since_quincy(profile: &str) -> Vec<Scope> {
+    match profile {
+        // An OSD removes settings that its scheduler overrides.
+        "osd" => vec![command(
+            "config rm",
+            &[("name", regex("osd_max_backfills|osd_recovery_max_active.*|osd_mclock_scheduler_.*"))],
+        )],
+        // For the telemetry module.
+        "mgr" => vec![command("heap", &[]), command("dump_mempools", &[])],
         _ => Vec::new(),
     }
 }
@@ -192,8 +201,7 @@ mod tests {
 
     #[test]
     fn unknown_profiles_are_empty() {
-        let entity = EntityName::mon();
-        assert!(expand("", &entity).is_empty() && expand("OSD", &entity).is_empty());
-        assert_eq!(expand("mon", &entity).len(), 7);
+        let count = |profile: &str| expand(profile, &EntityName::mon(), Release::Tentacle).len();
+        assert_eq!(["", "OSD", "mon"].map(count), [0, 0, 7]);
     }
 }

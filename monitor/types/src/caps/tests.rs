@@ -31,6 +31,7 @@ fn allows_from(
         args: &args,
         need: Access::from_letters(need).unwrap(),
         addr: addr.map(|a| a.parse().unwrap()),
+        release: Release::Tentacle,
     })
 }
 

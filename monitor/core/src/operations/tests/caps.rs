@@ -33,7 +33,6 @@ fn is_known_difference(release: Release, command: &Value, caps: &str, is_denied:
         // ceph-mon checks the caps of the first command whose name starts with these words: `osd info`, `fs compat show`.
         "osd in" => is_denied,
         "fs compat" => is_denied || caps == "allow service fs rw",
-        "config rm" => release == Release::Pacific && caps == "profile osd",
         // ceph-mon reports an obsolete command before it checks the caps.
         _ => is_denied && desc.is_some_and(|desc| desc.flags.contains(Flags::OBSOLETE)),
     }

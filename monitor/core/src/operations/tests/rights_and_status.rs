@@ -78,17 +78,23 @@ fn constraints_and_networks_allow_what_they_do_in_ceph() {
 }
 
 #[test]
-fn a_manager_may_read_heap_and_memory_pools() {
-    let mut world = World::new();
-    let session = world.open_session(1, "mgr.x", "profile mgr");
-    for (prefix, is_allowed) in [("heap", true), ("dump_mempools", true), ("sessions", false)] {
+fn a_manager_may_read_heap_and_memory_pools_after_release_16() {
+    for (release, prefix, is_allowed) in [
+        (Release::Pacific, "heap", false),
+        (Release::Pacific, "dump_mempools", false),
+        (Release::Reef, "heap", true),
+        (Release::Tentacle, "dump_mempools", true),
+        (Release::Tentacle, "sessions", false),
+    ] {
+        let mut world = World::of_release(release);
+        let session = world.open_session(1, "mgr.x", "profile mgr");
         let cmd = vec![json!({"prefix": prefix}).to_string()];
         world.client_send(session, 1, MCommand { fsid: fsid(), cmd, ..Default::default() });
         let is_denied = world
             .take_replies(session)
             .iter()
             .any(|reply| matches!(&reply.message, Message::CommandReply(reply) if reply.code == -13));
-        assert_eq!(is_denied, !is_allowed, "{prefix}");
+        assert_eq!(is_denied, !is_allowed, "{release:?} {prefix}");
     }
 }
 
