@@ -19,6 +19,9 @@ use crate::service::{log, osd};
 /// map epoch, and new pools send one per PG.
 const PG_REPORTS_PER_OPERATION: usize = 32;
 
+/// A starting OSD sends these, and exits if they fail (`OSD::init`). Like its boot, they pass on a nearly full disk.
+const OSD_START_COMMANDS: [&str; 2] = ["osd crush set-device-class", "osd crush create-or-move"];
+
 /// A value that was proposed, with the operations that wait for it.
 #[derive(Debug)]
 pub(super) struct InFlight {
@@ -193,7 +196,9 @@ impl Operations {
         let Some(call) = &operation.call else {
             return self.state.prepare(cx, &operation.requester, &operation.message);
         };
-        if let Some(reply) = self.disk_full_reply() {
+        if let Some(reply) = self.disk_full_reply()
+            && !OSD_START_COMMANDS.contains(&call.name())
+        {
             return Ok(Prepared::unchanged(reply));
         }
         match call.command.run {
@@ -210,7 +215,7 @@ impl Operations {
         self.disk_full_reply().is_some()
     }
 
-    /// Returns the reply that rejects every write while the leader's disk is nearly full.
+    /// Returns the reply that rejects a write while the leader's disk is nearly full.
     fn disk_full_reply(&self) -> Option<CommandReply> {
         let disk = self.state.live.health.disk;
         let percent = disk.bytes_available.saturating_mul(100).checked_div(disk.bytes_total)?;

@@ -18,7 +18,7 @@ use super::health_checks::{check, logged, run, set};
 use super::osd_ids::with_osds;
 use super::prime_pg_temp::with_data;
 use super::stretch::{run_all, two_sites};
-use crate::event::SessionId;
+use crate::event::{DiskUse, SessionId};
 
 const UUID: &str = "7d5b1b1e-5f0e-4c55-8d2c-0c2f5a1f3e99";
 
@@ -331,4 +331,25 @@ fn the_highest_bucket_type_has_no_location_whatever_its_name() {
     assert_eq!(world.run_with_input(&json!({"prefix": "osd setcrushmap"}), &input).code, 0);
     run(&mut world, json!({"prefix": "osd down", "ids": ["all"]}));
     assert_eq!(check(&mut world, "OSD_SITE_DOWN")[1], "site default (4 osds) is down");
+}
+
+#[test]
+fn an_osd_starts_while_the_disk_of_the_leader_is_nearly_full() {
+    let mut world = two_sites();
+    run(&mut world, json!({"prefix": "osd down", "ids": ["3"]}));
+    let disk = DiskUse { bytes_total: 1000, bytes_available: 40, bytes_store: 10 };
+    world.with(|services, cx| services.set_disk_usage(cx, disk));
+    world.settle();
+    let osd = world.open_session(1, "osd.3", "allow profile osd");
+    let place = ["host=h3", "root=default"];
+    for (command, code) in [
+        (json!({"prefix": "osd crush set-device-class", "class": "ssd", "ids": ["3"]}), 0),
+        (json!({"prefix": "osd crush create-or-move", "id": 3, "weight": 1.0, "args": place}), 0),
+        (json!({"prefix": "osd crush reweight", "name": "osd.3", "weight": 2.0}), -28),
+    ] {
+        assert_eq!(world.run_as(osd, &command).code, code, "{command}");
+    }
+    let boot = boot_message(&world, 3);
+    world.client_send(osd, 0, boot);
+    assert!(world.services.osdmap().is_up(OsdId(3)));
 }
