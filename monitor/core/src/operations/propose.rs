@@ -79,7 +79,10 @@ impl Operations {
         let packed_min = self.packed_min();
         cache.close(cx.store, &mut self.highest_tids, packed_min, &mut value)?;
         let rest = self.state.encode(cx, &mut value)?;
-        if value.is_empty() {
+        if value.is_empty() && rest.is_none() {
+            for (operation, answer) in waiters {
+                self.reply_without_commit(cx, operation, answer);
+            }
             return Ok(None);
         }
         let proposal = cx.store.read_u64(OWN_PREFIX, &self.proposal_key())?.unwrap_or(0) + 1;
@@ -181,12 +184,20 @@ impl Operations {
                 Prepared::Unchanged(answer) if is_kept || !waiters.is_empty() => {
                     waiters.push((operation, answer));
                 }
-                Prepared::Unchanged(Answer::Nothing) => self.deliver(cx, &operation, Answer::Nothing),
-                Prepared::Unchanged(answer) => self.reads.answered(operation, answer),
+                Prepared::Unchanged(answer) => self.reply_without_commit(cx, operation, answer),
                 Prepared::NextRound => {}
             }
         }
         Ok(waiters)
+    }
+
+    /// Replies after a confirmed read, because no commit shows that this monitor still leads.
+    fn reply_without_commit(&mut self, cx: &mut Cx<'_>, operation: Operation, answer: Answer) {
+        if matches!(answer, Answer::Nothing) {
+            self.deliver(cx, &operation, answer);
+        } else {
+            self.reads.answered(operation, answer);
+        }
     }
 
     fn prepare(&mut self, cx: &Cx<'_>, operation: &Operation) -> Result<Prepared, Halt> {

@@ -4,6 +4,9 @@ use mon_types::message::MMonJoin;
 use serde_json::{Value, json};
 
 use super::harness::{World, addrs, fsid};
+use crate::effect::CommandReply;
+use crate::service::command::{Command, write};
+use crate::service::request::Prepared;
 
 /// Runs commands as one batch, and returns their result codes.
 pub(super) fn run_batch(world: &mut World, commands: &[Value]) -> Vec<i32> {
@@ -53,4 +56,16 @@ fn a_second_change_of_members_has_a_value_of_its_own() {
     let join = MMonJoin { fsid: fsid(), name: "f".into(), addrs: addrs(3306), ..Default::default() };
     world.peer_send(&addrs(3306), join);
     assert_eq!(world.services.monmap().size(), 6);
+}
+
+#[test]
+fn a_change_that_leaves_the_value_empty_is_answered() {
+    const STORES_NOTHING: Command =
+        write("config-key set", "", |_, _| Ok(Prepared::changed(CommandReply::done("done"))));
+    let mut world = World::new();
+    let values = world.values;
+    let request = world.send(&json!({"prefix": "config-key set", "key": "k", "val": "v"}), b"");
+    world.services.queue[0].call.as_mut().unwrap().command = &STORES_NOTHING;
+    world.settle();
+    assert_eq!((world.reply_to(request), world.values), (Some(CommandReply::done("done")), values));
 }
