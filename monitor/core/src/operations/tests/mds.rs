@@ -132,7 +132,7 @@ impl Mds {
         assert_eq!(self.send_beacon(world, state), [Answer(state)]);
     }
 
-    /// Goes through the states from a new or failed rank to active.
+    /// Goes through the states from a new or failed rank to active, and confirms that.
     fn become_active(&mut self, world: &mut World) {
         self.receive(world);
         let steps: &[MdsState] = match map(world).daemon(Gid(self.gid)).unwrap().state {
@@ -144,6 +144,7 @@ impl Mds {
         for state in steps {
             assert_eq!(self.send_beacon(world, *state), [Map(Some(*state)), Answer(*state)]);
         }
+        self.send_periodic_beacon(world);
     }
 }
 

@@ -53,6 +53,9 @@ pub(super) fn handle_beacon(round: &mut Round<'_>, requester: &Requester, beacon
     if is_outdated {
         return ignored;
     }
+    if known.state == MdsState::ACTIVE {
+        round.live.fs.confirmed_active.insert(gid);
+    }
     let join_fs = committed.find_by_name(&beacon.join_fs).map_or(FsId::NONE, |(id, _)| id);
     let said = round.view.maps.fs.health.get(&gid);
     let is_health_unchanged =

@@ -3,7 +3,7 @@
 //! A requested change and its consequence get separate epochs, so that every daemon and client sees both: `mds
 //! fail` commits one epoch, and the standby takes over in the next, right after.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use mon_options::opt;
@@ -23,6 +23,8 @@ use crate::service::{LocalContext, Round, log};
 pub(crate) struct Live {
     /// Time of each daemon's last beacon.
     pub(super) last_beacon: BTreeMap<Gid, Duration>,
+    /// Daemons whose beacon has shown that they have a map in which they are active.
+    pub(super) confirmed_active: BTreeSet<Gid>,
     /// Daemons proven or reported dead, and when.
     dead: BTreeMap<Gid, Duration>,
     /// Time of this leader's first upkeep.
@@ -99,6 +101,7 @@ fn check_beacon_timeouts(round: &mut Round<'_>) {
     let down_grace = mon_down_grace(round);
     let live = &mut round.live.fs;
     live.last_beacon.retain(|gid, _| all.iter().any(|info| info.gid == *gid));
+    live.confirmed_active.retain(|gid| all.iter().any(|info| info.gid == *gid));
     live.dead.retain(|gid, at| {
         all.iter().any(|info| info.gid == *gid) && is_still_dead(*at, live.last_beacon.get(gid))
     });
@@ -227,9 +230,13 @@ fn resize(round: &mut Round<'_>, id: FsId) {
         return;
     }
     let highest = fs.in_ranks.last().and_then(|rank| fs.holder(*rank));
-    let Some(gid) = highest.filter(|info| info.state == MdsState::ACTIVE).map(|info| info.gid) else {
+    let Some(info) = highest.filter(|info| info.state == MdsState::ACTIVE) else { return };
+    let gid = info.gid;
+    // An MDS is sent only the newest map, and respawns if that takes it to `stopping` from any state but `active`
+    // (`MDSRankDispatcher::handle_mds_map`). A laggy MDS may never confirm.
+    if !round.live.fs.confirmed_active.contains(&gid) && !info.is_laggy() {
         return;
-    };
+    }
     let now = round.now.wall;
     if let Some(info) = edit_daemon(edit(round), gid, now) {
         info.state = MdsState::STOPPING;

@@ -92,3 +92,29 @@ fn running_ranks_see_a_creating_mds_leave_before_its_successor_joins() {
     });
     assert_eq!(seen.collect::<Vec<_>>(), [vec![Gid(11)], vec![Gid(11), Gid(13)]]);
 }
+
+#[test]
+fn an_mds_is_stopped_only_after_it_has_seen_itself_active() {
+    let (mut world, _a, mut b) = active_and_standby();
+    let state = |world: &World| map(world).daemon(Gid(12)).unwrap().state;
+    for count in ["2", "1"] {
+        ok(&mut world, json!({"prefix": "fs set", "fs_name": "f", "var": "max_mds", "val": count}));
+    }
+    b.receive(&mut world);
+    let creating = b.epoch;
+    b.send_beacon(&mut world, MdsState::ACTIVE);
+    assert_eq!(state(&world), MdsState::ACTIVE);
+
+    // The MDS has missed that map, and repeats its request to a new leader.
+    world.lose_quorum();
+    world.form_quorum();
+    let active = std::mem::replace(&mut b.epoch, creating);
+    b.send_beacon(&mut world, MdsState::ACTIVE);
+    world.advance_secs(5);
+    assert_eq!(state(&world), MdsState::ACTIVE);
+
+    b.epoch = active;
+    b.send_periodic_beacon(&mut world);
+    world.advance_secs(5);
+    assert_eq!(state(&world), MdsState::STOPPING);
+}
