@@ -114,6 +114,10 @@ ceph-mon acts on these options, and moncluster does not. They are still stored, 
 `ceph config set`, `ceph tell` and `injectargs` says that they have no effect, and so does the monitor's log. Options that are on
 neither list, such as `mon_pg_warn_min_per_osd`, are read only by managers, OSDs or clients.
 
+A few options belong to other daemons, although ceph-mon reads them too. moncluster ignores them without a warning: `osd_memory_base` and
+`osd_memory_expected_fragmentation` (cache autotuning), `mon_client_max_log_entries_per_message` (the size of log messages), and up to
+release 18 `filestore_merge_threshold` (checks of `expected_num_objects`) and `leveldb_*` (only for a LevelDB store).
+
 | Reason | Options |
 |---|---|
 ";

@@ -58,6 +58,20 @@ fn options_listed_without_effect_exist_and_have_no_row() {
     assert!(stale.is_empty(), "{stale:?}");
 }
 
+/// ceph-mon reads these too, but administrators set them in `global` for other daemons.
+#[test]
+fn options_mainly_of_other_daemons_cause_no_warning() {
+    for name in [
+        "osd_memory_base",
+        "osd_memory_expected_fragmentation",
+        "filestore_merge_threshold",
+        "mon_client_max_log_entries_per_message",
+        "leveldb_cache_size",
+    ] {
+        assert!(matches!(support(name), Support::OtherDaemon), "{name}");
+    }
+}
+
 #[test]
 fn names_flags_and_variables_are_unique() {
     let names: Vec<_> = rows().flat_map(Row::names).collect();
