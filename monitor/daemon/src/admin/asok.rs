@@ -197,6 +197,15 @@ mod tests {
         assert!(!path.exists());
     }
 
+    /// Connecting needs the permission to write.
+    #[tokio::test]
+    async fn only_the_owner_may_write_to_the_socket() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("mon.asok");
+        let _socket = serve(&path, ScriptedCore::new().handle()).await.unwrap();
+        assert_eq!(path.metadata().unwrap().permissions().mode() & 0o777, 0o750);
+    }
+
     #[tokio::test]
     async fn stale_socket_file_is_replaced_and_a_live_one_is_not() {
         let dir = tempfile::tempdir().unwrap();

@@ -1,5 +1,7 @@
 //! Health checks of the monitors, mutes, and their lines in the cluster log.
 
+use std::sync::Arc;
+
 use mon_types::connection_tracker::{ConnectionReport, ConnectionTracker};
 use mon_types::health::{HealthCheckMap, Severity};
 use mon_types::id::Rank;
@@ -319,4 +321,18 @@ fn mgr_down_stays_an_error_after_a_restart() {
     world.form_quorum();
     world.advance_secs(5);
     assert_eq!(severity(&mut world), "HEALTH_ERR");
+}
+
+#[test]
+fn a_monitor_without_a_msgr2_address_is_reported() {
+    let (mut world, code) = (World::new(), "MON_MSGR2_NOT_ENABLED");
+    assert_eq!(check(&mut world, code), [""; 0]);
+    let monmap = &mut Arc::make_mut(&mut world.services.state.maps.monmap).map;
+    monmap.mons.get_mut("c").unwrap().addrs = "v1:127.0.0.1:6789/0".parse().unwrap();
+    assert_eq!(
+        check(&mut world, code),
+        ["1 monitors have not enabled msgr2", "mon.c is not bound to a msgr2 port, only v1:127.0.0.1:6789/0"]
+    );
+    set(&mut world, "mon_warn_on_msgr2_not_enabled", "false");
+    assert_eq!(check(&mut world, code), [""; 0]);
 }

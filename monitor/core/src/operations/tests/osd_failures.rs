@@ -1,15 +1,17 @@
 //! Failure reports that mark an OSD down, and the maps that OSDs receive in response.
 
 use mon_osdmap::OsdId;
-use mon_types::id::Version;
+use mon_types::id::{MapEpoch, Version};
 use mon_types::message::osd::FailureFlags;
-use mon_types::message::{MOSDAlive, MOSDBeacon, MOSDFailure, MRoute, Message, PaxosServiceMessage};
+use mon_types::message::{
+    MOSDAlive, MOSDBeacon, MOSDBoot, MOSDFailure, MRoute, Message, PaxosServiceMessage,
+};
 use serde_json::json;
 
 use super::failover::{become_peon, forwards};
 use super::harness::{World, addrs, fsid};
 use super::health_checks::set;
-use super::stretch::{boot, two_sites};
+use super::stretch::{boot, boot_message, two_sites};
 use crate::event::SessionId;
 
 const REFUSED: FailureFlags = FailureFlags(FailureFlags::FAILED.0 | FailureFlags::IMMEDIATE.0);
@@ -84,6 +86,27 @@ fn a_failure_from_before_the_monitor_started_counts_in_full() {
         world.client_send(reporter, 0, old);
     }
     assert_eq!(up(&world), [0, 1, 2]);
+}
+
+/// The OSD was laggy for 100 s. After a failure of 30 s, that adds 99 s or 1.6 s to the grace period of 20 s.
+#[test]
+fn the_grace_of_a_laggy_osd_decays_with_the_half_life() {
+    for (half_life, stays_up) in [("3600", true), ("5", false)] {
+        let mut world = two_sites();
+        set(&mut world, "mon_osd_laggy_weight", "1");
+        set(&mut world, "mon_osd_laggy_halflife", half_life);
+        assert_eq!(world.run(&json!({"prefix": "osd down", "ids": ["3"]})).code, 0);
+        world.advance_secs(100);
+        let osd = session(&mut world, 3);
+        let again = MOSDBoot { boot_epoch: MapEpoch(1), ..boot_message(&world, 3) };
+        world.client_send(osd, 1, again);
+        assert_eq!(world.services.osdmap().osd(OsdId(3)).unwrap().xinfo.laggy_interval, 100);
+        world.advance_secs(60);
+        for by in [0, 1] {
+            send_report(&mut world, by, 3, FailureFlags::FAILED);
+        }
+        assert_eq!(up(&world).contains(&3), stays_up, "{half_life}");
+    }
 }
 
 #[test]

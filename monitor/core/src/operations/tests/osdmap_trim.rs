@@ -81,6 +81,19 @@ fn no_map_is_trimmed_until_pgs_report_clean() {
 }
 
 #[test]
+fn a_forced_trim_passes_pgs_that_are_not_clean() {
+    let mut world = World::with_options(Release::Reef, &[("mon_min_osdmap_epochs", "10")]);
+    assert_eq!(world.run(&json!({"prefix": "osd pool create", "pool": "data", "pg_num": 1})).code, 0);
+    create_epochs(&mut world, 300);
+    // An epoch that does not exist yet is ignored.
+    for (forced, kept) in [("1000", 1), ("270", 270)] {
+        set(&mut world, "mon_osd_force_trim_to", forced);
+        create_epochs(&mut world, 1);
+        assert_eq!(first(&world), kept, "{forced}");
+    }
+}
+
+#[test]
 fn pruned_maps_are_rebuilt_and_trimmed_later() {
     let options = [
         ("mon_min_osdmap_epochs", "10"),

@@ -1,5 +1,7 @@
 //! The commands of stretch mode, and pool commands while it is enabled.
 
+use std::sync::Arc;
+
 use mon_osdmap::OsdId;
 use mon_osdmap::pool::Pool;
 use mon_types::features::Features;
@@ -7,7 +9,7 @@ use mon_types::release::Release;
 use serde_json::{Value, json};
 
 use super::harness::World;
-use super::health_checks::set;
+use super::health_checks::{check, set};
 use super::manager::report;
 use super::pool_guards::start_manager;
 use super::stretch::{
@@ -235,4 +237,42 @@ fn stretch_settings_of_a_pool_can_change_in_stretch_mode() {
     let unset = json!({"prefix": "osd pool stretch unset", "pool": "data", "crush_rule": "spread", "size": 2, "min_size": 1});
     run_all(&mut world, &[unset, confirmed("mon disable_stretch_mode")]);
     assert_eq!((pool(&world, "data").size, pool(&world, "data").crush_rule), (3, 0));
+}
+
+#[test]
+fn a_monitor_without_a_location_is_reported_in_stretch_mode() {
+    let (mut world, code) = (stretched(), "MON_LOCATION_NOT_SET");
+    assert_eq!(check(&mut World::new(), code), [""; 0]);
+    assert_eq!(check(&mut world, code), [""; 0]);
+    let monmap = &mut Arc::make_mut(&mut world.services.state.maps.monmap).map;
+    monmap.mons.get_mut("b").unwrap().crush_location.clear();
+    let lines = check(&mut world, code);
+    assert!(lines[0].starts_with("1 monitor(s) have no location set"), "{lines:?}");
+    assert_eq!(lines[1..], ["mon b has no location set while in stretch mode"]);
+}
+
+#[test]
+fn a_monitor_location_that_is_no_bucket_is_reported_after_release_18() {
+    let code = "NONEXISTENT_MON_CRUSH_LOC_STRETCH_MODE";
+    let lines = ["1 monitor(s) have nonexistent CRUSH location", "CRUSH location dc9 does not exist"];
+    for (release, expected) in [(Release::Reef, &lines[..0]), (Release::Tentacle, &lines[..])] {
+        let mut world = prepared(release);
+        run_all(&mut world, &[enable("c", "spread")]);
+        assert_eq!(check(&mut world, code), [""; 0], "the tiebreaker needs no bucket");
+        let monmap = &mut Arc::make_mut(&mut world.services.state.maps.monmap).map;
+        monmap.mons.get_mut("b").unwrap().crush_location.insert("datacenter".into(), "dc9".into());
+        assert_eq!(check(&mut world, code), expected, "{release:?}");
+    }
+}
+
+#[test]
+fn the_warning_of_degraded_stretch_mode_can_be_disabled() {
+    let (mut world, code) = (stretched(), "DEGRADED_STRETCH_MODE");
+    lose_site(&mut world);
+    assert_eq!(
+        check(&mut world, code),
+        ["We are missing stretch mode buckets, only requiring 1 of 2 buckets to peer"]
+    );
+    set(&mut world, "mon_warn_on_degraded_stretch_mode", "false");
+    assert_eq!(check(&mut world, code), [""; 0]);
 }
