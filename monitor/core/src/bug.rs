@@ -163,7 +163,7 @@ bugs! {
     SubscriptionRepeats,
     /// `operations/subscribe.rs`: a new subscription is answered without a confirmed read.
     SubscriptionUnconfirmed,
-    /// `service/kv/subscribe.rs`: caps for one key also expose longer keys that begin with it.
+    /// `service/kv/subscribe.rs`: caps for one key allow a subscription, also to longer keys that begin with it.
     SubscriptionIgnoresCaps,
     /// `operations/subscribe.rs`: subscribers are served from a partially synced store.
     HalfSyncedServed,

@@ -250,14 +250,21 @@ impl Operations {
 }
 
 /// Returns whether a client may subscribe to a name. As in Ceph, it needs `mon r` in addition to the topic's caps,
-/// except for the monmap and its configuration, and from release 20 on for the topics of the OSD and MDS services.
-/// `kv:` sends only what `config-key get` would return, and needs no further caps.
+/// except for the monmap and its configuration, and from release 20 on for `kv:` and the topics of the OSD and MDS
+/// services (`Monitor::handle_subscribe`).
 fn is_allowed(requester: &Requester, name: &str, release: Release) -> bool {
+    let is_kv = name.starts_with("kv:");
+    // ceph-mon 20 accepts no grant for single commands or keys. Release 19 gets the checks of both 18 and 20.
+    if is_kv
+        && release >= Release::Squid
+        && !requester.may("config-key", Access::READ)
+        && !bug::is_on(Bug::SubscriptionIgnoresCaps)
+    {
+        return false;
+    }
     let has_own_caps =
-        topic(name).is_some_and(|(service, _)| [osd::Osd::NAME, fs::Fs::NAME].contains(&service));
-    let is_exempt = matches!(name, "monmap" | "config")
-        || name.starts_with("kv:")
-        || (has_own_caps && release >= Release::Tentacle);
+        is_kv || topic(name).is_some_and(|(service, _)| [osd::Osd::NAME, fs::Fs::NAME].contains(&service));
+    let is_exempt = matches!(name, "monmap" | "config") || (has_own_caps && release >= Release::Tentacle);
     (is_exempt || requester.may("mon", Access::READ))
         && topic(name).is_none_or(|(_, topic)| (topic.allows)(requester, name))
 }

@@ -65,9 +65,9 @@ impl CapsProfile {
     pub fn may_subscribe(self, name: &str) -> bool {
         match self {
             Self::Admin => true,
-            Self::Keeper | Self::OneKey => name == "monmap" || name.starts_with("kv:"),
+            Self::Keeper => name == "monmap" || name.starts_with("kv:"),
             Self::Reader => name == "monmap" || name.starts_with("log-"),
-            Self::Nobody => name == "monmap",
+            Self::OneKey | Self::Nobody => name == "monmap",
         }
     }
 

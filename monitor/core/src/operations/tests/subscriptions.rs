@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use mon_types::id::Version;
 use mon_types::message::{MKVData, MMonSubscribe, Message, SubscribeItem};
+use mon_types::release::Release;
 use serde_json::json;
 
 use super::harness::{World, addrs};
@@ -81,13 +82,34 @@ fn keys_are_sent_only_to_subscribers_with_caps() {
     assert_eq!(data(&mut world, writer).len(), 1);
 }
 
+#[test]
+fn a_subscription_to_keys_needs_the_caps_that_the_release_checks() {
+    let releases = [Release::Pacific, Release::Reef, Release::Squid, Release::Tentacle];
+    for (caps, expected) in [
+        ("profile mgr", [true; 4]),
+        ("allow r", [false; 4]),
+        ("allow command \"config-key get\"", [false; 4]),
+        ("allow r, allow command \"config-key get\"", [true, true, false, false]),
+        ("allow service config-key r", [false, false, false, true]),
+    ] {
+        let is_served = releases.map(|release| {
+            let mut world = World::of_release(release);
+            world.run(&json!({"prefix": "config-key set", "key": "mgr/secret", "val": "x"}));
+            let session = world.open_session(1, "mgr.x", caps);
+            world.client_send(session, 0, subscribe(&[("kv:mgr/", 0, 0)]));
+            names(&mut world, session).contains(&"KvData")
+        });
+        assert_eq!(is_served, expected, "{caps}");
+    }
+}
+
 /// Found by the simulator: caps for one key let a client subscribe to every key with that prefix.
 #[test]
 fn caps_for_one_key_do_not_expose_keys_with_that_prefix() {
-    let mut world = World::new();
+    let mut world = World::of_release(Release::Reef);
     world.run(&json!({"prefix": "config-key set", "key": "r", "val": "x"}));
     world.run(&json!({"prefix": "config-key set", "key": "r/secret", "val": "x"}));
-    let session = world.open_session(1, "client.one", "allow command \"config-key get\" with key=r");
+    let session = world.open_session(1, "client.one", "allow r, allow command \"config-key get\" with key=r");
     world.client_send(session, 0, subscribe(&[("kv:r", 0, 0)]));
     world.run(&json!({"prefix": "config-key set", "key": "r/secret", "val": "y"}));
     let shown = data(&mut world, session);

@@ -18,7 +18,7 @@ use crate::service::topic::Topic;
 
 pub(super) const TOPIC: Topic = Topic {
     name: "kv:",
-    // It needs the same caps as `config-key get`.
+    // ceph-mon 16 and 18 lack this check, and send all secrets to any client with `mon r`.
     allows: |requester, name| name.strip_prefix("kv:").is_some_and(|prefix| may_get(requester, prefix)),
     versions: |maps| Some(maps.kv.versions).filter(|versions| versions.last.0 > 0),
     is_always_sent: false,
