@@ -131,8 +131,6 @@ pub struct ClientInfo {
     pub used_pending_key: Option<CryptoKey>,
     /// The server's challenge in the handshake, which the client also uses to renew its ticket; 0 without cephx.
     pub challenge: u64,
-    /// The release that its features belong to, for `ceph features`; 0 if unknown.
-    pub release: u8,
 }
 
 /// A command from inside the process.

@@ -207,7 +207,6 @@ impl User {
             addrs: AddrVec::msgr2(socket),
             socket: Some(socket),
             features: Features::all(Release::Tentacle).0,
-            release: Release::Tentacle as u8,
             used_pending_key: None,
             challenge: 0,
         }

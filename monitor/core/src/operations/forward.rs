@@ -134,7 +134,6 @@ impl Operations {
             addrs: forward.client_addrs,
             socket: forward.client_socket_addr.socket,
             features: forward.con_features,
-            release: 0,
         };
         let Envelope { tid, message } = envelope;
         let takes_bundles = forward.message.seq == MForward::TAKES_BUNDLES;

@@ -10,7 +10,7 @@ use mon_types::message::Message;
 use mon_types::release::Release;
 
 use super::mgr_proxy::MgrCall;
-use super::operation::Operation;
+use super::operation::{Operation, Origin};
 use super::{Operations, audit};
 use crate::bug::{self, Bug};
 use crate::command::arguments::CommandError;
@@ -56,7 +56,9 @@ impl Operations {
         if let Some(call) = parsed.as_ref().ok().and_then(|parsed| self.mgr_call(requester, parsed)) {
             return call.map_or_else(reply, |call| Ok(Disposition::ForManager(call)));
         }
-        let (call, sent) = match self.validate_command(requester, parsed, command.input.clone()) {
+        let is_forwarded = matches!(operation.origin, Origin::Peer { .. });
+        let (call, sent) = match self.validate_command(requester, is_forwarded, parsed, command.input.clone())
+        {
             Ok(call) => call,
             Err(rejection) => return reply(rejection),
         };
@@ -74,6 +76,7 @@ impl Operations {
     fn validate_command(
         &self,
         requester: &Arc<Requester>,
+        is_forwarded: bool,
         parsed: Result<Parsed, CommandError>,
         input: Bytes,
     ) -> Result<(Call, RawCommand), CommandReply> {
@@ -90,7 +93,7 @@ impl Operations {
         let (desc, arguments) = checked.map_err(rejection)?;
         let left_to_others = bug::is_on(Bug::CapsUncheckedOnForward)
             && desc.perm.contains('w')
-            && self.state.quorum.as_ref().is_some_and(|quorum| !quorum.is_leader || requester.release == 0);
+            && self.state.quorum.as_ref().is_some_and(|quorum| !quorum.is_leader || is_forwarded);
         if !is_allowed(requester, release, desc, name, &sent) && !left_to_others {
             return Err(denied(requester, name));
         }

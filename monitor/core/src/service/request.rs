@@ -34,7 +34,6 @@ pub(crate) struct Requester {
     pub(crate) addrs: AddrVec,
     pub(crate) socket: Option<std::net::SocketAddr>,
     pub(crate) features: u64,
-    pub(crate) release: u8,
 }
 
 /// A parsed command. The requester's caps were checked.
@@ -241,7 +240,6 @@ impl Requester {
             addrs: AddrVec::default(),
             socket: None,
             features: 0,
-            release: 0,
         }
     }
 
@@ -304,8 +302,7 @@ impl From<ClientInfo> for Requester {
             features,
             used_pending_key: _,
             challenge,
-            release,
         } = client;
-        Self { entity, con_type, global_id, id_origin, challenge, caps, addrs, socket, features, release }
+        Self { entity, con_type, global_id, id_origin, challenge, caps, addrs, socket, features }
     }
 }

@@ -208,7 +208,6 @@ impl<T: Transport> Client<'_, T> {
             features,
             used_pending_key: used_pending_key.clone(),
             challenge: *challenge,
-            release: Features(features).release().map_or(0, |release| release as u8),
         }
     }
 }

@@ -331,7 +331,8 @@ async fn client_request_and_reply_work_in_both_modes() {
         let served = async {
             let Event::ClientOpened { session, client } = mon.next().await else { panic!("opened first") };
             assert_eq!(client.entity, "client.admin".parse::<EntityName>().unwrap());
-            assert_eq!((client.global_id, client.release), (GlobalId(4100), 16));
+            assert_eq!(client.global_id, GlobalId(4100));
+            assert_eq!(Features(client.features).release(), Some(Release::Pacific));
             let Event::ClientMessage { session: from, message } = mon.next().await else {
                 panic!("then asked")
             };

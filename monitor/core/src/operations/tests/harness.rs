@@ -334,7 +334,6 @@ impl World {
             features: Features::all(Release::Tentacle).0,
             used_pending_key: self.used_pending_key.take(),
             challenge: self.challenge,
-            release: 20,
         };
         let session = SessionId(id);
         self.with(|services, cx| services.client_opened(cx, session, client));
@@ -363,7 +362,6 @@ impl World {
             features: Features::all(Release::Tentacle).0,
             used_pending_key: None,
             challenge: 0,
-            release: 20,
         };
         let session = SessionId(1000 + gid);
         self.with(|services, cx| services.client_opened(cx, session, client));

@@ -29,7 +29,6 @@ fn open(world: &mut World, id: u64, addr: &str, features: Features) -> SessionId
         features: features.0,
         used_pending_key: None,
         challenge: 0,
-        release: 0,
     };
     world.with(|services, cx| services.client_opened(cx, SessionId(id), client));
     SessionId(id)
