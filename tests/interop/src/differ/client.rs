@@ -1,4 +1,4 @@
-//! A Ceph librados client (`client.py`) that stays connected and runs steps.
+//! A Ceph librados client (`client/main.py`) that stays connected and runs steps.
 
 use std::io::{BufRead, BufReader, Write};
 use std::process::{Child, ChildStdin, Stdio};
@@ -10,6 +10,17 @@ use serde::Deserialize;
 
 use super::step::Step;
 use crate::cluster::Cluster;
+
+/// The client's source files, by name.
+const MODULES: [(&str, &str); 7] = [
+    ("common.py", include_str!("client/common.py")),
+    ("filesystem.py", include_str!("client/filesystem.py")),
+    ("main.py", include_str!("client/main.py")),
+    ("manager.py", include_str!("client/manager.py")),
+    ("osds.py", include_str!("client/osds.py")),
+    ("pools.py", include_str!("client/pools.py")),
+    ("sessions.py", include_str!("client/sessions.py")),
+];
 
 #[derive(Debug, Default, Clone, Deserialize)]
 pub(super) struct Reply {
@@ -27,9 +38,11 @@ pub(super) struct Client {
 
 impl Client {
     pub(super) fn start(cluster: &Cluster) -> Result<Self> {
-        std::fs::write(cluster.path("client.py"), include_str!("client.py"))?;
+        for (name, source) in MODULES {
+            std::fs::write(cluster.path(name), source)?;
+        }
         let mut python = cluster.ceph_root.daemon("python3");
-        python.arg(cluster.chroot_path("client.py")).arg(cluster.chroot_path("ceph.conf"));
+        python.arg(cluster.chroot_path("main.py")).arg(cluster.chroot_path("ceph.conf"));
         python.stderr(std::fs::File::create(cluster.path("client.out"))?);
         let mut process = python.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn()?;
         let steps = process.stdin.take().context("the client has no input")?;

@@ -37,7 +37,7 @@ pub(super) enum Step {
         #[serde(default, skip_serializing_if = "String::is_empty")]
         input: String,
     },
-    /// A librados or libcephfs call: a function of `client.py`.
+    /// A librados or libcephfs call: an entry of `CALLS` in `client/main.py`.
     Call {
         call: String,
         args: Vec<Value>,

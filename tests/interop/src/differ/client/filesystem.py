@@ -1,0 +1,58 @@
+"""Calls on CephFS and its MDS daemons."""
+import os
+
+import cephfs
+
+from common import CONF, becomes_true, query
+
+mounts = []
+
+
+def mount():
+    if not mounts:
+        mounts.append(cephfs.LibCephFS(conffile=CONF, auth_id="admin"))
+        mounts[0].mount()
+    return mounts[0]
+
+
+def unmount(_):
+    while mounts:
+        mounts.pop().shutdown()
+
+
+def write_file(_, path, text):
+    file = mount().open(path, os.O_CREAT | os.O_WRONLY | os.O_TRUNC, 0o644)
+    mount().write(file, text.encode(), 0)
+    mount().fsync(file, 0)
+    mount().close(file)
+
+
+def has_mds_state(_, name, state):
+    """Returns whether an MDS comes to have this state in the FSMap. None means that it is not listed."""
+
+    def current():
+        fs_map = query("fs dump")
+        daemons = fs_map["standbys"] + [mds for fs in fs_map["filesystems"] for mds in fs["mdsmap"]["info"].values()]
+        return next((mds["state"] for mds in daemons if mds["name"] == name), None)
+
+    return becomes_true(lambda: current() == state)
+
+
+def remove_cephfs_snap(_, name):
+    """Returns whether the removal comes to reach the data pool. The MDS tells the monitor only at its next tick."""
+
+    def snap_seq():
+        return next(one for one in query("osd dump")["pools"] if one["pool_name"] == "data")["snap_seq"]
+
+    before = snap_seq()
+    mount().rmdir(f"/.snap/{name}")
+    return becomes_true(lambda: snap_seq() > before)
+
+
+CALLS = {
+    "unmount": unmount,
+    "write_file": write_file,
+    "has_mds_state": has_mds_state,
+    "remove_cephfs_snap": remove_cephfs_snap,
+    "mkdir": lambda _, path: mount().mkdir(path, 0o755),
+}

@@ -1,0 +1,86 @@
+"""Calls on OSDs, their PGs and the OSD map."""
+import json
+
+from common import becomes_true, command, query
+
+
+def fill_osd(cluster, osd, state):
+    """Has an OSD report itself as nearfull, backfillfull or full. Returns whether the map then says so."""
+    cluster.osd_command(osd, json.dumps({"prefix": "injectfull", "type": state}), b"")
+    return becomes_true(lambda: state in query("osd info", id=osd)["state"])
+
+
+def query_osd(cluster, osd, prefix, **arguments):
+    return json.loads(cluster.osd_command(osd, json.dumps({"prefix": prefix, "format": "json", **arguments}), b"")[1])
+
+
+def has_option(cluster, osd, name, value):
+    """Returns whether an OSD comes to run with this value of an option."""
+    return becomes_true(lambda: query_osd(cluster, osd, "config get", var=name)[name] == value)
+
+
+def commit_osd_maps():
+    """Commits two OSD map epochs that together change nothing."""
+    for prefix in ["osd set", "osd unset"]:
+        command("admin", {"prefix": prefix, "key": "notieragent"})
+
+
+def gets_full_maps(cluster, osd):
+    """Returns whether an OSD that rejects every incremental map reaches a new epoch, which takes MMonGetOSDMap."""
+    option = "osd_inject_bad_map_crc_probability"
+    if not becomes_true(lambda: float(query_osd(cluster, osd, "config get", var=option)[option]) == 1):
+        return False
+    commit_osd_maps()
+    epoch = query("osd stat")["epoch"]
+    return becomes_true(lambda: int(query_osd(cluster, osd, "status")["newest_map"]) >= epoch)
+
+
+def trims_maps(_):
+    """Returns whether the monitor trims the current OSD map epoch once there are newer ones."""
+    epoch = query("osd stat")["epoch"]
+
+    def is_trimmed():
+        commit_osd_maps()
+        return query("report")["osdmap_first_committed"] > epoch
+
+    return becomes_true(is_trimmed, interval=2)
+
+
+def has_state(_, osd, name, value):
+    """Returns whether a field of an OSD in the map comes to have this value."""
+    return becomes_true(lambda: query("osd info", id=osd)[name] == value)
+
+
+def unrecovered_pg(cluster):
+    """Describes a PG that has not reported all its data on the OSDs that the current map gives it, or returns None.
+
+    The summary in `status` lags by seconds. It can show clean PGs while a replaced or killed OSD is still empty, and the
+    next episode would then remove the only other copy.
+    """
+    osd_map = query("osd dump")
+    up_from = {osd["osd"]: osd["up_from"] for osd in osd_map["osds"]}
+    sizes = {str(pool["pool"]): pool["size"] for pool in osd_map["pools"]}
+    code, output, message = cluster.mgr_command(json.dumps({"prefix": "pg ls", "format": "json"}), b"")
+    pgs = json.loads(output).get("pg_stats", []) if code == 0 else []
+    if len(pgs) != sum(pool["pg_num"] for pool in osd_map["pools"]):
+        return f"the manager lists {len(pgs)} PGs {message}"
+    for pg in pgs:
+        reply = command("admin", {"prefix": "pg map", "pgid": pg["pgid"], "format": "json"})
+        if reply["code"] != 0:
+            return reply["message"]
+        up = [osd for osd in json.loads(reply["output"])["up"] if osd in up_from]
+        is_current = all(osd in pg["acting"] and int(pg["reported_epoch"]) >= up_from[osd] for osd in up)
+        is_undersized = len(up) < sizes[pg["pgid"].split(".")[0]]
+        if not (is_current and (is_undersized or "clean" in pg["state"])):
+            return f"{pg['pgid']} maps to {up}, and was {pg['state']} on {pg['acting']} in epoch {pg['reported_epoch']}"
+    return None
+
+
+CALLS = {
+    "fill_osd": fill_osd,
+    "has_option": has_option,
+    "gets_full_maps": gets_full_maps,
+    "trims_maps": trims_maps,
+    "has_state": has_state,
+    "unrecovered_pg": unrecovered_pg,
+}
