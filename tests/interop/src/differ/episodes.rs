@@ -104,6 +104,10 @@ fn has_check(code: &str, is_raised: bool) -> Step {
     Step::call("has_check", vec![json!(code), json!(is_raised)])
 }
 
+fn has_flag(pool: &str, flag: &str, is_set: bool) -> Step {
+    Step::call("has_flag", vec![json!(pool), json!(flag), json!(is_set)])
+}
+
 /// Freezes all daemons. The maps still show them as running, but no longer change by themselves, so any command can follow.
 pub(super) fn freeze() -> Vec<Step> {
     let commands = [

@@ -1,7 +1,6 @@
 """Connections, commands and waits, which all calls share."""
 import contextlib
 import json
-import os
 import socket
 import sys
 import time
@@ -64,8 +63,8 @@ def query(prefix, **arguments):
     return json.loads(command("admin", {"prefix": prefix, "format": "json", **arguments})["output"])
 
 
-def becomes_true(condition, interval=POLL_INTERVAL):
-    deadline = time.monotonic() + TIMEOUT / 2
+def becomes_true(condition, interval=POLL_INTERVAL, timeout=TIMEOUT / 2):
+    deadline = time.monotonic() + timeout
     while time.monotonic() < deadline:
         if condition():
             return True
@@ -73,14 +72,19 @@ def becomes_true(condition, interval=POLL_INTERVAL):
     return False
 
 
+def admin_socket(path, words):
+    """Returns the output of an admin socket command."""
+    with socket.socket(socket.AF_UNIX) as admin:
+        admin.connect(path)
+        admin.sendall(json.dumps(words).encode() + b"\0")
+        stream = admin.makefile("rb")
+        return stream.read(int.from_bytes(stream.read(4), "big"))
+
+
 def mon_status(path):
     """Asks a monitor's admin socket. Returns an empty status while nothing listens there."""
     try:
-        with socket.socket(socket.AF_UNIX) as admin:
-            admin.connect(path)
-            admin.sendall(b'{"prefix": "mon_status", "format": "json"}\0')
-            stream = admin.makefile("rb")
-            return json.loads(stream.read(int.from_bytes(stream.read(4), "big")))
+        return json.loads(admin_socket(path, {"prefix": "mon_status", "format": "json"}))
     except (OSError, ValueError):
         return {}
 

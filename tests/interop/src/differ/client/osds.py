@@ -1,7 +1,11 @@
 """Calls on OSDs, their PGs and the OSD map."""
+import glob
 import json
+import os
 
-from common import becomes_true, command, query
+from common import CONF, admin_socket, becomes_true, command, has_quorum, query
+
+BEACONS_TIME = 12  # seconds in which every OSD sends two beacons
 
 
 def fill_osd(cluster, osd, state):
@@ -46,9 +50,55 @@ def trims_maps(_):
     return becomes_true(is_trimmed, interval=2)
 
 
+def keeps_maps_of_lost_pg(cluster, pool):
+    """Returns whether the monitor keeps the OSD maps since the only copy of a pool's only PG went down and out.
+
+    This is one call, because all PGs must be active between steps.
+    """
+    mapping = query("osd map", pool=pool, object="object")
+    osd = mapping["up_primary"]
+
+    def have_others_recovered():
+        others = [pg for pg in list_pgs(cluster) if pg["pgid"] != mapping["pgid"]]
+        return others and all("clean" in pg["state"] and osd not in pg["acting"] for pg in others)
+
+    def is_trimmed():
+        commit_osd_maps()
+        return query("report")["osdmap_first_committed"] > query("osd info", id=osd)["down_at"]
+
+    for prefix in ["osd add-noup", "osd down", "osd out"]:
+        command("admin", {"prefix": prefix, "ids": [str(osd)]})
+    # Until the other PGs are clean, they prevent trimming too.
+    is_kept = becomes_true(have_others_recovered) and not becomes_true(is_trimmed, interval=2, timeout=BEACONS_TIME)
+    for prefix in ["osd in", "osd rm-noup"]:
+        command("admin", {"prefix": prefix, "ids": [str(osd)]})
+    return is_kept
+
+
+def marks_out_between_elections(_, osd):
+    """Marks a down OSD in. Returns whether it comes to be marked out, with two seconds between elections."""
+    sockets = sorted(glob.glob(os.path.join(os.path.dirname(CONF), "*.asok")))
+    first_epoch = query("quorum_status")["election_epoch"]
+
+    def is_out_after_election():
+        # Of three monitors this one is a peon, so the leader stays the same.
+        admin_socket(sockets[-1], {"prefix": "quorum exit", "yes_i_really_mean_it": True})
+        admin_socket(sockets[-1], {"prefix": "quorum enter"})
+        return has_quorum(*sockets) and query("osd info", id=osd)["in"] == 0
+
+    command("admin", {"prefix": "osd in", "ids": [str(osd)]})
+    return becomes_true(is_out_after_election, interval=2) and query("quorum_status")["election_epoch"] > first_epoch
+
+
 def has_state(_, osd, name, value):
     """Returns whether a field of an OSD in the map comes to have this value."""
     return becomes_true(lambda: query("osd info", id=osd)[name] == value)
+
+
+def list_pgs(cluster):
+    """Returns the manager's PG statistics, or none while it is not available."""
+    code, output, _ = cluster.mgr_command(json.dumps({"prefix": "pg ls", "format": "json"}), b"")
+    return json.loads(output).get("pg_stats", []) if code == 0 else []
 
 
 def unrecovered_pg(cluster):
@@ -60,10 +110,9 @@ def unrecovered_pg(cluster):
     osd_map = query("osd dump")
     up_from = {osd["osd"]: osd["up_from"] for osd in osd_map["osds"]}
     sizes = {str(pool["pool"]): pool["size"] for pool in osd_map["pools"]}
-    code, output, message = cluster.mgr_command(json.dumps({"prefix": "pg ls", "format": "json"}), b"")
-    pgs = json.loads(output).get("pg_stats", []) if code == 0 else []
+    pgs = list_pgs(cluster)
     if len(pgs) != sum(pool["pg_num"] for pool in osd_map["pools"]):
-        return f"the manager lists {len(pgs)} PGs {message}"
+        return f"the manager lists {len(pgs)} PGs"
     for pg in pgs:
         reply = command("admin", {"prefix": "pg map", "pgid": pg["pgid"], "format": "json"})
         if reply["code"] != 0:
@@ -81,6 +130,8 @@ CALLS = {
     "has_option": has_option,
     "gets_full_maps": gets_full_maps,
     "trims_maps": trims_maps,
+    "keeps_maps_of_lost_pg": keeps_maps_of_lost_pg,
+    "marks_out_between_elections": marks_out_between_elections,
     "has_state": has_state,
     "unrecovered_pg": unrecovered_pg,
 }

@@ -97,6 +97,21 @@ def follows_log(_, text):
     return [line for line in received if line in wanted] == wanted
 
 
+def audit_denial(_, pool):
+    """Returns the audit log's entries for a denied `osd pool create`, without the client's address, or False."""
+
+    def entries():
+        logged = query("log last", num=1000, level="info", channel="audit")
+        return [
+            [entry["priority"], entry["message"].partition(" entity=")[2]]
+            for entry in logged
+            if "client.reader" in entry["message"] and pool in entry["message"]
+        ]
+
+    code = command("reader", {"prefix": "osd pool create", "pool": pool})["code"]
+    return code == -errno.EACCES and becomes_true(entries) and entries()
+
+
 CALLS = {
     "tell": tell,
     "first_config": first_config,
@@ -104,4 +119,5 @@ CALLS = {
     "revoke_caps": revoke_caps,
     "lists_service": lists_service,
     "follows_log": follows_log,
+    "audit_denial": audit_denial,
 }

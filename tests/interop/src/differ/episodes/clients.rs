@@ -12,6 +12,7 @@ pub(super) const EPISODES: &[Episode] = &[
     |draw| vec![call("revoke_caps", &[draw.name])],
     |draw| vec![call("lists_service", &[draw.name])],
     |draw| vec![call("follows_log", &[draw.name])],
+    |draw| vec![call("audit_denial", &[draw.name])],
     |draw| usage(draw.name),
 ];
 
