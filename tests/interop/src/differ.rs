@@ -33,6 +33,9 @@ use crate::runner::{World, note};
 /// Without daemons, a step that takes longer is reported.
 const SLOW_STEP: Duration = Duration::from_secs(2);
 
+/// With a `--total` of at least this many steps, unexplained coverage fails the run.
+const FULL_COVERAGE_STEPS: usize = 100_000;
+
 #[derive(Debug, clap::Args)]
 pub(crate) struct Options {
     /// The Ceph release to compare with: 16, 18 or 20.
@@ -45,6 +48,7 @@ pub(crate) struct Options {
     #[arg(long, default_value_t = 1)]
     seeds: u32,
     /// Continue with further seeds until this many steps have run in all. A crash of ceph-mon ends a seed early.
+    /// From 100,000 on, a command that is listed as `UNEXPLAINED` fails the run.
     #[arg(long, default_value_t = 0, value_name = "STEPS")]
     total: usize,
     /// Steps per seed. The last live episode runs to its end.
@@ -88,7 +92,7 @@ pub(crate) struct Options {
     replay: Option<PathBuf>,
 }
 
-/// Runs the tester and prints the differences. Returns `true` if there were none.
+/// Runs the tester and prints the differences. Returns `true` if there were none, and a long run covered all commands.
 pub(crate) fn run(binary: &Path, roots: &Path, options: &Options) -> Result<bool> {
     let ceph_root = CephRoot::find(roots, options.release).map_err(|why| anyhow!(why))?;
     let setup = Setup {
@@ -144,7 +148,13 @@ pub(crate) fn run(binary: &Path, roots: &Path, options: &Options) -> Result<bool
         }
     }
     println!("{coverage}{} kinds of differences", kinds.len());
-    Ok(kinds.is_empty())
+    let lacks_coverage = options.total >= FULL_COVERAGE_STEPS && !coverage.is_explained();
+    if lacks_coverage {
+        println!(
+            "some commands are UNEXPLAINED: generate the missing result, or add a reason to explained.rs"
+        );
+    }
+    Ok(kinds.is_empty() && !lacks_coverage)
 }
 
 /// The steps to generate for each seed, and where to save a failure, as in [`Options`].

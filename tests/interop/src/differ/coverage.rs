@@ -46,6 +46,14 @@ impl Coverage {
         self.steps
     }
 
+    /// Whether every command has both succeeded and failed, or has a reason not to.
+    pub(super) fn is_explained(&self) -> bool {
+        self.commands.iter().all(|(name, seen)| {
+            (seen.succeeded || explained::why_no_success(name).is_some())
+                && (seen.failed || explained::why_no_failure(name, seen.has_parameters).is_some())
+        })
+    }
+
     /// Lists the commands that lack a result, with a line for each reason.
     fn list_missing(&self, has: fn(&Seen) -> bool, why: fn(&str, &Seen) -> Option<&'static str>) -> String {
         let mut by_reason: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
@@ -69,5 +77,29 @@ impl fmt::Display for Coverage {
             |name, seen| explained::why_no_failure(name, seen.has_parameters),
         );
         write!(f, "never seen to succeed:\n{no_success}never seen to fail, except for caps:\n{no_failure}")
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_command_needs_a_success_and_a_failure_or_a_reason() {
+        let is_explained = |prefix: &str, codes: &[i32]| {
+            let mut coverage = Coverage::default();
+            coverage.expect([(prefix, true)].into_iter());
+            for &code in codes {
+                coverage.count(&Step::command(json!({"prefix": prefix})), &Outcome::Same { code });
+            }
+            coverage.is_explained()
+        };
+        assert!(is_explained("osd out", &[0, -22]));
+        assert!(!is_explained("osd out", &[-22]));
+        assert!(!is_explained("osd out", &[0, ACCESS_DENIED]));
+        assert!(is_explained("df", &[0]));
+        assert!(is_explained("pg repeer", &[-22]));
     }
 }
