@@ -25,6 +25,8 @@ pub(crate) fn soak(report: &mut Report) -> Result<()> {
         let mut differ = |mode: &[&str]| interop::differ(&[common.as_slice(), mode].concat(), report);
         differ(&["--total", "100000"])?;
         differ(&["--live", "--all-episodes", "--seeds", "2", "--frozen", "1000"])?;
+        differ(&["--live", "--all-episodes", "--quorum"])?;
+        differ(&["--live", "--all-episodes", "--quorum", "--mixed", "c"])?;
         differ(&["--quorum", "--total", "3000"])?;
         differ(&["--batched", "--total", "10000"])?;
         for name in ["a", "c"] {
