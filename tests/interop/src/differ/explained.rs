@@ -67,6 +67,21 @@ const OWN_OUTPUT: &[(&[&str], &str)] = &[
     (&["df", "osd last-stat-seq", "osd pool availability-status"], "it has statistics that change over time"),
 ];
 
+/// Health checks that are not compared.
+const HEALTH_NOT_COMPARED: &[(&[&str], &str)] = &[
+    (&["MON_DISK_CRIT", "MON_DISK_LOW"], "it depends on the host's free space when each monitor looks"),
+    (&["MON_DISK_SLOW"], "it depends on the host's load, and ceph-mon does not have it"),
+    (&["MON_CLOCK_SKEW"], "on a busy host a delayed message looks like a skew"),
+    (&["MON_NETSPLIT"], "after a restart it depends on timing, and moncluster counts other links"),
+    (&["MGR_DOWN"], "it is raised, and becomes an error, after a time that differs between the clusters"),
+    (
+        &["AUTH_BAD_CAPS"],
+        "after the caps are repaired, ceph-mon 16 and 18 keep it until the next auth change",
+    ),
+    (&["OSD_NO_DOWN_OUT_INTERVAL"], "ceph-mon raises it only at a later tick"),
+    (&["POOL_ERASURE_CODE_MISMATCH"], "ceph-mon does not have it"),
+];
+
 /// Steps that moncluster rejects and ceph-mon accepts: the start of the prefix, and a part of moncluster's message.
 const REJECTED_ON_PURPOSE: &[(&str, &str)] = &[
     ("osd new", "the input is not valid JSON"),
@@ -323,6 +338,10 @@ pub(super) fn has_varying_text(prefix: &str) -> bool {
 /// Whether the XML output of a command has elements that only one cluster has. The case `shapes::xml` covers these.
 pub(super) fn has_varying_xml(prefix: &str) -> bool {
     ["health", "config-key dump"].contains(&prefix)
+}
+
+pub(super) fn is_compared_check(code: &str) -> bool {
+    !HEALTH_NOT_COMPARED.iter().any(|(codes, _)| codes.contains(&code))
 }
 
 pub(super) fn has_own_output(prefix: &str) -> bool {

@@ -5,6 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use anyhow::{Context, Result};
 use serde_json::{Map, Value, json};
 
+use super::explained;
+
 /// Fields with times, epochs, addresses, process IDs and secrets.
 const VARYING: &[&str] = &[
     "addr",
@@ -47,10 +49,6 @@ const VARYING: &[&str] = &[
     "up_from",
     "up_thru",
 ];
-
-/// Health checks that depend on the host, that ceph-mon raises only at a later tick, or that it does not have.
-const HEALTH_NOT_COMPARED: &[&str] =
-    &["AUTH_", "MGR_", "MON_", "OSD_NO_DOWN_OUT_INTERVAL", "POOL_ERASURE_CODE_MISMATCH"];
 
 /// The compared fields of the MgrMap, besides the names of the standbys.
 const MGR_MAP_COMPARED: &[&str] =
@@ -124,8 +122,7 @@ pub(super) fn normalise(command: &str, mut json: Value) -> Value {
     match command {
         "health" => {
             let checks = json["checks"].as_object().into_iter().flatten();
-            let checks =
-                checks.filter(|(code, _)| !HEALTH_NOT_COMPARED.iter().any(|start| code.starts_with(start)));
+            let checks = checks.filter(|(code, _)| explained::is_compared_check(code));
             return checks
                 .map(|(code, check)| (code.clone(), json!([check["severity"], check["muted"]])))
                 .collect();
@@ -280,6 +277,18 @@ mod tests {
         };
         assert!(queued(&[1, 2]).mismatch(&queued(&[1]), &[]).is_none());
         assert!(queued(&[1]).mismatch(&queued(&[]), &[]).is_some());
+    }
+
+    #[test]
+    fn health_checks_are_excluded_by_their_whole_code() {
+        let check = json!({"severity": "HEALTH_WARN", "muted": false});
+        let checks =
+            json!({"MON_DISK_LOW": check, "MON_DOWN": check, "MGR_DOWN": check, "MGR_MODULE_ERROR": check});
+        let compared = json!(["HEALTH_WARN", false]);
+        assert_eq!(
+            normalise("health", json!({"checks": checks})),
+            json!({"MGR_MODULE_ERROR": compared, "MON_DOWN": compared})
+        );
     }
 
     #[test]
