@@ -82,7 +82,9 @@ impl Consensus {
         let all = all + rtt * ROUND_TRIPS_PER_TIMEOUT;
         self.elector.slack = all;
         // Half of the slack is the two fsyncs that a better candidate needs to answer a proposal with its own.
-        self.elector.vote_delay = if own.is_zero() { own } else { (own + self.config.election_timeout) / 2 };
+        let syncs = if own.is_zero() { own } else { (own + self.config.election_timeout) / 2 };
+        // Between distant sites its proposal can also arrive up to a round trip after another one.
+        self.elector.vote_delay = syncs + rtt;
         // Distance delays a leader's heartbeats, but does not widen the gaps between them.
         self.paxos.set_slack(leader.unwrap_or(all), rtt);
         self.review_reelection(now);

@@ -177,7 +177,7 @@ pub(crate) struct Elector {
     ignored_proposal: Option<IgnoredProposal>,
     /// Timeout extension for slow disks and links.
     pub(crate) slack: Duration,
-    /// How long a vote waits for a better candidate. Zero unless the local disk is slow.
+    /// How long a vote waits for a better candidate. Zero unless the local disk is slow or a peer is distant.
     pub(crate) vote_delay: Duration,
     /// The first election epoch of this process, until it has been in a quorum.
     cold_start: Option<Epoch>,
