@@ -238,7 +238,14 @@ impl Pair {
             let found = batched.flush(&self.moncluster.state, &self.ignored)?;
             return Ok(found.map_or(Outcome::Same { code: 0 }, |found| Outcome::Diverged(difference(found))));
         }
-        let moncluster = self.moncluster.run(step)?;
+        let moncluster = match self.moncluster.run(step) {
+            Ok(reply) => reply,
+            // A daemon may hang with either monitor. If it does, ceph-mon's failure is the one reported.
+            Err(error) if self.is_live && error.is::<Failed>() => {
+                return self.ceph_mon.run(step).and(Err(error));
+            }
+            Err(error) => return Err(error),
+        };
         if let Some(batched) = self.batched.as_mut().filter(|_| !self.queries.contains(&step.name())) {
             batched.push(step, &moncluster)?;
         }
