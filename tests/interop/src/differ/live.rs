@@ -25,7 +25,9 @@ pub(super) fn settings(release: u8) -> Result<String> {
     // On either monitor, a starting MDS of 16 may take a dentry for corrupt because it has not loaded the snapshot table
     // yet (Ceph's issue 64058).
     let workaround = if release == 16 { "mds go bad corrupt dentry = false\n" } else { "" };
-    Ok(format!("{}{own}mon mgr beacon grace = {}\n{workaround}", daemons::SETTINGS, mgr_beacon_grace_s()?))
+    // A service daemon may register again while it shuts down (`MgrClient::ms_handle_reset`), and then stays for this grace.
+    let graces = format!("mgr service beacon grace = 20\nmon mgr beacon grace = {}\n", mgr_beacon_grace_s()?);
+    Ok(format!("{}{own}{graces}{workaround}", daemons::SETTINGS))
 }
 
 /// Returns an hour, so that a frozen manager stays active, or less on a machine that has just booted. ceph-mon subtracts

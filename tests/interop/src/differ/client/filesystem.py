@@ -1,9 +1,10 @@
 """Calls on CephFS and its MDS daemons."""
+import json
 import os
 
 import cephfs
 
-from common import CONF, becomes_true, query
+from common import CONF, admin_socket, becomes_true, query
 
 mounts = []
 
@@ -38,6 +39,12 @@ def has_mds_state(_, name, state):
     return becomes_true(lambda: current() == state)
 
 
+def flush_journal(_, name):
+    """Has an MDS flush its journal, and returns the result code."""
+    path = os.path.join(os.path.dirname(CONF), f"mds.{name}", "asok")
+    return json.loads(admin_socket(path, {"prefix": "flush journal", "format": "json"}))["return_code"]
+
+
 def remove_cephfs_snap(_, name):
     """Returns whether the removal comes to reach the data pool. The MDS tells the monitor only at its next tick."""
 
@@ -51,6 +58,7 @@ def remove_cephfs_snap(_, name):
 
 CALLS = {
     "unmount": unmount,
+    "flush_journal": flush_journal,
     "write_file": write_file,
     "has_mds_state": has_mds_state,
     "remove_cephfs_snap": remove_cephfs_snap,

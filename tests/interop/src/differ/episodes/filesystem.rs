@@ -129,6 +129,8 @@ fn stopped_and_started(text: &str) -> Vec<Step> {
         set("down", "false"),
         has_state("m", ACTIVE),
         write(text),
+        // With either monitor, an MDS that replays this first journal segment hangs in a later rename.
+        call("flush_journal", &["m"]),
     ]
 }
 
