@@ -147,10 +147,11 @@ fn class_mask(draw: &mut Draw<'_>) -> Vec<Step> {
     steps
 }
 
+/// The OSD stops first: ceph-mon 16 does not trim past the last beacon of an OSD that was out already.
 fn trimmed_while_down(draw: &mut Draw<'_>) -> Vec<Step> {
     let steps = vec![
-        on_osd("osd out", draw.osd),
         draw.event(Event::Stop),
+        on_osd("osd out", draw.osd),
         call("trims_maps", &[]),
         draw.event(Event::Start),
         on_osd("osd in", draw.osd),
