@@ -1,5 +1,7 @@
 //! Numbered versions of a service in the store.
 
+use std::fmt::Display;
+
 use bytes::Bytes;
 use mon_types::encode::{Decode, DecodeError};
 use mon_types::id::Version;
@@ -69,25 +71,22 @@ pub(crate) fn read_optional<T: Decode>(
     prefix: &str,
     key: &str,
 ) -> Result<Option<T>, Halt> {
-    let Some(bytes): Option<Bytes> = store.read(prefix, key)? else { return Ok(None) };
-    match T::from_bytes(&bytes) {
-        Ok(value) => Ok(Some(value)),
-        Err(error) => Err(StoreError::undecodable(prefix, key, &error).into()),
-    }
+    let decoded = store.read(prefix, key)?.map(|bytes| T::from_bytes(&bytes)).transpose();
+    Ok(decoded.map_err(|error| StoreError::undecodable(prefix, key, &error))?)
 }
 
-/// Reads the map of an epoch that a command names; `None` if it does not exist. A map that does not decode fails only
-/// the command: a much older release may have stored it.
+/// Reads the map of an epoch that a command names; `None` if it does not exist.
 pub(crate) fn read_old_map<T: Decode>(
     store: &dyn KvRead,
     prefix: &str,
     epoch: &str,
 ) -> Result<Option<T>, Failure> {
-    let Some(bytes): Option<Bytes> = store.read(prefix, epoch)? else { return Ok(None) };
-    match T::from_bytes(&bytes) {
-        Ok(map) => Ok(Some(map)),
-        Err(error) => {
-            Err(Failure::refused(Errno::EIO, format!("cannot decode the map of epoch {epoch}: {error}")))
-        }
-    }
+    let decoded = store.read(prefix, epoch)?.map(|bytes| T::from_bytes(&bytes)).transpose();
+    decoded.map_err(|error| undecodable_map(epoch, &error))
+}
+
+/// Returns the reply to a command that names an epoch whose map does not decode. Only the command fails: a much older
+/// release may have stored the map, and no decision of the monitor depends on it.
+pub(crate) fn undecodable_map(epoch: impl Display, error: &DecodeError) -> Failure {
+    Failure::refused(Errno::EIO, format!("cannot decode the map of epoch {epoch}: {error}"))
 }

@@ -5,7 +5,7 @@ use std::ops::RangeInclusive;
 use bytes::Bytes;
 use mon_osdmap::Incremental;
 use mon_types::caps::Access;
-use mon_types::encode::Decode;
+use mon_types::encode::{Decode, DecodeError};
 use mon_types::features::Features;
 use mon_types::id::{Fsid, Version};
 use mon_types::kv::{KvRead, StoreError};
@@ -191,8 +191,7 @@ impl<'a> MapSource<'a> {
         }
     }
 
-    /// Returns a full map, encoded for a peer with the features `reader`. An old map that does not decode is returned
-    /// as stored: Ceph's decoders accept the encodings from before Luminous.
+    /// Returns a full map, encoded for a peer with the features `reader`.
     pub(in crate::service::osd) fn full_map(&self, reader: Features, epoch: Version) -> Result<Bytes, Halt> {
         if self.can_send_as_stored(reader)
             && let Some(stored) = self.read_stored_full_map(epoch)?
@@ -204,9 +203,7 @@ impl<'a> MapSource<'a> {
         }
         match load::read_old_full_map(self.store, epoch)? {
             Ok(map) => Ok(map.to_bytes_for(reader).into()),
-            Err(error) => self
-                .read_stored_full_map(epoch)?
-                .ok_or_else(|| StoreError::undecodable(Osd::NAME, &format!("full_{epoch}"), &error).into()),
+            Err(error) => send_as_stored(self.read_stored_full_map(epoch)?, &format!("full_{epoch}"), &error),
         }
     }
 
@@ -234,13 +231,40 @@ impl<'a> MapSource<'a> {
         if self.can_send_as_stored(reader) {
             return Ok(stored);
         }
-        // Like a full map, an incremental that does not decode is sent as stored.
-        let encoded = Incremental::from_bytes(&stored).and_then(|inc| inc.to_bytes_for(reader));
-        Ok(encoded.map_or(stored, Bytes::from))
+        match Incremental::from_bytes(&stored).and_then(|inc| inc.to_bytes_for(reader)) {
+            Ok(encoded) => Ok(encoded.into()),
+            Err(error) => send_as_stored(Some(stored), &key, &error),
+        }
     }
 
     /// Whether maps can be sent as stored, without re-encoding. No map is encoded with more features than the newest.
     pub(super) fn can_send_as_stored(&self, reader: Features) -> bool {
         reader.contains(self.osd.map.encode_features())
+    }
+}
+
+/// Returns the stored bytes of a map that does not decode. Ceph's decoders accept more: encodings from before
+/// Luminous, and names that are not UTF-8. A wrong CRC means that the store is damaged.
+fn send_as_stored(stored: Option<Bytes>, key: &str, error: &DecodeError) -> Result<Bytes, Halt> {
+    match stored {
+        Some(stored) if !matches!(error, DecodeError::Checksum { .. }) => Ok(stored),
+        _ => Err(StoreError::undecodable(Osd::NAME, key, error).into()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use mon_osdmap::OsdMap;
+    use mon_types::release::Release;
+
+    use super::*;
+
+    #[test]
+    fn a_map_with_a_wrong_crc_is_not_sent() {
+        let mut stored = OsdMap::default().to_bytes_for(Features::all(Release::Reef));
+        *stored.last_mut().unwrap() ^= 1;
+        let error = OsdMap::from_bytes(&stored).unwrap_err();
+        assert_eq!(error, DecodeError::Checksum { what: "OSDMap" });
+        assert!(send_as_stored(Some(stored.into()), "full_1", &error).is_err());
     }
 }

@@ -10,9 +10,10 @@ use super::load;
 use super::messages::{MAPS_MAX, MapSource};
 use crate::effect::Halt;
 use crate::service::View;
-use crate::service::request::{Errno, Failure, Requester};
+use crate::service::request::{Failure, Requester};
 use crate::service::session::Session;
 use crate::service::topic::Topic;
+use crate::service::versions::undecodable_map;
 
 pub(crate) const OSDMAP_TOPIC: &str = "osdmap";
 
@@ -81,9 +82,9 @@ pub(in crate::service::osd) fn map_at(view: &View<'_>, epoch: Version) -> Result
         return Ok(Some(view.maps.osd.map.clone()));
     }
     match versions.first <= epoch && epoch < versions.last {
-        true => load::read_old_full_map(view.store, epoch)?.map(Some).map_err(|error| {
-            Failure::refused(Errno::EIO, format!("cannot decode the map of epoch {epoch}: {error}"))
-        }),
+        true => load::read_old_full_map(view.store, epoch)?
+            .map(Some)
+            .map_err(|error| undecodable_map(epoch, &error)),
         false => Ok(None),
     }
 }
