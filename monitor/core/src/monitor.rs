@@ -56,10 +56,11 @@ impl Monitor {
     /// # Errors
     /// If the store is damaged, needs a newer release, or belongs to another monitor.
     pub fn new(identity: Identity, config: Config, seed: [u8; 32], store: &dyn KvRead) -> Result<Self, Halt> {
+        let mut effects = Effects::default();
         Ok(Self {
-            operations: Operations::new(&identity, &config, seed, store)?,
+            operations: Operations::new(&identity, &config, seed, store, &mut effects)?,
             consensus: Consensus::new(identity, config, seed, store)?,
-            effects: Effects::default(),
+            effects,
             proposed: false,
             halted: false,
         })

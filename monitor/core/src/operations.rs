@@ -66,7 +66,7 @@ use crate::bug::{self, Bug};
 use crate::command::table::Table;
 use crate::config::{Config, Identity, Settings};
 use crate::cx::Cx;
-use crate::effect::{Effect, Effects, Halt};
+use crate::effect::{Effect, Effects, Halt, Level};
 use crate::event::{DiskUse, RequestId};
 use crate::now::Now;
 use crate::quorum::{ConsensusCommand, QuorumView, ScrubReport};
@@ -139,7 +139,8 @@ pub struct Operations {
 }
 
 impl Operations {
-    /// Starts from the content of `store`. `seed` must be unpredictable: keys are generated from it.
+    /// Starts from the content of `store`. `seed` must be unpredictable: keys are generated from it. Warnings about
+    /// that content go to `out`.
     ///
     /// # Errors
     /// If the store is damaged.
@@ -148,9 +149,17 @@ impl Operations {
         config: &Config,
         seed: [u8; 32],
         store: &dyn KvRead,
+        out: &mut Effects,
     ) -> Result<Self, Halt> {
         let mut state = State::new(identity.clone(), settings(config), seed);
-        state.load(&mut Cx { now: Now::default(), store, out: &mut Effects::default() })?;
+        let mut loaded = Effects::default();
+        state.load(&mut Cx { now: Now::default(), store, out: &mut loaded })?;
+        // The other effects announce changes, and what the store held at startup is not new.
+        for warning in
+            loaded.drain().filter(|effect| matches!(effect, Effect::Log(Level::Warn | Level::Error, _)))
+        {
+            out.push(warning);
+        }
         Ok(Self {
             state,
             table: Table::for_release(identity.release),

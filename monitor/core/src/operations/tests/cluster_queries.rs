@@ -14,6 +14,7 @@ use serde_json::json;
 use super::failover::become_peon;
 use super::harness::{World, addrs, command_message};
 use super::manager::report;
+use crate::effect::{Effect, Effects, Level};
 
 #[test]
 fn versions_counts_the_daemons_of_the_service_map() {
@@ -115,5 +116,9 @@ fn a_manager_report_that_does_not_decode_is_ignored() {
     old.put("mgrstat", "900", ((1_u8, 1_u8), 0_u32).to_bytes());
     old.put_u64("mgrstat", "last_committed", 900);
     mon_store::KvStore::apply(&world.store, &[old], true).unwrap();
-    assert_eq!(world.restarted().unwrap().versions()["mgrstat"].0, 900);
+    let mut out = Effects::default();
+    assert_eq!(world.restarted_with(&mut out).unwrap().versions()["mgrstat"].0, 900);
+    let effects: Vec<_> = out.drain().collect();
+    let [Effect::Log(Level::Warn, warning)] = &effects[..] else { panic!("{effects:?}") };
+    assert!(warning.starts_with("ignoring the manager's report in mgrstat/900"), "{warning}");
 }

@@ -146,7 +146,7 @@ impl World {
         let options = options.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned()));
         config.services.options = options.collect();
         let identity = identity("a", release);
-        let services = Operations::new(&identity, &config, seed, &store).unwrap();
+        let services = Operations::new(&identity, &config, seed, &store, &mut Effects::default()).unwrap();
         let metadata: BTreeMap<_, _> = (0..3).map(|rank| (Rank(rank), identity.metadata.clone())).collect();
         let view = QuorumView {
             epoch: Epoch(4),
@@ -191,7 +191,12 @@ impl World {
 
     /// Returns the services of a new process on the same store.
     pub(super) fn restarted(&self) -> Result<Operations, Halt> {
-        Operations::new(&identity("a", Release::Tentacle), &Config::default(), [8; 32], &self.store)
+        self.restarted_with(&mut Effects::default())
+    }
+
+    /// Like [`Self::restarted`], and collects the warnings in `out`.
+    pub(super) fn restarted_with(&self, out: &mut Effects) -> Result<Operations, Halt> {
+        Operations::new(&identity("a", Release::Tentacle), &Config::default(), [8; 32], &self.store, out)
     }
 
     /// Calls into the services and applies their writes.

@@ -12,6 +12,7 @@ use super::harness::{World, fsid, identity};
 use super::stretch::run_all;
 use crate::command::table::Table;
 use crate::config::{Config, Identity};
+use crate::effect::Effects;
 use crate::operations::Operations;
 use crate::service::versions::read_optional;
 
@@ -153,7 +154,9 @@ fn squid_requires_aes256k_only_when_asked() {
 fn drop_in_image_of_19_2_6_requires_aes256k() {
     let mut world = World::of_release(Release::Squid);
     let identity = Identity { enables_point_release_features: true, ..identity("a", Release::Squid) };
-    world.services = Operations::new(&identity, &Config::default(), [9; 32], &world.store).unwrap();
+    world.services =
+        Operations::new(&identity, &Config::default(), [9; 32], &world.store, &mut Effects::default())
+            .unwrap();
     world.form_quorum();
     world.advance_secs(10);
     run_all(&mut world, &[json!({"prefix": "mon set", "name": "auth_service_cipher", "value": "aes256k"})]);
