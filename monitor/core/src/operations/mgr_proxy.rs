@@ -100,7 +100,7 @@ impl Operations {
         let need = Access::from_letters(&letters).unwrap_or(Access::ALL);
         let mut arguments = parsed.sent.to_json();
         let release = self.state.identity.release;
-        if !requester.may_run_at(release, service, name, &caps::arguments(&arguments), need) {
+        if !requester.may_run(release, service, name, &caps::arguments(&arguments), need) {
             return Some(Err(denied(requester, name)));
         }
         if flags.contains(Flags::OBSOLETE) {

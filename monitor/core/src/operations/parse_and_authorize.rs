@@ -153,5 +153,5 @@ pub(super) fn is_allowed(
 ) -> bool {
     let Some(need) = Access::from_letters(&desc.perm) else { return false };
     requester.caps.is_unlimited()
-        || requester.may_run_at(release, &desc.module, name, &caps::arguments(&sent.to_json()), need)
+        || requester.may_run(release, &desc.module, name, &caps::arguments(&sent.to_json()), need)
 }

@@ -266,5 +266,5 @@ fn is_allowed(requester: &Requester, name: &str, release: Release) -> bool {
         is_kv || topic(name).is_some_and(|(service, _)| [osd::Osd::NAME, fs::Fs::NAME].contains(&service));
     let is_exempt = matches!(name, "monmap" | "config") || (has_own_caps && release >= Release::Tentacle);
     (is_exempt || requester.may("mon", Access::READ))
-        && topic(name).is_none_or(|(_, topic)| (topic.allows)(requester, name))
+        && topic(name).is_none_or(|(_, topic)| (topic.allows)(requester, name, release))
 }

@@ -60,7 +60,7 @@ impl Operations {
         };
         let arguments = sent.to_json();
         let release = self.state.identity.release;
-        if !requester.may_run_at(release, "mon", prefix, &caps::arguments(&arguments), Access::ALL) {
+        if !requester.may_run(release, "mon", prefix, &caps::arguments(&arguments), Access::ALL) {
             let text = format!("insufficient caps: {} needs mon 'allow rwx' for tell", requester.entity);
             return Err(CommandReply::refused(Errno::EACCES, text));
         }

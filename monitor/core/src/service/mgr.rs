@@ -97,7 +97,7 @@ pub(crate) struct BeaconTracker {
 
 const TOPIC: Topic = Topic {
     name: "mgrmap",
-    allows: |_, _| true,
+    allows: |_, _, _| true,
     versions: |maps| Some(maps.mgr.versions).filter(|versions| versions.last.0 > 0),
     is_always_sent: false,
     only_if_changed: false,

@@ -62,7 +62,7 @@ pub(crate) struct MgrChecks {
 
 const TOPIC: Topic = Topic {
     name: "servicemap",
-    allows: |_, _| true,
+    allows: |_, _, _| true,
     versions: |maps| {
         let last = Version(maps.mgrstat.stat.service_map.epoch.into());
         (last.0 > 0).then_some(Versions { first: last, last })

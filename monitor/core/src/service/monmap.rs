@@ -80,7 +80,7 @@ pub(crate) const KEY_LEARNERS: &str = "learners";
 
 const TOPIC: Topic = Topic {
     name: "monmap",
-    allows: |_, _| true,
+    allows: |_, _, _| true,
     versions: |maps| {
         let last = Version(maps.monmap.map.epoch.0.into());
         (last.0 > 0).then_some(Versions { first: maps.monmap.versions.first, last })

@@ -259,24 +259,14 @@ impl Requester {
         self.socket.map(|socket| socket.ip())
     }
 
-    /// Whether the caps allow an operation that is not a command.
+    /// Whether the caps allow an operation that is not a command. Releases differ only in the commands that their
+    /// profiles grant.
     pub(crate) fn may(&self, service: &str, need: Access) -> bool {
-        self.may_run(service, "", &Default::default(), need)
-    }
-
-    /// Whether the caps allow a command with these arguments in every release. Later releases only add to profiles.
-    pub(crate) fn may_run(
-        &self,
-        service: &str,
-        command: &str,
-        args: &BTreeMap<String, String>,
-        need: Access,
-    ) -> bool {
-        self.may_run_at(Release::Pacific, service, command, args, need)
+        self.may_run(Release::Pacific, service, "", &Default::default(), need)
     }
 
     /// Whether the caps allow a command with these arguments, with the profiles of `release`.
-    pub(crate) fn may_run_at(
+    pub(crate) fn may_run(
         &self,
         release: Release,
         service: &str,

@@ -2,6 +2,7 @@
 
 use mon_types::id::Version;
 use mon_types::message::Message;
+use mon_types::release::Release;
 
 use super::request::Requester;
 use super::session::Session;
@@ -14,7 +15,7 @@ pub(crate) struct Topic {
     /// The topic name. For a family, the common prefix, which ends with a colon, dash or dot.
     pub(crate) name: &'static str,
     /// Whether a client may subscribe to this name.
-    pub(crate) allows: fn(&Requester, &str) -> bool,
+    pub(crate) allows: fn(&Requester, &str, Release) -> bool,
     /// Returns the available versions; `None` if nothing can be sent yet.
     pub(crate) versions: fn(&Maps) -> Option<Versions>,
     /// Whether the topic is sent even without a quorum, because it helps clients find one.

@@ -199,6 +199,19 @@ mod tests {
         }
     }
 
+    /// Checks of access to a service therefore need no release.
+    #[test]
+    fn later_releases_add_only_commands() {
+        for profile in ["mon", "osd", "mds", "mgr", "crash", "rbd", "fs-client", "read-write"] {
+            let services = |release| {
+                let mut scopes = expand(profile, &EntityName::mon(), release);
+                scopes.retain(|scope| !matches!(scope, Scope::Command { .. }));
+                scopes
+            };
+            assert_eq!(services(Release::Pacific), services(Release::Tentacle), "{profile}");
+        }
+    }
+
     #[test]
     fn unknown_profiles_are_empty() {
         let count = |profile: &str| expand(profile, &EntityName::mon(), Release::Tentacle).len();

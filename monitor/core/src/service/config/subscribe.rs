@@ -10,7 +10,7 @@ use crate::service::{Maps, Read, View};
 
 pub(super) const TOPIC: Topic = Topic {
     name: "config",
-    allows: |_, _| true,
+    allows: |_, _, _| true,
     versions: |maps| Some(maps.config.versions),
     // Clients need it to log in, before there is a quorum.
     is_always_sent: true,

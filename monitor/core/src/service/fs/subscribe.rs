@@ -20,7 +20,7 @@ use crate::service::topic::{Topic, Update};
 const fn topic(name: &'static str, update: Update) -> Topic {
     Topic {
         name,
-        allows: |requester, _| requester.may("mds", Access::READ),
+        allows: |requester, _, _| requester.may("mds", Access::READ),
         versions: |maps| Some(maps.fs.versions).filter(|versions| versions.last.0 > 0),
         is_always_sent: false,
         only_if_changed: false,

@@ -7,6 +7,7 @@ use std::ops::ControlFlow;
 use mon_types::caps::Access;
 use mon_types::id::Version;
 use mon_types::message::{MKVData, Message};
+use mon_types::release::Release;
 
 use super::{for_each_key, stored_version};
 use crate::bug::{self, Bug};
@@ -19,7 +20,9 @@ use crate::service::topic::Topic;
 pub(super) const TOPIC: Topic = Topic {
     name: "kv:",
     // ceph-mon 16 and 18 lack this check, and send all secrets to any client with `mon r`.
-    allows: |requester, name| name.strip_prefix("kv:").is_some_and(|prefix| may_get(requester, prefix)),
+    allows: |requester, name, release| {
+        name.strip_prefix("kv:").is_some_and(|prefix| may_get(requester, release, prefix))
+    },
     versions: |maps| Some(maps.kv.versions).filter(|versions| versions.last.0 > 0),
     is_always_sent: false,
     only_if_changed: false,
@@ -29,7 +32,7 @@ pub(super) const TOPIC: Topic = Topic {
 fn update(view: &View<'_>, session: &Session, name: &str, next: Version) -> Result<Vec<Message>, Halt> {
     let prefix = name.strip_prefix("kv:").unwrap_or_default();
     let mut updates = updates(view, prefix, next)?;
-    updates.retain_mut(|update| retain_permitted(&session.requester, update));
+    updates.retain_mut(|update| retain_permitted(&session.requester, view.identity.release, update));
     Ok(updates.into_iter().map(Message::from).collect())
 }
 
@@ -58,12 +61,12 @@ fn updates(view: &View<'_>, prefix: &str, next: Version) -> Result<Vec<MKVData>,
 
 /// Removes keys that the requester may not read. Returns whether there is anything left to send. Caps for one key do
 /// not include longer keys that begin with it.
-fn retain_permitted(requester: &Requester, update: &mut MKVData) -> bool {
-    update.data.retain(|key, _| may_get(requester, key) || bug::is_on(Bug::SubscriptionIgnoresCaps));
+fn retain_permitted(requester: &Requester, release: Release, update: &mut MKVData) -> bool {
+    update.data.retain(|key, _| may_get(requester, release, key) || bug::is_on(Bug::SubscriptionIgnoresCaps));
     !update.incremental || !update.data.is_empty()
 }
 
-fn may_get(requester: &Requester, key: &str) -> bool {
+fn may_get(requester: &Requester, release: Release, key: &str) -> bool {
     let args = BTreeMap::from([("key".to_owned(), key.to_owned())]);
-    requester.may_run("config-key", "config-key get", &args, Access::READ)
+    requester.may_run(release, "config-key", "config-key get", &args, Access::READ)
 }

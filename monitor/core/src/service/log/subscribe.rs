@@ -13,7 +13,7 @@ use crate::service::topic::Topic;
 
 pub(super) const TOPIC: Topic = Topic {
     name: "log-",
-    allows: |_, name| level(name).is_some(),
+    allows: |_, name, _| level(name).is_some(),
     versions: |maps| Some(maps.log.versions),
     is_always_sent: false,
     only_if_changed: false,

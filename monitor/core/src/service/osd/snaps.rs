@@ -39,7 +39,8 @@ pub(super) fn handle_remove_snaps(
     requester: &Requester,
     request: &MRemoveSnaps,
 ) -> Result<Prepared, Halt> {
-    if !requester.may_run("osd", "osd pool rmsnap", &BTreeMap::new(), Access::READ | Access::WRITE) {
+    let need = Access::READ | Access::WRITE;
+    if !requester.may_run(round.identity.release, "osd", "osd pool rmsnap", &BTreeMap::new(), need) {
         return Ok(Prepared::Unchanged(Answer::Nothing));
     }
     let mut has_changed = false;

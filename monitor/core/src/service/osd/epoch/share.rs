@@ -19,7 +19,7 @@ pub(crate) const OSDMAP_TOPIC: &str = "osdmap";
 
 pub(in crate::service::osd) const OSDMAP: Topic = Topic {
     name: OSDMAP_TOPIC,
-    allows: |requester, _| requester.may("osd", Access::READ),
+    allows: |requester, _, _| requester.may("osd", Access::READ),
     versions: |maps| Some(maps.osd.versions),
     is_always_sent: false,
     only_if_changed: false,

@@ -75,7 +75,7 @@ const LISTED_PER_POOL_MIN: u64 = 32;
 
 pub(in crate::service::osd) const TOPIC: Topic = Topic {
     name: "osd_pg_creates",
-    allows: |requester, _| requester.may("osd", Access::WRITE),
+    allows: |requester, _, _| requester.may("osd", Access::WRITE),
     // Nothing is due while no PG is being created, so most epochs skip these subscribers.
     versions: |maps| (!maps.osd.creating.pgs.is_empty()).then_some(maps.osd.versions),
     is_always_sent: false,

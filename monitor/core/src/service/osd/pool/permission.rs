@@ -16,7 +16,7 @@ const COMMAND: &str = "osd pool op unmanaged-snap";
 pub(super) fn may_snapshot(round: &mut Round<'_>, requester: &Requester, id: PoolId) -> bool {
     let name = round.next_osdmap().pool_name(id).map(|name| name.to_string());
     let args: BTreeMap<_, _> = name.iter().map(|name| ("poolname".to_owned(), name.clone())).collect();
-    if requester.may_run("osd", COMMAND, &args, Access::WRITE) {
+    if requester.may_run(round.identity.release, "osd", COMMAND, &args, Access::WRITE) {
         return true;
     }
     let known = round.maps.auth.keys.secrets.get(&requester.entity);
