@@ -158,7 +158,7 @@ fn only_daemons_log_in_without_a_key_if_the_cluster_requires_none() {
     let request = |name: &str| ClientHandshake::new(name.parse().unwrap(), CryptoKey::default()).request();
     let mut server = Server::new(&view);
     assert_eq!(rejected(server.request(METHOD_NONE, &request("osd.0"))), Rejection::Method(METHOD_NONE));
-    server.allow_unauthenticated_monitors = true;
+    server.allow_keyless_daemons = true;
     for name in ["osd.0", "mds.a", "mgr.x"] {
         assert!(matches!(server.request(METHOD_NONE, &request(name)), Step::NeedGlobalId), "{name}");
     }
@@ -177,7 +177,7 @@ fn unauthenticated_monitors_are_accepted_only_if_configured() {
     assert_eq!(payload[..], *b"\x01\x01\0\0\0\x01\0\0\0a\0\0\0\0\0\0\0\0");
     let mut server = Server::new(&view);
     assert_eq!(rejected(server.request(METHOD_NONE, &payload)), Rejection::Method(METHOD_NONE));
-    server.allow_unauthenticated_monitors = true;
+    server.allow_keyless_daemons = true;
     let authenticated = done(server.request(METHOD_NONE, &payload));
     assert!(authenticated.is_monitor && authenticated.session_key.is_none());
     assert_eq!((authenticated.global_id, authenticated.payload.len()), (GlobalId(0), 0));

@@ -14,6 +14,6 @@ impl Context<'_> {
             <(u8, EntityType)>::decode(&mut Reader::new(request)),
             Ok((_, EntityType::Mon | EntityType::Osd | EntityType::Mds | EntityType::Mgr))
         );
-        self.view.allow_none || (self.allow_unauthenticated_monitors && is_daemon)
+        self.view.allow_none || (self.allow_keyless_daemons && is_daemon)
     }
 }

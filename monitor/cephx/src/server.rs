@@ -43,7 +43,7 @@ pub struct Context<'a> {
     /// Whether the connection will be in secure mode, and needs a secret for it.
     pub secure: bool,
     /// Whether monitors and other daemons may connect without authentication (`auth_cluster_required = none`).
-    pub allow_unauthenticated_monitors: bool,
+    pub allow_keyless_daemons: bool,
     /// The source of challenges and keys.
     pub rng: &'a mut dyn CryptoRng,
 }
@@ -248,7 +248,7 @@ impl ServerHandshake {
                     }
                 }
             }
-            (METHOD_NONE, Some(AUTH_MODE_AUTHORIZER)) if context.allow_unauthenticated_monitors => {
+            (METHOD_NONE, Some(AUTH_MODE_AUTHORIZER)) if context.allow_keyless_daemons => {
                 let (_mode, entity) = <(u8, EntityName)>::decode(&mut Reader::new(payload))?;
                 self.claimant = Some(entity.clone());
                 match entity.kind {
@@ -263,7 +263,7 @@ impl ServerHandshake {
 
     fn start_monitor(&mut self, context: &mut Context<'_>, payload: &[u8]) -> Result<Step, Rejection> {
         self.claimant = Some(EntityName::mon());
-        if context.view.mon.key.is_empty() && !context.view.ready && !context.allow_unauthenticated_monitors {
+        if context.view.mon.key.is_empty() && !context.view.ready && !context.allow_keyless_daemons {
             return Err(Rejection::NotReady);
         }
         let received = decrypt_monitor_authorizer(context.view, payload)?;

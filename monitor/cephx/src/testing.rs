@@ -100,7 +100,7 @@ pub(crate) fn with_entity(
 pub(crate) struct Server<'a> {
     view: &'a AuthView,
     pub(crate) secure: bool,
-    pub(crate) allow_unauthenticated_monitors: bool,
+    pub(crate) allow_keyless_daemons: bool,
     handshake: ServerHandshake,
     rng: ChaCha8Rng,
 }
@@ -110,7 +110,7 @@ impl<'a> Server<'a> {
         Self {
             view,
             secure: true,
-            allow_unauthenticated_monitors: false,
+            allow_keyless_daemons: false,
             handshake: ServerHandshake::new(),
             rng: rng(),
         }
@@ -145,7 +145,7 @@ impl<'a> Server<'a> {
             view: self.view,
             wall: at(NOW),
             secure: self.secure,
-            allow_unauthenticated_monitors: self.allow_unauthenticated_monitors,
+            allow_keyless_daemons: self.allow_keyless_daemons,
             rng: &mut self.rng,
         };
         (&mut self.handshake, context)

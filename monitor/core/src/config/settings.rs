@@ -24,9 +24,9 @@ pub struct Settings {
     pub allow_insecure_reclaim: bool,
     /// Whether clients may connect without authentication. Default false (`auth_client_required`).
     pub allow_none: bool,
-    /// Whether monitors may connect without authentication. The handshake applies this, and a health check reports
-    /// it. Default false (`auth_cluster_required`).
-    pub allow_unauthenticated_monitors: bool,
+    /// Whether monitors and other daemons may connect without authentication. The handshake applies this, and a
+    /// health check reports it. Default false (`auth_cluster_required`).
+    pub allow_keyless_daemons: bool,
     /// Ticket lifetimes.
     pub ticket_ttl: TicketTtl,
     /// Number of global IDs reserved at a time. Default 10000 (`mon_globalid_prealloc`).
@@ -150,7 +150,7 @@ impl Default for Settings {
             emergency_allowed_ciphers: Vec::new(),
             allow_insecure_reclaim: false,
             allow_none: false,
-            allow_unauthenticated_monitors: false,
+            allow_keyless_daemons: false,
             ticket_ttl: TicketTtl::default(),
             global_id_block: 10_000,
             sessions_max: 128 << 10,

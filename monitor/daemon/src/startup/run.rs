@@ -262,7 +262,7 @@ fn service_settings(settings: &Settings, mon_key: &CryptoKey) -> ServiceSettings
         option_defaults: settings.options.below_database(),
         emergency_allowed_ciphers: settings.auth.emergency_allowed_ciphers.clone(),
         allow_none: !settings.auth.service_cephx,
-        allow_unauthenticated_monitors: !settings.auth.cluster_cephx,
+        allow_keyless_daemons: !settings.auth.cluster_cephx,
         sessions_max: settings.limits.client.sessions_max,
         operations_bytes_max: settings.limits.client_bytes_max,
         session_timeout: settings.limits.session_timeout,

@@ -205,7 +205,7 @@ fn a_ticket_is_renewed_with_the_pending_key_inside_a_session() {
         view: &view,
         wall: world.now.wall,
         secure: false,
-        allow_unauthenticated_monitors: false,
+        allow_keyless_daemons: false,
         rng: &mut server_rng,
     };
     let (name, id) = (EntityName::new(EntityType::Client, "x"), GlobalId(4101));

@@ -414,7 +414,7 @@ fn health_reports_monitors_without_authentication() {
     let detail = json!({"prefix": "health", "detail": "detail"});
     assert!(!world.text(&detail).contains("AUTH_NOT_REQUIRED"));
     world.services.state.settings.allow_none = true;
-    world.services.state.settings.allow_unauthenticated_monitors = true;
+    world.services.state.settings.allow_keyless_daemons = true;
     world.advance_secs(10);
     let text = world.text(&detail);
     let summary = "[WRN] AUTH_NOT_REQUIRED: mon a is open to everybody, without authentication\n";

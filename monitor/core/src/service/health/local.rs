@@ -115,7 +115,7 @@ fn check_auth_disabled(checks: &mut HealthCheckMap, name: &str, settings: &Setti
     let open = [
         (settings.allow_none, "auth_service_required", "any client that reaches its port has all rights"),
         (
-            settings.allow_unauthenticated_monitors,
+            settings.allow_keyless_daemons,
             "auth_cluster_required",
             "any peer that reaches its port can act as a monitor",
         ),
