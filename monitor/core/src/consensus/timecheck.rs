@@ -191,38 +191,39 @@ mod tests {
     use crate::effect::Effects;
     use crate::now::Now;
 
-    #[test]
-    fn a_skew_stays_while_the_next_round_runs() {
+    /// Starts a round at `at` on the leader of two monitors. The peon answers if its clock is given, in seconds.
+    fn round(timecheck: &mut Timecheck, at: Duration, peon_clock: Option<u32>) {
         let (store, mut out, config) = (MemoryStore::new(), Effects::default(), Config::default());
-        let mut cx = Cx { now: Now::default(), store: &store, out: &mut out };
+        let mut cx = Cx { now: Now { mono: at, ..Now::default() }, store: &store, out: &mut out };
         let addrs = AddrVec::msgr2(([127, 0, 0, 1], 3301).into());
         let peers = [(Rank(1), addrs.clone())];
+        timecheck.tick(&mut cx, &config, (Epoch(2), None), Rank(0), &peers);
+        if let Some(sec) = peon_clock {
+            let pong = message(TimeCheckOp::Pong, Epoch(2), timecheck.report().round, UTime { sec, nsec: 0 });
+            timecheck.handle(&mut cx, &config, (Rank(1), &addrs), Rank(0), &peers, pong);
+        }
+    }
+
+    #[test]
+    fn a_skew_stays_while_the_next_round_runs() {
         let mut timecheck = Timecheck::default();
-        timecheck.start(cx.now.mono, true);
-        timecheck.tick(&mut cx, &config, (Epoch(2), None), Rank(0), &peers);
-        let pong = message(TimeCheckOp::Pong, Epoch(2), 1, UTime { sec: 1, nsec: 0 });
-        timecheck.handle(&mut cx, &config, (Rank(1), &addrs), Rank(0), &peers, pong);
-        cx.now.mono = timecheck.next_deadline();
-        timecheck.tick(&mut cx, &config, (Epoch(2), None), Rank(0), &peers);
+        timecheck.start(Duration::ZERO, true);
+        round(&mut timecheck, Duration::ZERO, Some(1));
+        let next = timecheck.next_deadline();
+        round(&mut timecheck, next, None);
         assert_eq!(timecheck.report().round, 3);
         assert_eq!(timecheck.report().skews, BTreeMap::from([(Rank(0), 0.0), (Rank(1), 1.0)]));
     }
 
     #[test]
     fn a_skew_that_clears_is_checked_once_more_soon() {
-        let (store, mut out, config) = (MemoryStore::new(), Effects::default(), Config::default());
-        let mut cx = Cx { now: Now::default(), store: &store, out: &mut out };
-        let addrs = AddrVec::msgr2(([127, 0, 0, 1], 3301).into());
-        let peers = [(Rank(1), addrs.clone())];
-        let mut timecheck = Timecheck::default();
-        timecheck.start(cx.now.mono, true);
+        let (mut timecheck, mut now, config) = (Timecheck::default(), Duration::ZERO, Config::default());
+        timecheck.start(now, true);
         let soon = config.timecheck_skew_interval;
         for (sec, pause) in [(1, soon), (1, soon * 2), (0, soon), (0, config.timecheck_interval)] {
-            timecheck.tick(&mut cx, &config, (Epoch(2), None), Rank(0), &peers);
-            let pong = message(TimeCheckOp::Pong, Epoch(2), timecheck.report().round, UTime { sec, nsec: 0 });
-            timecheck.handle(&mut cx, &config, (Rank(1), &addrs), Rank(0), &peers, pong);
-            cx.now.mono += pause;
-            assert_eq!(timecheck.next_deadline(), cx.now.mono);
+            round(&mut timecheck, now, Some(sec));
+            now += pause;
+            assert_eq!(timecheck.next_deadline(), now);
         }
     }
 
