@@ -36,7 +36,18 @@ impl OsdMap {
     /// support.
     #[must_use]
     pub fn to_bytes_for(&self, reader: Features) -> Vec<u8> {
-        let features = self.encode_features() & reader;
+        self.to_bytes_with(self.encode_features() & reader)
+    }
+
+    /// Returns whether `stored` is a monitor's encoding of this map, by its checksum. ceph-mon 18.2.0 and 18.2.1
+    /// write Reef's encoding also while `require_osd_release` is older.
+    #[must_use]
+    pub fn matches_stored(&self, stored: &[u8]) -> bool {
+        let matches = |features| Self::full_crc(&self.to_bytes_with(features)) == Self::full_crc(stored);
+        matches(self.encode_features()) || matches(self.encode_features() | SERVER_REEF)
+    }
+
+    fn to_bytes_with(&self, features: Features) -> Vec<u8> {
         let mut out = Vec::with_capacity(self.osds.len() * OSD_SIZE_TYPICAL);
         envelope(&mut out, 8, 7, |out| {
             self.encode_client_part(features, out);
@@ -341,5 +352,24 @@ fn decode_per_osd<T: Decode>(
 fn set_addrs(osd: &mut Osd, value: AddrVec, which: impl FnOnce(&mut OsdAddrs) -> &mut AddrVec) {
     if !value.0.is_empty() {
         *which(Arc::make_mut(&mut osd.addrs)) = value;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use mon_types::release::ReleaseNumber;
+
+    use super::*;
+
+    #[test]
+    fn early_reef_stores_its_own_encoding_of_a_quincy_map() {
+        let map = OsdMap { require_osd_release: ReleaseNumber(17), ..OsdMap::default() };
+        let early = map.to_bytes_with(features::of_release(ReleaseNumber(18)));
+        // The version of the client part follows the outer header.
+        assert_eq!((early[6], map.to_bytes()[6]), (10, 9));
+        let read = OsdMap::from_bytes(&early).unwrap();
+        assert!(read.matches_stored(&early) && read.matches_stored(&map.to_bytes()));
+        let other = OsdMap { full_ratio: 0.5, ..read };
+        assert!(!other.matches_stored(&early) && !other.matches_stored(&map.to_bytes()));
     }
 }

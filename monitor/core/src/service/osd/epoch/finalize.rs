@@ -124,8 +124,7 @@ fn check_base(round: &mut Round<'_>) -> Result<(), Halt> {
     }
     let base = &round.view.maps.osd;
     let stored = round.store.read(Osd::NAME, &format!("full_{}", base.versions.last))?;
-    let in_memory = base.map.to_bytes_for(base.map.encode_features());
-    if stored.is_some_and(|stored| OsdMap::full_crc(&stored) != OsdMap::full_crc(&in_memory)) {
+    if stored.is_some_and(|stored| !base.map.matches_stored(&stored)) {
         let text = format!("osdmap {} in memory differs from the stored one", base.map.epoch);
         return Err(Halt::Invariant(text));
     }
