@@ -176,6 +176,7 @@ impl Decode for Pool {
                 pool.pgp_num_target = pool.pgp_num;
                 pool.pg_num_pending = pool.pg_num;
                 pool.last_force_op_resend = pool.last_force_op_resend_prenautilus;
+                pool.pg_autoscale_mode = AutoscaleMode::Warn;
             }
             Ok(pool)
         })
@@ -291,7 +292,9 @@ mod tests {
             assert_eq!(bytes[0], version);
             let read = Pool::from_bytes(&bytes).unwrap();
             assert_eq!(read.peering_crush, (version >= 30).then_some(stretched));
-            assert_eq!(Pool { peering_crush: pool.peering_crush, ..read }, pool);
+            let pg_autoscale_mode = if version < 29 { AutoscaleMode::Warn } else { pool.pg_autoscale_mode };
+            let expected = Pool { pg_autoscale_mode, peering_crush: read.peering_crush, ..pool.clone() };
+            assert_eq!(read, expected);
         }
     }
 }
