@@ -14,7 +14,7 @@ use mon_osdmap::placement::{PgMapping, Placement};
 use mon_osdmap::pool::{Pool, PoolFlags};
 use mon_osdmap::{Incremental, OsdId, OsdMap, Pending, PgId, PoolId};
 use mon_types::caps::Access;
-use mon_types::encode::{Decode, Encode};
+use mon_types::encode::{Decode, DecodeError, Encode, Reader};
 use mon_types::entity::EntityType;
 use mon_types::id::{MapEpoch, Version};
 use mon_types::message::opaque::Versioned;
@@ -32,7 +32,7 @@ use crate::service::topic::Topic;
 use crate::service::{Round, View};
 
 /// The value of `osd_pg_creating/creating`.
-#[derive(Debug, Clone, Default, PartialEq, Encode, Decode)]
+#[derive(Debug, Clone, Default, PartialEq, Encode)]
 #[denc(version = 3, compat = 1)]
 pub(crate) struct Creating {
     /// Pools that changed up to this epoch have been scanned.
@@ -214,7 +214,33 @@ impl Creating {
     }
 }
 
+impl Decode for Creating {
+    /// Also accepts version 2, which stays in the store of a cluster upgraded from Nautilus until its next epoch.
+    fn decode(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
+        input.envelope("creating_pgs_t", 3, |version, input| {
+            let last_scan_epoch = Decode::decode(input)?;
+            let pgs = if version >= 3 {
+                Decode::decode(input)?
+            } else {
+                let old = BTreeMap::<PgId, (MapEpoch, UTime)>::decode(input)?.into_iter();
+                old.map(|(pg, (epoch, stamp))| (pg, Arc::new(CreatingPg::unmapped(epoch, stamp)))).collect()
+            };
+            Ok(Self {
+                last_scan_epoch,
+                pgs,
+                created_pools: Decode::decode(input)?,
+                queue: Decode::decode(input)?,
+            })
+        })
+    }
+}
+
 impl CreatingPg {
+    /// Builds an entry without mapping and history. The next epoch adds both.
+    fn unmapped(epoch: MapEpoch, stamp: UTime) -> Self {
+        Self { history: History::default(), ..Self::new(epoch, stamp, PgMapping::default()) }
+    }
+
     fn new(epoch: MapEpoch, stamp: UTime, placed: PgMapping) -> Self {
         let mut entry = Self {
             create_epoch: epoch,
@@ -237,6 +263,10 @@ impl CreatingPg {
 /// Updates a PG's mapping. A change ends the current interval, which is recorded because it may have accepted
 /// writes.
 fn update_mapping(entry: &mut Arc<CreatingPg>, before: &OsdMap, next: &OsdMap, pg: PgId, placed: &PgMapping) {
+    if entry.history == History::default() {
+        *entry = Arc::new(CreatingPg::new(entry.create_epoch, entry.create_stamp, placed.clone()));
+        return;
+    }
     let mut now = CreatingPg::clone(entry);
     now.set_mapping(placed);
     let pools = (before.pool(pg.pool), next.pool(pg.pool));
@@ -358,6 +388,30 @@ mod tests {
             resend_epochs.push(map.pool(PoolId(1)).unwrap().last_force_op_resend.0);
         }
         assert_eq!(resend_epochs, [0, 0, 3, 3]);
+    }
+
+    #[test]
+    fn pgs_that_nautilus_listed_get_a_history() {
+        let (pg, epoch, stamp) = (PgId::new(PoolId(1), 0), MapEpoch(1), UTime::default());
+        let mut stored = Vec::new();
+        mon_types::encode::envelope(&mut stored, 2, 1, |out| {
+            epoch.encode(out);
+            BTreeMap::from([(pg, (epoch, stamp))]).encode(out);
+            BTreeSet::from([pg.pool]).encode(out);
+            0u32.encode(out);
+        });
+        let list = Creating::from_bytes(&stored).unwrap();
+        // No OSD is told to create a PG without its history.
+        assert_eq!(list.by_primary(), BTreeMap::from([(OsdId(-1), vec![pg])]));
+
+        let mut inc = Incremental::after(&OsdMap::default());
+        inc.new_pools
+            .insert(pg.pool, Pool { pg_num: 1, pgp_num: 1, flags: PoolFlags::CREATING, ..Pool::default() });
+        let map = OsdMap::default().apply(&inc).unwrap();
+        let mut inc = Incremental::after(&map);
+        let next = map.apply(&inc).unwrap();
+        let list = list.advance(&map, &next, (&BTreeSet::new(), &[]), true, &mut inc);
+        assert_eq!(list.pgs[&pg].history, History::new(epoch, stamp));
     }
 
     #[test]
