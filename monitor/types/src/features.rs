@@ -34,7 +34,7 @@ impl Features {
     /// The features that a Pacific quorum requires of a member (bits 2, 14, 16, 20, 21, 28, 39, 57, 61).
     const REQUIRED_PACIFIC: Self = Self(0x2200_0080_1031_4004);
     /// Subscriptions need no renewal and no acknowledgement.
-    pub const MON_STATEFUL_SUB: Self = Self(1 << 57 | 1 << 39);
+    pub const MON_STATEFUL_SUB: Self = Self(1 << 57);
     /// The monmap has names.
     pub const MONNAMES: Self = Self(1 << 5);
     /// The monmap has a versioned encoding.

@@ -24,9 +24,7 @@ use mon_types::message::{
 use proptest::prelude::*;
 
 /// Types without a sample in a release's folder.
-const WITHOUT_SAMPLE: [&str; 4] = [
-    // Sent only to clients that are older than Jewel.
-    "MMonSubscribeAck",
+const WITHOUT_SAMPLE: [&str; 3] = [
     // No program of Ceph sends it. monitor/options/tests/messages.rs has a request and ceph-mon's reply.
     "MGetConfig",
     // These two are in `reports/`.

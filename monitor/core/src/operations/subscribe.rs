@@ -93,10 +93,8 @@ impl Operations {
                 allowed.push(name.clone());
             }
         }
-        if !Features(session.requester.features).contains(Features::MON_STATEFUL_SUB) {
-            let ack = MMonSubscribeAck { interval: INTERVAL_SECS, fsid: self.state.identity.fsid };
-            cx.out.reply(id, ack, None);
-        }
+        let needs_renewal = !Features(session.requester.features).contains(Features::MON_STATEFUL_SUB)
+            && subscribe.what.iter().any(|(name, item)| !item.is_onetime() && allowed.contains(name));
         for name in allowed {
             if let Some((service, _)) = topic(&name) {
                 self.state.sessions.note_subscriber(service, id);
@@ -105,6 +103,10 @@ impl Operations {
                 digest::SUBSCRIPTION => self.send_digests(cx),
                 name => self.update_subscriber(cx, id, name)?,
             }
+        }
+        if needs_renewal {
+            let ack = MMonSubscribeAck { interval: INTERVAL_SECS, fsid: self.state.identity.fsid };
+            cx.out.reply(id, ack, None);
         }
         Ok(())
     }

@@ -63,6 +63,24 @@ fn a_msgr1_client_gets_the_monmap_at_login_and_always_in_its_encoding() {
 }
 
 #[test]
+fn only_subscriptions_that_need_renewal_are_acknowledged() {
+    let mut world = World::of_release(Release::Reef);
+    let cases: [(u64, u8, &[&str]); 3] = [
+        (1 << 57, 0, &["MonMap", "SubscribeAck"]),
+        (1 << 57, SubscribeItem::ONETIME, &["MonMap"]),
+        (1 << 39, 0, &["MonMap"]),
+    ];
+    for (id, (missing, flags, expected)) in (1..).zip(cases) {
+        let features = Features::all(Release::Reef).without(Features(missing));
+        let session = open(&mut world, id, "any:10.0.0.9:0/78", features);
+        let what = [("monmap".to_owned(), SubscribeItem { start: Version(0), flags })].into();
+        world.client_send(session, 0, MMonSubscribe { what, hostname: String::new() });
+        let names: Vec<_> = world.take_replies(session).iter().map(|reply| reply.message.name()).collect();
+        assert_eq!(names, expected, "case {id}");
+    }
+}
+
+#[test]
 fn commands_are_described_in_the_form_of_the_client() {
     let signature = "orch ps name=dry_run,type=CephBool,req=false,positional=false".into();
     let managers = [CommandDesc { signature, ..CommandDesc::default() }];
