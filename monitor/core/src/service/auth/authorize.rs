@@ -82,14 +82,12 @@ fn authorize(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     Ok(Prepared::changed(reply))
 }
 
-/// Reads `PATH ACCESS [root_squash] ...`.
+/// Reads `PATH ACCESS [root_squash] ...`. A last path without an access is ignored (`AuthMonitor::prepare_command`).
 fn parse_grants(release: Release, fs: Option<&String>, words: &[&str]) -> Result<Vec<MdsGrant>, Failure> {
     let mut grants = Vec::new();
     let mut words = words.iter().copied().peekable();
     while let Some(path) = words.next() {
-        let Some(access) = words.next() else {
-            return Err(invalid("mds capability parse failed, stopped at '' of ''"));
-        };
+        let Some(access) = words.next() else { break };
         check_access(release, access)?;
         let root_squash = words.next_if_eq(&"root_squash").is_some();
         let mut text = format!("allow {access}");
@@ -332,6 +330,12 @@ mod tests {
     #[test]
     fn the_first_mds_grant_keeps_its_slash() {
         assert_eq!(authorized(["", "allow r", ""], &["/dir", "r"])[0], "allow r fsname=a path=/dir");
+    }
+
+    #[test]
+    fn a_last_path_without_an_access_is_ignored() {
+        assert_eq!(authorized(["", "", ""], &["/a", "rw", "/b"])[0], "allow rw fsname=a path=/a");
+        assert!(parse_grants(Release::Tentacle, None, &["/a"]).is_err());
     }
 
     #[test]
