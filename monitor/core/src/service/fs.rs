@@ -158,7 +158,8 @@ impl Service for Fs {
             }
         }
         let kept = round.option(opt::MON_MAX_MDSMAP_EPOCHS).unsigned_abs();
-        let version = committed.versions.advance(Self::NAME, value, kept, TRIM_MIN);
+        let batch = round.option(opt::PAXOS_SERVICE_TRIM_MIN).unsigned_abs();
+        let version = committed.versions.advance(Self::NAME, value, kept, batch);
         debug_assert_eq!(MapEpoch(version.0 as u32), epoch);
         value.put_version(Self::NAME, version, map.to_bytes());
         for (gid, told) in health.iter().filter(|(gid, _)| map.daemon(**gid).is_some()) {
@@ -183,5 +184,3 @@ fn update_quiesce_members(fs: &mut MdsMap) {
 }
 
 const HEALTH_PREFIX: &str = "mds_health";
-/// Number of surplus epochs that may accumulate before they are trimmed in one batch (`paxos_service_trim_min`).
-const TRIM_MIN: u64 = 250;

@@ -48,7 +48,7 @@ options! {
     MON_MIN_OSDMAP_EPOCHS: i64 = ceph("mon_min_osdmap_epochs", "Minimum number of OSD map epochs to keep");
     MON_OSD_FORCE_TRIM_TO: i64 = ceph("mon_osd_force_trim_to", "Trim OSD maps up to this epoch even if PGs are not clean; 0: off");
     MON_DEBUG_BLOCK_OSDMAP_TRIM: bool = ceph("mon_debug_block_osdmap_trim", "Never trim OSD maps");
-    PAXOS_SERVICE_TRIM_MIN: i64 = ceph("paxos_service_trim_min", "Minimum OSD map epochs to trim at once");
+    PAXOS_SERVICE_TRIM_MIN: i64 = ceph("paxos_service_trim_min", "Minimum OSD map or FSMap epochs to trim at once");
     PAXOS_SERVICE_TRIM_MAX: i64 = ceph("paxos_service_trim_max", "Maximum OSD map epochs to trim at once; 0: no limit");
     MON_OSDMAP_FULL_PRUNE_ENABLED: bool = ceph("mon_osdmap_full_prune_enabled", "Prune full OSD maps while trimming is held back");
     MON_OSDMAP_FULL_PRUNE_MIN: i64 = ceph("mon_osdmap_full_prune_min", "Number of OSD map epochs above which full maps are pruned");

@@ -59,3 +59,18 @@ fn status_lists_a_standby_replay_daemon_under_its_rank() {
     world.advance_secs(5);
     assert_eq!(world.json(json!({"prefix": "status"}))["fsmap"]["by_rank"][1]["status"], "up:standby-replay");
 }
+
+#[test]
+fn old_epochs_are_trimmed_in_batches_of_paxos_service_trim_min() {
+    let mut world = World::new();
+    for (name, value) in [("mon_max_mdsmap_epochs", "2"), ("paxos_service_trim_min", "5")] {
+        ok(&mut world, json!({"prefix": "config set", "who": "mon", "name": name, "value": value}));
+    }
+    create_fs(&mut world, "f");
+    let dump = json!({"prefix": "fs dump", "epoch": fs(&world).epoch.0});
+    assert_eq!(world.run(&dump).code, 0);
+    for _ in 0..10 {
+        assert_eq!(set(&mut world, "joinable", "true"), 0);
+    }
+    assert_eq!(world.run(&dump).code, -2);
+}
