@@ -4,6 +4,7 @@ pub mod arguments;
 pub(crate) mod columns;
 pub(crate) mod format;
 pub(crate) mod lenient;
+pub(crate) mod limits;
 pub mod parsed;
 pub mod raw;
 pub mod reply;

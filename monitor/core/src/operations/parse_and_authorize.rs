@@ -14,6 +14,7 @@ use super::operation::{Operation, Origin};
 use super::{Operations, audit};
 use crate::bug::{self, Bug};
 use crate::command::arguments::CommandError;
+use crate::command::limits;
 use crate::command::parsed::Parsed;
 use crate::command::raw::RawCommand;
 use crate::command::table::{CommandDesc, Flags, Form};
@@ -108,6 +109,8 @@ impl Operations {
             }
             return Err(unsupported::unsupported_reply(name));
         };
+        limits::check_names(name, &arguments)
+            .map_err(|error| CommandReply::refused(Errno::EINVAL, error.to_string()))?;
         Ok((Call { command, arguments, input, requester: requester.clone() }, sent))
     }
 

@@ -21,6 +21,7 @@ mod harness;
 mod health_checks;
 mod health_summary;
 mod jobs;
+mod limits;
 mod lockout;
 mod log_and_health;
 mod log_backlog;

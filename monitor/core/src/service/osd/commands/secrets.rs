@@ -5,9 +5,13 @@ use std::collections::BTreeMap;
 use serde_json::Value;
 
 use crate::command::lenient;
+use crate::command::limits::{NAME_BYTES_MAX, check_length};
 use crate::service::request::{Errno, Failure};
 
 const KNOWN_FIELDS: [&str; 4] = ["cephx_secret", "cephx_lockbox_secret", "dmcrypt_key", "crush_device_class"];
+
+/// Maximum size of the input, in bytes.
+const INPUT_BYTES_MAX: usize = 64 << 10;
 
 /// No `Debug`: these are secrets.
 pub(super) struct Secrets {
@@ -23,8 +27,11 @@ impl Secrets {
     /// Parses the input. Invalid input is rejected, whereas ceph-mon creates the OSD without any key. Errors never
     /// quote a value.
     pub(super) fn read(input: &[u8]) -> Result<Self, Failure> {
+        check_length("input", input.len(), INPUT_BYTES_MAX).map_err(|error| invalid(error.to_string()))?;
         let mut fields = parse_fields(input)?;
         let [key, lockbox, dmcrypt, device_class] = KNOWN_FIELDS.map(|name| fields.remove(name));
+        check_length("crush_device_class", device_class.as_ref().map_or(0, String::len), NAME_BYTES_MAX)
+            .map_err(|error| invalid(error.to_string()))?;
         if key.is_none() && (lockbox.is_some() || dmcrypt.is_some()) {
             return Err(invalid("requires a cephx secret."));
         }

@@ -1,0 +1,62 @@
+//! Size limits for names that commands store. Maps carry these names to every daemon and client, and ceph-mon has no
+//! limits for them.
+
+use super::arguments::Arguments;
+
+/// Maximum length of a name, in bytes.
+pub(crate) const NAME_BYTES_MAX: usize = 4096;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+#[error("'{what}' has {length} bytes; the limit is {max}")]
+pub(crate) struct TooLong {
+    what: &'static str,
+    length: usize,
+    max: usize,
+}
+
+pub(crate) fn check_length(what: &'static str, length: usize, max: usize) -> Result<(), TooLong> {
+    if length > max { Err(TooLong { what, length, max }) } else { Ok(()) }
+}
+
+/// Rejects a command that would store a name that is too long.
+pub(crate) fn check_names(command: &str, arguments: &Arguments) -> Result<(), TooLong> {
+    for &what in stored_names(command).iter().chain(&["operation_id"]) {
+        for text in arguments.text(what).into_iter().chain(arguments.texts(what)) {
+            check_length(what, text.len(), NAME_BYTES_MAX)?;
+        }
+    }
+    Ok(())
+}
+
+/// Returns the arguments that a command stores. Those that only select an object have no limit, so that a longer name
+/// from ceph-mon can be renamed or removed. Pools and entities are checked by their services.
+fn stored_names(command: &str) -> &'static [&'static str] {
+    match command {
+        "config set" => &["who", "name"],
+        "config-key set" | "config-key put" | "config-key cas" => &["key"],
+        "fs compat" => &["feature_str"],
+        "fs mirror peer_add" => &["uuid", "remote_cluster_spec", "remote_fs_name"],
+        "fs new" => &["fs_name", "set"],
+        "fs rename" => &["new_fs_name"],
+        "fs set" => &["val"],
+        "health mute" => &["code"],
+        "mgr module enable" => &["module"],
+        "mon add" => &["name", "location"],
+        "mon learner add"
+        | "osd crush rule create-erasure"
+        | "osd crush rule create-replicated"
+        | "osd crush rule create-simple" => &["name"],
+        "mon set_location"
+        | "osd crush add"
+        | "osd crush create-or-move"
+        | "osd crush link"
+        | "osd crush move"
+        | "osd crush set" => &["args"],
+        "osd crush add-bucket" => &["name", "args"],
+        "osd crush class create" | "osd crush set-device-class" => &["class"],
+        "osd crush class rename" | "osd crush rename-bucket" | "osd crush rule rename" => &["dstname"],
+        "osd pool create" => &["rule"],
+        "osd pool mksnap" => &["snap"],
+        _ => &[],
+    }
+}

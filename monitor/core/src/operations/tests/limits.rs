@@ -1,0 +1,84 @@
+//! Size limits for what commands and messages store.
+
+use mon_types::message::{MPoolOp, Message};
+use mon_types::release::Release;
+use serde_json::json;
+
+use super::harness::{World, fsid};
+use super::pool_guards::with_pools;
+use crate::effect::CommandReply;
+
+const EINVAL: i32 = -22;
+
+#[track_caller]
+fn assert_too_long(reply: &CommandReply) {
+    assert_eq!(reply.code, EINVAL);
+    assert!(reply.message.contains("the limit is") && reply.message.len() < 200, "{}", reply.message);
+}
+
+#[test]
+fn long_names_are_rejected() {
+    let mut world = with_pools(Release::Reef, &["p", "q"]);
+    let (longest, long) = ("n".repeat(4096), "n".repeat(4097));
+    let location = [format!("host={long}")];
+    world.text(&json!({"prefix": "osd crush add-bucket", "name": longest, "type": "host"}));
+    for command in [
+        json!({"prefix": "osd crush add-bucket", "name": long, "type": "host"}),
+        json!({"prefix": "osd crush rename-bucket", "srcname": longest, "dstname": long}),
+        json!({"prefix": "osd crush create-or-move", "id": 0, "weight": 1.0, "args": location}),
+        json!({"prefix": "osd crush class create", "class": long}),
+        json!({"prefix": "osd pool mksnap", "pool": "p", "snap": long}),
+        json!({"prefix": "fs new", "fs_name": long, "metadata": "p", "data": "q"}),
+        json!({"prefix": "config-key set", "key": long, "val": "v"}),
+        json!({"prefix": "config set", "who": format!("osd.{long}"), "name": "debug_osd", "value": "1"}),
+        json!({"prefix": "health mute", "code": long, "sticky": true}),
+        json!({"prefix": "mon rm", "name": "z", "operation_id": long}),
+        json!({"prefix": "mon set_location", "name": "a", "args": location}),
+    ] {
+        assert_too_long(&world.run(&command));
+    }
+    assert_eq!(world.run(&json!({"prefix": "config-key rm", "key": long})).code, 0);
+}
+
+#[test]
+fn librados_cannot_create_a_snapshot_with_a_long_name() {
+    let mut world = with_pools(Release::Reef, &["p"]);
+    let session = world.open_session(1, "client.admin", "allow *");
+    for (length, code) in [(4097, EINVAL), (4096, 0)] {
+        let name = "n".repeat(length);
+        world.client_send(
+            session,
+            1,
+            MPoolOp { fsid: fsid(), pool: 1, op: 0x11, name, ..Default::default() },
+        );
+        let reply = world.take_replies(session).pop().map(|envelope| envelope.message);
+        assert!(matches!(reply, Some(Message::PoolOpReply(reply)) if reply.code == code), "{length}");
+    }
+}
+
+#[test]
+fn osd_new_rejects_a_long_class_or_key() {
+    let mut world = World::new();
+    let new = json!({"prefix": "osd new", "uuid": "00000005-0000-4000-8000-000000000001"});
+    for input in
+        [json!({"crush_device_class": "n".repeat(4097)}), json!({"dmcrypt_key": "n".repeat(64 << 10)})]
+    {
+        assert_too_long(&world.run_with_input(&new, input.to_string().as_bytes()));
+    }
+}
+
+#[test]
+fn large_config_values_are_rejected() {
+    let mut world = World::new();
+    let large = "v".repeat((1 << 20) + 1);
+    let set = json!({"prefix": "config set", "who": "osd", "name": "osd_class_dir", "value": large});
+    assert_too_long(&world.run(&set));
+    let assimilate = json!({"prefix": "config assimilate-conf"});
+    for conf in [
+        format!("[osd]\nosd_class_dir = {large}\n"),
+        format!("[osd.{}]\nosd_class_dir = a\n", "n".repeat(4097)),
+        "\n".repeat(9 << 20),
+    ] {
+        assert_too_long(&world.run_with_input(&assimilate, conf.as_bytes()));
+    }
+}
