@@ -82,3 +82,10 @@ fn large_config_values_are_rejected() {
         assert_too_long(&world.run_with_input(&assimilate, conf.as_bytes()));
     }
 }
+
+#[test]
+fn imported_caps_are_limited_across_services() {
+    let mut keyring = "[client.b]\nkey = AQAAAAAAAAAAABAAAAAAAAAAAAAAAAAAAAAAAA==\n".to_owned();
+    keyring.extend((0..6).map(|number| format!("caps s{number} = {}\n", "x".repeat(200_000))));
+    assert_too_long(&World::new().run_with_input(&json!({"prefix": "auth import"}), keyring.as_bytes()));
+}

@@ -41,6 +41,8 @@ pub(super) fn change(round: &mut Round<'_>, changes: Vec<lockout::Change>) -> Re
 
 /// Maximum length of a new entity's name in bytes, without its type.
 const NAME_BYTES_MAX: usize = 1024;
+/// Maximum size of all caps of an entity with their service names, in bytes. A keyring may name any services.
+const CAPS_BYTES_MAX: usize = 1 << 20;
 
 /// Rejects a new name or new caps that are too long.
 fn check_size(round: &Round<'_>, name: &EntityName, auth: &EntityAuth) -> Result<(), Failure> {
@@ -53,7 +55,13 @@ fn check_size(round: &Round<'_>, name: &EntityName, auth: &EntityAuth) -> Result
         return Ok(());
     }
     let checked = auth.caps_text().try_for_each(|(service, text)| caps::check_length(service, &text));
-    checked.map_err(|error| Failure::refused(Errno::EINVAL, format!("{name}: {error}")))
+    checked.map_err(|error| Failure::refused(Errno::EINVAL, format!("{name}: {error}")))?;
+    let total: usize = auth.caps.iter().map(|(service, encoded)| service.len() + encoded.len()).sum();
+    if total > CAPS_BYTES_MAX {
+        let text = format!("{name}: the caps have {total} bytes in total; the limit is {CAPS_BYTES_MAX}");
+        return Err(Failure::refused(Errno::EINVAL, text));
+    }
+    Ok(())
 }
 
 /// Sets an entity without the lockout check.
