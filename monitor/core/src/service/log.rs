@@ -197,9 +197,9 @@ fn handle_log_entries(round: &mut Round<'_>, message: &MLog) -> Prepared {
     let ack = MLogAck { fsid, last: Version(last.seq), channel: last.channel.clone() };
     let (committed, pending) = (&round.view.maps.log, &mut round.next.log);
     let before = pending.len();
-    for entry in &message.entries {
-        if !committed.has(entry) && !pending.iter().any(|known| is_same(known, entry)) {
-            pending.push(entry::truncated(entry));
+    for entry in message.entries.iter().map(entry::truncated) {
+        if !committed.has(&entry) && !pending.iter().any(|known| is_same(known, &entry)) {
+            pending.push(entry);
         }
     }
     let answer = Answer::Message(Box::new(ack.into()));

@@ -7,6 +7,7 @@ use mon_types::log::{LogEntry, Priority};
 use mon_types::time::UTime;
 use serde_json::{Value, json};
 
+use crate::command::limits::NAME_BYTES_MAX;
 use crate::command::timestamp;
 use crate::service::View;
 use crate::service::monmap::render::addrvec;
@@ -36,13 +37,16 @@ pub(super) fn new_local(
 /// Maximum length of a log message, in bytes.
 pub(super) const MESSAGE_BYTES_MAX: usize = 64 << 10;
 
-/// Copies a daemon's entry, and truncates a message that is too long: `MLog` has no way to return an error.
+/// Copies a daemon's entry, and truncates texts that are too long: `MLog` has no way to return an error.
 pub(super) fn truncated(entry: &LogEntry) -> LogEntry {
     let mut entry = entry.clone();
     let length = entry.message.len();
     if length > MESSAGE_BYTES_MAX {
         let kept = &entry.message[..entry.message.floor_char_boundary(MESSAGE_BYTES_MAX)];
         entry.message = format!("{kept}... (truncated from {length} bytes)");
+    }
+    for name in [&mut entry.channel, &mut entry.name.id] {
+        name.truncate(name.floor_char_boundary(NAME_BYTES_MAX));
     }
     entry
 }
