@@ -276,3 +276,15 @@ fn status_shows_stretch_mode() {
     assert!(super::stretch::stretched().text(&status).contains("\n    stretch_mode: ENABLED\n    health:"));
     assert!(!World::new().text(&status).contains("stretch_mode"));
 }
+
+#[test]
+fn fs_authorize_warns_of_a_misspelt_root_squash() {
+    let mut world = World::new();
+    let caps = ["/", "rw", "rootsquash"];
+    let command = json!({"prefix": "fs authorize", "filesystem": "*", "entity": "client.x", "caps": caps});
+    for _ in 0..2 {
+        let reply = world.run(&command);
+        assert_eq!(reply.code, 0);
+        assert!(reply.message.contains("warning: ignored 'rootsquash'"), "{}", reply.message);
+    }
+}

@@ -35,7 +35,9 @@ fn authorize(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     let (name, known) = lookup_entity(round, call)?;
     let name = check_changeable(round, name)?;
     let kind = key_kind(round, call)?;
-    let wanted = parse_grants(round.identity.release, fs.as_ref(), &call.arguments.texts("caps"))?;
+    let (wanted, ignored) = parse_grants(round.identity.release, fs.as_ref(), &call.arguments.texts("caps"))?;
+    let status =
+        |text: Option<String>| text.into_iter().chain(ignored.clone()).collect::<Vec<_>>().join("\n");
     let form = call.arguments.format();
     let is_new = round.identity.release >= Release::Squid;
 
@@ -51,17 +53,21 @@ fn authorize(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
         true => render::keyring(form, &name, auth),
         false => render::keyring_without_caps(form, &name, auth),
     };
-    let text = if known.is_some() { format!("updated caps for {name}") } else { String::new() };
+    let text = status(known.is_some().then(|| format!("updated caps for {name}")));
     let mut auth = match known {
         Some(known) => {
             let has: BTreeMap<String, String> =
                 known.caps_text().map(|(service, text)| (service.to_owned(), text)).collect();
             match (given.iter().all(|(service, text)| has.get(service) == Some(text)), is_new) {
                 (true, true) => {
-                    let text = format!("no update for caps of {name}");
+                    let text = status(Some(format!("no update for caps of {name}")));
                     return Ok(Prepared::unchanged(CommandReply::done(text)));
                 }
-                (true, false) => return Ok(Prepared::unchanged(CommandReply::output(shown(&known)))),
+                (true, false) => {
+                    return Ok(Prepared::unchanged(
+                        CommandReply::output(shown(&known)).with_message(status(None)),
+                    ));
+                }
                 (false, true) => known,
                 (false, false) => {
                     return Err(invalid(format!(
@@ -82,12 +88,20 @@ fn authorize(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     Ok(Prepared::changed(reply))
 }
 
-/// Reads `PATH ACCESS [root_squash] ...`. A last path without an access is ignored (`AuthMonitor::prepare_command`).
-fn parse_grants(release: Release, fs: Option<&String>, words: &[&str]) -> Result<Vec<MdsGrant>, Failure> {
-    let mut grants = Vec::new();
+/// Reads `PATH ACCESS [root_squash] ...`. A last path without an access is ignored (`AuthMonitor::prepare_command`),
+/// with the returned warning: it may be a misspelt `root_squash`.
+fn parse_grants(
+    release: Release,
+    fs: Option<&String>,
+    words: &[&str],
+) -> Result<(Vec<MdsGrant>, Option<String>), Failure> {
+    let (mut grants, mut warning) = (Vec::new(), None);
     let mut words = words.iter().copied().peekable();
     while let Some(path) = words.next() {
-        let Some(access) = words.next() else { break };
+        let Some(access) = words.next() else {
+            warning = Some(format!("warning: ignored '{path}': a path needs an access such as r or rw"));
+            break;
+        };
         check_access(release, access)?;
         let root_squash = words.next_if_eq(&"root_squash").is_some();
         let mut text = format!("allow {access}");
@@ -102,8 +116,9 @@ fn parse_grants(release: Release, fs: Option<&String>, words: &[&str]) -> Result
         grants.append(&mut parsed);
     }
     match grants.is_empty() {
+        true if warning.is_some() => Err(invalid("mds capability parse failed, stopped at '' of ''")),
         true => Err(invalid("no access specified: pass a path and r or rw")),
-        false => Ok(grants),
+        false => Ok((grants, warning)),
     }
 }
 
@@ -269,7 +284,7 @@ mod tests {
             auth.set_caps(service, text);
         }
         auth.set_caps("mgr", "profile rbd");
-        let wanted = parse_grants(Release::Tentacle, Some(&fs), words).unwrap();
+        let (wanted, _) = parse_grants(Release::Tentacle, Some(&fs), words).unwrap();
         let caps = merge_caps(&auth, Some(&fs), &wanted).unwrap();
         assert_eq!(caps["mgr"], "profile rbd");
         services.map(|service| caps[service].clone())
