@@ -190,6 +190,9 @@ fn stored_version(store: &dyn KvRead, version: u64) -> Result<StoredLog, Halt> {
     read_required_with(store, Log::NAME, &format_key!("{version}"), |bytes| StoredLog::new(&bytes))
 }
 
+/// Maximum number of entries in an `MLog`: ten times Ceph's default (`mon_client_max_log_entries_per_message`).
+const ENTRIES_MAX: usize = 10_000;
+
 /// Adds the entries of an `MLog` from a daemon or client, skipping duplicates.
 fn handle_log_entries(round: &mut Round<'_>, message: &MLog) -> Prepared {
     let Some(last) = message.entries.last() else { return Prepared::Unchanged(Answer::Nothing) };
@@ -197,13 +200,21 @@ fn handle_log_entries(round: &mut Round<'_>, message: &MLog) -> Prepared {
     let ack = MLogAck { fsid, last: Version(last.seq), channel: last.channel.clone() };
     let (committed, pending) = (&round.view.maps.log, &mut round.next.log);
     let before = pending.len();
-    for entry in message.entries.iter().map(entry::truncated) {
+    for entry in message.entries.iter().take(ENTRIES_MAX).map(entry::truncated) {
         if !committed.has(&entry) && !pending.iter().any(|known| is_same(known, &entry)) {
             pending.push(entry);
         }
     }
     let answer = Answer::Message(Box::new(ack.into()));
-    if pending.len() > before { Prepared::Changed(answer) } else { Prepared::Unchanged(answer) }
+    if pending.len() == before {
+        return Prepared::Unchanged(answer);
+    }
+    if message.entries.len() > ENTRIES_MAX {
+        let (count, author) = (message.entries.len() - ENTRIES_MAX, entry::truncated(last).name);
+        let text = format!("dropped {count} log entries of {author}: the limit is {ENTRIES_MAX} per message");
+        write(round, Priority::WARN, CHANNEL_CLUSTER, text);
+    }
+    Prepared::Changed(answer)
 }
 
 /// Adds an entry of this monitor to the current round.

@@ -1,10 +1,12 @@
 //! Size limits for what commands and messages store.
 
-use mon_types::message::{MPoolOp, Message};
+use mon_types::log::LogEntry;
+use mon_types::message::{MLog, MPoolOp, Message};
 use mon_types::release::Release;
 use serde_json::json;
 
 use super::harness::{World, fsid};
+use super::log_and_health::entry;
 use super::pool_guards::with_pools;
 use crate::effect::CommandReply;
 
@@ -88,4 +90,32 @@ fn imported_caps_are_limited_across_services() {
     let mut keyring = "[client.b]\nkey = AQAAAAAAAAAAABAAAAAAAAAAAAAAAAAAAAAAAA==\n".to_owned();
     keyring.extend((0..6).map(|number| format!("caps s{number} = {}\n", "x".repeat(200_000))));
     assert_too_long(&World::new().run_with_input(&json!({"prefix": "auth import"}), keyring.as_bytes()));
+}
+
+#[test]
+fn a_long_entry_is_truncated_and_still_deduplicated() {
+    let mut world = World::new();
+    let session = world.open_session(1, "client.x", "allow *");
+    let long = LogEntry {
+        name: format!("client.{}", "n".repeat(100_000)).parse().unwrap(),
+        message: "m".repeat(100_000),
+        ..entry(1, &"c".repeat(100_000))
+    };
+    for _ in 0..2 {
+        world.client_send(session, 1, MLog { fsid: fsid(), entries: vec![long.clone()], ..MLog::default() });
+    }
+    let text = world.text(&json!({"prefix": "log last", "num": 10, "channel": "c".repeat(4096)}));
+    assert_eq!(text.matches("(truncated from 100000 bytes)").count(), 1);
+    assert!(text.len() < 80_000, "{} bytes", text.len());
+}
+
+#[test]
+fn too_many_log_entries_in_a_message_are_dropped_with_a_warning() {
+    let mut world = World::new();
+    let session = world.open_session(1, "client.x", "allow *");
+    let entries = (1..=10_002).map(|number| entry(number, "cluster")).collect();
+    world.client_send(session, 1, MLog { fsid: fsid(), entries, ..MLog::default() });
+    let text = world.text(&json!({"prefix": "log last", "num": 5}));
+    assert!(text.contains("entry 10000") && !text.contains("entry 10001"), "{text}");
+    assert!(text.contains("dropped 2 log entries of client.x"), "{text}");
 }

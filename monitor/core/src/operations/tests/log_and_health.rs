@@ -16,7 +16,7 @@ use crate::effect::{CommandReply, Effect};
 use crate::event::{DiskUse, IdOrigin};
 use crate::quorum::{ConsensusCommand, Difference, ScrubReport};
 
-fn entry(number: u32, channel: &str) -> LogEntry {
+pub(super) fn entry(number: u32, channel: &str) -> LogEntry {
     LogEntry {
         name: "client.x".parse().unwrap(),
         rank: EntityInstanceName { kind: 8, number: 5 },
@@ -100,23 +100,6 @@ fn large_multi_channel_versions_are_counted_and_deduplicated() {
         let text = world.text(&json!({"prefix": "log last", "num": 1000, "channel": channel}));
         assert_eq!((text.matches("[INF] entry").count(), text.contains(last)), (count, true), "{text}");
     }
-}
-
-#[test]
-fn a_long_entry_is_truncated_and_still_deduplicated() {
-    let mut world = World::new();
-    let session = world.open_session(1, "client.x", "allow *");
-    let long = LogEntry {
-        name: format!("client.{}", "n".repeat(100_000)).parse().unwrap(),
-        message: "m".repeat(100_000),
-        ..entry(1, &"c".repeat(100_000))
-    };
-    for _ in 0..2 {
-        world.client_send(session, 1, MLog { fsid: fsid(), entries: vec![long.clone()], ..MLog::default() });
-    }
-    let text = world.text(&json!({"prefix": "log last", "num": 10, "channel": "*"}));
-    assert_eq!(text.matches("(truncated from 100000 bytes)").count(), 1);
-    assert!(text.len() < 80_000, "{} bytes", text.len());
 }
 
 #[test]
