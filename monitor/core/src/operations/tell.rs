@@ -83,7 +83,14 @@ impl Operations {
         if let Some(command) = socket::find(prefix) {
             self.audit_socket_command(cx, asker, command);
         }
+        // From Ceph 19 on, `AdminSocket::execute_command` writes to this path. Earlier releases ignore it.
+        let wants_file = self.state.identity.release >= Release::Squid
+            && arguments.get("output-file").and_then(Value::as_str).is_some_and(|path| !path.is_empty());
         let reply = match socket::find(prefix) {
+            Some(_) if wants_file => CommandReply::refused(
+                Errno::EOPNOTSUPP,
+                "--daemon-output-file is not supported: use --out-file, which writes on the client's host",
+            ),
             Some(SocketCommand { handled_by: HandledBy::Process, words, .. }) => {
                 cx.out.push(Effect::ProcessCommand { reply_target: asker, command: words, arguments });
                 return;

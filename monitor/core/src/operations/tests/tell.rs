@@ -93,6 +93,18 @@ fn arguments_reach_the_process() {
 }
 
 #[test]
+fn an_output_file_is_rejected_where_ceph_would_write_it() {
+    for (release, path, code) in
+        [(Release::Tentacle, ":tmp:", -95), (Release::Tentacle, "", 0), (Release::Reef, ":tmp:", 0)]
+    {
+        let mut world = World::of_release(release);
+        let admin = world.open_session(1, "client.admin", "allow *");
+        let command = json!({"prefix": "version", "format": "json", "output-file": path});
+        assert_eq!(tell(&mut world, admin, &command).unwrap().code, code, "{release:?} {path}");
+    }
+}
+
+#[test]
 fn tell_requires_caps() {
     let mut world = World::new();
     let reader = world.open_session(1, "client.reader", "allow r");
