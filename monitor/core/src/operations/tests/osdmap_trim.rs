@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use mon_types::id::Version;
-use mon_types::kv::KvRead;
-use mon_types::message::{MMonSubscribe, Message, SubscribeItem};
+use mon_types::kv::{KvRead, Transaction};
+use mon_types::message::{MMonGetOSDMap, MMonSubscribe, Message, SubscribeItem};
 use mon_types::release::Release;
 use serde_json::{Value, json};
 
@@ -126,4 +126,35 @@ fn pruning_continues_without_new_epochs() {
     (0..3).for_each(|_| world.advance_secs(5));
     assert!(world.store.read("osdmap", "full_275").unwrap().is_none());
     assert_eq!((world.run(&dump(275)).code, world.services.osdmap().epoch), (0, newest));
+}
+
+/// Creates a cluster whose pinned epochs are 1, 11, 21 and so on, and whose value at `key` does not decode.
+fn pruned_with_undecodable(key: &str) -> World {
+    let options = [("mon_min_osdmap_epochs", "10"), ("mon_osdmap_full_prune_min", "100")];
+    let mut world = World::with_options(Release::Reef, &options);
+    assert_eq!(world.run(&json!({"prefix": "osd pool create", "pool": "data", "pg_num": 1})).code, 0);
+    create_epochs(&mut world, 300);
+    let mut write = Transaction::new();
+    write.put("osdmap", key, vec![8_u8]);
+    mon_store::KvStore::apply(&world.store, &[write], true).unwrap();
+    world
+}
+
+#[test]
+fn a_pruned_map_that_cannot_be_rebuilt_fails_only_the_request() {
+    for key in ["full_11", "12"] {
+        let mut world = pruned_with_undecodable(key);
+        assert_eq!(world.run(&dump(15)).code, -5, "{key}");
+        let osd = world.open_session(1, "osd.0", "allow *");
+        world.client_send(
+            osd,
+            0,
+            MMonGetOSDMap { full_first: 10, full_last: 25, ..MMonGetOSDMap::default() },
+        );
+        let sent = world.take_replies(osd).into_iter().find_map(|envelope| match envelope.message {
+            Message::OsdMap(sent) => Some(sent.maps.keys().copied().collect::<Vec<_>>()),
+            _ => None,
+        });
+        assert_eq!(sent, Some(vec![10, 11]), "{key}");
+    }
 }

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use bytes::Bytes;
 use mon_osdmap::{Incremental, OsdMap};
 use mon_types::encode::{Decode, DecodeError};
 use mon_types::id::Version;
@@ -12,7 +13,7 @@ use crate::cx::Cx;
 use crate::effect::Halt;
 use crate::service::Service;
 use crate::service::osd::{Committed, Osd};
-use crate::service::versions::{Versions, read_optional, read_required};
+use crate::service::versions::{Versions, read_optional, read_required_with};
 
 pub(in crate::service::osd) fn refresh(map: &mut Arc<Committed>, cx: &mut Cx<'_>) -> Result<bool, Halt> {
     let versions = Versions::read(cx.store, Osd::NAME)?;
@@ -97,7 +98,11 @@ pub(in crate::service::osd) fn read_old_full_map(
         base = base.previous();
     };
     for version in base.0 + 1..=epoch.0 {
-        let inc: Incremental = read_required(store, Osd::NAME, &version.to_string())?;
+        let decode = |bytes: Bytes| Ok(Incremental::from_bytes(&bytes));
+        let inc = match read_required_with(store, Osd::NAME, &version.to_string(), decode)? {
+            Ok(inc) => inc,
+            Err(error) => return Ok(Err(error)),
+        };
         let damaged = |error: mon_osdmap::ApplyError| StoreError::Damaged {
             what: format!("{}/{version}", Osd::NAME),
             why: error.to_string(),

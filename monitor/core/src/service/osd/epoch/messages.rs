@@ -163,7 +163,8 @@ impl<'a> MapSource<'a> {
             count < MAPS_MAX && bytes < BYTES_MAX
         };
         for version in within(request.full_first, request.full_last) {
-            let map = self.full_map(reader, Version(version))?;
+            // The reply ends here, because an OSD aborts on a gap between its epochs (`OSD::handle_osd_map`).
+            let Ok(map) = self.try_full_map(reader, Version(version))? else { return Ok(message.into()) };
             let goes_on = has_room(map.len());
             message.maps.insert(version as u32, map);
             if !goes_on {
@@ -193,17 +194,26 @@ impl<'a> MapSource<'a> {
 
     /// Returns a full map, encoded for a peer with the features `reader`.
     pub(in crate::service::osd) fn full_map(&self, reader: Features, epoch: Version) -> Result<Bytes, Halt> {
+        self.try_full_map(reader, epoch)?
+            .map_err(|error| StoreError::undecodable(Osd::NAME, &format!("full_{epoch}"), &error).into())
+    }
+
+    /// The inner error means that the map is pruned, and that what it is rebuilt from does not decode.
+    fn try_full_map(&self, reader: Features, epoch: Version) -> Result<Result<Bytes, DecodeError>, Halt> {
         if self.can_send_as_stored(reader)
             && let Some(stored) = self.read_stored_full_map(epoch)?
         {
-            return Ok(stored);
+            return Ok(Ok(stored));
         }
         if epoch == self.osd.versions.last {
-            return Ok(self.osd.map.to_bytes_for(reader).into());
+            return Ok(Ok(self.osd.map.to_bytes_for(reader).into()));
         }
         match load::read_old_full_map(self.store, epoch)? {
-            Ok(map) => Ok(map.to_bytes_for(reader).into()),
-            Err(error) => send_as_stored(self.read_stored_full_map(epoch)?, &format!("full_{epoch}"), &error),
+            Ok(map) => Ok(Ok(map.to_bytes_for(reader).into())),
+            Err(error) => match self.read_stored_full_map(epoch)? {
+                None if !matches!(error, DecodeError::Checksum { .. }) => Ok(Err(error)),
+                stored => send_as_stored(stored, &format!("full_{epoch}"), &error).map(Ok),
+            },
         }
     }
 
