@@ -158,3 +158,12 @@ fn a_pruned_map_that_cannot_be_rebuilt_fails_only_the_request() {
         assert_eq!(sent, Some(vec![10, 11]), "{key}");
     }
 }
+
+#[test]
+fn a_trim_stops_at_the_pin_before_a_map_that_cannot_be_rebuilt() {
+    let mut world = pruned_with_undecodable("full_261");
+    assert!(world.store.read("osdmap", "full_265").unwrap().is_none());
+    set(&mut world, "mon_osd_force_trim_to", "265");
+    create_epochs(&mut world, 1);
+    assert_eq!(first(&world), 261);
+}

@@ -61,6 +61,17 @@ pub(in crate::service::osd) fn prune(
     Ok(())
 }
 
+/// Returns the epoch at which a trim up to `until` can stop. The oldest epoch needs its full map, so this is the pin
+/// before `until` if that map is pruned and cannot be rebuilt.
+pub(in crate::service::osd) fn trim_stop(view: &View<'_>, until: u64) -> Result<u64, Halt> {
+    let pinned = pinned_epochs(view)?;
+    let is_pruned = pinned.last().is_some_and(|last| until < *last) && !pinned.contains(&until);
+    if !is_pruned || load::read_old_full_map(view.store, Version(until))?.is_ok() {
+        return Ok(until);
+    }
+    Ok(pinned.range(..until).next_back().copied().unwrap_or_default())
+}
+
 /// Updates the manifest after the maps before `first` were trimmed: `first` becomes the first pin, and its full map
 /// is restored.
 pub(in crate::service::osd) fn update_manifest_after_trim(

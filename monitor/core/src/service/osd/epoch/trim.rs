@@ -30,6 +30,10 @@ pub(in crate::service::osd) fn trim(round: &Round<'_>, value: &mut Transaction) 
         0 => until,
         at_once => until.min(versions.first.0.saturating_add(at_once)),
     };
+    let until = prune::trim_stop(&round.view, until)?;
+    if until <= versions.first.0 {
+        return Ok(());
+    }
     for epoch in versions.first.0..until {
         value.erase(Osd::NAME, epoch.to_string());
         value.erase(Osd::NAME, format!("full_{epoch}"));
