@@ -8,8 +8,6 @@
 //!   derive, but keep those bytes by hand;
 //! * `#[denc(byte = V)]`: the old style with one leading version byte. A version above `V` is rejected, because no
 //!   length marks the end of the unknown part.
-//!
-//! A field with `#[denc(lossy)]` is decoded through `Lossy`.
 
 use proc_macro::TokenStream;
 use proc_macro2::TokenStream as Tokens;
@@ -59,26 +57,19 @@ fn shape(input: &DeriveInput) -> syn::Result<Shape> {
     }
 }
 
-fn fields(input: &DeriveInput) -> syn::Result<&Fields> {
+/// Returns how each field is named in expressions and patterns: by name or by index.
+fn members(input: &DeriveInput) -> syn::Result<Vec<syn::Member>> {
     let Data::Struct(data) = &input.data else {
         return Err(syn::Error::new_spanned(&input.ident, "only structs have a derived encoding"));
     };
-    Ok(&data.fields)
-}
-
-/// Returns the expression that decodes a field.
-fn decode_field(field: &syn::Field) -> syn::Result<Tokens> {
-    let Some(attr) = field.attrs.iter().find(|a| a.path().is_ident("denc")) else {
-        return Ok(quote! { ::mon_types::encode::Decode::decode(input)? });
-    };
-    if attr.parse_args::<syn::Ident>()? != "lossy" {
-        return Err(syn::Error::new_spanned(attr, "expected lossy"));
-    }
-    Ok(quote! { <::mon_types::encode::Lossy<_> as ::mon_types::encode::Decode>::decode(input)?.0 })
+    Ok(match &data.fields {
+        Fields::Named(_) | Fields::Unnamed(_) => data.fields.members().collect(),
+        Fields::Unit => Vec::new(),
+    })
 }
 
 fn expand_encode(input: &DeriveInput) -> syn::Result<Tokens> {
-    let members = fields(input)?.members();
+    let members = members(input)?;
     let body = quote! { #( ::mon_types::encode::Encode::encode(&self.#members, out); )* };
     let body = match shape(input)? {
         Shape::Bare => body,
@@ -97,11 +88,10 @@ fn expand_encode(input: &DeriveInput) -> syn::Result<Tokens> {
 }
 
 fn expand_decode(input: &DeriveInput) -> syn::Result<Tokens> {
-    let members = fields(input)?.members();
-    let values = fields(input)?.iter().map(decode_field).collect::<syn::Result<Vec<_>>>()?;
+    let members = members(input)?;
     let name = &input.ident;
     let fields = quote! {
-        ::std::result::Result::Ok(#name { #( #members: #values, )* })
+        ::std::result::Result::Ok(#name { #( #members: ::mon_types::encode::Decode::decode(input)?, )* })
     };
     let what = name.to_string();
     let body = match shape(input)? {

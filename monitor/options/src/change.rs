@@ -15,6 +15,7 @@ use std::ops::Bound;
 use bytes::Bytes;
 use mon_types::encode::{Decode, Encode, Reader};
 use mon_types::id::Version;
+use mon_types::text::{from_bytes, to_bytes};
 use mon_types::time::UTime;
 
 use crate::database::{Database, PREFIX};
@@ -102,7 +103,7 @@ impl Pending {
         now: UTime,
     ) -> BTreeMap<String, Option<Bytes>> {
         let history = history_prefix(version);
-        let bytes = |text: &str| Some(Bytes::copy_from_slice(text.as_bytes()));
+        let bytes = |text: &str| Some(Bytes::copy_from_slice(&to_bytes(text)));
         let mut description = now.to_bytes().to_vec();
         self.description.encode(&mut description);
         let mut operations = BTreeMap::from([(history.clone(), Some(description.into()))]);
@@ -133,7 +134,7 @@ impl ChangeSet {
         let prefix = history_prefix(version);
         let mut set = Self { version, ..Self::default() };
         for (key, value) in keys {
-            let text = || Some(String::from_utf8_lossy(value).into_owned());
+            let text = || Some(from_bytes(value).into_owned());
             let Some(rest) = key.strip_prefix(&prefix) else { continue };
             if rest.is_empty() {
                 let mut input = Reader::new(value);

@@ -1,6 +1,7 @@
 //! Maps an object name to its PG.
 
 use mon_types::osd::{PgId, PoolId};
+use mon_types::text::to_bytes;
 
 use crate::placement::PoolShape;
 use crate::pool::Pool;
@@ -13,10 +14,10 @@ const SEPARATOR: u8 = 0o37;
 pub fn raw_pg(id: PoolId, namespace: &str, name: &str) -> PgId {
     let mut text = Vec::new();
     if !namespace.is_empty() {
-        text.extend_from_slice(namespace.as_bytes());
+        text.extend_from_slice(&to_bytes(namespace));
         text.push(SEPARATOR);
     }
-    text.extend_from_slice(name.as_bytes());
+    text.extend_from_slice(&to_bytes(name));
     PgId::new(id, rjenkins(&text))
 }
 

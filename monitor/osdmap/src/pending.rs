@@ -182,10 +182,10 @@ impl<'a> Pending<'a> {
     #[must_use]
     pub fn erasure_code_profile(&self, name: &str) -> Option<&ErasureCodeProfile> {
         let kept = || {
-            let profile = self.base.erasure_code_profiles.get(name.as_bytes());
+            let profile = self.base.erasure_code_profiles.get(&Text::from(name));
             profile.filter(|_| !self.next.old_erasure_code_profiles.iter().any(|old| *old == *name))
         };
-        self.next.new_erasure_code_profiles.get(name.as_bytes()).or_else(kept)
+        self.next.new_erasure_code_profiles.get(&Text::from(name)).or_else(kept)
     }
 
     /// Returns the pending cluster-wide flags.

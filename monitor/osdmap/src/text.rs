@@ -1,12 +1,13 @@
 //! Strings as Ceph stores them: arbitrary bytes.
 
-use std::borrow::{Borrow, Cow};
+use std::borrow::Cow;
 use std::fmt;
 
 use mon_types::encode::{Decode, DecodeError, Encode, Reader};
+use mon_types::text;
 
-/// A user-chosen name or value. Ceph accepts any bytes, and a map that contains them must still round-trip. Display
-/// shows only the valid UTF-8.
+/// A user-chosen name or value. It sorts by its bytes, unlike a string with escapes: the map's CRC depends on the
+/// order of its entries.
 #[derive(Clone, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Text(Vec<u8>);
 
@@ -17,10 +18,10 @@ impl Text {
         &self.0
     }
 
-    /// Converts to a string, replacing invalid UTF-8.
+    /// Converts to a string, with escapes for bytes that are not UTF-8.
     #[must_use]
     pub fn to_str(&self) -> Cow<'_, str> {
-        String::from_utf8_lossy(&self.0)
+        text::from_bytes(&self.0)
     }
 
     /// Whether the text is empty.
@@ -31,14 +32,14 @@ impl Text {
 }
 
 impl From<&str> for Text {
-    fn from(text: &str) -> Self {
-        Self(text.into())
+    fn from(string: &str) -> Self {
+        Self(text::to_bytes(string).into_owned())
     }
 }
 
 impl From<String> for Text {
-    fn from(text: String) -> Self {
-        Self(text.into())
+    fn from(string: String) -> Self {
+        string.as_str().into()
     }
 }
 
@@ -50,20 +51,13 @@ impl From<&[u8]> for Text {
 
 impl PartialEq<str> for Text {
     fn eq(&self, other: &str) -> bool {
-        self.0 == other.as_bytes()
+        *self.0 == *text::to_bytes(other)
     }
 }
 
 impl PartialEq<&str> for Text {
     fn eq(&self, other: &&str) -> bool {
         *self == **other
-    }
-}
-
-/// Allows lookups with `"name".as_bytes()` in maps keyed by `Text`.
-impl Borrow<[u8]> for Text {
-    fn borrow(&self) -> &[u8] {
-        &self.0
     }
 }
 

@@ -7,8 +7,11 @@
 //! ```
 //! Source: RocksDB's `db/write_batch.cc`.
 
+use std::borrow::Cow;
+
 use bytes::Bytes;
 use mon_types::kv::{Key, Op};
+use mon_types::text;
 
 const ERASE: u8 = 0;
 const PUT: u8 = 1;
@@ -51,7 +54,9 @@ impl Batch {
         match op {
             Op::Put { prefix, key, value } => self.set(prefix, key, Some(value)),
             Op::Erase { prefix, key } => self.set(prefix, key, None),
-            Op::EraseRange { prefix, start, end } if start < end => self.erase_range(prefix, start, end),
+            Op::EraseRange { prefix, start, end } if text::to_bytes(start) < text::to_bytes(end) => {
+                self.erase_range(prefix, start, end)
+            }
             // RocksDB rejects a reversed range, which is empty anyway.
             Op::EraseRange { .. } | Op::Compact { .. } => {}
         }
@@ -97,10 +102,11 @@ impl Batch {
     }
 
     fn put_key(&mut self, prefix: &str, key: &str) {
+        let (prefix, key) = (text::to_bytes(prefix), text::to_bytes(key));
         self.put_length(prefix.len() + 1 + key.len());
-        self.bytes.extend_from_slice(prefix.as_bytes());
+        self.bytes.extend_from_slice(&prefix);
         self.bytes.push(0);
-        self.bytes.extend_from_slice(key.as_bytes());
+        self.bytes.extend_from_slice(&key);
     }
 
     fn put_length(&mut self, mut length: usize) {
@@ -163,8 +169,9 @@ pub(crate) fn ops(bytes: &Bytes) -> impl Iterator<Item = Op> {
 
 /// Splits the raw key of an [`Entry`] into prefix and key.
 #[expect(clippy::expect_used, reason = "`Batch::put_key` built it from two strings and a NUL")]
-pub(crate) fn split_key(raw: &[u8]) -> (&str, &str) {
-    std::str::from_utf8(raw).ok().and_then(|raw| raw.split_once('\0')).expect("a key is text with a prefix")
+pub(crate) fn split_key(raw: &[u8]) -> (Cow<'_, str>, Cow<'_, str>) {
+    let end = raw.iter().position(|byte| *byte == 0).expect("a key has a prefix");
+    (text::from_bytes(&raw[..end]), text::from_bytes(&raw[end + 1..]))
 }
 
 fn take_string<'a>(rest: &mut &'a [u8]) -> &'a [u8] {
@@ -187,8 +194,8 @@ mod tests {
             batch.set("p", &key, Some(&value));
             reference.put(format!("p\0{key}"), value);
         }
-        batch.set("p", "gone", None);
-        reference.delete("p\0gone");
+        batch.set("p", "gon\u{10ffe9}", None);
+        reference.delete(b"p\0gon\xe9");
         batch.erase_range("q", "a", "b");
         reference.delete_range("q\0a", "q\0b");
         assert!(batch.bytes() == reference.data());

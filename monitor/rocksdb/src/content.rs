@@ -122,9 +122,9 @@ impl Content {
                 let parks_before = if parking.logs_max > 0 { current } else { 0 };
                 let others = lock(&self.recent).parked.park(&net, parks_before);
                 let mut table = SstWriter::new(&self.db);
-                net.erased().for_each(|(prefix, start, end)| table.erase_range(prefix, start, end));
+                net.erased().for_each(|(prefix, start, end)| table.erase_range(&prefix, &start, &end));
                 for change in others {
-                    table.set(change.prefix, change.key, change.value.map(|(value, _)| value))?;
+                    table.set(&change.prefix, &change.key, change.value.map(|(value, _)| value))?;
                 }
                 table.finish()?;
             }

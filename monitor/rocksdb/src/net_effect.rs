@@ -1,6 +1,7 @@
 //! The net effect of WAL records: only the last value of each key (every commit changes the same counters, for
 //! example), in SST order. No value is copied, and each key is sorted once, however often it was written.
 
+use std::borrow::Cow;
 use std::collections::{BinaryHeap, HashMap};
 use std::ops::Range;
 
@@ -32,10 +33,10 @@ struct Set<'a> {
 }
 
 /// The last change of a key.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone)]
 pub(crate) struct Change<'a> {
-    pub(crate) prefix: &'a str,
-    pub(crate) key: &'a str,
+    pub(crate) prefix: Cow<'a, str>,
+    pub(crate) key: Cow<'a, str>,
     /// `None` for a deleted key.
     pub(crate) value: Option<(&'a [u8], WalPosition)>,
 }
@@ -86,14 +87,14 @@ impl<'a> NetEffect<'a> {
     }
 
     /// Returns prefix, start and end of the deleted ranges. Apply them before [`NetEffect::changes`].
-    pub(crate) fn erased(&self) -> impl Iterator<Item = (&str, &str, &str)> {
+    pub(crate) fn erased(&self) -> impl Iterator<Item = (Cow<'_, str>, Cow<'_, str>, Cow<'_, str>)> {
         self.erased.iter().map(|(start, end)| {
             let (prefix, start) = split_key(start);
             (prefix, start, split_key(end).1)
         })
     }
 
-    /// Returns the changes, sorted by prefix and key.
+    /// Returns the changes, sorted by the bytes of prefix and key.
     pub(crate) fn changes(&self) -> Vec<Change<'_>> {
         let changes = self.sets.iter().map(|set| (split_key(&self.keys[set.key.clone()]), set.value));
         changes.map(|((prefix, key), value)| Change { prefix, key, value }).collect()
@@ -115,6 +116,7 @@ pub(crate) mod tests {
 
     use super::*;
     use crate::batch::Batch;
+    use crate::raw::raw_key;
 
     /// Builds a record as if it were the first of WAL file `log`.
     pub(crate) fn record(log: u32, write: &Transaction) -> Appended {
@@ -132,16 +134,18 @@ pub(crate) mod tests {
                 (0..rng.random_range(0..12)).map(|_| any_write(|end| rng.random_range(0..end))).collect();
             let records: Vec<_> = (0..).zip(&writes).map(|(log, write)| record(log, write)).collect();
             let net = NetEffect::from_records(&records);
-            assert!(net.changes().is_sorted_by(|a, b| (a.prefix, a.key) < (b.prefix, b.key)));
+            assert!(
+                net.changes().is_sorted_by(|a, b| raw_key(&a.prefix, &a.key) < raw_key(&b.prefix, &b.key))
+            );
             let mut all = Transaction::new();
-            net.erased().for_each(|(prefix, start, end)| all.erase_range(prefix, start, end));
+            net.erased().for_each(|(prefix, start, end)| all.erase_range(&prefix, start, end));
             for Change { prefix, key, value } in net.changes() {
                 let Some((value, WalPosition { log, start, length })) = value else {
-                    all.erase(prefix, key);
+                    all.erase(&prefix, key);
                     continue;
                 };
                 assert_eq!(records[log as usize].entries[start as usize..][..length as usize], *value);
-                all.put(prefix, key, value.to_vec());
+                all.put(&prefix, key, value.to_vec());
             }
             store.apply(&[all], true).unwrap();
             expected.apply(&writes, true).unwrap();

@@ -3,12 +3,14 @@
 //! Under load, nine tenths of what is written is deleted again by then: Paxos values, and the versions and entries
 //! of the cluster log. Those are never compressed, written a second time, or compacted.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use bytes::Bytes;
 use mon_store::Page;
 use mon_types::kv::{Key, StoreError};
+use mon_types::text;
 
 use crate::log_writer::{WalPosition, read_at};
 use crate::net_effect::{Change, NetEffect};
@@ -18,7 +20,8 @@ use crate::wal::log_path;
 #[derive(Debug, Clone)]
 pub(crate) struct Parked {
     folder: PathBuf,
-    /// Sorted by prefix and key. Thousands are added and removed at a time, so a vector is faster than a tree.
+    /// Sorted by the bytes of prefix and key. Thousands are added and removed at a time, so a vector is faster than
+    /// a tree.
     places: Vec<(Key, Key, WalPosition)>,
 }
 
@@ -43,7 +46,7 @@ impl Parked {
     /// which must be written to an SST file.
     pub(crate) fn park<'a>(&mut self, net: &'a NetEffect<'_>, before_log: u32) -> Vec<Change<'a>> {
         for (prefix, start, end) in net.erased() {
-            self.places.drain(self.position(prefix, start)..self.position(prefix, end));
+            self.places.drain(self.position(&prefix, &start)..self.position(&prefix, &end));
         }
         let changes = net.changes();
         let place_of = |change: &Change<'_>| {
@@ -62,12 +65,12 @@ impl Parked {
         for of_prefix in changes.chunk_by(|a, b| a.prefix == b.prefix) {
             let parks = has_room && bytes(of_prefix) * SHARE_MIN >= all_bytes;
             for change in of_prefix {
-                let name = (change.prefix, change.key);
+                let name = name_in_bytes(&change.prefix, &change.key);
                 self.places.extend(std::iter::from_fn(|| earlier.next_if(|parked| name_of(parked) < name)));
                 earlier.next_if(|parked| name_of(parked) == name);
                 match place_of(change).filter(|_| parks) {
-                    Some(place) => self.places.push((change.prefix.into(), change.key.into(), place)),
-                    None => others.push(*change),
+                    Some(place) => self.places.push((Key::new(&change.prefix), Key::new(&change.key), place)),
+                    None => others.push(change.clone()),
                 }
             }
         }
@@ -100,8 +103,10 @@ impl Parked {
     }
 
     pub(crate) fn read(&self, prefix: &str, key: &str) -> Result<Option<Bytes>, StoreError> {
-        let found =
-            self.places.get(self.position(prefix, key)).filter(|parked| name_of(parked) == (prefix, key));
+        let found = self
+            .places
+            .get(self.position(prefix, key))
+            .filter(|parked| name_of(parked) == name_in_bytes(prefix, key));
         found.map(|(.., place)| self.load(*place)).transpose()
     }
 
@@ -114,22 +119,27 @@ impl Parked {
         below: Page,
     ) -> Result<Page, StoreError> {
         let own = self.places[self.position(prefix, start)..].iter().take_while(|(own, ..)| own == prefix);
-        let own: Vec<_> = own.take(limit).map(|(_, key, place)| (key.to_string(), Err(*place))).collect();
+        let own: Vec<_> =
+            own.take(limit).map(|(_, key, place)| (text::to_bytes(key).into_owned(), Err(*place))).collect();
         if own.is_empty() {
             return Ok(below);
         }
-        let mut found: BTreeMap<_, _> = below.into_iter().map(|(key, value)| (key, Ok(value))).collect();
+        let below = below.into_iter().map(|(key, value)| (text::to_bytes(&key).into_owned(), Ok(value)));
+        let mut found: BTreeMap<_, _> = below.collect();
         found.extend(own);
         found
             .into_iter()
             .take(limit)
-            .map(|(key, value)| Ok((key, value.or_else(|place| self.load(place))?)))
+            .map(|(key, value)| {
+                Ok((text::from_bytes(&key).into_owned(), value.or_else(|place| self.load(place))?))
+            })
             .collect()
     }
 
     /// Returns the index of the first entry at or after the key.
     fn position(&self, prefix: &str, key: &str) -> usize {
-        self.places.partition_point(|parked| name_of(parked) < (prefix, key))
+        let name = name_in_bytes(prefix, key);
+        self.places.partition_point(|parked| name_of(parked) < name)
     }
 
     fn load(&self, place: WalPosition) -> Result<Bytes, StoreError> {
@@ -145,8 +155,12 @@ impl Parked {
     }
 }
 
-fn name_of((prefix, key, _): &(Key, Key, WalPosition)) -> (&str, &str) {
-    (prefix, key)
+fn name_of((prefix, key, _): &(Key, Key, WalPosition)) -> (Cow<'_, [u8]>, Cow<'_, [u8]>) {
+    name_in_bytes(prefix, key)
+}
+
+fn name_in_bytes<'a>(prefix: &'a str, key: &'a str) -> (Cow<'a, [u8]>, Cow<'a, [u8]>) {
+    (text::to_bytes(prefix), text::to_bytes(key))
 }
 
 #[cfg(test)]
@@ -166,11 +180,11 @@ mod tests {
         fill(&mut write);
         let records = [record(1, &write)];
         let net = NetEffect::from_records(&records);
-        parked.park(&net, before_log).iter().map(|change| change.key.into()).collect()
+        parked.park(&net, before_log).iter().map(|change| change.key.to_string()).collect()
     }
 
     fn keys(parked: &Parked) -> Vec<&str> {
-        parked.places.iter().map(|place| name_of(place).1).collect()
+        parked.places.iter().map(|place| place.1.as_str()).collect()
     }
 
     fn long(times: usize) -> Vec<u8> {
@@ -189,6 +203,17 @@ mod tests {
         assert_eq!(keys(&parked), ["long"]);
         assert_eq!(unparked_keys(&mut parked, 1, write), ["long", "short", "lasting"]);
         assert!(keys(&parked).is_empty(), "the older value would hide the newer");
+    }
+
+    #[test]
+    fn the_index_is_sorted_by_bytes() {
+        let mut parked = Parked::new(PathBuf::new());
+        for key in ["é", "\u{10ff80}", "😀", "\u{10ffe9}", "é"] {
+            assert!(unparked_keys(&mut parked, 2, |write| write.put("p", key, long(1))).is_empty());
+        }
+        assert_eq!(keys(&parked), ["\u{10ff80}", "é", "\u{10ffe9}", "😀"]);
+        unparked_keys(&mut parked, 2, |write| write.erase_range("p", "\u{10ff81}", "😀"));
+        assert_eq!(keys(&parked), ["\u{10ff80}", "😀"]);
     }
 
     #[test]

@@ -3,6 +3,7 @@
 use bytes::Bytes;
 use mon_store::Page;
 use mon_types::kv::{Key, StoreError};
+use mon_types::text;
 use rocksdb::{DB, ErrorKind, ReadOptions};
 
 /// A range of raw keys: inclusive start, exclusive end.
@@ -35,17 +36,14 @@ pub(crate) fn scan_with(
     start: &str,
     limit: usize,
 ) -> Result<Page, StoreError> {
-    let first = raw_key(prefix, start);
+    let (first, key_offset) = (raw_key(prefix, start), text::to_bytes(prefix).len() + 1);
     options.set_iterate_upper_bound(after_prefix(prefix));
     let mut cursor = db.raw_iterator_opt(options);
     let mut found = Vec::new();
     cursor.seek(&first);
     while found.len() < limit {
         let Some((raw, value)) = cursor.item() else { break };
-        let key = std::str::from_utf8(&raw[prefix.len() + 1..]).map_err(|_| StoreError::Damaged {
-            what: format!("{prefix}/{}", raw[prefix.len() + 1..].escape_ascii()),
-            why: "the key is not UTF-8".into(),
-        })?;
+        let key = text::from_bytes(&raw[key_offset..]);
         found.push((key.into(), Bytes::copy_from_slice(value)));
         // A single step may skip any number of tombstones, so avoid the last one.
         if found.len() < limit {
@@ -58,15 +56,15 @@ pub(crate) fn scan_with(
 
 pub(crate) fn raw_key(prefix: &str, key: &str) -> Vec<u8> {
     let mut raw = Vec::with_capacity(prefix.len() + 1 + key.len());
-    raw.extend_from_slice(prefix.as_bytes());
+    raw.extend_from_slice(&text::to_bytes(prefix));
     raw.push(0);
-    raw.extend_from_slice(key.as_bytes());
+    raw.extend_from_slice(&text::to_bytes(key));
     raw
 }
 
 /// Returns the smallest raw key after all keys of a prefix.
 fn after_prefix(prefix: &str) -> Vec<u8> {
-    let mut raw = prefix.as_bytes().to_vec();
+    let mut raw = text::to_bytes(prefix).into_owned();
     raw.push(1);
     raw
 }

@@ -1,10 +1,13 @@
 //! The net effect of a sequence of writes: the last value of each key, and the erased ranges.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::ops::Bound::{Included, Unbounded};
 
 use bytes::Bytes;
 use mon_types::kv::{Key, Op, StoreError};
+
+use crate::order::{original, sortable};
 
 /// Keys with their values, in order.
 pub type Page = Vec<(String, Bytes)>;
@@ -13,6 +16,7 @@ pub type Page = Vec<(String, Bytes)>;
 #[derive(Debug, Default)]
 pub struct Changes(BTreeMap<Key, PrefixChanges>);
 
+/// All keys are in their [`sortable`] form.
 #[derive(Debug, Default)]
 struct PrefixChanges {
     /// Erased ranges from start to end, disjoint and not adjacent. They apply to the underlying store, not to
@@ -25,10 +29,17 @@ impl Changes {
     /// Adds a change after all earlier ones.
     pub fn apply(&mut self, op: Op) {
         match op {
-            Op::Put { prefix, key, value } => drop(self.prefix_mut(prefix).keys.insert(key, Some(value))),
-            Op::Erase { prefix, key } => drop(self.prefix_mut(prefix).keys.insert(key, None)),
-            Op::EraseRange { prefix, start, end } if start < end => self.prefix_mut(prefix).erase(start, end),
-            Op::EraseRange { .. } | Op::Compact { .. } => {}
+            Op::Put { prefix, key, value } => {
+                drop(self.prefix_mut(prefix).keys.insert(sortable(key), Some(value)))
+            }
+            Op::Erase { prefix, key } => drop(self.prefix_mut(prefix).keys.insert(sortable(key), None)),
+            Op::EraseRange { prefix, start, end } => {
+                let (start, end) = (sortable(start), sortable(end));
+                if start < end {
+                    self.prefix_mut(prefix).erase(start, end);
+                }
+            }
+            Op::Compact { .. } => {}
         }
     }
 
@@ -39,7 +50,7 @@ impl Changes {
     /// Returns the key's value after the changes, or `None` if they do not affect the key.
     #[must_use]
     pub fn find(&self, prefix: &str, key: &str) -> Option<Option<&Bytes>> {
-        self.0.get(prefix)?.find(key)
+        self.0.get(prefix)?.find(&sortable(Cow::from(key)))
     }
 
     /// Scans a prefix with the changes applied. `below` scans the underlying store from a given key, with the same
@@ -55,14 +66,16 @@ impl Changes {
         below: impl Fn(&str) -> Result<Page, StoreError>,
     ) -> Result<Page, StoreError> {
         let Some(own) = self.0.get(prefix) else { return below(start) };
-        let values = own.keys.range::<str, _>((Included(start), Unbounded));
+        let start = sortable(start.to_owned());
+        let values = own.keys.range::<str, _>((Included(start.as_str()), Unbounded));
         let values = values.filter_map(|(key, value)| Some((key.to_string(), value.clone()?)));
         let mut found: BTreeMap<String, Bytes> = values.take(limit).collect();
-        let (mut kept, mut next) = (0, Some(start.to_owned()));
+        let (mut kept, mut next) = (0, Some(start));
         while let Some(from) = next.filter(|_| kept < limit) {
-            let page = below(own.end_of_range(&from).unwrap_or(&from))?;
-            next = page.last().filter(|_| page.len() == limit).map(|(key, _)| format!("{key}\0"));
+            let page = below(&original(Cow::from(own.end_of_range(&from).unwrap_or(&from))))?;
+            next = page.last().filter(|_| page.len() == limit).map(|(key, _)| sortable(format!("{key}\0")));
             for (key, value) in page {
+                let key = sortable(key);
                 match own.find(&key) {
                     None => drop(found.insert(key, value)),
                     Some(Some(_)) => {}
@@ -71,7 +84,7 @@ impl Changes {
                 kept += 1;
             }
         }
-        Ok(found.into_iter().take(limit).collect())
+        Ok(found.into_iter().take(limit).map(|(key, value)| (original(key), value)).collect())
     }
 }
 

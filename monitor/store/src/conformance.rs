@@ -15,6 +15,7 @@ pub fn conformance<S: KvStore>(mut create: impl FnMut() -> S) {
     prefixes_do_not_leak(&create());
     ranges_are_half_open(&create());
     scans_are_ordered_and_bounded(&create());
+    keys_sort_by_their_bytes(&create());
     counters(&create());
     batches_apply_together(&create());
     binary_values_and_empty_ones(&create());
@@ -24,8 +25,9 @@ pub fn conformance<S: KvStore>(mut create: impl FnMut() -> S) {
 
 /// The prefixes that [`any_write`] uses; one is a prefix of the other.
 pub const PREFIXES: [&str; 2] = ["p", "pa"];
-/// The keys that [`any_write`] uses; few enough that writes often collide.
-pub const KEYS: [&str; 7] = ["", "a", "ab", "b", "b\0", "c", "d"];
+/// The keys that [`any_write`] uses; few enough that writes often collide. The last two sort differently as bytes
+/// and as strings.
+pub const KEYS: [&str; 7] = ["", "a", "ab", "b", "b\0", "\u{10ff80}", "é"];
 
 /// Returns a transaction of a few random puts, erases and range erases. `below` returns a random number that is
 /// less than its argument.
@@ -121,6 +123,19 @@ fn scans_are_ordered_and_bounded(store: &impl KvStore) {
     expect_keys(store, "p", "a0", 1, &["ab"]);
     expect_keys(store, "p", "d", 5, &[]);
     expect_keys(store, "p", "", 0, &[]);
+}
+
+fn keys_sort_by_their_bytes(store: &impl KvStore) {
+    // The bytes are 7a, 80, c3 a9, e9, f0 9f 98 80 and ff.
+    let keys = ["z", "\u{10ff80}", "é", "\u{10ffe9}", "😀", "\u{10ffff}"];
+    apply(store, |t| keys.into_iter().for_each(|key| t.put("p", key, "x")));
+    for (at, key) in keys.into_iter().enumerate() {
+        expect(store, "p", key, Some("x"));
+        expect_keys(store, "p", &format!("{key}\0"), 10, &keys[at + 1..]);
+    }
+    apply(store, |t| t.erase_range("p", keys[2], keys[1]));
+    apply(store, |t| t.erase_range("p", keys[3], keys[4]));
+    expect_keys(store, "p", "", 10, &[keys[0], keys[1], keys[2], keys[4], keys[5]]);
 }
 
 fn counters(store: &impl KvStore) {

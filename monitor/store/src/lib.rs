@@ -10,6 +10,7 @@ mod cache;
 mod changes;
 mod disk;
 mod memory;
+mod order;
 mod overlay;
 mod view;
 mod writer;

@@ -9,6 +9,7 @@
 //! The content exists once, together with the records to undo each un-synced batch. A synced write deletes these
 //! records. Everything is ordered, so that a simulation with the same inputs sees the same store.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::ops::Bound;
 use std::sync::{PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
@@ -16,6 +17,7 @@ use std::sync::{PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 use bytes::Bytes;
 use mon_types::kv::{KvRead, Op, StoreError, Transaction};
 
+use crate::order::{original, sortable};
 use crate::store::KvStore;
 
 /// See the module documentation. A clone is an independent store with the same content, durable and not.
@@ -37,6 +39,7 @@ struct State {
 
 #[derive(Debug, Clone, Default)]
 struct Keys {
+    /// By the [`sortable`] form of the key, which [`Undo`] has too.
     values: BTreeMap<String, Bytes>,
     changes: u64,
 }
@@ -93,7 +96,9 @@ impl MemoryStore {
     #[must_use]
     pub fn dump(&self) -> Vec<(String, String, Bytes)> {
         let state = self.read_state();
-        let all = state.entries().map(|(prefix, key, value)| (prefix.into(), key.into(), value.clone()));
+        let all = state
+            .entries()
+            .map(|(prefix, key, value)| (prefix.into(), original(key.to_owned()), value.clone()));
         all.collect()
     }
 
@@ -125,8 +130,9 @@ impl State {
     fn apply(&mut self, op: &Op, undo: Option<&mut Undo>) {
         match op {
             Op::Put { prefix, key, value } => {
+                let key = sortable(Cow::from(key.as_str()));
                 // Most keys exist, and most changes are synced: then no new key is allocated.
-                let before = self.change(prefix, |keys| match keys.get_mut(key.as_str()) {
+                let before = self.change(prefix, |keys| match keys.get_mut(&*key) {
                     Some(held) => Some(std::mem::replace(held, value.clone())),
                     None => keys.insert(key.to_string(), value.clone()),
                 });
@@ -135,18 +141,20 @@ impl State {
                 }
             }
             Op::Erase { prefix, key } => {
-                let before = self.change(prefix, |keys| keys.remove(key.as_str()));
+                let key = sortable(Cow::from(key.as_str()));
+                let before = self.change(prefix, |keys| keys.remove(&*key));
                 if let (Some(undo), Some(before)) = (undo, before) {
                     undo.push(((prefix.to_string(), key.to_string()), Some(before)));
                 }
             }
             Op::EraseRange { prefix, start, end } => {
+                let (start, end) = (sortable(start.to_string()), sortable(end.to_string()));
                 // A reversed range is empty; BTreeMap would panic.
                 if start >= end {
                     return;
                 }
                 let erased: Undo = self.change(prefix, |keys| {
-                    let removed = keys.extract_if(start.to_string()..end.to_string(), |_, _| true);
+                    let removed = keys.extract_if(start..end, |_, _| true);
                     removed.map(|(key, before)| ((prefix.to_string(), key), Some(before))).collect()
                 });
                 if let Some(undo) = undo {
@@ -171,14 +179,16 @@ impl State {
 
 impl KvRead for MemoryStore {
     fn read(&self, prefix: &str, key: &str) -> Result<Option<Bytes>, StoreError> {
-        Ok(self.read_state().content.get(prefix).and_then(|keys| keys.values.get(key)).cloned())
+        let key = sortable(Cow::from(key));
+        Ok(self.read_state().content.get(prefix).and_then(|keys| keys.values.get(&*key)).cloned())
     }
 
     fn scan(&self, prefix: &str, start: &str, limit: usize) -> Result<Vec<(String, Bytes)>, StoreError> {
         let state = self.read_state();
         let Some(keys) = state.content.get(prefix) else { return Ok(Vec::new()) };
-        let from = keys.values.range::<str, _>((Bound::Included(start), Bound::Unbounded));
-        Ok(from.take(limit).map(|(key, value)| (key.clone(), value.clone())).collect())
+        let start = sortable(Cow::from(start));
+        let from = keys.values.range::<str, _>((Bound::Included(&*start), Bound::Unbounded));
+        Ok(from.take(limit).map(|(key, value)| (original(key.clone()), value.clone())).collect())
     }
 }
 

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use foldhash::fast::FixedState;
 use mon_types::kv::{KvRead, Op, StoreError, Transaction};
+use mon_types::text::to_bytes;
 
 use crate::changes::{Changes, Page};
 
@@ -44,7 +45,7 @@ pub(crate) fn value_after<'a>(op: &'a Op, prefix: &str, key: &str) -> Option<Opt
         Op::Put { prefix: p, key: k, value } => (k == key && p == prefix).then_some(Some(value)),
         Op::Erase { prefix: p, key: k } => (k == key && p == prefix).then_some(None),
         Op::EraseRange { prefix: p, start, end } => {
-            (p == prefix && (start.as_str()..end.as_str()).contains(&key)).then_some(None)
+            (p == prefix && (to_bytes(start)..to_bytes(end)).contains(&to_bytes(key))).then_some(None)
         }
         Op::Compact { .. } => None,
     }
@@ -81,8 +82,11 @@ impl Overlay {
     ) -> Result<Page, StoreError> {
         let mut changes = Changes::default();
         let ops = self.0.iter().flat_map(|layer| layer.write.ops());
+        let first = to_bytes(start);
         let matters = |op: &&Op| match op {
-            Op::Put { prefix: p, key, .. } | Op::Erase { prefix: p, key } => p == prefix && **key >= *start,
+            Op::Put { prefix: p, key, .. } | Op::Erase { prefix: p, key } => {
+                p == prefix && to_bytes(key) >= first
+            }
             Op::EraseRange { prefix: p, .. } => p == prefix,
             Op::Compact { .. } => false,
         };

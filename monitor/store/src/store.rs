@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use mon_types::kv::{KvRead, StoreError, Transaction};
+use mon_types::text;
 
 /// A callback that receives the result of a compaction.
 pub type CompactionCallback = Box<dyn FnOnce(Result<(), StoreError>) + Send>;
@@ -88,7 +89,7 @@ pub struct Digest {
 impl Digest {
     fn add(&mut self, key: &str, value: &[u8]) {
         self.keys += 1;
-        for part in [key.as_bytes(), value] {
+        for part in [&*text::to_bytes(key), value] {
             self.bytes += part.len() as u64;
             self.crc32c = crc32c::crc32c_append(self.crc32c, &(part.len() as u64).to_le_bytes());
             self.crc32c = crc32c::crc32c_append(self.crc32c, part);

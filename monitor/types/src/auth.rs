@@ -73,7 +73,7 @@ impl EntityAuth {
         self.caps.iter().filter_map(|(service, cap)| Some((service.as_str(), String::from_bytes(cap).ok()?)))
     }
 
-    /// Returns the caps for a service, or `None` if they are missing or not text.
+    /// Returns the caps for a service, or `None` if they are missing or not an encoded string.
     #[must_use]
     pub fn caps_for(&self, service: EntityType) -> Option<String> {
         String::from_bytes(self.caps.get(service.as_str())?).ok()

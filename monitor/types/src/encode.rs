@@ -2,7 +2,7 @@
 //!
 //! [`Encode`] and [`Decode`] implement it. Decoding is total: any input yields a value or a [`DecodeError`]. A
 //! count or length is checked against the remaining input before anything is allocated for it, and nesting is
-//! bounded by [`DEPTH_MAX`].
+//! bounded by [`DEPTH_MAX`]. A string may have any bytes: see [`crate::text`].
 //!
 //! ```text
 //! ENCODE_START(v, c):  u8 v | u8 c | u32 len | body (len bytes, newer releases append to it)
@@ -17,7 +17,8 @@ use bytes::Bytes;
 pub use mon_derive::{Decode, Encode};
 use rpds::RedBlackTreeMapSync;
 
-pub use self::reader::{DEPTH_MAX, Lossy, Reader};
+pub use self::reader::{DEPTH_MAX, Reader};
+use crate::text;
 
 /// A value that can be written in Ceph's encoding.
 pub trait Encode {
@@ -91,9 +92,6 @@ pub enum DecodeError {
         /// The raw value.
         value: u64,
     },
-    /// Text that is not UTF-8.
-    #[error("text is not valid UTF-8")]
-    NotUtf8,
     /// Values nested deeper than [`DEPTH_MAX`].
     #[error("values are nested too deeply")]
     TooDeep,
@@ -192,7 +190,7 @@ impl Decode for Bytes {
 impl Encode for str {
     #[inline]
     fn encode(&self, out: &mut Vec<u8>) {
-        self.as_bytes().encode(out);
+        text::to_bytes(self).as_ref().encode(out);
     }
 }
 
@@ -204,7 +202,7 @@ impl Encode for String {
 
 impl Decode for String {
     fn decode(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        input.string()
+        input.text().map(Into::into)
     }
     const SIZE_MIN: usize = 4;
 }

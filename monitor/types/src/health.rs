@@ -12,7 +12,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use crate::encode::{Decode, DecodeError, Encode, Lossy, Reader};
+use crate::encode::{Decode, DecodeError, Encode, Reader};
 use crate::time::UTime;
 
 /// The severity of a health check, numbered as in Ceph: worst first.
@@ -156,8 +156,8 @@ impl Decode for HealthCheck {
         input.envelope("health_check_t", 2, |version, input| {
             Ok(Self {
                 severity: Decode::decode(input)?,
-                summary: Lossy::decode(input)?.0,
-                detail: Lossy::decode(input)?.0,
+                summary: Decode::decode(input)?,
+                detail: Decode::decode(input)?,
                 count: if version >= 2 { Decode::decode(input)? } else { 0 },
             })
         })

@@ -11,6 +11,7 @@ use bytes::Bytes;
 
 use crate::encode::{Decode, DecodeError, Encode, Reader, envelope};
 use crate::id::Version;
+use crate::text;
 
 /// A prefix or a key. Nearly all are short enough to need no allocation.
 pub type Key = compact_str::CompactString;
@@ -96,7 +97,8 @@ impl Transaction {
         &self.ops
     }
 
-    /// Returns the accounted size in bytes. It equals the encoded size unless another transaction was appended.
+    /// Returns the accounted size in bytes. It equals the encoded size unless another transaction was appended, or a
+    /// key has escapes.
     #[must_use]
     pub fn size_bytes(&self) -> u64 {
         self.bytes
@@ -157,7 +159,8 @@ pub trait KvRead {
     /// Returns [`StoreError`] if the read fails. The process must then stop rather than guess.
     fn read(&self, prefix: &str, key: &str) -> Result<Option<Bytes>, StoreError>;
 
-    /// Returns up to `limit` keys of a prefix with their values, in key order, starting at `start` (inclusive).
+    /// Returns up to `limit` keys of a prefix with their values, in the order of their bytes, starting at `start`
+    /// (inclusive).
     ///
     /// # Errors
     /// See [`KvRead::read`].
@@ -213,11 +216,7 @@ impl StoreError {
     /// Creates the error for a stored value that does not decode.
     #[must_use]
     pub fn undecodable(prefix: &str, key: &str, error: &DecodeError) -> Self {
-        let mut why = error.to_string();
-        if *error == DecodeError::NotUtf8 {
-            why += " (if ceph-mon stored such a name, a sync does not help: go back to ceph-mon and run `mon check-takeover`)";
-        }
-        Self::Damaged { what: format!("{prefix}/{key}"), why }
+        Self::Damaged { what: format!("{prefix}/{key}"), why: error.to_string() }
     }
 }
 
@@ -277,19 +276,20 @@ impl Op {
         before: &str,
         keep: impl Fn(&[u8]) -> Bytes,
     ) -> Result<Self, DecodeError> {
-        let text = |bytes| std::str::from_utf8(bytes).map(Key::new).map_err(|_| DecodeError::NotUtf8);
+        let to_key = |bytes| Key::new(text::from_bytes(bytes));
         input.envelope("transaction op", 2, |_, input| {
             let code = u8::decode(input)?;
             let prefix = input.slice()?;
-            let prefix = if prefix == before.as_bytes() { Key::new(before) } else { text(prefix)? };
-            let key = text(input.slice()?)?;
+            let is_same = prefix == before.as_bytes() && before.is_ascii();
+            let prefix = if is_same { Key::new(before) } else { to_key(prefix) };
+            let key = to_key(input.slice()?);
             let (value, end) = (input.slice()?, input.slice()?);
             Ok(match code {
                 OP_PUT => Self::Put { prefix, key, value: keep(value) },
                 OP_ERASE => Self::Erase { prefix, key },
                 OP_COMPACT if key.is_empty() && end.is_empty() => Self::Compact { prefix, range: None },
-                OP_COMPACT => Self::Compact { prefix, range: Some((key, text(end)?)) },
-                OP_ERASE_RANGE => Self::EraseRange { prefix, start: key, end: text(end)? },
+                OP_COMPACT => Self::Compact { prefix, range: Some((key, to_key(end))) },
+                OP_ERASE_RANGE => Self::EraseRange { prefix, start: key, end: to_key(end) },
                 _ => return Err(DecodeError::Invalid { what: "transaction op", value: code.into() }),
             })
         })
@@ -334,16 +334,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_end_key_must_be_text_only_where_it_is_used() {
-        let with_bad_end = |code: u8| {
+    fn prefixes_and_keys_may_have_any_bytes() {
+        for (code, end) in
+            [(OP_PUT, &b""[..]), (OP_ERASE, b""), (OP_COMPACT, b"\xff"), (OP_ERASE_RANGE, b"\xff")]
+        {
             let mut bytes = Vec::new();
             envelope(&mut bytes, 2, 1, |out| {
                 code.encode(out);
-                [&b"p"[..], b"k", b"", &[0xff]].into_iter().for_each(|part| part.encode(out));
+                [&b"p\x80"[..], b"caf\xe9", b"", end].into_iter().for_each(|part| part.encode(out));
             });
-            Op::read(&mut Reader::new(&bytes), "", Bytes::copy_from_slice)
-        };
-        assert_eq!(with_bad_end(OP_ERASE), Ok(Op::Erase { prefix: "p".into(), key: "k".into() }));
-        assert_eq!([OP_ERASE_RANGE, OP_COMPACT].map(with_bad_end), [const { Err(DecodeError::NotUtf8) }; 2]);
+            let op = Op::read(&mut Reader::new(&bytes), "", Bytes::copy_from_slice).unwrap();
+            assert_eq!(op.to_bytes(), bytes);
+        }
     }
 }

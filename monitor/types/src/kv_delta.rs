@@ -4,11 +4,13 @@
 //! map<string key, optional<bl>>     none: the key was removed
 //! ```
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
 
 use crate::encode::{Decode, DecodeError, Encode, Reader};
+use crate::text;
 
 /// The changed keys with their new values, or `None` for removed keys.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Encode, Decode)]
@@ -27,26 +29,24 @@ impl StoredKvDelta {
     pub fn new(bytes: Bytes) -> Result<Self, DecodeError> {
         let mut input = Reader::new(&bytes);
         for _ in 0..u32::decode(&mut input)? {
-            let (key, _) = decode_change(&mut input)?;
-            if !key.is_ascii() {
-                std::str::from_utf8(key).map_err(|_| DecodeError::NotUtf8)?;
-            }
+            decode_change(&mut input)?;
         }
         input.end().map(|()| Self(bytes))
     }
 
     /// Returns the changed keys with their new values.
-    pub fn iter(&self) -> impl Iterator<Item = (&str, Option<&[u8]>)> {
+    pub fn iter(&self) -> impl Iterator<Item = (Cow<'_, str>, Option<&[u8]>)> {
         self.iter_prefix("")
     }
 
     /// Returns the changes whose key starts with `prefix`.
-    pub fn iter_prefix(&self, prefix: &str) -> impl Iterator<Item = (&str, Option<&[u8]>)> {
+    pub fn iter_prefix(&self, prefix: &str) -> impl Iterator<Item = (Cow<'_, str>, Option<&[u8]>)> {
         let mut input = Reader::new(&self.0[size_of::<u32>()..]);
+        let prefix = text::to_bytes(prefix);
         let changes = std::iter::from_fn(move || decode_change(&mut input).ok());
         changes
-            .filter(move |(key, _)| key.starts_with(prefix.as_bytes()))
-            .filter_map(|(key, value)| Some((std::str::from_utf8(key).ok()?, value)))
+            .filter(move |(key, _)| key.starts_with(&prefix))
+            .map(|(key, value)| (text::from_bytes(key), value))
     }
 
     #[must_use]
@@ -76,11 +76,15 @@ mod tests {
         );
         let bytes = delta.to_bytes();
         let stored = StoredKvDelta::new(bytes.clone()).unwrap();
-        assert!(stored.iter().eq([("a", Some(&b"1"[..])), ("b", None), ("c", Some(&b""[..]))]));
-        assert!(stored.iter_prefix("b").eq([("b", None)]));
+        assert!(stored.iter().eq([
+            ("a".into(), Some(&b"1"[..])),
+            ("b".into(), None),
+            ("c".into(), Some(&b""[..]))
+        ]));
+        assert!(stored.iter_prefix("b").eq([("b".into(), None)]));
         let with_key = |key: &[u8]| StoredKvDelta::new((1u32, (key, false)).to_bytes());
-        assert!(with_key("ä".as_bytes()).unwrap().iter().eq([("ä", None)]));
-        assert_eq!(with_key(&[0xff]), Err(DecodeError::NotUtf8));
+        assert!(with_key("ä".as_bytes()).unwrap().iter().eq([("ä".into(), None)]));
+        assert!(with_key(&[0xff]).unwrap().iter_prefix("\u{10ffff}").eq([("\u{10ffff}".into(), None)]));
         assert!((0..bytes.len()).all(|length| StoredKvDelta::new(bytes.slice(..length)).is_err()));
         assert!(StoredKvDelta::new([&bytes[..], &[0]].concat().into()).is_err());
     }

@@ -37,4 +37,5 @@ pub mod release;
 pub mod results;
 pub mod service_map;
 pub mod tail;
+pub mod text;
 pub mod time;

@@ -20,7 +20,7 @@ use serde::{Deserialize, Serialize};
 
 pub use self::stored::{StoredEntry, StoredLog};
 use crate::addr::AddrVec;
-use crate::encode::{Decode, DecodeError, Encode, Lossy, Reader, envelope};
+use crate::encode::{Decode, DecodeError, Encode, Reader, envelope};
 use crate::entity::{EntityInstanceName, EntityName};
 use crate::kv::{Key, format_key};
 use crate::tail::Tail;
@@ -219,7 +219,7 @@ impl Decode for LogEntry {
                 seq: Decode::decode(input)?,
                 priority: Decode::decode(input)?,
                 // Daemons log file names, which may be any bytes.
-                message: Lossy::decode(input)?.0,
+                message: Decode::decode(input)?,
                 channel: Decode::decode(input)?,
                 tail: Tail::take(version, ENTRY_VERSION, input),
             })

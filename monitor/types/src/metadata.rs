@@ -9,4 +9,4 @@ pub type Metadata = BTreeMap<String, String>;
 
 /// The value of `monitor_store/last_metadata`: the members' properties by rank.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Encode, Decode)]
-pub struct LastMetadata(#[denc(lossy)] pub BTreeMap<i32, Metadata>);
+pub struct LastMetadata(pub BTreeMap<i32, Metadata>);

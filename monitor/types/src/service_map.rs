@@ -11,7 +11,7 @@
 use std::collections::BTreeMap;
 
 use crate::addr::EntityAddr;
-use crate::encode::{Decode, DecodeError, Encode, Lossy, Reader};
+use crate::encode::{Decode, DecodeError, Encode, Reader};
 use crate::metadata::Metadata;
 use crate::time::UTime;
 
@@ -72,8 +72,8 @@ impl Decode for ServiceDaemon {
                 addr: Decode::decode(input)?,
                 start_epoch: Decode::decode(input)?,
                 start_stamp: Decode::decode(input)?,
-                metadata: Lossy::decode(input)?.0,
-                task_status: if version >= 2 { Lossy::decode(input)?.0 } else { BTreeMap::new() },
+                metadata: Decode::decode(input)?,
+                task_status: if version >= 2 { Decode::decode(input)? } else { BTreeMap::new() },
             })
         })
     }

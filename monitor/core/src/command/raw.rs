@@ -4,6 +4,7 @@ use std::borrow::Cow;
 use std::fmt;
 
 use mon_types::kv::Key;
+use mon_types::text;
 use serde::de::{MapAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::{Map, Value};
@@ -26,7 +27,8 @@ pub(crate) enum RawArgument {
 const SMALL_OBJECT_KEYS_MAX: usize = 16;
 
 impl RawCommand {
-    /// Parses a command. If a key occurs twice, the last value wins.
+    /// Parses a command. If a key occurs twice, the last value wins. Strings are [normalized](text::normalize), so
+    /// that caps and commands see a name as the store returns it.
     ///
     /// # Errors
     /// If the text is not a JSON object.
@@ -87,11 +89,28 @@ impl From<Map<String, Value>> for RawCommand {
             Value::String(text) => RawArgument::Text(text.into()),
             other => RawArgument::Other(other.into()),
         };
-        Self(object.into_iter().map(|(name, value)| (name.into(), given(value))).collect())
+        Self(normalize_object(object).into_iter().map(|(name, value)| (name.into(), given(value))).collect())
     }
 }
 
-/// A small object with string values and unique keys.
+fn normalize_object(object: Map<String, Value>) -> Map<String, Value> {
+    object.into_iter().map(|(name, value)| (normalize_string(name), normalize(value))).collect()
+}
+
+fn normalize(value: Value) -> Value {
+    match value {
+        Value::String(string) => Value::String(normalize_string(string)),
+        Value::Array(items) => Value::Array(items.into_iter().map(normalize).collect()),
+        Value::Object(object) => Value::Object(normalize_object(object)),
+        other => other,
+    }
+}
+
+fn normalize_string(string: String) -> String {
+    if text::may_have_escapes(&string) { text::normalize(&string).into_owned() } else { string }
+}
+
+/// A small object with string values and unique keys, which need no normalizing.
 struct SmallObject(Vec<(Key, RawArgument)>);
 
 impl<'de> Deserialize<'de> for SmallObject {
@@ -109,7 +128,11 @@ impl<'de> Visitor<'de> for SmallObject {
 
     fn visit_map<A: MapAccess<'de>>(mut self, mut object: A) -> Result<Self, A::Error> {
         while let Some((name, value)) = object.next_entry::<&str, Key>()? {
-            if self.0.len() == SMALL_OBJECT_KEYS_MAX || self.0.iter().any(|(known, _)| known == name) {
+            if self.0.len() == SMALL_OBJECT_KEYS_MAX
+                || self.0.iter().any(|(known, _)| known == name)
+                || text::may_have_escapes(name)
+                || text::may_have_escapes(&value)
+            {
                 return Err(serde::de::Error::custom("not a short object"));
             }
             self.0.push((name.into(), RawArgument::Text(value)));
@@ -121,6 +144,14 @@ impl<'de> Visitor<'de> for SmallObject {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn strings_with_the_same_bytes_are_equal() {
+        let parse = |json: &str| RawCommand::parse(json).unwrap().to_json();
+        assert_eq!(parse(r#"{"a": "\udbff\udfc3\udbff\udfa9"}"#), parse(r#"{"a": "é"}"#));
+        assert_eq!(parse("{\"a\": [\"\u{10ffc3}\u{10ffa9}\"]}"), parse(r#"{"a": ["é"]}"#));
+        assert_eq!(parse(r#"{"a": "\udbff\udfe9"}"#)["a"], "\u{10ffe9}");
+    }
 
     #[test]
     fn parses_like_a_json_object() {

@@ -33,6 +33,7 @@ mod membership;
 mod mgr_client;
 mod mon_key;
 mod monmap_guards;
+mod not_utf8;
 mod old_clients;
 mod options;
 mod osd_daemons;

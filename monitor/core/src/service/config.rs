@@ -170,7 +170,7 @@ fn read_all(store: &dyn KvRead) -> Result<BTreeMap<String, String>, StoreError> 
 }
 
 fn text(bytes: &[u8]) -> String {
-    String::from_utf8_lossy(bytes).into_owned()
+    mon_types::text::from_bytes(bytes).into_owned()
 }
 
 /// Returns the committed database.

@@ -21,6 +21,7 @@ use bytes::{BufMut, Bytes, BytesMut};
 use mon_types::id::Version;
 use mon_types::kv::{Key, KvRead, StoreError, Transaction, format_key};
 use mon_types::kv_delta::{KvDelta, StoredKvDelta};
+use mon_types::text::to_bytes;
 
 use super::command::Command;
 use super::topic::Topic;
@@ -196,12 +197,14 @@ pub(crate) fn for_each_key(
     visit: &mut dyn FnMut(&str, &Bytes) -> ControlFlow<()>,
 ) -> Result<(), StoreError> {
     // The next possible key is the same one followed by a zero byte.
-    let mut start = if after < prefix || after.is_empty() { prefix.to_owned() } else { format!("{after}\0") };
+    let wanted = to_bytes(prefix);
+    let mut start =
+        if to_bytes(after) < wanted || after.is_empty() { prefix.to_owned() } else { format!("{after}\0") };
     loop {
         let batch = store.scan(DATA_PREFIX, &start, SCAN_BATCH)?;
         let full = batch.len() == SCAN_BATCH;
         for (key, value) in &batch {
-            if !key.starts_with(prefix) || visit(key, value).is_break() {
+            if !to_bytes(key).starts_with(&wanted) || visit(key, value).is_break() {
                 return Ok(());
             }
         }

@@ -28,6 +28,7 @@ use mon_types::log::{
     CHANNEL_AUDIT, CHANNEL_CLUSTER, LogEntry, LogSummary, Priority, StoredEntry, StoredLog,
 };
 use mon_types::message::{MLog, MLogAck, Message};
+use mon_types::text::{from_bytes, to_bytes};
 
 pub(crate) use self::lease_factors::report_bad_lease_factors;
 pub(crate) use self::scrub::{report_scrub, report_scrub_in_progress};
@@ -301,7 +302,7 @@ impl Committed {
             || tail.is_some_and(|tail| tail.iter().any(|(_, known)| is_same(known, entry)))
             || self
                 .recent()
-                .any(|known| known.key == entry.key() && known.channel == entry.channel.as_bytes())
+                .any(|known| known.key == entry.key() && *known.channel == *to_bytes(&entry.channel))
     }
 
     /// Returns the most recent entries of all channels, newest first.
@@ -319,7 +320,7 @@ impl Committed {
             let mut channels = log.iter().map(|entry| entry.channel).peekable();
             while let Some(channel) = channels.next() {
                 let count = 1 + std::iter::from_fn(|| channels.next_if_eq(&channel)).count() as u64;
-                counters.channels.entry(String::from_utf8_lossy(channel).into()).or_default().1 += count;
+                counters.channels.entry(from_bytes(channel).into()).or_default().1 += count;
             }
             counters.recent.extend(log.iter().rev().take(TAIL_MAX).rev().map(|entry| entry.key));
             counters.recent.drain(..counters.recent.len().saturating_sub(TAIL_MAX));

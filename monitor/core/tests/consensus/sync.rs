@@ -3,7 +3,8 @@
 use mon_core::config::Config;
 use mon_core::consensus::Role;
 use mon_core::quorum::ConsensusCommand;
-use mon_types::kv::KvRead;
+use mon_types::kv::{KvRead, Transaction};
+use mon_types::text;
 
 use crate::cluster::{Cluster, count_keys, ms, seeds};
 
@@ -51,6 +52,37 @@ fn a_full_sync_brings_everything() {
         c.heal_and_check();
         assert_eq!(count_keys(&c.nodes[2].store, "kv"), count_keys(&c.nodes[0].store, "kv"));
     }
+}
+
+#[test]
+fn keys_that_are_not_utf8_are_accepted_by_peons_copied_and_wiped() {
+    let mut c = Cluster::new(1, 3, 3, &config());
+    (0..3).for_each(|node| c.start(node));
+    c.run_until("a quorum", ms(3000), |c| c.quorum_size() == 3);
+    let (mut put, stale) = (Transaction::new(), text::from_bytes(b"\xff\xff"));
+    put.put("mon_config_key", &*stale, "x");
+    for byte in 0x80..0xa0 {
+        put.put("mon_config_key", text::from_bytes(&[byte]), "x");
+        put.put("mon_config_key", text::from_bytes(&[0xc3, byte]), "x");
+    }
+    c.commit(put);
+    c.write_with_retry(ms(1000));
+    c.run(ms(100));
+    assert!(c.nodes.iter().all(|node| count_keys(&node.store, "mon_config_key") == 65));
+
+    c.kill(2);
+    for _ in 0..60 {
+        c.write_with_retry(ms(1000));
+    }
+    c.run(ms(100));
+    let mut erase = Transaction::new();
+    erase.erase("mon_config_key", stale);
+    c.commit(erase);
+    for _ in 0..60 {
+        c.write_with_retry(ms(1000));
+    }
+    c.heal_and_check();
+    assert!(c.nodes.iter().all(|node| count_keys(&node.store, "mon_config_key") == 64));
 }
 
 #[test]

@@ -1,6 +1,9 @@
 //! The cursor that all decoding goes through. It checks bounds, counts and depth.
 
+use std::borrow::Cow;
+
 use super::{Decode, DecodeError};
+use crate::text;
 
 /// The maximum nesting depth of envelopes and sub-readers. Ceph's deepest monitor structure (an OSDMap inside a
 /// transaction inside a Paxos message) has fewer than ten levels.
@@ -11,30 +14,13 @@ pub const DEPTH_MAX: u8 = 32;
 pub struct Reader<'a> {
     bytes: &'a [u8],
     depth: u8,
-    /// Whether a string may have bytes that are not UTF-8. See [`Lossy`].
-    is_lossy: bool,
-}
-
-/// A value in whose strings U+FFFD replaces bytes that are not UTF-8. For text that is only displayed: daemons pass
-/// on file names, host names and device models unchecked. Names that identify something are never lossy.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Lossy<T>(pub T);
-
-impl<T: Decode> Decode for Lossy<T> {
-    fn decode(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        let was_lossy = std::mem::replace(&mut input.is_lossy, true);
-        let value = T::decode(input);
-        input.is_lossy = was_lossy;
-        value.map(Self)
-    }
-    const SIZE_MIN: usize = T::SIZE_MIN;
 }
 
 impl<'a> Reader<'a> {
     /// Creates a reader at the first byte.
     #[must_use]
     pub fn new(bytes: &'a [u8]) -> Self {
-        Self { bytes, depth: 0, is_lossy: false }
+        Self { bytes, depth: 0 }
     }
 
     /// Returns the number of bytes left.
@@ -95,20 +81,13 @@ impl<'a> Reader<'a> {
         self.take(count as usize)
     }
 
-    /// Takes a string without copying.
+    /// Takes a string. It is copied only if it needs escapes.
     ///
     /// # Errors
-    /// As [`Reader::slice`], and [`DecodeError::NotUtf8`].
+    /// As [`Reader::slice`].
     #[inline]
-    pub fn text(&mut self) -> Result<&'a str, DecodeError> {
-        std::str::from_utf8(self.slice()?).map_err(|_| DecodeError::NotUtf8)
-    }
-
-    pub(super) fn string(&mut self) -> Result<String, DecodeError> {
-        match self.is_lossy {
-            true => Ok(String::from_utf8_lossy(self.slice()?).into_owned()),
-            false => self.text().map(Into::into),
-        }
+    pub fn text(&mut self) -> Result<Cow<'a, str>, DecodeError> {
+        self.slice().map(text::from_bytes)
     }
 
     /// Reads a u32 element count and checks it against the minimum element size.
@@ -181,6 +160,6 @@ impl<'a> Reader<'a> {
         if depth > DEPTH_MAX {
             return Err(DecodeError::TooDeep);
         }
-        Ok(Self { bytes: self.slice()?, depth, is_lossy: self.is_lossy })
+        Ok(Self { bytes: self.slice()?, depth })
     }
 }

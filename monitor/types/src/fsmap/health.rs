@@ -8,7 +8,6 @@ use crate::encode::{Decode, Encode};
 #[derive(Debug, Clone, Default, PartialEq, Eq, Encode, Decode)]
 #[denc(version = 1, compat = 1)]
 pub struct MdsHealth {
-    #[denc(lossy)]
     pub metrics: Vec<MdsMetric>,
 }
 

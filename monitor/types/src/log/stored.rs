@@ -22,7 +22,7 @@ pub struct StoredLog {
     pruned_to: Option<BTreeMap<String, u64>>,
 }
 
-/// A [`LogEntry`] in a [`StoredLog`]. Its text fields other than the message are valid UTF-8.
+/// A [`LogEntry`] in a [`StoredLog`]. Its text fields may have any bytes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct StoredEntry<'a> {
     /// The author's type and ID.
@@ -116,12 +116,12 @@ impl Spans {
         let start = all.len() - input.remaining();
         let spans = input.envelope("LogEntry", ENTRY_VERSION, |version, input| {
             super::check_version(version)?;
-            let name = (EntityType::decode(input)?, span(input.text()?.as_bytes()));
+            let name = (EntityType::decode(input)?, span(input.slice()?));
             let rank = EntityInstanceName::decode(input)?;
             AddrVec::skip_encoded(input)?;
             let key = LogEntryKey { rank, stamp: UTime::decode(input)?, seq: u64::decode(input)? };
             let priority = Priority::decode(input)?;
-            let (message, channel) = (span(input.slice()?), span(input.text()?.as_bytes()));
+            let (message, channel) = (span(input.slice()?), span(input.slice()?));
             Ok(Self { name, key, priority, message, channel, bytes: 0..0 })
         })?;
         Ok(Self { bytes: start..all.len() - input.remaining(), ..spans })
@@ -141,6 +141,7 @@ impl StoredEntry<'_> {
 mod tests {
     use super::*;
     use crate::tail::Tail;
+    use crate::text;
 
     fn entry(addrs: &str, message: &str) -> LogEntry {
         LogEntry {
@@ -171,10 +172,13 @@ mod tests {
         for (entry, read) in decoded.entries().iter().zip(stored.iter()) {
             assert_eq!(read.to_entry(), *entry);
             assert_eq!(LogEntry::from_bytes(&stored.bytes_of(&read)).as_ref(), Ok(entry));
-            assert_eq!((read.name, read.key), ((entry.name.kind, entry.name.id.as_bytes()), entry.key()));
             assert_eq!(
-                (read.priority, &*String::from_utf8_lossy(read.message), read.channel),
-                (entry.priority, entry.message.as_str(), entry.channel.as_bytes())
+                (read.name, read.key),
+                ((entry.name.kind, &*text::to_bytes(&entry.name.id)), entry.key())
+            );
+            assert_eq!(
+                (read.priority, &*text::from_bytes(read.message), &*text::from_bytes(read.channel)),
+                (entry.priority, entry.message.as_str(), entry.channel.as_str())
             );
         }
         match &decoded {
@@ -207,7 +211,7 @@ mod tests {
             let stored = StoredLog::new(&latin1.into()).unwrap();
             let first = stored.iter().next().unwrap();
             assert_eq!(first.message, b"on\xe9");
-            assert_eq!(first.to_entry().message, "on\u{fffd}");
+            assert_eq!(first.to_entry().message, "on\u{10ffe9}");
         }
     }
 }

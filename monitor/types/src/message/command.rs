@@ -5,8 +5,9 @@
 use bytes::Bytes;
 
 use super::{PaxosServiceMessage, Payload};
-use crate::encode::{Decode, DecodeError, Encode, Lossy, Reader};
+use crate::encode::{Decode, DecodeError, Encode, Reader};
 use crate::id::Fsid;
+use crate::text;
 
 /// A command to the quorum.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -58,6 +59,12 @@ pub struct MCommandReply {
     pub output: Bytes,
 }
 
+/// Decodes a status line. It is sent with its escapes, like a command's output, because the `ceph` CLI fails on a
+/// status that is not UTF-8.
+fn decode_status(input: &mut Reader<'_>) -> Result<String, DecodeError> {
+    Ok(text::from_output(input.slice()?).into_owned())
+}
+
 impl Encode for MMonCommand {
     fn encode(&self, out: &mut Vec<u8>) {
         self.paxos.encode(out);
@@ -91,7 +98,7 @@ impl Encode for MMonCommandAck {
     fn encode(&self, out: &mut Vec<u8>) {
         self.paxos.encode(out);
         self.code.encode(out);
-        self.message.encode(out);
+        self.message.as_bytes().encode(out);
         self.cmd.encode(out);
     }
 }
@@ -101,7 +108,7 @@ impl Decode for MMonCommandAck {
         Ok(Self {
             paxos: Decode::decode(input)?,
             code: Decode::decode(input)?,
-            message: Decode::decode(input)?,
+            message: decode_status(input)?,
             cmd: Decode::decode(input)?,
             output: Bytes::new(),
         })
@@ -144,13 +151,13 @@ impl Payload for MCommand {
 impl Encode for MCommandReply {
     fn encode(&self, out: &mut Vec<u8>) {
         self.code.encode(out);
-        self.message.encode(out);
+        self.message.as_bytes().encode(out);
     }
 }
 
 impl Decode for MCommandReply {
     fn decode(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        Ok(Self { code: Decode::decode(input)?, message: Lossy::decode(input)?.0, output: Bytes::new() })
+        Ok(Self { code: Decode::decode(input)?, message: decode_status(input)?, output: Bytes::new() })
     }
 }
 

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use bytes::Bytes;
 
 use super::op::wire_enum;
-use crate::encode::{Decode, DecodeError, Encode, Lossy, Reader};
+use crate::encode::{Decode, DecodeError, Encode, Reader};
 use crate::features::MonFeatures;
 use crate::id::{Epoch, Fsid, Rank};
 
@@ -111,7 +111,7 @@ impl Decode for MMonElection {
             quorum_features,
             sharing: Decode::decode(input)?,
             mon_features: Decode::decode(input)?,
-            metadata: Lossy::decode(input)?.0,
+            metadata: Decode::decode(input)?,
             mon_release: Decode::decode(input)?,
             scoring: Decode::decode(input)?,
             strategy: Decode::decode(input)?,

@@ -11,7 +11,7 @@ use std::collections::BTreeSet;
 
 use super::{PaxosServiceMessage, Payload};
 use crate::compat_set::CompatSet;
-use crate::encode::{Decode, DecodeError, Encode, Lossy, Reader};
+use crate::encode::{Decode, DecodeError, Encode, Reader};
 use crate::fsmap::{FsId, Gid, MdsHealth, MdsRank, MdsState};
 use crate::id::Fsid;
 use crate::metadata::Metadata;
@@ -85,7 +85,7 @@ impl MMDSBeacon {
         let (seq, name) = Decode::decode(input)?;
         <(MdsRank, String)>::decode(input)?;
         let (compat, health) = Decode::decode(input)?;
-        let metadata = if state == MdsState::BOOT { Lossy::decode(input)?.0 } else { Metadata::new() };
+        let metadata = if state == MdsState::BOOT { Decode::decode(input)? } else { Metadata::new() };
         let features = Decode::decode(input)?;
         <(FsId, bool)>::decode(input)?;
         Ok(Self {

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::{PaxosServiceMessage, Payload};
 use crate::addr::AddrVec;
 use crate::command_desc::ManagerCommands;
-use crate::encode::{Decode, DecodeError, Encode, Lossy, Reader};
+use crate::encode::{Decode, DecodeError, Encode, Reader};
 use crate::id::Fsid;
 use crate::metadata::Metadata;
 use crate::mgrmap::{ModuleInfo, decode_clients};
@@ -87,7 +87,7 @@ impl Payload for MMgrBeacon {
             name,
             fsid,
             command_descs: Decode::decode(input)?,
-            metadata: Lossy::decode(input)?.0,
+            metadata: Decode::decode(input)?,
             services: Decode::decode(input)?,
             available_modules: Decode::decode(input)?,
             features: if version >= 9 { Decode::decode(input)? } else { 0 },

@@ -27,6 +27,3 @@ pub(crate) const PREFIXES: &[&str] = &[
     "osdmap",
     "paxos",
 ];
-
-/// Sorts after every possible key.
-pub(super) const KEY_END: &str = "\u{10ffff}";

@@ -17,8 +17,9 @@ use mon_types::addr::AddrVec;
 use mon_types::encode::{Decode, DecodeError};
 use mon_types::id::Version;
 use mon_types::kv::{KvRead, Op, StoreError, Transaction};
+use mon_types::text;
 
-use super::prefixes::{KEY_END, PREFIXES};
+use super::prefixes::PREFIXES;
 use crate::bug::{self, Bug};
 use crate::consensus::paxos::log;
 use crate::effect::WriteId;
@@ -91,9 +92,11 @@ impl Requester {
 
 /// Returns a transaction that erases all synced prefixes.
 pub(super) fn wipe() -> Transaction {
+    // No key sorts after all others. This one is 256 bytes 0xff; a scrub reports a stale key that starts with it.
+    let end = text::from_bytes(&[0xff; 256]);
     let mut wipe = Transaction::new();
     for prefix in PREFIXES {
-        wipe.erase_range(prefix, "", KEY_END);
+        wipe.erase_range(prefix, "", &*end);
     }
     wipe
 }

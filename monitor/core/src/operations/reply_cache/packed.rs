@@ -15,6 +15,7 @@ use bytes::Bytes;
 use mon_types::encode::{Decode, Encode};
 use mon_types::kv::{KvRead, StoreError, Transaction};
 use mon_types::results::{CommandResult, pack, unpack};
+use mon_types::text::to_bytes;
 
 use super::by_tid::{Segment, SenderTid, key};
 use crate::effect::CommandReply;
@@ -67,7 +68,8 @@ pub(super) fn find_up_to(
 ) -> Result<Option<Found>, StoreError> {
     for index in segment.retained_indexes() {
         let next = store.scan(OWN_PREFIX, &first_key(index, sender, tid), 1)?.pop();
-        let Some((key, place)) = next.filter(|(key, _)| *key <= first_key(index, sender, 0)) else {
+        let last = first_key(index, sender, 0);
+        let Some((key, place)) = next.filter(|(key, _)| to_bytes(key) <= to_bytes(&last)) else {
             continue;
         };
         let (first, behind) =

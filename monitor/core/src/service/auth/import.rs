@@ -24,8 +24,7 @@ pub(super) fn read_keyring(input: &[u8]) -> Result<Keyring, Failure> {
             format!("the keyring has {} bytes; the limit is {KEYRING_BYTES_MAX}: split it", input.len());
         return Err(Failure::refused(Errno::EINVAL, text));
     }
-    let text = std::str::from_utf8(input)
-        .map_err(|_| Failure::refused(Errno::EINVAL, "the keyring is not text".to_owned()))?;
+    let text = mon_types::text::from_output(input);
     text.parse().map_err(|error: BadKeyring| Failure::refused(Errno::EINVAL, error.to_string()))
 }
 

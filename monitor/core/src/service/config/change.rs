@@ -57,7 +57,7 @@ pub(super) fn change<T>(
     let result = edit(&mut round.next.config.pending, database);
     for key in before.into_iter().chain(names(&round.next.config.pending)) {
         let value = round.next.config.pending.value(database, &key);
-        let value = value.map(|value| Bytes::copy_from_slice(value.as_bytes()));
+        let value = value.map(|value| Bytes::copy_from_slice(&mon_types::text::to_bytes(value)));
         kv::set(round, &format!("{PREFIX}{key}"), value);
     }
     Some(result)
@@ -110,7 +110,10 @@ fn reset(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
 
 fn assimilate_conf(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     check_size("input", call.input.len(), CONF_BYTES_MAX)?;
-    let conf = parse_conf(&call.input).map_err(|error| Failure::refused(Errno::EINVAL, error.to_string()))?;
+    // The file may have escapes, from the output of `config dump`.
+    let normal = std::str::from_utf8(&call.input).map(mon_types::text::normalize);
+    let input = normal.as_deref().map_or(&call.input[..], str::as_bytes);
+    let conf = parse_conf(input).map_err(|error| Failure::refused(Errno::EINVAL, error.to_string()))?;
     for (section, settings) in &conf {
         check_size("section", section.len(), NAME_BYTES_MAX)?;
         settings.values().try_for_each(|value| check_size("value", value.len(), VALUE_BYTES_MAX))?;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use mon_types::encode::{Encode, Lossy};
+use mon_types::encode::Encode;
 use mon_types::fsmap::{FsMap, Gid, MdsInfo};
 use mon_types::kv::Transaction;
 use mon_types::metadata::Metadata;
@@ -31,7 +31,7 @@ const KEY: &str = "last_metadata";
 type All = BTreeMap<Gid, Metadata>;
 
 fn all(view: &View<'_>) -> Result<All, Halt> {
-    Ok(read_optional(view.store, PREFIX, KEY)?.map(|Lossy(all)| all).unwrap_or_default())
+    Ok(read_optional(view.store, PREFIX, KEY)?.unwrap_or_default())
 }
 
 /// Stores the metadata of booting daemons, and drops that of daemons no longer in the map.

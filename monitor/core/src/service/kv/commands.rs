@@ -4,6 +4,7 @@ use std::ops::ControlFlow;
 
 use bytes::Bytes;
 use mon_options::{Schema, locks_out};
+use mon_types::text::to_bytes;
 use serde_json::{Value, json};
 
 use super::{DATA_PREFIX, for_each_key, revision, set, value};
@@ -127,7 +128,7 @@ fn must_wait(round: &Round<'_>, call: &Call) -> Result<bool, Failure> {
     if key.is_empty() {
         return Err(Failure::refused(Errno::EINVAL, "must specify a key"));
     }
-    let size = call.arguments.text("val").map_or(call.input.len(), str::len);
+    let size = call.arguments.text("val").map_or(call.input.len(), |text| to_bytes(text).len());
     if size > size_max {
         let text = format!("value of {size} bytes is too long: the limit is {size_max}");
         return Err(Failure::refused(Errno::EFBIG, text));
@@ -138,7 +139,7 @@ fn must_wait(round: &Round<'_>, call: &Call) -> Result<bool, Failure> {
 }
 
 fn value_argument(call: &Call) -> Option<Bytes> {
-    call.arguments.text("val").map(|text| Bytes::copy_from_slice(text.as_bytes()))
+    call.arguments.text("val").map(|text| Bytes::copy_from_slice(&to_bytes(text)))
 }
 
 fn put(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {

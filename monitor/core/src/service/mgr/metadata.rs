@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use mon_types::encode::Lossy;
 use mon_types::metadata::Metadata;
 use serde_json::{Map, Value, json};
 
@@ -22,7 +21,7 @@ pub(super) const COMMANDS: &[Command] = &[
 ];
 
 fn load_metadata(view: &View<'_>, name: &str) -> Result<Option<Metadata>, Halt> {
-    Ok(read_optional(view.store, METADATA_PREFIX, name)?.map(|Lossy(metadata)| metadata))
+    read_optional(view.store, METADATA_PREFIX, name)
 }
 
 /// Counts managers by the value of a property.

@@ -2,6 +2,7 @@
 //! cephfs data=NAME`).
 
 use mon_osdmap::PoolId;
+use mon_osdmap::Text;
 use mon_osdmap::pool::{AutoscaleMode, CacheMode, OptionValue, Pool, PoolFlags, PoolOption, PoolType};
 use mon_types::release::Release;
 
@@ -87,7 +88,7 @@ pub(crate) fn check_pool(
         return invalid(format!(" pool '{name}' (id '{id}') is already in use as a cache tier."));
     }
     let applications = &pool.application_metadata;
-    if !force && !applications.is_empty() && !applications.contains_key(APPLICATION.as_bytes()) {
+    if !force && !applications.is_empty() && !applications.contains_key(&Text::from(APPLICATION)) {
         return invalid(format!(" pool '{name}' (id '{id}') has a non-CephFS application enabled."));
     }
     let grows = pool.pg_autoscale_mode == AutoscaleMode::On && !pool.flags.contains(PoolFlags::BULK);
@@ -103,12 +104,12 @@ pub(crate) fn check_pool(
 /// Describes the application or file system that a pool is tagged for, if any.
 fn describe_owner(name: &str, pool: &Pool) -> Option<String> {
     let applications = &pool.application_metadata;
-    let Some(tags) = applications.get(APPLICATION.as_bytes()) else {
+    let Some(tags) = applications.get(&Text::from(APPLICATION)) else {
         return (!applications.is_empty())
             .then(|| format!("RADOS pool '{name}' has another non-CephFS application enabled."));
     };
     let (role, fs) =
-        ["data", "metadata"].into_iter().find_map(|role| Some((role, tags.get(role.as_bytes())?)))?;
+        ["data", "metadata"].into_iter().find_map(|role| Some((role, tags.get(&Text::from(role))?)))?;
     Some(format!(
         "RADOS pool '{name}' is already used by filesystem '{fs}' as a '{role}' pool for application '{APPLICATION}'"
     ))

@@ -12,6 +12,7 @@ mod profile;
 mod shec;
 
 use mon_options::opt;
+use mon_osdmap::Text;
 use mon_osdmap::map::ErasureCodeProfile;
 use mon_osdmap::pool::PoolType;
 use mon_types::release::Release;
@@ -58,7 +59,7 @@ fn name_arg(call: &Call) -> &str {
 
 fn get(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
     let name = name_arg(call);
-    let stored = read.maps.osd.map.erasure_code_profiles.get(name.as_bytes());
+    let stored = read.maps.osd.map.erasure_code_profiles.get(&Text::from(name));
     let unknown = || Failure::refused(Errno::ENOENT, format!("unknown erasure code profile '{name}'"));
     let Profile(settings) = stored.ok_or_else(unknown)?.into();
     let text = || settings.iter().map(|(name, value)| format!("{name}={value}\n")).collect();
@@ -81,7 +82,7 @@ fn remove(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
         let text = format!("erasure-code-profile {name} does not exist");
         return Ok(Prepared::unchanged(CommandReply::done(text)));
     }
-    map.next.new_erasure_code_profiles.remove(name.as_bytes());
+    map.next.new_erasure_code_profiles.remove(&Text::from(name));
     map.next.old_erasure_code_profiles.push(name.into());
     Ok(changed(round, ""))
 }

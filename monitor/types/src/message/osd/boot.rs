@@ -27,7 +27,6 @@ pub struct MOSDBoot {
     /// The heartbeat addresses on the public network.
     pub heartbeat_front: AddrVec,
     /// Metadata about the OSD and its host.
-    #[denc(lossy)]
     pub metadata: Metadata,
     /// The OSD's feature bits.
     pub osd_features: u64,

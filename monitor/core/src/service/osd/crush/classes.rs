@@ -158,7 +158,7 @@ fn remove(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     let names = map.base.erasure_code_profiles.keys().chain(map.next.new_erasure_code_profiles.keys());
     let uses_class = |name: &String| {
         let wanted =
-            map.erasure_code_profile(name).and_then(|profile| profile.get(&b"crush-device-class"[..]));
+            map.erasure_code_profile(name).and_then(|profile| profile.get(&"crush-device-class".into()));
         wanted.is_some_and(|wanted| *wanted == *class)
     };
     let users: BTreeSet<String> = names.map(ToString::to_string).filter(uses_class).collect();

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use mon_osdmap::OsdId;
-use mon_types::encode::{Encode, Lossy};
+use mon_types::encode::Encode;
 use mon_types::kv::Transaction;
 use mon_types::metadata::Metadata;
 
@@ -15,7 +15,7 @@ const PREFIX: &str = "osd_metadata";
 
 /// Returns the metadata from an OSD's last boot, or `None` if it has never booted.
 pub(in crate::service::osd) fn load(view: &View<'_>, id: OsdId) -> Result<Option<Metadata>, Halt> {
-    Ok(read_optional(view.store, PREFIX, &id.to_string())?.map(|Lossy(metadata)| metadata))
+    read_optional(view.store, PREFIX, &id.to_string())
 }
 
 /// Writes new metadata to a transaction, and erases that of removed OSDs.

@@ -254,7 +254,7 @@ impl<'a> MapSource<'a> {
 }
 
 /// Returns the stored bytes of a map that does not decode. Ceph's decoders accept more: encodings from before
-/// Luminous, and names that are not UTF-8. A wrong CRC means that the store is damaged.
+/// Luminous. A wrong CRC means that the store is damaged.
 fn send_as_stored(stored: Option<Bytes>, key: &str, error: &DecodeError) -> Result<Bytes, Halt> {
     match stored {
         Some(stored) if !matches!(error, DecodeError::Checksum { .. }) => Ok(stored),

@@ -51,13 +51,13 @@ fn enable(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     }
     let confirmed = call.arguments.switch("yes_i_really_mean_it");
     let apps = &mut pool.application_metadata;
-    if !apps.is_empty() && !apps.contains_key(app.as_bytes()) && !confirmed {
+    if !apps.is_empty() && !apps.contains_key(&Text::from(app)) && !confirmed {
         let text = format!(
             "Are you SURE? Pool '{name}' already has an enabled application; pass --yes-i-really-mean-it to proceed anyway"
         );
         return Err(refused(Errno::EPERM, text));
     }
-    if !apps.contains_key(app.as_bytes()) && apps.len() >= APPLICATIONS_MAX {
+    if !apps.contains_key(&Text::from(app)) && apps.len() >= APPLICATIONS_MAX {
         let text = format!("too many enabled applications on pool '{name}'; max {APPLICATIONS_MAX}");
         return Err(refused(Errno::EINVAL, text));
     }
@@ -79,7 +79,7 @@ fn disable(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
                     pass --yes-i-really-mean-it to proceed anyway";
         return Err(refused(Errno::EPERM, text));
     }
-    if pool.application_metadata.remove(app.as_bytes()).is_none() {
+    if pool.application_metadata.remove(&Text::from(app)).is_none() {
         return Ok(Prepared::unchanged(CommandReply::done(not_enabled(app, name))));
     }
     store_with_last_change(round, id, pool, format!("disable application '{app}' on pool '{name}'"))
@@ -91,7 +91,7 @@ fn app_metadata<'a>(
     name: &str,
     app: &str,
 ) -> Result<&'a mut BTreeMap<Text, Text>, Failure> {
-    let metadata = pool.application_metadata.get_mut(app.as_bytes());
+    let metadata = pool.application_metadata.get_mut(&Text::from(app));
     metadata.ok_or_else(|| refused(Errno::ENOENT, not_enabled(app, name)))
 }
 
@@ -115,7 +115,7 @@ fn set(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     if key.is_empty() {
         return Err(refused(Errno::EINVAL, "key must be provided"));
     }
-    if !metadata.contains_key(key.as_bytes()) && metadata.len() >= KEYS_MAX {
+    if !metadata.contains_key(&Text::from(key)) && metadata.len() >= KEYS_MAX {
         let text = format!("too many keys set for application '{app}' on pool '{name}'; max {KEYS_MAX}");
         return Err(refused(Errno::EINVAL, text));
     }
@@ -143,7 +143,7 @@ fn remove(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     let (name, app, key) = (text_arg(call, "pool"), text_arg(call, "app"), text_arg(call, "key"));
     let (id, mut pool) = pool_arg(round, call, "pool")?;
     check_not_wildcard(call)?;
-    if app_metadata(&mut pool, name, app)?.remove(key.as_bytes()).is_none() {
+    if app_metadata(&mut pool, name, app)?.remove(&Text::from(key)).is_none() {
         return Ok(Prepared::unchanged(CommandReply::done(no_key(app, name, key))));
     }
     store_with_last_change(
@@ -181,12 +181,13 @@ fn get(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
     if app.is_empty() {
         return print(name, apps(pool));
     }
-    let metadata = pool.application_metadata.get(app.as_bytes());
+    let metadata = pool.application_metadata.get(&Text::from(app));
     let metadata = metadata
         .ok_or_else(|| refused(Errno::ENOENT, format!("pool '{name}' has no application '{app}'")))?;
     if key.is_empty() {
         return print(app, json(metadata));
     }
-    let value = metadata.get(key.as_bytes()).ok_or_else(|| refused(Errno::ENOENT, no_key(app, name, key)))?;
+    let value =
+        metadata.get(&Text::from(key)).ok_or_else(|| refused(Errno::ENOENT, no_key(app, name, key)))?;
     Ok(CommandReply::output(format!("{value}\n")))
 }
