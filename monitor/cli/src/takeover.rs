@@ -16,9 +16,6 @@ use self::problems::{Facts, SetOption};
 
 /// Timeout for connecting and reading. Monitors without a quorum do not reply.
 const TIMEOUT: Duration = Duration::from_secs(60);
-/// The commands that list the names in the store.
-const NAME_LISTS: [&str; 5] = ["osd dump", "osd crush dump", "fs dump", "auth ls", "config-key ls"];
-const EACCES: i32 = -13;
 
 #[derive(Debug, Args)]
 pub(crate) struct TakeoverArgs {
@@ -60,9 +57,6 @@ pub(crate) fn run(args: TakeoverArgs) -> Result<Exit, Failed> {
 
     let (map, problems) = (&facts.monmap, problems::find(&facts));
     println!("cluster {}: release {}, monitors {}", map.fsid, map.min_mon_release, map.ranks.join(", "));
-    for prefix in &facts.denied {
-        println!("not checked: the names in `ceph {prefix}`, which this user's caps do not allow");
-    }
     for problem in &problems {
         println!("problem: {problem}");
     }
@@ -88,19 +82,8 @@ async fn read_cluster(target: Target) -> Result<Facts, String> {
         if reply.code != 0 {
             return Err(format!("`ceph {prefix}` failed with error {}: {}", -reply.code, reply.message));
         }
-        serde_json::from_str(&String::from_utf8_lossy(&reply.output))
-            .map_err(|error| format!("`ceph {prefix}`: {error}"))
+        serde_json::from_slice(&reply.output).map_err(|error| format!("`ceph {prefix}`: {error}"))
     };
-    let (mut invalid_names, mut denied) = (Vec::new(), Vec::new());
-    for prefix in NAME_LISTS {
-        let command = json!({"prefix": prefix, "format": "json"}).to_string();
-        let reply = client.command(command, Default::default()).await.map_err(|error| error.to_string())?;
-        match reply.code {
-            0 => invalid_names.extend(problems::invalid_names(&reply.output).map(|name| (prefix, name))),
-            EACCES => denied.push(prefix),
-            code => return Err(format!("`ceph {prefix}` failed with error {}: {}", -code, reply.message)),
-        }
-    }
     let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
     let stored = |entry: &Value| SetOption {
         source: "the config database".into(),
@@ -108,8 +91,6 @@ async fn read_cluster(target: Target) -> Result<Facts, String> {
         name: text(&entry["name"]),
     };
     Ok(Facts {
-        invalid_names,
-        denied,
         status: query("status").await?,
         versions: query("mon versions").await?,
         features: query("features").await?,

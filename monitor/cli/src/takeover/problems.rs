@@ -1,7 +1,5 @@
 //! Checks of ceph-mon's replies for problems that prevent a takeover.
 
-use std::collections::BTreeSet;
-
 use mon_options::opt::{self, Support};
 use mon_types::features::{Features, MonFeatures};
 use mon_types::monmap::MonMap;
@@ -19,10 +17,6 @@ pub(super) struct Facts {
     /// `ceph features`.
     pub(super) features: Value,
     pub(super) options: Vec<SetOption>,
-    /// The names that are not UTF-8, each after the command that lists it.
-    pub(super) invalid_names: Vec<(&'static str, String)>,
-    /// The commands for listing names that the user's caps do not allow.
-    pub(super) denied: Vec<&'static str>,
 }
 
 /// An option that is set for some daemon or client.
@@ -35,7 +29,7 @@ pub(super) struct SetOption {
 
 /// Returns one line for each problem, with the remedy.
 pub(super) fn find(facts: &Facts) -> Vec<String> {
-    let checks = [check_release, check_monitors, check_clients, check_gateways, check_options, check_names];
+    let checks = [check_release, check_monitors, check_clients, check_gateways, check_options];
     checks.into_iter().flat_map(|check| check(facts)).collect()
 }
 
@@ -116,29 +110,6 @@ fn check_options(facts: &Facts) -> Vec<String> {
     facts.options.iter().filter(|option| is_for_monitors(&option.section)).filter_map(problem).collect()
 }
 
-fn check_names(facts: &Facts) -> Vec<String> {
-    let problem = |(prefix, name): &(&str, String)| {
-        format!(
-            "\"{name}\" in `ceph {prefix}` is not UTF-8, which moncluster cannot load: rename or remove it"
-        )
-    };
-    facts.invalid_names.iter().map(problem).collect()
-}
-
-/// Returns the strings in ceph-mon's JSON that are not UTF-8, escaped. Caps are left out: they are kept as bytes.
-pub(super) fn invalid_names(json: &[u8]) -> impl Iterator<Item = String> + use<> {
-    let parts: Vec<&[u8]> = json.split(|byte| *byte == b'"').collect();
-    let mut names = BTreeSet::new();
-    for (at, part) in parts.iter().enumerate() {
-        let is_caps =
-            at >= 2 && parts[at - 1] == b":" && matches!(parts[at - 2], b"mon" | b"osd" | b"mds" | b"mgr");
-        if !is_caps && std::str::from_utf8(part).is_err() {
-            names.insert(part.escape_ascii().to_string());
-        }
-    }
-    names.into_iter()
-}
-
 #[cfg(test)]
 mod tests {
     use mon_types::monmap::MonInfo;
@@ -165,8 +136,6 @@ mod tests {
             versions: json!({"ceph version 18.2.7 (6b0e9880) reef (stable)": 1}),
             // Linux 6.1.
             features: json!({"client": [{"features": "0x2f018fb87aa4aafe", "num": 4}]}),
-            invalid_names: Vec::new(),
-            denied: Vec::new(),
             options: vec![
                 option("mon", "mon_lease"),
                 option("osd", "ms_tcp_nodelay"),
@@ -180,17 +149,6 @@ mod tests {
     #[test]
     fn a_healthy_cluster_has_no_problem() {
         assert_eq!(problems_after(|_| ()), "");
-    }
-
-    #[test]
-    fn a_name_that_is_not_utf8_is_a_problem() {
-        let json =
-            b"[{\"entity\":\"client.caf\xe9\",\"caps\":{\"mds\":\"allow r path=/\xe9\"}},\"caf\xc3\xa9\"]";
-        let found = problems_after(|facts| {
-            facts.invalid_names.extend(invalid_names(json).map(|name| ("auth ls", name)))
-        });
-        assert!(found.starts_with(r#""client.caf\xe9" in `ceph auth ls` is not UTF-8"#), "{found}");
-        assert_eq!(found.lines().count(), 1);
     }
 
     #[test]
