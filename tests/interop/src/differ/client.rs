@@ -37,12 +37,14 @@ pub(super) struct Client {
 }
 
 impl Client {
-    pub(super) fn start(cluster: &Cluster) -> Result<Self> {
+    /// Starts a client whose calls wait at most `wait_timeout` for a condition.
+    pub(super) fn start(cluster: &Cluster, wait_timeout: Duration) -> Result<Self> {
         for (name, source) in MODULES {
             std::fs::write(cluster.path(name), source)?;
         }
         let mut python = cluster.ceph_root.daemon("python3");
         python.arg(cluster.chroot_path("main.py")).arg(cluster.chroot_path("ceph.conf"));
+        python.arg(wait_timeout.as_secs().to_string());
         python.stderr(std::fs::File::create(cluster.path("client.out"))?);
         let mut process = python.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn()?;
         let steps = process.stdin.take().context("the client has no input")?;

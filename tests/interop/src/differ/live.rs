@@ -1,14 +1,19 @@
 //! Live mode: each cluster has Ceph's OSDs, a manager and an MDS.
 
+use std::time::Duration;
+
 use anyhow::{Context, Result};
 use moncluster_wait as wait;
 use serde_json::{Value, json};
 
 use super::side::Side;
 use super::step::Step;
-use crate::daemons::{self, DAEMON_TIMEOUT};
+use crate::daemons;
 
 pub(super) const OSDS: usize = 3;
+
+/// Timeout for a wait on the daemons. On a loaded machine, a manager takes more than a minute to restart.
+pub(super) const TIMEOUT: Duration = Duration::from_secs(300);
 
 /// The MDSMap flag that `fs fail` sets.
 const NOT_JOINABLE: u64 = 1;
@@ -64,7 +69,7 @@ pub(super) fn deploy(mut sides: [&mut Side; 2], release: u8) -> Result<()> {
         // One at a time, so that both CRUSH maps list them in the same order.
         for id in 0..OSDS {
             side.daemons.new_osd(&side.cluster, id)?;
-            wait::until("an OSD to boot", DAEMON_TIMEOUT, || {
+            wait::until("an OSD to boot", TIMEOUT, || {
                 Ok(daemons::up(id as u64 + 1)(&status(side)?).then_some(()))
             })?;
         }
@@ -72,7 +77,7 @@ pub(super) fn deploy(mut sides: [&mut Side; 2], release: u8) -> Result<()> {
     }
     // The manager creates a pool of its own once there are enough OSDs.
     for side in sides {
-        wait::until("the manager's pool", DAEMON_TIMEOUT, || {
+        wait::until("the manager's pool", TIMEOUT, || {
             Ok((status(side)?["pgmap"]["num_pools"] == 4).then_some(()))
         })?;
     }

@@ -15,7 +15,7 @@ use super::state::State;
 use super::step::{Event, Step, USERS};
 use crate::case::plan;
 use crate::cluster::{Cluster, Kind, Plan};
-use crate::daemons::{DAEMON_TIMEOUT, Daemons};
+use crate::daemons::Daemons;
 
 /// Settings with which ceph-mon commits at once instead of once a second.
 const PACING: &str = "paxos propose interval = 0.001\npaxos min wait = 0.001\n";
@@ -27,6 +27,12 @@ const SETTINGS: &str = "mon allow pool delete = true\n\
 /// Settings that save CPU time without daemons. By default ceph-mon commits an audit entry for every read.
 const ECONOMY: &str = "clog to monitors = false\nmon poll time = 0\ndebug mon = 0/0\n\
     debug paxos = 0/0\ndebug auth = 0/0\ndebug rocksdb = 0/0\ndebug monc = 0/0\nms async op threads = 1\n";
+
+/// Timeout for a wait of the client without daemons, such as the one for a quorum.
+const WAIT_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// How much longer than a wait the client may take to reply, so that a wait that times out is not reported as a hang.
+const REPLY_MARGIN: Duration = Duration::from_secs(60);
 
 /// Interval at which a wait for a reply checks that the daemons still run.
 const LIVENESS_INTERVAL: Duration = Duration::from_millis(200);
@@ -66,6 +72,7 @@ pub(super) struct Side {
     osd_stat: String,
     /// The same for `mgr stat`.
     mgr_stat: String,
+    reply_timeout: Duration,
     kind: Kind,
 }
 
@@ -89,7 +96,8 @@ impl Side {
         let plan = Plan { settings, ..plan(&mons, setup.ceph_root) };
         let cluster =
             Cluster::launch(setup.binary, setup.ceph_root, std::env::var_os("KEEP").is_some(), plan)?;
-        let client = Client::start(&cluster)?;
+        let wait_timeout = if setup.is_live { live::TIMEOUT } else { WAIT_TIMEOUT };
+        let client = Client::start(&cluster, wait_timeout)?;
         let mut side = Self {
             client,
             daemons: Daemons::default(),
@@ -97,6 +105,7 @@ impl Side {
             state: State::default(),
             osd_stat: String::new(),
             mgr_stat: String::new(),
+            reply_timeout: wait_timeout + REPLY_MARGIN,
             kind,
         };
         side.wait_for_quorum()?;
@@ -189,14 +198,14 @@ impl Side {
 
     fn receive(&mut self) -> Result<Reply> {
         let start = Instant::now();
-        while start.elapsed() < DAEMON_TIMEOUT {
+        while start.elapsed() < self.reply_timeout {
             let output = || fs::read_to_string(self.cluster.path("client.out")).unwrap_or_default();
             if let Some(reply) = self.client.receive(LIVENESS_INTERVAL).with_context(output)? {
                 return Ok(reply);
             }
             self.check_alive()?;
         }
-        Err(self.failure(format!("no reply within {DAEMON_TIMEOUT:?}")))
+        Err(self.failure(format!("no reply within {:?}", self.reply_timeout)))
     }
 
     fn failure(&self, reason: String) -> anyhow::Error {

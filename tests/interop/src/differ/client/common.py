@@ -8,7 +8,8 @@ import time
 import rados
 
 CONF = sys.argv[1]
-TIMEOUT = 120  # seconds
+WAIT_TIMEOUT = int(sys.argv[2])  # seconds
+CONNECT_TIMEOUT = 120
 POLL_INTERVAL = 0.2
 clients = {}
 
@@ -27,7 +28,7 @@ def new_client(user, **conf):
 def connect(user):
     if user not in clients:
         clients[user] = new_client(user)
-        clients[user].connect(timeout=TIMEOUT)
+        clients[user].connect(timeout=CONNECT_TIMEOUT)
     return clients[user]
 
 
@@ -63,7 +64,7 @@ def query(prefix, **arguments):
     return json.loads(command("admin", {"prefix": prefix, "format": "json", **arguments})["output"])
 
 
-def becomes_true(condition, interval=POLL_INTERVAL, timeout=TIMEOUT / 2):
+def becomes_true(condition, interval=POLL_INTERVAL, timeout=WAIT_TIMEOUT):
     deadline = time.monotonic() + timeout
     while time.monotonic() < deadline:
         if condition():
