@@ -12,13 +12,14 @@ use super::step::Step;
 use crate::cluster::Cluster;
 
 /// The client's source files, by name.
-const MODULES: [(&str, &str); 7] = [
+const MODULES: [(&str, &str); 8] = [
     ("common.py", include_str!("client/common.py")),
     ("filesystem.py", include_str!("client/filesystem.py")),
     ("main.py", include_str!("client/main.py")),
     ("manager.py", include_str!("client/manager.py")),
     ("osds.py", include_str!("client/osds.py")),
     ("pools.py", include_str!("client/pools.py")),
+    ("scrub.py", include_str!("client/scrub.py")),
     ("sessions.py", include_str!("client/sessions.py")),
 ];
 

@@ -12,6 +12,7 @@ import filesystem
 import manager
 import osds
 import pools
+import scrub
 import sessions
 from common import command, connect, error_code, has_quorum
 
@@ -32,8 +33,10 @@ def call(user, name, args):
 for line in sys.stdin:
     step = json.loads(line)
     user = step.get("user", "admin")
-    if "command" in step:
-        reply = command(user, step["command"], step.get("input", ""))
-    else:
+    if "call" in step:
         reply = call(user, step["call"], step["args"])
+    elif step["command"].get("prefix") == "mon scrub":
+        reply = scrub.start(user, step["command"])
+    else:
+        reply = command(user, step["command"], step.get("input", ""))
     print(json.dumps(reply), flush=True)
