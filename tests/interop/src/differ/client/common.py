@@ -37,6 +37,13 @@ def command(user, words, data=""):
     return {"code": code, "message": message, "output": output.decode("latin-1")}
 
 
+def require(prefix, **arguments):
+    """Runs a command that must succeed. Otherwise the client exits, because equal errors on both clusters would pass."""
+    reply = command("admin", {"prefix": prefix, **arguments})
+    if reply["code"] != 0:
+        raise RuntimeError(f"{prefix} {arguments}: {reply['code']} {reply['message']}")
+
+
 def error_code(error):
     return -abs(getattr(error, "errno", None) or 1)
 
@@ -64,8 +71,16 @@ def query(prefix, **arguments):
     return json.loads(command("admin", {"prefix": prefix, "format": "json", **arguments})["output"])
 
 
-def becomes_true(condition, interval=POLL_INTERVAL, timeout=WAIT_TIMEOUT):
-    deadline = time.monotonic() + timeout
+def query_leader(prefix):
+    """Queries the leader. A ceph-mon peon answers from its own memory, which lacks the OSDs' beacons."""
+    status = query("quorum_status")
+    leader = next(mon for mon in status["monmap"]["mons"] if mon["name"] == status["quorum_leader_name"])
+    with new_client("admin", mon_host_override="v2:" + leader["public_addrs"]["addrvec"][0]["addr"]) as client:
+        return json.loads(client.mon_command(json.dumps({"prefix": prefix, "format": "json"}), b"")[1])
+
+
+def becomes_true(condition, interval=POLL_INTERVAL):
+    deadline = time.monotonic() + WAIT_TIMEOUT
     while time.monotonic() < deadline:
         if condition():
             return True

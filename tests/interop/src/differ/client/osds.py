@@ -3,9 +3,7 @@ import glob
 import json
 import os
 
-from common import CONF, admin_socket, becomes_true, command, has_quorum, query
-
-BEACONS_TIME = 12  # seconds in which every OSD sends two beacons
+from common import CONF, admin_socket, becomes_true, command, has_quorum, query, query_leader, require
 
 
 def fill_osd(cluster, osd, state):
@@ -26,7 +24,7 @@ def has_option(cluster, osd, name, value):
 def commit_osd_maps():
     """Commits two OSD map epochs that together change nothing."""
     for prefix in ["osd set", "osd unset"]:
-        command("admin", {"prefix": prefix, "key": "notieragent"})
+        require(prefix, key="notieragent")
 
 
 def gets_full_maps(cluster, osd):
@@ -39,9 +37,8 @@ def gets_full_maps(cluster, osd):
     return becomes_true(lambda: int(query_osd(cluster, osd, "status")["newest_map"]) >= epoch)
 
 
-def trims_maps(_):
-    """Returns whether the monitor trims the current OSD map epoch once there are newer ones."""
-    epoch = query("osd stat")["epoch"]
+def trims_past(epoch):
+    """Returns whether the monitor trims an OSD map epoch once there are newer ones."""
 
     def is_trimmed():
         commit_osd_maps()
@@ -50,28 +47,40 @@ def trims_maps(_):
     return becomes_true(is_trimmed, interval=2)
 
 
-def keeps_maps_of_lost_pg(cluster, pool):
-    """Returns whether the monitor keeps the OSD maps since the only copy of a pool's only PG went down and out.
+def have_passed(epoch, lost_pool=None, lost_osd=None):
+    """Returns whether the leader comes to know that no pool or OSD but the lost ones needs the maps up to an epoch."""
+    pools = [pool["pool"] for pool in query("osd dump")["pools"] if pool["pool_name"] != lost_pool]
 
-    This is one call, because all PGs must be active between steps.
-    """
-    mapping = query("osd map", pool=pool, object="object")
-    osd = mapping["up_primary"]
-
-    def have_others_recovered():
-        others = [pg for pg in list_pgs(cluster) if pg["pgid"] != mapping["pgid"]]
-        return others and all("clean" in pg["state"] and osd not in pg["acting"] for pg in others)
-
-    def is_trimmed():
+    def is_reported():
         commit_osd_maps()
-        return query("report")["osdmap_first_committed"] > query("osd info", id=osd)["down_at"]
+        clean = query_leader("report")["osdmap_clean_epochs"]
+        floors = {pool["poolid"]: pool["floor"] for pool in clean["last_epoch_clean"]["per_pool"]}
+        osd_epochs = [osd["epoch"] for osd in clean["osd_epochs"] if osd["id"] != lost_osd]
+        return min([floors.get(pool, 0) for pool in pools] + osd_epochs) > epoch
 
+    return becomes_true(is_reported, interval=2)
+
+
+def keeps_maps_of_lost_pg(_, pool):
+    """Returns whether a trim keeps the OSD maps since the only copy of a pool's only PG went down and out.
+
+    Trimming is blocked until only that PG needs those maps, and there are older ones to trim. So the next trim shows how
+    far the monitor goes. This is one call, because all PGs must be active between steps.
+    """
+    block = {"who": "mon", "name": "mon_debug_block_osdmap_trim"}
+    require("config set", value="true", **block)
+    blocked_at = query("osd stat")["epoch"]
+    has_older_maps = have_passed(blocked_at)
+    osd = query("osd map", pool=pool, object="object")["up_primary"]
     for prefix in ["osd add-noup", "osd down", "osd out"]:
-        command("admin", {"prefix": prefix, "ids": [str(osd)]})
-    # Until the other PGs are clean, they prevent trimming too.
-    is_kept = becomes_true(have_others_recovered) and not becomes_true(is_trimmed, interval=2, timeout=BEACONS_TIME)
+        require(prefix, ids=[str(osd)])
+    down_at = query("osd info", id=osd)["down_at"]
+    is_ready = has_older_maps and have_passed(down_at, pool, osd)
+    commit_osd_maps()  # a trim always keeps the two newest maps
+    require("config rm", **block)
+    is_kept = is_ready and trims_past(blocked_at) and query("report")["osdmap_first_committed"] <= down_at
     for prefix in ["osd in", "osd rm-noup"]:
-        command("admin", {"prefix": prefix, "ids": [str(osd)]})
+        require(prefix, ids=[str(osd)])
     return is_kept
 
 
@@ -129,7 +138,7 @@ CALLS = {
     "fill_osd": fill_osd,
     "has_option": has_option,
     "gets_full_maps": gets_full_maps,
-    "trims_maps": trims_maps,
+    "trims_maps": lambda _: trims_past(query("osd stat")["epoch"]),
     "keeps_maps_of_lost_pg": keeps_maps_of_lost_pg,
     "marks_out_between_elections": marks_out_between_elections,
     "has_state": has_state,
