@@ -38,7 +38,7 @@ def command(user, words, data=""):
 
 
 def require(prefix, **arguments):
-    """Runs a command that must succeed. Otherwise the client exits, because equal errors on both clusters would pass."""
+    """Runs a command that must succeed. Otherwise the client exits, as equal errors on both clusters would pass."""
     reply = command("admin", {"prefix": prefix, **arguments})
     if reply["code"] != 0:
         raise RuntimeError(f"{prefix} {arguments}: {reply['code']} {reply['message']}")

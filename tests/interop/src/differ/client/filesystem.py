@@ -1,6 +1,10 @@
 """Calls on CephFS and its MDS daemons."""
+import contextlib
 import json
 import os
+import signal
+import socket
+import struct
 
 import cephfs
 
@@ -39,10 +43,27 @@ def has_mds_state(_, name, state):
     return becomes_true(lambda: current() == state)
 
 
+def mds_socket(name):
+    return os.path.join(os.path.dirname(CONF), f"mds.{name}", "asok")
+
+
+@contextlib.contextmanager
+def paused_mds(fs_name):
+    """Stops the MDS of rank 0 with SIGSTOP for the duration of a `with` statement."""
+    mds_map = query("fs get", fs_name=fs_name)["mdsmap"]
+    with socket.socket(socket.AF_UNIX) as admin:
+        admin.connect(mds_socket(mds_map["info"][f"gid_{mds_map['up']['mds_0']}"]["name"]))
+        pid, _, _ = struct.unpack("3i", admin.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, 12))
+    os.kill(pid, signal.SIGSTOP)
+    try:
+        yield
+    finally:
+        os.kill(pid, signal.SIGCONT)
+
+
 def flush_journal(_, name):
     """Has an MDS flush its journal, and returns the result code."""
-    path = os.path.join(os.path.dirname(CONF), f"mds.{name}", "asok")
-    return json.loads(admin_socket(path, {"prefix": "flush journal", "format": "json"}))["return_code"]
+    return json.loads(admin_socket(mds_socket(name), {"prefix": "flush journal", "format": "json"}))["return_code"]
 
 
 def remove_cephfs_snap(_, name):

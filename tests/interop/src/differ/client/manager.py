@@ -1,8 +1,10 @@
 """Calls on managers, their modules and health checks."""
 import json
 import time
+from concurrent.futures import ThreadPoolExecutor
 
-from common import becomes_true, command, query
+from common import becomes_true, command, query, require
+from filesystem import paused_mds
 
 
 def has_managers(_, active, standbys):
@@ -38,10 +40,28 @@ def manager_command(_, words):
     return becomes_true(lambda: command("admin", words)["code"] == 0)
 
 
+def reports_slow_op(_, name):
+    """Returns whether SLOW_OPS comes to name a monitor that waits for the manager's reply to a relayed command.
+
+    The command creates a subvolume while the MDS is paused, and must succeed afterwards.
+    """
+
+    def names_monitor():
+        check = query("health")["checks"].get("SLOW_OPS")
+        return check and "mon." in check["summary"]["message"]
+
+    with ThreadPoolExecutor() as threads, paused_mds("f0"):
+        reply = threads.submit(require, "fs subvolume create", vol_name="f0", sub_name=name)
+        is_reported = becomes_true(lambda: reply.done() or names_monitor(), interval=1) and not reply.done()
+    reply.result()
+    return is_reported
+
+
 CALLS = {
     "has_managers": has_managers,
     "has_check": has_check,
     "post_crash": post_crash,
     "subvolume_caps": subvolume_caps,
     "manager_command": manager_command,
+    "reports_slow_op": reports_slow_op,
 }

@@ -64,7 +64,7 @@ def have_passed(epoch, lost_pool=None, lost_osd=None):
 def keeps_maps_of_lost_pg(_, pool):
     """Returns whether a trim keeps the OSD maps since the only copy of a pool's only PG went down and out.
 
-    Trimming is blocked until only that PG needs those maps, and there are older ones to trim. So the next trim shows how
+    Trimming is blocked until only that PG needs those maps, and there are older ones to trim. The next trim shows how
     far the monitor goes. This is one call, because all PGs must be active between steps.
     """
     block = {"who": "mon", "name": "mon_debug_block_osdmap_trim"}

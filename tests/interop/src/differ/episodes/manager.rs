@@ -12,6 +12,7 @@ pub(super) const EPISODES: &[Episode] = &[
     |_| module_toggled(),
     |draw| crash_report(draw.name),
     |draw| subvolume(draw.name),
+    |draw| slow_op(draw.name),
 ];
 
 fn has_managers(active: &str, standbys: u8) -> Step {
@@ -76,4 +77,16 @@ fn crash_report(name: &str) -> Vec<Step> {
 fn subvolume(name: &str) -> Vec<Step> {
     let command = |prefix: &str| relayed(json!({"prefix": prefix, "vol_name": "f0", "sub_name": name}));
     vec![command("fs subvolume create"), call("subvolume_caps", &[name]), command("fs subvolume rm")]
+}
+
+/// A monitor reports a slow op to the manager, which raises `SLOW_OPS`. That takes the default 30 s, because ceph-mon
+/// ignores a `mon_op_complaint_time` below the one that it started with.
+fn slow_op(name: &str) -> Vec<Step> {
+    vec![
+        relayed(json!({"prefix": "fs subvolume ls", "vol_name": "f0"})),
+        has_check("SLOW_OPS", false),
+        call("reports_slow_op", &[name]),
+        has_check("SLOW_OPS", false),
+        relayed(json!({"prefix": "fs subvolume rm", "vol_name": "f0", "sub_name": name})),
+    ]
 }
