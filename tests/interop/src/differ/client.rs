@@ -55,12 +55,14 @@ impl Client {
         Ok(Self { process, steps, replies })
     }
 
-    pub(super) fn send(&mut self, step: &Step) -> Result<()> {
-        self.steps.write_all(format!("{step}\n").as_bytes()).context("the client has exited")
+    /// Sends steps, which the client runs one after the other.
+    pub(super) fn send(&mut self, steps: &[Step]) -> Result<()> {
+        let line = serde_json::to_string(steps)? + "\n";
+        self.steps.write_all(line.as_bytes()).context("the client has exited")
     }
 
-    /// Returns the reply to the oldest unanswered step, if it arrives within the timeout.
-    pub(super) fn receive(&self, timeout: Duration) -> Result<Option<Reply>> {
+    /// Returns the replies to the steps that were sent last, if they arrive within the timeout.
+    pub(super) fn receive(&self, timeout: Duration) -> Result<Option<Vec<Reply>>> {
         match self.replies.recv_timeout(timeout) {
             Ok(line) => {
                 Ok(Some(serde_json::from_str(&line).with_context(|| format!("not a reply: {line}"))?))

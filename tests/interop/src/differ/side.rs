@@ -2,7 +2,7 @@
 
 use std::path::Path;
 use std::time::{Duration, Instant};
-use std::{fmt, fs};
+use std::{fmt, fs, slice};
 
 use anyhow::{Context, Result, ensure};
 use rustix::process::Signal;
@@ -122,8 +122,7 @@ impl Side {
         if let Step::Event { event, daemon } = step {
             return self.apply_event(*event, daemon).map(|()| Reply::default());
         }
-        self.client.send(step)?;
-        let reply = self.receive()?;
+        let reply = self.exchange(slice::from_ref(step))?.remove(0);
         // A new monmap causes an election.
         if reply.code == 0 && step.name().starts_with("mon ") {
             self.wait_for_quorum()?;
@@ -137,11 +136,8 @@ impl Side {
         let sockets =
             self.cluster.mons.iter().map(|mon| self.cluster.chroot_path(&format!("{}.asok", mon.name)));
         let sockets: Vec<Value> = sockets.map(|path| json!(path)).collect();
-        if sockets.len() > 1 {
-            self.client.send(&Step::call("has_quorum", sockets))?;
-            if self.receive()?.output != "true" {
-                return Err(self.failure("the monitors formed no full quorum".into()));
-            }
+        if sockets.len() > 1 && self.exchange(&[Step::call("has_quorum", sockets)])?[0].output != "true" {
+            return Err(self.failure("the monitors formed no full quorum".into()));
         }
         Ok(())
     }
@@ -149,36 +145,51 @@ impl Side {
     /// Runs a command that must succeed, and returns its output.
     pub(super) fn command(&mut self, command: Value) -> Result<String> {
         let step = Step::command(command);
-        let reply = self.run(&step)?;
-        ensure!(reply.code == 0, "{step}: {} {}", reply.code, reply.message);
-        Ok(reply.output)
+        require_output(&step, self.run(&step)?)
     }
 
     /// Reads the cluster's maps into [`Self::state`].
     pub(super) fn observe(&mut self, scope: Scope) -> Result<()> {
         self.check_alive()?;
-        let query = |prefix: &str| json!({"prefix": prefix, "format": "json"});
         let [osd_map, crush_map, mgr_map, others @ ..] = State::COMMANDS;
+        let small = match scope {
+            Scope::All => [&["osd stat", "mgr stat"][..], &others].concat(),
+            Scope::Osd => vec!["osd stat", "health"],
+        };
         // The three large dumps are read only if their version has changed.
-        let (osd_stat, crush_version) = (self.command(query("osd stat"))?, self.state.crush_version);
-        if osd_stat != self.osd_stat {
-            let output = self.command(query(osd_map))?;
-            self.state.update(osd_map, output)?;
-            self.osd_stat = osd_stat;
+        let crush_version = self.state.crush_version;
+        for (prefix, output) in small.iter().zip(self.query(&small)?) {
+            let (known, dump) = match *prefix {
+                "osd stat" => (&mut self.osd_stat, osd_map),
+                "mgr stat" => (&mut self.mgr_stat, mgr_map),
+                _ => {
+                    self.state.update(prefix, output)?;
+                    continue;
+                }
+            };
+            if *known != output {
+                *known = output;
+                self.read_dump(dump)?;
+            }
         }
-        let crush_map = Some(crush_map).filter(|_| self.state.crush_version != crush_version);
-        let others = others.into_iter().filter(|prefix| scope == Scope::All || *prefix == "health");
-        let mut mgr_map = Some(mgr_map).filter(|_| scope == Scope::All);
-        if mgr_map.is_some() {
-            let mgr_stat = self.command(query("mgr stat"))?;
-            mgr_map = mgr_map.filter(|_| mgr_stat != self.mgr_stat);
-            self.mgr_stat = mgr_stat;
-        }
-        for prefix in crush_map.into_iter().chain(mgr_map).chain(others) {
-            let output = self.command(query(prefix))?;
-            self.state.update(prefix, output)?;
+        if self.state.crush_version != crush_version {
+            self.read_dump(crush_map)?;
         }
         Ok(())
+    }
+
+    fn read_dump(&mut self, prefix: &'static str) -> Result<()> {
+        let output = self.query(&[prefix])?.remove(0);
+        self.state.update(prefix, output)
+    }
+
+    /// Returns the JSON outputs of commands that must succeed. They go to the client together, which saves CPU time.
+    fn query(&mut self, prefixes: &[&str]) -> Result<Vec<String>> {
+        let steps: Vec<Step> = prefixes
+            .iter()
+            .map(|prefix| Step::command(json!({"prefix": prefix, "format": "json"})))
+            .collect();
+        steps.iter().zip(self.exchange(&steps)?).map(|(step, reply)| require_output(step, reply)).collect()
     }
 
     /// Copies the logs and the standard output of the monitors, the daemons and the client into a directory.
@@ -196,12 +207,14 @@ impl Side {
         Ok(())
     }
 
-    fn receive(&mut self) -> Result<Reply> {
+    /// Has the client run steps, and returns one reply for each.
+    fn exchange(&mut self, steps: &[Step]) -> Result<Vec<Reply>> {
+        self.client.send(steps)?;
         let start = Instant::now();
         while start.elapsed() < self.reply_timeout {
             let output = || fs::read_to_string(self.cluster.path("client.out")).unwrap_or_default();
-            if let Some(reply) = self.client.receive(LIVENESS_INTERVAL).with_context(output)? {
-                return Ok(reply);
+            if let Some(replies) = self.client.receive(LIVENESS_INTERVAL).with_context(output)? {
+                return Ok(replies);
             }
             self.check_alive()?;
         }
@@ -264,4 +277,9 @@ impl Side {
         }
         self.daemons.start(&self.cluster, &format!("ceph-{kind}"), daemon)
     }
+}
+
+fn require_output(step: &Step, reply: Reply) -> Result<String> {
+    ensure!(reply.code == 0, "{step}: {} {}", reply.code, reply.message);
+    Ok(reply.output)
 }

@@ -1,5 +1,6 @@
-"""The differential tester's client: runs each step on standard input through librados or libcephfs, and prints its reply.
+"""The differential tester's client: runs steps through librados or libcephfs.
 
+Each line on standard input is a list of steps, and is answered by a line with the list of their replies.
 Bytes travel as Latin-1 text. The steps are those of step.rs.
 """
 import json
@@ -30,13 +31,14 @@ def call(user, name, args):
         return {"code": error_code(error), "message": str(error), "output": ""}
 
 
-for line in sys.stdin:
-    step = json.loads(line)
+def run(step):
     user = step.get("user", "admin")
     if "call" in step:
-        reply = call(user, step["call"], step["args"])
-    elif step["command"].get("prefix") == "mon scrub":
-        reply = scrub.start(user, step["command"])
-    else:
-        reply = command(user, step["command"], step.get("input", ""))
-    print(json.dumps(reply), flush=True)
+        return call(user, step["call"], step["args"])
+    if step["command"].get("prefix") == "mon scrub":
+        return scrub.start(user, step["command"])
+    return command(user, step["command"], step.get("input", ""))
+
+
+for line in sys.stdin:
+    print(json.dumps([run(step) for step in json.loads(line)]), flush=True)
