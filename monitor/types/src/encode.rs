@@ -92,6 +92,9 @@ pub enum DecodeError {
         /// The raw value.
         value: u64,
     },
+    /// Never returned, because a string may have any bytes. Programs that use the client library may match on it.
+    #[error("text is not valid UTF-8")]
+    NotUtf8,
     /// Values nested deeper than [`DEPTH_MAX`].
     #[error("values are nested too deeply")]
     TooDeep,
