@@ -41,8 +41,7 @@ pub(crate) fn cephx(input: &[u8]) {
 
 fn server(kind: CryptoKind, secure: bool, first: &[u8], second: &[u8], rng: &mut ChaCha8Rng) {
     let view = view(kind);
-    let mut context =
-        Context { view: &view, wall: NOW, secure, allow_keyless_daemons: !secure, rng };
+    let mut context = Context { view: &view, wall: NOW, secure, allow_keyless_daemons: !secure, rng };
     if let Ok(hello) = Hello::from_bytes(first)
         && let Ok(method) = hello.method(&view, Features(u64::MAX))
     {

@@ -94,6 +94,7 @@ async fn read_cluster(target: Target) -> Result<Facts, String> {
         status: query("status").await?,
         versions: query("mon versions").await?,
         features: query("features").await?,
+        require_osd_release: text(&query("osd dump").await?["require_osd_release"]),
         options: query("config dump").await?.as_array().into_iter().flatten().map(stored).collect(),
         monmap: client.monmap().await.map_err(|error| error.to_string())?,
     })

@@ -16,6 +16,8 @@ pub(super) struct Facts {
     pub(super) versions: Value,
     /// `ceph features`.
     pub(super) features: Value,
+    /// `require_osd_release` in `ceph osd dump`.
+    pub(super) require_osd_release: String,
     pub(super) options: Vec<SetOption>,
 }
 
@@ -29,7 +31,8 @@ pub(super) struct SetOption {
 
 /// Returns one line for each problem, with the remedy.
 pub(super) fn find(facts: &Facts) -> Vec<String> {
-    let checks = [check_release, check_monitors, check_clients, check_gateways, check_options];
+    let checks =
+        [check_release, check_osd_release, check_monitors, check_clients, check_gateways, check_options];
     checks.into_iter().flat_map(|check| check(facts)).collect()
 }
 
@@ -54,6 +57,14 @@ fn check_release(facts: &Facts) -> Vec<String> {
         }
     }
     problems
+}
+
+/// moncluster cannot write an OSD map in the encodings from before Nautilus.
+fn check_osd_release(facts: &Facts) -> Vec<String> {
+    let name = facts.require_osd_release.as_str();
+    let problem =
+        format!("require_osd_release is {name}: upgrade the OSDs, and run `ceph osd require-osd-release`");
+    matches!(name, "luminous" | "mimic").then_some(problem).into_iter().collect()
 }
 
 fn check_monitors(facts: &Facts) -> Vec<String> {
@@ -136,6 +147,7 @@ mod tests {
             versions: json!({"ceph version 18.2.7 (6b0e9880) reef (stable)": 1}),
             // Linux 6.1.
             features: json!({"client": [{"features": "0x2f018fb87aa4aafe", "num": 4}]}),
+            require_osd_release: "reef".into(),
             options: vec![
                 option("mon", "mon_lease"),
                 option("osd", "ms_tcp_nodelay"),
@@ -168,6 +180,10 @@ mod tests {
                 "mon.b has no msgr2 address",
             ),
             (problems_after(|facts| facts.status["quorum_names"] = json!([])), "mon.a is out of quorum"),
+            (
+                problems_after(|facts| facts.require_osd_release = "mimic".into()),
+                "require_osd_release is mimic",
+            ),
             (problems_after(|facts| facts.features = old_kernel), "2 client session(s)"),
             (problems_after(|facts| facts.status["servicemap"]["services"]["nvmeof"] = json!({})), "NVMe-oF"),
             (
