@@ -73,11 +73,13 @@ impl RuleConstraints {
     /// Whether these devices, ignoring holes, satisfy the failure domains and are under the rule's roots.
     #[must_use]
     pub fn allows(&self, devices: &[i32]) -> bool {
-        let present = || devices.iter().filter(|id| **id != NONE);
+        // CRUSH may choose a device twice if it is in two buckets. It counts once (`CrushWrapper::verify_upmap`).
+        let present: BTreeSet<i32> = devices.iter().copied().filter(|id| *id != NONE).collect();
         let sources = self.takes.iter().flat_map(|(count, source)| std::iter::repeat_n(source, *count));
         devices.iter().zip(sources).all(|(id, source)| *id == NONE || source.contains(id))
             && self.limits.iter().all(|limit| {
-                let buckets: Vec<i32> = present().filter_map(|id| limit.bucket_of.get(id).copied()).collect();
+                let buckets: Vec<i32> =
+                    present.iter().filter_map(|id| limit.bucket_of.get(id).copied()).collect();
                 let different: BTreeSet<i32> = buckets.iter().copied().collect();
                 different.len() <= limit.buckets_max
                     && (!limit.is_one_each || different.len() == buckets.len())
@@ -100,6 +102,7 @@ mod tests {
         let by_host = map.rule_constraints(0, 3).unwrap();
         assert!(by_host.allows(&[0, 2, 4]) && by_host.allows(&[0, NONE, 7]));
         assert!(!by_host.allows(&[0, 1, 4]), "two on one host");
+        assert!(by_host.allows(&[0, 0, 4]), "one device twice");
         assert!(!by_host.allows(&[0, 2, 9]), "not under the root");
         let rack = map.type_named("rack").unwrap();
         let root = map.item_named("default").unwrap();
