@@ -272,7 +272,17 @@ pub(super) fn is_avoided(command: &Value, state: &State, release: u8) -> bool {
         "osd crush rule ls-by-class" => buckets()
             .filter_map(|shadow| shadow["name"].as_str()?.split_once('~'))
             .any(|(name, _)| buckets().all(|bucket| bucket["name"] != name)),
-        "osd crush swap-bucket" => command["source"] == command["dest"],
+        // ceph-mon follows only the first parent of a linked bucket, so a swap with another ancestor creates a loop.
+        "osd crush swap-bucket" => {
+            let all: Vec<&Value> = buckets().collect();
+            let named = |which: &str| all.iter().find(|bucket| bucket["name"] == command[which]);
+            let is_missed = |(a, b): (&&Value, &&Value)| {
+                [(a, b), (b, a)]
+                    .iter()
+                    .any(|(a, b)| is_ancestor(&all, a, b, usize::MAX) && !is_ancestor(&all, a, b, 1))
+            };
+            command["source"] == command["dest"] || named("source").zip(named("dest")).is_some_and(is_missed)
+        }
         // ceph-mon 20 garbles grants that it did not write, and a grant to read removes the right to write.
         "fs authorize" if release >= 20 => {
             let known = list("auth ls", "auth_dump").find(|known| known["entity"] == command["entity"]);
@@ -292,6 +302,15 @@ pub(super) fn is_avoided(command: &Value, state: &State, release: u8) -> bool {
                 && names.any(|(_, name)| buckets().all(|bucket| bucket["name"] != name))
         }
     }
+}
+
+/// Whether `ancestor` is above `bucket`, following at most `parents_max` parents of each bucket.
+fn is_ancestor(all: &[&Value], ancestor: &Value, bucket: &Value, parents_max: usize) -> bool {
+    let is_parent = |other: &&&Value| {
+        other["items"].as_array().into_iter().flatten().any(|item| item["id"] == bucket["id"])
+    };
+    let mut parents = all.iter().filter(is_parent).take(parents_max);
+    parents.any(|parent| parent["id"] == ancestor["id"] || is_ancestor(all, ancestor, parent, parents_max))
 }
 
 /// Returns the monitors that may be restarted while no OSD runs. In stretch mode a site then fails with its monitor.
