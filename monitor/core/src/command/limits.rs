@@ -1,4 +1,4 @@
-//! Size limits for names that commands store. Maps carry these names to every daemon and client, and ceph-mon has no
+//! Limits for names that commands store. Maps carry these names to every daemon and client, and ceph-mon has no
 //! limits for them.
 
 use super::arguments::Arguments;
@@ -16,6 +16,12 @@ pub(crate) struct TooLong {
 
 pub(crate) fn check_length(what: &'static str, length: usize, max: usize) -> Result<(), TooLong> {
     if length > max { Err(TooLong { what, length, max }) } else { Ok(()) }
+}
+
+/// Whether a name's bytes are UTF-8. A manager crashes on an OSD map with a pool or snapshot name that is not
+/// (`PyFormatter::dump_string`).
+pub(crate) fn is_utf8(name: &str) -> bool {
+    std::str::from_utf8(&mon_types::text::to_bytes(name)).is_ok()
 }
 
 /// Rejects a command that would store a name that is too long.

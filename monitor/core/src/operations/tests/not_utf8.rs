@@ -1,14 +1,16 @@
 //! Names that are not UTF-8. ceph-mon accepts and stores any bytes.
 
+use mon_osdmap::OsdMap;
 use mon_osdmap::crush::CrushMap;
-use mon_osdmap::{OsdMap, PoolId};
 use mon_types::encode::{Decode, Encode};
 use mon_types::fsmap::FsMap;
 use mon_types::kv::KvRead;
-use mon_types::message::MPoolOp;
+use mon_types::log::LogEntry;
+use mon_types::message::{MLog, MPoolOp, Message};
 use serde_json::json;
 
 use super::harness::{World, fsid};
+use super::log_and_health::entry;
 use super::stretch::run_all;
 
 const LATIN1: &[u8] = b"caf\xe9";
@@ -92,13 +94,40 @@ fn config_keys_are_listed_in_byte_order_and_removed_by_the_listed_name() {
     }
 }
 
+/// ceph-mon accepts them, and the manager crashes on the map.
 #[test]
-fn a_command_can_name_a_pool_that_librados_created() {
+fn new_pool_and_snapshot_names_must_be_utf8() {
     let mut world = World::new();
+    run_all(&mut world, &[json!({"prefix": "osd pool create", "pool": "café", "pg_num": 1})]);
+    let before = world.services.osdmap().epoch;
     let session = world.open_session(1, "client.admin", "allow *");
-    let create = MPoolOp { fsid: fsid(), op: 1, name: ESCAPED.into(), crush_rule: -1, ..Default::default() };
-    world.client_send(session, 1, create);
-    assert_eq!(world.services.osdmap().pool_name(PoolId(1)).unwrap().as_bytes(), LATIN1);
-    assert_eq!(world.json(json!({"prefix": "osd pool ls"})), json!([ESCAPED]));
-    run_all(&mut world, &[json!({"prefix": "osd pool rename", "srcpool": ESCAPED, "destpool": "cafe"})]);
+    // Create a pool, and a snapshot.
+    for (tid, op) in [(1, 0x01), (2, 0x11)] {
+        let request =
+            MPoolOp { fsid: fsid(), op, pool: 1, name: ESCAPED.into(), crush_rule: -1, ..Default::default() };
+        world.client_send(session, tid, request);
+        let codes = world.take_replies(session).into_iter().filter_map(|reply| match reply.message {
+            Message::PoolOpReply(reply) => Some(reply.code),
+            _ => None,
+        });
+        assert_eq!(codes.collect::<Vec<_>>(), [-22], "operation {op}");
+    }
+    for command in [
+        json!({"prefix": "osd pool create", "pool": ESCAPED}),
+        json!({"prefix": "osd pool rename", "srcpool": "café", "destpool": ESCAPED}),
+        json!({"prefix": "osd pool mksnap", "pool": "café", "snap": ESCAPED}),
+    ] {
+        assert!(world.run(&command).message.ends_with("name is not valid UTF-8"), "{command}");
+    }
+    assert_eq!(world.services.osdmap().epoch, before);
+}
+
+#[test]
+fn a_daemons_log_message_becomes_utf8() {
+    let mut world = World::new();
+    let session = world.open_session(1, "client.x", "allow *");
+    let entries = vec![LogEntry { message: ESCAPED.into(), ..entry(1, "files") }];
+    world.client_send(session, 1, MLog { fsid: fsid(), entries, ..MLog::default() });
+    let text = world.text(&json!({"prefix": "log last", "channel": "files"}));
+    assert!(text.ends_with("caf\u{fffd}\n"), "{text}");
 }

@@ -4,6 +4,7 @@ use mon_types::addr::AddrVec;
 use mon_types::entity::{EntityInstanceName, EntityName, EntityType};
 use mon_types::id::Rank;
 use mon_types::log::{LogEntry, Priority};
+use mon_types::text;
 use mon_types::time::UTime;
 use serde_json::{Value, json};
 
@@ -40,6 +41,10 @@ pub(super) const MESSAGE_BYTES_MAX: usize = 64 << 10;
 /// Copies a daemon's entry, and truncates texts that are too long: `MLog` has no way to return an error.
 pub(super) fn truncated(entry: &LogEntry) -> LogEntry {
     let mut entry = entry.clone();
+    // Daemons log file names, and managers pass each message to Python as UTF-8.
+    if text::may_have_escapes(&entry.message) {
+        entry.message = String::from_utf8_lossy(&text::to_bytes(&entry.message)).into_owned();
+    }
     let length = entry.message.len();
     if length > MESSAGE_BYTES_MAX {
         let kept = &entry.message[..entry.message.floor_char_boundary(MESSAGE_BYTES_MAX)];

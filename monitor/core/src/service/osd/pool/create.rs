@@ -10,6 +10,7 @@ use super::options::parse_int;
 use super::pg_num::{check_pg_num, check_pgs_per_osd};
 use super::{erasure_coded, refused};
 use crate::bug::{self, Bug};
+use crate::command::limits::{NAME_BYTES_MAX, is_utf8};
 use crate::effect::CommandReply;
 use crate::service::Round;
 use crate::service::command::{Command, write};
@@ -20,9 +21,6 @@ use crate::service::request::{Call, Errno, Failure, Prepared};
 
 pub(in crate::service::osd) const COMMANDS: &[Command] =
     &[write("osd pool create", "create a replicated or erasure-coded pool", create)];
-
-/// The maximum length of a pool name. Every OSD map carries all names.
-const NAME_BYTES_MAX: usize = 4096;
 
 /// The parameters of a new pool. Missing ones are taken from the configuration.
 pub(super) struct PoolSpec<'a> {
@@ -110,6 +108,7 @@ pub(super) fn reject_reserved_name(round: &Round<'_>, call: &Call, name: &str) -
 pub(super) fn check_name(name: &str) -> Result<(), Failure> {
     match name.len() {
         0 => Err(refused(Errno::EINVAL, "(22) Invalid argument")),
+        _ if !is_utf8(name) => Err(refused(Errno::EINVAL, "pool name is not valid UTF-8")),
         1..=NAME_BYTES_MAX => Ok(()),
         _ => Err(refused(Errno::EINVAL, format!("pool name is longer than {NAME_BYTES_MAX} bytes"))),
     }

@@ -14,7 +14,7 @@ use super::permission::may_snapshot;
 use super::remove::{check_removable, delete_or_fake_delete as remove_pool};
 use super::snapshots::{find_snap, queue_snap_trim, remove_snap};
 use super::{snapshots, store};
-use crate::command::limits::NAME_BYTES_MAX;
+use crate::command::limits::{NAME_BYTES_MAX, is_utf8};
 use crate::effect::Halt;
 use crate::service::Round;
 use crate::service::osd::epoch::pending::request_epoch;
@@ -122,7 +122,9 @@ fn execute(round: &mut Round<'_>, requester: &Requester, request: &MPoolOp) -> R
         }
         CREATE_SNAP if pool.tier_of.0 >= 0 => return Err(refused(Errno::EINVAL)),
         CREATE_SNAP if find_snap(&pool, &request.name).is_some() => return Ok(Outcome::AlreadyDone),
-        CREATE_SNAP if request.name.len() > NAME_BYTES_MAX => return Err(refused(Errno::EINVAL)),
+        CREATE_SNAP if request.name.len() > NAME_BYTES_MAX || !is_utf8(&request.name) => {
+            return Err(refused(Errno::EINVAL));
+        }
         // The MDS assigns snapshot ids in these pools. Deleting one snapshot would trim another with the same id.
         CREATE_SNAP | CREATE_UNMANAGED_SNAP if round.is_cephfs_pool(id) => {
             return Err(refused(Errno::EOPNOTSUPP));
