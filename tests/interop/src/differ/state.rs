@@ -131,6 +131,12 @@ pub(super) fn normalise(command: &str, mut json: Value) -> Value {
         "config-key dump" => {
             retain(&mut json, |key| !key.starts_with("config-history/") && !key.starts_with("mgr/"))
         }
+        // The size of an MDS's journal and of the manager's database depends on timing.
+        "osd pool get-quota" => {
+            for key in ["current_num_bytes", "current_num_objects"] {
+                json.get_mut(key).into_iter().for_each(|used| *used = used.is_number().into());
+            }
+        }
         "mon dump" => {
             // The quorum is no part of the map, and ceph-mon may be in an election.
             retain(&mut json, |key| key != "quorum");
