@@ -210,3 +210,15 @@ fn new_osd_in_kept_weight_sets_and_straw_host_in_shadows_have_weight_zero() {
     assert_eq!(weights(&map, "default"), [0x10000, 0, 0x10000]);
     assert_eq!(weights(&map, "default~ssd"), [0x10000, 0, 0]);
 }
+
+/// An imported map may have no weight-set for some buckets. ceph-mon 20 creates it before it changes the weight.
+#[test]
+fn a_missing_weight_set_is_created_with_the_weights_before_a_reweight() {
+    let mut map = CrushMap::of_new_cluster(1, [1, 100]).unwrap();
+    map.set_item(0, 0x10000, "osd.0", &Location::parse(&["host=h0", "root=default"]).unwrap()).unwrap();
+    map.create_weight_set(DEFAULT_CHOOSE_ARGS, 1);
+    let slot = (-1 - map.item_named("h0").unwrap()) as u32;
+    map.choose_args.get_mut(&DEFAULT_CHOOSE_ARGS).unwrap().remove(&slot);
+    map.reweight_item(0, 0x20000, WeightSets::Keep).unwrap();
+    assert_eq!(map.choose_args[&DEFAULT_CHOOSE_ARGS][&slot].weight_set, [[0x10000]]);
+}

@@ -83,6 +83,10 @@ impl CrushMap {
     /// Sets an item's weight in every bucket that contains it. Returns the number of those buckets.
     pub(super) fn set_weight(&mut self, item: i32, weight: u32, sets: WeightSets) -> usize {
         let holders: Vec<i32> = self.all_parents(item).collect();
+        // ceph-mon recomputes the sums bucket by bucket (`CrushWrapper::adjust_item_weight`). That gives a bucket without
+        // a weight-set one with its current weights, so the order matters.
+        let earlier = self.all_buckets().map(|bucket| bucket.id).take_while(|id| !holders.contains(id));
+        earlier.collect::<Vec<_>>().into_iter().for_each(|id| self.propagate_weight_sets(id));
         holders.iter().filter(|holder| self.set_weight_in(**holder, item, weight, sets)).count()
     }
 
