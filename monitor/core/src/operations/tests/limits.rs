@@ -104,7 +104,7 @@ fn a_long_entry_is_truncated_and_still_deduplicated() {
     for _ in 0..2 {
         world.client_send(session, 1, MLog { fsid: fsid(), entries: vec![long.clone()], ..MLog::default() });
     }
-    let text = world.text(&json!({"prefix": "log last", "num": 10, "channel": "c".repeat(4096)}));
+    let text = world.text(&json!({"prefix": "log last", "num": 1000, "channel": "*"}));
     assert_eq!(text.matches("(truncated from 100000 bytes)").count(), 1);
     assert!(text.len() < 80_000, "{} bytes", text.len());
 }

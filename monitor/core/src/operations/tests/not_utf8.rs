@@ -126,8 +126,8 @@ fn new_pool_and_snapshot_names_must_be_utf8() {
 fn a_daemons_log_message_becomes_utf8() {
     let mut world = World::new();
     let session = world.open_session(1, "client.x", "allow *");
-    let entries = vec![LogEntry { message: ESCAPED.into(), ..entry(1, "files") }];
+    let entries = vec![LogEntry { message: ESCAPED.into(), ..entry(1, "cephadm") }];
     world.client_send(session, 1, MLog { fsid: fsid(), entries, ..MLog::default() });
-    let text = world.text(&json!({"prefix": "log last", "channel": "files"}));
+    let text = world.text(&json!({"prefix": "log last", "channel": "cephadm"}));
     assert!(text.ends_with("caf\u{fffd}\n"), "{text}");
 }
