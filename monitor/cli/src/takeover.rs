@@ -82,7 +82,9 @@ async fn read_cluster(target: Target) -> Result<Facts, String> {
         if reply.code != 0 {
             return Err(format!("`ceph {prefix}` failed with error {}: {}", -reply.code, reply.message));
         }
-        serde_json::from_slice(&reply.output).map_err(|error| format!("`ceph {prefix}`: {error}"))
+        // ceph-mon prints names and values that are not UTF-8 as they are.
+        serde_json::from_str(&String::from_utf8_lossy(&reply.output))
+            .map_err(|error| format!("`ceph {prefix}`: {error}"))
     };
     let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
     let stored = |entry: &Value| SetOption {
