@@ -73,7 +73,7 @@ pub(crate) const ALL: &[Case] = &[
     case("maps::pruned_and_trimmed", ALL_RELEASES, maps::pruned_and_trimmed),
     case("differ::live_regressions", ALL_RELEASES, differ::live_regressions),
     case("differ::sample", ALL_RELEASES, differ::sample),
-    case("differ::regressions", ALL_RELEASES, differ::regressions),
+    always("differ::regressions", ALL_RELEASES, differ::regressions),
     case("peon::survives_the_leader", ALL_RELEASES, peon::survives_the_leader),
     case("peon::catches_up", ALL_RELEASES, peon::catches_up),
     case("peon::votes_and_forwards", ALL_RELEASES, peon::votes_and_forwards),
@@ -122,7 +122,7 @@ const fn case(name: &'static str, releases: &'static [u8], run: fn(&World) -> Re
 }
 
 /// Defines a case that runs against every release in every rotation. For mixed quorums of moncluster and ceph-mon
-/// under load and faults, where releases differ the most.
+/// under load and faults, where releases differ the most, and for steps that were recorded with only one release.
 const fn always(name: &'static str, releases: &'static [u8], run: fn(&World) -> Result<()>) -> Case {
     Case { name, releases, always: true, alone: false, run }
 }
