@@ -135,6 +135,8 @@ pub(crate) struct Live {
     is_base_verified: bool,
     /// Whether the pools' recovery priorities have been checked since then.
     are_priorities_checked: bool,
+    /// The pinned epoch at which a trim last had to stop, with a warning.
+    trim_stopped_at: Option<u64>,
     index: prime::Index,
 }
 

@@ -167,3 +167,15 @@ fn a_trim_stops_at_the_pin_before_a_map_that_cannot_be_rebuilt() {
     create_epochs(&mut world, 1);
     assert_eq!(first(&world), 261);
 }
+
+#[test]
+fn a_stalled_trim_is_logged_once() {
+    let mut world = pruned_with_undecodable("full_261");
+    set(&mut world, "paxos_service_trim_min", "1");
+    set(&mut world, "mon_osd_force_trim_to", "265");
+    create_epochs(&mut world, 3);
+    (0..3).for_each(|_| world.advance_secs(5));
+    let log = world.text(&json!({"prefix": "log last", "num": 100}));
+    let warning = "[WRN] trimming of OSD maps stops at epoch 261: the pruned map of epoch 265";
+    assert_eq!((first(&world), log.matches(warning).count()), (261, 1), "{log}");
+}

@@ -10,11 +10,12 @@ use mon_options::opt;
 use mon_types::encode::{Decode, Encode};
 use mon_types::id::Version;
 use mon_types::kv::Transaction;
+use mon_types::log::{CHANNEL_CLUSTER, Priority};
 
 use crate::effect::Halt;
 use crate::service::osd::{Osd, epoch::load};
 use crate::service::versions::read_optional;
-use crate::service::{Service, View};
+use crate::service::{Round, Service, View, log};
 
 pub(in crate::service::osd) const MANIFEST: &str = "osdmap_manifest";
 
@@ -62,14 +63,22 @@ pub(in crate::service::osd) fn prune(
 }
 
 /// Returns the epoch at which a trim up to `until` can stop. The oldest epoch needs its full map, so this is the pin
-/// before `until` if that map is pruned and cannot be rebuilt.
-pub(in crate::service::osd) fn trim_stop(view: &View<'_>, until: u64) -> Result<u64, Halt> {
-    let pinned = pinned_epochs(view)?;
+/// before `until` if that map is pruned and cannot be rebuilt. The cluster log gets one warning for each such pin.
+pub(in crate::service::osd) fn trim_stop(round: &mut Round<'_>, until: u64) -> Result<u64, Halt> {
+    let pinned = pinned_epochs(&round.view)?;
     let is_pruned = pinned.last().is_some_and(|last| until < *last) && !pinned.contains(&until);
-    if !is_pruned || load::read_old_full_map(view.store, Version(until))?.is_ok() {
+    if !is_pruned {
         return Ok(until);
     }
-    Ok(pinned.range(..until).next_back().copied().unwrap_or_default())
+    let Err(error) = load::read_old_full_map(round.view.store, Version(until))? else { return Ok(until) };
+    let pin = pinned.range(..until).next_back().copied().unwrap_or_default();
+    if round.live.osd.trim_stopped_at.replace(pin) != Some(pin) {
+        let text = format!(
+            "trimming of OSD maps stops at epoch {pin}: the pruned map of epoch {until} cannot be rebuilt: {error}"
+        );
+        log::write(round, Priority::WARN, CHANNEL_CLUSTER, text);
+    }
+    Ok(pin)
 }
 
 /// Updates the manifest after the maps before `first` were trimmed: `first` becomes the first pin, and its full map

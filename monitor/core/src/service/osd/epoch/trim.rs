@@ -11,7 +11,7 @@ use crate::service::osd::{Osd, epoch::prune};
 use crate::service::versions::FIRST_COMMITTED;
 use crate::service::{Live, Read, Round, Service, View};
 
-pub(in crate::service::osd) fn trim(round: &Round<'_>, value: &mut Transaction) -> Result<(), Halt> {
+pub(in crate::service::osd) fn trim(round: &mut Round<'_>, value: &mut Transaction) -> Result<(), Halt> {
     // Skip most proposals: there may be thousands of OSDs to check.
     if !round.next.osd.needs_epoch && !round.next.osd.has_upkeep {
         return Ok(());
@@ -30,7 +30,7 @@ pub(in crate::service::osd) fn trim(round: &Round<'_>, value: &mut Transaction) 
         0 => until,
         at_once => until.min(versions.first.0.saturating_add(at_once)),
     };
-    let until = prune::trim_stop(&round.view, until)?;
+    let until = prune::trim_stop(round, until)?;
     if until <= versions.first.0 {
         return Ok(());
     }
