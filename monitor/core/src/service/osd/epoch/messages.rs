@@ -210,10 +210,10 @@ impl<'a> MapSource<'a> {
         }
         match load::read_old_full_map(self.store, epoch)? {
             Ok(map) => Ok(Ok(map.to_bytes_for(reader).into())),
-            Err(error) => match self.read_stored_full_map(epoch)? {
-                None if !matches!(error, DecodeError::Checksum { .. }) => Ok(Err(error)),
-                stored => send_as_stored(stored, &format!("full_{epoch}"), &error).map(Ok),
-            },
+            Err(error) => {
+                reject_wrong_crc(&format!("full_{epoch}"), &error)?;
+                Ok(self.read_stored_full_map(epoch)?.ok_or(error))
+            }
         }
     }
 
@@ -243,7 +243,7 @@ impl<'a> MapSource<'a> {
         }
         match Incremental::from_bytes(&stored).and_then(|inc| inc.to_bytes_for(reader)) {
             Ok(encoded) => Ok(encoded.into()),
-            Err(error) => send_as_stored(Some(stored), &key, &error),
+            Err(error) => reject_wrong_crc(&key, &error).map(|()| stored),
         }
     }
 
@@ -253,13 +253,13 @@ impl<'a> MapSource<'a> {
     }
 }
 
-/// Returns the stored bytes of a map that does not decode. Ceph's decoders accept more: encodings from before
-/// Luminous. A wrong CRC means that the store is damaged.
-fn send_as_stored(stored: Option<Bytes>, key: &str, error: &DecodeError) -> Result<Bytes, Halt> {
-    match stored {
-        Some(stored) if !matches!(error, DecodeError::Checksum { .. }) => Ok(stored),
-        _ => Err(StoreError::undecodable(Osd::NAME, key, error).into()),
+/// Fails on a wrong CRC, which means that the store is damaged. After any other error a map can be sent as stored,
+/// because Ceph's decoders accept more: encodings from before Luminous.
+fn reject_wrong_crc(key: &str, error: &DecodeError) -> Result<(), Halt> {
+    if matches!(error, DecodeError::Checksum { .. }) {
+        return Err(StoreError::undecodable(Osd::NAME, key, error).into());
     }
+    Ok(())
 }
 
 #[cfg(test)]
@@ -275,6 +275,7 @@ mod tests {
         *stored.last_mut().unwrap() ^= 1;
         let error = OsdMap::from_bytes(&stored).unwrap_err();
         assert_eq!(error, DecodeError::Checksum { what: "OSDMap" });
-        assert!(send_as_stored(Some(stored.into()), "full_1", &error).is_err());
+        assert!(reject_wrong_crc("full_1", &error).is_err());
+        assert!(reject_wrong_crc("full_1", &OsdMap::from_bytes(&[8]).unwrap_err()).is_ok());
     }
 }
