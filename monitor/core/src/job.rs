@@ -7,6 +7,8 @@
 use std::sync::Arc;
 
 use mon_osdmap::placement::PgsByOsd;
+use mon_types::encode::DecodeError;
+use mon_types::id::Version;
 use mon_types::kv::{KvRead, Transaction};
 use mon_types::message::Message;
 
@@ -42,8 +44,16 @@ pub enum Computed {
     PgIndex(Arc<PgsByOsd>),
     /// The remainder of the next Paxos value: the epoch of a large OSD map.
     ValueRemainder(Result<Transaction, Halt>),
-    /// The messages for the first queries for old OSD maps, in their order. `None` if the store lacked a map.
-    OldMaps(Vec<Option<Vec<Message>>>),
+    /// The answers to the first queries for old OSD maps, in their order. `None` if the store lacked a map.
+    OldMaps(Vec<Option<MapAnswer>>),
+}
+
+/// The answer to one query for old OSD maps.
+#[derive(Debug, Clone, Default)]
+pub struct MapAnswer {
+    pub(crate) messages: Vec<Message>,
+    /// The epoch before which the maps end because its pruned map cannot be rebuilt, and the reason.
+    pub(crate) undecodable: Option<(Version, DecodeError)>,
 }
 
 impl Job {

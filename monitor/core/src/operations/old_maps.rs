@@ -4,20 +4,25 @@
 //! not wait for those reads.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::time::Duration;
 
+use mon_types::encode::DecodeError;
 use mon_types::features::Features;
 use mon_types::id::{MapEpoch, Version};
 use mon_types::message::Message;
 
 use super::Operations;
 use crate::cx::Cx;
-use crate::effect::{Effect, Halt};
+use crate::effect::{Effect, Halt, Level};
 use crate::event::SessionId;
+use crate::job::MapAnswer;
 use crate::service::osd::{self, MapQuery};
 use crate::service::request::Answer;
 
 /// The number of queries that a job is offered.
 const QUERIES_MAX: usize = 64;
+/// Minimum time between warnings about maps that cannot be rebuilt, which daemons request again at once.
+const WARNING_INTERVAL: Duration = Duration::from_secs(60);
 
 #[derive(Debug, Clone, Default)]
 pub(super) struct OldMaps {
@@ -27,6 +32,8 @@ pub(super) struct OldMaps {
     lagging: BTreeMap<SessionId, MapEpoch>,
     /// The queries of the running job, one for each of the first waiters.
     reading: Option<Vec<MapQuery>>,
+    /// The earliest time for the next warning about a map that cannot be rebuilt.
+    next_warning: Duration,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -60,6 +67,18 @@ impl OldMaps {
         self.queue.retain(|waiter| !matches!(waiter, Waiter::Request));
         self.reading.iter_mut().for_each(Vec::clear);
     }
+
+    /// Logs that a reply ends before `epoch`: one warning per interval, and debug lines in between.
+    fn log_undecodable(&mut self, cx: &mut Cx<'_>, epoch: Version, error: &DecodeError) {
+        let is_due = cx.now.mono >= self.next_warning;
+        if is_due {
+            self.next_warning = cx.now.mono + WARNING_INTERVAL;
+        }
+        let text = format!(
+            "a reply of OSD maps ends before epoch {epoch}: its pruned map cannot be rebuilt: {error}"
+        );
+        cx.out.log(if is_due { Level::Warn } else { Level::Debug }, text);
+    }
 }
 
 impl Operations {
@@ -84,7 +103,7 @@ impl Operations {
     pub(super) fn send_old_maps(
         &mut self,
         cx: &mut Cx<'_>,
-        answers: Vec<Option<Vec<Message>>>,
+        answers: Vec<Option<MapAnswer>>,
     ) -> Result<(), Halt> {
         // No job starts until all answers are matched with their waiters.
         let queries = self.old_maps.reading.replace(Vec::new()).unwrap_or_default();
@@ -94,13 +113,16 @@ impl Operations {
             let is_current = self.map_query(waiter, 0) == query;
             // An OSD may know of a trim already. Tentacle then aborts on a full map that is older than the trim bound
             // (`OSD::track_pools_and_pg_num_changes`).
-            let answer = answer.filter(|messages| messages.iter().all(|it| has_trim_bound(it, first)));
-            let mut messages = match answer {
-                _ if !is_current => Vec::new(),
-                Some(messages) => messages,
+            let answer = answer.filter(|answer| answer.messages.iter().all(|it| has_trim_bound(it, first)));
+            let MapAnswer { mut messages, undecodable } = match answer {
+                _ if !is_current => MapAnswer::default(),
+                Some(answer) => answer,
                 // The map was trimmed meanwhile, or is not written yet. Only this read can prove damage.
                 None => query.answer(&self.state.read(cx).view)?,
             };
+            if let Some((epoch, error)) = undecodable {
+                self.old_maps.log_undecodable(cx, epoch, &error);
+            }
             for message in &mut messages {
                 if let Message::OsdMap(maps) = message {
                     maps.newest_map = self.osdmap().epoch.0;

@@ -178,6 +178,7 @@ impl Service for Osd {
     const MESSAGES: &'static [Handler] = &[
         handler!(Query, MonGetOsdMap, |read, requester, request| Ok(MapQuery::ranges(requester, request)
             .answer(&read.view)?
+            .messages
             .pop())),
         handler!(
             Query,

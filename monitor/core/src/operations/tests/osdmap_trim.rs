@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 
 use super::harness::World;
 use super::health_checks::set;
-use crate::effect::Effect;
+use crate::effect::{Effect, Level};
 
 fn first(world: &World) -> u64 {
     world.store.read_u64("osdmap", "first_committed").unwrap().unwrap()
@@ -156,6 +156,20 @@ fn a_pruned_map_that_cannot_be_rebuilt_fails_only_the_request() {
             _ => None,
         });
         assert_eq!(sent, Some(vec![10, 11]), "{key}");
+    }
+}
+
+#[test]
+fn replies_that_end_before_such_a_map_cause_one_warning_per_minute() {
+    let mut world = pruned_with_undecodable("12");
+    let osd = world.open_session(1, "osd.0", "allow *");
+    for (waited_secs, full_last, expected) in [(0, 11, 0), (0, 25, 1), (30, 25, 1), (30, 25, 2)] {
+        world.now.mono += std::time::Duration::from_secs(waited_secs);
+        world.client_send(osd, 0, MMonGetOSDMap { full_first: 10, full_last, ..MMonGetOSDMap::default() });
+        let warnings = world.effects.iter().filter(
+            |effect| matches!(effect, Effect::Log(Level::Warn, text) if text.contains("ends before epoch 12:")),
+        );
+        assert_eq!(warnings.count(), expected, "up to {full_last} after {waited_secs} s");
     }
 }
 

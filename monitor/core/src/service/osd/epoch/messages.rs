@@ -12,7 +12,7 @@ use mon_types::kv::{KvRead, StoreError};
 use mon_types::message::{MMonGetOSDMap, MOSDMap, Message};
 
 use crate::effect::Halt;
-use crate::job::{Computed, Job};
+use crate::job::{Computed, Job, MapAnswer};
 use crate::service::osd::{Committed, Osd, epoch::load};
 use crate::service::request::Requester;
 use crate::service::{Service, View};
@@ -42,7 +42,7 @@ impl MapQuery {
     }
 
     /// Answers the query on the event loop.
-    pub(crate) fn answer(&self, view: &View<'_>) -> Result<Vec<Message>, Halt> {
+    pub(crate) fn answer(&self, view: &View<'_>) -> Result<MapAnswer, Halt> {
         MapSource::new(view).answer(self)
     }
 
@@ -54,7 +54,7 @@ impl MapQuery {
             let (mut answers, mut maps, mut bytes) = (Vec::new(), 0, 0);
             for query in &queries {
                 let answer = source.answer(query).ok();
-                for message in answer.iter().flatten() {
+                for message in answer.iter().flat_map(|answer| &answer.messages) {
                     let Message::OsdMap(message) = message else { continue };
                     for map in message.maps.values().chain(message.incremental_maps.values()) {
                         (maps, bytes) = (maps + 1, bytes + map.len());
@@ -84,12 +84,16 @@ impl<'a> MapSource<'a> {
         Self { fsid: view.identity.fsid, osd: &view.maps.osd, store: view.store }
     }
 
-    fn answer(&self, query: &MapQuery) -> Result<Vec<Message>, Halt> {
-        match query {
-            MapQuery::Nothing => Ok(Vec::new()),
-            MapQuery::From(reader, next) => self.build_incremental_messages(*reader, *next, 1),
-            MapQuery::Ranges(reader, request) => Ok(vec![self.build_range_message(*reader, request)?]),
-        }
+    fn answer(&self, query: &MapQuery) -> Result<MapAnswer, Halt> {
+        let (messages, undecodable) = match query {
+            MapQuery::Nothing => (Vec::new(), None),
+            MapQuery::From(reader, next) => (self.build_incremental_messages(*reader, *next, 1)?, None),
+            MapQuery::Ranges(reader, request) => {
+                let (message, undecodable) = self.build_range_message(*reader, request)?;
+                (vec![message], undecodable)
+            }
+        };
+        Ok(MapAnswer { messages, undecodable })
     }
 
     pub(super) fn build_newest_message(&self, reader: Features) -> Result<Message, Halt> {
@@ -145,8 +149,13 @@ impl<'a> MapSource<'a> {
         Ok((message, reached))
     }
 
-    /// Builds the reply to `MMonGetOSDMap`, a request for ranges of epochs.
-    fn build_range_message(&self, reader: Features, request: &MMonGetOSDMap) -> Result<Message, Halt> {
+    /// Builds the reply to `MMonGetOSDMap`, a request for ranges of epochs. Also returns the epoch and the error if
+    /// the reply ends before a map that cannot be rebuilt.
+    fn build_range_message(
+        &self,
+        reader: Features,
+        request: &MMonGetOSDMap,
+    ) -> Result<(Message, Option<(Version, DecodeError)>), Halt> {
         let versions = self.osd.versions;
         let mut message = self.empty_message();
         let within = |first: u32, last: u32| -> RangeInclusive<u64> {
@@ -163,12 +172,15 @@ impl<'a> MapSource<'a> {
             count < MAPS_MAX && bytes < BYTES_MAX
         };
         for version in within(request.full_first, request.full_last) {
-            // The reply ends here, because an OSD aborts on a gap between its epochs (`OSD::handle_osd_map`).
-            let Ok(map) = self.try_full_map(reader, Version(version))? else { return Ok(message.into()) };
+            let map = match self.try_full_map(reader, Version(version))? {
+                Ok(map) => map,
+                // The reply ends here, because an OSD aborts on a gap between its epochs (`OSD::handle_osd_map`).
+                Err(error) => return Ok((message.into(), Some((Version(version), error)))),
+            };
             let goes_on = has_room(map.len());
             message.maps.insert(version as u32, map);
             if !goes_on {
-                return Ok(message.into());
+                return Ok((message.into(), None));
             }
         }
         for version in within(request.inc_first, request.inc_last) {
@@ -179,7 +191,7 @@ impl<'a> MapSource<'a> {
                 break;
             }
         }
-        Ok(message.into())
+        Ok((message.into(), None))
     }
 
     fn empty_message(&self) -> MOSDMap {
