@@ -218,7 +218,6 @@ impl Decode for LogEntry {
                 stamp: Decode::decode(input)?,
                 seq: Decode::decode(input)?,
                 priority: Decode::decode(input)?,
-                // Daemons log file names, which may be any bytes.
                 message: Decode::decode(input)?,
                 channel: Decode::decode(input)?,
                 tail: Tail::take(version, ENTRY_VERSION, input),

@@ -194,7 +194,8 @@ fn stored_version(store: &dyn KvRead, version: u64) -> Result<StoredLog, Halt> {
 /// Maximum number of entries in an `MLog`: ten times Ceph's default (`mon_client_max_log_entries_per_message`).
 const ENTRIES_MAX: usize = 10_000;
 
-/// Adds the entries of an `MLog` from a daemon or client, skipping duplicates.
+/// Adds the entries of an `MLog` from a daemon or client, skipping duplicates. The acknowledgement covers the
+/// entries over the limit too, so that the sender does not keep them.
 fn handle_log_entries(round: &mut Round<'_>, message: &MLog) -> Prepared {
     let Some(last) = message.entries.last() else { return Prepared::Unchanged(Answer::Nothing) };
     let fsid = round.identity.fsid;
@@ -206,16 +207,13 @@ fn handle_log_entries(round: &mut Round<'_>, message: &MLog) -> Prepared {
             pending.push(entry);
         }
     }
-    let answer = Answer::Message(Box::new(ack.into()));
-    if pending.len() == before {
-        return Prepared::Unchanged(answer);
-    }
     if message.entries.len() > ENTRIES_MAX {
         let (count, author) = (message.entries.len() - ENTRIES_MAX, entry::truncated(last).name);
         let text = format!("dropped {count} log entries of {author}: the limit is {ENTRIES_MAX} per message");
         write(round, Priority::WARN, CHANNEL_CLUSTER, text);
     }
-    Prepared::Changed(answer)
+    let answer = Answer::Message(Box::new(ack.into()));
+    if round.next.log.len() == before { Prepared::Unchanged(answer) } else { Prepared::Changed(answer) }
 }
 
 /// Adds an entry of this monitor to the current round.

@@ -119,3 +119,18 @@ fn too_many_log_entries_in_a_message_are_dropped_with_a_warning() {
     assert!(text.contains("entry 10000") && !text.contains("entry 10001"), "{text}");
     assert!(text.contains("dropped 2 log entries of client.x"), "{text}");
 }
+
+#[test]
+fn log_entries_dropped_after_duplicates_cause_a_warning_and_are_acknowledged() {
+    let mut world = World::new();
+    let session = world.open_session(1, "client.x", "allow *");
+    let mut entries = vec![entry(1, "cluster")];
+    world.client_send(session, 1, MLog { fsid: fsid(), entries: entries.clone(), ..MLog::default() });
+    entries.resize(10_000, entry(1, "cluster"));
+    entries.push(entry(2, "cluster"));
+    world.client_send(session, 2, MLog { fsid: fsid(), entries, ..MLog::default() });
+    let reply = world.take_replies(session).pop().unwrap().message;
+    assert!(matches!(&reply, Message::LogAck(ack) if ack.last.0 == 2), "{reply:?}");
+    let text = world.text(&json!({"prefix": "log last", "num": 5}));
+    assert!(text.contains("dropped 1 log entries of client.x"), "{text}");
+}
