@@ -82,9 +82,7 @@ async fn read_cluster(target: Target) -> Result<Facts, String> {
         if reply.code != 0 {
             return Err(format!("`ceph {prefix}` failed with error {}: {}", -reply.code, reply.message));
         }
-        // ceph-mon prints names and values that are not UTF-8 as they are.
-        serde_json::from_str(&String::from_utf8_lossy(&reply.output))
-            .map_err(|error| format!("`ceph {prefix}`: {error}"))
+        parse_output(&reply.output).map_err(|error| format!("`ceph {prefix}`: {error}"))
     };
     let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
     let stored = |entry: &Value| SetOption {
@@ -100,4 +98,21 @@ async fn read_cluster(target: Target) -> Result<Facts, String> {
         options: query("config dump").await?.as_array().into_iter().flatten().map(stored).collect(),
         monmap: client.monmap().await.map_err(|error| error.to_string())?,
     })
+}
+
+/// Parses the JSON output of a command. ceph-mon prints names and values that are not UTF-8 as they are.
+fn parse_output(output: &[u8]) -> serde_json::Result<Value> {
+    serde_json::from_str(&String::from_utf8_lossy(output))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn output_that_is_not_utf8_is_parsed() {
+        let dump = parse_output(b"{\"name\": \"caf\xe9\", \"require_osd_release\": \"reef\"}").unwrap();
+        assert_eq!(dump, json!({"name": "caf\u{fffd}", "require_osd_release": "reef"}));
+        assert!(parse_output(b"{\"name\": \"caf\xe9").is_err());
+    }
 }
