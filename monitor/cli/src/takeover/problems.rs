@@ -3,7 +3,7 @@
 use mon_options::opt::{self, Support};
 use mon_types::features::{Features, MonFeatures};
 use mon_types::monmap::MonMap;
-use mon_types::release::Release;
+use mon_types::release::{Release, ReleaseNumber};
 use serde_json::Value;
 
 /// The state read from the cluster.
@@ -16,7 +16,7 @@ pub(super) struct Facts {
     pub(super) versions: Value,
     /// `ceph features`.
     pub(super) features: Value,
-    /// `require_osd_release` in `ceph osd dump`.
+    /// `require_osd_release` in `ceph osd dump`; empty if it is missing.
     pub(super) require_osd_release: String,
     pub(super) options: Vec<SetOption>,
 }
@@ -59,12 +59,22 @@ fn check_release(facts: &Facts) -> Vec<String> {
     problems
 }
 
-/// moncluster cannot write an OSD map in the encodings from before Nautilus.
+/// moncluster cannot write an OSD map in the encodings from before Nautilus. ceph-mon prints `unknown` for a map
+/// that requires no release, which has the oldest encoding; a new cluster requires its own (`OSDMonitor::create_initial`).
 fn check_osd_release(facts: &Facts) -> Vec<String> {
+    const NAUTILUS: u8 = 14;
     let name = facts.require_osd_release.as_str();
-    let problem =
-        format!("require_osd_release is {name}: upgrade the OSDs, and run `ceph osd require-osd-release`");
-    matches!(name, "luminous" | "mimic").then_some(problem).into_iter().collect()
+    let [.., newest] = Release::ALL;
+    match (0..=newest.number().0).find(|number| ReleaseNumber(*number).name() == name) {
+        Some(NAUTILUS..) => Vec::new(),
+        Some(_) => vec![format!(
+            "require_osd_release is {name}: upgrade the OSDs, and run `ceph osd require-osd-release`"
+        )],
+        None if name.is_empty() => vec![
+            "`ceph osd dump` shows no require_osd_release; moncluster needs nautilus or later".to_owned(),
+        ],
+        None => vec![format!("require_osd_release is {name}; moncluster supports nautilus to {newest}")],
+    }
 }
 
 fn check_monitors(facts: &Facts) -> Vec<String> {
@@ -124,7 +134,6 @@ fn check_options(facts: &Facts) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use mon_types::monmap::MonInfo;
-    use mon_types::release::ReleaseNumber;
     use serde_json::json;
 
     use super::*;
@@ -161,6 +170,19 @@ mod tests {
     #[test]
     fn a_healthy_cluster_has_no_problem() {
         assert_eq!(problems_after(|_| ()), "");
+    }
+
+    #[test]
+    fn require_osd_release_must_be_from_nautilus_to_the_newest() {
+        let problems = |name: &str| problems_after(|facts| facts.require_osd_release = name.into());
+        for name in ["nautilus", "octopus", "pacific", "tentacle"] {
+            assert_eq!(problems(name), "");
+        }
+        for name in ["unknown", "jewel", "kraken", "luminous", "mimic"] {
+            assert!(problems(name).contains(&format!("is {name}: upgrade the OSDs")), "{name}");
+        }
+        assert!(problems("").contains("shows no require_osd_release"));
+        assert!(problems("umbrella").contains("supports nautilus to tentacle"));
     }
 
     #[test]
