@@ -1,5 +1,7 @@
-//! Names of the messages, subscriptions and commands that the monitor handles, for the check against
-//! `data/conformance.tsv`.
+//! Names of the messages, subscriptions and commands that the monitor handles, and the releases of its health checks,
+//! for the check against `data/conformance.tsv`.
+
+use mon_types::release::Release;
 
 use crate::command::socket::{self, HandledBy};
 use crate::operations::DIGEST_SUBSCRIPTION;
@@ -20,4 +22,11 @@ pub fn admin_commands() -> impl Iterator<Item = &'static str> {
         .iter()
         .filter(|command| command.handled_by != HandledBy::Unsupported)
         .map(|command| command.words)
+}
+
+/// Whether a release can raise a health check. Monitor features and options are not considered.
+#[must_use]
+pub fn has_health_check(release: Release, code: &str) -> bool {
+    service::health::has_check(release, code)
+        && service::fs::metrics::first_release(code).is_none_or(|first| first <= release)
 }

@@ -7,8 +7,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
 use std::path::{Path, PathBuf};
 
+use mon_core::command::table::{Flags, Table};
 use mon_core::inventory;
 use mon_options::opt;
+use mon_types::features::MonFeatures;
 use mon_types::message::Message;
 use mon_types::release::Release;
 
@@ -27,9 +29,13 @@ const SENT_ONLY: &str = "MAuthReply MCommandReply MConfig MFSMap MFSMapUser MGet
 /// Message types from this number on are moncluster's own, used between monitors.
 const OWN_TYPES: u16 = 0x6d00;
 
+/// The releases that the table describes.
+const RELEASES: [Release; 3] = [Release::Pacific, Release::Reef, Release::Tentacle];
+
 struct Row {
     kind: &'static str,
     name: &'static str,
+    releases: &'static str,
     state: &'static str,
     note: &'static str,
 }
@@ -37,9 +43,11 @@ struct Row {
 fn table() -> Vec<Row> {
     let lines = include_str!("../data/conformance.tsv").lines().filter(|line| !line.starts_with('#'));
     let row = |line: &'static str| match line.split('\t').collect::<Vec<_>>()[..] {
-        [kind, name, _, state @ ("same" | "implemented")] => Row { kind, name, state, note: "" },
-        [kind, name, _, state @ ("differs" | "unsupported" | "n/a" | "own"), note] => {
-            Row { kind, name, state, note }
+        [kind, name, releases, state @ ("same" | "implemented")] => {
+            Row { kind, name, releases, state, note: "" }
+        }
+        [kind, name, releases, state @ ("differs" | "unsupported" | "n/a" | "own"), note] => {
+            Row { kind, name, releases, state, note }
         }
         _ => panic!("invalid row; every state but same and implemented needs a note: {line}"),
     };
@@ -62,6 +70,20 @@ fn check<T: Into<String>>(kind: &str, in_code: impl IntoIterator<Item = T>) {
         missing.is_empty(),
         "monitor/core/data/conformance.tsv has the {kind} {missing:?}, but the code does not"
     );
+}
+
+/// Returns the release column for the releases that satisfy `has`.
+fn release_column(has: impl Fn(Release) -> bool) -> String {
+    let numbers: Vec<String> = RELEASES
+        .into_iter()
+        .filter(|release| has(*release))
+        .map(|release| release.number().0.to_string())
+        .collect();
+    match numbers.len() {
+        0 => "-".to_owned(),
+        count if count == RELEASES.len() => "all".to_owned(),
+        _ => numbers.join(","),
+    }
 }
 
 fn path(relative: &str) -> PathBuf {
@@ -96,6 +118,17 @@ fn rows_are_sorted_and_unique() {
 }
 
 #[test]
+fn release_columns_are_well_formed() {
+    for row in table() {
+        let is_listed = |release: Release| {
+            row.releases == "all" || row.releases.contains(&release.number().0.to_string())
+        };
+        assert_eq!(row.releases, release_column(is_listed), "{}", row.name);
+        assert_eq!(row.releases == "-", row.state == "own", "{}", row.name);
+    }
+}
+
+#[test]
 fn messages() {
     let code = source(&path("src"));
     let rows: BTreeSet<_> = inventory::service_messages().collect();
@@ -124,6 +157,44 @@ fn subscriptions() {
 #[test]
 fn admin_socket_commands() {
     check("admin", inventory::admin_commands());
+}
+
+/// The command tables, recorded from ceph-mon, have the `tell` commands that only monitors serve.
+#[test]
+fn releases_of_admin_socket_commands() {
+    let rows = table();
+    let mut listed = 0;
+    for row in rows.iter().filter(|row| row.kind == "admin") {
+        let column = release_column(|release| {
+            Table::for_release(release)
+                .find(row.name)
+                .is_some_and(|command| command.flags.contains(Flags::TELL))
+        });
+        if column != "-" {
+            assert_eq!(row.releases, column, "{}", row.name);
+            listed += 1;
+        }
+    }
+    let newest = Table::for_release(Release::Tentacle).commands();
+    let expected = newest.iter().filter(|command| command.flags.contains(Flags::TELL)).count();
+    assert_eq!(listed, expected, "a tell command has no row");
+}
+
+#[test]
+fn releases_of_health_checks() {
+    for row in table()
+        .iter()
+        .filter(|row| row.kind == "health" && matches!(row.state, "same" | "differs" | "implemented"))
+    {
+        // These checks came with the key type `aes256k`.
+        let is_of_key_types = row.name == "AUTH_EMERGENCY_CIPHERS_SET"
+            || (row.name.starts_with("AUTH_INSECURE_") && !row.name.contains("GLOBAL_ID"));
+        let column = release_column(|release| {
+            let has_key_types = MonFeatures::all(release).contains(MonFeatures::CEPHX_AUTH_AES256K);
+            inventory::has_health_check(release, row.name) && (has_key_types || !is_of_key_types)
+        });
+        assert_eq!(row.releases, column, "{}", row.name);
+    }
 }
 
 /// A check's code is a string literal in capitals with an underscore. The services have no other such literals.
@@ -176,9 +247,7 @@ fn differences() -> String {
             options.entry(("other default", reason)).or_default().insert(row.name);
         }
     }
-    for (name, reason) in
-        [Release::Pacific, Release::Reef, Release::Tentacle].into_iter().flat_map(opt::without_effect)
-    {
+    for (name, reason) in RELEASES.into_iter().flat_map(opt::without_effect) {
         options.entry(("no effect", reason)).or_default().insert(name);
     }
     write_section(&mut out, "Options", &options);

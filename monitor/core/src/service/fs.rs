@@ -15,7 +15,7 @@ mod commands;
 mod filter;
 mod health;
 mod metadata;
-mod metrics;
+pub(crate) mod metrics;
 mod pending;
 mod query;
 mod ranks;

@@ -20,6 +20,7 @@ mod members;
 mod mute;
 mod netsplit;
 mod old_version;
+mod releases;
 pub(crate) mod render;
 mod stretch;
 
@@ -34,6 +35,7 @@ use mon_types::kv::Transaction;
 use mon_types::message::Message;
 
 pub(crate) use self::check::{ClockSkews, DETAIL_MAX};
+pub(crate) use self::releases::has_check;
 
 use super::command::Command;
 use super::versions::{FIRST_COMMITTED, LAST_COMMITTED, Versions, read_optional};

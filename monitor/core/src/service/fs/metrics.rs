@@ -94,6 +94,11 @@ pub(super) fn checks(round: &Round<'_>, checks: &mut HealthCheckMap) {
     }
 }
 
+/// Returns the first release that has a check, or `None` if the check is not that of a metric.
+pub(crate) fn first_release(code: &str) -> Option<Release> {
+    KINDS.iter().find(|(_, _, known, _)| *known == code).map(|(_, since, ..)| *since)
+}
+
 /// Returns the code and summary of the check that a release raises for a metric.
 fn check_of(kind: MdsMetricKind, release: Release) -> (&'static str, &'static str) {
     let known = KINDS.iter().find(|(number, since, ..)| *number == kind.0 && *since <= release);

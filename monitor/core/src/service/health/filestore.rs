@@ -7,8 +7,8 @@ use mon_osdmap::osd::OsdState;
 use mon_types::health::{HealthCheckMap, Severity};
 use mon_types::id::MapEpoch;
 use mon_types::osd::OsdId;
-use mon_types::release::Release;
 
+use super::has_check;
 use crate::effect::Halt;
 use crate::service::{Round, osd};
 
@@ -23,9 +23,7 @@ pub(super) struct Backends {
 
 pub(super) fn check(round: &mut Round<'_>, checks: &mut HealthCheckMap) -> Result<(), Halt> {
     let (view, known) = (round.view, &mut round.live.health.backends);
-    if !(Release::Quincy..=Release::Reef).contains(&view.identity.release)
-        || !view.option(opt::MON_WARN_ON_FILESTORE_OSDS)
-    {
+    if !has_check(view.identity.release, "OSD_FILESTORE") || !view.option(opt::MON_WARN_ON_FILESTORE_OSDS) {
         return Ok(());
     }
     let map = &view.maps.osd.map;

@@ -8,9 +8,9 @@ use mon_types::connection_tracker::ConnectionTracker;
 use mon_types::health::HealthCheckMap;
 use mon_types::id::Rank;
 use mon_types::monmap::ElectionStrategy;
-use mon_types::release::Release;
 
 use super::check::add_warning;
+use super::has_check;
 use crate::quorum::QuorumView;
 use crate::service::{Round, View};
 
@@ -39,7 +39,9 @@ impl Links {
 
 pub(super) fn check(round: &mut Round<'_>, quorum: &QuorumView, checks: &mut HealthCheckMap) {
     let (view, links) = (round.view, &mut round.live.health.links);
-    if view.identity.release < Release::Squid || view.monmap().strategy != ElectionStrategy::Connectivity {
+    if !has_check(view.identity.release, "MON_NETSPLIT")
+        || view.monmap().strategy != ElectionStrategy::Connectivity
+    {
         links.since.clear();
         return;
     }

@@ -2,9 +2,9 @@
 
 use mon_options::opt;
 use mon_types::health::{HealthCheckMap, Severity};
-use mon_types::release::Release;
 
 use super::check::add_warning;
+use super::has_check;
 use crate::command::format::six_digits;
 use crate::service::View;
 
@@ -28,7 +28,7 @@ fn check_locations(view: &View<'_>, checks: &mut HealthCheckMap) {
         detail.len()
     );
     add_warning(checks, "MON_LOCATION_NOT_SET", summary, detail);
-    if view.identity.release >= Release::Squid {
+    if has_check(view.identity.release, "NONEXISTENT_MON_CRUSH_LOC_STRETCH_MODE") {
         let in_sites = monmap.mons.values().filter(|info| info.name != monmap.tiebreaker);
         let buckets = in_sites.flat_map(|info| info.crush_location.values());
         let missing = buckets.filter(|name| crush.item_named(name).is_none());
@@ -43,7 +43,7 @@ fn check_sites(view: &View<'_>, checks: &mut HealthCheckMap) {
     let weights: Vec<_> =
         map.crush.subtrees_of_type(map.stretch.bucket).iter().map(|bucket| bucket.weight).collect();
     let (code, summary) = match weights[..] {
-        [one, other] if view.identity.release >= Release::Tentacle => {
+        [one, other] if has_check(view.identity.release, "STRETCH_MODE_BUCKET_WEIGHT_IMBALANCE") => {
             let delta = view.option(opt::MON_STRETCH_MAX_BUCKET_WEIGHT_DELTA);
             if f64::from(one.abs_diff(other)) <= delta * f64::from(one.min(other)) {
                 return;
@@ -52,8 +52,10 @@ fn check_sites(view: &View<'_>, checks: &mut HealthCheckMap) {
                 format!("Stretch mode buckets differ in weight by more than {}%", six_digits(delta * 100.0));
             ("STRETCH_MODE_BUCKET_WEIGHT_IMBALANCE", summary)
         }
-        [one, other] if one == other => return,
-        [_, _] => ("UNEVEN_WEIGHTS_STRETCH_MODE", "Stretch mode buckets have different weights!".into()),
+        [one, other] if one != other && has_check(view.identity.release, "UNEVEN_WEIGHTS_STRETCH_MODE") => {
+            ("UNEVEN_WEIGHTS_STRETCH_MODE", "Stretch mode buckets have different weights!".into())
+        }
+        [_, _] => return,
         _ => ("INCORRECT_NUM_BUCKETS_STRETCH_MODE", "Stretch mode buckets != 2".into()),
     };
     checks.add(code, Severity::Warning, summary).count = 0;

@@ -7,9 +7,9 @@ use mon_osdmap::osd::OsdState;
 use mon_types::addr::EntityAddr;
 use mon_types::caps::Network;
 use mon_types::health::{HealthCheckMap, Severity};
-use mon_types::release::Release;
 
 use super::{Options, add_check};
+use crate::service::health::has_check;
 use crate::service::osd::commands::flags::SETTABLE;
 
 /// The flags on OSDs, CRUSH nodes and device classes that raise a warning.
@@ -46,7 +46,7 @@ pub(super) fn checks(checks: &mut HealthCheckMap, map: &OsdMap, options: &Option
 fn check_unreachable(checks: &mut HealthCheckMap, map: &OsdMap, options: &Options) {
     let listed = options.public_network.split([',', ';', ' ', '\t']).filter(|network| !network.is_empty());
     let networks: Vec<Network> = listed.map(|network| Network(network.into())).collect();
-    if networks.is_empty() || options.release < Release::Reef {
+    if networks.is_empty() || !has_check(options.release, "OSD_UNREACHABLE") {
         return;
     }
     let is_outside = |addr: &EntityAddr| {

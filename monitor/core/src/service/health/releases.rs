@@ -1,0 +1,21 @@
+//! The health checks that only some releases have. Those of MDS metrics are in `fs/metrics.rs`.
+
+use std::ops::RangeInclusive;
+
+use mon_types::release::Release;
+
+const NEWEST: Release = Release::ALL[Release::ALL.len() - 1];
+
+const LIMITED: [(&str, RangeInclusive<Release>); 6] = [
+    ("MON_NETSPLIT", Release::Squid..=NEWEST),
+    ("NONEXISTENT_MON_CRUSH_LOC_STRETCH_MODE", Release::Squid..=NEWEST),
+    ("OSD_FILESTORE", Release::Quincy..=Release::Reef),
+    ("OSD_UNREACHABLE", Release::Reef..=NEWEST),
+    ("STRETCH_MODE_BUCKET_WEIGHT_IMBALANCE", Release::Tentacle..=NEWEST),
+    ("UNEVEN_WEIGHTS_STRETCH_MODE", Release::Pacific..=Release::Squid),
+];
+
+/// Whether a release has the health check with this code.
+pub(crate) fn has_check(release: Release, code: &str) -> bool {
+    LIMITED.iter().all(|(limited, releases)| *limited != code || releases.contains(&release))
+}
