@@ -47,9 +47,46 @@ fn an_active_file_system_is_not_renamed() {
     assert_eq!(set(&mut world, "refuse_client_session", "true"), 0);
     let rename =
         json!({"prefix": "fs rename", "fs_name": "f", "new_fs_name": "g", "yes_i_really_mean_it": true});
-    assert_eq!(world.run(&rename).code, -1);
+    let reply = world.run(&rename);
+    let text =
+        "CephFS 'f' is not offline. Before renaming a CephFS, it must be marked as down. See `ceph fs fail`.";
+    assert_eq!((reply.code, reply.message.as_str()), (-1, text));
     ok(&mut world, json!({"prefix": "fs fail", "fs_name": "f"}));
     ok(&mut world, rename);
+}
+
+#[test]
+fn a_swap_is_rejected_with_the_texts_that_cephs_tests_match() {
+    let (mut world, ..) = super::active_and_standby();
+    create_fs(&mut world, "g");
+    let swap = json!({
+        "prefix": "fs swap", "fs1_name": "f", "fs1_id": 1, "fs2_name": "g", "fs2_id": 2,
+        "swap_fscids": "no", "yes_i_really_mean_it": true,
+    });
+    let fail = "Before swapping CephFS names, both CephFSs should be marked as failed. See `ceph fs fail`.";
+    let set = "Before swapping CephFS names, flag 'refuse_client_session' must be set. See `ceph fs set`.";
+    let retry = "after ensuring it's OK to do so, and then re-try swapping.";
+    assert_eq!(world.run(&swap).message, format!("CephFSs 'f' and 'g' are not offline. {fail}"));
+    for (prefix, name, fault, remedy) in [
+        ("fs fail", "g", "CephFS 'f' is not offline.", fail),
+        ("fs fail", "f", "CephFSs 'f' and 'g' do not refuse clients.", set),
+        (
+            "fs mirror enable",
+            "g",
+            "Mirroring is enabled on file system 'g'. Disable mirroring on the file system",
+            retry,
+        ),
+        (
+            "fs mirror enable",
+            "f",
+            "Mirroring is enabled on file systems 'f' and 'g'. Disable mirroring on both the file systems",
+            retry,
+        ),
+    ] {
+        ok(&mut world, json!({"prefix": prefix, "fs_name": name}));
+        let reply = world.run(&swap);
+        assert_eq!((reply.code, reply.message), (-1, format!("{fault} {remedy}")));
+    }
 }
 
 #[test]

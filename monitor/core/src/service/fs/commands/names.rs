@@ -58,7 +58,9 @@ fn rename(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     if is_new && !fs.mds_map.up.is_empty() {
         return Err(refused(
             Errno::EPERM,
-            format!("CephFS '{from}' is not offline: use 'ceph fs fail {from}' first"),
+            format!(
+                "CephFS '{from}' is not offline. Before renaming a CephFS, it must be marked as down. See `ceph fs fail`."
+            ),
         ));
     }
     if is_new && !refuses_clients(&fs.mds_map) {
@@ -120,13 +122,8 @@ fn swap(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     if let Some(text) = wrong {
         return Err(refused(Errno::EINVAL, text));
     }
-    for (fs, name) in [(one, names[0]), (other, names[1])] {
-        if fs.mirror.is_enabled {
-            let text = format!("'{name}' is mirrored: disable mirroring before swapping names");
-            return Err(refused(Errno::EPERM, text));
-        }
-    }
-    check_swappable([(names[0], &one.mds_map), (names[1], &other.mds_map)])?;
+    check_not_mirrored(names, [one.mirror.is_enabled, other.mirror.is_enabled])?;
+    check_swappable(names, [&one.mds_map, &other.mds_map])?;
     let swaps_ids = text(call, "swap_fscids") == "yes";
     set_name(round, first, names[1]);
     set_name(round, second, names[0]);
@@ -137,22 +134,43 @@ fn swap(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     Ok(done(round, format!("{what} have been swapped; cephx credentials may need an upgrade.")))
 }
 
-/// Checks that both file systems are offline and refuse client sessions.
-fn check_swappable(both: [(&str, &MdsMap); 2]) -> Result<(), Failure> {
-    let must = "Before swapping CephFS names, flag 'refuse_client_session' must be set. See `ceph fs set`.";
-    let accepting: Vec<&str> =
-        both.iter().filter(|(_, fs)| !refuses_clients(fs)).map(|(name, _)| *name).collect();
-    let text = match accepting[..] {
-        [] => None,
-        [one] => Some(format!("CephFS '{one}' doesn't refuse clients. {must}")),
-        _ => Some(format!("CephFSs '{}' and '{}' do not refuse clients. {must}", both[0].0, both[1].0)),
+/// Rejects a swap of mirrored file systems. Ceph's tests match the texts (`test_fs_swap.py`).
+fn check_not_mirrored([first, second]: [&str; 2], are_mirrored: [bool; 2]) -> Result<(), Failure> {
+    let (which, target) = match are_mirrored {
+        [false, false] => return Ok(()),
+        [true, false] => (format!("file system '{first}'"), "the file system"),
+        [false, true] => (format!("file system '{second}'"), "the file system"),
+        [true, true] => (format!("file systems '{first}' and '{second}'"), "both the file systems"),
     };
-    let busy = both.iter().find(|(_, fs)| !fs.up.is_empty());
-    let busy = busy.map(|(name, _)| format!("'{name}' is not offline: use 'ceph fs fail {name}' first"));
-    match busy.or(text) {
-        Some(text) => Err(refused(Errno::EPERM, text)),
-        None => Ok(()),
-    }
+    let text = format!(
+        "Mirroring is enabled on {which}. Disable mirroring on {target} after ensuring it's OK to do so, and then re-try \
+         swapping."
+    );
+    Err(refused(Errno::EPERM, text))
+}
+
+/// Checks that both file systems are offline and refuse client sessions. Ceph's tests match the texts
+/// (`test_fs_swap.py`).
+fn check_swappable([first, second]: [&str; 2], maps: [&MdsMap; 2]) -> Result<(), Failure> {
+    let require = |are_ready: [bool; 2], [singular, plural]: [&str; 2], remedy: &str| {
+        let fault = match are_ready {
+            [true, true] => return Ok(()),
+            [false, true] => format!("CephFS '{first}' {singular}"),
+            [true, false] => format!("CephFS '{second}' {singular}"),
+            [false, false] => format!("CephFSs '{first}' and '{second}' {plural}"),
+        };
+        Err(refused(Errno::EPERM, format!("{fault}. Before swapping CephFS names, {remedy}.")))
+    };
+    require(
+        maps.map(|fs| fs.up.is_empty()),
+        ["is not offline", "are not offline"],
+        "both CephFSs should be marked as failed. See `ceph fs fail`",
+    )?;
+    require(
+        maps.map(refuses_clients),
+        ["doesn't refuse clients", "do not refuse clients"],
+        "flag 'refuse_client_session' must be set. See `ceph fs set`",
+    )
 }
 
 /// Swaps the FSCIDs of two different file systems. A client that mounted one by FSCID gets the other.
