@@ -9,10 +9,19 @@ pub(crate) enum BadCaps {
     Odd,
     #[error("unknown cap type '{0}': use mon, osd, mds or mgr")]
     Service(String),
-    #[error("{service} caps are malformed at '{at}' in '{text}'")]
+    #[error("{service} caps are malformed at '{at}' in '{text}'{}", permission_hint(.service, .at))]
     Malformed { service: String, at: String, text: String },
     #[error("{service} caps have {length} bytes; the limit is {BYTES_MAX}")]
     TooLong { service: String, length: usize },
+}
+
+/// Returns the end of the error for MDS caps with a grant that does not parse (`MDSAuthCaps::parse`). Ceph's tests
+/// match it (`TestPermErrMsg`).
+fn permission_hint(service: &str, at: &str) -> &'static str {
+    match service == "mds" && at.contains("allow") {
+        true => ". Permission flags in MDS capability string must be '*' or 'all' or must start with 'r'",
+        false => "",
+    }
 }
 
 /// Maximum size of one entity's caps for one service, in bytes. Caps are part of each of its tickets.
@@ -76,6 +85,20 @@ mod tests {
             ("mgr", "allow command \"osd pool\" with pool=\"a,b\""),
         ] {
             assert_eq!(check(service, text), Ok(()), "{service} {text}");
+        }
+    }
+
+    #[test]
+    fn wrong_permissions_in_mds_caps_get_the_text_that_cephs_tests_match() {
+        let hint = "Permission flags in MDS capability string must be '*' or 'all' or must start with 'r'";
+        for (service, text, has_hint) in [
+            ("mds", "allow w", true),
+            ("mds", "allow rw fsname=a,allow w fsname=b", true),
+            ("mds", "allow rw fsname=a, allow rw fsname=b, allow wr fsname=c", true),
+            ("mds", "bogus", false),
+            ("osd", "allow bogus", false),
+        ] {
+            assert_eq!(check(service, text).unwrap_err().to_string().ends_with(hint), has_hint, "{text}");
         }
     }
 
