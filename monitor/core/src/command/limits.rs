@@ -18,10 +18,36 @@ pub(crate) fn check_length(what: &'static str, length: usize, max: usize) -> Res
     if length > max { Err(TooLong { what, length, max }) } else { Ok(()) }
 }
 
-/// Whether a name's bytes are UTF-8. A manager crashes on an OSD map with a pool or snapshot name that is not
-/// (`PyFormatter::dump_string`).
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+#[error("'{0}' is not valid UTF-8, which would crash the manager")]
+pub(crate) struct NotUtf8(&'static str);
+
+/// Whether a name's bytes are UTF-8. A manager crashes when it passes a map with any other string to a module
+/// (`PyFormatter::dump_pyobject`).
 pub(crate) fn is_utf8(name: &str) -> bool {
     std::str::from_utf8(&mon_types::text::to_bytes(name)).is_ok()
+}
+
+pub(crate) fn check_utf8(what: &'static str, text: &str) -> Result<(), NotUtf8> {
+    if is_utf8(text) { Ok(()) } else { Err(NotUtf8(what)) }
+}
+
+/// Rejects a command that would add a string that is not UTF-8 to a map. Arguments that may also select an existing
+/// object are checked by their services.
+pub(crate) fn check_map_strings(command: &str, arguments: &Arguments) -> Result<(), NotUtf8> {
+    let added: &[&'static str] = match command {
+        "fs compat" | "fs mirror peer_add" | "fs rename" | "fs set" | "mgr module enable" | "mon add"
+        | "mon learner add" => stored_names(command),
+        "fs new" => &["set"],
+        "osd pool application set" => &["value"],
+        _ => &[],
+    };
+    for &what in added {
+        for text in arguments.text(what).into_iter().chain(arguments.texts(what)) {
+            check_utf8(what, text)?;
+        }
+    }
+    Ok(())
 }
 
 /// Rejects a command that would store a name that is too long.

@@ -111,6 +111,8 @@ impl Operations {
         };
         limits::check_names(name, &arguments)
             .map_err(|error| CommandReply::refused(Errno::EINVAL, error.to_string()))?;
+        limits::check_map_strings(name, &arguments)
+            .map_err(|error| CommandReply::refused(Errno::EINVAL, error.to_string()))?;
         Ok((Call { command, arguments, input, requester: requester.clone() }, sent))
     }
 

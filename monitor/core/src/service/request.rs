@@ -16,6 +16,7 @@ use mon_types::release::Release;
 
 use super::command::{Command, Xml};
 use crate::command::arguments::Arguments;
+use crate::command::limits::NotUtf8;
 use crate::command::{format, xml, xml_names};
 use crate::effect::{CommandReply, Halt};
 use crate::event::{ClientInfo, IdOrigin};
@@ -91,6 +92,12 @@ impl From<Halt> for Failure {
 impl From<StoreError> for Failure {
     fn from(error: StoreError) -> Self {
         Self::Halt(error.into())
+    }
+}
+
+impl From<NotUtf8> for Failure {
+    fn from(error: NotUtf8) -> Self {
+        Self::refused(Errno::EINVAL, error.to_string())
     }
 }
 

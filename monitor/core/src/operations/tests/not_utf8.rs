@@ -3,7 +3,7 @@
 use mon_osdmap::OsdMap;
 use mon_osdmap::crush::CrushMap;
 use mon_types::encode::{Decode, Encode};
-use mon_types::fsmap::FsMap;
+use mon_types::fsmap::{FsMap, RemoteFs};
 use mon_types::kv::KvRead;
 use mon_types::log::LogEntry;
 use mon_types::message::{MLog, MPoolOp, Message};
@@ -12,33 +12,68 @@ use serde_json::json;
 use super::harness::{World, fsid};
 use super::log_and_health::entry;
 use super::stretch::run_all;
+use crate::effect::CommandReply;
+use crate::service::{fs, osd};
 
 const LATIN1: &[u8] = b"caf\xe9";
 const ESCAPED: &str = "caf\u{10ffe9}";
 
+/// Commits a CRUSH map without the checks of `osd setcrushmap`, as ceph-mon does.
+pub(super) fn store_crush(world: &mut World, crush: &CrushMap) {
+    let bytes = crush.to_bytes(world.services.osdmap().encode_features());
+    world.with(|services, cx| {
+        let round = &mut services.state.round(cx);
+        round.next_osdmap().next.crush = bytes.into();
+        osd::request_epoch(round);
+    });
+    commit_round(world);
+}
+
+fn commit_round(world: &mut World) {
+    run_all(world, &[json!({"prefix": "log", "logtext": ["commit"]})]);
+}
+
+/// Creates a cluster with such names in the places where ceph-mon may have stored them.
 fn with_names() -> World {
     let mut world = World::new();
-    let map = world.services.osdmap();
-    let mut crush = CrushMap::clone(&map.crush);
+    let mut crush = CrushMap::clone(&world.services.osdmap().crush);
     crush.create_class(ESCAPED);
-    let crush = crush.to_bytes(map.encode_features());
-    assert_eq!(world.run_with_input(&json!({"prefix": "osd setcrushmap"}), &crush).code, 0);
+    store_crush(&mut world, &crush);
     let caps = ["mon", "allow r", "osd", &format!("allow r pool=\"{ESCAPED}\"")];
     run_all(
         &mut world,
         &[
             json!({"prefix": "config-key set", "key": ESCAPED, "val": ESCAPED}),
             json!({"prefix": "auth get-or-create", "entity": format!("client.{ESCAPED}"), "caps": caps}),
-            json!({"prefix": "osd erasure-code-profile set", "name": "p", "profile": [format!("note={ESCAPED}")]}),
+            json!({"prefix": "osd erasure-code-profile set", "name": "p", "profile": ["note=x"]}),
             json!({"prefix": "osd pool create", "pool": "meta", "pg_num": 1}),
             json!({"prefix": "osd pool create", "pool": "data", "pg_num": 1}),
             json!({"prefix": "fs new", "fs_name": "fs", "metadata": "meta", "data": "data"}),
             json!({"prefix": "fs mirror enable", "fs_name": "fs"}),
-            json!({"prefix": "fs mirror peer_add", "fs_name": "fs", "uuid": "u",
-                "remote_cluster_spec": "client.a@b", "remote_fs_name": ESCAPED}),
         ],
     );
+    world.with(|services, cx| {
+        let round = &mut services.state.round(cx);
+        let mut profile = round.next_osdmap().erasure_code_profile("p").unwrap().clone();
+        profile.insert("note".into(), ESCAPED.into());
+        round.next_osdmap().next.new_erasure_code_profiles.insert("p".into(), profile);
+        osd::request_epoch(round);
+        let peer =
+            RemoteFs { client_name: "client.a".into(), cluster_name: "b".into(), fs_name: ESCAPED.into() };
+        fs::edit(round).filesystems.values_mut().next().unwrap().mirror.peers.insert("u".into(), peer);
+    });
+    commit_round(&mut world);
     world
+}
+
+pub(super) fn set_crush_map(world: &mut World, crush: &CrushMap) -> CommandReply {
+    let bytes = crush.to_bytes(world.services.osdmap().encode_features());
+    world.run_with_input(&json!({"prefix": "osd setcrushmap"}), &bytes)
+}
+
+#[track_caller]
+fn assert_not_utf8(reply: &CommandReply) {
+    assert!(reply.code == -22 && reply.message.contains("is not valid UTF-8"), "{reply:?}");
 }
 
 fn count_latin1(bytes: &[u8]) -> usize {
@@ -117,9 +152,72 @@ fn new_pool_and_snapshot_names_must_be_utf8() {
         json!({"prefix": "osd pool rename", "srcpool": "café", "destpool": ESCAPED}),
         json!({"prefix": "osd pool mksnap", "pool": "café", "snap": ESCAPED}),
     ] {
-        assert!(world.run(&command).message.ends_with("name is not valid UTF-8"), "{command}");
+        assert!(world.run(&command).message.contains("is not valid UTF-8"), "{command}");
     }
     assert_eq!(world.services.osdmap().epoch, before);
+}
+
+#[test]
+fn other_new_strings_in_maps_must_be_utf8() {
+    let mut world = with_names();
+    run_all(&mut world, &[json!({"prefix": "osd create"})]);
+    let before = world.services.osdmap().epoch;
+    let new = "new\u{10ffe9}";
+    for command in [
+        json!({"prefix": "osd erasure-code-profile set", "name": new}),
+        json!({"prefix": "osd erasure-code-profile set", "name": "q", "profile": [format!("note={new}")]}),
+        json!({"prefix": "osd erasure-code-profile set", "name": "q", "profile": [format!("{new}=x")]}),
+        json!({"prefix": "osd crush class create", "class": new}),
+        json!({"prefix": "osd crush class rename", "srcname": ESCAPED, "dstname": new}),
+        json!({"prefix": "osd crush set-device-class", "class": new, "ids": ["0"]}),
+        json!({"prefix": "osd crush rule create-replicated", "name": new, "root": "default", "type": "host"}),
+        json!({"prefix": "osd crush rule create-erasure", "name": new}),
+        json!({"prefix": "osd pool application enable", "pool": "data", "app": new, "yes_i_really_mean_it": true}),
+        json!({"prefix": "osd pool application set", "pool": "data", "app": "cephfs", "key": new, "value": "v"}),
+        json!({"prefix": "osd pool application set", "pool": "data", "app": "cephfs", "key": "k", "value": new}),
+        json!({"prefix": "fs new", "fs_name": new, "metadata": "meta", "data": "data"}),
+        json!({"prefix": "fs rename", "fs_name": "fs", "new_fs_name": new}),
+        json!({"prefix": "fs set", "fs_name": "fs", "var": "balancer", "val": new}),
+        json!({"prefix": "fs compat", "fs_name": "fs", "subop": "add_compat", "feature": 40, "feature_str": new}),
+        json!({"prefix": "fs mirror peer_add", "fs_name": "fs", "uuid": new,
+            "remote_cluster_spec": "client.a@b", "remote_fs_name": "fs"}),
+        json!({"prefix": "mgr module enable", "module": new, "force": true}),
+        json!({"prefix": "mon add", "name": new, "addr": "127.0.0.1:3303"}),
+    ] {
+        assert_not_utf8(&world.run(&command));
+    }
+    let osd_new = json!({"prefix": "osd new", "uuid": "00000005-0000-4000-8000-000000000001"});
+    let input = json!({"crush_device_class": new}).to_string();
+    assert_not_utf8(&world.run_with_input(&osd_new, input.as_bytes()));
+    for place in 0..4 {
+        let mut crush = CrushMap::clone(&world.services.osdmap().crush);
+        let all = [&mut crush.types, &mut crush.names, &mut crush.rule_names, &mut crush.class_names];
+        *all[place].values_mut().next().unwrap() = new.into();
+        assert_not_utf8(&set_crush_map(&mut world, &crush));
+    }
+    assert_eq!(world.services.osdmap().epoch, before);
+}
+
+#[test]
+fn stored_strings_can_be_used_renamed_and_removed() {
+    let mut world = with_names();
+    let crush = world.run(&json!({"prefix": "osd getcrushmap"})).output;
+    assert_eq!(count_latin1(&crush), 1);
+    assert_eq!(world.run_with_input(&json!({"prefix": "osd setcrushmap"}), &crush).code, 0);
+    run_all(
+        &mut world,
+        &[
+            json!({"prefix": "osd create"}),
+            // This adds a shadow whose name contains the class.
+            json!({"prefix": "osd crush set-device-class", "class": ESCAPED, "ids": ["0"]}),
+            json!({"prefix": "osd crush class rename", "srcname": ESCAPED, "dstname": "ssd"}),
+            json!({"prefix": "osd erasure-code-profile set", "name": "p", "force": true,
+                "yes_i_really_mean_it": true, "profile": [format!("note={ESCAPED}"), "k=3"]}),
+            json!({"prefix": "osd erasure-code-profile rm", "name": "p"}),
+            json!({"prefix": "fs mirror peer_remove", "fs_name": "fs", "uuid": "u"}),
+        ],
+    );
+    assert_eq!(count_latin1(&world.services.osdmap().to_bytes()), 0);
 }
 
 #[test]

@@ -5,6 +5,7 @@ mod classes;
 mod erasure;
 mod get_set_map;
 mod items;
+mod names;
 mod query;
 mod rules;
 mod tunables;
@@ -19,6 +20,7 @@ pub(super) use self::tunables::COMMANDS as TUNABLES;
 pub(super) use self::weight_sets::COMMANDS as WEIGHT_SETS;
 
 pub(super) use self::erasure::add_rule as add_erasure_rule;
+pub(super) use self::names::check_new_names;
 
 use std::sync::Arc;
 
@@ -50,6 +52,7 @@ fn edit_crush<T>(
 ) -> Result<T, Failure> {
     let mut crush = round.next_crush().clone();
     let result = change(&mut crush)?;
+    check_new_names(round, &crush)?;
     set_crush(round, crush);
     Ok(result)
 }

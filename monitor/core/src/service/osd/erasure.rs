@@ -21,6 +21,7 @@ use serde_json::json;
 pub(super) use self::code::{Code, Placement};
 use self::profile::Profile;
 use crate::command::format::text_or_json;
+use crate::command::limits::check_utf8;
 use crate::effect::CommandReply;
 use crate::service::command::{Command, read, write};
 use crate::service::osd::epoch::pending::{changed, request_epoch};
@@ -120,15 +121,26 @@ fn set(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
             return Err(Failure::refused(Errno::EPERM, text));
         }
     }
-    store(round, name, &profile);
+    store(round, name, &profile)?;
     Ok(changed(round, ""))
 }
 
-fn store(round: &mut Round<'_>, name: &str, profile: &Profile) {
+fn store(round: &mut Round<'_>, name: &str, profile: &Profile) -> Result<(), Failure> {
+    let old = round.next_osdmap().erasure_code_profile(name).map(Profile::from);
+    if old.is_none() {
+        check_utf8("name", name)?;
+    }
+    for (key, value) in &profile.0 {
+        if old.as_ref().and_then(|old| old.0.get(key)) != Some(value) {
+            check_utf8("profile", key)?;
+            check_utf8("profile", value)?;
+        }
+    }
     let next = round.next_osdmap().next;
     next.old_erasure_code_profiles.retain(|old| *old != *name);
     next.new_erasure_code_profiles.insert(name.into(), profile.into());
     request_epoch(round);
+    Ok(())
 }
 
 fn configured_default_profile(view: &View<'_>) -> Result<Profile, Failure> {
@@ -151,7 +163,7 @@ pub(super) fn restore_default(round: &mut Round<'_>, name: &str, normalized: boo
     if normalized {
         normalize(round.identity.release, &mut profile, true)?;
     }
-    store(round, name, &profile);
+    store(round, name, &profile)?;
     Ok(true)
 }
 

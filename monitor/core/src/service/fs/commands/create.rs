@@ -5,6 +5,7 @@ use mon_types::release::Release;
 
 use super::set::set_value;
 use super::{refused, text};
+use crate::command::limits::check_utf8;
 use crate::effect::CommandReply;
 use crate::service::Round;
 use crate::service::command::{Command, write};
@@ -42,6 +43,7 @@ fn new(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
             false => Err(refused(Errno::EINVAL, format!("filesystem already exists with name '{name}'"))),
         };
     }
+    check_utf8("fs_name", name)?;
     // An MDS would write a new root over the file system that the pool holds.
     let usage = round.maps.mgrstat.stat.digest.pool(metadata.0);
     if !force && usage.is_some_and(|usage| usage.stats.sum.objects > 0) {

@@ -21,6 +21,7 @@ use crate::command::format;
 use crate::effect::CommandReply;
 use crate::service::auth::daemons::{self, Daemon};
 use crate::service::command::{Command, write};
+use crate::service::osd::crush::check_new_names;
 use crate::service::osd::epoch::pending::{changed, changed_with_output, request_epoch, set_crush};
 use crate::service::request::{Call, Errno, Failure, Prepared};
 use crate::service::{Round, kv};
@@ -170,7 +171,10 @@ fn osd_new(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
             Ok(true) if round.next_osdmap().exists(id) => {
                 remark += "crush_device_class is not applied to a destroyed OSD: use 'ceph osd crush set-device-class'";
             }
-            Ok(_) => crush = Some(edited),
+            Ok(_) => {
+                check_new_names(round, &edited)?;
+                crush = Some(edited);
+            }
             Err(kept @ EditError::HasClass { .. }) => remark += &kept.to_string(),
             Err(error) => return Err(error.into()),
         }

@@ -6,7 +6,7 @@ use mon_osdmap::OsdId;
 use mon_osdmap::crush::EditError;
 use serde_json::{Value, json};
 
-use super::edit_crush;
+use super::{check_new_names, edit_crush};
 use crate::command::format::{json as to_json, text_or_json};
 use crate::effect::CommandReply;
 use crate::service::command::{Command, read, write};
@@ -77,6 +77,7 @@ fn set_class(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
             );
         }
     }
+    check_new_names(round, &crush)?;
     set_crush(round, crush);
     Ok(changed(round, format!("{text}set osd(s) {} to class '{class}'", join_ids(&done))))
 }
@@ -188,6 +189,7 @@ fn rename(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
         Err(EditError::NameTaken(_)) => return failed(Errno::EEXIST, "(17) File exists"),
         Err(_) => return failed(Errno::ENOENT, "(2) No such file or directory"),
     }
+    check_new_names(round, &crush)?;
     set_crush(round, crush);
     Ok(changed(round, format!("rename class '{from}' to '{to}'")))
 }

@@ -3,7 +3,7 @@
 use mon_osdmap::crush::{EditError, NewRule, RuleType};
 use mon_types::release::Release;
 
-use super::check_client_compat;
+use super::{check_client_compat, check_new_names};
 use crate::service::Round;
 use crate::service::osd::epoch::pending::set_crush;
 use crate::service::osd::erasure::{Placement, load_code};
@@ -46,6 +46,7 @@ pub(in crate::service::osd) fn add_rule(
             _ => error.into(),
         })?,
     };
+    check_new_names(round, &crush)?;
     check_client_compat(round, &crush)?;
     set_crush(round, crush);
     Ok(id)

@@ -6,7 +6,7 @@ use mon_types::encode::{Decode, DecodeError};
 use mon_types::id::Version;
 use mon_types::release::Release;
 
-use super::check_client_compat;
+use super::{check_client_compat, check_new_names};
 use crate::effect::CommandReply;
 use crate::service::command::{Command, Xml, read, write};
 use crate::service::osd::epoch::pending::{changed, set_crush};
@@ -79,6 +79,7 @@ pub(super) fn set(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failur
         );
         return Err(Failure::refused(Errno::EINVAL, text));
     }
+    check_new_names(round, &crush)?;
     check_client_compat(round, &crush)?;
     set_crush(round, crush);
     Ok(changed(round, (version + 1).to_string()))

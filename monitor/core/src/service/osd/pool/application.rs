@@ -8,6 +8,7 @@ use serde_json::{Map, Value};
 
 use super::{pool_arg, refused, store_with_last_change, unrecognized_pool};
 use crate::command::format::json as to_json;
+use crate::command::limits::check_utf8;
 use crate::command::xml;
 use crate::effect::CommandReply;
 use crate::service::command::{Command, Xml, read, write};
@@ -67,6 +68,9 @@ fn enable(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
             format!("application name '{app}' too long; max length {LENGTH_MAX}"),
         ));
     }
+    if !apps.contains_key(&Text::from(app)) {
+        check_utf8("app", app)?;
+    }
     apps.entry(app.into()).or_default();
     store_with_last_change(round, id, pool, format!("enabled application '{app}' on pool '{name}'"))
 }
@@ -125,6 +129,9 @@ fn set(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     }
     if value.len() > LENGTH_MAX {
         return Err(refused(Errno::EINVAL, format!("value '{value}' too long; max length {LENGTH_MAX}")));
+    }
+    if !metadata.contains_key(&Text::from(key)) {
+        check_utf8("key", key)?;
     }
     metadata.insert(key.into(), value.into());
     store_with_last_change(

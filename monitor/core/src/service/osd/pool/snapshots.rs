@@ -7,7 +7,7 @@ use mon_types::release::Release;
 use mon_types::time::UTime;
 
 use super::{pool_arg, refused, store_and_reply};
-use crate::command::limits::is_utf8;
+use crate::command::limits::check_utf8;
 use crate::effect::CommandReply;
 use crate::service::Round;
 use crate::service::command::{Command, write};
@@ -69,9 +69,7 @@ fn create(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     if pool.tier_of.0 >= 0 {
         return Err(refused(Errno::EINVAL, format!("pool {name} is a cache tier")));
     }
-    if !is_utf8(snap) {
-        return Err(refused(Errno::EINVAL, "snapshot name is not valid UTF-8"));
-    }
+    check_utf8("snap", snap)?;
     // Snapshots of directories and of whole pools cannot be told apart.
     if round.is_cephfs_pool(id) {
         return Err(refused(Errno::EOPNOTSUPP, "(95) Operation not supported"));
