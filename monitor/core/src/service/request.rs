@@ -16,7 +16,7 @@ use mon_types::release::Release;
 
 use super::command::{Command, Xml};
 use crate::command::arguments::Arguments;
-use crate::command::limits::NotUtf8;
+use crate::command::limits::{NotUtf8, TooLong};
 use crate::command::{format, xml, xml_names};
 use crate::effect::{CommandReply, Halt};
 use crate::event::{ClientInfo, IdOrigin};
@@ -92,6 +92,12 @@ impl From<Halt> for Failure {
 impl From<StoreError> for Failure {
     fn from(error: StoreError) -> Self {
         Self::Halt(error.into())
+    }
+}
+
+impl From<TooLong> for Failure {
+    fn from(error: TooLong) -> Self {
+        Self::refused(Errno::EINVAL, error.to_string())
     }
 }
 

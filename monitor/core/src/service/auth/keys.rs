@@ -6,6 +6,7 @@ use mon_types::entity::EntityName;
 use mon_types::key_server::{AuthChange, KeyServerChange, KeyServerData};
 
 use super::{caps, lockout, stored_release};
+use crate::command::limits;
 use crate::service::Round;
 use crate::service::request::{Errno, Failure};
 
@@ -47,9 +48,8 @@ const CAPS_BYTES_MAX: usize = 1 << 20;
 /// Rejects a new name or new caps that are too long.
 fn check_size(round: &Round<'_>, name: &EntityName, auth: &EntityAuth) -> Result<(), Failure> {
     let known = current(round).secrets.get(name);
-    if known.is_none() && name.id.len() > NAME_BYTES_MAX {
-        let text = format!("the entity name has {} bytes; the limit is {NAME_BYTES_MAX}", name.id.len());
-        return Err(Failure::refused(Errno::EINVAL, text));
+    if known.is_none() {
+        limits::check_length("entity name", name.id.len(), NAME_BYTES_MAX)?;
     }
     if known.is_some_and(|known| known.caps == auth.caps) {
         return Ok(());

@@ -29,10 +29,6 @@ const VALUE_BYTES_MAX: usize = 1 << 20;
 /// Maximum size of the file for `config assimilate-conf`, in bytes.
 const CONF_BYTES_MAX: usize = 8 << 20;
 
-fn check_size(what: &'static str, length: usize, max: usize) -> Result<(), Failure> {
-    check_length(what, length, max).map_err(|error| Failure::refused(Errno::EINVAL, error.to_string()))
-}
-
 /// Edits the settings whose keys start with `keys`. Returns `None` if the edit must wait for the next round.
 pub(super) fn change<T>(
     round: &mut Round<'_>,
@@ -76,7 +72,7 @@ fn put(round: &mut Round<'_>, key: &str, value: Option<String>) -> Prepared {
 
 fn set_option(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     let text = |name: &str| call.arguments.text(name).unwrap_or_default();
-    check_size("value", text("value").len(), VALUE_BYTES_MAX)?;
+    check_length("value", text("value").len(), VALUE_BYTES_MAX)?;
     let force = call.arguments.switch("force");
     let (key, value) = set(options(&round.view), text("who"), text("name"), text("value"), force)?;
     Ok(put(round, &key, Some(value)))
@@ -109,14 +105,14 @@ fn reset(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
 }
 
 fn assimilate_conf(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
-    check_size("input", call.input.len(), CONF_BYTES_MAX)?;
+    check_length("input", call.input.len(), CONF_BYTES_MAX)?;
     // The file may have escapes, from the output of `config dump`.
     let normal = std::str::from_utf8(&call.input).map(mon_types::text::normalize);
     let input = normal.as_deref().map_or(&call.input[..], str::as_bytes);
     let conf = parse_conf(input).map_err(|error| Failure::refused(Errno::EINVAL, error.to_string()))?;
     for (section, settings) in &conf {
-        check_size("section", section.len(), NAME_BYTES_MAX)?;
-        settings.values().try_for_each(|value| check_size("value", value.len(), VALUE_BYTES_MAX))?;
+        check_length("section", section.len(), NAME_BYTES_MAX)?;
+        settings.values().try_for_each(|value| check_length("value", value.len(), VALUE_BYTES_MAX))?;
     }
     let options = options(&round.view);
     let Some(done) = change(round, "", |pending, database| assimilate(pending, database, options, &conf))

@@ -27,11 +27,10 @@ impl Secrets {
     /// Parses the input. Invalid input is rejected, whereas ceph-mon creates the OSD without any key. Errors never
     /// quote a value.
     pub(super) fn read(input: &[u8]) -> Result<Self, Failure> {
-        check_length("input", input.len(), INPUT_BYTES_MAX).map_err(|error| invalid(error.to_string()))?;
+        check_length("input", input.len(), INPUT_BYTES_MAX)?;
         let mut fields = parse_fields(input)?;
         let [key, lockbox, dmcrypt, device_class] = KNOWN_FIELDS.map(|name| fields.remove(name));
-        check_length("crush_device_class", device_class.as_ref().map_or(0, String::len), NAME_BYTES_MAX)
-            .map_err(|error| invalid(error.to_string()))?;
+        check_length("crush_device_class", device_class.as_ref().map_or(0, String::len), NAME_BYTES_MAX)?;
         if key.is_none() && (lockbox.is_some() || dmcrypt.is_some()) {
             return Err(invalid("requires a cephx secret."));
         }

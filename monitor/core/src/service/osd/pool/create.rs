@@ -10,7 +10,7 @@ use super::options::parse_int;
 use super::pg_num::{check_pg_num, check_pgs_per_osd};
 use super::{erasure_coded, refused};
 use crate::bug::{self, Bug};
-use crate::command::limits::{NAME_BYTES_MAX, check_utf8};
+use crate::command::limits::{NAME_BYTES_MAX, check_length, check_utf8};
 use crate::effect::CommandReply;
 use crate::service::Round;
 use crate::service::command::{Command, write};
@@ -106,12 +106,11 @@ pub(super) fn reject_reserved_name(round: &Round<'_>, call: &Call, name: &str) -
 }
 
 pub(super) fn check_name(name: &str) -> Result<(), Failure> {
-    check_utf8("pool name", name)?;
-    match name.len() {
-        0 => Err(refused(Errno::EINVAL, "(22) Invalid argument")),
-        1..=NAME_BYTES_MAX => Ok(()),
-        _ => Err(refused(Errno::EINVAL, format!("pool name is longer than {NAME_BYTES_MAX} bytes"))),
+    if name.is_empty() {
+        return Err(refused(Errno::EINVAL, "(22) Invalid argument"));
     }
+    check_utf8("pool name", name)?;
+    Ok(check_length("pool name", name.len(), NAME_BYTES_MAX)?)
 }
 
 /// Whether a name that is free in the pending map is still taken in the committed one. Another pool must then wait
