@@ -1,5 +1,6 @@
 //! Size limits for what commands and messages store.
 
+use mon_osdmap::crush::CrushMap;
 use mon_types::log::LogEntry;
 use mon_types::message::{MLog, MPoolOp, Message};
 use mon_types::release::Release;
@@ -7,6 +8,7 @@ use serde_json::json;
 
 use super::harness::{World, fsid};
 use super::log_and_health::entry;
+use super::not_utf8::{set_crush_map, store_crush};
 use super::pool_guards::with_pools;
 use crate::effect::CommandReply;
 
@@ -43,6 +45,25 @@ fn long_names_are_rejected() {
         assert_too_long(&world.run(&command));
     }
     assert_eq!(world.run(&json!({"prefix": "config-key rm", "key": long})).code, 0);
+}
+
+#[test]
+fn setcrushmap_rejects_only_new_long_names() {
+    let mut world = World::new();
+    let (longest, long) = ("n".repeat(4096), "n".repeat(4097));
+    // The name of the root's shadow exceeds the limit.
+    world.text(&json!({"prefix": "osd create"}));
+    world.text(&json!({"prefix": "osd crush set-device-class", "class": longest, "ids": ["0"]}));
+    let base = CrushMap::clone(&world.services.osdmap().crush);
+    for place in 0..4 {
+        let mut crush = base.clone();
+        let all = [&mut crush.types, &mut crush.names, &mut crush.rule_names, &mut crush.class_names];
+        all[place].values_mut().next_back().unwrap().clone_from(&long);
+        assert_too_long(&set_crush_map(&mut world, &crush));
+        store_crush(&mut world, &crush);
+        assert_eq!(set_crush_map(&mut world, &crush).code, 0);
+        assert_eq!(set_crush_map(&mut world, &base).code, 0);
+    }
 }
 
 #[test]

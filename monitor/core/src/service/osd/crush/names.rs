@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use mon_osdmap::crush::CrushMap;
 
-use crate::command::limits::check_utf8;
+use crate::command::limits::{NAME_BYTES_MAX, check_length, check_utf8};
 use crate::service::Round;
 use crate::service::request::Failure;
 
@@ -32,7 +32,8 @@ pub(in crate::service::osd) fn check_new_names(round: &Round<'_>, crush: &CrushM
 }
 
 fn check_name(what: &'static str, name: &str) -> Result<(), Failure> {
-    Ok(check_utf8(what, name)?)
+    check_utf8(what, name)?;
+    Ok(check_length(what, name.len(), NAME_BYTES_MAX)?)
 }
 
 /// Returns the names other than those of items.
