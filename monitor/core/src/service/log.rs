@@ -9,6 +9,7 @@
 //! every version. The monitor's own entries wait for another change to commit with, so that an idle cluster commits
 //! nothing (`deferred.rs`).
 
+mod channels;
 mod commands;
 mod deferred;
 mod encode;
@@ -33,6 +34,7 @@ use mon_types::text::{from_bytes, to_bytes};
 pub(crate) use self::lease_factors::report_bad_lease_factors;
 pub(crate) use self::scrub::{report_scrub, report_scrub_in_progress};
 
+use self::channels::Channels;
 use self::deferred::Deferred;
 use super::command::Command;
 use super::handler::Handler;
@@ -202,7 +204,9 @@ fn handle_log_entries(round: &mut Round<'_>, message: &MLog) -> Prepared {
     let ack = MLogAck { fsid, last: Version(last.seq), channel: last.channel.clone() };
     let (committed, pending) = (&round.view.maps.log, &mut round.next.log);
     let before = pending.len();
+    let mut channels = Channels::new(&committed.summary, pending);
     for entry in message.entries.iter().take(ENTRIES_MAX).map(entry::truncated) {
+        let entry = channels.assign(entry);
         if !committed.has(&entry) && !pending.iter().any(|known| is_same(known, &entry)) {
             pending.push(entry);
         }

@@ -117,6 +117,30 @@ fn imported_caps_are_limited_across_services() {
 }
 
 #[test]
+fn entries_of_surplus_channels_go_to_the_cluster_channel() {
+    for release in [Release::Pacific, Release::Tentacle] {
+        let mut world = World::of_release(release);
+        let session = world.open_session(1, "client.x", "allow *");
+        let many = (1..=260).map(|number| entry(number, &format!("c{number}"))).collect();
+        let later = vec![entry(301, "c1"), entry(302, "cephadm"), entry(303, "new")];
+        for entries in [many, later.clone(), later] {
+            world.client_send(session, 1, MLog { fsid: fsid(), entries, ..MLog::default() });
+        }
+        let log = world.json(json!({"prefix": "log last", "num": 1000, "channel": "*"}));
+        let channels_of = |number: u32| -> Vec<_> {
+            let message = format!("entry {number}");
+            let found = log.as_array().unwrap().iter().filter(|entry| entry["message"] == message);
+            found.map(|entry| entry["channel"].clone()).collect()
+        };
+        for (number, channel) in
+            [(250, "c250"), (260, "cluster"), (301, "c1"), (302, "cephadm"), (303, "cluster")]
+        {
+            assert_eq!(channels_of(number), [channel], "entry {number}");
+        }
+    }
+}
+
+#[test]
 fn a_long_entry_is_truncated_and_still_deduplicated() {
     let mut world = World::new();
     let session = world.open_session(1, "client.x", "allow *");
