@@ -1,10 +1,19 @@
-//! Limits for names that commands store. Maps carry these names to every daemon and client, and ceph-mon has no
-//! limits for them.
+//! Limits for commands, and for the names that they store. Maps carry these names to every daemon and client, and
+//! ceph-mon has no limits for them.
 
 use super::arguments::Arguments;
 
 /// Maximum length of a name, in bytes.
 pub(crate) const NAME_BYTES_MAX: usize = 4096;
+/// Maximum size of a command's JSON in bytes, without a config-key value. The largest other arguments are an
+/// option's value and an entity's caps, with 1 MiB.
+const COMMAND_BYTES_MAX: usize = 8 << 20;
+/// JSON needs at most this many bytes for one byte of UTF-8: `\u0001`.
+const JSON_BYTES_PER_BYTE_MAX: usize = 6;
+/// Maximum size of an error message in bytes, and of a rejected command that its reply repeats.
+pub(crate) const ERROR_BYTES_MAX: usize = 64 << 10;
+/// The bytes that are kept at each end of a longer error message.
+const ERROR_END_BYTES: usize = 512;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("'{what}' has {length} bytes; the limit is {max}")]
@@ -16,6 +25,27 @@ pub(crate) struct TooLong {
 
 pub(crate) fn check_length(what: &'static str, length: usize, max: usize) -> Result<(), TooLong> {
     if length > max { Err(TooLong { what, length, max }) } else { Ok(()) }
+}
+
+/// Returns the size of a command's JSON in bytes.
+pub(crate) fn command_bytes(parts: &[String]) -> usize {
+    parts.iter().map(String::len).sum()
+}
+
+/// Rejects a command that is too large to be parsed: the core serves nothing else meanwhile.
+pub(crate) fn check_command_size(parts: &[String], kv_value_bytes_max: usize) -> Result<(), TooLong> {
+    let max = kv_value_bytes_max.saturating_mul(JSON_BYTES_PER_BYTE_MAX).saturating_add(COMMAND_BYTES_MAX);
+    check_length("command", command_bytes(parts), max)
+}
+
+/// Omits the middle of an error message that quotes a huge argument. The reason is before or after the argument.
+pub(crate) fn shorten_error(text: String) -> String {
+    if text.len() <= ERROR_BYTES_MAX {
+        return text;
+    }
+    let (from, to) =
+        (text.floor_char_boundary(ERROR_END_BYTES), text.floor_char_boundary(text.len() - ERROR_END_BYTES));
+    format!("{}... ({} bytes omitted) ...{}", &text[..from], to - from, &text[to..])
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]

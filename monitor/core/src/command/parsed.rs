@@ -4,6 +4,7 @@ use mon_types::message::{MMonCommand, Message, Payload};
 use mon_types::release::Release;
 
 use super::arguments::{Arguments, CommandError};
+use super::limits::command_bytes;
 use super::raw::RawCommand;
 use super::table::{CommandDesc, Table};
 
@@ -33,7 +34,7 @@ impl Parsed {
     pub(crate) fn parse_ahead(release: Release, message: &Message) -> Option<Box<Self>> {
         let of_short = |message: &Message| {
             let Message::MonCommand(command) = message else { return None };
-            let is_short = command.cmd.iter().map(String::len).sum::<usize>() <= PARSE_AHEAD_BYTES_MAX;
+            let is_short = command_bytes(&command.cmd) <= PARSE_AHEAD_BYTES_MAX;
             is_short.then(|| Self::of(Table::for_release(release), command).ok().map(Box::new))?
         };
         match message {

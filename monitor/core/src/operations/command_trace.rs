@@ -15,6 +15,7 @@ use serde_json::Value;
 use super::Operations;
 use super::audit::redact;
 use super::operation::{Operation, Origin};
+use crate::command::limits::{ERROR_BYTES_MAX, command_bytes};
 use crate::cx::Cx;
 use crate::effect::Level;
 use crate::service::request::Answer;
@@ -63,6 +64,9 @@ impl Operations {
 /// are unknown.
 fn command_text(operation: &Operation) -> String {
     let Message::MonCommand(message) = &operation.message else { return String::new() };
+    if operation.call.is_none() && command_bytes(&message.cmd) > ERROR_BYTES_MAX {
+        return format!("{} bytes", command_bytes(&message.cmd));
+    }
     let sent = message.cmd.concat();
     if let Some(call) = &operation.call {
         return redact(call, &sent);

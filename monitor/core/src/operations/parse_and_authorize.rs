@@ -43,6 +43,9 @@ impl Operations {
         let reply = |reply| Ok(Disposition::Answered(Answer::Command(reply)));
         let requester = &operation.requester;
         let Message::MonCommand(command) = &operation.message else { return Ok(Disposition::Valid) };
+        if let Err(rejection) = self.check_command_size(&command.cmd) {
+            return reply(rejection);
+        }
         let parsed = parsed.map_or_else(|| Parsed::of(self.table, command), |parsed| Ok(*parsed));
         if parsed.as_ref().is_ok_and(|parsed| is_descriptions(&parsed.sent)) {
             return reply(self.descriptions(requester.encoding_features()));
@@ -72,6 +75,12 @@ impl Operations {
             (self.is_leader() && !call.command.is_read_only()).then(|| audit::redact_parsed(&call, &sent));
         operation.call = Some(call);
         Ok(Disposition::Valid)
+    }
+
+    /// Rejects a huge command with EFBIG, as ceph-mon does for a huge config-key value.
+    pub(super) fn check_command_size(&self, parts: &[String]) -> Result<(), CommandReply> {
+        limits::check_command_size(parts, self.state.settings.kv_value_bytes_max)
+            .map_err(|error| CommandReply::refused(Errno::EFBIG, error.to_string()))
     }
 
     fn validate_command(

@@ -7,6 +7,7 @@ use mon_types::message::{
 
 use super::Operations;
 use super::operation::{Operation, Origin};
+use crate::command::limits::{ERROR_BYTES_MAX, command_bytes};
 use crate::cx::Cx;
 use crate::effect::{CommandReply, Effect, Halt, Level};
 use crate::job::Computed;
@@ -150,8 +151,8 @@ impl Operations {
     /// and librados would resend the command without end.
     fn reject_oversized(&self, operation: &Operation, answer: Answer) -> Answer {
         let Answer::Command(reply) = &answer else { return answer };
-        let repeated: usize = if let Message::MonCommand(command) = &operation.message {
-            command.cmd.iter().map(String::len).sum()
+        let repeated = if let Message::MonCommand(command) = &operation.message {
+            command_bytes(repeated_command(&command.cmd, reply.code))
         } else {
             0
         };
@@ -201,6 +202,11 @@ impl Operations {
     }
 }
 
+/// Returns the command as its reply repeats it. Clients only log it: they match a reply by its tid.
+fn repeated_command(parts: &[String], code: i32) -> &[String] {
+    if code < 0 && command_bytes(parts) > ERROR_BYTES_MAX { &[] } else { parts }
+}
+
 fn to_message(operation: &Operation, answer: Answer) -> Option<Message> {
     match (answer, &operation.message) {
         (Answer::Nothing | Answer::OsdMaps(_), _) => None,
@@ -208,7 +214,7 @@ fn to_message(operation: &Operation, answer: Answer) -> Option<Message> {
         (Answer::Command(reply), Message::Command(_)) => Some(MCommandReply::from(reply).into()),
         (Answer::Command(reply), Message::MonCommand(command)) => {
             let CommandReply { code, message, output } = reply;
-            let cmd = command.cmd.clone();
+            let cmd = repeated_command(&command.cmd, code).to_vec();
             Some(MMonCommandAck { code, message, cmd, output, ..Default::default() }.into())
         }
         (Answer::Command(_), _) => None,

@@ -54,6 +54,7 @@ impl Operations {
         requester: &Requester,
         command: &MCommand,
     ) -> Result<(String, BTreeMap<String, Value>), CommandReply> {
+        self.check_command_size(&command.cmd)?;
         let sent = RawCommand::parse(&command.cmd.concat()).unwrap_or_default();
         let Some(prefix) = sent.prefix() else {
             return Err(CommandReply::refused(Errno::EINVAL, "a command is a JSON object with a prefix"));

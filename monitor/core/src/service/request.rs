@@ -16,7 +16,7 @@ use mon_types::release::Release;
 
 use super::command::{Command, Xml};
 use crate::command::arguments::Arguments;
-use crate::command::limits::{NotUtf8, TooLong};
+use crate::command::limits::{NotUtf8, TooLong, shorten_error};
 use crate::command::{format, xml, xml_names};
 use crate::effect::{CommandReply, Halt};
 use crate::event::{ClientInfo, IdOrigin};
@@ -165,7 +165,7 @@ impl CommandReply {
     }
 
     pub(crate) fn refused(errno: Errno, message: impl Into<String>) -> Self {
-        Self { code: errno.code(), message: message.into(), output: Bytes::new() }
+        Self { code: errno.code(), message: shorten_error(message.into()), output: Bytes::new() }
     }
 
     /// Sets the status message.

@@ -2,7 +2,7 @@
 
 use mon_osdmap::crush::CrushMap;
 use mon_types::log::LogEntry;
-use mon_types::message::{MLog, MPoolOp, Message};
+use mon_types::message::{MCommand, MLog, MMonCommand, MPoolOp, Message};
 use mon_types::release::Release;
 use serde_json::json;
 
@@ -13,6 +13,7 @@ use super::pool_guards::with_pools;
 use crate::effect::CommandReply;
 
 const EINVAL: i32 = -22;
+const EFBIG: i32 = -27;
 
 #[track_caller]
 fn assert_too_long(reply: &CommandReply) {
@@ -106,6 +107,43 @@ fn large_config_values_are_rejected() {
         "\n".repeat(9 << 20),
     ] {
         assert_too_long(&world.run_with_input(&assimilate, conf.as_bytes()));
+    }
+}
+
+#[test]
+fn a_huge_command_is_rejected_unparsed() {
+    let mut world = World::new();
+    let session = world.open_session(1, "client.admin", "allow *");
+    // The parser would answer EINVAL.
+    let cmd = vec!["x".repeat(5 << 20); 2];
+    world.client_send(session, 1, MMonCommand { fsid: fsid(), cmd: cmd.clone(), ..Default::default() });
+    let reply = world.take_replies(session).pop().map(|envelope| envelope.message);
+    assert!(matches!(reply, Some(Message::MonCommandAck(ack)) if ack.code == EFBIG && ack.cmd.is_empty()));
+    world.client_send(session, 2, MCommand { cmd, ..Default::default() });
+    let reply = world.take_replies(session).pop().map(|envelope| envelope.message);
+    assert!(matches!(reply, Some(Message::CommandReply(reply)) if reply.code == EFBIG));
+}
+
+#[test]
+fn the_largest_values_fit_into_a_command_as_json_escapes() {
+    let mut world = World::new();
+    let value = "\u{1}".repeat(1 << 20);
+    world.text(&json!({"prefix": "config set", "who": "osd", "name": "osd_class_dir", "value": value}));
+    let size = "2097152";
+    world.text(&json!({"prefix": "config set", "who": "mon", "name": "mon_config_key_max_entry_size", "value": size}));
+    world.text(&json!({"prefix": "config-key set", "key": "k", "val": value.repeat(2)}));
+}
+
+#[test]
+fn an_error_does_not_quote_a_huge_argument() {
+    let mut world = World::new();
+    let huge = "é".repeat(100_000);
+    for (command, reason) in [
+        (json!({"prefix": huge}), "see 'ceph --help'"),
+        (json!({"prefix": "osd erasure-code-profile get", "name": huge}), "unknown erasure code profile"),
+    ] {
+        let message = world.run(&command).message;
+        assert!(message.len() < 1100 && message.contains(reason), "{} bytes", message.len());
     }
 }
 
