@@ -12,8 +12,8 @@ use serde_json::Value;
 use crate::cluster::Cluster;
 use crate::outcome::RunOutcome;
 
-/// Timeout for waits on daemons. It is long, because they share the machine with all other tests.
-pub(crate) const DAEMON_TIMEOUT: Duration = Duration::from_secs(120);
+/// Timeout for waits on daemons. On a loaded machine, a manager takes more than a minute to start.
+pub(crate) const DAEMON_TIMEOUT: Duration = Duration::from_secs(300);
 
 /// Settings for OSDs that keep their data in memory, use only loopback, and recover without throttling.
 pub(crate) const SETTINGS: &str = "osd objectstore = memstore\n\

@@ -1,7 +1,6 @@
 //! The `ceph` CLI against moncluster and against ceph-mon: each step must have the same exit code.
 
 use std::fs;
-use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
 use moncluster_wait as wait;
@@ -10,6 +9,7 @@ use serde_json::Value;
 
 use crate::case::{both_trios, run_on_both, trio};
 use crate::cluster::{Cluster, CommandReply, Kind};
+use crate::daemons::DAEMON_TIMEOUT;
 use crate::outcome::{KILLED, RunOutcome};
 use crate::runner::{World, note};
 
@@ -262,7 +262,7 @@ pub(crate) fn tell_ping_daemon(world: &World) -> Result<()> {
 /// Runs `ceph ping`. `MonClient::ping_monitor` connects before it creates its `MonConnection`, so the client
 /// segfaults if the monitor's greeting arrives in between; then this retries.
 fn ping(cluster: &Cluster, target: &str) -> Result<Value> {
-    wait::until("ceph ping to exit normally", Duration::from_secs(20), || {
+    wait::until("ceph ping to exit normally", DAEMON_TIMEOUT, || {
         let said = cluster.ceph(&["ping", target])?;
         if said.code == KILLED { Ok(None) } else { said.json().map(Some) }
     })

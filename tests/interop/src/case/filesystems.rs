@@ -78,8 +78,10 @@ impl Volume {
         let cluster = Cluster::up(&world.binary, &world.ceph_root, world.keep, plan)?;
         let mut daemons = Daemons::start_mgr_and_osds(&cluster)?;
         ["m", "n"].iter().try_for_each(|id| daemons.new_mds(&cluster, id))?;
-        wait_for(&cluster, "a manager that serves its commands", |status| {
-            status["mgrmap"]["available"] == true
+        wait_for(&cluster, "an available manager", |status| status["mgrmap"]["available"] == true)?;
+        // The manager is available before its modules have started.
+        wait::until("the volumes module", DAEMON_TIMEOUT, || {
+            Ok((cluster.ceph(&["fs", "volume", "ls"])?.code == 0).then_some(()))
         })?;
         cluster.ceph(&["fs", "volume", "create", "vol"])?.ok()?;
         let volume = Self { daemons, cluster };

@@ -7,7 +7,7 @@ use crate::case::mixed::{QUICK, ceph_via, check_logs, check_quiet, check_stores,
 use crate::cluster::{Cluster, Kind};
 use crate::runner::World;
 
-/// Ranks follow the order of ports, and so of names: moncluster comes last and is a peon.
+/// Ranks follow the order of this list: moncluster comes last and is a peon.
 pub(super) const MONCLUSTER_PEON: &[(&str, Kind)] =
     &[("a", Kind::CephMon), ("b", Kind::CephMon), ("c", Kind::Moncluster)];
 

@@ -13,12 +13,12 @@ use crate::outcome::RunOutcome;
 use crate::runner::World;
 
 /// At debug level 10, ceph-mon logs which kind of sync it starts.
-const FEW_VALUES: &str = "paxos min = 20\npaxos trim min = 5\npaxos trim max = 100\n\
+const FEW_VALUES: &str = "paxos min = 40\npaxos trim min = 5\npaxos trim max = 100\n\
                           paxos max join drift = 3\ndebug mon = 10\n";
 /// More writes than Paxos values are kept.
-const MANY: usize = 30;
+const MANY: usize = 50;
 /// More writes than the drift, but fewer than are kept (ceph-mon commits two values per write, one for its log
-/// line).
+/// line, and several per election).
 const SOME: usize = 5;
 
 /// moncluster syncs from two ceph-mon daemons.

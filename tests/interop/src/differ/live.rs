@@ -1,19 +1,14 @@
 //! Live mode: each cluster has Ceph's OSDs, a manager and an MDS.
 
-use std::time::Duration;
-
 use anyhow::{Context, Result};
 use moncluster_wait as wait;
 use serde_json::{Value, json};
 
 use super::side::Side;
 use super::step::Step;
-use crate::daemons;
+use crate::daemons::{self, DAEMON_TIMEOUT};
 
 pub(super) const OSDS: usize = 3;
-
-/// Timeout for a wait on the daemons. On a loaded machine, a manager takes more than a minute to restart.
-pub(super) const TIMEOUT: Duration = Duration::from_secs(300);
 
 /// The MDSMap flag that `fs fail` sets.
 const NOT_JOINABLE: u64 = 1;
@@ -69,7 +64,7 @@ pub(super) fn deploy(mut sides: [&mut Side; 2], release: u8) -> Result<()> {
         // One at a time, so that both CRUSH maps list them in the same order.
         for id in 0..OSDS {
             side.daemons.new_osd(&side.cluster, id)?;
-            wait::until("an OSD to boot", TIMEOUT, || {
+            wait::until("an OSD to boot", DAEMON_TIMEOUT, || {
                 Ok(daemons::up(id as u64 + 1)(&status(side)?).then_some(()))
             })?;
         }
@@ -77,7 +72,7 @@ pub(super) fn deploy(mut sides: [&mut Side; 2], release: u8) -> Result<()> {
     }
     // The manager creates a pool of its own once there are enough OSDs.
     for side in sides {
-        wait::until("the manager's pool", TIMEOUT, || {
+        wait::until("the manager's pool", DAEMON_TIMEOUT, || {
             Ok((status(side)?["pgmap"]["num_pools"] == 4).then_some(()))
         })?;
     }

@@ -17,6 +17,7 @@ use super::step::{Event, Step};
 use super::{explained, generator, live, texts};
 use crate::ceph_root::CephRoot;
 use crate::cluster::Kind;
+use crate::daemons::DAEMON_TIMEOUT;
 use crate::runner::World;
 
 /// Without daemons, only ceph-mon's health checks may lag behind a reply.
@@ -321,7 +322,7 @@ impl Pair {
         if !self.is_live && !mismatch.as_ref().is_some_and(may_lag) {
             return Ok(mismatch);
         }
-        let (mut failure, timeout) = (None, if self.is_live { live::TIMEOUT } else { SETTLE_TIMEOUT });
+        let (mut failure, timeout) = (None, if self.is_live { DAEMON_TIMEOUT } else { SETTLE_TIMEOUT });
         let settled = wait::until("equal states", timeout, || {
             match self.find_mismatch() {
                 Ok(found) => mismatch = found,

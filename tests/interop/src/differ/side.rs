@@ -15,7 +15,7 @@ use super::state::State;
 use super::step::{Event, Step, USERS};
 use crate::case::plan;
 use crate::cluster::{Cluster, Kind, Plan};
-use crate::daemons::Daemons;
+use crate::daemons::{DAEMON_TIMEOUT, Daemons};
 
 /// Settings with which ceph-mon commits at once instead of once a second.
 const PACING: &str = "paxos propose interval = 0.001\npaxos min wait = 0.001\n";
@@ -96,7 +96,7 @@ impl Side {
         let plan = Plan { settings, ..plan(&mons, setup.ceph_root) };
         let cluster =
             Cluster::launch(setup.binary, setup.ceph_root, std::env::var_os("KEEP").is_some(), plan)?;
-        let wait_timeout = if setup.is_live { live::TIMEOUT } else { WAIT_TIMEOUT };
+        let wait_timeout = if setup.is_live { DAEMON_TIMEOUT } else { WAIT_TIMEOUT };
         let client = Client::start(&cluster, wait_timeout)?;
         let mut side = Self {
             client,
