@@ -4,6 +4,8 @@ use std::mem::discriminant;
 use std::sync::Arc;
 
 use mon_cephx::rejection::Rejection;
+use mon_types::features::Features;
+use mon_types::release::Release;
 use mon_wire::auth::Mode;
 
 use super::{CUT_OFF, Client, Mon, entity, key, mon, view};
@@ -21,6 +23,26 @@ async fn a_wrong_key_is_refused() {
         refused = Client::connect(&addrs, key(2), &[Mode::Secure]) => assert_eq!(refused.err(), Some(-13)),
         _ = mon.next() => panic!("nothing may reach the core"),
     }
+}
+
+#[tokio::test]
+async fn client_without_a_feature_of_the_osd_map_is_refused_while_the_map_needs_it() {
+    let mut mon = mon().await;
+    let addrs = mon.addrs.clone();
+    // The test client has the features of Pacific.
+    let lacking = Features::CRUSH_MSR.without(Features::all(Release::Pacific));
+    mon.net.require_features(Features::CRUSH_MSR);
+    tokio::select! {
+        refused = Client::connect(&addrs, key(1), &[Mode::Crc]) => assert_eq!(refused.err(), Some(CUT_OFF)),
+        _ = mon.next() => panic!("nothing may reach the core"),
+    }
+    let [(Reason::Session, logged)] = &lines(&mon)[..] else { panic!("{:?}", lines(&mon)) };
+    let reason = format!("peer lacks required features {:#x}; upgrade the client", lacking.0);
+    assert!(logged.ends_with(&reason), "{logged}");
+
+    mon.net.require_features(Features::default());
+    let (client, _) = tokio::join!(Client::connect(&addrs, key(1), &[Mode::Crc]), mon.next());
+    assert!(client.is_ok());
 }
 
 /// Ceph's clients treated a rejection as final and reported "permission denied", instead of waiting for a quorum.
