@@ -70,6 +70,8 @@ pub(crate) struct Changes {
     metadata: BTreeMap<Gid, Metadata>,
     /// Health metrics that differ from the committed ones.
     health: BTreeMap<Gid, MdsHealth>,
+    /// Whether upkeep ran in this round. Only such a round trims old epochs.
+    has_upkeep: bool,
 }
 
 impl Service for Fs {
@@ -136,12 +138,16 @@ impl Service for Fs {
     fn upkeep(round: &mut Round<'_>) -> Result<(), Halt> {
         if round.view.maps.fs.versions.last.0 > 0 {
             upkeep::upkeep(round);
+            round.next.fs.has_upkeep = true;
         }
         Ok(())
     }
 
     fn encode(round: &mut Round<'_>, value: &mut Transaction) -> Result<(), Halt> {
-        let Changes { map, metadata, health } = std::mem::take(&mut round.next.fs);
+        let Changes { map, metadata, health, has_upkeep } = std::mem::take(&mut round.next.fs);
+        if has_upkeep {
+            trim(round, value);
+        }
         let (release, committed) = (round.identity.release, &round.view.maps.fs);
         let map = match committed.versions.last.0 {
             0 => Some(FsMap::initial(release, round.now.wall)),
@@ -157,9 +163,7 @@ impl Service for Fs {
                 update_quiesce_members(fs);
             }
         }
-        let kept = round.option(opt::MON_MAX_MDSMAP_EPOCHS).unsigned_abs();
-        let batch = round.option(opt::PAXOS_SERVICE_TRIM_MIN).unsigned_abs();
-        let version = committed.versions.advance(Self::NAME, value, kept, batch);
+        let version = committed.versions.append(Self::NAME, value);
         debug_assert_eq!(MapEpoch(version.0 as u32), epoch);
         value.put_version(Self::NAME, version, map.to_bytes());
         for (gid, told) in health.iter().filter(|(gid, _)| map.daemon(**gid).is_some()) {
@@ -173,6 +177,20 @@ impl Service for Fs {
 
     fn health_checks(round: &Round<'_>) -> HealthCheckMap {
         health::checks(round)
+    }
+}
+
+/// Trims old epochs, which needs no new epoch (`MDSMonitor::get_trim_to`, `PaxosService::maybe_trim`).
+fn trim(round: &Round<'_>, value: &mut Transaction) {
+    let versions = round.view.maps.fs.versions;
+    let count = |key| u64::try_from(round.option::<i64>(key)).unwrap_or_default();
+    let mut first = versions.last.0.saturating_sub(count(opt::MON_MAX_MDSMAP_EPOCHS));
+    let forced = count(opt::MON_MDS_FORCE_TRIM_TO);
+    if forced <= versions.last.0 {
+        first = first.max(forced);
+    }
+    if first.saturating_sub(versions.first.0) >= count(opt::PAXOS_SERVICE_TRIM_MIN).max(1) {
+        versions.trim(Fs::NAME, value, first);
     }
 }
 

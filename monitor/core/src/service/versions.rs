@@ -33,18 +33,29 @@ impl Versions {
     /// Writes the counters for the next version into a value. Once there are more than `keep` + `slack` versions,
     /// trims all but the newest `keep`.
     pub(crate) fn advance(self, prefix: &str, value: &mut Transaction, keep: u64, slack: u64) -> Version {
+        let next = self.append(prefix, value);
+        if self.last.0 > 0 && next.0 - self.first.0 > keep + slack {
+            self.trim(prefix, value, next.0 - keep);
+        }
+        next
+    }
+
+    /// Writes the counters for the next version into a value, and trims nothing.
+    pub(crate) fn append(self, prefix: &str, value: &mut Transaction) -> Version {
         let next = self.last.next();
         value.put_u64(prefix, LAST_COMMITTED, next.0);
         if self.last.0 == 0 {
             value.put_u64(prefix, FIRST_COMMITTED, next.0);
-        } else if next.0 - self.first.0 > keep + slack {
-            let first = next.0 - keep;
-            for version in self.first.0..first {
-                value.erase(prefix, version.to_string());
-            }
-            value.put_u64(prefix, FIRST_COMMITTED, first);
         }
         next
+    }
+
+    /// Erases the versions before `first`.
+    pub(crate) fn trim(self, prefix: &str, value: &mut Transaction, first: u64) {
+        for version in self.first.0..first {
+            value.erase(prefix, version.to_string());
+        }
+        value.put_u64(prefix, FIRST_COMMITTED, first);
     }
 }
 

@@ -108,7 +108,6 @@ pub(crate) const NO_EFFECT: &[(&str, &[&str])] = &[
         &["mon_health_to_clog_tick_interval"],
     ),
     ("only mon_down_mkfs_grace delays MON_DOWN", &["mon_down_added_grace", "mon_down_uptime_grace"]),
-    ("mon_max_mdsmap_epochs alone limits the FSMap history", &["mon_mds_force_trim_to"]),
     (
         "slow operations are reported by SLOW_OPS and dump_historic_slow_ops, not in the daemon log",
         &["mon_op_log_threshold"],

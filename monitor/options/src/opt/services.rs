@@ -72,4 +72,5 @@ options! {
     MON_FSMAP_PRUNE_THRESHOLD: Duration = ceph("mon_fsmap_prune_threshold", "Seconds for which mds last-seen finds an MDS that has left the FSMap");
     MON_MAX_MDSMAP_EPOCHS: i64 = ceph("mon_max_mdsmap_epochs", "FSMap epochs to keep").min("1");
     MON_MDS_BLOCKLIST_INTERVAL: Duration = ceph("mon_mds_blocklist_interval", "Seconds that a failed MDS stays blocklisted");
+    MON_MDS_FORCE_TRIM_TO: i64 = ceph("mon_mds_force_trim_to", "Trim FSMaps up to this epoch even if fewer than mon_max_mdsmap_epochs remain; 0: off");
 }

@@ -111,3 +111,40 @@ fn old_epochs_are_trimmed_in_batches_of_paxos_service_trim_min() {
     }
     assert_eq!(world.run(&dump).code, -2);
 }
+
+/// Sets an option of the monitors, and returns the first and last stored epoch after the next tick.
+fn epochs_with(world: &mut World, name: &str, value: u64) -> [u64; 2] {
+    ok(world, json!({"prefix": "config set", "who": "mon", "name": name, "value": value.to_string()}));
+    world.advance_secs(5);
+    let stat = world.json(json!({"prefix": "mds stat"}));
+    ["mdsmap_first_committed", "mdsmap_last_committed"].map(|key| stat[key].as_u64().unwrap())
+}
+
+fn world_with_old_epochs() -> World {
+    let mut world = World::new();
+    create_fs(&mut world, "f");
+    for _ in 0..10 {
+        assert_eq!(set(&mut world, "joinable", "true"), 0);
+    }
+    world
+}
+
+#[test]
+fn exactly_paxos_service_trim_min_epochs_are_trimmed_without_a_new_epoch() {
+    let mut world = world_with_old_epochs();
+    let [_, last] = epochs_with(&mut world, "paxos_service_trim_min", 6);
+    assert_eq!(epochs_with(&mut world, "mon_max_mdsmap_epochs", last - 6), [1, last]);
+    assert_eq!(epochs_with(&mut world, "mon_max_mdsmap_epochs", last - 7), [7, last]);
+    assert_eq!(world.run(&json!({"prefix": "fs dump", "epoch": 6})).code, -2);
+    assert_eq!(world.run(&json!({"prefix": "fs dump", "epoch": 7})).code, 0);
+}
+
+#[test]
+fn mon_mds_force_trim_to_trims_up_to_the_newest_epoch() {
+    let mut world = world_with_old_epochs();
+    let [_, last] = epochs_with(&mut world, "paxos_service_trim_min", 2);
+    for (forced, first) in [(2, 1), (5, 5), (last + 1, 5), (last, last)] {
+        assert_eq!(epochs_with(&mut world, "mon_mds_force_trim_to", forced), [first, last], "{forced}");
+    }
+    assert_eq!(set(&mut world, "joinable", "true"), 0);
+}
