@@ -11,6 +11,9 @@ use crate::consensus::{Consensus, Outcome, Role};
 use crate::cx::Cx;
 use crate::quorum::QuorumView;
 
+/// Time until a learner asks a leader again that has not answered. A ceph-mon resets the connection at once.
+const FOLLOW_RETRY_INTERVAL: Duration = Duration::from_secs(2);
+
 impl Consensus {
     /// Whether this monitor is a learner, and so follows the leader without being in the monmap.
     pub(crate) fn is_learner(&self) -> bool {
@@ -18,8 +21,14 @@ impl Consensus {
             && (self.config.learner || self.learners.contains_key(&self.identity.name))
     }
 
-    /// Subscribes to a leader's commits.
+    /// Subscribes to a leader's commits, unless that leader has just failed to answer. The next probe tries again.
     pub(crate) fn follow(&mut self, cx: &mut Cx<'_>, leader: &AddrVec) {
+        let unanswered = self.probe.unanswered_follow.as_ref();
+        if unanswered.is_some_and(|(asked, at)| asked == leader && cx.now.mono < *at + FOLLOW_RETRY_INTERVAL)
+        {
+            return;
+        }
+        self.probe.unanswered_follow = Some((leader.clone(), cx.now.mono));
         self.following = Some(leader.clone());
         self.send_follow(cx);
     }
@@ -51,6 +60,7 @@ impl Consensus {
         if self.following.as_ref() != Some(from) {
             return;
         }
+        self.probe.unanswered_follow = None;
         // ceph-mon never sends heartbeats.
         self.liveness.set_is_moncluster(from, true);
         if self.view.as_ref().is_some_and(|view| view.epoch == m.epoch) {

@@ -31,6 +31,8 @@ pub(crate) struct Probe {
     /// The quorum's last committed version when one of its members first replied.
     first_seen: Option<Version>,
     pub(crate) followed_at: Option<Duration>,
+    /// The leader that has not yet answered a request to follow it, and the time of that request.
+    pub(super) unanswered_follow: Option<(AddrVec, Duration)>,
     /// When the first possible provider for a forced sync replied.
     first_source: Option<Duration>,
 }

@@ -263,6 +263,14 @@ impl Cluster {
                                 continue;
                             }
                         }
+                        // ceph-mon resets a connection on which it gets a message of an unknown type.
+                        if matches!(message.message, Message::Follow(_))
+                            && self.nodes[to].config.ceph_mon_rule
+                        {
+                            self.nodes[to].rejected_follows += 1;
+                            self.renew_session(to, node);
+                            continue;
+                        }
                         self.transmit(node, to, message);
                     }
                 }

@@ -169,6 +169,25 @@ fn a_learner_does_not_ping_a_leader_that_returns_as_a_ceph_mon() {
     assert_eq!(c.nodes[3].pings, before);
 }
 
+#[test]
+fn a_learner_rarely_asks_a_ceph_mon_leader_and_follows_again_after_a_takeover() {
+    let restart_members = |c: &mut Cluster, as_ceph_mon| {
+        (0..3).for_each(|node| c.kill(node));
+        c.run(ms(100));
+        for node in 0..3 {
+            c.nodes[node].config.ceph_mon_rule = as_ceph_mon;
+            c.start(node);
+        }
+    };
+    let mut c = three_and_a_learner(1);
+    restart_members(&mut c, true);
+    c.run(ms(20_000));
+    let asked: u64 = c.nodes.iter().map(|node| node.rejected_follows).sum();
+    assert!((1..=20).contains(&asked), "{asked} requests in 20 s");
+    restart_members(&mut c, false);
+    c.run_until("the learner to follow", ms(10_000), |c| c.nodes[3].consensus().role() == Role::Learner);
+}
+
 /// Found on Kubernetes: a promoted learner closed its sessions to reopen them under its rank. The leader considered
 /// it dead and elected without it, and it took seconds and another election to admit it.
 #[test]

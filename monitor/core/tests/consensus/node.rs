@@ -79,6 +79,8 @@ pub(crate) struct Node {
     pub(crate) peers: Vec<AddrVec>,
     /// Pings and ping replies sent, across restarts.
     pub(crate) pings: u64,
+    /// Requests to follow that this node rejected as a ceph-mon.
+    pub(crate) rejected_follows: u64,
     /// Warnings logged, across restarts.
     pub(crate) warnings: Vec<String>,
     /// The last copy that was kept of a store before it was replaced.
@@ -114,6 +116,7 @@ impl Node {
             quorum_losses: 0,
             peers: Vec::new(),
             pings: 0,
+            rejected_follows: 0,
             warnings: Vec::new(),
             kept_copy: None,
             scrubs: Vec::new(),
