@@ -14,6 +14,10 @@ use crate::command::xml::Layout;
 /// the error codes that programs expect. ceph-mgr also sets values that no signature lists (`pg_num_actual`).
 const TYPE_CHECK_ONLY_MODULES: [&str; 3] = ["osd", "mds", "fs"];
 
+/// Required parameters that may be absent, with their commands. cephadm's migration of registry credentials sends
+/// `config rm` with `key` instead of `name`, and stops unless that succeeds. ceph-mon then removes nothing.
+const MAY_BE_ABSENT: [(&str, &str); 1] = [("config rm", "name")];
+
 /// A command's checked arguments.
 #[derive(Debug, Clone, PartialEq, Default)]
 pub struct Arguments {
@@ -89,7 +93,7 @@ impl Arguments {
         let mut values = Vec::with_capacity(sent.iter().count().saturating_sub(1).min(command.params.len()));
         for param in desc.signature.params.iter().chain(&desc.hidden.params) {
             let read = match sent.get(&param.name).filter(|given| !given.is_null()) {
-                None if param.required => {
+                None if param.required && !is_listed(&MAY_BE_ABSENT, command, param) => {
                     return Err(CommandError::Missing {
                         command: command.prefix(),
                         name: param.name.clone(),
@@ -243,6 +247,10 @@ impl Format {
             _ => Self::Plain,
         }
     }
+}
+
+fn is_listed(list: &[(&str, &str)], command: &Signature, param: &Param) -> bool {
+    list.iter().any(|(prefix, name)| param.name == *name && command.prefix() == *prefix)
 }
 
 fn parse_list(

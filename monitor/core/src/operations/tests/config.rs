@@ -78,6 +78,15 @@ fn subscribers_receive_their_own_settings() {
 }
 
 #[test]
+fn config_rm_without_a_name_succeeds_and_removes_nothing() {
+    let mut world = World::new();
+    run(&mut world, &set("mgr", "debug_ms", "1"));
+    let before = version(&world);
+    run(&mut world, &json!({"prefix": "config rm", "who": "mgr", "key": "debug_ms"}));
+    assert_eq!(version(&world), before);
+}
+
+#[test]
 fn up_to_date_subscriber_waits_for_a_change() {
     let mut world = World::new();
     run(&mut world, &set("global", "debug_ms", "1"));
