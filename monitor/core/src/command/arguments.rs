@@ -18,6 +18,9 @@ const TYPE_CHECK_ONLY_MODULES: [&str; 3] = ["osd", "mds", "fs"];
 /// `config rm` with `key` instead of `name`, and stops unless that succeeds. ceph-mon then removes nothing.
 const MAY_BE_ABSENT: [(&str, &str); 1] = [("config rm", "name")];
 
+/// Required lists that may be empty, with their commands. cephadm's agents have no caps.
+const MAY_BE_EMPTY: [(&str, &str); 1] = [("auth caps", "caps")];
+
 /// A command's checked arguments.
 #[derive(Debug, Clone, PartialEq, Default)]
 pub struct Arguments {
@@ -261,7 +264,7 @@ fn parse_list(
 ) -> Result<Argument, CommandError> {
     match value {
         Value::Array(all) => {
-            if strict && all.is_empty() && param.required {
+            if strict && all.is_empty() && param.required && !is_listed(&MAY_BE_EMPTY, command, param) {
                 return Err(CommandError::Missing { command: command.prefix(), name: param.name.clone() });
             }
             all.iter()

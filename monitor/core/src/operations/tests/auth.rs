@@ -72,6 +72,16 @@ fn entity_lifecycle_through_all_commands() {
 }
 
 #[test]
+fn an_empty_list_removes_all_caps() {
+    let mut world = World::new();
+    world.run(&json!({"prefix": "auth add", "entity": "client.x", "caps": ["mon", "allow r"]}));
+    assert_eq!(world.run(&json!({"prefix": "auth caps", "entity": "client.x"})).code, -22);
+    assert_eq!(world.run(&json!({"prefix": "auth caps", "entity": "client.x", "caps": []})).code, 0);
+    let text = world.text(&json!({"prefix": "auth get", "entity": "client.x"}));
+    assert!(!text.contains("caps mon"), "{text}");
+}
+
+#[test]
 fn pending_keys_become_keys() {
     let mut world = World::new();
     world.run(&json!({"prefix": "auth add", "entity": "client.x"}));

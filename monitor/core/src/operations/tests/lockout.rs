@@ -85,6 +85,7 @@ fn last_administrator_cannot_lose_its_caps() {
             json!({"prefix": "auth caps", "entity": "client.admin", "caps": ["mon", "allow * network 10.0.0.0/8"]}),
             String::new(),
         ),
+        (json!({"prefix": "auth caps", "entity": "client.admin", "caps": []}), String::new()),
         (json!({"prefix": "auth import"}), less),
         (json!({"prefix": "auth import"}), without_mon),
     ];
