@@ -435,6 +435,15 @@ mod tests {
         assert!(matches!(bad, CommandError::Type { .. }), "{bad}");
     }
 
+    #[test]
+    fn every_release_accepts_the_old_name_of_show_shadow() {
+        for release in Release::ALL {
+            let command = r#"{"prefix":"osd crush tree","shadow":"--show-shadow"}"#;
+            let (_, arguments) = Table::for_release(release).validate(command).unwrap();
+            assert!(arguments.switch("shadow"), "{release:?}");
+        }
+    }
+
     proptest::proptest! {
         #[test]
         fn any_text_gives_a_command_or_an_error(text in ".{0,64}", key in "[a-z]{1,6}") {

@@ -84,8 +84,8 @@ pub struct Table {
     by_prefix: BTreeMap<String, Vec<usize>>,
 }
 
-/// Hidden parameters of Ceph commands: moncluster's additions, and one that MDS daemons send as confirmation.
-const HIDDEN_PARAMS: [&str; 4] = ["level", "operation_id", "confirm", "fast_read"];
+/// Hidden parameters of Ceph commands: moncluster's additions, and those that ceph-mon reads but does not list.
+const HIDDEN_PARAMS: [&str; 5] = ["level", "operation_id", "confirm", "fast_read", "shadow"];
 
 impl Table {
     /// Returns ceph-mon's commands for `release`, plus moncluster's additions.
