@@ -141,6 +141,8 @@ const COMMANDS: &[SocketCommand] = &[
     process("perf histogram schema", "show the histogram counter schema"),
     process("perf reset", "reset one logger's counters, or all").with(&[Param("var", "CephString", Once)]),
     process("perf schema", "show the perf counter schema").with(&LOGGER),
+    process("perfcounters_dump", "the old name of 'perf dump'"),
+    process("perfcounters_schema", "the old name of 'perf schema'"),
     monitor("quorum enter", "rejoin the quorum").mutating(),
     monitor("quorum exit", "leave the quorum and stay out of it")
         .with(&[Param("yes_i_really_mean_it", "CephBool", Optional)])

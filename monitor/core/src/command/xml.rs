@@ -73,7 +73,12 @@ fn socket_root(words: &str) -> &str {
         "dump_historic_ops" | "dump_historic_ops_by_duration" => "op_history",
         "dump_historic_slow_ops" => "OpHistory_slow_ops",
         "get_command_descriptions" => "command_descriptions",
-        "perf dump" | "perf schema" | "counter dump" | "counter schema" => "perfcounter_collection",
+        "perf dump"
+        | "perf schema"
+        | "counter dump"
+        | "counter schema"
+        | "perfcounters_dump"
+        | "perfcounters_schema" => "perfcounter_collection",
         other => other,
     }
 }

@@ -77,8 +77,8 @@ impl Process {
                 self.logs.reopen();
                 Ok(json!({}))
             }
-            "perf dump" => Ok(counters::select(&all, arguments, Counter::dump)),
-            "perf schema" => Ok(counters::select(&all, arguments, Counter::schema)),
+            "perf dump" | "perfcounters_dump" => Ok(counters::select(&all, arguments, Counter::dump)),
+            "perf schema" | "perfcounters_schema" => Ok(counters::select(&all, arguments, Counter::schema)),
             "counter dump" => Ok(counters::labelled(&all, Counter::dump)),
             "counter schema" => Ok(counters::labelled(&all, Counter::schema)),
             "perf histogram dump" | "perf histogram schema" => Ok(counters::histograms(&all, arguments)),
@@ -173,6 +173,15 @@ mod tests {
             [0, 3, 2]
         );
         assert_eq!(ask("perf histogram dump", "")["paxos"], json!({}));
+    }
+
+    /// Telegraf reads a monitor's counters with `perfcounters_dump`.
+    #[test]
+    fn perf_commands_have_their_old_names() {
+        for (old, new) in [("perfcounters_dump", "perf dump"), ("perfcounters_schema", "perf schema")] {
+            assert!(socket::process_commands().any(|words| words == old), "{old}");
+            assert_eq!(run_command(old, &[]), run_command(new, &[]), "{old}");
+        }
     }
 
     #[test]
