@@ -46,6 +46,8 @@ pub(crate) enum AsokError {
     },
 }
 
+/// Ceph's `CEPH_ADMIN_SOCK_VERSION`.
+const PROTOCOL_VERSION: &[u8] = b"2";
 const REQUEST_BYTES_MAX: usize = 64 << 10;
 const CONNECTIONS_MAX: usize = 32;
 /// Timeout for a client to send its request, and to read the reply.
@@ -126,7 +128,14 @@ async fn run_request(request: &[u8], core: &CoreHandle) -> Bytes {
     let Some((words, arguments)) = parse(request) else {
         return format_error(-22, "invalid request: expected JSON with a prefix, or a plain command");
     };
-    match core.socket_command(&words, arguments).await {
+    // collectd sends Ceph's numeric commands, and reads the length of the reply to `0` as the protocol version.
+    let words = match words.as_str() {
+        "0" => return Bytes::from_static(PROTOCOL_VERSION),
+        "1" => "perf dump",
+        "2" => "perf schema",
+        other => other,
+    };
+    match core.socket_command(words, arguments).await {
         Ok(CommandReply { code, message, output }) if code < 0 => {
             let mut text = format_error(code, &message).to_vec();
             text.extend_from_slice(&output);
@@ -195,6 +204,18 @@ mod tests {
         assert!(query(&path, b"{\"prefix\": 5}\0").await.starts_with("ERROR: (22)"));
         drop(socket);
         assert!(!path.exists());
+    }
+
+    #[tokio::test]
+    async fn numeric_commands_of_collectd_are_served() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("mon.asok");
+        let core = ScriptedCore::new().on("perf dump", 0, "", "dump").on("perf schema", 0, "", "schema");
+        let _socket = serve(&path, core.handle()).await.unwrap();
+        for (number, output) in [(0, "2"), (1, "dump"), (2, "schema")] {
+            let request = format!("{{ \"prefix\": \"{number}\" }}\n");
+            assert_eq!(query(&path, request.as_bytes()).await, output);
+        }
     }
 
     /// Connecting needs the permission to write.
