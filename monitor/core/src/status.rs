@@ -47,9 +47,10 @@ pub struct Status {
     /// Counts since the process started, by metric name (`election_call`, `election_win`, `commit`, ...).
     pub counters: BTreeMap<&'static str, u64>,
     pub overview: Overview,
+    pub pgmap: PgMapTotals,
 }
 
-/// Details for the status page. Without a quorum they are the last known ones.
+/// Details for the status page and the perf counters. Without a quorum they are the last known ones.
 #[derive(Debug, Clone, Default, PartialEq, Serialize)]
 pub struct Overview {
     /// The cause of the last quorum change, as observed by this monitor.
@@ -80,6 +81,26 @@ pub struct OsdCounts {
     pub up: u32,
     #[serde(rename = "in")]
     pub in_count: u32,
+}
+
+/// The cluster's totals, as the manager last reported them.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize)]
+pub struct PgMapTotals {
+    /// Raw capacity of all OSDs.
+    pub bytes_total: u64,
+    pub bytes_used: u64,
+    pub bytes_available: u64,
+    pub pools: u64,
+    pub pgs: u64,
+    pub pgs_active_clean: u64,
+    pub pgs_active: u64,
+    pub pgs_peering: u64,
+    pub objects: u64,
+    pub objects_degraded: u64,
+    pub objects_misplaced: u64,
+    pub objects_unfound: u64,
+    /// Size of all objects, before replication.
+    pub bytes_data: u64,
 }
 
 /// A monitor of the monmap, or a learner.

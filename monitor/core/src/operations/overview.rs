@@ -1,4 +1,4 @@
-//! The part of the status snapshot that only the status page shows.
+//! The part of the status snapshot for the status page. The perf counters also read its OSD counts.
 
 use mon_types::id::Rank;
 

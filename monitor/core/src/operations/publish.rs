@@ -12,6 +12,7 @@ use crate::cx::Cx;
 use crate::effect::Effect;
 use crate::service::Service;
 use crate::service::health::{self, ClockSkews, Health};
+use crate::service::mgrstat;
 use crate::status::{Member, Status};
 
 /// Minimum interval between snapshots that differ only in their numbers.
@@ -120,5 +121,6 @@ impl Operations {
         status.sessions = self.state.sessions.count() as u64;
         status.sessions_msgr1 = self.state.sessions.count_msgr1() as u64;
         status.disk = self.state.live.health.disk;
+        status.pgmap = mgrstat::summary::totals(&read.maps.mgrstat.stat.digest);
     }
 }

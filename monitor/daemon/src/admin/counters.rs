@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use mon_core::status::Status;
-use serde_json::{Value, json};
+use serde_json::{Map, Value, json};
 
 use crate::net::Counts;
 
@@ -35,12 +35,20 @@ pub(crate) enum Kind {
     Monotonic = 10,
 }
 
+/// Counter units. The values are Ceph's `unit_t`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Unit {
+    Bytes = 0,
+    None = 1,
+}
+
 #[derive(Debug, Clone)]
 pub(crate) struct Counter {
     pub logger: &'static str,
     pub name: &'static str,
     pub help: &'static str,
     pub kind: Kind,
+    pub unit: Unit,
     /// The column's name in `ceph daemonperf`.
     pub nick: &'static str,
     pub priority: u8,
@@ -77,7 +85,7 @@ impl Counter {
             "description": self.help,
             "nick": self.nick,
             "priority": self.priority,
-            "units": "none",
+            "units": if self.unit == Unit::Bytes { "bytes" } else { "none" },
         })
     }
 
@@ -121,6 +129,7 @@ fn since_start(readings: &Readings) -> Vec<Counter> {
         name,
         help,
         kind,
+        unit: Unit::None,
         nick: "",
         priority: USEFUL,
         value,
@@ -136,12 +145,9 @@ fn since_start(readings: &Readings) -> Vec<Counter> {
         count: of.count,
         ..new(Kind::Latency, logger, name, help, of.nanoseconds)
     };
-    let voters = status.members.iter().filter(|member| member.rank.is_some()).count();
     let (paxos, disk) = (&status.paxos, &status.disk);
-    vec![
-        size("cluster", "num_mon", "monitors in the monmap", voters).with_nick("", DEBUG_ONLY),
-        size("cluster", "num_mon_quorum", "monitors in quorum", status.quorum.len())
-            .with_nick("", DEBUG_ONLY),
+    let mut all = cluster(status);
+    all.extend([
         size("messenger", "connections_clients", "authenticated clients", connections.clients),
         size("messenger", "connections_peers", "other monitors", connections.peers),
         size("messenger", "connections_unauthenticated", "not authenticated yet", connections.handshakes),
@@ -172,10 +178,50 @@ fn since_start(readings: &Readings) -> Vec<Counter> {
         gauge("store", "bytes", "store size in bytes", disk.bytes_store),
         gauge("store", "disk_bytes_available", "free bytes on the store's file system", disk.bytes_available),
         gauge("store", "disk_bytes_total", "total bytes of the store's file system", disk.bytes_total),
+    ]);
+    all
+}
+
+/// Returns the `cluster` counters in ceph-mon's order (`Monitor::preinit`).
+fn cluster(status: &Status) -> Vec<Counter> {
+    let gauge = |name, help, value: u64| Counter {
+        logger: "cluster",
+        name,
+        help,
+        kind: Kind::Gauge,
+        unit: Unit::None,
+        nick: "",
+        priority: DEBUG_ONLY,
+        value,
+        count: 0,
+    };
+    let bytes = |name, help, value| Counter { unit: Unit::Bytes, ..gauge(name, help, value) };
+    let voters = status.members.iter().filter(|member| member.rank.is_some()).count();
+    let (osds, pgmap) = (&status.overview.osds, &status.pgmap);
+    vec![
+        gauge("num_mon", "monitors in the monmap", voters as u64),
+        gauge("num_mon_quorum", "monitors in quorum", status.quorum.len() as u64),
+        gauge("num_osd", "OSDs in the OSD map", u64::from(osds.total)),
+        gauge("num_osd_up", "OSDs marked up", u64::from(osds.up)),
+        gauge("num_osd_in", "OSDs marked in", u64::from(osds.in_count)),
+        gauge("osd_epoch", "the OSD map's epoch", u64::from(status.overview.osdmap_epoch.0)),
+        bytes("osd_bytes", "raw bytes of all OSDs", pgmap.bytes_total),
+        bytes("osd_bytes_used", "used raw bytes of all OSDs", pgmap.bytes_used),
+        bytes("osd_bytes_avail", "free raw bytes of all OSDs", pgmap.bytes_available),
+        gauge("num_pool", "pools that the manager reported", pgmap.pools),
+        gauge("num_pg", "PGs of all pools", pgmap.pgs),
+        gauge("num_pg_active_clean", "PGs that are active and clean", pgmap.pgs_active_clean),
+        gauge("num_pg_active", "PGs that are active", pgmap.pgs_active),
+        gauge("num_pg_peering", "PGs that are peering", pgmap.pgs_peering),
+        gauge("num_object", "objects in all pools", pgmap.objects),
+        gauge("num_object_degraded", "degraded object copies", pgmap.objects_degraded),
+        gauge("num_object_misplaced", "misplaced object copies", pgmap.objects_misplaced),
+        gauge("num_object_unfound", "objects that are unfound", pgmap.objects_unfound),
+        bytes("num_bytes", "bytes of all objects, before replication", pgmap.bytes_data),
     ]
 }
 
-/// Groups counters by logger and name. Arguments may select one logger or one counter.
+/// Groups counters by logger, and keeps their order, as ceph-mon does. Arguments may select one logger or one counter.
 pub(crate) fn select(
     counters: &[Counter],
     arguments: &BTreeMap<String, Value>,
@@ -184,11 +230,11 @@ pub(crate) fn select(
     let is = |argument: &str, name: &str| {
         arguments.get(argument).and_then(Value::as_str).is_none_or(|wanted| wanted == name)
     };
-    let mut out: BTreeMap<&str, BTreeMap<&str, Value>> = BTreeMap::new();
+    let mut out: BTreeMap<&str, Map<String, Value>> = BTreeMap::new();
     for counter in
         counters.iter().filter(|counter| is("logger", counter.logger) && is("counter", counter.name))
     {
-        out.entry(counter.logger).or_default().insert(counter.name, show(counter));
+        out.entry(counter.logger).or_default().insert(counter.name.to_owned(), show(counter));
     }
     json!(out)
 }
@@ -207,4 +253,84 @@ pub(crate) fn histograms(counters: &[Counter], arguments: &BTreeMap<String, Valu
     let loggers =
         counters.iter().map(|counter| counter.logger).filter(|logger| wanted.is_none_or(|it| it == *logger));
     Value::Object(loggers.map(|logger| (logger.to_owned(), json!({}))).collect())
+}
+
+#[cfg(test)]
+mod tests {
+    use mon_core::status::{Member, OsdCounts, Overview, PgMapTotals};
+    use mon_types::id::{MapEpoch, Rank};
+
+    use super::*;
+
+    fn cluster_section(show: fn(&Counter) -> Value) -> Value {
+        let member = |rank| Member { rank, ..Member::default() };
+        let status = Status {
+            members: vec![member(Some(Rank(0))), member(Some(Rank(1))), member(None)],
+            quorum: vec!["a".into()],
+            overview: Overview {
+                osdmap_epoch: MapEpoch(77),
+                osds: OsdCounts { total: 9, up: 7, in_count: 8 },
+                ..Overview::default()
+            },
+            pgmap: PgMapTotals {
+                bytes_total: 9000,
+                bytes_used: 3000,
+                bytes_available: 6000,
+                pools: 3,
+                pgs: 64,
+                pgs_active_clean: 50,
+                pgs_active: 55,
+                pgs_peering: 6,
+                objects: 100,
+                objects_degraded: 20,
+                objects_misplaced: 30,
+                objects_unfound: 4,
+                bytes_data: 1000,
+            },
+            ..Status::default()
+        };
+        let readings = Readings { status: Arc::new(status), ..Readings::default() };
+        select(&Counters::default().read(&readings), &BTreeMap::new(), show)["cluster"].take()
+    }
+
+    #[test]
+    fn cluster_counters_have_ceph_mons_names_and_order() {
+        let wanted = json!({
+            "num_mon": 2,
+            "num_mon_quorum": 1,
+            "num_osd": 9,
+            "num_osd_up": 7,
+            "num_osd_in": 8,
+            "osd_epoch": 77,
+            "osd_bytes": 9000,
+            "osd_bytes_used": 3000,
+            "osd_bytes_avail": 6000,
+            "num_pool": 3,
+            "num_pg": 64,
+            "num_pg_active_clean": 50,
+            "num_pg_active": 55,
+            "num_pg_peering": 6,
+            "num_object": 100,
+            "num_object_degraded": 20,
+            "num_object_misplaced": 30,
+            "num_object_unfound": 4,
+            "num_bytes": 1000,
+        });
+        // JSON objects compare equal in any order, their texts do not.
+        assert_eq!(cluster_section(Counter::dump).to_string(), wanted.to_string());
+    }
+
+    #[test]
+    fn cluster_counters_have_ceph_mons_schema() {
+        let section = cluster_section(Counter::schema);
+        let mut in_bytes = Vec::new();
+        for (name, schema) in section.as_object().unwrap() {
+            assert_eq!([&schema["type"], &schema["priority"]], [2, 0], "{name}");
+            if schema["units"] != "none" {
+                assert_eq!(schema["units"], "bytes", "{name}");
+                in_bytes.push(name.as_str());
+            }
+        }
+        assert_eq!(in_bytes, ["osd_bytes", "osd_bytes_used", "osd_bytes_avail", "num_bytes"]);
+    }
 }

@@ -16,8 +16,6 @@ pub(crate) struct MgrReporter {
     config: DaemonConfig,
 }
 
-const UNIT_NONE: u8 = 1;
-
 impl MgrReporter {
     /// Builds the first message of a connection.
     pub(crate) fn open(
@@ -81,7 +79,7 @@ fn declaration(counter: &Counter) -> PerfCounterType {
         nick: counter.nick.into(),
         kind: counter.kind as u8,
         priority: counter.priority,
-        unit: UNIT_NONE,
+        unit: counter.unit as u8,
     }
 }
 
@@ -114,5 +112,18 @@ mod tests {
 
         reporter.open("a".into(), config.clone(), &BTreeMap::new());
         assert_eq!(report(&mut reporter, &config, 5), first);
+    }
+
+    #[test]
+    fn cluster_counters_are_reported_only_at_threshold_0() {
+        let mut counters = Counters::default().read(&Readings::default());
+        counters.retain(|counter| ["num_osd", "osd_bytes"].contains(&counter.name));
+        let units = |priority_min| -> Vec<u8> {
+            let report =
+                MgrReporter::default().report("a".into(), DaemonConfig::default(), &counters, priority_min);
+            report.declare_types.iter().map(|declared| declared.unit).collect()
+        };
+        assert!(units(1).is_empty());
+        assert_eq!(units(0), [1, 0]);
     }
 }

@@ -1,12 +1,16 @@
 //! Names of PG states.
 
+pub(super) const ACTIVE: u64 = 1 << 1;
+pub(super) const CLEAN: u64 = 1 << 2;
+pub(super) const PEERING: u64 = 1 << 12;
+
 /// Bits and their names, in the order in which they are written.
 const STATE_NAMES: [(u64, &str); 33] = [
     (1 << 17, "stale"),
     (1, "creating"),
-    (1 << 1, "active"),
+    (ACTIVE, "active"),
     (1 << 24, "activating"),
-    (1 << 2, "clean"),
+    (CLEAN, "clean"),
     (1 << 22, "recovery_wait"),
     (1 << 28, "recovery_toofull"),
     (1 << 14, "recovering"),
@@ -21,7 +25,7 @@ const STATE_NAMES: [(u64, &str); 33] = [
     (1 << 8, "scrubbing"),
     (1 << 19, "deep"),
     (1 << 11, "inconsistent"),
-    (1 << 12, "peering"),
+    (PEERING, "peering"),
     (1 << 13, "repair"),
     (1 << 15, "backfill_wait"),
     (1 << 20, "backfilling"),

@@ -1,4 +1,4 @@
-//! The PG, usage and I/O sections of `ceph -s`.
+//! The PG, usage and I/O sections of `ceph -s`, and their totals for the status snapshot.
 
 use mon_types::pgmap::{ObjectSum, PgMapDigest};
 use serde_json::{Map, Value, json};
@@ -6,6 +6,7 @@ use serde_json::{Map, Value, json};
 use super::pg_state;
 use super::rates::Rates;
 use crate::command::{format, units};
+use crate::status::PgMapTotals;
 
 /// Builds the `pgmap` object of `ceph -s -f json`.
 pub(crate) fn json(digest: &PgMapDigest) -> Value {
@@ -78,6 +79,31 @@ pub(crate) fn pgs_by_state(digest: &PgMapDigest) -> std::collections::BTreeMap<S
     digest.num_pg_by_state.iter().map(|(state, count)| (pg_state::text(*state), *count)).collect()
 }
 
+/// Returns the totals of `MgrStatMonitor::update_logger`. The cost grows only with the pools and distinct PG states.
+pub(crate) fn totals(digest: &PgMapDigest) -> PgMapTotals {
+    let (sum, full) = (&digest.pg_sum.stats.sum, &digest.osd_sum.statfs);
+    let number = |number: i64| u64::try_from(number).unwrap_or(0);
+    let pgs_with = |bits: u64| {
+        let states = digest.num_pg_by_state.iter().filter(|(state, _)| state & bits == bits);
+        states.map(|(_, count)| number(i64::from(*count))).sum::<u64>()
+    };
+    PgMapTotals {
+        bytes_total: full.total,
+        bytes_used: full.used_raw(),
+        bytes_available: full.available,
+        pools: digest.pools.len() as u64,
+        pgs: digest.num_pg_by_pool.iter().map(|(_, count)| number(*count)).fold(0, u64::saturating_add),
+        pgs_active_clean: pgs_with(pg_state::ACTIVE | pg_state::CLEAN),
+        pgs_active: pgs_with(pg_state::ACTIVE),
+        pgs_peering: pgs_with(pg_state::PEERING),
+        objects: number(sum.objects),
+        objects_degraded: number(sum.degraded),
+        objects_misplaced: number(sum.misplaced),
+        objects_unfound: number(sum.unfound),
+        bytes_data: number(sum.bytes),
+    }
+}
+
 /// Returns the ratios of unknown and inactive PGs: JSON key, label, and the ratio as Ceph rounds it.
 fn inactive_ratios(digest: &PgMapDigest) -> impl Iterator<Item = (&'static str, &'static str, f64)> {
     let all = digest.num_pg;
@@ -147,6 +173,33 @@ mod tests {
         // ceph-mon prints the same numbers with more digits.
         let wanted: Value = serde_json::from_str(wanted).unwrap();
         assert_eq!(json(&digest()).to_string(), wanted.to_string());
+    }
+
+    #[test]
+    fn totals_count_every_pg_that_has_a_state() {
+        let mut digest = digest();
+        // active+degraded, clean+peered, peering, remapped+peering
+        let more = [(0b10 | 1 << 10, 4), (0b100 | 1 << 25, 2), (1 << 12, 5), (1 << 12 | 1 << 18, 6)];
+        digest.num_pg_by_state.extend(more);
+        digest.num_pg_by_pool = vec![(1, 48), (2, 16)];
+        let sum = &mut digest.pg_sum.stats.sum;
+        (sum.degraded, sum.misplaced, sum.unfound) = (3, 2, 1);
+        let wanted = PgMapTotals {
+            bytes_total: 3_221_225_472,
+            bytes_used: 56_216_212,
+            bytes_available: 3_165_009_260,
+            pools: 8,
+            pgs: 64,
+            pgs_active_clean: 28,
+            pgs_active: 32,
+            pgs_peering: 11,
+            objects: 30,
+            objects_degraded: 3,
+            objects_misplaced: 2,
+            objects_unfound: 1,
+            bytes_data: 25_630_762,
+        };
+        assert_eq!(totals(&digest), wanted);
     }
 
     #[test]
