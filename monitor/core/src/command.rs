@@ -10,6 +10,7 @@ pub mod raw;
 pub mod reply;
 pub mod signature;
 pub mod socket;
+mod strictness;
 pub mod table;
 pub(crate) mod timestamp;
 pub(crate) mod units;

@@ -7,19 +7,9 @@ use serde_json::Value;
 
 use crate::command::raw::{RawArgument, RawCommand};
 use crate::command::signature::{Kind, Param, Signature};
+use crate::command::strictness::{is_required, is_strict, is_unset};
 use crate::command::table::CommandDesc;
 use crate::command::xml::Layout;
-
-/// Modules whose arguments are checked by type only. Their handlers validate the values, as in ceph-mon, and return
-/// the error codes that programs expect. ceph-mgr also sets values that no signature lists (`pg_num_actual`).
-const TYPE_CHECK_ONLY_MODULES: [&str; 3] = ["osd", "mds", "fs"];
-
-/// Required parameters that may be absent, with their commands. cephadm's migration of registry credentials sends
-/// `config rm` with `key` instead of `name`, and stops unless that succeeds. ceph-mon then removes nothing.
-const MAY_BE_ABSENT: [(&str, &str); 1] = [("config rm", "name")];
-
-/// Required lists that may be empty, with their commands. cephadm's agents have no caps.
-const MAY_BE_EMPTY: [(&str, &str); 1] = [("auth caps", "caps")];
 
 /// A command's checked arguments.
 #[derive(Debug, Clone, PartialEq, Default)]
@@ -92,11 +82,11 @@ impl Arguments {
     /// The first argument that does not match.
     pub fn check(desc: &CommandDesc, sent: &RawCommand) -> Result<Self, CommandError> {
         let command = &desc.signature;
-        let strict = !TYPE_CHECK_ONLY_MODULES.contains(&desc.module.as_str());
         let mut values = Vec::with_capacity(sent.iter().count().saturating_sub(1).min(command.params.len()));
         for param in desc.signature.params.iter().chain(&desc.hidden.params) {
-            let read = match sent.get(&param.name).filter(|given| !given.is_null()) {
-                None if param.required && !is_listed(&MAY_BE_ABSENT, command, param) => {
+            let strict = is_strict(desc, param);
+            let read = match sent.get(&param.name).filter(|given| !is_unset(desc, param, given)) {
+                None if is_required(desc, param) => {
                     return Err(CommandError::Missing {
                         command: command.prefix(),
                         name: param.name.clone(),
@@ -252,10 +242,6 @@ impl Format {
     }
 }
 
-fn is_listed(list: &[(&str, &str)], command: &Signature, param: &Param) -> bool {
-    list.iter().any(|(prefix, name)| param.name == *name && command.prefix() == *prefix)
-}
-
 fn parse_list(
     command: &Signature,
     param: &Param,
@@ -264,7 +250,7 @@ fn parse_list(
 ) -> Result<Argument, CommandError> {
     match value {
         Value::Array(all) => {
-            if strict && all.is_empty() && param.required && !is_listed(&MAY_BE_EMPTY, command, param) {
+            if strict && all.is_empty() && param.required {
                 return Err(CommandError::Missing { command: command.prefix(), name: param.name.clone() });
             }
             all.iter()
@@ -413,10 +399,10 @@ mod tests {
             (r#"{"prefix":"mon dance"}"#, "command not known: 'mon dance'"),
             (r#"{"prefix":"config-key get"}"#, "'config-key get' needs the argument 'key'"),
             (r#"{"prefix":"config-key get","key":5}"#, "'config-key get': 'key' must be text"),
-            (r#"{"prefix":"log","logtext":[]}"#, "'log' needs the argument 'logtext'"),
+            (r#"{"prefix":"mon set_location","name":"a","args":[]}"#, "needs the argument 'args'"),
             (r#"{"prefix":"mon set-weight","name":"a","weight":70000}"#, "it must be from 0 to 65535"),
             (r#"{"prefix":"mon set-weight","name":"a","weight":"x"}"#, "'weight' must be a whole number"),
-            (r#"{"prefix":"log last","level":"loud"}"#, "it must be one of debug, info, sec, warn, error"),
+            (r#"{"prefix":"config reset","num":-1}"#, "it must be at least 0"),
         ];
         for (command, text) in cases {
             let said = error_text(command);

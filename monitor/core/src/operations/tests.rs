@@ -1,6 +1,7 @@
 //! Tests of operations and services without consensus: values are applied to an in-memory store as soon as they are
 //! proposed.
 
+mod argument_forms;
 mod audit;
 mod auth;
 mod batched_osd_commands;

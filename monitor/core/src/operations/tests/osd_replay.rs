@@ -63,7 +63,6 @@ const KNOWN_DIFFERENCES: &[(&[u64], &str)] = &[
     ),
     (&[46], "`node ls mds` returns an empty object; ceph-mon's empty output is invalid JSON"),
     (&[105], "`osd ls EPOCH` lists the OSDs of that epoch; ceph-mon those of the newest"),
-    (&[133, 869], "a command for OSDs that names none is an error"),
     (&[206, 208], "16 creates an epoch for an unchanged name"),
     (&[273], "the term from before 16"),
     (&[359], "18 reports that one plugin was loaded"),

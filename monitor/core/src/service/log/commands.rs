@@ -19,11 +19,10 @@ pub(super) const COMMANDS: &[Command] = &[
 ];
 
 fn last(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
-    let count = call.arguments.int("num").and_then(|num| usize::try_from(num).ok()).unwrap_or(LAST_DEFAULT);
-    let word = call.arguments.text("level").unwrap_or("info");
-    let Some(level) = Priority::from_word(word) else {
-        return Err(Failure::refused(Errno::EINVAL, format!("invalid log level '{word}'")));
-    };
+    // As in Ceph, a negative number means all entries.
+    let count =
+        call.arguments.int("num").map_or(LAST_DEFAULT, |num| usize::try_from(num).unwrap_or(usize::MAX));
+    let level = parse_level(call.arguments.text("level").unwrap_or("info"))?;
     let channel = call.arguments.text("channel").unwrap_or(CHANNEL_CLUSTER);
     let entries = newest(read, count, level, channel)?;
     let text = || {
@@ -88,7 +87,7 @@ fn log(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     Ok(Prepared::changed(CommandReply::default()))
 }
 
-/// Parses the level of `log`, with the spellings of `LogEntry::str_to_level`.
+/// Parses a log level, with the spellings of `LogEntry::str_to_level`.
 fn parse_level(level: &str) -> Result<Priority, Failure> {
     match level.to_lowercase().as_str() {
         "warning" => Ok(Priority::WARN),

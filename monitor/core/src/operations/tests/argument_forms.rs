@@ -1,0 +1,50 @@
+//! Arguments that violate the signature, as programs send them with `rados_mon_command`.
+
+use serde_json::json;
+
+use super::harness::World;
+use super::stretch::two_sites;
+
+const EINVAL: i32 = -22;
+
+#[test]
+fn queries_accept_words_outside_their_choices() {
+    let mut world = two_sites();
+    for prefix in ["health", "df"] {
+        let brief = world.text(&json!({"prefix": prefix}));
+        assert_eq!(world.text(&json!({"prefix": prefix, "detail": ""})), brief);
+    }
+    world.text(&json!({"prefix": "mon ok-to-stop", "ids": []}));
+    let all = world.json(json!({"prefix": "osd metadata"}));
+    assert_eq!(world.json(json!({"prefix": "osd metadata", "id": ""})), all);
+}
+
+#[test]
+fn log_last_accepts_any_number_and_channel_and_all_spellings_of_levels() {
+    let mut world = World::new();
+    world.text(&json!({"prefix": "log"}));
+    world.text(&json!({"prefix": "log", "logtext": []}));
+    world.text(&json!({"prefix": "log", "logtext": ["careful"], "level": "warn"}));
+    assert!(world.text(&json!({"prefix": "log last", "level": "WARNING", "num": -1})).contains("careful"));
+    assert_eq!(world.json(json!({"prefix": "log last", "num": 0})), json!([]));
+    assert_eq!(world.json(json!({"prefix": "log last", "channel": "other"})), json!([]));
+    assert_eq!(world.run(&json!({"prefix": "log last", "level": "loud"})).code, EINVAL);
+}
+
+#[test]
+fn required_arguments_may_be_absent_only_where_that_is_harmless() {
+    let mut world = two_sites();
+    let before = world.text(&json!({"prefix": "osd dump"}));
+    for prefix in ["osd down", "osd out", "osd in", "osd rm"] {
+        world.text(&json!({"prefix": prefix}));
+    }
+    assert_eq!(world.text(&json!({"prefix": "osd dump"})), before);
+    world.text(&json!({"prefix": "osd crush rule create-replicated", "name": "flat", "root": "default"}));
+    for command in [
+        json!({"prefix": "auth caps", "entity": "client.admin"}),
+        json!({"prefix": "osd pool mksnap", "pool": "data"}),
+        json!({"prefix": "mds ok-to-stop"}),
+    ] {
+        assert_eq!(world.run(&command).code, EINVAL, "{command}");
+    }
+}
