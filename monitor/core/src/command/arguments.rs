@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use crate::command::raw::{RawArgument, RawCommand};
 use crate::command::signature::{Kind, Param, Signature};
-use crate::command::strictness::{is_required, is_strict, is_unset};
+use crate::command::strictness::{is_required, is_strict, is_unset, parse_switch};
 use crate::command::table::CommandDesc;
 use crate::command::xml::Layout;
 
@@ -316,12 +316,7 @@ fn parse_value(
             in_range(number)?;
             Ok(Argument::Float(number))
         }
-        Kind::Bool => match value {
-            Value::Bool(on) => Ok(Argument::Bool(*on)),
-            Value::String(text) if text == "true" || text.starts_with("--") => Ok(Argument::Bool(true)),
-            Value::String(text) if text == "false" || text.is_empty() => Ok(Argument::Bool(false)),
-            _ => Err(wrong("true or false")),
-        },
+        Kind::Bool => parse_switch(param, value).map(Argument::Bool).ok_or_else(|| wrong("true or false")),
         Kind::Choices => match value {
             Value::String(text) if !strict || param.choices.contains(text) => Ok(Argument::Text(text.into())),
             Value::String(text) => Err(outside(text, format!("one of {}", param.choices.join(", ")))),

@@ -3,6 +3,8 @@
 //! Only the `ceph` CLI enforces signatures. ceph-mon's handlers read the arguments they want, with defaults, so
 //! programs that call `rados_mon_command` send forms that no signature allows. Sensible ones are accepted.
 
+use serde_json::Value;
+
 use super::raw::RawArgument;
 use super::signature::{Kind, Param};
 use super::table::CommandDesc;
@@ -49,6 +51,22 @@ pub(super) fn is_required(desc: &CommandDesc, param: &Param) -> bool {
 /// Whether a value counts as absent: null, or an empty string for the OSD of a query.
 pub(super) fn is_unset(desc: &CommandDesc, param: &Param, given: &RawArgument) -> bool {
     given.is_null() || (param.kind == Kind::Osd && is_query(desc) && given.as_str() == Some(""))
+}
+
+/// Parses a switch. ceph-mon reads most switches only when it needs them, and until then accepts any value.
+pub(super) fn parse_switch(param: &Param, value: &Value) -> Option<bool> {
+    match value {
+        Value::Bool(on) => Some(*on),
+        Value::Number(number) => number.as_u64().filter(|number| *number <= 1).map(|number| number == 1),
+        Value::String(text) if text == "true" => Some(true),
+        Value::String(text) if text == "false" || text.is_empty() => Some(false),
+        // Clients before Nautilus send the flag. A weaker confirmation does not count for a stronger one.
+        Value::String(text) => text
+            .strip_prefix("--")
+            .map(|flag| !param.name.starts_with("yes_i_") || flag == param.name.replace('_', "-")),
+        Value::Array(all) => all.is_empty().then_some(false),
+        Value::Null | Value::Object(_) => None,
+    }
 }
 
 fn is_query(desc: &CommandDesc) -> bool {

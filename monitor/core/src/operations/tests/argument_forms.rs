@@ -1,9 +1,11 @@
 //! Arguments that violate the signature, as programs send them with `rados_mon_command`.
 
+use mon_types::release::Release;
 use serde_json::json;
 
 use super::harness::World;
 use super::stretch::two_sites;
+use crate::command::table::Table;
 
 const EINVAL: i32 = -22;
 
@@ -46,5 +48,22 @@ fn required_arguments_may_be_absent_only_where_that_is_harmless() {
         json!({"prefix": "mds ok-to-stop"}),
     ] {
         assert_eq!(world.run(&command).code, EINVAL, "{command}");
+    }
+}
+
+#[test]
+fn a_confirmation_is_a_boolean_zero_or_one_or_its_own_flag() {
+    for (value, expected) in [
+        (json!(0), Some(false)),
+        (json!([]), Some(false)),
+        (json!(1), Some(true)),
+        (json!(2), None),
+        (json!("--yes-i-really-really-mean-it"), Some(true)),
+        (json!("--yes-i-really-mean-it"), Some(false)),
+    ] {
+        let command = json!({"prefix": "osd pool rm", "pool": "p", "yes_i_really_really_mean_it": value});
+        let checked = Table::for_release(Release::Reef).validate(&command.to_string());
+        let is_on = checked.ok().map(|(_, arguments)| arguments.switch("yes_i_really_really_mean_it"));
+        assert_eq!(is_on, expected, "{command}");
     }
 }
