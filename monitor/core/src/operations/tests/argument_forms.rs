@@ -67,3 +67,18 @@ fn a_confirmation_is_a_boolean_zero_or_one_or_its_own_flag() {
         assert_eq!(is_on, expected, "{command}");
     }
 }
+
+#[test]
+fn placeholders_select_the_default() {
+    let mut world = two_sites();
+    let all = world.json(json!({"prefix": "osd metadata"}));
+    assert_eq!(world.json(json!({"prefix": "osd metadata", "id": -1})), all);
+    world.text(&json!({
+        "prefix": "osd crush rule create-simple", "name": "simple", "root": "default", "type": "host", "mode": "",
+    }));
+    world.text(&json!({"prefix": "osd pool create", "pool": "meta", "pg_num": 4}));
+    world.text(&json!({
+        "prefix": "fs new", "fs_name": "f", "metadata": "meta", "data": "data", "force": true, "fscid": -1,
+    }));
+    assert_eq!(world.json(json!({"prefix": "fs get", "fs_name": "f"}))["id"], 1);
+}

@@ -113,13 +113,14 @@ fn new(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
 /// Returns the FSCID for a new file system.
 fn choose_fscid(round: &Round<'_>, call: &Call, force: bool) -> Result<FsId, Failure> {
     let map = current(round);
-    let Some(wanted) = call.arguments.int("fscid") else {
+    if call.arguments.has("fscid") && !force {
+        return Err(refused(Errno::EINVAL, "Pass --force to create a file system with a specific ID"));
+    }
+    // -1 is `FS_CLUSTER_ID_NONE`.
+    let Some(wanted) = call.arguments.int("fscid").filter(|id| *id != -1) else {
         let next = i32::try_from(map.next_filesystem_id);
         return next.map(FsId).map_err(|_| refused(Errno::EINVAL, "no file system IDs are left"));
     };
-    if !force {
-        return Err(refused(Errno::EINVAL, "Pass --force to create a file system with a specific ID"));
-    }
     let id = i32::try_from(wanted).ok().filter(|id| *id >= 0).map(FsId);
     let id = id.ok_or_else(|| refused(Errno::EINVAL, format!("invalid file system ID '{wanted}'")))?;
     match map.filesystems.contains_key(&id) {

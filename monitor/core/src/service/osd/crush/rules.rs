@@ -104,8 +104,8 @@ fn create_replicated(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Fai
 }
 
 fn create_simple(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
-    match call.arguments.text("mode").unwrap_or("firstn") {
-        "firstn" => add(round, call, "", false),
+    match call.arguments.text("mode").unwrap_or_default() {
+        "" | "firstn" => add(round, call, "", false),
         "indep" => add(round, call, "", true),
         mode => Err(Failure::refused(Errno::EINVAL, format!("unknown mode {mode}"))),
     }

@@ -32,7 +32,10 @@ pub(in crate::service::osd) const COMMANDS: &[Command] = &[
 
 fn metadata(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
     let form = call.arguments.format();
-    if let Some(id) = requested_osd(read, call, Errno::ENOENT)? {
+    // As in Ceph, a negative ID means all OSDs.
+    if call.arguments.int("id").is_some_and(|id| id >= 0)
+        && let Some(id) = requested_osd(read, call, Errno::ENOENT)?
+    {
         let fields = load(&read.view, id)?.ok_or_else(|| Failure::refused(Errno::ENOENT, ""))?;
         return Ok(CommandReply::output(to_json(form, &metadata_with_id(id, fields))));
     }
