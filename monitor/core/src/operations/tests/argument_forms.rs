@@ -7,6 +7,7 @@ use super::harness::World;
 use super::stretch::two_sites;
 use crate::command::table::Table;
 
+const ENOENT: i32 = -2;
 const EINVAL: i32 = -22;
 
 #[test]
@@ -81,4 +82,12 @@ fn placeholders_select_the_default() {
         "prefix": "fs new", "fs_name": "f", "metadata": "meta", "data": "data", "force": true, "fscid": -1,
     }));
     assert_eq!(world.json(json!({"prefix": "fs get", "fs_name": "f"}))["id"], 1);
+}
+
+#[test]
+fn an_empty_ancestor_does_not_mean_everywhere() {
+    let mut world = two_sites();
+    for prefix in ["osd crush rm", "osd crush unlink"] {
+        assert_eq!(world.run(&json!({"prefix": prefix, "name": "osd.0", "ancestor": ""})).code, ENOENT);
+    }
 }

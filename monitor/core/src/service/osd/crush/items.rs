@@ -192,7 +192,7 @@ fn link(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
 
 /// Returns the ancestor bucket to remove the item from, if the command names one.
 fn ancestor_arg(round: &Round<'_>, call: &Call) -> Result<Option<i32>, Failure> {
-    let Some(name) = call.arguments.text("ancestor").filter(|name| !name.is_empty()) else { return Ok(None) };
+    let Some(name) = call.arguments.text("ancestor") else { return Ok(None) };
     let text = format!("ancestor item '{name}' does not appear in the crush map");
     let found = round.next_crush().item_named(name);
     found.map(Some).ok_or_else(|| Failure::refused(Errno::ENOENT, text))
