@@ -394,7 +394,10 @@ mod tests {
             (r#"{"prefix":"mon dance"}"#, "command not known: 'mon dance'"),
             (r#"{"prefix":"config-key get"}"#, "'config-key get' needs the argument 'key'"),
             (r#"{"prefix":"config-key get","key":5}"#, "'config-key get': 'key' must be text"),
-            (r#"{"prefix":"mon set_location","name":"a","args":[]}"#, "needs the argument 'args'"),
+            (
+                r#"{"prefix":"fs authorize","filesystem":"a","entity":"client.a","caps":[]}"#,
+                "needs the argument 'caps'",
+            ),
             (r#"{"prefix":"mon set-weight","name":"a","weight":70000}"#, "it must be from 0 to 65535"),
             (r#"{"prefix":"mon set-weight","name":"a","weight":"x"}"#, "'weight' must be a whole number"),
             (r#"{"prefix":"config reset","num":-1}"#, "it must be at least 0"),

@@ -67,7 +67,7 @@ pub(crate) fn check_utf8(what: &'static str, text: &str) -> Result<(), NotUtf8> 
 pub(crate) fn check_map_strings(command: &str, arguments: &Arguments) -> Result<(), NotUtf8> {
     let added: &[&'static str] = match command {
         "fs compat" | "fs mirror peer_add" | "fs rename" | "fs set" | "mgr module enable" | "mon add"
-        | "mon learner add" => stored_names(command),
+        | "mon learner add" | "mon set_location" => stored_names(command),
         "fs new" => &["set"],
         "osd pool application set" => &["value"],
         _ => &[],

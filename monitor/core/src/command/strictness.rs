@@ -19,6 +19,8 @@ const TYPE_CHECK_ONLY: &[(&str, &str)] = &[
     ("auth caps", "caps"),
     ("log", "logtext"),
     ("log last", "num"),
+    // cephadm passes on the `crush_locations` of a service spec, whatever their characters.
+    ("mon set_location", "args"),
 ];
 
 /// Required parameters that may be absent, with their commands.

@@ -91,3 +91,13 @@ fn an_empty_ancestor_does_not_mean_everywhere() {
         assert_eq!(world.run(&json!({"prefix": prefix, "name": "osd.0", "ancestor": ""})).code, ENOENT);
     }
 }
+
+#[test]
+fn a_location_may_have_any_characters_but_is_not_empty() {
+    let mut world = World::new();
+    let set = |args: &[&str]| json!({"prefix": "mon set_location", "name": "a", "args": args});
+    assert_eq!(world.run(&set(&[])).code, EINVAL);
+    assert_eq!(world.run(&set(&["datacenter=\u{10ffe9}"])).code, EINVAL);
+    assert_eq!(world.run(&set(&["datacenter=eu:1"])).code, 0);
+    assert_eq!(world.json(json!({"prefix": "mon dump"}))["mons"][0]["crush_location"], "{datacenter=eu:1}");
+}

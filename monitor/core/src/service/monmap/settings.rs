@@ -58,6 +58,9 @@ fn set_weight(round: &mut Round<'_>, call: &Call) -> Result<Change, Failure> {
 
 fn set_location(round: &mut Round<'_>, call: &Call) -> Result<Change, Failure> {
     let location = parse_location(&call.arguments.texts("args"))?;
+    if location.is_empty() {
+        return Err(Failure::refused(Errno::EINVAL, "a location needs at least one TYPE=NAME"));
+    }
     edit_mon(round, name(call), |info| info.crush_location = location)
 }
 
