@@ -10,6 +10,7 @@ use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::{Map, Value};
 
 use super::arguments::CommandError;
+use super::lenient;
 
 /// Unique keys and their values, in the order sent. A command has three or four, so a list is faster than a map.
 #[derive(Debug, Clone, Default)]
@@ -28,7 +29,8 @@ const SMALL_OBJECT_KEYS_MAX: usize = 16;
 
 impl RawCommand {
     /// Parses a command. If a key occurs twice, the last value wins. Strings are [normalized](text::normalize), so
-    /// that caps and commands see a name as the store returns it.
+    /// that caps and commands see a name as the store returns it. As for ceph-mon, a string may have unescaped
+    /// control characters, and an object or array may end with a comma.
     ///
     /// # Errors
     /// If the text is not a JSON object.
@@ -36,7 +38,8 @@ impl RawCommand {
         if let Ok(SmallObject(listed)) = serde_json::from_str(command) {
             return Ok(Self(listed));
         }
-        match serde_json::from_str(command) {
+        let repaired = |error| serde_json::from_str(&lenient::repair_command(command)).map_err(|_| error);
+        match serde_json::from_str(command).or_else(repaired) {
             Ok(Value::Object(object)) => Ok(object.into()),
             Ok(_) => Err(CommandError::Malformed("not an object".to_owned())),
             Err(error) => Err(CommandError::Malformed(error.to_string())),
@@ -151,6 +154,18 @@ mod tests {
         assert_eq!(parse(r#"{"a": "\udbff\udfc3\udbff\udfa9"}"#), parse(r#"{"a": "é"}"#));
         assert_eq!(parse("{\"a\": [\"\u{10ffc3}\u{10ffa9}\"]}"), parse(r#"{"a": ["é"]}"#));
         assert_eq!(parse(r#"{"a": "\udbff\udfe9"}"#)["a"], "\u{10ffe9}");
+    }
+
+    #[test]
+    fn control_characters_in_strings_and_trailing_commas_are_accepted() {
+        let parse = |json: &str| RawCommand::parse(json).map(|sent| Value::Object(sent.to_json()));
+        let sent = parse("{\"a\": \"x\n\t\\\",}\\\\\",\n \"b\": [1, ],\n}").unwrap();
+        assert_eq!(sent, serde_json::json!({"a": "x\n\t\",}\\", "b": [1]}));
+        for text in
+            [r#"{"a": 1,,}"#, r#"{"a": "\q"}"#, "{\"a\": \"\\\n\"}", r#"{"a": 1 /* b */}"#, "{\"a\": \"\n"]
+        {
+            assert!(parse(text).is_err(), "{text}");
+        }
     }
 
     #[test]
