@@ -99,5 +99,5 @@ fn a_location_may_have_any_characters_but_is_not_empty() {
     assert_eq!(world.run(&set(&[])).code, EINVAL);
     assert_eq!(world.run(&set(&["datacenter=\u{10ffe9}"])).code, EINVAL);
     assert_eq!(world.run(&set(&["datacenter=eu:1"])).code, 0);
-    assert_eq!(world.json(json!({"prefix": "mon dump"}))["mons"][0]["crush_location"], "{datacenter=eu:1}");
+    assert_eq!(world.services.monmap().mons["a"].crush_location["datacenter"], "eu:1");
 }

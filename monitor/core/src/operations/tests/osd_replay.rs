@@ -64,7 +64,6 @@ const KNOWN_DIFFERENCES: &[(&[u64], &str)] = &[
     (&[46], "`node ls mds` returns an empty object; ceph-mon's empty output is invalid JSON"),
     (&[105], "`osd ls EPOCH` lists the OSDs of that epoch; ceph-mon those of the newest"),
     (&[206, 208], "16 creates an epoch for an unchanged name"),
-    (&[273], "the term from before 16"),
     (&[359], "18 reports that one plugin was loaded"),
     (&[471], "16 lists two options in another order"),
     (
