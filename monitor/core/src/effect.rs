@@ -67,7 +67,7 @@ pub enum Effect {
         peers: Vec<AddrVec>,
     },
     /// Replace the session with a peer and drop its queued messages, because the peer knows this monitor by an
-    /// earlier rank.
+    /// earlier rank, or cannot decode one of them.
     RenewPeer { peer: AddrVec },
     /// Use the connection to the active manager.
     Mgr(Box<MgrEffect>),

@@ -9,6 +9,7 @@ use mon_types::message::{Follow, Heartbeat};
 use crate::consensus::paxos::Rule;
 use crate::consensus::{Consensus, Outcome, Role};
 use crate::cx::Cx;
+use crate::effect::{Effect, Halt};
 use crate::quorum::QuorumView;
 
 /// Time until a learner asks a leader again that has not answered. A ceph-mon resets the connection at once.
@@ -31,6 +32,16 @@ impl Consensus {
         self.probe.unanswered_follow = Some((leader.clone(), cx.now.mono));
         self.following = Some(leader.clone());
         self.send_follow(cx);
+    }
+
+    /// Handles the loss of the connection to the followed leader.
+    pub(super) fn followed_leader_lost(&mut self, cx: &mut Cx<'_>, leader: &AddrVec) -> Result<(), Halt> {
+        if self.probe.unanswered_follow.is_none() {
+            return self.bootstrap(cx, "lost the leader that this learner follows");
+        }
+        // The session would resend the request at every reconnect, and a ceph-mon would reset it again.
+        cx.out.push(Effect::RenewPeer { peer: leader.clone() });
+        self.bootstrap(cx, "the leader did not answer this learner; a ceph-mon does not support learners")
     }
 
     fn send_follow(&self, cx: &mut Cx<'_>) {

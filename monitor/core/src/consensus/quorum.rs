@@ -225,11 +225,7 @@ impl Consensus {
             return self.sync_provider_lost(cx, peer);
         }
         if self.following.as_ref() == Some(peer) {
-            let why = match self.probe.unanswered_follow {
-                Some(_) => "the leader did not answer this learner; a ceph-mon does not support learners",
-                None => "lost the leader that this learner follows",
-            };
-            return self.bootstrap(cx, why);
+            return self.followed_leader_lost(cx, peer);
         }
         let rank = self.members.rank_of(peer);
         match (self.role, rank) {

@@ -184,6 +184,7 @@ fn a_learner_rarely_asks_a_ceph_mon_leader_and_follows_again_after_a_takeover() 
     c.run(ms(20_000));
     let asked: u64 = c.nodes.iter().map(|node| node.rejected_follows).sum();
     assert!((1..=20).contains(&asked), "{asked} requests in 20 s");
+    assert!(c.renewed.contains(&(3, c.leader().unwrap())), "the session would resend the request");
     restart_members(&mut c, false);
     c.run_until("the learner to follow", ms(10_000), |c| c.nodes[3].consensus().role() == Role::Learner);
 }
