@@ -57,15 +57,17 @@ pub(super) fn is_unset(desc: &CommandDesc, param: &Param, given: &RawArgument) -
 
 /// Parses a switch. ceph-mon reads most switches only when it needs them, and until then accepts any value.
 pub(super) fn parse_switch(param: &Param, value: &Value) -> Option<bool> {
+    let is_confirmation = param.name.starts_with("yes_i_");
     match value {
         Value::Bool(on) => Some(*on),
-        Value::Number(number) => number.as_u64().filter(|number| *number <= 1).map(|number| number == 1),
+        // ceph-mon never reads a number as true, so none confirms a command.
+        Value::Number(number) => (number.as_u64() == Some(0) || is_confirmation).then_some(false),
         Value::String(text) if text == "true" => Some(true),
         Value::String(text) if text == "false" || text.is_empty() => Some(false),
         // Clients before Nautilus send the flag. A weaker confirmation does not count for a stronger one.
-        Value::String(text) => text
-            .strip_prefix("--")
-            .map(|flag| !param.name.starts_with("yes_i_") || flag == param.name.replace('_', "-")),
+        Value::String(text) => {
+            text.strip_prefix("--").map(|flag| !is_confirmation || flag == param.name.replace('_', "-"))
+        }
         Value::Array(all) => all.is_empty().then_some(false),
         Value::Null | Value::Object(_) => None,
     }

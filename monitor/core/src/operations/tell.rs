@@ -131,7 +131,7 @@ impl Operations {
         let is_sure = || {
             arguments.get("yes_i_really_mean_it").is_some_and(|value| match value {
                 Value::Bool(sure) => *sure,
-                other => other.as_str().is_some_and(|text| text.starts_with("--") || text == "true"),
+                other => other.as_str().is_some_and(|text| matches!(text, "--yes-i-really-mean-it" | "true")),
             })
         };
         match words {

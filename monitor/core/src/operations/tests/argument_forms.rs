@@ -53,12 +53,13 @@ fn required_arguments_may_be_absent_only_where_that_is_harmless() {
 }
 
 #[test]
-fn a_confirmation_is_a_boolean_zero_or_one_or_its_own_flag() {
+fn only_true_or_its_own_flag_confirms_a_command() {
     for (value, expected) in [
         (json!(0), Some(false)),
         (json!([]), Some(false)),
-        (json!(1), Some(true)),
-        (json!(2), None),
+        (json!(1), Some(false)),
+        (json!(true), Some(true)),
+        (json!("yes"), None),
         (json!("--yes-i-really-really-mean-it"), Some(true)),
         (json!("--yes-i-really-mean-it"), Some(false)),
     ] {
