@@ -10,21 +10,26 @@ pub(crate) fn parse<T: DeserializeOwned>(text: &[u8]) -> serde_json::Result<T> {
 }
 
 /// Repairs a command that a program has pasted together: escapes control characters in strings, and removes trailing
-/// commas. Comments stay errors, because the manager parses a forwarded command again, and must not read other
-/// arguments than those whose caps were checked.
+/// commas. Comments stay errors, as in ceph-mon's commands.
 pub(super) fn repair_command(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
     let (mut is_in_string, mut is_escaped) = (false, false);
     for (at, letter) in text.char_indices() {
         match letter {
             '\0'..='\x1f' if is_in_string && !is_escaped => _ = write!(out, "\\u{:04x}", u32::from(letter)),
-            ',' if !is_in_string && text[at + 1..].trim_ascii_start().starts_with(['}', ']']) => {}
+            ',' if !is_in_string && is_trailing_comma(text, at) => {}
             _ => out.push(letter),
         }
         is_in_string ^= letter == '"' && !is_escaped;
         is_escaped = is_in_string && letter == '\\' && !is_escaped;
     }
     out
+}
+
+/// Whether the comma at this position follows the last member of an object or array.
+fn is_trailing_comma(text: &str, at: usize) -> bool {
+    text[at + 1..].trim_ascii_start().starts_with(['}', ']'])
+        && !text[..at].trim_ascii_end().ends_with(['{', '['])
 }
 
 /// Replaces comments and trailing commas by spaces, so that positions in errors stay right.

@@ -161,9 +161,14 @@ mod tests {
         let parse = |json: &str| RawCommand::parse(json).map(|sent| Value::Object(sent.to_json()));
         let sent = parse("{\"a\": \"x\n\t\\\",}\\\\\",\n \"b\": [1, ],\n}").unwrap();
         assert_eq!(sent, serde_json::json!({"a": "x\n\t\",}\\", "b": [1]}));
-        for text in
-            [r#"{"a": 1,,}"#, r#"{"a": "\q"}"#, "{\"a\": \"\\\n\"}", r#"{"a": 1 /* b */}"#, "{\"a\": \"\n"]
-        {
+        for text in [
+            r#"{"a": 1,,}"#,
+            r#"{"a": [ ,]}"#,
+            r#"{"a": "\q"}"#,
+            "{\"a\": \"\\\n\"}",
+            r#"{"a": 1 /* b */}"#,
+            "{\"a\": \"\n",
+        ] {
             assert!(parse(text).is_err(), "{text}");
         }
     }

@@ -10,12 +10,12 @@
 use std::fmt::Display;
 
 use mon_types::message::Message;
-use serde_json::Value;
 
 use super::Operations;
 use super::audit::redact;
 use super::operation::{Operation, Origin};
 use crate::command::limits::{ERROR_BYTES_MAX, command_bytes};
+use crate::command::raw::RawCommand;
 use crate::cx::Cx;
 use crate::effect::Level;
 use crate::service::request::Answer;
@@ -71,8 +71,8 @@ fn command_text(operation: &Operation) -> String {
     if let Some(call) = &operation.call {
         return redact(call, &sent);
     }
-    let object: Option<Value> = serde_json::from_str(&sent).ok();
-    let name = object.as_ref().and_then(|object| object["prefix"].as_str()).unwrap_or("not a command");
+    let sent = RawCommand::parse(&sent).unwrap_or_default();
+    let name = sent.prefix().unwrap_or("not a command");
     name.chars().take(NAME_MAX).flat_map(char::escape_default).collect()
 }
 

@@ -8,6 +8,7 @@ use mon_types::encode::Encode;
 use mon_types::message::Message;
 
 use super::pending_bytes::Reservation;
+use crate::command::limits::command_bytes;
 use crate::event::{RequestId, SessionId};
 use crate::service::request::{Call, Requester};
 
@@ -69,9 +70,7 @@ impl Operation {
     /// Returns the size of the input in bytes.
     pub(super) fn size_bytes(&self) -> usize {
         match &self.message {
-            Message::MonCommand(command) => {
-                command.input.len() + command.cmd.iter().map(String::len).sum::<usize>()
-            }
+            Message::MonCommand(command) => command.input.len() + command_bytes(&command.cmd),
             Message::Log(log) => log.entries.iter().map(|entry| entry.message.len()).sum(),
             Message::MonMgrReport(report) => report.digest.len() + report.service_map.len(),
             Message::Subscribe(subscribe) => {
