@@ -6,7 +6,7 @@
 use serde_json::Value;
 
 use super::raw::RawArgument;
-use super::signature::{Kind, Param};
+use super::signature::Param;
 use super::table::CommandDesc;
 
 /// Modules whose arguments are checked by type only. Their handlers validate the values, as in ceph-mon, and return
@@ -50,9 +50,9 @@ pub(super) fn is_required(desc: &CommandDesc, param: &Param) -> bool {
     param.required && !is_osd_list && !is_listed(MAY_BE_ABSENT, desc, param)
 }
 
-/// Whether a value counts as absent: null, or an empty string for the OSD of a query.
+/// Whether a value counts as absent: null, or an empty string for the OSD of `osd metadata`.
 pub(super) fn is_unset(desc: &CommandDesc, param: &Param, given: &RawArgument) -> bool {
-    given.is_null() || (param.kind == Kind::Osd && is_query(desc) && given.as_str() == Some(""))
+    given.is_null() || (given.as_str() == Some("") && is_listed(&[("osd metadata", "id")], desc, param))
 }
 
 /// Parses a switch. ceph-mon reads most switches only when it needs them, and until then accepts any value.

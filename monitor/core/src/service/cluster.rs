@@ -18,7 +18,7 @@ use serde_json::{Map, Value, json};
 use super::command::{Command, Xml, consensus_command, long_read, read};
 use super::handler::Handler;
 use super::monmap::metadata::{counts, last_metadata};
-use super::request::{Call, Failure};
+use super::request::{Call, Errno, Failure};
 use super::{LocalContext, Read, Service, fs, mgr, mgrstat, osd, topic};
 use crate::command::arguments::Format;
 use crate::command::format;
@@ -162,7 +162,7 @@ fn nodes(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
         // As in ceph-mon, the `mds` key appears only if there is an MDS.
         "all" if mdss == json!({}) => json!({ "mon": mons, "osd": osds, "mgr": mgrs }),
         "all" => json!({ "mon": mons, "osd": osds, "mds": mdss, "mgr": mgrs }),
-        _ => json!({}),
+        _ => return Err(Failure::refused(Errno::EINVAL, "'type' must be one of all, osd, mon, mds, mgr")),
     };
     Ok(CommandReply::output(format::json(call.arguments.format(), &shown)))
 }

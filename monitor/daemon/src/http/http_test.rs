@@ -221,7 +221,7 @@ async fn list_limits_are_capped() {
         let last = asked.borrow().last().cloned().unwrap();
         assert!(last.contains(&format!("\"num\":{lines},")), "{query}: {last}");
     }
-    for query in ["lines=0", "lines=-1", "lines=99999999999999999999"] {
+    for query in ["lines=0", "lines=-1", "lines=99999999999999999999", "channel=audti"] {
         let reply = get(&core, &format!("/v1/log?{query}")).await;
         assert_eq!(reply.status, StatusCode::BAD_REQUEST, "{query}: {}", reply.text());
     }

@@ -47,6 +47,8 @@ fn required_arguments_may_be_absent_only_where_that_is_harmless() {
         json!({"prefix": "auth caps", "entity": "client.admin"}),
         json!({"prefix": "osd pool mksnap", "pool": "data"}),
         json!({"prefix": "mds ok-to-stop"}),
+        json!({"prefix": "osd info", "id": ""}),
+        json!({"prefix": "node ls", "type": ""}),
     ] {
         assert_eq!(world.run(&command).code, EINVAL, "{command}");
     }

@@ -8,7 +8,7 @@ use mon_types::log::{CHANNEL_AUDIT, CHANNEL_CLUSTER, LogEntry, LogSummary};
 
 /// Number of channels from which no new one is created. Ceph needs at most one for each manager module.
 const CHANNELS_MAX: usize = 256;
-/// The channels that `log last` can name. They are created regardless of the limit.
+/// The channels that the `ceph` CLI accepts for `log last`. They are created regardless of the limit.
 const STANDARD: [&str; 3] = [CHANNEL_CLUSTER, CHANNEL_AUDIT, "cephadm"];
 
 /// The channels of the committed log and of this round.

@@ -19,7 +19,7 @@ pub(super) const COMMANDS: &[Command] = &[
 ];
 
 fn last(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
-    // As in Ceph, a negative number means all entries.
+    // A negative number means all entries, as for one channel in Ceph 18.
     let count =
         call.arguments.int("num").map_or(LAST_DEFAULT, |num| usize::try_from(num).unwrap_or(usize::MAX));
     let level = parse_level(call.arguments.text("level").unwrap_or("info"))?;

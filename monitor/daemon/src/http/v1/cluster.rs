@@ -104,6 +104,13 @@ pub(super) async fn log(
         command["level"] = level.into();
     }
     if let Some(channel) = query.channel {
+        // `log last` accepts any channel, so a misspelled one would look like an empty log.
+        if !["cluster", "audit", "cephadm", "*"].contains(&channel.as_str()) {
+            return Err(Problem::new(
+                StatusCode::BAD_REQUEST,
+                "channel must be one of cluster, audit, cephadm, *",
+            ));
+        }
         command["channel"] = channel.into();
     }
     command_json(&state, command).await.map(Json)
