@@ -36,12 +36,16 @@ impl Consensus {
 
     /// Handles the loss of the connection to the followed leader.
     pub(super) fn followed_leader_lost(&mut self, cx: &mut Cx<'_>, leader: &AddrVec) -> Result<(), Halt> {
-        if self.probe.unanswered_follow.is_none() {
-            return self.bootstrap(cx, "lost the leader that this learner follows");
-        }
-        // The session would resend the request at every reconnect, and a ceph-mon would reset it again.
+        // The session would resend a queued request at every reconnect. The leader may be a ceph-mon, now or after
+        // its restart, and would reset the connection each time.
         cx.out.push(Effect::RenewPeer { peer: leader.clone() });
-        self.bootstrap(cx, "the leader did not answer this learner; a ceph-mon does not support learners")
+        let why = match self.probe.unanswered_follow {
+            Some(_) => {
+                "the leader did not answer this learner; if it is a ceph-mon, it does not support learners"
+            }
+            None => "lost the leader that this learner follows",
+        };
+        self.bootstrap(cx, why)
     }
 
     fn send_follow(&self, cx: &mut Cx<'_>) {
