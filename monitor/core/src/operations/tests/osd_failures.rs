@@ -119,6 +119,22 @@ fn a_leader_that_is_elected_again_still_knows_the_reports() {
     assert_eq!(up(&world), [0, 1, 2]);
 }
 
+/// After a netsplit, the OSDs of the site that was marked down report the other site before they learn that.
+#[test]
+fn reports_of_osds_that_have_booted_since_do_not_count_after_an_election() {
+    let mut world = two_sites();
+    let late = [0, 1].map(|by| (world.open_session(by + 1, &format!("osd.{by}"), "allow profile osd"), by));
+    let report = report(&world, 3, FailureFlags::FAILED);
+    assert_eq!(world.run(&json!({"prefix": "osd down", "ids": ["0", "1"]})).code, 0);
+    for (session, by) in late {
+        world.client_send(session, 0, report.clone());
+        boot(&mut world, by as i32);
+    }
+    world.lose_quorum();
+    world.form_quorum();
+    assert_eq!(up(&world), [0, 1, 2, 3]);
+}
+
 #[test]
 fn a_new_leader_is_sent_the_reports_that_were_not_canceled() {
     let mut world = two_sites();

@@ -86,7 +86,10 @@ pub(in crate::service::osd) fn handle_failure(
         }
         return nothing;
     }
-    if !can_mark_down(round, target) {
+    // Monitors send reports again after an election. An OSD that was down meanwhile has forgotten its own, and would
+    // never cancel them.
+    let is_from_before_boot = map.osd(reporter).is_some_and(|osd| osd.info.up_from > message.epoch);
+    if is_from_before_boot || !can_mark_down(round, target) {
         return nothing;
     }
     if message.flags.contains(FailureFlags::IMMEDIATE) {
