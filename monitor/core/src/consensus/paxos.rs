@@ -48,7 +48,7 @@ use collect::Collect;
 use follower::Followers;
 use heartbeats::Heartbeats;
 use lease::Lease;
-use lease_wait::{LastWait, LeaseHolders, Phase1Result};
+use lease_wait::{LastWait, LeaseHolders, Phase1Result, TermLeases};
 use log::Log;
 use read_index::Reads;
 use requirement::Requirement;
@@ -90,6 +90,7 @@ pub(crate) struct Paxos {
     lease: Lease,
     lease_holders: LeaseHolders,
     last_lease_wait: Option<LastWait>,
+    term_leases: Option<TermLeases>,
     /// The encoded `FeatureMap` of this monitor's sessions, for lease acknowledgements.
     pub(super) feature_map: Bytes,
     reads: Reads,
@@ -171,6 +172,7 @@ impl Paxos {
             lease: Lease::default(),
             lease_holders: LeaseHolders::default(),
             last_lease_wait: None,
+            term_leases: None,
             feature_map: Bytes::new(),
             reads: Reads::default(),
             heartbeats: Heartbeats::default(),
@@ -299,7 +301,7 @@ impl Paxos {
         readers: BTreeSet<AddrVec>,
     ) -> Result<(), Halt> {
         self.stop();
-        self.lease_holders = LeaseHolders::new(readers);
+        self.start_term_leases(cx.now.mono, &term, readers);
         self.heartbeats.start(cx.now.mono, term.others().map(|(rank, _)| rank));
         self.term = Some(term);
         self.first_value_extra = first_value_extra;
@@ -311,6 +313,7 @@ impl Paxos {
         self.stop();
         self.heartbeats.start(cx.now.mono, std::iter::empty());
         self.lease.follow(cx.now.mono, &self.config);
+        self.start_term_leases(cx.now.mono, &term, BTreeSet::new());
         self.term = Some(term);
         self.phase = Phase::Following;
     }
@@ -336,6 +339,7 @@ impl Paxos {
         let from_leader = rank == Some(term.leader) && !leading;
         if from_leader {
             self.heartbeats.record_leader_message(cx.now.mono);
+            self.record_ack(cx.now.mono);
         }
         match (m.op, rank) {
             (PaxosOp::Collect, _) if from_leader => self.handle_collect(cx, from, &m),
@@ -362,6 +366,8 @@ impl Paxos {
                 break;
             }
             self.writes.pop_front();
+            // A promise or an accept leaves now.
+            self.record_ack(cx.now.mono);
             match what {
                 Write::Promise(pn) => self.self_promised(cx, pn)?,
                 Write::Accept(version, pn) => self.self_accepted(cx, version, pn)?,

@@ -13,8 +13,12 @@ fn config() -> Config {
 }
 
 fn up(seed: u64) -> Cluster {
-    let mut c = Cluster::new(seed, 3, 3, &config());
-    for node in 0..3 {
+    up_with(seed, 3)
+}
+
+fn up_with(seed: u64, size: usize) -> Cluster {
+    let mut c = Cluster::new(seed, size, size, &config());
+    for node in 0..size {
         c.start(node);
     }
     wait_for_stable_quorum(&mut c);
@@ -24,7 +28,9 @@ fn up(seed: u64) -> Cluster {
 /// Waits for a stable quorum. The first value is a monmap, which triggers another election under the ceph-mon rule.
 pub(crate) fn wait_for_stable_quorum(c: &mut Cluster) {
     for _ in 0..2 {
-        c.run_until("a quorum", ms(20_000), |c| c.quorum_size() == 3);
+        c.run_until("a quorum", ms(20_000), |c| {
+            c.quorum_size() == c.nodes.iter().filter(|node| node.is_running()).count()
+        });
         c.write();
         c.run(ms(1000));
     }
@@ -76,20 +82,80 @@ fn successors_of_a_leader_that_is_cut_off_commit_nothing_while_it_may_read() {
     let leads =
         |c: &Cluster, node: usize| c.nodes[node].consensus().view().is_some_and(|view| view.is_leader);
     let cut_off = (0..3).find(|node| leads(&c, *node)).unwrap();
+    // The commit is followed by a lease, which is the last one that is acked.
+    let leased = c.time;
+    c.write();
+    c.run(ms(50));
     c.isolate(cut_off);
     let successor = |c: &Cluster| (0..3).find(|node| *node != cut_off && leads(c, *node));
     c.run_until("a successor", ms(30_000), |c| successor(c).is_some());
-    let (successor, elected, before) = (successor(&c).unwrap(), c.time, c.oracle.acked_count());
+    let (successor, before) = (successor(&c).unwrap(), c.oracle.acked_count());
     while c.oracle.acked_count() == before {
-        assert!(c.time < elected + ms(60_000), "{}", c.describe());
+        // ceph-mon takes 15 s: the lease timeout and the election timeout.
+        assert!(c.time < leased + ms(15_000), "{}", c.describe());
         c.propose_at(successor);
         c.run(ms(10));
     }
     assert!(
-        c.time >= elected + config.lease_renew_interval + config.lease_ack_timeout + config.lease,
+        c.time >= leased + config.lease_renew_interval + config.lease_ack_timeout,
         "{:?}",
-        c.time - elected
+        c.time - leased
     );
+}
+
+/// Its peon reads for one lease longer.
+#[test]
+fn successors_wait_for_a_peon_that_is_cut_off_with_the_leader() {
+    let mut c = up_with(3, 5);
+    let (config, leased) = (config(), c.time);
+    c.write();
+    c.run(ms(50));
+    [0, 1].into_iter().for_each(|old| (2..5).for_each(|other| c.cut(old, other)));
+    let before = c.oracle.acked_count();
+    while c.oracle.acked_count() == before {
+        assert!(c.time < leased + ms(19_000), "{}", c.describe());
+        c.propose_at(2);
+        c.read_at(1);
+        c.run(ms(10));
+    }
+    assert!(c.time >= leased + config.lease_renew_interval + config.lease_ack_timeout + config.lease);
+}
+
+/// ceph-mon takes 15 s: the accept timeout and the election timeout.
+#[test]
+fn a_leader_does_not_wait_for_a_lease_that_has_expired_by_the_time_of_the_election() {
+    let mut c = up(3);
+    c.isolate(2);
+    let (cut, before) = (c.time, c.oracle.acked_count());
+    while c.oracle.acked_count() == before {
+        assert!(c.time < cut + ms(12_000), "{}", c.describe());
+        c.propose_at(0);
+        c.read_at(2);
+        c.run(ms(10));
+    }
+    c.heal_and_check();
+}
+
+#[test]
+fn a_leader_that_loses_a_member_during_its_wait_grants_no_leases_after_it() {
+    let mut c = up_with(3, 5);
+    // After a restart the leader does not know when the leases expire.
+    [3, 4].into_iter().for_each(|node| c.isolate(node));
+    c.kill(0);
+    c.start(0);
+    let leads = |c: &Cluster| c.nodes[0].consensus().view().is_some_and(|view| view.is_leader);
+    c.run_until("a quorum of three", ms(20_000), leads);
+    c.run(ms(100));
+    // Node 2 changes sides, and nodes 0 and 1 stay together.
+    [0, 1].into_iter().for_each(|node| c.cut(node, 2));
+    [(2, 3), (2, 4), (3, 4)].into_iter().for_each(|(one, other)| c.restore_link(one, other));
+    let before = c.oracle.acked_count();
+    for _ in 0..6000 {
+        (2..5).for_each(|node| _ = c.propose_at(node));
+        c.read_at(1);
+        c.run(ms(10));
+    }
+    assert!(c.oracle.acked_count() > before);
 }
 
 /// The elections follow each other faster than a lease expires (simulator, `monitor` seed 1246).

@@ -77,19 +77,28 @@ impl Paxos {
         self.lease.overlaps = self.lease.ack_deadline.is_some();
         self.lease.given_at = now;
         self.lease.renew_at = now + self.config.lease_renew_interval;
-        if self.lease.ack_deadline.is_none() {
-            self.lease.ack_deadline = Some(now + self.config.lease_ack_timeout);
+        self.expect_lease_acks(now);
+        if let Some(leases) = &mut self.term_leases {
+            // A lease may be delayed on its way, and a ceph-mon peon measures it by its own wall clock.
+            leases.granted_until = leases.granted_until.max(now + self.config.lease * 2);
         }
-        self.lease.acked = self.term.iter().filter_map(|term| term.me).collect();
         self.broadcast(cx, &m, None);
         // A lone leader receives no other acks.
         self.note_acked(cx);
         self.release_leased_reads(cx);
     }
 
+    /// Starts to collect the acks of a lease that was just sent.
+    pub(super) fn expect_lease_acks(&mut self, now: Duration) {
+        self.lease.ack_deadline.get_or_insert(now + self.config.lease_ack_timeout);
+        self.lease.acked = self.term.iter().filter_map(|term| term.me).collect();
+    }
+
     /// Handles a lease ack on the leader. Once all peons have acked, the leader may read for as long as they may.
     pub(super) fn handle_lease_ack(&mut self, cx: &mut Cx<'_>, from: Rank, m: &MMonPaxos) {
-        if m.last_committed != self.log.last() || !matches!(self.phase, Phase::Active) {
+        if m.last_committed != self.log.last()
+            || !matches!(self.phase, Phase::Active | Phase::AwaitingLeases(_))
+        {
             return;
         }
         self.lease.acked.insert(from);
@@ -99,6 +108,9 @@ impl Paxos {
     fn note_acked(&mut self, cx: &mut Cx<'_>) {
         if self.term.as_ref().is_some_and(|term| self.lease.acked.is_superset(&term.quorum)) {
             self.lease.ack_deadline = None;
+            if matches!(self.phase, Phase::AwaitingLeases(_)) {
+                return;
+            }
             // An ack does not identify its lease. If the lease was renewed before all peons had replied, the ack
             // may be for the previous one.
             let doubt = if self.lease.overlaps { self.config.lease_renew_interval } else { Duration::ZERO };
@@ -138,8 +150,8 @@ impl Paxos {
             Phase::Proposing(p) if now >= p.since + self.config.accept_timeout => {
                 self.bootstrap("timed out waiting for a peon's accept");
             }
-            Phase::Active => self.check_lease(cx),
-            Phase::Recovering(_) | Phase::AwaitingLeases(_) | Phase::Proposing(_) | Phase::Applying => {
+            Phase::Active | Phase::AwaitingLeases(_) => self.check_lease(cx),
+            Phase::Recovering(_) | Phase::Proposing(_) | Phase::Applying => {
                 // Leases are suspended while a value is in flight, and restart afterwards.
                 self.lease.ack_deadline = None;
             }
@@ -154,7 +166,7 @@ impl Paxos {
             self.bootstrap("timed out waiting for a peon's lease ack");
             return;
         }
-        if now >= self.lease.renew_at {
+        if now >= self.lease.renew_at && matches!(self.phase, Phase::Active) {
             self.extend_lease(cx);
         }
     }
@@ -181,7 +193,8 @@ impl Paxos {
             Phase::Recovering(c) => Some(c.since + self.config.accept_timeout),
             Phase::Proposing(p) => Some(p.since + self.config.accept_timeout),
             Phase::Active => Some(self.lease.ack_deadline.unwrap_or(Duration::MAX).min(self.lease.renew_at)),
-            Phase::AwaitingLeases(_) | Phase::Applying | Phase::Idle | Phase::Following => None,
+            Phase::AwaitingLeases(_) => self.lease.ack_deadline,
+            Phase::Applying | Phase::Idle | Phase::Following => None,
         }
     }
 }

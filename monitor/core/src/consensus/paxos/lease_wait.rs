@@ -6,8 +6,12 @@
 //!
 //! A leader that is reelected in the next epoch continues its wait, because no quorum fits in between. Otherwise a
 //! member that calls an election every few seconds would prevent all commits.
+//!
+//! For the same reason, a leader that was in the quorum of the epoch before knows when its leases expire: no lease
+//! is granted for long without every member's ack. A member that went silent was detected only after 10 s, so most
+//! of its lease has usually passed by then.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use mon_types::addr::AddrVec;
@@ -15,7 +19,7 @@ use mon_types::id::{Epoch, Pn};
 use mon_types::message::PaxosOp;
 
 use super::log::Uncommitted;
-use super::{Paxos, Phase, Rule};
+use super::{Paxos, Phase, Rule, Term};
 use crate::bug::{self, Bug};
 use crate::cx::Cx;
 use crate::effect::{Halt, Level};
@@ -24,6 +28,8 @@ use crate::effect::{Halt, Level};
 #[derive(Debug, Clone, Default)]
 pub(super) struct LeaseHolders {
     holders: BTreeSet<AddrVec>,
+    /// When their leases expire, if the previous term shows that.
+    expiries: BTreeMap<AddrVec, Duration>,
     /// When the wait started.
     since: Option<Duration>,
     /// When the next keepalive to ceph-mon peons is due.
@@ -40,6 +46,19 @@ pub(super) struct LastWait {
     since: Duration,
 }
 
+/// What the current term, or else the last one, shows about leases.
+#[derive(Debug, Clone)]
+pub(super) struct TermLeases {
+    term: Term,
+    started: Duration,
+    /// On the leader: when the leases that it has granted expire.
+    pub(super) granted_until: Duration,
+    /// On a peon: when it last sent a reply that lets the leader renew leases.
+    acked_at: Duration,
+    /// Members that have reported that they left the quorum.
+    departed: BTreeSet<AddrVec>,
+}
+
 /// The result of phase 1.
 #[derive(Debug, Clone)]
 pub(super) struct Phase1Result {
@@ -48,17 +67,63 @@ pub(super) struct Phase1Result {
     pub(super) best: Option<Uncommitted>,
 }
 
-impl LeaseHolders {
-    pub(super) fn new(who: BTreeSet<AddrVec>) -> Self {
-        Self { holders: who, ..Self::default() }
-    }
-}
-
 impl Paxos {
+    /// Starts the lease records of a term. `holders` are the monitors that its leader must wait for.
+    pub(super) fn start_term_leases(&mut self, now: Duration, term: &Term, holders: BTreeSet<AddrVec>) {
+        let previous = self.term_leases.take().filter(|previous| {
+            previous.term.epoch.next().next() == term.epoch && previous.term.addrs == term.addrs
+        });
+        let expiry = |holder: &AddrVec| Some((holder.clone(), self.lease_expiry(previous.as_ref()?, holder)));
+        let expiries = holders.iter().filter_map(expiry).collect();
+        self.lease_holders = LeaseHolders { holders, expiries, ..LeaseHolders::default() };
+        self.term_leases = term.me.map(|_| TermLeases {
+            term: term.clone(),
+            started: now,
+            granted_until: now,
+            acked_at: now,
+            departed: BTreeSet::new(),
+        });
+    }
+
+    /// Returns when a monitor stops reading under a lease of the `previous` term or an earlier one.
+    fn lease_expiry(&self, previous: &TermLeases, holder: &AddrVec) -> Duration {
+        let TermLeases { term, started, granted_until, acked_at, departed } = previous;
+        let longest = self.config.old_lease_max();
+        let rank = term.rank_of(holder).filter(|rank| term.quorum.contains(rank));
+        match rank {
+            None => *started + longest,
+            // A member dropped its earlier lease when it voted.
+            Some(_) if term.rule == Rule::Majority || departed.contains(holder) => *started,
+            Some(_) if term.is_leader() => *granted_until,
+            // A leader stops reading when it misses the acks. Its peons keep their last lease.
+            Some(rank) if rank == term.leader => *acked_at + longest.saturating_sub(self.config.lease),
+            Some(_) => *acked_at + longest,
+        }
+    }
+
+    /// Records a reply that may let the leader renew leases.
+    pub(super) fn record_ack(&mut self, now: Duration) {
+        if let Some(leases) = &mut self.term_leases {
+            leases.acked_at = now;
+        }
+    }
+
+    /// Records that a peer has left the quorum. Only between the leader and a peon is that report known to be newer
+    /// than the election.
+    pub(crate) fn peer_departed(&mut self, peer: &AddrVec) {
+        let is_ordered =
+            |leases: &&mut TermLeases| leases.term.is_leader() || leases.term.leader_addrs() == Some(peer);
+        if let Some(leases) = self.term_leases.as_mut().filter(is_ordered) {
+            leases.departed.insert(peer.clone());
+        }
+    }
+
     /// Continues with the result of phase 1, now or once the old leases have expired.
     pub(super) fn await_leases(&mut self, cx: &mut Cx<'_>, found: Phase1Result) -> Result<(), Halt> {
         let now = cx.now.mono;
-        if self.lease_holders.holders.is_empty() || bug::is_on(Bug::OldLeasesIgnored) {
+        let LeaseHolders { holders, expiries, .. } = &self.lease_holders;
+        let has_expired = |holder| expiries.get(holder).is_some_and(|expiry| *expiry <= now);
+        if holders.iter().all(has_expired) || bug::is_on(Bug::OldLeasesIgnored) {
             return self.finish_recovery(cx, found);
         }
         if self.lease_holders.since.is_none() {
@@ -100,9 +165,9 @@ impl Paxos {
     }
 
     pub(super) fn tick_lease_wait(&mut self, cx: &mut Cx<'_>) -> Result<(), Halt> {
-        let Some(since) = self.lease_wait_since() else { return Ok(()) };
+        let Some(end) = self.lease_wait_end() else { return Ok(()) };
         let now = cx.now.mono;
-        if self.lease_holders.holders.is_empty() || now >= since + self.longest_lease() {
+        if now >= end {
             self.lease_holders.holders.clear();
             let Phase::AwaitingLeases(found) = std::mem::replace(&mut self.phase, Phase::Applying) else {
                 return Ok(());
@@ -117,17 +182,26 @@ impl Paxos {
             // still counts (`Paxos::handle_lease` resets the timeout regardless of the timestamp).
             if let Some(ended) = self.message(cx, PaxosOp::Lease) {
                 self.broadcast(cx, &ended, None);
+                // Otherwise this leader would grant leases after the wait, long after it has lost a member.
+                self.expect_lease_acks(now);
             }
         }
         Ok(())
     }
 
-    fn longest_lease(&self) -> Duration {
-        if bug::is_on(Bug::LeaseByWallClock) { self.config.lease } else { self.config.old_lease_max() }
+    /// Returns when the last lease expires, if the wait is in progress.
+    fn lease_wait_end(&self) -> Option<Duration> {
+        let since = self.lease_wait_since()?;
+        let longest =
+            if bug::is_on(Bug::LeaseByWallClock) { self.config.lease } else { self.config.old_lease_max() };
+        let LeaseHolders { holders, expiries, .. } = &self.lease_holders;
+        let end =
+            |holder| expiries.get(holder).map_or(since + longest, |expiry| (since + longest).min(*expiry));
+        Some(holders.iter().map(end).max().unwrap_or(since))
     }
 
     pub(super) fn lease_wait_deadline(&self) -> Option<Duration> {
-        let end = self.lease_wait_since()? + self.longest_lease();
+        let end = self.lease_wait_end()?;
         let is_mixed = self.term.as_ref()?.rule == Rule::CephMon;
         Some(if is_mixed { end.min(self.lease_holders.next_keepalive) } else { end })
     }
