@@ -148,6 +148,9 @@ bugs! {
     RefusalForgotten,
     /// `operations/forward.rs`: the reply to a forwarded command goes to the client that has waited longest.
     RoutedToAnother,
+    /// `operations/held_replies.rs`: a peon relays the leader's reply before it has applied the commit. Manager
+    /// modules lost updates this way.
+    ReplyBeforeUpdate,
     /// `operations/parse_and_authorize.rs`: the peon leaves the caps check to the leader, and the leader assumes
     /// that the peon did it.
     CapsUncheckedOnForward,
@@ -229,6 +232,10 @@ bugs! {
     OneRefusalProvesDeath,
     /// `consensus/disks.rs`: timeouts do not grow with disk sync latency.
     SlowDisksTimeOut,
+    /// `consensus/hung_disk.rs`: a member whose disk is hung stays in the quorum.
+    HungDiskStays,
+    /// `consensus/netsplit.rs`: a leader stays although another member reaches more monitors.
+    NetsplitKeepsLeader,
     /// `paxos/collect.rs`: a proposal number that was promised to one leader is also promised to the next.
     PromisedTwice,
     /// `operations/reply_cache.rs`: only the newest segment is searched for results.
@@ -259,6 +266,7 @@ impl Bug {
                 | Self::PackedResultsIgnored
                 | Self::RefusalForgotten
                 | Self::RoutedToAnother
+                | Self::ReplyBeforeUpdate
                 | Self::CapsUncheckedOnForward
                 | Self::FullDiskIgnored
                 | Self::ReadUnconfirmed

@@ -40,8 +40,8 @@ pub struct Config {
     /// Time without a response after which a peer counts as dead. Default 2 s (`mon_elector_ping_timeout`).
     pub ping_timeout: Duration,
 
-    /// The longest disk sync that elections and heartbeats wait for; 0 keeps timeouts fixed, whatever the
-    /// disk and network latencies. Default 5 s.
+    /// The longest disk sync that elections and heartbeats wait for. A disk that takes longer is hung. 0 keeps
+    /// timeouts fixed, whatever the disk and network latencies. Default 5 s.
     pub sync_time_max: Duration,
     /// Sustained sync latency at which a disk counts as slow. Default 500 ms.
     pub sync_time_warn: Duration,

@@ -15,10 +15,12 @@ mod disks;
 mod divergence;
 mod election;
 mod election_cause;
+mod hung_disk;
 mod learner;
 mod leaving;
 mod members;
 mod membership;
+mod netsplit;
 mod old_leases;
 mod paxos;
 mod peer_liveness;
@@ -85,6 +87,8 @@ pub struct Consensus {
     pub(crate) elector: Elector,
     pub(crate) liveness: Liveness,
     pub(crate) disks: disks::Disks,
+    pub(crate) hung_disk: hung_disk::HungDisk,
+    pub(crate) netsplit: netsplit::Netsplit,
     pub(crate) round_trips: round_trips::RoundTrips,
     pub(crate) reelection: Option<reelection::Reelection>,
     pub(crate) probe: Probe,
@@ -147,6 +151,8 @@ impl Consensus {
             foreign_monitors: BTreeSet::new(),
             liveness: Liveness::new(config.ping_timeout),
             disks: disks::Disks::default(),
+            hung_disk: hung_disk::HungDisk::default(),
+            netsplit: netsplit::Netsplit::default(),
             round_trips: round_trips::RoundTrips::default(),
             reelection: None,
             probe: Probe::default(),
@@ -244,6 +250,7 @@ impl Consensus {
         self.paxos.persisted(cx, id)?;
         self.sync_persisted(cx, id)?;
         self.handover_persisted(cx, id)?;
+        self.write_completed(cx, id)?;
         self.run_until_idle(cx)
     }
 
@@ -335,6 +342,12 @@ impl Consensus {
     #[must_use]
     pub fn last_committed(&self) -> Version {
         self.paxos.last_committed()
+    }
+
+    /// Returns the newest version that the store view shows.
+    #[must_use]
+    pub fn last_applied(&self) -> Version {
+        self.paxos.applied()
     }
 
     /// Returns the version that this leader has proposed and that is not yet chosen.
@@ -429,6 +442,7 @@ impl Consensus {
             let election = self.elector.take_events();
             if paxos.is_empty() && election.is_empty() {
                 self.adapt_timeouts(cx);
+                self.watch_writes(cx);
                 return Ok(());
             }
             for event in paxos {

@@ -181,6 +181,12 @@ impl Effects {
         id
     }
 
+    /// Returns the newest write.
+    #[must_use]
+    pub fn last_write(&self) -> WriteId {
+        self.last_write
+    }
+
     /// Returns the newest write that requested a sync.
     #[must_use]
     pub fn last_sync(&self) -> WriteId {

@@ -73,6 +73,8 @@ pub enum Event {
     Admin { request: RequestId, command: AdminCommand },
     /// A new measurement of the usage of the store's disk.
     Disk(DiskUse),
+    /// Whether a job's read of the store is overdue. It is sent when that changes.
+    ReadsHung(bool),
     /// The settings have changed.
     Settings(Box<Config>),
     /// Shutdown was requested. The monitor hands over its leadership and halts.

@@ -29,7 +29,7 @@ use crate::cx::Cx;
 use crate::effect::{Effect, Effects, Halt, Level};
 use crate::event::Event;
 use crate::now::Now;
-use crate::operations::Operations;
+use crate::operations::{LogPosition, Operations};
 use crate::service::command::help;
 
 /// Returns the command table of a release as a leader shares it with its quorum, with moncluster's help texts.
@@ -171,6 +171,7 @@ fn route(
             operations.set_disk_usage(cx, disk);
             consensus.set_disk_full(cx, operations.is_disk_full())
         }
+        Event::ReadsHung(is_hung) => consensus.set_reads_hung(cx, is_hung),
         Event::Settings(config) => {
             consensus.set_config(cx, &config);
             operations.set_config(cx, &config);
@@ -208,6 +209,9 @@ fn run_until_idle(
 ) -> Result<(), Halt> {
     loop {
         let outcomes = consensus.take_outcomes();
+        // The outcomes make the services load everything that the store has.
+        let (committed, applied) = (consensus.last_committed(), consensus.last_applied());
+        operations.set_log_position(LogPosition { committed, applied });
         let mut busy = !outcomes.is_empty();
         for outcome in outcomes {
             apply(cx, consensus, operations, proposed, outcome)?;
@@ -241,6 +245,8 @@ fn run_until_idle(
         // A prepared operation may need a confirmed read or a consensus command instead of a value.
         busy |= operations.needs_read() || operations.has_consensus_commands();
         if !busy {
+            operations.release_replies(cx);
+            operations.set_disk_hung(cx, consensus.is_disk_hung());
             operations.publish(cx, consensus);
             if consensus.is_leaving() {
                 consensus.set_replies_pending(operations.has_pending_forwards())?;

@@ -24,6 +24,7 @@ mod daemon_watch;
 mod digest;
 mod failure_reports;
 mod forward;
+mod held_replies;
 mod mgr_client;
 mod mgr_proxy;
 mod mon_status;
@@ -60,6 +61,7 @@ use mon_types::kv::KvRead;
 use mon_types::monmap::MonMap;
 
 pub(crate) use self::digest::SUBSCRIPTION as DIGEST_SUBSCRIPTION;
+pub use self::held_replies::LogPosition;
 use self::operation::{Operation, Origin};
 use self::pending_bytes::PendingBytes;
 use crate::bug::{self, Bug};
@@ -115,6 +117,11 @@ pub struct Operations {
     /// On a peon: operations that were forwarded to the leader, by their forward tid.
     forwarded: BTreeMap<u64, Box<Operation>>,
     forward_counter: u64,
+    /// On a peon: replies of the leader that wait for its commits, in order.
+    held_replies: Vec<held_replies::HeldReply>,
+    log_position: LogPosition,
+    /// Whether this monitor has left the quorum because its disk is hung.
+    is_disk_hung: bool,
     /// Operations that arrived without a quorum, and wait for one.
     waiting: VecDeque<Operation>,
     mgr: mgr_client::MgrClient,
@@ -179,6 +186,9 @@ impl Operations {
             history: op_history::OpHistory::default(),
             forwarded: BTreeMap::new(),
             forward_counter: 0,
+            held_replies: Vec::new(),
+            log_position: LogPosition::default(),
+            is_disk_hung: false,
             waiting: VecDeque::new(),
             mgr: mgr_client::MgrClient::default(),
             mgr_proxy: mgr_proxy::MgrProxy::default(),
@@ -210,6 +220,9 @@ impl Operations {
     /// [`Operations::refresh`] must follow.
     pub fn forget_maps(&mut self, anew: bool) {
         self.state.reset_maps(anew);
+        if anew {
+            self.discard_held_replies();
+        }
     }
 
     /// Loads committed or synced state, and notifies subscribers.

@@ -22,6 +22,8 @@ pub struct Status {
     pub state: Role,
     /// Whether the monitor is in a quorum and serves reads and writes. `/readyz` reports this.
     pub ready: bool,
+    /// Whether the monitor serves nobody because its disk is hung.
+    pub is_disk_hung: bool,
     /// The monitor's rank; `None` while it is not in the monmap.
     pub rank: Option<Rank>,
     pub leader: Option<String>,

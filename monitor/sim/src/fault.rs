@@ -42,6 +42,8 @@ pub enum Class {
     FalseDown,
     /// A disk is slow for a while.
     SlowDisk,
+    /// A disk completes no write for longer than the monitor waits.
+    HungDisk,
     /// A disk write fails. The process exits, as it must, and is restarted later.
     WriteError,
     /// A machine is lost for good, and another replaces it in the monmap.
@@ -81,7 +83,7 @@ pub enum Class {
 }
 
 impl Class {
-    pub const ALL: [Self; 31] = [
+    pub const ALL: [Self; 32] = [
         Self::Kill,
         Self::PowerCut,
         Self::Blackout,
@@ -97,6 +99,7 @@ impl Class {
         Self::Reset,
         Self::FalseDown,
         Self::SlowDisk,
+        Self::HungDisk,
         Self::WriteError,
         Self::DiskLost,
         Self::WallJump,
@@ -120,6 +123,12 @@ impl Class {
     #[must_use]
     pub fn is_scripted(self) -> bool {
         matches!(self, Self::Refusal | Self::Succession | Self::SyncCut | Self::LeaseCut | Self::MutedLeader)
+    }
+
+    /// Whether the fault lasts for so long that only a few runs should have it.
+    #[must_use]
+    pub fn is_long(self) -> bool {
+        matches!(self, Self::HungDisk)
     }
 
     /// Whether the fault only concerns services.
@@ -172,7 +181,7 @@ impl FaultMix {
     pub fn choose(rng: &mut ChaCha8Rng) -> Self {
         let chance = [0.15, 0.3, 0.5, 0.8][rng.random_range(0..4)];
         let mut weights = BTreeMap::new();
-        let for_all = |class: &Class| !class.is_scripted() && !class.needs_services();
+        let for_all = |class: &Class| !class.is_scripted() && !class.needs_services() && !class.is_long();
         for class in Class::ALL.into_iter().filter(for_all) {
             if rng.random_bool(chance) {
                 weights.insert(class, rng.random_range(1..10));

@@ -244,8 +244,7 @@ impl Invariants {
             ]);
         }
         if !services {
-            // With services, a peon relays the leader's replies for changes that its own store does not contain
-            // yet.
+            // With services, a peon relays the reply to a write while later commits are not in its store yet.
             list.push(Box::<fresh_reads::FreshReads>::default());
         }
         if !ceph_mon_rule {

@@ -44,6 +44,8 @@ pub struct Node<P> {
     pub gone: bool,
     /// Until when the disk is slow.
     pub slow_until: Duration,
+    /// Until when the disk completes no write.
+    pub hung_until: Duration,
     /// Whether the disk is nearly full.
     pub full: bool,
     /// Whether the next write fails.
@@ -141,6 +143,7 @@ impl<P> Node<P> {
             commands_until: Duration::ZERO,
             gone: false,
             slow_until: Duration::ZERO,
+            hung_until: Duration::ZERO,
             full: false,
             write_fails: false,
             down_until: Duration::ZERO,

@@ -92,6 +92,9 @@ impl Plan {
             config.heartbeat_interval = Duration::from_millis(250);
         }
         let mut menu = FaultMix::choose(&mut rng);
+        if seed % 7 == 5 {
+            menu.weights.insert(Class::HungDisk, 1);
+        }
         let mut drift_ppm = if rng.random_bool(0.5) { 0 } else { rng.random_range(1..1_000) };
         config.ceph_mon_rule = rng.random_bool(0.12);
         if config.ceph_mon_rule {

@@ -93,6 +93,7 @@ impl Process for Registers {
                 | Event::Disk(_)
                 | Event::DaemonProbed { .. }
                 | Event::Mgr { .. }
+                | Event::ReadsHung(_)
                 | Event::Settings(_) => {}
             }
             this.settle(cx)

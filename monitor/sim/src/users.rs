@@ -2,7 +2,7 @@
 //! disconnect, and reconnect to another monitor. They resend open requests with the same tids where the protocol
 //! guarantees that this is safe. Everything that they receive is checked at once: replies match requests and arrive
 //! once ([`answer`]), subscriptions start up to date and have no gaps ([`stream`]), and no user gets more than its
-//! caps allow ([`caps_profile`]).
+//! caps allow ([`caps_profile`]). An update precedes the reply to the write that caused it.
 
 pub mod answer;
 pub mod caps_profile;

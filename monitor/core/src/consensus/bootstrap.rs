@@ -20,6 +20,9 @@ impl Consensus {
         self.role = Role::Probing;
         self.election_wanted = false;
         self.probe.reset();
+        if self.is_disk_hung() {
+            return Ok(());
+        }
         if self.is_alone() {
             if self.marks.forced {
                 self.cancel_forced_sync(cx, "this monitor is the only member");

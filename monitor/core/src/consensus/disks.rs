@@ -129,7 +129,7 @@ impl Consensus {
         }
     }
 
-    fn send_disk_status(&self, cx: &mut Cx<'_>, peer: &AddrVec) {
+    pub(super) fn send_disk_status(&self, cx: &mut Cx<'_>, peer: &AddrVec) {
         let (now, liveness) = (cx.now.mono, &self.liveness);
         let is_member = |view: &QuorumView| {
             view.all_moncluster && self.members.rank_of(peer).is_some_and(|rank| view.members.contains(&rank))
@@ -141,18 +141,28 @@ impl Consensus {
         }
     }
 
-    pub(super) fn handle_disk_status(&mut self, cx: &Cx<'_>, from: &AddrVec, status: DiskStatus) {
-        if self.members.rank_of(from).is_some() {
-            let expires = cx.now.mono + self.config.ping_interval * STATUS_TTL_PINGS;
-            self.disks.peers.insert(from.clone(), (status, expires));
+    pub(super) fn handle_disk_status(
+        &mut self,
+        cx: &mut Cx<'_>,
+        from: &AddrVec,
+        status: DiskStatus,
+    ) -> Result<(), Halt> {
+        if self.members.rank_of(from).is_none() {
+            return Ok(());
         }
+        let expires = cx.now.mono + self.config.ping_interval * STATUS_TTL_PINGS;
+        self.disks.peers.insert(from.clone(), (status, expires));
+        if status == DiskStatus::HUNG { self.peer_disk_hung(cx, from) } else { Ok(()) }
     }
 
     fn own_disk(&self, now: Duration) -> DiskStatus {
+        if self.is_disk_hung() {
+            return DiskStatus::HUNG;
+        }
         let sync = self.disks.own.expected(now);
         let is_measured = sync >= SLOW_SYNC_MIN && !self.config.sync_time_max.is_zero();
         DiskStatus {
-            sync_ms: if is_measured { u32::try_from(sync.as_millis()).unwrap_or(u32::MAX) } else { 0 },
+            sync_ms: if is_measured { u32::try_from(sync.as_millis()).unwrap_or(u32::MAX - 1) } else { 0 },
             is_slow: is_measured && self.slow_sync(now).is_some(),
             is_full: self.disks.is_full,
         }

@@ -417,7 +417,10 @@ impl Consensus {
         if listed_addrs.is_some_and(|addrs| !addrs.is_blank()) {
             // In a moncluster quorum, a member that cannot reach the leader would only disrupt it.
             let reaches = leader.as_ref().is_none_or(|leader| !self.liveness.is_dead(leader, cx.now.mono));
-            if reaches || !self.liveness.is_moncluster(from) {
+            if reaches
+                || !self.liveness.is_moncluster(from)
+                || m.leader.is_some_and(|leader| self.should_replace_leader(cx.now.mono, leader, &m.quorum))
+            {
                 self.want_election(cx);
             }
             return;

@@ -98,6 +98,7 @@ impl Consensus {
         self.leave_quorum(cx);
         self.role = if we_lead { Role::Leader } else { Role::Peon };
         self.election_wanted = false;
+        self.netsplit = super::netsplit::Netsplit::default();
         self.note_joined(cx);
         self.election_cause.quorum_formed();
         let view = QuorumView {
@@ -220,7 +221,7 @@ impl Consensus {
     }
 
     /// Handles a peer that has exited or is unreachable.
-    pub(crate) fn lost_peer(&mut self, cx: &mut Cx<'_>, peer: &AddrVec) -> Result<(), Halt> {
+    pub(crate) fn lost_peer(&mut self, cx: &mut Cx<'_>, peer: &AddrVec, why: &str) -> Result<(), Halt> {
         if self.sync.is_some() {
             return self.sync_provider_lost(cx, peer);
         }
@@ -229,9 +230,7 @@ impl Consensus {
         }
         let rank = self.members.rank_of(peer);
         match (self.role, rank) {
-            (Role::Peon, Some(rank)) if self.leader() == Some(rank) => {
-                self.leader_lost(cx, "its connection closed")
-            }
+            (Role::Peon, Some(rank)) if self.leader() == Some(rank) => self.leader_lost(cx, why),
             (Role::Leader, Some(rank)) => self.peon_lost(cx, rank),
             (Role::Electing, _) => {
                 // The election may no longer need to wait for this peer.

@@ -28,12 +28,15 @@ impl Consensus {
         let from = &self.canonical(from);
         self.liveness.record_message(from, cx.now.mono);
         match envelope.message {
+            // Replies for this monitor's own requests need no disk.
+            Message::Route(_) | Message::Bundle(_) => return Ok(Some(envelope)),
+            _ if self.is_disk_hung() => {}
             Message::Probe(m) => self.handle_probe(cx, from, m)?,
             Message::Election(m) => {
                 self.handle_election(cx, from, m)?;
                 self.warn_of_disk(cx, from);
             }
-            Message::DiskStatus(m) => self.handle_disk_status(cx, from, m),
+            Message::DiskStatus(m) => self.handle_disk_status(cx, from, m)?,
             Message::Paxos(m) => {
                 if self.is_current(cx, m.epoch)? {
                     self.paxos.handle(cx, from, m)?;
@@ -85,6 +88,7 @@ impl Consensus {
         self.liveness.connected(peer, cx.now.mono, Features(features));
         self.histories.connected(peer);
         match self.role {
+            Role::Probing if self.is_disk_hung() => {}
             Role::Probing => self.send_probe(cx, peer)?,
             Role::Electing => {
                 self.with_elector(cx, |elector, cx, input| elector.resend_to(cx, input, peer));
@@ -102,7 +106,7 @@ impl Consensus {
     pub fn peer_down(&mut self, cx: &mut Cx<'_>, peer: &AddrVec, refused: bool) -> Result<(), Halt> {
         let peer = &self.canonical(peer);
         self.liveness.down(peer, cx.now.mono, refused);
-        self.lost_peer(cx, peer)?;
+        self.lost_peer(cx, peer, "its connection closed")?;
         if refused {
             self.check_lease_holder_exited(cx, peer)?;
         }

@@ -148,7 +148,7 @@ impl Consensus {
         m: &StepDown,
     ) -> Result<(), Halt> {
         if self.view.as_ref().is_some_and(|view| view.is_leader && view.epoch == m.epoch) {
-            return self.lost_peer(cx, from);
+            return self.lost_peer(cx, from, "it left the quorum");
         }
         let of_our_leader = self.view.as_ref().is_some_and(|view| {
             view.epoch == m.epoch && view.leader_addrs == *from && self.role == Role::Peon

@@ -16,6 +16,10 @@ struct Timer {
 /// For work that can wait for the next ping.
 const NO_DEADLINE: fn(&Consensus) -> Option<Duration> = |_| None;
 
+/// The timer that detects a hung disk. While the disk is hung no timer runs, and the monitor is silent.
+const DISK_TIMERS: &[Timer] =
+    &[Timer { due: Consensus::hung_disk_deadline, tick: Consensus::tick_hung_disk }];
+
 /// Timers that may end the term.
 const TERM_TIMERS: &[Timer] = &[
     Timer { due: Consensus::ping_deadline, tick: Consensus::tick_ping },
@@ -79,7 +83,10 @@ impl Consensus {
     /// When the monitor must halt.
     pub fn deadline(&mut self, cx: &mut Cx<'_>) -> Result<(), Halt> {
         self.adapt_timeouts(cx);
-        for timers in [TERM_TIMERS, ROLE_TIMERS] {
+        for timers in [DISK_TIMERS, TERM_TIMERS, ROLE_TIMERS] {
+            if self.is_disk_hung() {
+                break;
+            }
             timers.iter().try_for_each(|timer| (timer.tick)(self, cx))?;
             self.run_until_idle(cx)?;
         }
@@ -89,7 +96,8 @@ impl Consensus {
     /// Returns when [`Consensus::deadline`] is next due.
     #[must_use]
     pub fn next_deadline(&self) -> Option<Duration> {
-        TERM_TIMERS.iter().chain(ROLE_TIMERS).filter_map(|timer| (timer.due)(self)).min()
+        let timers = DISK_TIMERS.iter().chain(TERM_TIMERS).chain(ROLE_TIMERS);
+        timers.filter_map(|timer| (timer.due)(self)).min().filter(|_| !self.is_disk_hung())
     }
 
     fn ping_deadline(&self) -> Option<Duration> {

@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 
 use mon_types::addr::AddrVec;
+use mon_types::id::Version;
 use mon_types::message::{Bundle, Bundled};
 
 use super::Operations;
@@ -35,21 +36,21 @@ impl Operations {
                     if let Origin::Peer { addrs, .. } = origin
                         && let Some(earlier) = bundles.remove(addrs)
                     {
-                        cx.out.send(addrs, earlier, None);
+                        self.send_to_peon(cx, addrs, earlier);
                     }
                     self.send_reply(cx, &operation, answer);
                 }
             }
         }
-        bundles.into_iter().for_each(|(addrs, bundle)| cx.out.send(&addrs, bundle, None));
+        bundles.into_iter().for_each(|(addrs, bundle)| self.send_to_peon(cx, &addrs, bundle));
     }
 
-    /// On a peon: handles a bundle of the leader's replies.
-    pub(super) fn handle_bundle(&mut self, cx: &mut Cx<'_>, bundle: Bundle) {
+    /// On a peon: handles a bundle of replies that the leader sent at `version`.
+    pub(super) fn handle_bundle(&mut self, cx: &mut Cx<'_>, bundle: Bundle, version: Version) {
         for Bundled { session_mon_tid, code, message } in bundle.answers {
             if let Some(operation) = self.take_forwarded(session_mon_tid) {
                 let reply = CommandReply { code, message, ..CommandReply::default() };
-                self.deliver(cx, &operation, Answer::Command(reply));
+                self.relay(cx, operation, Answer::Command(reply), version);
             }
         }
     }

@@ -39,7 +39,8 @@ impl Operations {
             );
             self.log_overload(cx, text);
         }
-        if is_full || osd_of(&client.entity).is_some_and(|osd| self.misplaced_osds(cx).contains(&osd)) {
+        let is_misplaced = osd_of(&client.entity).is_some_and(|osd| self.misplaced_osds(cx).contains(&osd));
+        if is_full || is_misplaced || self.is_disk_hung {
             cx.out.push(Effect::CloseSession { session });
             return;
         }
@@ -73,6 +74,15 @@ impl Operations {
         self.daemon_session_closed(cx, session);
         if self.state.sessions.close(session).is_some() {
             self.count("session_rm");
+        }
+    }
+
+    /// Records whether the disk is hung. That closes all sessions, so that clients move to other monitors.
+    pub fn set_disk_hung(&mut self, cx: &mut Cx<'_>, is_hung: bool) {
+        if !std::mem::replace(&mut self.is_disk_hung, is_hung) && is_hung {
+            for session in self.state.sessions.ids() {
+                self.close_session(cx, session);
+            }
         }
     }
 

@@ -12,7 +12,7 @@ use std::sync::Arc;
 
 use mon_types::addr::{AddrType, AddrVec, EntityAddr};
 use mon_types::entity::{EntityInstanceName, EntityType};
-use mon_types::id::{GlobalId, MapEpoch};
+use mon_types::id::{GlobalId, MapEpoch, Version};
 use mon_types::message::{EmbeddedMessage, Envelope, MForward, MRoute, Message, RawMessage};
 
 use rand_chacha::rand_core::Rng;
@@ -80,7 +80,8 @@ impl Operations {
     /// Returns whether clients of this monitor wait for replies from the leader.
     #[must_use]
     pub fn has_pending_forwards(&self) -> bool {
-        self.forwarded.values().any(|operation| self.has_waiting_requester(operation))
+        let held = self.held_replies.iter().map(|reply| &reply.operation);
+        self.forwarded.values().chain(held).any(|operation| self.has_waiting_requester(operation))
     }
 
     /// Handles a new session with another monitor. If that is the leader, forwarded operations or their replies may
@@ -141,14 +142,20 @@ impl Operations {
         self.begin(cx, Operation::new(origin, Arc::new(requester), tid, message, cx.now.mono), parsed)
     }
 
-    /// On a peon: handles the leader's reply.
-    pub(super) fn handle_route(&mut self, cx: &mut Cx<'_>, route: MRoute) {
+    /// On the leader: sends a `Route` or `Bundle` to a peon, with the version that it must apply first.
+    pub(super) fn send_to_peon(&self, cx: &mut Cx<'_>, peon: &AddrVec, replies: impl Into<Message>) {
+        cx.out.send(peon, replies.into().with_tid(self.log_position.committed.0), None);
+    }
+
+    /// On a peon: handles a reply that the leader sent at `version`.
+    pub(super) fn handle_route(&mut self, cx: &mut Cx<'_>, route: MRoute, version: Version) {
         let Some(operation) = self.take_forwarded(route.session_mon_tid) else { return };
         if route.message.is_none() && route.send_osdmap_first > 0 {
             // Wait for a confirmed read, because the map for the reply may not be in the local store yet.
             return self.reads.answered(*operation, Answer::OsdMaps(MapEpoch(route.send_osdmap_first)));
         }
-        self.deliver_route(cx, &operation, route);
+        let answer = decode_route(cx, &operation, route);
+        self.relay(cx, operation, answer, version);
     }
 
     /// Removes and returns the operation that a reply of the leader is for; `None` if it was already answered.
@@ -160,30 +167,29 @@ impl Operations {
         self.forwarded.remove(&forward_tid)
     }
 
-    fn deliver_route(&mut self, cx: &mut Cx<'_>, operation: &Operation, route: MRoute) {
-        let envelope = match route.message.map(|message| message.envelope()) {
-            None => return self.deliver(cx, operation, Answer::Nothing),
-            Some(Ok(envelope)) => envelope,
-            Some(Err(error)) => {
-                cx.out.log(
-                    Level::Warn,
-                    format!("cannot decode the leader's reply to a forwarded message: {error}"),
-                );
-                return self.deliver(cx, operation, Answer::Nothing);
-            }
-        };
-        match (&operation.origin, envelope.message) {
-            (Origin::Admin(_), Message::MonCommandAck(ack)) => {
-                let reply = CommandReply { code: ack.code, message: ack.message, output: ack.output };
-                self.deliver(cx, operation, Answer::Command(reply));
-            }
-            (_, message) => self.deliver(cx, operation, Answer::Message(Box::new(message))),
-        }
-    }
-
     /// Returns this monitor's entity type and rank, as messages carry them.
     pub(super) fn instance(&self) -> EntityInstanceName {
         let rank = self.monmap().rank_of(&self.state.identity.name);
         EntityInstanceName { kind: EntityType::Mon as u8, number: rank.map_or(-1, |rank| rank.0.into()) }
+    }
+}
+
+fn decode_route(cx: &mut Cx<'_>, operation: &Operation, route: MRoute) -> Answer {
+    let envelope = match route.message.map(|message| message.envelope()) {
+        None => return Answer::Nothing,
+        Some(Ok(envelope)) => envelope,
+        Some(Err(error)) => {
+            cx.out.log(
+                Level::Warn,
+                format!("cannot decode the leader's reply to a forwarded message: {error}"),
+            );
+            return Answer::Nothing;
+        }
+    };
+    match (&operation.origin, envelope.message) {
+        (Origin::Admin(_), Message::MonCommandAck(ack)) => {
+            Answer::Command(CommandReply { code: ack.code, message: ack.message, output: ack.output })
+        }
+        (_, message) => Answer::Message(Box::new(message)),
     }
 }

@@ -6,6 +6,7 @@ use bytes::Bytes;
 use mon_types::addr::AddrVec;
 use mon_types::encode::{Decode, Encode};
 use mon_types::feature_map::FeatureMap;
+use mon_types::id::Version;
 use mon_types::message::{Envelope, MMonPaxos, Message, PaxosOp};
 
 use super::Operations;
@@ -33,8 +34,8 @@ impl Operations {
         let Envelope { tid, message } = envelope;
         match message {
             Message::Forward(forward) => self.handle_forward(cx, from, forward, parsed)?,
-            Message::Route(route) => self.handle_route(cx, route),
-            Message::Bundle(bundle) => self.handle_bundle(cx, bundle),
+            Message::Route(route) => self.handle_route(cx, route, Version(tid)),
+            Message::Bundle(bundle) => self.handle_bundle(cx, bundle, Version(tid)),
             Message::DaemonProbe(probe) => {
                 self.handle_daemon_probe(cx, self.monmap().rank_of_addrs(from), probe)
             }

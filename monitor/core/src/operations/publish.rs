@@ -38,6 +38,7 @@ impl Operations {
         let urgent = role != self.published.state
             || consensus.epoch() != self.published.election_epoch
             || self.state.quorum.is_some() != self.published.ready
+            || self.is_disk_hung != self.published.is_disk_hung
             || self.monmap().epoch != self.published.monmap_epoch
             || self.monmap().size() + self.learners().len() != self.published.members.len();
         if !urgent && cx.now.mono < self.published_at + PUBLISH_INTERVAL {
@@ -87,6 +88,7 @@ impl Operations {
         status.release = self.state.identity.release as u8;
         status.min_mon_release = if map.epoch.0 > 0 { map.min_mon_release.0 } else { 0 };
         status.ready = quorum.is_some();
+        status.is_disk_hung = self.is_disk_hung;
         status.rank = map.rank_of(&self.state.identity.name);
         status.leader = quorum.and_then(|quorum| name_of(quorum.leader));
         status.quorum =

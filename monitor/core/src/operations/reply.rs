@@ -142,7 +142,7 @@ impl Operations {
                         .map(|envelope: Envelope| EmbeddedMessage::new(self.instance(), &envelope)),
                     send_osdmap_first,
                 };
-                cx.out.send(addrs, route, None);
+                self.send_to_peon(cx, addrs, route);
             }
         }
     }

@@ -43,6 +43,7 @@ impl Operations {
             + self.pacer.held.len()
             + self.waiting.len()
             + self.forwarded.len()
+            + self.held_replies.len()
             + self.reads.count();
         let is_over_limit =
             waiting >= settings.operations_max || self.pending_bytes.bytes() > settings.operations_bytes_max;

@@ -136,6 +136,15 @@ impl Operations {
         Ok(())
     }
 
+    /// Returns whether a session has subscribed to a version that it has not been sent yet.
+    pub(super) fn has_unsent_update(&self, id: SessionId) -> bool {
+        let mut subscriptions = self.state.sessions.find(id).into_iter().flat_map(|it| &it.subscriptions);
+        subscriptions.any(|(name, wanted)| {
+            let available = topic(name).and_then(|(_, topic)| (topic.versions)(&self.state.maps));
+            available.is_some_and(|available| wanted.next <= available.last)
+        })
+    }
+
     /// Continues with subscribers that lacked more OSD maps than one batch holds.
     ///
     /// # Errors

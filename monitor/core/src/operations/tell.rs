@@ -231,7 +231,8 @@ impl Operations {
             .iter()
             .chain(&self.pacer.held)
             .chain(&self.waiting)
-            .chain(self.forwarded.values().map(Box::as_ref));
+            .chain(self.forwarded.values().map(Box::as_ref))
+            .chain(self.held_replies.iter().map(|reply| &*reply.operation));
         queued.chain(proposed).chain(self.reads.operations()).chain(self.mgr_proxy.operations())
     }
 }

@@ -21,6 +21,7 @@ mod fs_replay;
 mod harness;
 mod health_checks;
 mod health_summary;
+mod held_replies;
 mod jobs;
 mod limits;
 mod lockout;

@@ -2,10 +2,11 @@
 
 use mon_types::message::{MMonCommandAck, MMonGetVersionReply, Message};
 
+use super::stream::Stream;
 use super::user_op::UserOp;
 use super::{OpenRequest, Users};
 use crate::history::{Action, Outcome};
-use crate::invariant::committed_log::CommittedLog;
+use crate::invariant::committed_log::{CommittedLog, Delta};
 use crate::whole_monitor::{parse_stat, register, text};
 
 /// `EACCES`
@@ -58,6 +59,41 @@ impl Users {
         match held {
             Some(held) if held == text(*value).as_bytes() => Ok(()),
             _ => Err(format!("{name} is said to hold {} at revision {revision}: {held:?}", text(*value))),
+        }
+    }
+
+    /// Checks that a user has received the update of a register before the acknowledgement of its write.
+    pub fn check_update_came_first(
+        &self,
+        user: usize,
+        asked: &OpenRequest,
+        committed: &CommittedLog,
+    ) -> Result<(), String> {
+        let UserOp::Kv { key, action: Action::Write(value) | Action::Swap(_, value), .. } = &asked.op else {
+            return Ok(());
+        };
+        let (this, key, value) = (&self.list[user], register(*key), text(*value));
+        let has_value =
+            |delta: &Delta| delta.get(&key).is_some_and(|held| held.as_deref() == Some(value.as_bytes()));
+        // A later command of the same version may have overwritten the value.
+        let Some((version, _)) =
+            committed.kv.range(asked.kv_version + 1..).find(|(_, delta)| has_value(delta))
+        else {
+            return Ok(());
+        };
+        let is_late = |(name, stream): &(&String, &Stream)| {
+            let has_key = name.strip_prefix("kv:").is_some_and(|prefix| key.starts_with(prefix));
+            has_key
+                && this.profile.may_see(&key)
+                && stream.is_established
+                && !stream.once
+                && stream.next <= *version
+        };
+        match this.streams.iter().find(is_late) {
+            Some((name, _)) => {
+                Err(format!("'set {key} {value}' is acknowledged before version {version} of {name}"))
+            }
+            None => Ok(()),
         }
     }
 

@@ -27,6 +27,8 @@ pub struct Stream {
     pub over: bool,
     /// The version of the config keys that was acknowledged to any user before the subscription was sent.
     pub kv_acknowledged: u64,
+    /// Whether config keys have arrived since the subscription was sent, which shows that it is in effect.
+    pub is_established: bool,
 }
 
 impl Stream {
@@ -38,6 +40,7 @@ impl Stream {
         committed: &CommittedLog,
     ) -> Result<(), String> {
         let version = told.version.0;
+        self.is_established = true;
         if let Some(key) = told.data.keys().find(|key| !profile.may_see(key)) {
             return Err(format!("{profile:?} received key {key}"));
         }

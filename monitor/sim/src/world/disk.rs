@@ -23,7 +23,8 @@ impl<P: Process> World<P> {
         }
         let machine = &mut self.nodes[node];
         let Some(process) = &mut machine.process else { return };
-        let at = process.writes.back().map_or(self.now, |last| last.at.max(self.now)) + took;
+        let at = process.writes.back().map_or(self.now, |last| last.at.max(self.now)).max(machine.hung_until)
+            + took;
         process.writes.push_back(Write { at, id, transaction, sync });
         let life = machine.incarnation;
         self.schedule(at, SimEvent::Disk { node, incarnation: life });
@@ -67,6 +68,12 @@ impl<P: Process> World<P> {
             self.apply(node, &write);
             self.feed(node, Event::Persisted(write.id));
         }
+    }
+
+    /// Delays further writes of a disk. Returns whether a process uses it.
+    pub(super) fn hang_disk(&mut self, node: usize, until: Duration) -> bool {
+        self.nodes[node].hung_until = until;
+        self.nodes[node].process.is_some()
     }
 
     /// Makes a disk nearly full. Returns whether a live process was notified.

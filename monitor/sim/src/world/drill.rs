@@ -5,6 +5,8 @@
 //! Every run checks that a quorum stays as it is and that a write takes one round. With the whole monitor it also
 //! checks commands (`command_checks.rs`). Every other run does one of the drills.
 
+mod catalogue;
+
 use std::time::Duration;
 
 use mon_core::consensus::Role;
@@ -15,130 +17,16 @@ use mon_types::monmap::ElectionStrategy;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
+use self::catalogue::{
+    Bounds, CEPH_MON_BOUNDS, Drill, ELECTION_BACKOFF_MAX, HUNG_DISK_MAX, MONCLUSTER_BOUNDS, NETSPLIT_MAX,
+    SHORT,
+};
 use super::faults::both_directions;
 use super::{SimEvent, World};
 use crate::history::Action;
 use crate::node::name;
 use crate::plan::Latencies;
 use crate::process::{Process, Request};
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Drill {
-    /// The leader is paused.
-    LeaderStops,
-    /// All links of the leader are cut, but its connections stay.
-    LeaderCut,
-    /// The leader's process dies.
-    LeaderDies,
-    /// All links of a peon are cut.
-    PeonCut,
-    /// One peon's process dies.
-    PeonDies,
-    /// The link between the leader and one peon is cut.
-    LinkCut,
-    /// The leader hands over.
-    StepDown,
-    /// A peon gets `quorum exit`, and later `quorum enter`.
-    Exit,
-    /// All machines lose power, and start again.
-    Blackout,
-    /// Every sync takes 2 s, and a peon restarts.
-    SlowDisks,
-    /// A round trip takes 100 ms, and a peon restarts. Then the same with 1.5 s, which exceeds the election timeout.
-    DistantSites,
-}
-
-impl Drill {
-    const ALL: [Self; 11] = [
-        Self::LeaderStops,
-        Self::LeaderCut,
-        Self::LeaderDies,
-        Self::PeonCut,
-        Self::PeonDies,
-        Self::LinkCut,
-        Self::StepDown,
-        Self::Exit,
-        Self::Blackout,
-        Self::SlowDisks,
-        Self::DistantSites,
-    ];
-
-    /// Whether the drill causes an election. If so, the election backoff must have reset first.
-    fn elects(self) -> bool {
-        match self {
-            Self::LeaderStops | Self::LeaderCut | Self::LeaderDies | Self::StepDown | Self::Blackout => true,
-            Self::SlowDisks | Self::DistantSites => true,
-            Self::PeonCut | Self::PeonDies | Self::LinkCut | Self::Exit => false,
-        }
-    }
-
-    /// Whether the drill applies to this number of members, commit rule and election strategy.
-    fn suits(self, members: usize, ceph_mon_rule: bool, by_scores: bool) -> bool {
-        match self {
-            Self::Blackout => true,
-            // ceph-mon leaders do not hand over, and ceph-mon peons follow any candidate. With connection scores, a
-            // peon with better scores takes over from a leader with a dead link, and rounds between competing
-            // candidates have no bound yet.
-            Self::StepDown | Self::LinkCut => members > 2 && !ceph_mon_rule && !by_scores,
-            Self::Exit | Self::SlowDisks | Self::DistantSites => members > 2 && !ceph_mon_rule,
-            Self::LeaderStops | Self::LeaderCut | Self::LeaderDies | Self::PeonCut | Self::PeonDies => {
-                members > 2
-            }
-        }
-    }
-}
-
-/// The maximum election backoff.
-const ELECTION_BACKOFF_MAX: Duration = Duration::from_secs(8);
-const SHORT: Duration = Duration::from_secs(1);
-
-/// Time limits.
-#[derive(Debug, Clone, Copy)]
-struct Bounds {
-    /// How long an undisturbed quorum is watched.
-    rest: Duration,
-    write: Duration,
-    /// Until another member leads after the leader has exited.
-    successor: Duration,
-    /// Until another member leads after a hand-over.
-    handover: Duration,
-    /// Until another member leads if the leader is silent.
-    silence: Duration,
-    /// Until the leader continues without a peon that has exited, or that is silent.
-    peon_gone: Duration,
-    peon_silent: Duration,
-    /// How long members are cut off or paused.
-    away: Duration,
-    /// Until all members are in quorum again.
-    together: Duration,
-}
-
-const MONCLUSTER_BOUNDS: Bounds = Bounds {
-    rest: Duration::from_secs(3),
-    write: Duration::from_millis(100),
-    successor: Duration::from_millis(700),
-    // With connection scores the others may prefer a different successor, which takes more rounds.
-    handover: Duration::from_secs(4),
-    silence: Duration::from_secs(4),
-    peon_gone: Duration::from_millis(100),
-    peon_silent: Duration::from_millis(3_500),
-    away: Duration::from_secs(5),
-    together: Duration::from_secs(6),
-};
-
-/// Time limits with a ceph-mon: leases last 5 s and are renewed every 3 s, peers time out after 10 s, and a new
-/// leader may then have to wait for the leases of the missing members.
-const CEPH_MON_BOUNDS: Bounds = Bounds {
-    rest: Duration::from_secs(14),
-    write: Duration::from_millis(100),
-    successor: Duration::from_secs(16),
-    handover: Duration::from_secs(16),
-    silence: Duration::from_secs(60),
-    peon_gone: Duration::from_secs(16),
-    peon_silent: Duration::from_secs(60),
-    away: Duration::from_secs(80),
-    together: Duration::from_secs(60),
-};
 
 /// A quorum that includes all members.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -242,6 +130,38 @@ impl<P: Process> World<P> {
             Drill::LinkCut => {
                 self.cut(both_directions(leader, peon), end);
                 self.expect_leader_continues(drill, initial, peon, bounds.peon_silent, bounds);
+            }
+            Drill::Netsplit => {
+                let end = begun + NETSPLIT_MAX + bounds.away;
+                self.cut(both_directions(leader, peon), end);
+                self.expect_new_leader(drill, leader, NETSPLIT_MAX, bounds);
+                if let Some(lack) =
+                    self.wait_for((begun + NETSPLIT_MAX).saturating_sub(self.now), Self::lacks_quorum)
+                {
+                    return self.fail_drill(drill, lack);
+                }
+                let formed = self.stable_quorum();
+                self.run_for(end.saturating_sub(self.now));
+                if self.stable_quorum() != formed {
+                    return self.fail_drill(drill, format!("{formed:?} became {:?}", self.stable_quorum()));
+                }
+            }
+            Drill::LeaderDiskHangs => {
+                self.hang_disk(leader, end + HUNG_DISK_MAX);
+                let fresh = self.clients.fresh_value();
+                self.write_and_wait(Action::Write(fresh), SHORT);
+                self.expect_new_leader(
+                    drill,
+                    leader,
+                    (begun + HUNG_DISK_MAX).saturating_sub(self.now),
+                    bounds,
+                );
+                self.run_for((end + HUNG_DISK_MAX).saturating_sub(self.now));
+            }
+            Drill::PeonDiskHangs => {
+                self.hang_disk(peon, end + HUNG_DISK_MAX);
+                self.expect_leader_continues(drill, initial, peon, HUNG_DISK_MAX, bounds);
+                self.run_for((end + HUNG_DISK_MAX).saturating_sub(self.now));
             }
             Drill::StepDown => {
                 self.send_request(leader, Request::Consensus(ConsensusCommand::StepDown));

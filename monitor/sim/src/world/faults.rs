@@ -158,6 +158,7 @@ impl<P: Process> World<P> {
                 self.nodes[node].slow_until = end;
                 self.nodes[node].process.is_some()
             }
+            Class::HungDisk => self.hang_disk(node, end + self.plan.config.sync_time_max),
             Class::WriteError => {
                 let runs = self.nodes[node].process.is_some();
                 self.nodes[node].write_fails = runs;

@@ -61,6 +61,7 @@ impl<P: Process> World<P> {
         }
         for node in 0..self.nodes.len() {
             self.nodes[node].slow_until = Duration::ZERO;
+            self.nodes[node].hung_until = Duration::ZERO;
             self.nodes[node].write_fails = false;
             self.speed_up_disk(node);
             self.free_disk(node);

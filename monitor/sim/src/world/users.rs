@@ -222,6 +222,7 @@ impl<P: Process> World<P> {
         let this = &mut self.users.list[user];
         for (_, stream) in this.streams.iter_mut().filter(|(name, _)| only.is_none_or(|only| only == *name)) {
             stream.kv_acknowledged = self.users.kv_acknowledged;
+            stream.is_established = false;
         }
         let Some(session) = this.link.as_ref().map(|link| link.session) else { return };
         let item =
@@ -316,6 +317,11 @@ impl<P: Process> World<P> {
             Message::MonCommandAck(ack) => {
                 let (asked, meaning) =
                     self.users.handle_ack(user, tid, &ack).map_err(|what| ("answers", what))?;
+                if ack.code == 0 {
+                    let checked =
+                        self.users.check_update_came_first(user, &asked, self.invariants.committed());
+                    checked.map_err(|what| ("update before reply", what))?;
+                }
                 if let Some(outcome) = meaning {
                     self.record_operation(user, &asked, outcome);
                 }

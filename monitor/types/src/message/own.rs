@@ -158,3 +158,8 @@ pub struct DiskStatus {
     /// Whether the sender would reject writes as the leader.
     pub is_full: bool,
 }
+
+impl DiskStatus {
+    /// The sender has left the quorum because its disk is hung, and is silent from now on.
+    pub const HUNG: Self = Self { sync_ms: u32::MAX, is_slow: true, is_full: false };
+}

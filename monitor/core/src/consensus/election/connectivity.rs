@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use mon_types::connection_tracker::{ConnectionReport, ConnectionTracker};
 use mon_types::id::{Epoch, Rank};
+use mon_types::monmap::{ElectionStrategy, MonMap};
 
 use super::{CandidateStatus, Reaction};
 
@@ -213,6 +214,30 @@ pub(crate) fn candidate_score(
     may_lead: &dyn Fn(Rank) -> bool,
 ) -> f64 {
     if may_lead(rank) { score(tracker, rank) } else { BARRED }
+}
+
+/// Returns whether `one` gets messages from `other`, if it has reported that.
+pub(super) fn hears(tracker: &ConnectionTracker, one: Rank, other: Rank) -> Option<bool> {
+    tracker.reports.get(&(one.0 as i32))?.current.get(&(other.0 as i32)).copied()
+}
+
+/// Whether one of `candidates` reaches more monitors than `leader`, and would beat it in an election.
+pub(crate) fn has_better_leader(
+    tracker: &ConnectionTracker,
+    map: &MonMap,
+    leader: Rank,
+    candidates: impl Iterator<Item = Rank>,
+) -> bool {
+    // A link must work in both directions. That also leaves out a dead monitor, whose last report stays forever.
+    let reach = |rank: Rank| {
+        let is_linked = |peer: &Rank| {
+            hears(tracker, rank, *peer) == Some(true) && hears(tracker, *peer, rank) != Some(false)
+        };
+        map.by_rank().map(|(peer, _)| peer).filter(is_linked).count()
+    };
+    let mut allowed = candidates.filter(|rank| map.name_of(*rank).is_some_and(|name| !map.is_barred(name)));
+    map.strategy == ElectionStrategy::Connectivity
+        && allowed.any(|rank| reach(rank) > reach(leader) && score(tracker, rank) > score(tracker, leader))
 }
 
 fn score(tracker: &ConnectionTracker, rank: Rank) -> f64 {

@@ -10,7 +10,7 @@ use mon_types::id::{Epoch, Rank};
 use mon_types::message::{ElectionOp, MMonElection};
 use mon_types::monmap::ElectionStrategy;
 
-use super::connectivity::{Candidate, Compare, candidate_score};
+use super::connectivity::{Candidate, Compare, candidate_score, has_better_leader, hears};
 use super::{
     Candidacy, Deferred, ElectionEvent, ElectionInput, Elector, IgnoredProposal, PeerInfo, Reaction,
     Received, classic, may_lead, send,
@@ -140,8 +140,10 @@ impl Elector {
         if m.epoch < self.epoch {
             let in_quorum = input.quorum.is_some_and(|quorum| quorum.contains(&from));
             // The proposer has just started. Its epoch is stale, but it still needs a new election to join. Among
-            // moncluster monitors only the leader calls that election.
-            let is_responsible = peer_info.is_none() || input.leader == input.me() || input.leader.is_none();
+            // moncluster monitors only the leader calls that election, unless a netsplit requires another leader.
+            let is_responsible = peer_info.is_none()
+                || input.leader.is_none_or(|leader| Some(leader) == input.me())
+                || self.has_better_leader(input, from);
             if !self.epoch.is_electing() && !in_quorum && is_responsible {
                 self.events.push(ElectionEvent::StartWanted);
             }
@@ -210,14 +212,25 @@ impl Elector {
         if m.strategy == ElectionStrategy::Connectivity as u8 && !we_lead && !quorum.contains(&from) {
             let may = |rank| may_lead(input, rank);
             let tracker = self.scores.tracker();
+            if peer_info.is_some() {
+                let is_cut_off =
+                    input.leader.is_some_and(|leader| hears(tracker, from, leader) == Some(false));
+                return input.leader_alive && is_cut_off && !self.has_better_leader(input, from);
+            }
             let best =
                 quorum.iter().map(|rank| candidate_score(tracker, *rank, &may)).fold(f64::MIN, f64::max);
             let leads = input.leader.map_or(f64::MIN, |leader| candidate_score(tracker, leader, &may));
-            return input.leader_alive
-                && best - leads < self.config.elector_ignore_propose_margin
-                && peer_info.is_none();
+            return input.leader_alive && best - leads < self.config.elector_ignore_propose_margin;
         }
         false
+    }
+
+    /// Whether a quorum member or `outsider` would lead a larger quorum than the current leader.
+    fn has_better_leader(&self, input: &ElectionInput<'_>, outsider: Rank) -> bool {
+        input.leader.zip(input.quorum).is_some_and(|(leader, quorum)| {
+            let candidates = quorum.iter().copied().chain([outsider]);
+            has_better_leader(self.scores.tracker(), input.members.monmap(), leader, candidates)
+        })
     }
 
     fn react(

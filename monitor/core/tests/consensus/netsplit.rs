@@ -1,0 +1,90 @@
+//! Partial netsplits that last, under the `connectivity` strategy.
+
+use mon_core::config::Config;
+use mon_store::KvStore;
+use mon_types::encode::Encode;
+use mon_types::kv::Transaction;
+use mon_types::monmap::ElectionStrategy;
+
+use crate::cluster::{Cluster, monmap, ms, seeds};
+use crate::node::name;
+
+/// Starts a cluster that node 0 leads. With five members the last one may not lead, like a tiebreaker.
+fn up(seed: u64, size: usize) -> Cluster {
+    let mut c = Cluster::new(seed, size, size, &Config::default());
+    let mut map = monmap(0, &(0..size).collect::<Vec<_>>());
+    map.strategy = ElectionStrategy::Connectivity;
+    map.disallowed_leaders.extend((size == 5).then(|| name(4)));
+    for node in 0..size {
+        let mut write = Transaction::new();
+        write.put("mkfs", "monmap", map.to_bytes());
+        c.nodes[node].store.apply(&[write], true).unwrap();
+        c.start(node);
+    }
+    c.run_until("all members", ms(20_000), |c| c.quorum_size() == size);
+    c.write();
+    c.run(ms(10_000 + seed * 137));
+    assert_eq!(c.leader(), Some(0));
+    c
+}
+
+/// Checks that the quorum keeps its epoch and size for a minute, and takes writes.
+fn assert_stable(c: &mut Cluster, size: usize) {
+    c.write_with_retry(ms(1000));
+    let epoch = |c: &Cluster| c.leader().map(|leader| c.nodes[leader].consensus().epoch());
+    let before = epoch(c);
+    c.run(ms(60_000));
+    assert_eq!((epoch(c), c.quorum_size()), (before, size), "{}", c.describe());
+}
+
+/// ceph-mon takes 10 to 20 s.
+#[test]
+fn the_member_that_reaches_most_monitors_takes_over() {
+    type Links = &'static [(usize, usize)];
+    let cases: [(usize, Links, usize); 5] = [
+        (3, &[(0, 1)], 3),
+        // The leader's host loses the other site; its site loses the tiebreaker; three zones.
+        (5, &[(0, 2), (0, 3)], 5),
+        (5, &[(0, 4), (1, 4)], 5),
+        (7, &[(0, 2), (0, 3), (1, 2), (1, 3)], 7),
+        // Only a monitor outside of the quorum is better.
+        (5, &[(0, 2), (0, 3), (1, 3), (1, 4)], 4),
+    ];
+    for (seed, (size, links, quorum)) in seeds(4).flat_map(|seed| cases.map(|case| (seed, case))) {
+        let mut c = up(seed, size);
+        links.iter().for_each(|(one, other)| c.cut(*one, *other));
+        let what = format!("another leader, with {links:?} cut (seed {seed})");
+        c.run_until(&what, ms(10_000), |c| c.leader() != Some(0) && c.quorum_size() == quorum);
+        assert_stable(&mut c, quorum);
+        c.heal_and_check();
+    }
+}
+
+#[test]
+fn the_leader_stays_if_no_other_may_have_a_larger_quorum() {
+    // Only the tiebreaker reaches both sites.
+    let mut c = up(1, 5);
+    let before = c.nodes[0].consensus().epoch();
+    [(0, 2), (0, 3), (1, 2), (1, 3)].into_iter().for_each(|(one, other)| c.cut(one, other));
+    c.run(ms(20_000));
+    assert_stable(&mut c, 3);
+    assert_eq!((c.leader(), c.nodes[0].consensus().epoch()), (Some(0), before));
+}
+
+#[test]
+fn a_monitor_that_missed_an_election_still_gets_a_leader_that_it_reaches() {
+    for seed in seeds(4) {
+        let mut c = up(seed, 5);
+        c.isolate(2);
+        for _ in 0..3 {
+            c.kill(3);
+            c.run(ms(6000));
+            c.start(3);
+            c.run(ms(6000));
+        }
+        let leader = c.leader().unwrap();
+        (0..5).filter(|node| ![2, leader].contains(node)).for_each(|node| c.restore_link(2, node));
+        c.run_until("all members", ms(15_000), |c| c.quorum_size() == 5);
+        assert_stable(&mut c, 5);
+    }
+}
