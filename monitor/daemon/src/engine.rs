@@ -16,8 +16,10 @@ pub(crate) mod polling;
 pub(crate) mod queue;
 pub(crate) mod requests;
 pub(crate) mod storage;
+pub(crate) mod watchdog;
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use arc_swap::ArcSwap;
 use mon_cephx::server::AuthView;
@@ -44,7 +46,11 @@ use crate::engine::polling::Polling;
 use crate::engine::queue::EventReceiver;
 use crate::engine::requests::Requests;
 use crate::engine::storage::Storage;
+use crate::engine::watchdog::{Progress, WatchedReads};
 use crate::net::NetHandle;
+
+/// How long `log flush` and `log reopen` wait for the log outputs.
+const LOG_FLUSH_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The core, and the components that execute its effects.
 pub struct Engine {
@@ -59,6 +65,7 @@ pub struct Engine {
     pub polling: Polling,
     pub process: Process,
     pub durability: DurabilityQueue,
+    pub progress: Arc<Progress>,
     pub halt: Option<Halt>,
 }
 
@@ -165,6 +172,21 @@ impl Engine {
         }
     }
 
+    /// Replies once the logs have written their queued lines.
+    fn reply_after_flush(&self, asker: ReplyTarget, reply: CommandReply) {
+        let (requests, net, logs) = (self.requests.clone(), self.net.clone(), self.process.logs().clone());
+        tokio::task::spawn_blocking(move || {
+            let code = -rustix::io::Errno::TIMEDOUT.raw_os_error();
+            let reply = match logs.flush_within(LOG_FLUSH_TIMEOUT) {
+                true => reply,
+                false => {
+                    process::error_reply(code, "a log file, stderr, syslog or journald is blocked".into())
+                }
+            };
+            send_reply(&requests, &net, asker, reply);
+        });
+    }
+
     /// Compacts the store in the background, and replies when it is done.
     fn compact(&self, asker: ReplyTarget) {
         let (requests, net, start) = (self.requests.clone(), self.net.clone(), Instant::now());
@@ -195,7 +217,8 @@ impl Driver for Engine {
     fn handle(&mut self, event: Event) -> Vec<Effect> {
         let now = self.clock.now();
         self.latencies.on_event(self.clock.instant(now.mono), &event);
-        self.monitor.handle(now, self.storage.view(), event);
+        self.progress.step();
+        self.monitor.handle(now, &WatchedReads(self.storage.view(), &self.progress), event);
         self.latencies.on_turn_end(Instant::now());
 
         let consensus = self.monitor.consensus();
@@ -232,11 +255,15 @@ impl Driver for Engine {
                 self.publishers.log_file.flush();
                 let readings = self.readings();
                 let reply = self.process.handle_command(command, &arguments, &readings);
-                send_reply(&self.requests, &self.net, asker, reply);
+                match command {
+                    "log flush" | "log reopen" => self.reply_after_flush(asker, reply),
+                    _ => send_reply(&self.requests, &self.net, asker, reply),
+                }
             }
             Effect::PublishAuth(view) => self.publishers.auth.store(view),
             Effect::RequireFeatures(features) => self.net.require_features(features),
             Effect::PublishStatus(status) => {
+                self.net.set_disk_hung(status.is_disk_hung);
                 self.publishers.status.send_replace(status);
             }
             Effect::PublishOptions(options) => {

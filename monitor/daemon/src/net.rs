@@ -28,7 +28,7 @@ mod throttled_log;
 mod transport;
 
 use std::io;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
@@ -72,6 +72,9 @@ pub(crate) struct Shared {
     identity: ArcSwap<Identity>,
     /// The features that the OSD map requires of clients.
     map_features: AtomicU64,
+    /// Whether the core has left the quorum with a hung disk, and whether the event loop is blocked.
+    is_disk_hung: AtomicBool,
+    is_loop_blocked: AtomicBool,
     registry: Registry,
     /// The maximum of client sessions: `mon_sessions_max`, or what the open file limit allows.
     sessions_max: usize,
@@ -124,6 +127,8 @@ pub(crate) async fn start(
         bulk_permits: tokio::sync::Semaphore::new(bulk::PERMITS).into(),
         probes: tokio::sync::Semaphore::new(probe::PROBES_MAX),
         map_features: AtomicU64::new(0),
+        is_disk_hung: false.into(),
+        is_loop_blocked: false.into(),
         throttled_log: ThrottledLog::default(),
         global_seq: GlobalSeq::starting_at(wall.as_secs() * 1000 + u64::from(wall.subsec_millis())),
         config,
@@ -173,6 +178,14 @@ fn identity(config: &NetConfig, rank: Option<Rank>) -> Identity {
 }
 
 impl Shared {
+    /// Fails if this monitor cannot serve clients. A client uses the first monitor that authenticates it, so it must
+    /// be refused before that.
+    fn admit_client(&self) -> Result<(), handshake::HandshakeError> {
+        let is_hung =
+            self.is_disk_hung.load(Ordering::Relaxed) || self.is_loop_blocked.load(Ordering::Relaxed);
+        if is_hung { Err(handshake::HandshakeError::DiskHung) } else { Ok(()) }
+    }
+
     /// Returns this monitor's identity towards a client whose protocol requires the features `least`.
     fn identity_for_client(&self, least: Features) -> Identity {
         let features_required = least.0 | self.map_features.load(Ordering::Relaxed);
@@ -203,6 +216,20 @@ impl NetHandle {
     /// Sets the features required of clients. This applies to new sessions only, as in Ceph.
     pub fn require_features(&self, features: Features) {
         self.shared.map_features.store(features.0, Ordering::Relaxed);
+    }
+
+    /// Sets whether clients are refused because the disk is hung.
+    pub fn set_disk_hung(&self, is_hung: bool) {
+        self.shared.is_disk_hung.store(is_hung, Ordering::Relaxed);
+    }
+
+    /// Sets whether clients are refused because the event loop is blocked. That also shuts their sockets down, because
+    /// their tasks may share the blocked thread.
+    pub fn set_loop_blocked(&self, is_blocked: bool) {
+        self.shared.is_loop_blocked.store(is_blocked, Ordering::Relaxed);
+        if is_blocked {
+            self.shared.registry.shut_down_clients();
+        }
     }
 
     /// Replaces the session with a monitor, and drops its queued messages.

@@ -51,7 +51,7 @@ impl OptionCommands {
             Ok(settings) => settings,
             Err(error) => return tracing::warn!("cannot apply the config database: {error}"),
         };
-        let errors = self.logs.force(&settings.log);
+        let errors = self.logs.force(&settings.log).err();
         for warning in notices.iter().chain(settings.database_warnings()).chain(&errors) {
             tracing::warn!("{warning}");
         }

@@ -37,6 +37,10 @@ impl Process {
         self.options.apply_database(stored);
     }
 
+    pub(crate) fn logs(&self) -> &Logs {
+        &self.logs
+    }
+
     /// Builds the first message to a mgr.
     pub fn mgr_open(&mut self, name: String) -> MMgrOpen {
         self.reporter.open(name, self.daemon_config(), &self.options.options().defaults())

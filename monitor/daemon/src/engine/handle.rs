@@ -14,6 +14,7 @@ use tokio::sync::{Semaphore, watch};
 use crate::engine::feed::Feed;
 use crate::engine::queue::Stopping;
 use crate::engine::requests::Requests;
+use crate::engine::watchdog::Progress;
 
 /// Sends commands to the core, and reads what it has published. Cheap to clone.
 #[derive(Clone)]
@@ -24,6 +25,7 @@ pub struct CoreHandle {
     published: Published,
     /// The HTTP client that the audit log names for commands.
     caller: Option<Caller>,
+    progress: Arc<Progress>,
 }
 
 /// State that the engine publishes.
@@ -58,7 +60,18 @@ const REPLY_TIMEOUT: Duration = Duration::from_secs(30);
 impl CoreHandle {
     /// Creates a handle that sends through `requests`.
     pub fn new(requests: Requests, published: Published) -> Self {
-        Self { requests, permits: Arc::new(Semaphore::new(PENDING_MAX)), published, caller: None }
+        Self {
+            requests,
+            permits: Arc::new(Semaphore::new(PENDING_MAX)),
+            published,
+            caller: None,
+            progress: Arc::default(),
+        }
+    }
+
+    /// Returns the progress that the engine records, and by which [`CoreHandle::status`] knows that it is blocked.
+    pub fn progress(&self) -> Arc<Progress> {
+        self.progress.clone()
     }
 
     /// Returns a handle whose commands are attributed to an HTTP client.
@@ -96,9 +109,13 @@ impl CoreHandle {
         &self.published
     }
 
-    /// Returns the most recently published status.
+    /// Returns the most recently published status. A blocked event loop cannot publish that it is not ready.
     pub fn status(&self) -> Arc<Status> {
-        self.published.status.borrow().clone()
+        let status = self.published.status.borrow().clone();
+        match self.progress.is_blocked() {
+            true => Arc::new(Status { ready: false, is_disk_hung: true, ..Status::clone(&status) }),
+            false => status,
+        }
     }
 
     async fn request(&self, command: AdminCommand, timeout: Duration) -> Result<CommandReply, RequestError> {

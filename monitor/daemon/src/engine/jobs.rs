@@ -10,6 +10,7 @@ use mon_types::kv::{KvRead, StoreError};
 use rayon::{ThreadPool, ThreadPoolBuilder};
 
 use crate::engine::queue::EventSender;
+use crate::engine::watchdog::Progress;
 use crate::startup::exit::{Exit, Failed};
 
 /// Nice value of the job threads, so that most jobs yield to the quorum's heartbeats and writes.
@@ -25,10 +26,14 @@ pub struct Jobs {
 }
 
 /// The store, until the monitor stops. A job that still runs must not keep it open.
-struct JobStore(RwLock<Option<Arc<RocksStore>>>);
+struct JobStore(RwLock<Option<Arc<RocksStore>>>, Arc<Progress>);
 
 impl Jobs {
-    pub fn start(events: EventSender, store: Arc<RocksStore>) -> Result<Self, Failed> {
+    pub fn start(
+        events: EventSender,
+        store: Arc<RocksStore>,
+        progress: Arc<Progress>,
+    ) -> Result<Self, Failed> {
         let threads = || ThreadPoolBuilder::new().thread_name(|_| "mon-job".into());
         let failed = |error| Failed::new(Exit::Failure, format!("cannot start threads: {error}"));
         // On Linux the nice value is per thread. Setting it fails if the process is already nicer.
@@ -37,7 +42,7 @@ impl Jobs {
             background: gentle.build().map_err(failed)?,
             urgent: threads().num_threads(1).build().map_err(failed)?,
             reader: threads().num_threads(1).build().map_err(failed)?,
-            store: Arc::new(JobStore(Some(store).into())),
+            store: Arc::new(JobStore(Some(store).into(), progress)),
             events,
         })
     }
@@ -64,7 +69,8 @@ impl Drop for Jobs {
 impl JobStore {
     fn with<T>(&self, read: impl FnOnce(&RocksStore) -> Result<T, StoreError>) -> Result<T, StoreError> {
         let store = self.0.read().unwrap_or_else(PoisonError::into_inner);
-        read(store.as_deref().ok_or_else(|| StoreError::Backend("the store is closed".into()))?)
+        let store = store.as_deref().ok_or_else(|| StoreError::Backend("the store is closed".into()))?;
+        self.1.job_read(|| read(store))
     }
 }
 

@@ -16,6 +16,7 @@ use tracing::error;
 use crate::engine::queue::EventSender;
 use crate::http::metrics::Metrics;
 use crate::startup::exit::{Exit, Failed};
+use crate::startup::logging;
 
 /// The store and its writer thread. Dropping it finishes all writes.
 pub struct Storage {
@@ -48,9 +49,9 @@ impl Storage {
             }
             Err(failed) => {
                 error!("{failed}");
-                eprintln!("mon: {failed}");
+                logging::write_stderr(format!("mon: {failed}\n").into());
                 let is_full = matches!(failed.cause, StoreError::NoSpace(_));
-                std::process::exit(if is_full { Exit::NoSpace } else { Exit::WriteFailed } as i32);
+                logging::exit(if is_full { Exit::NoSpace } else { Exit::WriteFailed });
             }
         };
         let writer = Writer::start(store.clone(), report)

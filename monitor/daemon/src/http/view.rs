@@ -180,6 +180,7 @@ impl From<&Member> for MemberView {
 pub fn why_not_ready(status: &Status) -> Option<String> {
     match status.state {
         _ if status.ready => None,
+        _ if status.is_disk_hung => Some("the disk is hung, not in quorum".into()),
         Role::Leader | Role::Peon => Some(format!("{}, not serving yet", status.state.as_str())),
         Role::Probing | Role::Synchronizing | Role::Electing | Role::Learner => {
             Some(format!("{}, not in quorum", status.state.as_str()))

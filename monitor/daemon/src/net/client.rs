@@ -17,6 +17,7 @@ use tracing::debug;
 use super::Shared;
 use super::bulk::Replies;
 use super::handshake::Established;
+use super::registry::ClientEntry;
 use super::socket::Socket;
 use super::throttled_log::Reason;
 use super::transport::Transport;
@@ -80,7 +81,8 @@ pub(super) async fn run(
     let replies_max = shared.config.client_limits.queue_messages_max.clamp(1, Semaphore::MAX_PERMITS);
     let (sender, replies) = mpsc::channel(replies_max);
     let max = shared.sessions_max;
-    let Some(id) = shared.registry.add_client(max, sender) else {
+    let entry = ClientEntry { replies: sender, shutdown: socket.shutdown() };
+    let Some(id) = shared.registry.add_client(max, entry) else {
         let limit = if max < shared.config.client_limits.sessions_max {
             "the open file limit"
         } else {

@@ -28,6 +28,9 @@ pub(super) enum HandshakeError {
     /// rejection as final, but after a closed connection it retries, also at other monitors, until its own timeout.
     #[error("{0}; the client will retry")]
     Unavailable(Rejection),
+    /// This monitor's disk is hung, so the client should use another one.
+    #[error("refused because the disk is hung; the client will retry")]
+    DiskHung,
     /// The peer rejected this monitor's authentication.
     #[error(
         "authentication refused with error {0}; check that the mon. keys are the same, and auth_cluster_required"
@@ -133,6 +136,9 @@ pub(super) async fn accept(
     let mut done = None;
     loop {
         let event = next_event(&mut connection, socket, shared).await?;
+        if done.is_none() && connection.peer_kind() != EntityType::Mon as u8 {
+            shared.admit_client()?;
+        }
         let mut authenticator = Authenticator { shared, server: &mut server };
         let mut step = match event {
             Event::AuthRequest(received) => {

@@ -115,6 +115,7 @@ impl<'a> Login<'a> {
 
     async fn run(&mut self) -> Result<Box<Authenticated>, LoginError> {
         let hello = Hello::decode(&mut Reader::new(&self.next_auth().await?.auth_payload))?;
+        self.shared.admit_client()?;
         let (entity, remote) = (&hello.entity, self.remote);
         let not_served = why_not_served(&self.shared.config);
         let (reason, result, why) = match (self.authenticate(&hello, not_served.is_none()).await?, not_served)

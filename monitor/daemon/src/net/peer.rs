@@ -353,6 +353,7 @@ impl Peer {
             | HandshakeError::Unavailable(_)
             | HandshakeError::Evicted
             | HandshakeError::TimedOut
+            | HandshakeError::DiskHung
             | HandshakeError::Stopping => debug!("{text}"),
         }
     }

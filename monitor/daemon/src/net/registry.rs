@@ -10,6 +10,7 @@ use mon_wire::SessionKey;
 use tokio::sync::{mpsc, oneshot};
 
 use super::peer::PeerCommand;
+use super::socket::Shutdown;
 
 /// The task of a monitor's session.
 #[derive(Debug, Clone)]
@@ -17,6 +18,13 @@ pub(super) struct PeerEntry {
     /// Distinguishes the task from an earlier one for the same monitor.
     pub(super) generation: u64,
     pub(super) commands: mpsc::UnboundedSender<PeerCommand>,
+}
+
+/// The task of a client's session.
+pub(super) struct ClientEntry {
+    /// Dropping the sender closes the session.
+    pub(super) replies: mpsc::Sender<Box<Envelope>>,
+    pub(super) shutdown: Shutdown,
 }
 
 /// Connection counts.
@@ -36,8 +44,7 @@ pub(super) struct Registry {
     handshakes_max: usize,
     /// Oldest first. Dropping the sender aborts the handshake.
     handshakes: Mutex<BTreeMap<u64, oneshot::Sender<()>>>,
-    /// Dropping the sender closes the session.
-    clients: Mutex<HashMap<SessionId, mpsc::Sender<Box<Envelope>>>>,
+    clients: Mutex<HashMap<SessionId, ClientEntry>>,
     peers: Mutex<BTreeMap<SessionKey, PeerEntry>>,
 }
 
@@ -83,24 +90,20 @@ impl Registry {
     }
 
     /// Adds a client session, unless there are too many.
-    pub(super) fn add_client(
-        &self,
-        sessions_max: usize,
-        sender: mpsc::Sender<Box<Envelope>>,
-    ) -> Option<SessionId> {
+    pub(super) fn add_client(&self, sessions_max: usize, entry: ClientEntry) -> Option<SessionId> {
         let mut clients = lock(&self.clients);
         if clients.len() >= sessions_max {
             return None;
         }
         let session = SessionId(self.next_id());
-        clients.insert(session, sender);
+        clients.insert(session, entry);
         Some(session)
     }
 
     /// Passes a message to a client's task, if the session still exists.
     pub(super) fn reply(&self, session: SessionId, message: Box<Envelope>) {
         let mut clients = lock(&self.clients);
-        if clients.get(&session).is_some_and(|sender| sender.try_send(message).is_err()) {
+        if clients.get(&session).is_some_and(|entry| entry.replies.try_send(message).is_err()) {
             // The client requests more than it reads, or its task has ended.
             clients.remove(&session);
         }
@@ -109,6 +112,11 @@ impl Registry {
     /// Removes a client session. Its task exits when it notices.
     pub(super) fn close_client(&self, session: SessionId) {
         lock(&self.clients).remove(&session);
+    }
+
+    /// Shuts down the sockets of all clients, without waiting for their tasks.
+    pub(super) fn shut_down_clients(&self) {
+        lock(&self.clients).values().for_each(|entry| entry.shutdown.run());
     }
 
     /// Locks the table of monitor sessions.

@@ -3,6 +3,7 @@
 use std::cell::RefCell;
 use std::io;
 use std::pin::Pin;
+use std::sync::{Arc, Mutex, Weak};
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
@@ -10,6 +11,7 @@ use bytes::{Buf, Bytes};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::TcpStream;
 
+use super::registry::lock;
 use super::transport::Transport;
 
 thread_local! {
@@ -20,15 +22,31 @@ thread_local! {
 
 /// A connected socket.
 pub(crate) struct Socket {
-    stream: TcpStream,
+    /// Shared only with its [`Shutdown`].
+    stream: Arc<Mutex<TcpStream>>,
     output: Bytes,
+}
+
+/// Shuts a socket down from any thread.
+pub(crate) struct Shutdown(Weak<Mutex<TcpStream>>);
+
+impl Shutdown {
+    pub(crate) fn run(&self) {
+        if let Some(stream) = self.0.upgrade() {
+            let _already_closed = rustix::net::shutdown(&*lock(&stream), rustix::net::Shutdown::Both);
+        }
+    }
 }
 
 impl Socket {
     /// Wraps a connected stream, and sets `TCP_NODELAY`.
     pub(crate) fn new(stream: TcpStream) -> io::Result<Self> {
         stream.set_nodelay(true)?;
-        Ok(Self { stream, output: Bytes::new() })
+        Ok(Self { stream: Arc::new(stream.into()), output: Bytes::new() })
+    }
+
+    pub(crate) fn shutdown(&self) -> Shutdown {
+        Shutdown(Arc::downgrade(&self.stream))
     }
 
     /// Returns whether the output buffer is empty.
@@ -65,7 +83,7 @@ impl Socket {
     }
 
     fn poll_write(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        match ready!(Pin::new(&mut self.stream).poll_write(cx, &self.output))? {
+        match ready!(Pin::new(&mut *lock(&self.stream)).poll_write(cx, &self.output))? {
             0 => return Poll::Ready(Err(io::ErrorKind::WriteZero.into())),
             // An empty remainder would keep the allocation alive.
             all if all == self.output.len() => self.output = Bytes::new(),
@@ -83,7 +101,7 @@ impl Socket {
     ) -> Poll<io::Result<T>> {
         SPACE.with_borrow_mut(|space| {
             let mut buffer = ReadBuf::new(space);
-            ready!(Pin::new(&mut self.stream).poll_read(cx, &mut buffer))?;
+            ready!(Pin::new(&mut *lock(&self.stream)).poll_read(cx, &mut buffer))?;
             Poll::Ready(match buffer.filled() {
                 [] => Err(io::Error::new(io::ErrorKind::UnexpectedEof, "closed by peer")),
                 received => Ok(receive(received)),
@@ -112,7 +130,7 @@ impl Socket {
     /// Writes `bytes` as far as the socket accepts them immediately, unless other output is still pending.
     pub(crate) fn write_last(&mut self, bytes: &[u8]) {
         if self.is_written() {
-            let _best_effort = self.stream.try_write(bytes);
+            let _best_effort = lock(&self.stream).try_write(bytes);
         }
     }
 }

@@ -2,12 +2,16 @@
 //!
 //! As in Ceph, a log file that cannot be opened is not fatal: after a reboot its directory may be missing on all
 //! hosts at once. Lines go to standard error until the file is writable at a `SIGHUP`.
+//!
+//! No caller waits for an output: each has a [`Spool`].
 
-use std::fs::{File, OpenOptions};
+mod file;
+pub(crate) mod spool;
+
 use std::io::{self, Write};
-use std::os::unix::fs::OpenOptionsExt;
-use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::path::Path;
+use std::sync::{Arc, LazyLock, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::time::{Duration, Instant};
 
 use mon_types::log::StoredLog;
 use tracing::level_filters::LevelFilter;
@@ -15,21 +19,18 @@ use tracing_subscriber::layer::SubscriberExt;
 use tracing_subscriber::util::SubscriberInitExt;
 use tracing_subscriber::{EnvFilter, Layer, Registry, reload};
 
+pub(crate) use self::file::LogFile;
+use self::spool::{Flush, Spool};
 use crate::config::LogSettings;
 use crate::engine::cluster_log::Outputs;
 use crate::startup::exit::{Exit, Failed};
 
-/// A log file that can be reopened by its path.
-#[derive(Debug)]
-pub(crate) struct LogFile {
-    path: PathBuf,
-    /// Permissions of a new file, before the umask.
-    mode: u32,
-    /// Size in bytes at which the file is rotated; 0 disables rotation.
-    rotate_bytes: u64,
-    /// `None` while the file cannot be opened.
-    file: Mutex<Option<File>>,
-}
+/// How long a flush waits for outputs that are blocked.
+const FLUSH_TIMEOUT: Duration = Duration::from_secs(2);
+
+static STDERR: LazyLock<Spool<io::Stderr>> = LazyLock::new(|| Spool::start("stderr".into(), io::stderr()));
+/// The daemon log of this process, for [`exit`].
+static DAEMON_LOG: OnceLock<Arc<DaemonLog>> = OnceLock::new();
 
 /// The daemon log, its filter, and the outputs of the cluster log.
 #[derive(Debug, Clone, Default)]
@@ -47,12 +48,12 @@ pub(crate) fn start(settings: &LogSettings) -> Result<Logs, Failed> {
     let filter = filter(settings).map_err(|why| Failed::new(Exit::Configuration, why))?;
     let (filter, handle) = reload::Layer::new(filter);
     let logs = Logs {
-        daemon: Arc::default(),
+        daemon: DAEMON_LOG.get_or_init(Arc::default).clone(),
         filter: Some(handle),
         cluster: Arc::new(Mutex::new(Outputs::new(&settings.cluster))),
     };
     let mut errors = logs.cluster().open();
-    errors.extend(logs.daemon.change(settings).err());
+    errors.extend(logs.daemon.change(settings, LogFile::open).err());
     let layer = tracing_subscriber::fmt::layer().with_ansi(false).with_writer(logs.daemon.clone());
     let layer: BoxedLayer = if settings.json { layer.json().boxed() } else { layer.boxed() };
     let started = tracing_subscriber::registry().with(layer.with_filter(filter)).try_init();
@@ -61,6 +62,24 @@ pub(crate) fn start(settings: &LogSettings) -> Result<Logs, Failed> {
         tracing::warn!("{error}");
     }
     Ok(logs)
+}
+
+/// Queues bytes for standard error.
+pub(crate) fn write_stderr(bytes: Vec<u8>) {
+    // There is nowhere to report an error.
+    STDERR.write(bytes, |stderr, bytes| _ = stderr.write_all(bytes));
+}
+
+/// Writes the queued lines of the daemon log, and exits the process.
+pub(crate) fn exit(exit: Exit) -> ! {
+    wait_for(DAEMON_LOG.get().map_or_else(|| vec![STDERR.flush()], |log| log.flush_all()), FLUSH_TIMEOUT);
+    std::process::exit(exit as i32)
+}
+
+/// Returns whether all flushes completed within `timeout`.
+fn wait_for(flushes: Vec<Flush>, timeout: Duration) -> bool {
+    let deadline = Instant::now() + timeout;
+    flushes.iter().filter(|flush| flush.wait(deadline)).count() == flushes.len()
 }
 
 fn filter(settings: &LogSettings) -> Result<EnvFilter, String> {
@@ -78,28 +97,41 @@ type BoxedLayer = Box<dyn Layer<Registry> + Send + Sync>;
 impl Logs {
     /// Reopens the files, after they were moved away or could not be opened.
     pub fn reopen(&self) {
-        for error in self.open() {
-            tracing::error!("{error}");
-        }
+        self.daemon.lock().file.iter().for_each(LogFile::reopen);
+        self.cluster().reopen();
     }
 
-    /// Applies the settings that can change at run time.
+    /// Waits for the queued lines to be written. Returns false if an output is blocked.
+    pub fn flush(&self) -> bool {
+        self.flush_within(FLUSH_TIMEOUT)
+    }
+
+    /// Like [`Logs::flush`], with another timeout.
+    pub fn flush_within(&self, timeout: Duration) -> bool {
+        let mut flushes = self.cluster().flush();
+        flushes.extend(self.daemon.flush_all());
+        wait_for(flushes, timeout)
+    }
+
+    /// Applies the settings that can change at run time, unless they name a new file that cannot be opened.
     pub fn change(&self, settings: &LogSettings) -> Result<(), String> {
         let filter = filter(settings)?;
         if let Some(path) = settings.file.as_deref().filter(|path| !self.daemon.has_file(Some(path))) {
             LogFile::new(path, FILE_MODE, settings.cluster.rotate_bytes).open()?;
         }
         self.cluster().change(&settings.cluster)?;
-        self.daemon.change(settings)?;
+        self.daemon.change(settings, LogFile::open)?;
         self.reload(filter)
     }
 
-    /// Like [`Logs::change`], but a file that cannot be opened is only reported. Returns the errors.
-    pub fn force(&self, settings: &LogSettings) -> Vec<String> {
-        let mut errors = self.cluster().force(&settings.cluster);
-        errors.extend(self.daemon.change(settings).err());
-        errors.extend(filter(settings).and_then(|filter| self.reload(filter)).err());
-        errors
+    /// Like [`Logs::change`], but files are opened in the background, and one that cannot be opened is only logged.
+    pub fn force(&self, settings: &LogSettings) -> Result<(), String> {
+        self.cluster().force(&settings.cluster);
+        self.daemon.change(settings, |file| {
+            file.reopen();
+            Ok(())
+        })?;
+        self.reload(filter(settings)?)
     }
 
     fn reload(&self, filter: EnvFilter) -> Result<(), String> {
@@ -109,12 +141,6 @@ impl Logs {
         }
     }
 
-    /// Opens all files. A file that cannot be opened is reported, and keeps its previous handle.
-    fn open(&self) -> Vec<String> {
-        let own = self.daemon.lock().file.as_ref().and_then(|file| file.open().err());
-        own.into_iter().chain(self.cluster().open()).collect()
-    }
-
     /// Writes entries of the cluster log.
     pub fn write_cluster_log(&self, versions: &[StoredLog]) {
         self.cluster().write(versions);
@@ -122,52 +148,6 @@ impl Logs {
 
     fn cluster(&self) -> MutexGuard<'_, Outputs> {
         self.cluster.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-}
-
-impl LogFile {
-    pub(crate) fn new(path: &Path, mode: u32, rotate_bytes: u64) -> Self {
-        Self { path: path.into(), mode, rotate_bytes, file: Mutex::default() }
-    }
-
-    pub(crate) fn path(&self) -> &Path {
-        &self.path
-    }
-
-    pub(crate) fn open(&self) -> Result<(), String> {
-        let file = OpenOptions::new().create(true).append(true).mode(self.mode).open(&self.path).map_err(|error| {
-            format!(
-                "cannot write log file {}: {error}; create its directory and make it writable, then send SIGHUP or \
-                 restart; or set log_to_file / mon_cluster_log_to_file to false",
-                self.path.display()
-            )
-        })?;
-        *self.lock() = Some(file);
-        Ok(())
-    }
-
-    /// Appends to the file. Does nothing while it cannot be opened.
-    pub(crate) fn append(&self, bytes: &[u8]) -> io::Result<()> {
-        self.lock_for_writing().as_mut().map_or(Ok(()), |file| file.write_all(bytes))
-    }
-
-    /// Rotates the file first if it is large enough. If that fails, lines still go to the open file.
-    fn lock_for_writing(&self) -> MutexGuard<'_, Option<File>> {
-        let mut file = self.lock();
-        let is_full =
-            |file: &File| file.metadata().is_ok_and(|it| it.is_file() && it.len() >= self.rotate_bytes);
-        if self.rotate_bytes > 0
-            && file.as_ref().is_some_and(is_full)
-            && std::fs::rename(&self.path, self.path.with_added_extension("1")).is_ok()
-            && let Ok(new) = OpenOptions::new().create(true).append(true).mode(self.mode).open(&self.path)
-        {
-            *file = Some(new);
-        }
-        file
-    }
-
-    fn lock(&self) -> MutexGuard<'_, Option<File>> {
-        self.file.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -185,16 +165,20 @@ struct DaemonOutputs {
 
 impl DaemonLog {
     /// Switches to the configured outputs, even if the file cannot be opened yet.
-    fn change(&self, settings: &LogSettings) -> Result<(), String> {
+    fn change(&self, settings: &LogSettings, open: fn(&LogFile) -> Result<(), String>) -> Result<(), String> {
         self.lock().to_stderr = settings.to_stderr;
         if self.has_file(settings.file.as_deref()) {
             return Ok(());
         }
         let file =
             settings.file.as_deref().map(|path| LogFile::new(path, FILE_MODE, settings.cluster.rotate_bytes));
-        let opened = file.as_ref().map_or(Ok(()), LogFile::open);
+        let opened = file.as_ref().map_or(Ok(()), open);
         self.lock().file = file;
         opened
+    }
+
+    fn flush_all(&self) -> Vec<Flush> {
+        self.lock().file.iter().map(LogFile::flush).chain([STDERR.flush()]).collect()
     }
 
     fn has_file(&self, path: Option<&Path>) -> bool {
@@ -209,11 +193,11 @@ impl DaemonLog {
 impl Write for &DaemonLog {
     fn write(&mut self, line: &[u8]) -> io::Result<usize> {
         let outputs = self.lock();
-        let written = outputs.file.as_ref().map_or(Ok(()), |file| file.append(line));
-        if outputs.to_stderr || outputs.file.as_ref().is_some_and(|file| file.lock().is_none()) {
-            io::stderr().write_all(line)?;
+        outputs.file.iter().for_each(|file| file.append(line.to_vec()));
+        if outputs.to_stderr || outputs.file.as_ref().is_some_and(|file| !file.is_open()) {
+            write_stderr(line.to_vec());
         }
-        written.map(|()| line.len())
+        Ok(line.len())
     }
 
     fn flush(&mut self) -> io::Result<()> {
@@ -247,12 +231,19 @@ mod tests {
         Logs { cluster: Arc::new(Mutex::new(Outputs::new(&settings.cluster))), ..Logs::default() }
     }
 
+    fn read(logs: &Logs, path: &Path) -> String {
+        assert!(logs.flush_within(TIMEOUT));
+        std::fs::read_to_string(path).unwrap()
+    }
+
+    const TIMEOUT: Duration = Duration::from_secs(60);
+
     #[test]
     fn cluster_log_lines_match_ceph_mon_and_survive_rotation() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("ceph.log");
         let logs = logs(&settings(&path, "debug"));
-        assert_eq!(logs.open(), Vec::<String>::new());
+        assert_eq!(logs.cluster().open(), Vec::<String>::new());
         let entry = version(vec![log_line("mon.a is new leader")]);
         let line = "2025-11-22T22:59:13.904123+0000 mon.a (mon.0) 12 : cluster [INF] mon.a is new leader\n";
         logs.write_cluster_log(&entry);
@@ -260,8 +251,8 @@ mod tests {
         logs.write_cluster_log(&entry);
         logs.reopen();
         logs.write_cluster_log(&entry);
-        assert_eq!(std::fs::read_to_string(folder.path().join("ceph.log.1")).unwrap(), line.repeat(2));
-        assert_eq!(std::fs::read_to_string(&path).unwrap(), line);
+        assert_eq!(read(&logs, &folder.path().join("ceph.log.1")), line.repeat(2));
+        assert_eq!(read(&logs, &path), line);
     }
 
     #[test]
@@ -269,7 +260,8 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let file = LogFile::new(&folder.path().join("mon.a.log"), 0o600, 4);
         file.open().unwrap();
-        ["1\n", "2\n", "3\n", "4\n", "5\n"].iter().for_each(|line| file.append(line.as_bytes()).unwrap());
+        ["1\n", "2\n", "3\n", "4\n", "5\n"].iter().for_each(|line| file.append((*line).into()));
+        assert!(wait_for(vec![file.flush()], TIMEOUT));
         let read = |name| std::fs::read_to_string(folder.path().join(name)).unwrap();
         assert_eq!([read("mon.a.log.1"), read("mon.a.log")], ["3\n4\n", "5\n"]);
     }
@@ -280,8 +272,8 @@ mod tests {
         let path = folder.path().join("ceph.log");
         let logs = logs(&settings(&path, "debug"));
         logs.reopen();
-        let lines = || std::fs::read_to_string(&path).unwrap().lines().count();
-        let (mut queue, line) = (ClusterLogQueue::new(logs), log_line("x".repeat(700)));
+        let lines = || read(&logs, &path).lines().count();
+        let (mut queue, line) = (ClusterLogQueue::new(logs.clone()), log_line("x".repeat(700)));
         queue.add(vec![line.clone()].into());
         assert_eq!((lines(), queue.due().is_some()), (0, true));
         queue.add(vec![line.clone(); 99].into());
@@ -296,13 +288,13 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("gone/ceph.log");
         let logs = logs(&settings(&path, "debug"));
-        let [error] = <[String; 1]>::try_from(logs.open()).unwrap();
+        let [error] = <[String; 1]>::try_from(logs.cluster().open()).unwrap();
         assert!(error.contains("gone/ceph.log") && error.contains("SIGHUP"), "{error}");
         logs.write_cluster_log(&version(vec![log_line("lost")]));
         std::fs::create_dir(folder.path().join("gone")).unwrap();
         logs.reopen();
         logs.write_cluster_log(&version(vec![log_line("kept")]));
-        let written = std::fs::read_to_string(&path).unwrap();
+        let written = read(&logs, &path);
         assert!(written.contains("kept") && !written.contains("lost"), "{written}");
     }
 
@@ -321,7 +313,7 @@ mod tests {
         logs.write_cluster_log(&version(vec![entry(Priority::INFO, "more")]));
         logs.change(&settings(&second, "info")).unwrap();
         logs.write_cluster_log(&version(vec![entry(Priority::INFO, "elsewhere")]));
-        let written = |path| std::fs::read_to_string(path).unwrap();
+        let written = |path: &std::path::PathBuf| read(&logs, path);
         let texts: Vec<_> =
             written(&first).lines().map(|line| line.rsplit(' ').next().unwrap().to_owned()).collect();
         assert_eq!(texts, ["error", "more"]);

@@ -7,6 +7,7 @@
 use std::panic::PanicHookInfo;
 
 use crate::startup::exit::Exit;
+use crate::startup::logging;
 
 /// Threads without which the monitor cannot work.
 const VITAL: [&str; 4] = ["main", "store-writer", "store-flusher", "mon-job"];
@@ -31,7 +32,7 @@ pub fn install_hook() {
         tracing::error!("{}; report it, with this log", in_one_line(info));
         before(info);
         if let Some(exit) = exit_code_for(std::thread::current().name()) {
-            std::process::exit(exit as i32);
+            logging::exit(exit);
         }
     }));
 }

@@ -5,6 +5,8 @@
 //!  store-writer:    writes and syncs the WAL
 //!  store-flusher:   flushes written data into RocksDB
 //!  mon-job:         CPU-heavy work on whole maps
+//!  mon-log:         one for each log file, stderr, syslog and journald
+//!  mon-watchdog:    detects hung reads
 //!  worker threads:  network, HTTP, admin socket, measurements; on few CPUs the main thread does these, too
 //! ```
 
@@ -49,6 +51,7 @@ use crate::engine::polling::Polling;
 use crate::engine::queue::{self, EventSender};
 use crate::engine::requests::Requests;
 use crate::engine::storage::Storage;
+use crate::engine::watchdog::Watchdog;
 use crate::engine::{Engine, Publishers};
 use crate::http::AppState;
 use crate::http::metrics::Metrics;
@@ -89,16 +92,27 @@ pub fn run(settings: &Settings, force_sync: bool) -> Result<Exit, Failed> {
     host::raise_open_file_limit();
     // This may change the user, which must happen before any thread starts.
     user::become_user(&settings.process, &endpoints::folders(settings))?;
-    let mut prepared = start::prepare(settings)?;
+    let prepared = start::prepare(settings)?;
     let _pid_file = settings.process.pid_file.as_deref().map(PidFile::write).transpose()?;
     let logs = logging::start(&prepared.settings.log)?;
     panics::install_hook();
+    let exit = run_until_exit(settings, prepared, &logs, force_sync);
+    logs.flush();
+    exit
+}
+
+fn run_until_exit(
+    settings: &Settings,
+    mut prepared: Prepared,
+    logs: &Logs,
+    force_sync: bool,
+) -> Result<Exit, Failed> {
     if force_sync {
         prepared.store.apply(&[mon_core::force_sync()], true)?;
     }
     loop {
         let presented = prepared.settings.release;
-        let halt = run_once(prepared, &logs).inspect_err(|failed| error!("{failed}"))?;
+        let halt = run_once(prepared, logs).inspect_err(|failed| error!("{failed}"))?;
         if halt == Halt::Terminated {
             info!("{halt}");
             return Ok(Exit::Success);
@@ -196,6 +210,10 @@ async fn serve(settings: &Settings, prepared: Prepared, logs: Logs) -> Result<Ha
     let history = state.history.clone();
     tokio::spawn(history.clone().record(handle.published().status.clone(), metrics.clone()));
     let _endpoints = endpoints::open(settings, state).await?;
+    if detach::is_detached() {
+        // The caller's stderr is about to be closed.
+        logs.flush();
+    }
     detach::report_ready();
 
     let latencies = Latencies::new(metrics);
@@ -208,10 +226,13 @@ async fn serve(settings: &Settings, prepared: Prepared, logs: Logs) -> Result<Ha
     let options = OptionCommands::new(settings.clone(), logs.clone(), Box::new(apply));
     let process = Process::new(options, logs.clone());
     let outlets = Publishers { auth, status, kv, log, history, log_file: ClusterLogQueue::new(logs) };
+    let progress = handle.progress();
+    let _watchdog =
+        Watchdog::start(progress.clone(), settings.core.sync_time_max, events.clone(), net.clone())?;
     let engine = Engine {
         monitor,
         storage,
-        jobs: Jobs::start(events, prepared.store.clone())?,
+        jobs: Jobs::start(events, prepared.store.clone(), progress.clone())?,
         net: net.clone(),
         requests,
         clock,
@@ -219,6 +240,7 @@ async fn serve(settings: &Settings, prepared: Prepared, logs: Logs) -> Result<Ha
         latencies,
         process,
         durability: DurabilityQueue::default(),
+        progress,
         halt: None,
         polling: Polling::new(if cpus() > 1 { settings.process.poll_time } else { Duration::ZERO }),
     };
@@ -330,22 +352,19 @@ async fn measure_disk(data: PathBuf, events: EventSender) {
     let mut interval = tokio::time::interval(DISK_INTERVAL);
     loop {
         interval.tick().await;
-        let space = match DiskSpace::measure(&data) {
-            Ok(space) => space,
-            Err(error) => {
-                warn!("cannot measure the disk usage of {}: {error}", data.display());
-                continue;
-            }
-        };
-        let disk = DiskUse {
-            bytes_total: space.bytes_total,
-            bytes_available: space.bytes_available,
-            bytes_store: store_bytes(&data.join("store.db")),
-        };
-        if events.internal(Event::Disk(disk)).is_err() {
-            return;
+        let folder = data.clone();
+        // These calls block on a hung disk.
+        match tokio::task::spawn_blocking(move || disk_use(&folder)).await {
+            Ok(Ok(disk)) if events.internal(Event::Disk(disk)).is_ok() => {}
+            Ok(Err(error)) => warn!("cannot measure the disk usage of {}: {error}", data.display()),
+            Ok(Ok(_)) | Err(_) => return,
         }
     }
+}
+
+fn disk_use(data: &Path) -> std::io::Result<DiskUse> {
+    let DiskSpace { bytes_total, bytes_available } = DiskSpace::measure(data)?;
+    Ok(DiskUse { bytes_total, bytes_available, bytes_store: store_bytes(&data.join("store.db")) })
 }
 
 /// Returns the total size of the files. Files that disappear during the scan count as zero.

@@ -1,6 +1,5 @@
 //! Routes each channel of the cluster log to its file, stderr, syslog and journald.
 
-use std::io::{self, Write};
 use std::path::Path;
 
 use mon_types::log::{CHANNEL_AUDIT, CHANNEL_CLUSTER, StoredLog};
@@ -8,7 +7,8 @@ use mon_types::log::{CHANNEL_AUDIT, CHANNEL_CLUSTER, StoredLog};
 use super::datagrams::DatagramQueue;
 use super::format::{self, Lines};
 use crate::config::{ChannelSettings, ClusterLogSettings, Severity};
-use crate::startup::logging::LogFile;
+use crate::startup::logging::spool::Flush;
+use crate::startup::logging::{self, LogFile};
 
 /// Clients choose the names of channels. Beyond these limits a channel is routed like `cluster`.
 const CHANNELS_MAX: usize = 64;
@@ -52,41 +52,52 @@ impl Outputs {
         outputs
     }
 
-    /// Opens all files, or reopens them after a rotation. Returns the errors.
+    /// Opens all files in the caller's thread. Returns the errors.
     pub(crate) fn open(&self) -> Vec<String> {
         self.files.iter().filter_map(|file| file.open().err()).collect()
     }
 
+    /// Opens all files in the background.
+    pub(crate) fn reopen(&self) {
+        self.files.iter().for_each(LogFile::reopen);
+    }
+
+    pub(crate) fn flush(&self) -> Vec<Flush> {
+        let sockets = self.syslog.iter().chain(&self.journald).map(DatagramQueue::flush);
+        self.files.iter().map(LogFile::flush).chain(sockets).collect()
+    }
+
     /// Applies new settings, unless they name a new file that cannot be opened.
     pub(crate) fn change(&mut self, settings: &ClusterLogSettings) -> Result<(), String> {
-        if *settings == self.settings {
-            return Ok(());
+        if *settings != self.settings {
+            let changed = Self::new(settings);
+            let mut new_files = changed.files.iter().filter(|file| self.file_index(file.path()).is_none());
+            new_files.try_for_each(LogFile::open)?;
+            self.replace(changed);
         }
-        let changed = Self::new(settings);
-        for file in &changed.files {
-            if let Err(error) = file.open()
-                && self.file_index(file.path()).is_none()
-            {
-                return Err(error);
-            }
-        }
-        self.replace(changed);
         Ok(())
     }
 
-    /// Applies new settings unconditionally. Returns the errors of files that cannot be opened.
-    pub(crate) fn force(&mut self, settings: &ClusterLogSettings) -> Vec<String> {
-        if *settings == self.settings {
-            return Vec::new();
+    /// Applies new settings unconditionally.
+    pub(crate) fn force(&mut self, settings: &ClusterLogSettings) {
+        if *settings != self.settings {
+            self.replace(Self::new(settings));
         }
-        self.replace(Self::new(settings));
-        self.open()
     }
 
     fn replace(&mut self, mut changed: Self) {
         // The paths of the sockets cannot change at run time.
         (changed.syslog, changed.journald) = (self.syslog.take(), self.journald.take());
+        // A file that stays keeps its queue, so that its lines stay in order.
+        if changed.settings.rotate_bytes == self.settings.rotate_bytes {
+            for file in self.files.drain(..) {
+                if let Some(index) = changed.file_index(file.path()) {
+                    changed.files[index] = file;
+                }
+            }
+        }
         *self = changed;
+        self.reopen();
     }
 
     pub(crate) fn write(&mut self, versions: &[StoredLog]) {
@@ -120,11 +131,12 @@ impl Outputs {
                     .push(format::journal(&entry));
             }
         }
-        // A full disk has its own warning, and the entries are in the store, too.
-        for (file, lines) in self.files.iter().zip(&to_files) {
-            let _ = file.append(lines);
+        for (file, lines) in self.files.iter().zip(to_files).filter(|(_, lines)| !lines.is_empty()) {
+            file.append(lines);
         }
-        let _ = io::stderr().write_all(&to_stderr);
+        if !to_stderr.is_empty() {
+            logging::write_stderr(to_stderr);
+        }
     }
 
     fn route_index(&mut self, channel: &[u8]) -> usize {
@@ -139,9 +151,7 @@ impl Outputs {
         }
         let known_files = self.files.len();
         self.add_route(&String::from_utf8_lossy(channel));
-        if let Some(Err(error)) = self.files.get(known_files).map(LogFile::open) {
-            tracing::warn!("{error}");
-        }
+        self.files[known_files..].iter().for_each(LogFile::reopen);
         self.routes.len() - 1
     }
 
@@ -191,6 +201,13 @@ mod tests {
         outputs
     }
 
+    /// Writes the entries, and waits for the files.
+    fn write(outputs: &mut Outputs, entries: StoredLog) {
+        outputs.write(&[entries]);
+        let deadline = std::time::Instant::now() + Duration::from_secs(60);
+        assert!(outputs.files.iter().all(|file| file.flush().wait(deadline)));
+    }
+
     fn entry(channel: &str, priority: Priority, text: &str) -> LogEntry {
         LogEntry { channel: channel.into(), priority, ..log_line(text) }
     }
@@ -206,14 +223,17 @@ mod tests {
     fn each_channel_has_its_file_and_level() {
         let folder = tempfile::tempdir().unwrap();
         let mut outputs = outputs(folder.path(), &[("mon_cluster_log_level", "audit=debug default=error")]);
-        outputs.write(&[vec![
-            entry("audit", Priority::DEBUG, "one"),
-            entry("cluster", Priority::WARN, "filtered"),
-            entry("cluster", Priority::SECURITY, "two"),
-            entry("cephadm", Priority::ERROR, "three"),
-            entry("/../elsewhere", Priority::ERROR, "four"),
-        ]
-        .into()]);
+        write(
+            &mut outputs,
+            vec![
+                entry("audit", Priority::DEBUG, "one"),
+                entry("cluster", Priority::WARN, "filtered"),
+                entry("cluster", Priority::SECURITY, "two"),
+                entry("cephadm", Priority::ERROR, "three"),
+                entry("/../elsewhere", Priority::ERROR, "four"),
+            ]
+            .into(),
+        );
         let texts = |name: &str| {
             let text = std::fs::read_to_string(folder.path().join(name)).unwrap();
             text.lines().map(|line| line.rsplit(' ').next().unwrap()).collect::<Vec<_>>().join(" ")
@@ -226,7 +246,7 @@ mod tests {
         assert_eq!(mode & 0o777, 0o600);
 
         let many = (0..200).map(|number| entry(&format!("c{number}"), Priority::ERROR, "x"));
-        outputs.write(&[many.collect::<Vec<_>>().into()]);
+        write(&mut outputs, many.collect::<Vec<_>>().into());
         assert_eq!(std::fs::read_dir(folder.path()).unwrap().count(), CHANNELS_MAX);
     }
 
@@ -272,7 +292,7 @@ mod tests {
         let at = stored.windows(4).position(|word| word == b"caf?").unwrap();
         stored[at + 3] = 0xe9;
         let mut outputs = outputs(folder.path(), &given);
-        outputs.write(&[StoredLog::new(&stored.into()).unwrap()]);
+        write(&mut outputs, StoredLog::new(&stored.into()).unwrap());
         assert!(std::fs::read(folder.path().join("ceph.log")).unwrap().ends_with(b" caf\xe9\nau lait\n"));
         assert!(receive(&syslog).ends_with(" : caf\u{fffd}\nau lait"));
         assert!(receive(&journal).ends_with("MESSAGE\n\x0c\0\0\0\0\0\0\0caf\u{fffd}\nau lait\n"));
@@ -283,7 +303,7 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let _stuck = UnixDatagram::bind(folder.path().join("journal")).unwrap();
         let given = [("mon_cluster_log_to_journald", "true"), ("mon_cluster_log_to_syslog", "true")];
-        outputs(folder.path(), &given).write(&[vec![log_line("x".repeat(4000)); 5000].into()]);
+        write(&mut outputs(folder.path(), &given), vec![log_line("x".repeat(4000)); 5000].into());
         assert_eq!(std::fs::read_to_string(folder.path().join("ceph.log")).unwrap().lines().count(), 5000);
     }
 }
