@@ -125,7 +125,8 @@ fn available_classes(campaign: &Campaign, cluster: &Cluster, account: &mut Repor
     }
     if !cluster.members.iter().all(|member| member.disk.can_freeze()) {
         missing.extend(
-            [Class::DiskSlow, Class::AllSlow].map(|class| (class, "no loop device with ext4 can be mounted")),
+            [Class::DiskSlow, Class::DiskHung, Class::AllSlow]
+                .map(|class| (class, "no loop device with ext4 can be mounted")),
         );
     }
     if !cluster.network.can_delay() {

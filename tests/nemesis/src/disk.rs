@@ -77,6 +77,12 @@ impl Disk {
         }
     }
 
+    /// Blocks all writes until the result is dropped.
+    pub(crate) fn freeze(&self) -> Result<Frozen> {
+        run(Command::new("fsfreeze").arg("-f").arg(&self.mount))?;
+        Ok(Frozen(self.mount.clone()))
+    }
+
     /// Blocks all writes for `frozen_time` again and again, until the result is dropped.
     pub(crate) fn slow(&self, frozen_time: Duration) -> Slow {
         let stop = Arc::new(AtomicBool::new(false));
@@ -109,6 +115,16 @@ impl Drop for Disk {
     fn drop(&mut self) {
         // Its remaining users exit with this process, and the mount goes away with the mount namespace.
         let _ = run(Command::new("umount").arg("-l").arg(&self.mount));
+    }
+}
+
+/// Guard for a frozen disk.
+#[derive(Debug)]
+pub(crate) struct Frozen(PathBuf);
+
+impl Drop for Frozen {
+    fn drop(&mut self) {
+        let _ = run(Command::new("fsfreeze").arg("-u").arg(&self.0));
     }
 }
 

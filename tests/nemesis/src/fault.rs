@@ -1,7 +1,8 @@
 //! The faults, and the checks that each really took effect.
 
+mod class;
+
 use std::collections::BTreeSet;
-use std::fmt;
 use std::os::unix::process::ExitStatusExt;
 use std::process::ExitStatus;
 use std::time::{Duration, Instant, SystemTime};
@@ -14,81 +15,12 @@ use rand_chacha::ChaCha12Rng;
 use rustix::process::Signal;
 use serde_json::{Value, json};
 
+pub(crate) use self::class::Class;
 use crate::cluster::Cluster;
-use crate::disk::Slow;
+use crate::disk::{Frozen, Slow};
 use crate::member::was_killed;
 use crate::network::{LINK_DELAY, Link};
 use crate::rejoin;
-
-/// A class of faults.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Class {
-    /// A minority is killed with SIGKILL and restarted.
-    Kill,
-    /// A minority is paused, and resumed after the others have elected a leader.
-    Pause,
-    /// A minority is partitioned from the rest. Clients reach both sides.
-    Partition,
-    /// One monitor cannot receive from its peers, or cannot send to them.
-    OneWay,
-    /// The link between two monitors is cut. All other links work.
-    OneLink,
-    /// Disks of a minority are full.
-    DiskFull,
-    /// Disks of a minority are frozen most of the time.
-    DiskSlow,
-    /// Wall clocks jump. Some monitors are restarted while their clock is wrong.
-    Clock,
-    /// A member, dead or alive, is replaced by a new one in one step.
-    Replace,
-    /// All are killed at once.
-    PowerCut,
-    /// Round trips between all monitors take 100 ms, and a peon restarts.
-    Distant,
-    /// All disks are frozen for 2 s at a time, and a peon restarts.
-    AllSlow,
-}
-
-impl Class {
-    pub(crate) const ALL: [Self; 12] = [
-        Self::Kill,
-        Self::Pause,
-        Self::Partition,
-        Self::OneWay,
-        Self::OneLink,
-        Self::DiskFull,
-        Self::DiskSlow,
-        Self::Clock,
-        Self::Replace,
-        Self::PowerCut,
-        Self::Distant,
-        Self::AllSlow,
-    ];
-
-    /// Returns the name used on the command line and in reports.
-    pub(crate) fn name(self) -> &'static str {
-        match self {
-            Self::Kill => "kill",
-            Self::Pause => "pause",
-            Self::Partition => "partition",
-            Self::OneWay => "one-way",
-            Self::OneLink => "one-link",
-            Self::DiskFull => "disk-full",
-            Self::DiskSlow => "disk-slow",
-            Self::Clock => "clock",
-            Self::Replace => "replace",
-            Self::PowerCut => "power-cut",
-            Self::Distant => "distant",
-            Self::AllSlow => "all-slow",
-        }
-    }
-}
-
-impl fmt::Display for Class {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(self.name())
-    }
-}
 
 /// An active fault.
 #[derive(Debug)]
@@ -110,6 +42,10 @@ enum State {
     Cut(BTreeSet<Link>),
     Full(Vec<usize>),
     Slow(Vec<(usize, Slow)>),
+    Hung {
+        index: usize,
+        _frozen: Frozen,
+    },
     ClockSkew(Vec<(usize, i64)>),
     Replaced,
     Distant,
@@ -167,6 +103,15 @@ pub(crate) fn inject(class: Class, cluster: &mut Cluster, rng: &mut ChaCha12Rng)
             let victims = minority(cluster, rng);
             slow(cluster, victims, Duration::from_millis(250))
         }
+        Class::DiskHung => {
+            let one = victim(cluster, rng);
+            let what = format!("hung disk at {}", names(cluster, &[one]));
+            let state = State::Hung { index: one, _frozen: cluster.members[one].disk.freeze()? };
+            let fault = Fault { what, duration: Duration::ZERO, served: true, state };
+            let has_left = || Ok(fault.is_active(cluster)?.then_some(()));
+            wait::until("the monitor to leave the quorum", Duration::from_secs(30), has_left)?;
+            Ok(Some(fault))
+        }
         Class::AllSlow => {
             let all = (0..cluster.members.len()).collect();
             let fault = slow(cluster, all, Duration::from_secs(2))?;
@@ -210,6 +155,9 @@ impl Fault {
                     }
                 }
                 true
+            }
+            State::Hung { index, .. } => {
+                cluster.members[*index].status(&cluster.network).is_ok_and(|status| status["ready"] == false)
             }
             State::ClockSkew(victims) => {
                 victims.iter().all(|(index, offset)| has_clock_offset(cluster, *index, *offset))
@@ -265,7 +213,7 @@ impl Fault {
                 }
                 Ok(())
             }
-            State::Replaced => Ok(()),
+            State::Hung { .. } | State::Replaced => Ok(()),
             State::Distant => cluster.network.restore_links(&slots(cluster)),
             State::Rejoined(during, epoch) => {
                 rejoin::check_elections(cluster, epoch)?;
