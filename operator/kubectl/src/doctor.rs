@@ -136,7 +136,9 @@ const fn advice(cause: OutageCause) -> &'static str {
         OutageCause::Partitioned => "check the network of its node",
         OutageCause::SyncStalled => "check its log: the store sync makes no progress",
         OutageCause::Synchronizing => "wait: the store sync is in progress",
-        OutageCause::Electing => "wait; if this persists, check the network between it and the others",
+        OutageCause::Electing => {
+            "wait; if this persists, check its log for a hung disk, and the network between it and the others"
+        }
         OutageCause::Foreign => "its volume belongs to another cluster: see docs/guides/runbook.md",
     }
 }
