@@ -103,9 +103,9 @@ impl Consensus {
     /// disks. If all disks stall together, as on shared storage, the quorum had better wait.
     fn write_timeout(&self, now: Duration) -> Duration {
         let (shortest, longest) = (self.config.sync_time_max, self.config.sync_time_max * LAST_RESORT_FACTOR);
-        let others = self.members.others().filter(|(rank, info)| {
-            self.view.as_ref().is_none_or(|view| view.members.contains(rank))
-                && !self.liveness.is_dead(&info.addrs, now)
+        let others = self.members.others().filter(|(rank, info)| match &self.view {
+            Some(view) => view.members.contains(rank),
+            None => !self.liveness.is_dead(&info.addrs, now),
         });
         let mut syncs_ms: Vec<u32> = others.map(|(rank, _)| self.disk_of(rank, now).sync_ms).collect();
         syncs_ms.sort_unstable();
