@@ -46,8 +46,9 @@ struct Arguments {
     /// Keep the run's directory even if nothing failed.
     #[arg(long)]
     keep: bool,
-    /// Inject only faults of this class (kill, pause, partition, one-way, one-link, disk-full, disk-slow, clock,
-    /// replace, power-cut, distant, all-slow). Can be repeated. Default: all but all-slow, which takes a minute.
+    /// Inject only faults of this class (kill, pause, partition, one-way, one-link, disk-full, disk-slow, disk-hung,
+    /// clock, replace, power-cut, distant, all-slow). Can be repeated. Default: all but all-slow, which takes a
+    /// minute.
     #[arg(long)]
     class: Vec<String>,
     /// Sizes of the clusters, which run in parallel.

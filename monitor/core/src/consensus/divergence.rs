@@ -236,11 +236,13 @@ impl Consensus {
     ) -> Result<(), Halt> {
         let Some(question) = self.histories.comparisons.remove(peer) else { return Ok(()) };
         self.record_comparison(cx, peer, finding);
+        // The reply may start an election, in which the held message still counts.
+        let current = self.elector.epoch();
         if let Some(m) = question.reply {
             self.handle_compared_probe_reply(cx, peer, finding, &m)?;
         }
         match question.election {
-            Some((epoch, m)) if !self.histories.has_diverged(peer) && epoch == self.elector.epoch() => {
+            Some((epoch, m)) if !self.histories.has_diverged(peer) && epoch == current => {
                 self.dispatch_election(cx, peer, m)
             }
             Some(_) | None => Ok(()),

@@ -26,6 +26,8 @@ pub(crate) struct Probe {
     probed_back: BTreeSet<AddrVec>,
     /// Members that replied and from which no sync is needed.
     in_sync_with: BTreeSet<Rank>,
+    /// The proposals of ceph-mons that have not replied yet. A ceph-mon proposes only once in 5 s.
+    pub(super) early_proposals: BTreeMap<Rank, MMonElection>,
     next: Duration,
     joined_at: Option<Duration>,
     /// The quorum's last committed version when one of its members first replied.
@@ -46,6 +48,7 @@ impl Probe {
     pub(crate) fn reset(&mut self) {
         self.found.clear();
         self.in_sync_with.clear();
+        self.early_proposals.clear();
     }
 
     pub(crate) fn found_names(&self, members: &Members) -> BTreeSet<String> {
@@ -307,7 +310,13 @@ impl Consensus {
         if m.quorum.is_empty() {
             if let Some(rank) = self.members.rank_of(from) {
                 self.probe.found.insert(rank, (m.paxos_first_version, m.paxos_last_version));
-                self.maybe_elect(cx);
+                if let Some(proposal) = self.probe.early_proposals.remove(&rank) {
+                    self.dispatch_election(cx, from, proposal)?;
+                    self.run_until_idle(cx)?;
+                }
+                if self.role == Role::Probing {
+                    self.maybe_elect(cx);
+                }
             }
             return Ok(());
         }

@@ -3,7 +3,7 @@
 use mon_types::addr::AddrVec;
 use mon_types::features::Features;
 use mon_types::id::{Epoch, Fsid};
-use mon_types::message::{Envelope, MMonElection, Message};
+use mon_types::message::{ElectionOp, Envelope, MMonElection, Message};
 
 use crate::bug::{self, Bug};
 use crate::consensus::election::PeerInfo;
@@ -186,6 +186,9 @@ impl Consensus {
             return Ok(());
         }
         if self.role == Role::Probing && !self.may_elect_with(from, &m) {
+            if m.op == ElectionOp::Propose {
+                self.probe.early_proposals.insert(rank, m);
+            }
             return Ok(());
         }
         self.with_elector(cx, |elector, cx, input| elector.handle(cx, input, rank, from, m));

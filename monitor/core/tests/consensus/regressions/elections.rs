@@ -261,3 +261,26 @@ fn all_that_start_together_are_in_the_quorum_at_once() {
         c.run_until("all three", ms(500), |c| c.quorum_size() == 3);
     }
 }
+
+/// Regression: a peon whose lease had timed out dropped the proposal that overtook the probe reply. ceph-mon repeats
+/// it only after its election timeout, so writes resumed after 20 s instead of 15 s.
+#[test]
+fn a_proposal_of_a_ceph_mon_is_kept_until_it_has_answered_the_probe() {
+    // The proposal arrives before the probe reply, or during the comparison of histories that follows it.
+    for delay in (0..5000).step_by(250).map(Duration::from_micros) {
+        let mut c = Cluster::new(1, 3, 3, &Config::default());
+        c.nodes[0].config.ceph_mon_rule = true;
+        (0..3).for_each(|node| c.start(node));
+        crate::ceph_mon_rule::wait_for_stable_quorum(&mut c);
+        // It still answers probes, but sends no proposal that would hide the loss.
+        c.execute(0, ConsensusCommand::QuorumExit);
+        [1, 2].into_iter().for_each(|node| c.kill(node));
+        c.start(1);
+        c.run(delay);
+        let mut m = MMonElection::new(fsid(), ElectionOp::Propose, Epoch(101));
+        m.monmap = c.nodes[1].consensus().monmap().to_bytes();
+        m.strategy = c.nodes[1].consensus().monmap().strategy as u8;
+        c.feed(1, Event::PeerMessage { peer: addrs(0), message: m.into() });
+        c.run_until("the proposal's epoch", ms(1000), |c| c.nodes[1].consensus().epoch() >= Epoch(101));
+    }
+}
