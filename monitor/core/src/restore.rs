@@ -7,13 +7,12 @@
 use mon_types::encode::Encode;
 use mon_types::fsmap::FsMap;
 use mon_types::id::{MapEpoch, Version};
-use mon_types::key_server::{AuthChange, AuthFull, AuthIncremental};
 use mon_types::kv::{KvRead, Transaction};
 
 use crate::consensus::sync;
 use crate::effect::Halt;
-use crate::service::osd;
 use crate::service::versions::{FIRST_COMMITTED, LAST_COMMITTED, OWN_PREFIX, Versions, read_required};
+use crate::service::{auth, osd};
 
 /// An OSD acknowledges a write without applying it if its PG log has the same client ID and transaction ID. A
 /// client's ID is its global ID, and that of an MDS is its rank and the FSMap epoch in which it got the rank.
@@ -34,7 +33,7 @@ pub fn prefixes() -> impl Iterator<Item = &'static str> {
 /// When the store is damaged.
 pub fn complete(store: &dyn KvRead, mut value: Transaction) -> Result<Transaction, Halt> {
     osd::restore::pause(&mut value);
-    skip_global_ids(store, &mut value)?;
+    auth::skip_global_ids(store, GLOBAL_IDS_SKIPPED, &mut value)?;
     skip_fsmap_epochs(store, &mut value)?;
     value.erase(OWN_PREFIX, crate::service::monmap::KEY_LEARNERS);
 
@@ -50,26 +49,6 @@ pub fn complete(store: &dyn KvRead, mut value: Transaction) -> Result<Transactio
     write.erase("monitor", "leases_about");
     write.append(value);
     Ok(write)
-}
-
-fn skip_global_ids(store: &dyn KvRead, value: &mut Transaction) -> Result<(), Halt> {
-    let (full, last) =
-        (store.read_version("auth", "full_latest")?, store.read_version("auth", LAST_COMMITTED)?);
-    let mut max = match full.0 {
-        0 => 0,
-        _ => read_required::<AuthFull>(store, "auth", &format!("full_{full}"))?.max_global_id,
-    };
-    for version in full.0 + 1..=last.0 {
-        for change in read_required::<AuthIncremental>(store, "auth", &version.to_string())?.0 {
-            if let AuthChange::MaxGlobalId(id) = change {
-                max = id;
-            }
-        }
-    }
-    let skip = AuthIncremental(vec![AuthChange::MaxGlobalId(max + GLOBAL_IDS_SKIPPED)]);
-    value.put_version("auth", last.next(), skip.to_bytes());
-    value.put_u64("auth", LAST_COMMITTED, last.next().0);
-    Ok(())
 }
 
 fn skip_fsmap_epochs(store: &dyn KvRead, value: &mut Transaction) -> Result<(), Halt> {

@@ -204,6 +204,16 @@ pub enum StoreError {
         /// A description of the damage.
         why: String,
     },
+    /// The keys cannot be loaded, and a sync would not help because the trim was replicated.
+    #[error(
+        "the auth database is incomplete: auth/{key} was trimmed without a newer full copy, in the whole quorum; \
+         do not stop or recreate any monitor that still runs, because it has the keys in memory; follow \"Auth \
+         database lost\" in the recovery guide"
+    )]
+    AuthDatabaseLost {
+        /// The first key under `auth/` that is missing.
+        key: String,
+    },
     /// The backend failed.
     #[error("store failed: {0}")]
     Backend(String),

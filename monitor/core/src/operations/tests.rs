@@ -18,6 +18,7 @@ mod duplicate_writes;
 mod failover;
 mod fresh_subscriptions;
 mod fs_replay;
+mod full_copies;
 mod harness;
 mod health_checks;
 mod health_summary;

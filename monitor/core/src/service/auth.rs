@@ -4,8 +4,7 @@
 //! auth/N                 what version N changed
 //! auth/full_N            everything as of N; auth/full_latest names the newest
 //! ```
-//! The changes of later versions are applied on top of the newest full value. Full values are encoded for the oldest
-//! member, and written less often the more entities there are.
+//! The changes of later versions are applied on top of the newest full copy, which is encoded for the oldest member.
 
 mod authorize;
 pub(crate) mod caps;
@@ -25,14 +24,14 @@ mod pending_key;
 mod query;
 mod render;
 mod rotate;
+mod stored;
 
 use std::sync::Arc;
 
 use mon_types::addr::AddrVec;
-use mon_types::encode::Encode;
 use mon_types::health::HealthCheckMap;
 use mon_types::id::Version;
-use mon_types::key_server::{AuthChange, AuthFull, AuthIncremental, KeyServerData};
+use mon_types::key_server::{AuthChange, KeyServerData};
 use mon_types::kv::Transaction;
 use mon_types::message::Message;
 use mon_types::monmap::CipherPolicy;
@@ -41,13 +40,14 @@ use mon_types::release::Release;
 pub(crate) use self::global_id::{needs_read, read_confirmed, request_global_id};
 pub(crate) use self::handshake::{force_publish, renew};
 pub(crate) use self::pending_key::used_pending_key;
+pub(crate) use self::stored::skip_global_ids;
 
 use self::checks::Findings;
 use super::command::Command;
-use super::versions::{FIRST_COMMITTED, LAST_COMMITTED, Versions, read_required};
+use super::versions::Versions;
 use super::{Changed, LocalContext, Round, Service, View, monmap};
 use crate::cx::Cx;
-use crate::effect::Halt;
+use crate::effect::{Halt, Level};
 use crate::quorum::QuorumView;
 
 /// The service.
@@ -57,7 +57,7 @@ pub(crate) struct Auth;
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Committed {
     versions: Versions,
-    /// The version of the newest full value.
+    /// The version of the newest full copy.
     full: Version,
     pub(crate) keys: KeyServerData,
     /// Health checks of the keys.
@@ -104,35 +104,10 @@ impl Service for Auth {
         if versions == map.versions {
             return Ok(false);
         }
-        let map = Arc::make_mut(map);
-        let behind = map.versions.last;
-        let full = cx.store.read_version(Self::NAME, KEY_FULL_LATEST)?;
-        let mut from = behind;
-        if behind.0 == 0 || behind > versions.last || behind.next() < versions.first {
-            let state: AuthFull = match full.0 {
-                0 => AuthFull::default(),
-                _ => read_required(cx.store, Self::NAME, &format!("full_{full}"))?,
-            };
-            map.findings = Findings::of(&state.keys);
-            map.keys = state.keys;
-            map.max_global_id = state.max_global_id;
-            from = full;
+        if Arc::make_mut(map).load(cx.store, versions)? {
+            let text = "the full copy of the auth database was trimmed; recovered the keys from the Paxos log";
+            cx.out.log(Level::Warn, text);
         }
-        for version in from.0 + 1..=versions.last.0 {
-            let incremental: AuthIncremental = read_required(cx.store, Self::NAME, &version.to_string())?;
-            for change in &incremental.0 {
-                match change {
-                    AuthChange::MaxGlobalId(id) => map.max_global_id = *id,
-                    AuthChange::Keys(change) => {
-                        map.keys.apply(change);
-                        map.findings.apply(change);
-                    }
-                }
-            }
-            map.keys.version = version;
-        }
-        map.full = full;
-        map.versions = versions;
         Ok(true)
     }
 
@@ -140,6 +115,7 @@ impl Service for Auth {
         if changed.contains(&Self::NAME) || changed.contains(&monmap::Monmap::NAME) {
             global_id::serve_waiting(here);
             pending_key::prune_used_keys(here);
+            request_full_if_overdue(here);
             here.request_upkeep();
         }
         handshake::publish(here);
@@ -150,11 +126,13 @@ impl Service for Auth {
         handshake::publish(here);
         global_id::serve_waiting(here);
         global_id::request_block_if_low(here);
+        request_full_if_overdue(here);
         pending_key::report_used_keys(here);
     }
 
     fn tick(here: &mut LocalContext<'_>) {
         global_id::tick(here);
+        request_full_if_overdue(here);
         pending_key::report_used_keys(here);
         handshake::publish(here);
     }
@@ -179,36 +157,10 @@ impl Service for Auth {
     }
 
     fn encode(round: &mut Round<'_>, value: &mut Transaction) -> Result<(), Halt> {
-        let changes = AuthIncremental(std::mem::take(&mut round.next.auth.list));
-        if changes.0.is_empty() {
-            return Ok(());
+        let changes = std::mem::take(&mut round.next.auth.list);
+        if !changes.is_empty() || stored::is_full_overdue(round) {
+            stored::encode(round, changes, value);
         }
-        let map = &round.view.maps.auth;
-        let Versions { first, last } = map.versions;
-        let next = last.next();
-        // The more keys there are, the more a full value costs, so the less often it is written.
-        let full_interval = FULL_INTERVAL.max(map.keys.secrets.size() as u64 / 4);
-        if last.0 == 0 {
-            value.put_u64(Self::NAME, "format_version", FORMAT_VERSION);
-            value.put_u64(Self::NAME, FIRST_COMMITTED, next.0);
-        } else if last.0 - map.full.0 >= full_interval {
-            let mut keys = map.keys.clone();
-            let release = stored_release(&round.view);
-            keys.convert_to_release(release);
-            let full = AuthFull { max_global_id: map.max_global_id, keys };
-            value.put(Self::NAME, format!("full_{last}"), full.to_bytes());
-            value.put_u64(Self::NAME, KEY_FULL_LATEST, last.0);
-        } else if map.full.0 > first.0 && last.0 - first.0 > VERSIONS_KEPT + FULL_INTERVAL {
-            // Only versions that the newest full value covers may be removed.
-            let to = map.full.0.min(next.0 - VERSIONS_KEPT);
-            for version in first.0..to {
-                value.erase(Self::NAME, version.to_string());
-                value.erase(Self::NAME, format!("full_{version}"));
-            }
-            value.put_u64(Self::NAME, FIRST_COMMITTED, to);
-        }
-        value.put_version(Self::NAME, next, changes.to_bytes());
-        value.put_u64(Self::NAME, LAST_COMMITTED, next.0);
         Ok(())
     }
 
@@ -217,6 +169,14 @@ impl Service for Auth {
         let (keys, findings) =
             round.next.auth.keys.as_ref().map_or((&map.keys, &map.findings), |(k, f)| (k, f));
         checks::checks(round, &policy(round), keys, findings)
+    }
+}
+
+/// On a peon: causes a new version, because a leader that is a ceph-mon or an earlier moncluster writes a full copy
+/// only together with one.
+fn request_full_if_overdue(here: &mut LocalContext<'_>) {
+    if stored::is_full_overdue(here) {
+        global_id::request_block_from_leader(here);
     }
 }
 
@@ -240,11 +200,3 @@ fn stored_release(view: &View<'_>) -> Release {
         _ => Release::from_number(map.min_mon_release).unwrap_or(Release::Pacific),
     }
 }
-
-/// The encoding of the keys, `format_version` (3 since Nautilus: with bootstrap keys for rbd-mirror).
-const FORMAT_VERSION: u64 = 3;
-const KEY_FULL_LATEST: &str = "full_latest";
-/// Versions between full values (`paxos_stash_full_interval`: 25).
-const FULL_INTERVAL: u64 = 25;
-/// Versions that are kept (`AuthMonitor`: twice `paxos_max_join_drift`).
-const VERSIONS_KEPT: u64 = 20;

@@ -15,6 +15,7 @@ mod deferred;
 mod encode;
 mod entry;
 mod lease_factors;
+mod rebuild;
 mod scrub;
 mod subscribe;
 
@@ -104,13 +105,24 @@ impl Service for Log {
         if map.loaded && !gapless {
             write_backlog(cx, behind, versions)?;
         }
-        let from = if gapless { behind } else { map.load(cx.store, full)? };
+        let is_lost = !gapless && full.0.max(1) < versions.first.0;
+        let from =
+            if gapless { behind } else { map.load(cx.store, if is_lost { Version(0) } else { full })? };
         for version in from.next().max(versions.first).0..=versions.last.0 {
             let log = stored_version(cx.store, version)?;
             map.apply(&log);
             own.deferred.drop_committed(&log);
             if gapless && log.count() > 0 {
                 cx.out.push(Effect::ClusterLog(log));
+            }
+        }
+        if is_lost {
+            cx.out.log(
+                Level::Warn,
+                "the cluster log's summary was trimmed; rebuilt it from the stored entries",
+            );
+            if let Some(counters) = &mut map.summary.counters {
+                counters.channels = rebuild::channel_ranges(cx.store)?;
             }
         }
         map.summary.version = versions.last.0;
@@ -158,6 +170,7 @@ impl Service for Log {
         // Deferred entries alone do not trigger a proposal.
         let due = !round.next.log.is_empty()
             || deferred.is_due(round.now.mono)
+            || encode::is_full_overdue(round)
             || (!deferred.is_empty() && !value.is_empty());
         if due {
             let mut entries = round.live.log.deferred.take();

@@ -124,7 +124,7 @@ impl Exit {
     /// Returns the code for a store that cannot be read.
     pub fn of_store(error: &StoreError) -> Self {
         match error {
-            StoreError::Damaged { .. } => Self::StoreDamaged,
+            StoreError::Damaged { .. } | StoreError::AuthDatabaseLost { .. } => Self::StoreDamaged,
             StoreError::Backend(_) => Self::Failure,
             StoreError::NoSpace(_) => Self::NoSpace,
         }

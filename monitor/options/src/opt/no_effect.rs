@@ -61,7 +61,7 @@ pub(crate) const NO_EFFECT: &[(&str, &[&str])] = &[
     ),
     ("global IDs are always reserved in blocks of 10000, Ceph's default", &["mon_globalid_prealloc"]),
     (
-        "the cluster log summary is always stored every 50 versions, Ceph's default",
+        "the cluster log summary is stored every 50 versions, or mon_max_log_epochs if that is less",
         &["mon_log_full_interval"],
     ),
     ("the cluster log summary always keeps 50 entries, Ceph's default", &["mon_log_max_summary"]),
@@ -99,7 +99,7 @@ pub(crate) const NO_EFFECT: &[(&str, &[&str])] = &[
         &["paxos_service_trim_max_multiplier"],
     ),
     (
-        "the full auth database is stored every 25 versions, or every N/4 versions with N > 100 entities",
+        "the full auth database is stored every 25 versions, or twice paxos_max_join_drift if that is less",
         &["paxos_stash_full_interval"],
     ),
     ("pool availability is updated on every report from the manager", &["pool_availability_update_interval"]),

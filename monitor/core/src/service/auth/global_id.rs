@@ -76,13 +76,17 @@ pub(super) fn request_block_if_low(here: &mut LocalContext<'_>) {
     if !here.live.auth.ids.share.is_running_low(here.settings.global_id_block) {
         return;
     }
-    let known = here.view.maps.auth.max_global_id;
     if here.is_leader() {
-        here.live.auth.ids.needed_above = Some(known);
+        here.live.auth.ids.needed_above = Some(here.view.maps.auth.max_global_id);
         here.request_upkeep();
     } else {
-        here.send_to_leader(MMonGlobalID { old_max_id: GlobalId(known), ..Default::default() });
+        request_block_from_leader(here);
     }
+}
+
+pub(super) fn request_block_from_leader(here: &mut LocalContext<'_>) {
+    let old_max_id = GlobalId(here.view.maps.auth.max_global_id);
+    here.send_to_leader(MMonGlobalID { old_max_id, ..Default::default() });
 }
 
 /// Handles a peon's request for more IDs.

@@ -24,7 +24,7 @@ pub(super) fn encode(
     entries.sort_by_key(|entry| (entry.stamp, entry.seq));
     let counted = view.monmap().min_mon_release.0 >= 17;
     let last = log.versions.last;
-    if last.0 - log.full.0 >= FULL_INTERVAL {
+    if last.0 - log.full.0 >= FULL_INTERVAL.min(versions_kept(&view)) || is_full_overdue(&view) {
         let mut full = log.summary.clone();
         if counted {
             full.counters.get_or_insert_default();
@@ -41,7 +41,7 @@ pub(super) fn encode(
     };
     value.put_version(Log::NAME, next, incremental);
     value.put_u64(Log::NAME, LAST_COMMITTED, next.0);
-    let (first, kept) = (log.versions.first, view.option(opt::MON_MAX_LOG_EPOCHS).unsigned_abs());
+    let (first, kept) = (log.versions.first, versions_kept(&view));
     if last.0 == 0 {
         value.put_u64(Log::NAME, FIRST_COMMITTED, next.0);
     } else if next.0 - first.0 > kept + FULL_INTERVAL && log.full > first {
@@ -53,6 +53,17 @@ pub(super) fn encode(
         value.put_u64(Log::NAME, FIRST_COMMITTED, to);
     }
     Ok(())
+}
+
+/// Returns whether the full value is trimmed, or so old that a ceph-mon leader would trim it
+/// (`LogMonitor::get_trim_to`).
+pub(super) fn is_full_overdue(view: &View<'_>) -> bool {
+    let log = &view.maps.log;
+    log.versions.last.0 - log.full.0 > versions_kept(view) || log.full.0.max(1) < log.versions.first.0
+}
+
+fn versions_kept(view: &View<'_>) -> u64 {
+    view.option(opt::MON_MAX_LOG_EPOCHS).unsigned_abs().max(1)
 }
 
 /// Stores each entry under its own key, and returns the encoded version.

@@ -1,0 +1,166 @@
+//! Full copies of the auth database and of the log's summary, beside a ceph-mon leader that trims by age alone.
+
+use mon_store::KvStore;
+use mon_types::encode::Encode;
+use mon_types::id::Version;
+use mon_types::kv::{KvRead, Op, Transaction};
+use mon_types::message::Message;
+use serde_json::json;
+
+use super::failover::become_peon;
+use super::harness::World;
+
+fn number(world: &World, service: &str, key: &str) -> u64 {
+    world.store.read_version(service, key).unwrap().0
+}
+
+fn age_of_full(world: &World, service: &str) -> u64 {
+    number(world, service, "last_committed") - number(world, service, "full_latest")
+}
+
+fn add_keys(world: &mut World, name: &str, count: usize) {
+    for number in 0..count {
+        assert_eq!(world.run(&json!({"prefix": "auth add", "entity": format!("client.{name}{number}")})).code, 0);
+    }
+}
+
+/// Commits a value and keeps it in the Paxos log.
+fn commit(world: &mut World, value: Transaction) {
+    let (mut log, version) = (Transaction::new(), Version(number(world, "paxos", "last_committed") + 1));
+    log.put_version("paxos", version, value.to_bytes());
+    log.put_u64("paxos", "last_committed", version.0);
+    world.store.apply(&[log, value], true).unwrap();
+    world.with(|services, cx| {
+        services.refresh(cx).unwrap();
+        services.committed(cx);
+    });
+}
+
+/// Returns a cluster whose last 60 versions of `service` came without a full copy or a trim, as from an earlier
+/// moncluster. The Paxos log reaches back to the last full copy.
+fn with_old_full(service: &str) -> World {
+    let mut world = World::new();
+    world.commits = false;
+    for count in 0..120 {
+        world.send(&json!({"prefix": "auth add", "entity": format!("client.old{count}")}), &[]);
+        world.settle();
+        let mut value = Transaction::new();
+        for op in world.in_flight.take().unwrap().ops() {
+            let is_dropped = match op {
+                Op::Put { prefix, key, .. } => prefix == service && key.starts_with('f'),
+                Op::Erase { prefix, .. } => prefix == service,
+                Op::EraseRange { .. } | Op::Compact { .. } => false,
+            };
+            if count < 60 || !is_dropped {
+                value.push(op.clone());
+            }
+        }
+        commit(&mut world, value);
+    }
+    world.commits = true;
+    world
+}
+
+fn trim_as_ceph_mon(world: &mut World, service: &str) {
+    let (mut value, to) = (Transaction::new(), number(world, service, "last_committed") - 20);
+    for version in number(world, service, "first_committed")..to {
+        value.erase(service, version.to_string());
+        value.erase(service, format!("full_{version}"));
+    }
+    value.put_u64(service, "first_committed", to);
+    commit(world, value);
+}
+
+fn trim_paxos_log(world: &World) {
+    let mut value = Transaction::new();
+    value.put_u64("paxos", "first_committed", number(world, "paxos", "last_committed"));
+    world.store.apply(&[value], true).unwrap();
+}
+
+fn restart(world: &mut World) {
+    world.services = world.restarted().unwrap();
+    world.with(|services, cx| services.refresh(cx).unwrap());
+}
+
+#[test]
+fn full_copies_are_never_older_than_what_ceph_mon_keeps() {
+    let mut world = World::new();
+    add_keys(&mut world, "many", 110);
+    for (drift, log_epochs) in [(10, 500), (2, 7), (0, 1)] {
+        for (name, value) in [("paxos_max_join_drift", drift), ("mon_max_log_epochs", log_epochs)] {
+            world.run(&json!({"prefix": "config set", "who": "mon", "name": name, "value": value.to_string()}));
+        }
+        for count in 0..55 {
+            add_keys(&mut world, &format!("{drift}-{count}-"), 1);
+            assert!(age_of_full(&world, "auth") <= (2 * drift).max(1));
+            assert!(age_of_full(&world, "logm") <= log_epochs);
+        }
+    }
+    world.advance_secs(5);
+    let values = world.values;
+    world.advance_secs(5);
+    assert_eq!(world.values, values, "an idle cluster commits nothing");
+    assert!(number(&world, "auth", "last_committed") - number(&world, "auth", "first_committed") < 30);
+    assert_eq!(world.restarted().unwrap().state.maps.auth.keys, *world.keys());
+}
+
+#[test]
+fn a_leader_replaces_an_old_full_copy_at_once() {
+    let mut world = with_old_full("auth");
+    restart(&mut world);
+    world.form_quorum();
+    assert!(age_of_full(&world, "auth") <= 2);
+}
+
+#[test]
+fn a_peon_causes_versions_until_the_leader_writes_a_full_copy() {
+    let requests = |world: &mut World| {
+        become_peon(world);
+        world.effects.clear();
+        world.advance_secs(5);
+        let sent = world.sent_to(&world.view.leader_addrs.clone());
+        sent.iter().filter(|message| matches!(message, Message::MonGlobalId(_))).count()
+    };
+    assert_eq!(requests(&mut with_old_full("auth")), requests(&mut with_old_full("none")) + 1);
+}
+
+#[test]
+fn a_running_leader_replaces_trimmed_full_copies() {
+    for service in ["auth", "logm"] {
+        let mut world = with_old_full(service);
+        trim_as_ceph_mon(&mut world, service);
+        trim_paxos_log(&world);
+        world.advance_secs(5);
+        assert!(age_of_full(&world, service) <= 2, "{service}");
+        assert_eq!(world.restarted().unwrap().state.maps.auth.keys, *world.keys());
+    }
+}
+
+#[test]
+fn trimmed_keys_are_recovered_from_the_paxos_log_or_reported() {
+    let mut world = with_old_full("auth");
+    trim_as_ceph_mon(&mut world, "auth");
+    assert_eq!(world.restarted().unwrap().state.maps.auth.keys, *world.keys());
+    let restored = world.store.clone();
+    restored.apply(&[crate::restore::complete(&restored, Transaction::new()).unwrap()], true).unwrap();
+    assert_eq!(restored.read_version("auth", "full_latest").unwrap().0, world.keys().version);
+
+    trim_paxos_log(&world);
+    let error = world.restarted().unwrap_err().to_string();
+    assert!(error.contains("do not stop or recreate") && !error.contains("sync"), "{error}");
+}
+
+#[test]
+fn a_trimmed_log_summary_is_rebuilt_at_the_start() {
+    let mut world = with_old_full("logm");
+    let last = json!({"prefix": "log last", "num": 1000, "channel": "audit", "level": "debug"});
+    let before = world.text(&last);
+    trim_as_ceph_mon(&mut world, "logm");
+    trim_paxos_log(&world);
+    restart(&mut world);
+    world.form_quorum();
+    add_keys(&mut world, "new", 1);
+    let after = world.text(&last);
+    assert!(before.contains("client.old0") && after.starts_with(&before) && after.contains("client.new0"));
+    assert!(age_of_full(&world, "logm") <= 3);
+}
