@@ -27,6 +27,7 @@ mod rook;
 mod rust_client;
 mod shapes;
 mod store;
+mod succession;
 mod sync;
 mod takeover;
 mod ui;
@@ -74,6 +75,8 @@ pub(crate) const ALL: &[Case] = &[
     case("differ::live_regressions", ALL_RELEASES, differ::live_regressions),
     case("differ::sample", ALL_RELEASES, differ::sample),
     always("differ::regressions", ALL_RELEASES, differ::regressions),
+    case("succession::peons_apply_incrementals", ALL_RELEASES, succession::peons_apply_incrementals),
+    case("succession::trims_leave_full_copies", ALL_RELEASES, succession::trims_leave_full_copies),
     case("peon::survives_the_leader", ALL_RELEASES, peon::survives_the_leader),
     case("peon::catches_up", ALL_RELEASES, peon::catches_up),
     case("peon::votes_and_forwards", ALL_RELEASES, peon::votes_and_forwards),

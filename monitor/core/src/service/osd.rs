@@ -233,7 +233,7 @@ impl Service for Osd {
             // Recompute the health checks for the new map.
             here.request_upkeep();
         }
-        Ok(())
+        load::correct_full_latest(here)
     }
 
     fn quorum_formed(here: &mut LocalContext<'_>, quorum: &QuorumView) {

@@ -12,6 +12,8 @@
 //! `last_committed` and the value's own changes in one transaction. That record need not be synced: when a
 //! power cut undoes it, the accepted value is still there and phase 1 finds it again.
 
+mod changes;
+
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
@@ -19,6 +21,8 @@ use mon_types::encode::{Decode, DecodeError};
 use mon_types::id::{Pn, Rank, Version};
 use mon_types::kv::{KvRead, Op, StoreError, Transaction};
 
+pub(crate) use self::changes::append_changes;
+use self::changes::last_put;
 use crate::bug::{self, Bug};
 
 /// The store prefix of Paxos.
@@ -222,7 +226,7 @@ impl Log {
                 Some(changes) => changes,
                 None => Transaction::from_shared_bytes(value).map_err(|error| BadValue { version, error })?,
             };
-            first = first_committed_in(&ops).unwrap_or(first);
+            first = last_put(&ops, PREFIX, FIRST_COMMITTED).unwrap_or(first);
             changes.append(ops);
             last = version;
         }
@@ -236,7 +240,7 @@ impl Log {
         self.first = first.max(self.first);
         write.put_u64(PREFIX, LAST_COMMITTED, last.0);
         if !bug::is_on(Bug::ChangesNotApplied) || !changes.ops().len().is_multiple_of(3) {
-            write.append(changes);
+            append_changes(&mut write, changes);
         }
         Ok(Some(write))
     }
@@ -329,7 +333,7 @@ pub(crate) fn put_committed(
         .map_err(|error| StoreError::undecodable(PREFIX, &version.to_string(), &error))?;
     write.put_version(PREFIX, version, value);
     put_last_committed(write, version);
-    write.append(changes);
+    append_changes(write, changes);
     Ok(())
 }
 
@@ -358,15 +362,6 @@ impl From<BadValue> for StoreError {
     fn from(bad: BadValue) -> Self {
         Self::undecodable(PREFIX, &bad.version.to_string(), &bad.error)
     }
-}
-
-fn first_committed_in(ops: &Transaction) -> Option<Version> {
-    ops.ops().iter().rev().find_map(|op| match op {
-        Op::Put { prefix, key, value } if prefix == PREFIX && key == FIRST_COMMITTED => {
-            Some(Version(u64::from_le_bytes(value.as_ref().try_into().ok()?)))
-        }
-        Op::Put { .. } | Op::Erase { .. } | Op::Compact { .. } | Op::EraseRange { .. } => None,
-    })
 }
 
 #[cfg(test)]

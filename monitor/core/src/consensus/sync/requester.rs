@@ -152,7 +152,7 @@ pub(super) fn replay_transaction(
         let Some(value) = store.read(log::PREFIX, &key)? else { return Ok(None) };
         let changes = Transaction::from_bytes(&value)
             .map_err(|error| StoreError::undecodable(log::PREFIX, &key, &error))?;
-        write.append(changes);
+        log::append_changes(&mut write, changes);
     }
     // Drop the values that the provider had accepted but not committed. This monitor has not accepted them.
     let mut beyond = last.next();

@@ -1,4 +1,4 @@
-//! Full copies of the auth database and of the log's summary, beside a ceph-mon leader that trims by age alone.
+//! Full copies of the auth database, the log's summary and the OSD map, as a ceph-mon in the quorum needs them.
 
 use mon_store::KvStore;
 use mon_types::encode::Encode;
@@ -163,4 +163,21 @@ fn a_trimmed_log_summary_is_rebuilt_at_the_start() {
     let after = world.text(&last);
     assert!(before.contains("client.old0") && after.starts_with(&before) && after.contains("client.new0"));
     assert!(age_of_full(&world, "logm") <= 3);
+}
+
+#[test]
+fn the_newest_full_osdmap_is_recorded_locally_and_in_no_value() {
+    let mut world = World::new();
+    world.commits = false;
+    world.send(&json!({"prefix": "osd set", "key": "noout"}), &[]);
+    world.settle();
+    let value = world.in_flight.take().unwrap();
+    let is_local = |op: &Op| matches!(op, Op::Put { prefix, key, .. } if prefix == "osdmap" && key == "full_latest");
+    assert!(!value.ops().iter().any(is_local));
+
+    // A ceph-mon stopped between its commit and its local write.
+    world.store.apply(&[value], true).unwrap();
+    assert_eq!(age_of_full(&world, "osdmap"), 1);
+    restart(&mut world);
+    assert_eq!(age_of_full(&world, "osdmap"), 0);
 }

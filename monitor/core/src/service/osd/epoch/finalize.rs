@@ -16,7 +16,7 @@ use mon_types::release::Release;
 use crate::bug::{self, Bug};
 use crate::effect::Halt;
 use crate::job::Job;
-use crate::service::osd::epoch::load::{CREATING_KEY, CREATING_PREFIX, FULL_LATEST};
+use crate::service::osd::epoch::load::{CREATING_KEY, CREATING_PREFIX};
 use crate::service::osd::{
     Committed, Osd, daemons::failure, daemons::metadata, epoch::first, fullness, pg::clean, pg::pg_temp,
     pg::prime, snaps,
@@ -152,7 +152,6 @@ fn store(value: &mut Transaction, mut inc: Incremental, map: &OsdMap) -> Result<
     let version = Version(map.epoch.0.into());
     value.put_version(Osd::NAME, version, inc.to_bytes());
     value.put(Osd::NAME, format!("full_{version}"), full);
-    value.put_u64(Osd::NAME, FULL_LATEST, version.0);
     Ok(())
 }
 

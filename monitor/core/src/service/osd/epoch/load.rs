@@ -11,9 +11,9 @@ use mon_types::kv::{KvRead, StoreError, Transaction};
 use crate::bug::{self, Bug};
 use crate::cx::Cx;
 use crate::effect::Halt;
-use crate::service::Service;
+use crate::service::{LocalContext, Service};
 use crate::service::osd::{Committed, Osd};
-use crate::service::versions::{Versions, read_optional, read_required_with};
+use crate::service::versions::{LAST_COMMITTED, Versions, read_optional, read_required_with};
 
 pub(in crate::service::osd) fn refresh(map: &mut Arc<Committed>, cx: &mut Cx<'_>) -> Result<bool, Halt> {
     let versions = Versions::read(cx.store, Osd::NAME)?;
@@ -28,13 +28,19 @@ pub(in crate::service::osd) fn refresh(map: &mut Arc<Committed>, cx: &mut Cx<'_>
     let is_lost = bug::is_on(Bug::CreatingGroupsLost) && map.versions.last.0 == 0;
     let creating = creating.filter(|_| !is_lost).unwrap_or_default();
     *map = Arc::new(Committed { versions, creating: Arc::new(creating), ..next });
-    if cx.store.read_version(Osd::NAME, FULL_LATEST)? != versions.last {
-        // Each ceph-mon writes this key locally, and a scrub compares it.
-        let mut note = Transaction::new();
-        note.put_u64(Osd::NAME, FULL_LATEST, versions.last.0);
-        cx.out.persist(note, false);
-    }
     Ok(true)
+}
+
+/// Corrects `osdmap/full_latest`, which a scrub compares. Each commit sets it (`paxos::log::append_changes`), but a
+/// ceph-mon does so in a separate write, and may have stopped in between.
+pub(in crate::service::osd) fn correct_full_latest(here: &mut LocalContext<'_>) -> Result<(), Halt> {
+    let last = here.store.read_version(Osd::NAME, LAST_COMMITTED)?;
+    if last.0 > 0 && here.store.read_version(Osd::NAME, FULL_LATEST)? != last {
+        let mut write = Transaction::new();
+        write.put_u64(Osd::NAME, FULL_LATEST, last.0);
+        here.out.persist(write, false);
+    }
+    Ok(())
 }
 
 /// Advances the in-memory map to the newest epoch. Returns `None` if the incrementals are unavailable or do not
@@ -112,7 +118,7 @@ pub(in crate::service::osd) fn read_old_full_map(
     Ok(Ok(map))
 }
 
-pub(in crate::service::osd) const FULL_LATEST: &str = "full_latest";
+const FULL_LATEST: &str = "full_latest";
 pub(in crate::service::osd) const CREATING_PREFIX: &str = "osd_pg_creating";
 pub(in crate::service::osd) const CREATING_KEY: &str = "creating";
 /// The maximum number of incrementals to apply. Beyond that, reading a full map is faster.

@@ -9,7 +9,7 @@ use mon_types::id::Version;
 use mon_types::kv::Transaction;
 
 use crate::effect::CommandReply;
-use crate::service::osd::epoch::load::{self, CREATING_KEY, CREATING_PREFIX, FULL_LATEST};
+use crate::service::osd::epoch::load::{self, CREATING_KEY, CREATING_PREFIX};
 use crate::service::osd::epoch::prune::MANIFEST;
 use crate::service::osd::{Osd, snaps};
 use crate::service::request::{Call, Errno, Failure, Prepared};
@@ -62,7 +62,6 @@ pub(super) fn import(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Fai
     }
     value.put_version(Osd::NAME, version, if is_full { inc.to_bytes() } else { call.input.clone() });
     value.put(Osd::NAME, format!("full_{version}"), full);
-    value.put_u64(Osd::NAME, FULL_LATEST, version.0);
     value.put_u64(Osd::NAME, LAST_COMMITTED, version.0);
     value.put(CREATING_PREFIX, CREATING_KEY, base.creating.after_import(&base.map, &map).to_bytes());
     let purging = Incremental { new_purged_snaps: (*map.new_purged_snaps).clone(), ..inc };
