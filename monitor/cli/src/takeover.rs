@@ -76,13 +76,16 @@ async fn read_cluster(target: Target) -> Result<Facts, String> {
         }
         _ => error.to_string(),
     })?;
-    let query = async |prefix: &str| -> Result<Value, String> {
+    let run = async |prefix: &str| {
         let command = json!({"prefix": prefix, "format": "json"}).to_string();
         let reply = client.command(command, Default::default()).await.map_err(|error| error.to_string())?;
         if reply.code != 0 {
             return Err(format!("`ceph {prefix}` failed with error {}: {}", -reply.code, reply.message));
         }
-        parse_output(&reply.output).map_err(|error| format!("`ceph {prefix}`: {error}"))
+        Ok(reply.output)
+    };
+    let query = async |prefix: &str| -> Result<Value, String> {
+        parse_output(&run(prefix).await?).map_err(|error| format!("`ceph {prefix}`: {error}"))
     };
     let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
     let stored = |entry: &Value| SetOption {
@@ -95,6 +98,7 @@ async fn read_cluster(target: Target) -> Result<Facts, String> {
         versions: query("mon versions").await?,
         features: query("features").await?,
         require_osd_release: text(&query("osd dump").await?["require_osd_release"]),
+        osdmap: run("osd getmap").await?.to_vec(),
         options: query("config dump").await?.as_array().into_iter().flatten().map(stored).collect(),
         monmap: client.monmap().await.map_err(|error| error.to_string())?,
     })

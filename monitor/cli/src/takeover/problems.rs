@@ -1,6 +1,8 @@
 //! Checks of ceph-mon's replies for problems that prevent a takeover.
 
 use mon_options::opt::{self, Support};
+use mon_osdmap::OsdMap;
+use mon_types::encode::Decode;
 use mon_types::features::{Features, MonFeatures};
 use mon_types::monmap::MonMap;
 use mon_types::release::{Release, ReleaseNumber};
@@ -18,6 +20,8 @@ pub(super) struct Facts {
     pub(super) features: Value,
     /// `require_osd_release` in `ceph osd dump`; empty if it is missing.
     pub(super) require_osd_release: String,
+    /// `ceph osd getmap`.
+    pub(super) osdmap: Vec<u8>,
     pub(super) options: Vec<SetOption>,
 }
 
@@ -32,7 +36,7 @@ pub(super) struct SetOption {
 /// Returns one line for each problem, with the remedy.
 pub(super) fn find(facts: &Facts) -> Vec<String> {
     let checks =
-        [check_release, check_osd_release, check_monitors, check_clients, check_gateways, check_options];
+        [check_release, check_osd_release, check_osdmap, check_monitors, check_clients, check_gateways, check_options];
     checks.into_iter().flat_map(|check| check(facts)).collect()
 }
 
@@ -75,6 +79,16 @@ fn check_osd_release(facts: &Facts) -> Vec<String> {
         ],
         None => vec![format!("require_osd_release is {name}; moncluster supports nautilus to {newest}")],
     }
+}
+
+/// Daemons compare the checksum of each new map with that of their own encoding.
+fn check_osdmap(facts: &Facts) -> Vec<String> {
+    let fault = match OsdMap::from_bytes(&facts.osdmap) {
+        Ok(map) if map.matches_stored(&facts.osdmap) => return Vec::new(),
+        Ok(_) => "has another checksum when moncluster encodes it".to_owned(),
+        Err(error) => format!("does not decode ({error})"),
+    };
+    vec![format!("the OSD map {fault}: keep ceph-mon, and report this with the output of `ceph osd getmap`")]
 }
 
 fn check_monitors(facts: &Facts) -> Vec<String> {
@@ -157,6 +171,7 @@ mod tests {
             // Linux 6.1.
             features: json!({"client": [{"features": "0x2f018fb87aa4aafe", "num": 4}]}),
             require_osd_release: "reef".into(),
+            osdmap: OsdMap::default().to_bytes_for(OsdMap::default().encode_features()),
             options: vec![
                 option("mon", "mon_lease"),
                 option("osd", "ms_tcp_nodelay"),
@@ -206,6 +221,8 @@ mod tests {
                 problems_after(|facts| facts.require_osd_release = "mimic".into()),
                 "require_osd_release is mimic",
             ),
+            (problems_after(|facts| facts.osdmap.truncate(9)), "the OSD map does not decode"),
+            (problems_after(|facts| *facts.osdmap.last_mut().unwrap() ^= 1), "the OSD map "),
             (problems_after(|facts| facts.features = old_kernel), "2 client session(s)"),
             (problems_after(|facts| facts.status["servicemap"]["services"]["nvmeof"] = json!({})), "NVMe-oF"),
             (

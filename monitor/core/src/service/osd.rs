@@ -133,6 +133,8 @@ pub(crate) struct Live {
     recovery: Option<stretch::Recovery>,
     /// Whether the in-memory map has been verified against the store since this monitor became leader.
     is_base_verified: bool,
+    /// Whether the last quorum had no ceph-mon, so that its leader applies incrementals as this monitor does.
+    is_all_moncluster: bool,
     /// Whether the pools' recovery priorities have been checked since then.
     are_priorities_checked: bool,
     /// The pinned epoch at which a trim last had to stop, with a warning.
@@ -222,8 +224,8 @@ impl Service for Osd {
         map.versions.last
     }
 
-    fn refresh(map: &mut Arc<Committed>, _: &mut Live, cx: &mut Cx<'_>) -> Result<bool, Halt> {
-        let is_new = load::refresh(map, cx)?;
+    fn refresh(map: &mut Arc<Committed>, live: &mut Live, cx: &mut Cx<'_>) -> Result<bool, Halt> {
+        let is_new = load::refresh(map, !live.is_all_moncluster, cx)?;
         Ok(restore::refresh(map, cx)? || is_new)
     }
 
@@ -243,6 +245,7 @@ impl Service for Osd {
         let reports = if quorum.is_leader { reports } else { BTreeMap::new() };
         here.live.osd =
             Live { index, reports, down_since, last_epoch_clean, beacons, recovery, ..Live::default() };
+        here.live.osd.is_all_moncluster = quorum.all_moncluster;
         if quorum.is_leader {
             beacon::restart_timeouts(here);
         }

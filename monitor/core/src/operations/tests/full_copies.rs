@@ -20,7 +20,10 @@ fn age_of_full(world: &World, service: &str) -> u64 {
 
 fn add_keys(world: &mut World, name: &str, count: usize) {
     for number in 0..count {
-        assert_eq!(world.run(&json!({"prefix": "auth add", "entity": format!("client.{name}{number}")})).code, 0);
+        assert_eq!(
+            world.run(&json!({"prefix": "auth add", "entity": format!("client.{name}{number}")})).code,
+            0
+        );
     }
 }
 
@@ -88,7 +91,9 @@ fn full_copies_are_never_older_than_what_ceph_mon_keeps() {
     add_keys(&mut world, "many", 110);
     for (drift, log_epochs) in [(10, 500), (2, 7), (0, 1)] {
         for (name, value) in [("paxos_max_join_drift", drift), ("mon_max_log_epochs", log_epochs)] {
-            world.run(&json!({"prefix": "config set", "who": "mon", "name": name, "value": value.to_string()}));
+            world.run(
+                &json!({"prefix": "config set", "who": "mon", "name": name, "value": value.to_string()}),
+            );
         }
         for count in 0..55 {
             add_keys(&mut world, &format!("{drift}-{count}-"), 1);
@@ -172,7 +177,8 @@ fn the_newest_full_osdmap_is_recorded_locally_and_in_no_value() {
     world.send(&json!({"prefix": "osd set", "key": "noout"}), &[]);
     world.settle();
     let value = world.in_flight.take().unwrap();
-    let is_local = |op: &Op| matches!(op, Op::Put { prefix, key, .. } if prefix == "osdmap" && key == "full_latest");
+    let is_local =
+        |op: &Op| matches!(op, Op::Put { prefix, key, .. } if prefix == "osdmap" && key == "full_latest");
     assert!(!value.ops().iter().any(is_local));
 
     // A ceph-mon stopped between its commit and its local write.
@@ -180,4 +186,45 @@ fn the_newest_full_osdmap_is_recorded_locally_and_in_no_value() {
     assert_eq!(age_of_full(&world, "osdmap"), 1);
     restart(&mut world);
     assert_eq!(age_of_full(&world, "osdmap"), 0);
+}
+
+/// Returns a write that replaces the newest full OSD map.
+fn replace_osdmap(world: &World, map: Vec<u8>) -> Transaction {
+    let mut write = Transaction::new();
+    write.put("osdmap", format!("full_{}", number(world, "osdmap", "last_committed")), map);
+    write
+}
+
+#[test]
+fn a_stored_osdmap_that_encodes_differently_ends_no_leader() {
+    let mut world = World::new();
+    let map = world.services.osdmap();
+    let mut bytes = map.to_bytes_for(map.encode_features());
+    // Another compat version of the client part, which decoding does not keep.
+    bytes[6 + 1] = 0;
+    let covered = bytes.len() - 4;
+    let crc = mon_types::checksum::ceph_crc32c(u32::MAX, &bytes[..covered]);
+    bytes[covered..].copy_from_slice(&crc.to_le_bytes());
+    world.store.apply(&[replace_osdmap(&world, bytes)], true).unwrap();
+    restart(&mut world);
+    world.form_quorum();
+    assert_eq!(world.run(&json!({"prefix": "osd set", "key": "noout"})).code, 0);
+    assert!(world.text(&json!({"prefix": "log last"})).contains("has another checksum"));
+}
+
+#[test]
+fn beside_a_ceph_mon_the_stored_osdmap_wins_over_the_incremental() {
+    let mut world = World::new();
+    world.view.all_moncluster = false;
+    world.form_quorum();
+    let mut of_ceph_mon = world.services.osdmap().clone();
+    world.commits = false;
+    world.send(&json!({"prefix": "osd set", "key": "noout"}), &[]);
+    world.settle();
+    world.store.apply(&[world.in_flight.take().unwrap()], true).unwrap();
+    of_ceph_mon.epoch = of_ceph_mon.epoch.next();
+    let stored = of_ceph_mon.to_bytes_for(of_ceph_mon.encode_features());
+    let write = replace_osdmap(&world, stored.clone());
+    commit(&mut world, write);
+    assert!(world.services.osdmap().matches_stored(&stored));
 }

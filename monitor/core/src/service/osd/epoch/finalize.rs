@@ -11,18 +11,19 @@ use mon_types::encode::Encode;
 use mon_types::features::Features;
 use mon_types::id::Version;
 use mon_types::kv::Transaction;
+use mon_types::log::{CHANNEL_CLUSTER, Priority};
 use mon_types::release::Release;
 
 use crate::bug::{self, Bug};
 use crate::effect::Halt;
 use crate::job::Job;
-use crate::service::osd::epoch::load::{CREATING_KEY, CREATING_PREFIX};
+use crate::service::osd::epoch::load::{self, CREATING_KEY, CREATING_PREFIX};
 use crate::service::osd::{
     Committed, Osd, daemons::failure, daemons::metadata, epoch::first, fullness, pg::clean, pg::pg_temp,
     pg::prime, snaps,
 };
 use crate::service::versions::{FIRST_COMMITTED, LAST_COMMITTED};
-use crate::service::{Round, Service};
+use crate::service::{Round, Service, log};
 
 /// All inputs of the next epoch. It borrows nothing, so that it can move to a job.
 struct Draft {
@@ -117,16 +118,23 @@ impl Draft {
 }
 
 /// Verifies the in-memory map against the store, once per leader term. All maps of the term derive from it, so a
-/// difference would reach every daemon.
+/// difference would reach every daemon. A restart repairs the map in memory, but not a stored map that encodes
+/// differently once it is decoded: every leader would exit on that in turn.
 fn check_base(round: &mut Round<'_>) -> Result<(), Halt> {
     if round.live.osd.is_base_verified {
         return Ok(());
     }
-    let base = &round.view.maps.osd;
-    let stored = round.store.read(Osd::NAME, &format!("full_{}", base.versions.last))?;
-    if stored.is_some_and(|stored| !base.map.matches_stored(&stored)) {
-        let text = format!("osdmap {} in memory differs from the stored one", base.map.epoch);
-        return Err(Halt::Invariant(text));
+    let (base, store) = (&round.view.maps.osd, round.view.store);
+    if !load::matches_store(&base.map, store)? {
+        let (epoch, stored) = (base.map.epoch, load::read_full_map(store, base.versions.last)?);
+        if !base.map.matches_stored(&stored.to_bytes_for(stored.encode_features())) {
+            return Err(Halt::Invariant(format!("osdmap {epoch} in memory differs from the stored one")));
+        }
+        let text = format!(
+            "osdmap {epoch} has another checksum when moncluster encodes it, so daemons may request the next map in \
+             full; please report this with the output of `ceph osd getmap {epoch}`"
+        );
+        log::write(round, Priority::WARN, CHANNEL_CLUSTER, text);
     }
     round.live.osd.is_base_verified = true;
     Ok(())

@@ -10,17 +10,33 @@ use mon_types::kv::{KvRead, StoreError, Transaction};
 
 use crate::bug::{self, Bug};
 use crate::cx::Cx;
-use crate::effect::Halt;
-use crate::service::{LocalContext, Service};
+use crate::effect::{Halt, Level};
 use crate::service::osd::{Committed, Osd};
 use crate::service::versions::{LAST_COMMITTED, Versions, read_optional, read_required_with};
+use crate::service::{LocalContext, Service};
 
-pub(in crate::service::osd) fn refresh(map: &mut Arc<Committed>, cx: &mut Cx<'_>) -> Result<bool, Halt> {
+/// Loads the newest epoch. With `verifies`, a map built from incrementals is compared with the stored one.
+pub(in crate::service::osd) fn refresh(
+    map: &mut Arc<Committed>,
+    verifies: bool,
+    cx: &mut Cx<'_>,
+) -> Result<bool, Halt> {
     let versions = Versions::read(cx.store, Osd::NAME)?;
     if versions == map.versions {
         return Ok(false);
     }
-    let next = match apply_incrementals(map, versions, cx.store)? {
+    let mut applied = apply_incrementals(map, versions, cx.store)?;
+    if verifies
+        && let Some(next) = &applied
+        && !matches_store(&next.map, cx.store)?
+    {
+        cx.out.log(
+            Level::Warn,
+            format!("osdmap {} has another checksum than the stored map; loading that one", versions.last),
+        );
+        applied = None;
+    }
+    let next = match applied {
         Some(next) => next,
         None => Committed { map: read_full_map(cx.store, versions.last)?, ..Committed::default() },
     };
@@ -41,6 +57,13 @@ pub(in crate::service::osd) fn correct_full_latest(here: &mut LocalContext<'_>) 
         here.out.persist(write, false);
     }
     Ok(())
+}
+
+/// Returns whether a map encodes to the checksum of its epoch's stored full map.
+pub(in crate::service::osd) fn matches_store(map: &OsdMap, store: &dyn KvRead) -> Result<bool, StoreError> {
+    Ok(store
+        .read(Osd::NAME, &format!("full_{}", map.epoch.0))?
+        .is_none_or(|stored| map.matches_stored(&stored)))
 }
 
 /// Advances the in-memory map to the newest epoch. Returns `None` if the incrementals are unavailable or do not
