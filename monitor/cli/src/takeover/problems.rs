@@ -35,8 +35,15 @@ pub(super) struct SetOption {
 
 /// Returns one line for each problem, with the remedy.
 pub(super) fn find(facts: &Facts) -> Vec<String> {
-    let checks =
-        [check_release, check_osd_release, check_osdmap, check_monitors, check_clients, check_gateways, check_options];
+    let checks = [
+        check_release,
+        check_osd_release,
+        check_osdmap,
+        check_monitors,
+        check_clients,
+        check_gateways,
+        check_options,
+    ];
     checks.into_iter().flat_map(|check| check(facts)).collect()
 }
 
@@ -126,11 +133,14 @@ fn check_clients(facts: &Facts) -> Vec<String> {
     problems
 }
 
-/// Gateways register in the service map. `nvme-gw show` would need the names of their pool and group.
+/// Running gateways register in the service map, and stopped ones raise health checks. `nvme-gw show` would need the
+/// names of their pool and group.
 fn check_gateways(facts: &Facts) -> Vec<String> {
-    let registered = facts.status.pointer("/servicemap/services/nvmeof");
+    let checks = facts.status["health"]["checks"].as_object();
+    let exist = facts.status.pointer("/servicemap/services/nvmeof").is_some()
+        || checks.is_some_and(|checks| checks.keys().any(|code| code.starts_with("NVMEOF_")));
     let problem = "NVMe-oF gateways are in use, which moncluster does not support: keep ceph-mon";
-    registered.map(|_| problem.to_owned()).into_iter().collect()
+    exist.then(|| problem.to_owned()).into_iter().collect()
 }
 
 fn check_options(facts: &Facts) -> Vec<String> {
@@ -223,6 +233,10 @@ mod tests {
             ),
             (problems_after(|facts| facts.osdmap.truncate(9)), "the OSD map does not decode"),
             (problems_after(|facts| *facts.osdmap.last_mut().unwrap() ^= 1), "the OSD map "),
+            (
+                problems_after(|facts| facts.status["health"]["checks"]["NVMEOF_GATEWAY_DOWN"] = json!({})),
+                "NVMe-oF",
+            ),
             (problems_after(|facts| facts.features = old_kernel), "2 client session(s)"),
             (problems_after(|facts| facts.status["servicemap"]["services"]["nvmeof"] = json!({})), "NVMe-oF"),
             (
