@@ -228,6 +228,14 @@ fn an_osd_without_an_ip_address_cannot_boot() {
 }
 
 #[test]
+fn an_ipv6_osd_boots_with_a_blank_ipv4_address() {
+    let mut world = with_osds();
+    let session = world.open_session_at("osd.0", "allow profile osd", "[v2:[::1]:6800/1,v2:0.0.0.0:6802/1]");
+    world.client_send(session, 0, boot_message(&world, 0));
+    assert!(world.services.osdmap().is_up(OsdId(0)));
+}
+
+#[test]
 fn a_crimson_osd_cannot_boot_without_allow_crimson() {
     let mut world = with_osds();
     let mut boot = boot_message(&world, 0);

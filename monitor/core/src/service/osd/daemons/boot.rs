@@ -79,7 +79,14 @@ fn rejection_reason(
     message: &MOSDBoot,
     osd: &Osd,
 ) -> Option<String> {
-    if requester.addrs.0.iter().any(|addr| addr.socket.is_some_and(|socket| socket.ip().is_unspecified())) {
+    // Only the first address counts (`OSDMonitor::preprocess_boot`): an IPv6 OSD may also announce 0.0.0.0.
+    if requester
+        .addrs
+        .0
+        .first()
+        .and_then(|addr| addr.socket)
+        .is_some_and(|socket| socket.ip().is_unspecified())
+    {
         return Some(format!(
             "its address {} has no IP address: set public_network or public_addr",
             requester.addrs
