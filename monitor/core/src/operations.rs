@@ -308,6 +308,7 @@ impl Operations {
 
     pub fn scrubbed(&mut self, cx: &mut Cx<'_>, report: &ScrubReport) {
         log::report_scrub(&mut self.state.local_context(cx), report);
+        monmap::repair_after_scrub(&mut self.state.local_context(cx), report);
     }
 
     /// Handles joining a quorum, and resumes the operations that waited for one.

@@ -12,7 +12,7 @@ use crate::effect::{CommandReply, Effect, Halt};
 use crate::quorum::ConsensusCommand;
 use crate::service::command::Run;
 use crate::service::request::{Answer, Errno, Prepared};
-use crate::service::versions::OWN_PREFIX;
+use crate::service::versions::{LAST_COMMITTED, OWN_PREFIX};
 use crate::service::{log, osd};
 
 /// This many `MOSDPGCreated` count as one operation of a value. They are tiny, but each value with one costs an OSD
@@ -85,7 +85,9 @@ impl Operations {
             }
             return Ok(None);
         }
-        let proposal = cx.store.read_u64(OWN_PREFIX, &self.proposal_key())?.unwrap_or(0) + 1;
+        // After a sync from a ceph-mon this store lacks the counter, which the next leader may copy back.
+        let stored = cx.store.read_u64(OWN_PREFIX, &self.proposal_key())?.unwrap_or(0);
+        let proposal = stored.max(cx.store.read_version("paxos", LAST_COMMITTED)?.0) + 1;
         self.state.origin.mark(&mut value);
         value.put_u64(OWN_PREFIX, self.proposal_key(), proposal);
         self.in_flight = Some(InFlight { proposal, waiters });

@@ -48,6 +48,7 @@ mod osd_lifecycle;
 mod osd_replay;
 mod osd_requirements;
 mod osdmap_trim;
+mod own_keys;
 mod pacing;
 mod pg_temp;
 mod pool_guards;

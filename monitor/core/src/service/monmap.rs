@@ -17,6 +17,7 @@ mod learner;
 mod member;
 pub(crate) mod metadata;
 mod ok_to;
+mod own_keys;
 mod query;
 pub(crate) mod render;
 mod settings;
@@ -31,6 +32,8 @@ use mon_types::kv::{KvRead, Transaction};
 use mon_types::message::MMonMap;
 use mon_types::monmap::{CipherPolicy, MonMap};
 use mon_types::release::Release;
+
+pub(crate) use self::own_keys::repair_after_scrub;
 
 use super::command::Command;
 use super::handler::Handler;
@@ -72,6 +75,8 @@ pub(crate) struct LocalState {
     is_located: bool,
     /// Whether new metadata of members must be stored.
     metadata_due: bool,
+    /// On the leader: the key from which `moncluster/` has yet to be copied to the other members.
+    copy_from: Option<String>,
     /// Whether this quorum has logged that `require_osd_release` holds the cluster's release back.
     warned_of_osd_release: bool,
 }
@@ -150,11 +155,15 @@ impl Service for Monmap {
             join::send_join_if_needed(here);
             here.request_upkeep();
         }
+        if here.live.monmap.copy_from.is_some() {
+            here.request_upkeep();
+        }
         Ok(())
     }
 
     fn quorum_formed(here: &mut LocalContext<'_>, quorum: &QuorumView) {
         here.live.monmap.metadata_due = quorum.is_leader;
+        here.live.monmap.copy_from = None;
         here.live.monmap.warned_of_osd_release = false;
         join::send_join_if_needed(here);
     }
@@ -169,8 +178,9 @@ impl Service for Monmap {
 
     fn encode(round: &mut Round<'_>, value: &mut Transaction) -> Result<(), Halt> {
         if std::mem::take(&mut round.live.monmap.metadata_due) {
-            metadata::store(&round.view, value)?;
+            own_keys::begin_term(round, value)?;
         }
+        own_keys::copy_range(round, value)?;
         if round.maps.monmap.versions.last.0 == 0 {
             metadata::store_fingerprint(round, value);
             // A cluster's first value has its initial map. `monmaptool` lists only msgr1 addresses.

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use mon_types::encode::Encode;
 use mon_types::kv::Transaction;
 use mon_types::metadata::{LastMetadata, Metadata};
 use rand_chacha::rand_core::Rng;
@@ -22,23 +21,21 @@ pub(super) const COMMANDS: &[Command] = &[
         .xml(Xml::Argument("property", "mon count-metadata")),
 ];
 
-/// Adds the metadata that members sent in the election.
-pub(super) fn store(view: &View<'_>, value: &mut Transaction) -> Result<(), Halt> {
-    let Some(quorum) = view.quorum else { return Ok(()) };
-    let stored: LastMetadata =
-        read_optional(view.store, "monitor_store", "last_metadata")?.unwrap_or_default();
+pub(super) const PREFIX: &str = "monitor_store";
+pub(super) const KEY: &str = "last_metadata";
+
+/// Returns the stored metadata, and the same updated with what members sent in the election.
+pub(super) fn stored_and_next(view: &View<'_>) -> Result<(LastMetadata, LastMetadata), Halt> {
+    let stored: LastMetadata = read_optional(view.store, PREFIX, KEY)?.unwrap_or_default();
     let size = view.monmap().size();
     let in_map = |rank: i32| usize::try_from(rank).is_ok_and(|rank| rank < size);
     let mut metadata: BTreeMap<i32, _> =
         stored.0.clone().into_iter().filter(|(rank, _)| in_map(*rank)).collect();
-    let reported = quorum.metadata.iter();
+    let reported = view.quorum.into_iter().flat_map(|quorum| &quorum.metadata);
     metadata.extend(
         reported.filter_map(|(rank, reported)| Some((i32::try_from(rank.0).ok()?, reported.clone()))),
     );
-    if metadata != stored.0 {
-        value.put("monitor_store", "last_metadata", LastMetadata(metadata).to_bytes());
-    }
-    Ok(())
+    Ok((stored, LastMetadata(metadata)))
 }
 
 /// Adds the cluster's permanent fingerprint.
@@ -50,8 +47,7 @@ pub(super) fn store_fingerprint(round: &mut Round<'_>, value: &mut Transaction) 
 
 /// Returns each monitor's metadata by name, as of the last election.
 pub(crate) fn last_metadata(read: &View<'_>) -> Result<BTreeMap<String, Metadata>, Halt> {
-    let stored: LastMetadata =
-        read_optional(read.store, "monitor_store", "last_metadata")?.unwrap_or_default();
+    let stored: LastMetadata = read_optional(read.store, PREFIX, KEY)?.unwrap_or_default();
     let name_of =
         |rank| read.monmap().name_of(mon_types::id::Rank(u32::try_from(rank).ok()?)).map(String::from);
     Ok(stored.0.into_iter().filter_map(|(rank, metadata)| Some((name_of(rank)?, metadata))).collect())
