@@ -13,7 +13,7 @@ use crate::quorum::ConsensusCommand;
 use crate::service::command::Run;
 use crate::service::request::{Answer, Errno, Prepared};
 use crate::service::versions::{LAST_COMMITTED, OWN_PREFIX};
-use crate::service::{log, osd};
+use crate::service::{auth, log, osd};
 
 /// This many `MOSDPGCreated` count as one operation of a value. They are tiny, but each value with one costs an OSD
 /// map epoch, and new pools send one per PG.
@@ -149,7 +149,10 @@ impl Operations {
                 continue;
             }
             let id = self.command_id(&operation);
-            if let Some(reply) = cache.find(cx.store, &mut self.highest_tids, &id)? {
+            if let Some(mut reply) = cache.find(cx.store, &mut self.highest_tids, &id)? {
+                if let Some(call) = &operation.call {
+                    reply = auth::restore_keys(&self.state.round(cx), call, reply);
+                }
                 match waiters.is_empty() {
                     true => self.deliver(cx, &operation, Answer::Command(reply)),
                     // The result may belong to an operation of this round.
@@ -176,7 +179,10 @@ impl Operations {
                 .as_ref()
                 .map_or(0.0, |call| osd::command_round_cost(self.osdmap(), call.name()));
             self.audit(cx, &operation, matches!(prepared, Prepared::Changed(_)));
-            let is_kept = cache.record(id, &prepared);
+            let is_kept = cache.record(id, &prepared, |reply| match &operation.call {
+                Some(call) => auth::redact_keys(&self.state.round(cx), call, reply),
+                None => reply.clone(),
+            });
             match prepared {
                 Prepared::Changed(answer) => {
                     pg_reports += usize::from(matches!(operation.message, Message::OsdPgCreated(_)));

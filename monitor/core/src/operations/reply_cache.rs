@@ -93,8 +93,14 @@ impl ReplyCache {
         Ok(self.segment.read(store, number)?.or_else(of_round))
     }
 
-    /// Caches the result of a write if necessary. Returns whether it was cached.
-    pub(super) fn record(&mut self, id: CommandId, prepared: &Prepared) -> bool {
+    /// Caches the result of a write if necessary, with its output passed through `redact`. Returns whether it was
+    /// cached.
+    pub(super) fn record(
+        &mut self,
+        id: CommandId,
+        prepared: &Prepared,
+        redact: impl FnOnce(&CommandReply) -> CommandReply,
+    ) -> bool {
         let (Prepared::Changed(Answer::Command(reply)) | Prepared::Unchanged(Answer::Command(reply))) =
             prepared
         else {
@@ -108,7 +114,7 @@ impl ReplyCache {
         // might find something to do.
         let name = id.operation_id.filter(|_| reply.code == 0);
         let is_kept = number.is_some() || name.is_some();
-        self.by_tid.extend(number.map(|number| (number, reply.clone())));
+        self.by_tid.extend(number.map(|number| (number, redact(reply))));
         self.by_operation_id.extend(name.map(|name| (name, reply.clone())));
         is_kept
     }

@@ -22,6 +22,7 @@ mod lockout;
 mod mon_key;
 mod pending_key;
 mod query;
+mod redact;
 mod render;
 mod rotate;
 mod stored;
@@ -40,6 +41,7 @@ use mon_types::release::Release;
 pub(crate) use self::global_id::{needs_read, read_confirmed, request_global_id};
 pub(crate) use self::handshake::{force_publish, renew};
 pub(crate) use self::pending_key::used_pending_key;
+pub(crate) use self::redact::{redact_keys, restore_keys};
 pub(crate) use self::stored::skip_global_ids;
 
 use self::checks::Findings;
@@ -105,7 +107,8 @@ impl Service for Auth {
             return Ok(false);
         }
         if Arc::make_mut(map).load(cx.store, versions)? {
-            let text = "the full copy of the auth database was trimmed; recovered the keys from the Paxos log";
+            let text =
+                "the full copy of the auth database was trimmed; recovered the keys from the Paxos log";
             cx.out.log(Level::Warn, text);
         }
         Ok(true)

@@ -53,7 +53,7 @@ fn finds_exactly_the_retained_results() {
                     message: format!("{round}"),
                     output: "x".into(),
                 };
-                cache.record(id, &Prepared::changed(reply.clone()));
+                cache.record(id, &Prepared::changed(reply.clone()), Clone::clone);
                 done.insert(number, (segment, reply));
             }
             let mut value = Transaction::new();

@@ -163,3 +163,36 @@ fn results_are_packed_only_if_every_monitor_reads_them() {
         assert_eq!(kept.iter().any(|(key, _)| key.contains('#')), all_read_packed);
     }
 }
+
+#[test]
+fn stored_replies_have_no_keys() {
+    let mut leader = World::new();
+    let session = client(&mut leader);
+    let send = |leader: &mut World, tid: usize, command: &Value| {
+        leader.client_send(session, tid as u64 + 1, command_message(command));
+        match leader.take_replies(session).pop().unwrap().message {
+            mon_types::message::Message::MonCommandAck(ack) => ack,
+            other => panic!("{other:?}"),
+        }
+    };
+    let names = ["get-or-create", "get-or-create-key", "rotate", "get-or-create-pending"];
+    let commands = names.into_iter().flat_map(|name| {
+        ["plain", "json", "xml"]
+            .map(|format| json!({"prefix": format!("auth {name}"), "entity": "client.x", "format": format}))
+    });
+    let commands: Vec<Value> = commands.collect();
+    for (tid, command) in commands.iter().enumerate() {
+        let first = send(&mut leader, tid, command);
+        assert_eq!((first.code, &send(&mut leader, tid, command)), (0, &first), "{command}");
+        let auth = leader.keys().secrets.get(&"client.x".parse().unwrap()).unwrap();
+        for (_, stored) in leader.store.scan("moncluster", "", usize::MAX).unwrap() {
+            let has = |key: &mon_types::crypto_key::CryptoKey| {
+                String::from_utf8_lossy(&stored).contains(key.to_base64().as_str())
+            };
+            assert!(!has(&auth.key) && !auth.pending().is_some_and(has), "{command}");
+        }
+    }
+    leader.run(&json!({"prefix": "auth rm", "entity": "client.x"}));
+    assert_eq!(send(&mut leader, 0, &commands[0]).code, -2);
+    assert_eq!(leader.run(&json!({"prefix": "auth get", "entity": "client.x"})).code, -2);
+}
