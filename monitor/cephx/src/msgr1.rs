@@ -9,14 +9,40 @@
 //! ```
 //! From the challenge on, [`ServerHandshake`] continues as over msgr2.
 
+use hmac::{Hmac, KeyInit, Mac};
+use mon_types::crypto_key::CryptoKey;
 use mon_types::encode::{Decode, Encode};
 use mon_types::entity::EntityName;
 use mon_types::features::Features;
 use mon_types::id::GlobalId;
+use sha2::Sha256;
 
+use crate::aes128;
 use crate::protocol::AUTH_MODE_MON;
 use crate::rejection::Rejection;
+use crate::seal::{Cipher, SealError, cipher};
 use crate::server::{AuthView, Context, METHOD_CEPHX, METHOD_NONE, ServerHandshake, Step};
+
+/// Returns the signature of a message between daemons, given its checksums and lengths
+/// (`CephxSessionHandler::_calc_signature`).
+///
+/// # Errors
+/// [`SealError::UnusableKey`].
+pub fn message_signature(session_key: &CryptoKey, summary: &[u8]) -> Result<u64, SealError> {
+    let digest = match cipher(session_key)? {
+        Cipher::Aes128(key) => aes128::encrypt(key, summary),
+        Cipher::Aes256k(key) => {
+            let unusable = |_| SealError::UnusableKey { kind: session_key.kind() };
+            Hmac::<Sha256>::new_from_slice(key)
+                .map_err(unusable)?
+                .chain_update(summary)
+                .finalize()
+                .into_bytes()
+                .to_vec()
+        }
+    };
+    Ok(digest.as_chunks().0.iter().take(4).fold(0, |sum, word| sum ^ u64::from_le_bytes(*word)))
+}
 
 /// The payload of a client's first `MAuth`.
 #[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]

@@ -16,6 +16,7 @@ mod bulk;
 mod client;
 mod config;
 mod dial;
+mod dial_msgr1;
 mod handshake;
 mod listener;
 mod mgr;

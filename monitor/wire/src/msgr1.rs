@@ -29,10 +29,10 @@ use mon_types::message::RawMessage;
 
 use crate::session::TRANSMIT_BYTES;
 use crate::{ConnectionError, Identity, Limits, OpenedPeer, SessionError, SessionEvent};
-pub use connect::{BANNER, Connect, PROTOCOL};
+pub use connect::{BANNER, Connect, ConnectReply, PROTOCOL, TAG_CHALLENGE, TAG_READY, TAG_SEQ};
 use connect::{CONNECT_LEN, GREETING_LEN};
 pub use error::Msgr1Error;
-pub use frame::Frame;
+pub use frame::{Frame, Signer};
 
 /// The size limit for outgoing messages, in bytes.
 const MESSAGE_BYTES_MAX: usize = 1 << 30;
@@ -48,7 +48,7 @@ enum State {
     Closed,
 }
 
-/// An accepted connection and its session.
+/// A connection and its session.
 pub struct Session {
     identity: Arc<Identity>,
     limits: Arc<Limits>,
@@ -72,6 +72,7 @@ pub struct Session {
     out_seq: u64,
     accepted_at: Duration,
     received_at: Duration,
+    signer: Option<Box<Signer>>,
 }
 
 impl std::fmt::Debug for Session {
@@ -111,7 +112,25 @@ impl Session {
             out_seq: 0,
             accepted_at: now,
             received_at: now,
+            signer: None,
         }
+    }
+
+    /// Creates an open session for an outgoing connection after its handshake, with the features that both sides have.
+    #[must_use]
+    pub fn connected(
+        identity: Arc<Identity>,
+        remote: SocketAddr,
+        features: Features,
+        signer: Option<Box<Signer>>,
+        limits: Arc<Limits>,
+        now: Duration,
+    ) -> Self {
+        let signer = signer.filter(|_| features.contains(Features::MSG_AUTH));
+        let accepted = Self::new(identity, remote, remote, limits, now);
+        let mut session = Self { state: State::Login, control: Vec::new(), features, signer, ..accepted };
+        session.set_authenticated(0);
+        session
     }
 
     /// Returns the features that both sides have. They are known before the first message.
@@ -238,7 +257,11 @@ impl Session {
             let Some(message) = self.queue.pop_front() else { break };
             self.queue_bytes -= MESSAGE_OVERHEAD + message.payload_len();
             self.out_seq += 1;
+            let start = out.len();
             Frame::Message { seq: self.out_seq, source, message }.encode(self.features, &mut out);
+            if let Some(signer) = &self.signer {
+                frame::sign(&mut out[start..], signer);
+            }
         }
         if self.queue.is_empty() {
             self.queue = VecDeque::new();
@@ -268,8 +291,10 @@ impl Session {
             State::Login => self.limits.handshake_frame_bytes_max,
             State::Open => self.limits.message_bytes_max,
         };
+        let is_trusted = self.signer.as_ref().is_none_or(|signer| frame::is_signed(&self.input, signer));
         let Some(frame) = Frame::decode(&mut self.input, self.features, bytes_max)? else { return Ok(false) };
         match frame {
+            Frame::Message { .. } if !is_trusted => return Err(Msgr1Error::Signature.into()),
             // As in ceph-mon, a repeated sequence number is dropped and a gap is accepted.
             Frame::Message { seq, message, .. } if seq > self.in_seq => {
                 self.in_seq = seq;

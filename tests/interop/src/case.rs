@@ -96,6 +96,7 @@ pub(crate) const ALL: &[Case] = &[
     case("watch::log_lines", ALL_RELEASES, watch::log_lines),
     case("modes::crc_and_secure", ALL_RELEASES, modes::crc_and_secure),
     case("msgr1::serves_librados", ALL_RELEASES, msgr1::serves_librados),
+    case("msgr1::reaches_a_manager", ALL_RELEASES, msgr1::reaches_a_manager),
     case("modes::key_types", &[20], modes::key_types),
     case("rust_client::commands", &[16, 18], rust_client::commands),
     case("access::caps_are_enforced", ALL_RELEASES, access::caps_are_enforced),

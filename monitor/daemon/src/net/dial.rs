@@ -43,18 +43,17 @@ pub(super) async fn dial_mgr(
     to: SocketAddr,
     limits: Arc<Limits>,
 ) -> Result<(Connection, Socket), HandshakeError> {
-    let proof = match &shared.config.auth_none_name {
-        Some(_) => None,
-        None => {
-            let authorizer =
-                Authorizer::for_manager(&shared.auth.load(), shared.clock.now().wall, &mut rand::rng());
-            Some(authorizer.map_err(HandshakeError::Unavailable)?)
-        }
-    };
+    let proof = mgr_authorizer(shared)?;
     let timeout = limits.handshake_timeout;
     tokio::time::timeout(timeout, authenticate(shared, to, limits, proof))
         .await
         .map_err(|_| HandshakeError::TimedOut)?
+}
+
+/// Returns the authorizer for the manager, or `None` without cephx.
+pub(super) fn mgr_authorizer(shared: &Shared) -> Result<Option<Authorizer>, HandshakeError> {
+    let create = || Authorizer::for_manager(&shared.auth.load(), shared.clock.now().wall, &mut rand::rng());
+    shared.config.auth_none_name.is_none().then(create).transpose().map_err(HandshakeError::Unavailable)
 }
 
 async fn connect(

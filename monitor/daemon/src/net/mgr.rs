@@ -11,10 +11,12 @@ use mon_wire::{Identity, Limits, Policy, Session, SessionEvent};
 use tokio::sync::mpsc;
 use tracing::debug;
 
-use super::Shared;
 use super::dial::dial_mgr;
 use super::handshake::HandshakeError;
+use super::socket::Socket;
 use super::throttled_log::Reason;
+use super::transport::Transport;
+use super::{Shared, dial_msgr1};
 use crate::engine::clock::sleep_until;
 
 /// Messages for the manager. Dropping it closes the connection.
@@ -38,35 +40,57 @@ async fn run(
     shared: &Shared,
     id: ConnectionId,
     addrs: &AddrVec,
-    mut messages: mpsc::UnboundedReceiver<Box<Envelope>>,
+    messages: mpsc::UnboundedReceiver<Box<Envelope>>,
 ) -> Result<(), Failure> {
-    let log_failure = |reason, problem: &dyn std::fmt::Display| {
-        let host = addrs.0.first().map_or_else(|| [0; 4].into(), super::throttled_log::host);
-        shared.throttled_log.log(host, reason, format_args!("cannot use the manager at {addrs}: {problem}"));
-        Failure::from(problem.to_string())
+    let explain = |error| match error {
+        HandshakeError::RejectedByPeer(_) | HandshakeError::Crypto(_) => {
+            let problem = "authentication failed; check the clocks and auth_cluster_required";
+            log_failure(shared, addrs, Reason::RejectedByPeer, &problem)
+        }
+        other => other.into(),
     };
-    let to = addrs.msgr2_socket().ok_or_else(|| log_failure(Reason::Session, &"it has no msgr2 address"))?;
-    let limits = Arc::new(limits(&shared.config.peer_limits));
-    let (connection, mut socket) =
-        dial_mgr(shared, to, limits.clone()).await.map_err(|error| match error {
-            HandshakeError::RejectedByPeer(_) | HandshakeError::Crypto(_) => log_failure(
-                Reason::RejectedByPeer,
-                &"authentication failed; check the clocks and auth_cluster_required",
-            ),
-            other => other.into(),
-        })?;
-    let global_seq = shared.global_seq.clone();
-    let mut session =
-        Session::new(Policy::Client, identity(shared).into(), addrs.clone(), limits, global_seq);
-    session.attach_outgoing(connection, rand::random());
+    let limits = limits(&shared.config.peer_limits);
+    if let Some(to) = addrs.msgr2_socket() {
+        let limits = Arc::new(limits);
+        let (connection, socket) = dial_mgr(shared, to, limits.clone()).await.map_err(explain)?;
+        let global_seq = shared.global_seq.clone();
+        let mut session =
+            Session::new(Policy::Client, identity(shared).into(), addrs.clone(), limits, global_seq);
+        session.attach_outgoing(connection, rand::random());
+        return exchange(shared, id, addrs, messages, session, socket).await;
+    }
+    let to = addrs.legacy().and_then(|addr| addr.socket);
+    let to = to.ok_or_else(|| log_failure(shared, addrs, Reason::Session, &"it has no address"))?;
+    // A msgr1 session sends no keepalives, so a healthy manager may be silent.
+    let (timeout, limits) = (limits.handshake_timeout, Limits { idle_timeout: None, ..limits });
+    let dialing = dial_msgr1::dial_mgr(shared, to, identity(shared), limits.into());
+    let (session, socket) = tokio::time::timeout(timeout, dialing).await?.map_err(explain)?;
+    exchange(shared, id, addrs, messages, session, socket).await
+}
+
+fn log_failure(shared: &Shared, addrs: &AddrVec, reason: Reason, problem: &dyn std::fmt::Display) -> Failure {
+    let host = addrs.0.first().map_or_else(|| [0; 4].into(), super::throttled_log::host);
+    shared.throttled_log.log(host, reason, format_args!("cannot use the manager at {addrs}: {problem}"));
+    Failure::from(problem.to_string())
+}
+
+/// Passes messages between the core and the manager until either closes the connection.
+async fn exchange(
+    shared: &Shared,
+    id: ConnectionId,
+    addrs: &AddrVec,
+    mut messages: mpsc::UnboundedReceiver<Box<Envelope>>,
+    mut session: impl Transport,
+    mut socket: Socket,
+) -> Result<(), Failure> {
     loop {
         let now = shared.clock.mono();
         while let Some(event) = session.poll_event(now) {
             let (event, bytes) = match event {
                 SessionEvent::Opened(_) => (MgrEvent::Connected, 0),
                 SessionEvent::Message(raw) => {
-                    let message =
-                        Envelope::decode(&raw).map_err(|error| log_failure(Reason::Unreadable, &error))?;
+                    let message = Envelope::decode(&raw)
+                        .map_err(|error| log_failure(shared, addrs, Reason::Unreadable, &error))?;
                     (MgrEvent::Message(message.into()), raw.payload_len())
                 }
                 SessionEvent::Alive => continue,

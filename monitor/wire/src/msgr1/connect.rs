@@ -24,9 +24,14 @@ pub(super) const GREETING_LEN: usize = BANNER.len() + EntityAddr::LEGACY_LEN;
 pub(super) const CONNECT_LEN: usize = 33;
 
 const MSGR2_BANNER_START: &[u8] = b"ceph v2";
-const TAG_READY: u8 = 1;
+/// The connection is accepted.
+pub const TAG_READY: u8 = 1;
 const TAG_BAD_PROTOCOL: u8 = 10;
 const TAG_FEATURES: u8 = 12;
+/// Like [`TAG_READY`], and each side then sends the `u64` sequence number that it has received.
+pub const TAG_SEQ: u8 = 13;
+/// The connect request must be repeated with the response to a challenge.
+pub const TAG_CHALLENGE: u8 = 16;
 const FLAG_LOSSY: u8 = 1;
 
 /// A client's connect request.
@@ -48,6 +53,26 @@ pub struct Connect {
     pub authorizer_len: u32,
     /// Unused by the monitor.
     pub flags: u8,
+}
+
+/// The reply to a connect request.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Encode, Decode)]
+pub struct ConnectReply {
+    /// The outcome, such as [`TAG_READY`].
+    pub tag: u8,
+    /// The server's wire features.
+    pub features: u64,
+    global_seq: u32,
+    connect_seq: u32,
+    protocol: u32,
+    /// The length in bytes of the reply to the authorizer that follows.
+    pub authorizer_len: u32,
+    flags: u8,
+}
+
+impl ConnectReply {
+    /// The encoded length in bytes.
+    pub const LEN: usize = 26;
 }
 
 /// Returns the monitor's banner.
@@ -96,9 +121,8 @@ impl Connect {
             Ok(()) => (monitor.features_supported, 1, self.connect_seq.wrapping_add(1), FLAG_LOSSY),
             Err(_) => (self.features & monitor.features_supported | monitor.features_required, 0, 0, 0),
         };
-        (tag, features).encode(out);
-        [global_seq, connect_seq, PROTOCOL, 0].iter().for_each(|field| field.encode(out));
-        flags.encode(out);
+        ConnectReply { tag, features, global_seq, connect_seq, protocol: PROTOCOL, authorizer_len: 0, flags }
+            .encode(out);
         result
     }
 }

@@ -37,6 +37,9 @@ pub enum Msgr1Error {
     /// The checksum of this part of a message is wrong.
     #[error("bad checksum of a message's {0}")]
     Checksum(&'static str),
+    /// A message between daemons has a wrong signature or none.
+    #[error("bad signature of a message; check cephx_sign_messages")]
+    Signature,
     /// The footer marks the message as aborted by the sender.
     #[error("aborted message")]
     Aborted,

@@ -7,7 +7,7 @@
 //! 14 keepalive2, 15 its ack     u32 seconds | u32 nanoseconds
 //! footer: u32 crc of front, middle, data | u64 signature, if both sides have MSG_AUTH | u8 flags
 //! ```
-//! Checksums are CRC-32C from 0. Messages between clients and monitors are never signed.
+//! Checksums are CRC-32C from 0. Messages between clients and monitors are never signed, those to and from a manager are.
 
 use bytes::{Buf, BytesMut};
 use mon_types::encode::{Decode, Encode, Reader};
@@ -29,6 +29,10 @@ const HEADER_LEN: usize = 49;
 const PAYLOAD_AT: usize = 1 + HEADER_LEN + 4;
 const FLAG_COMPLETE: u8 = 1;
 const FLAG_NO_DATA_CRC: u8 = 2;
+const FLAG_SIGNED: u8 = 4;
+
+/// Returns the signature for the summary of a message, or `None` if the session key is unusable.
+pub type Signer = dyn Fn(&[u8]) -> Option<u64> + Send + Sync;
 
 /// One unit of an open connection, in either direction.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -112,6 +116,35 @@ impl Frame {
         input.advance(9);
         Ok(Some(frame(value)))
     }
+}
+
+/// Signs an encoded message, whose footer has room for that.
+pub(super) fn sign(frame: &mut [u8], signer: &Signer) {
+    if let Some((end, signature)) = signature_of(frame, signer) {
+        frame[end - 9..end - 1].copy_from_slice(&signature.to_le_bytes());
+        frame[end - 1] |= FLAG_SIGNED;
+    }
+}
+
+/// Returns whether `input` starts with a complete message whose signature is right.
+pub(super) fn is_signed(input: &[u8], signer: &Signer) -> bool {
+    signature_of(input, signer)
+        .is_some_and(|(end, signature)| input[end - 9..end - 1] == signature.to_le_bytes())
+}
+
+/// Returns the length and the right signature of the complete message that `input` starts with.
+fn signature_of(input: &[u8], signer: &Signer) -> Option<(usize, u64)> {
+    let (header, crc) = <(Header, u32)>::from_bytes(input.get(1..PAYLOAD_AT)?).ok()?;
+    let lengths = [header.front_len, header.middle_len, header.data_len];
+    let footer_at = lengths.iter().try_fold(PAYLOAD_AT, |at, len| at.checked_add(*len as usize))?;
+    let footer = input.get(footer_at..)?.get(..21)?;
+    let mut summary = crc.to_le_bytes().to_vec();
+    for (crc, len) in footer.chunks(4).zip(lengths) {
+        summary.extend_from_slice(crc);
+        len.encode(&mut summary);
+    }
+    (header.seq as u32).encode(&mut summary);
+    Some((footer_at + footer.len(), signer(&summary)?))
 }
 
 fn encode_message(seq: u64, source: (u8, i64), message: &RawMessage, features: Features, out: &mut Vec<u8>) {

@@ -1,11 +1,13 @@
 //! Ceph's librados with only a msgr1 address. It authenticates there, receives the monmap, and reclaims its global
-//! ID over msgr2.
+//! ID over msgr2. And a manager with only a msgr1 address.
 
 use anyhow::{Result, ensure};
 use rustix::process::Signal;
+use serde_json::{Value, json};
 
 use crate::case::plan;
 use crate::cluster::{Cluster, Kind, Plan};
+use crate::daemons::Daemons;
 use crate::outcome::RunOutcome;
 use crate::port;
 use crate::runner::World;
@@ -55,5 +57,19 @@ pub(crate) fn serves_librados(world: &World) -> Result<()> {
     let said = cluster.ceph_with(&["-m", &v1, "--connect-timeout", "3"], &["fsid"])?;
     ensure!(said.code != 0, "msgr1 is served although only secure is allowed: {said}");
     ensure!(cluster.log("a").contains("ms_mon_service_mode allows only secure"), "{}", cluster.log_tails());
+    Ok(())
+}
+
+/// The monitor proxies commands to a manager without msgr2, with signed messages.
+pub(crate) fn reaches_a_manager(world: &World) -> Result<()> {
+    let settings = "[mgr]\npublic addr = 127.0.0.1\nms bind msgr2 = false\ncephx require signatures = true";
+    let (cluster, _) =
+        cluster(world, Plan { settings, ..plan(&[("a", Kind::Moncluster)], &world.ceph_root) })?;
+    let mut daemons = Daemons::default();
+    daemons.new_manager(&cluster, "x")?;
+    let replies = cluster.rados(&[json!({"prefix": "osd df"}), json!({"prefix": "mgr dump"})])?;
+    ensure!(replies[0].0 == 0 && replies[0].2.contains("TOTAL"), "{:?}", replies[0]);
+    let map: Value = serde_json::from_str(&replies[1].2)?;
+    ensure!(!map["active_addrs"].to_string().contains("v2"), "{}", map["active_addrs"]);
     Ok(())
 }
