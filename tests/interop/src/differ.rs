@@ -15,6 +15,7 @@ mod shrink;
 mod side;
 mod state;
 mod step;
+mod stores;
 mod texts;
 
 use std::collections::BTreeSet;
@@ -139,7 +140,7 @@ pub(crate) fn run(binary: &Path, roots: &Path, options: &Options) -> Result<bool
         for (at, difference) in run.differences {
             if kinds.insert(difference.kind()) {
                 println!("{difference}");
-                if options.shrink > 0 {
+                if options.shrink > 0 && !difference.is_of_stores() {
                     let steps =
                         shrink::shrink(setup, &run.steps[..=at], &run.inert, &difference, options.shrink)?;
                     println!("  steps for --replay:\n{}", step::print(&steps));
@@ -231,13 +232,17 @@ fn run_steps(
             Outcome::Diverged(difference) => {
                 run.remark = format!(", then the states differed ({})", difference.kind());
                 run.differences.push((at, difference));
-                break;
+                return Ok(());
             }
             Outcome::CephMonCrashed(reason) => {
                 run.remark = format!(", then ceph-mon crashed on {step}: {reason}");
-                break;
+                return Ok(());
             }
         }
+    }
+    if let Some(step) = run.steps.last() {
+        run.differences
+            .extend(pair.compare_stores(step)?.map(|difference| (run.steps.len() - 1, difference)));
     }
     Ok(())
 }

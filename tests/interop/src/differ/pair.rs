@@ -14,6 +14,7 @@ use super::client::Reply;
 use super::side::{Failed, Scope, Side};
 use super::state::{self, Mismatch, State};
 use super::step::{Event, Step};
+use super::stores::Store;
 use super::{explained, generator, live, texts};
 use crate::ceph_root::CephRoot;
 use crate::cluster::Kind;
@@ -84,12 +85,17 @@ pub(super) struct Difference {
 }
 
 impl Difference {
+    /// Whether the stores differ at the end of a seed, which no single step shows.
+    pub(super) fn is_of_stores(&self) -> bool {
+        self.mismatch.path.starts_with("store ")
+    }
+
     /// Returns a key that is equal for differences that probably have the same cause.
     pub(super) fn kind(&self) -> String {
         let path: String = self.mismatch.path.chars().filter(|letter| !letter.is_ascii_digit()).collect();
         let code =
             |shown: &str| shown.split(' ').next().filter(|_| path == "code").unwrap_or_default().to_owned();
-        if path.starts_with("health message") {
+        if path.starts_with("health message") || self.is_of_stores() {
             return path;
         }
         format!(
@@ -202,6 +208,13 @@ impl Pair {
             State::COMMANDS.into_iter().map(|command| (command, side.state.of(command).clone())).collect()
         };
         json!({"ceph-mon": dump(&self.ceph_mon), "moncluster": dump(&self.moncluster)})
+    }
+
+    /// Stops a monitor of each cluster after the `last` step, and compares their stores.
+    pub(super) fn compare_stores(&mut self, last: &Step) -> Result<Option<Difference>> {
+        let found =
+            Store::read(&mut self.moncluster.cluster)?.mismatch(&Store::read(&mut self.ceph_mon.cluster)?);
+        Ok(found.map(|mismatch| Difference { step: last.clone(), mismatch }))
     }
 
     /// Copies the logs of each cluster into a subdirectory.

@@ -9,10 +9,10 @@ use rustix::process::Signal;
 use serde_json::{Value, json};
 
 use super::client::{Client, Reply};
-use super::live;
 use super::pair::Setup;
 use super::state::State;
 use super::step::{Event, Step, USERS};
+use super::{live, stores};
 use crate::case::plan;
 use crate::cluster::{Cluster, Kind, Plan};
 use crate::daemons::{DAEMON_TIMEOUT, Daemons};
@@ -79,7 +79,8 @@ pub(super) struct Side {
 impl Side {
     pub(super) fn start(setup: Setup<'_>, kind: Kind) -> Result<Self> {
         let settings = format!(
-            "{PACING}{SETTINGS}{}",
+            "{PACING}{SETTINGS}{}{}",
+            stores::SETTINGS,
             if setup.is_live { live::settings(setup.ceph_root.release)? } else { ECONOMY.into() }
         );
         Self::start_with(setup, kind, &settings)
