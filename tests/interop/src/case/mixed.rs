@@ -53,7 +53,9 @@ pub(super) fn write_many(cluster: &Cluster, prefix: &str, count: usize) -> Resul
 pub(super) fn check_logs(cluster: &Cluster) -> Result<()> {
     for mon in cluster.mons.iter().filter(|mon| mon.kind == Kind::CephMon) {
         let log = cluster.log(&mon.name).to_lowercase();
-        for bad in ["decode error", "malformed", "end of buffer", "assert", "failed to decode", "crc mismatch"] {
+        for bad in
+            ["decode error", "malformed", "end of buffer", "assert", "failed to decode", "crc mismatch"]
+        {
             if let Some(line) = log.lines().find(|line| line.contains(bad)) {
                 anyhow::bail!("mon.{} logged: {line}", mon.name);
             }
