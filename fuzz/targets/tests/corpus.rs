@@ -11,6 +11,8 @@ use rand_chacha::ChaCha8Rng;
 /// The environment variable that sets the number of inputs per target, before division by the target's cost.
 const INPUTS: &str = "MON_FUZZ_INPUTS";
 const INPUTS_DEFAULT: usize = 6_000;
+/// The environment variable with the first target's seed.
+const SEED: &str = "MON_TEST_SEED";
 const LENGTH_MAX: usize = 64 << 10;
 /// The most that one input of up to `LENGTH_MAX` bytes may raise the peak memory, in KiB.
 const GROWTH_MAX_KIB: u64 = 48 << 10;
@@ -18,13 +20,14 @@ const GROWTH_MAX_KIB: u64 = 48 << 10;
 #[test]
 fn no_target_panics_or_exceeds_memory_limit() {
     let inputs = std::env::var(INPUTS).map_or(INPUTS_DEFAULT, |text| text.parse().unwrap());
+    let seed: u64 = std::env::var(SEED).map_or(0, |text| text.parse().unwrap());
     for (number, target) in TARGETS.iter().enumerate() {
         let corpus = corpus(target);
         assert!(!corpus.is_empty(), "{} has no corpus", target.name);
         for (path, input) in &corpus {
             try_input(target, input, &format!("corpus {}", path.display()));
         }
-        let mut rng = ChaCha8Rng::seed_from_u64(number as u64);
+        let mut rng = ChaCha8Rng::seed_from_u64(seed + number as u64);
         let count = inputs / target.cost;
         for index in 0..count {
             let input = mutated(&corpus, &mut rng);

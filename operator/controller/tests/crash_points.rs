@@ -6,6 +6,8 @@
 //! clock. Each scenario first runs without faults, which counts its calls and snapshots the cluster before each.
 //! Then the operator crashes once at every call, starting from the snapshot. Finally, seeded runs combine all
 //! faults with up to three crashes, before or after a call. A failure prints the command that reproduces it.
+//!
+//! By default a fixed sample of these runs is executed. `make soak PART=operator` executes all, with fresh seeds.
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "helpers of tests")]
 
 #[path = "crash/backups.rs"]
@@ -40,9 +42,9 @@ mod typos;
 mod waiting;
 
 use std::collections::BTreeSet;
-use std::io::Write;
-use std::sync::{Mutex, OnceLock};
-use std::time::{Duration, Instant};
+use std::ops::Range;
+use std::sync::Mutex;
+use std::time::Duration;
 
 use backups::{BACKUPS, RESTORE};
 use documented::DOCUMENTED;
@@ -62,11 +64,17 @@ const SEEDS: u64 = 25;
 /// Minimum total number of runs over all scenarios.
 const RUNS_MIN: usize = 5000;
 
-/// Approximate time budget of the whole test.
-const TIME_BUDGET: Duration = Duration::from_secs(165);
+/// Environment variable that selects all runs instead of the sample.
+const ALL: &str = "MON_ALL_CRASH_POINTS";
+
+/// Number of crash points per scenario in the sample, which also has one seeded run.
+const SAMPLE_CALLS: u64 = 2;
+
+/// Environment variable with the first seed.
+const FIRST_SEED: &str = "MON_TEST_SEED";
 
 fn scenario(name: &str) {
-    let scenario = SCENARIOS
+    let (number, scenario) = SCENARIOS
         .iter()
         .chain(INTERRUPTED)
         .chain(NEIGHBOURS)
@@ -79,7 +87,8 @@ fn scenario(name: &str) {
         .chain(PROTOCOLS)
         .chain(BACKUPS)
         .chain(RESTORE)
-        .find(|it| it.name == name)
+        .enumerate()
+        .find(|(_, it)| it.name == name)
         .unwrap();
     // `CRASH_RUN='calls:17'` or `CRASH_RUN='seed:3'` repeats one run.
     if let Ok(one) = std::env::var("CRASH_RUN") {
@@ -92,29 +101,28 @@ fn scenario(name: &str) {
     let mut longest = plain.took;
     // The cluster does not change between two calls, so a crash after one call equals a crash before the next. One
     // extra run covers the crash after the last call.
-    for call in (0..=plain.calls).filter(|call| is_selected(*call)) {
-        // A machine that is too slow for all runs does every tenth; see `count`.
-        if is_over_budget() && call % 10 != 0 {
-            continue;
-        }
+    let calls: Vec<u64> = if runs_all() {
+        (0..=plain.calls).collect()
+    } else {
+        (1..=SAMPLE_CALLS).map(|part| plain.calls * part / (SAMPLE_CALLS + 1)).collect()
+    };
+    for call in calls {
         let outcome = Run::run_with_crash_at(scenario, call, &start, &plain);
         outcome.check(&format!("calls:{call}"));
         longest = longest.max(outcome.took);
         runs += 1;
     }
-    for seed in (0..SEEDS).filter(|seed| is_selected(*seed)) {
-        if is_over_budget() && seed % 10 != 0 {
-            continue;
-        }
+    for seed in seeds(SEEDS, number) {
         let outcome = Run::with_faults(scenario, seed, plain.calls).execute(&start);
         outcome.check(&format!("seed:{seed}"));
         longest = longest.max(outcome.took);
         runs += 1;
     }
-    let cut = if is_over_budget() { "; cut short, as the time for all scenarios was over" } else { "" };
-    count_runs(runs);
+    if runs_all() {
+        count_runs(runs);
+    }
     println!(
-        "{name}: {runs} runs, {} calls each{cut}; {:?} undisturbed, {longest:?} at most",
+        "{name}: {runs} runs, {} calls each; {:?} undisturbed, {longest:?} at most",
         plain.calls, plain.took
     );
 }
@@ -133,8 +141,7 @@ fn a_member_without_its_node_is_replaced_in_time() {
     }
 }
 
-/// Counts runs; the last scenario checks the total. Too few are allowed only if the time budget ran out, and the
-/// gate then lists the test as skipped.
+/// Counts runs. The last scenario checks the total.
 fn count_runs(runs: usize) {
     static MADE: Mutex<(usize, usize)> = Mutex::new((0, 0));
     let (scenarios, total) = {
@@ -142,33 +149,22 @@ fn count_runs(runs: usize) {
         *made = (made.0 + 1, made.1 + runs);
         *made
     };
-    let wanted = if third().is_some() { RUNS_MIN / 3 } else { RUNS_MIN };
-    if scenarios < SCENARIOS.len() || total >= wanted {
-        return;
-    }
-    assert!(is_over_budget(), "{total} runs, and {wanted} are wanted: raise SEEDS");
-    // Bypasses the test harness, which captures the output of passing tests and may be in the middle of a line.
-    let text = format!(
-        "\ntest crash_points ... skipped: {} of {wanted} runs, as {} s were over\n",
-        wanted - total,
-        TIME_BUDGET.as_secs()
+    assert!(
+        scenarios < SCENARIOS.len() || total >= RUNS_MIN,
+        "{total} runs, and {RUNS_MIN} are wanted: raise SEEDS"
     );
-    std::io::stdout().lock().write_all(text.as_bytes()).unwrap();
 }
 
-/// Returns which third of the runs the gate executes. It changes with each rotation.
-fn third() -> Option<u64> {
-    std::env::var("CRASH_THIRD").ok().map(|third| third.parse().unwrap())
+fn runs_all() -> bool {
+    std::env::var_os(ALL).is_some()
 }
 
-fn is_selected(run: u64) -> bool {
-    third().is_none_or(|third| run % 3 == third)
-}
-
-/// Returns whether the time budget for all scenarios is used up.
-fn is_over_budget() -> bool {
-    static BEGAN: OnceLock<Instant> = OnceLock::new();
-    BEGAN.get_or_init(Instant::now).elapsed() > TIME_BUDGET
+/// Returns `count` seeds, or for the sample one of them. The seed sets the mix of faults, so it varies with the
+/// scenario's number.
+fn seeds(count: u64, scenario: usize) -> Range<u64> {
+    let first = std::env::var(FIRST_SEED).map_or(0, |text| text.parse().unwrap());
+    let sampled = first + scenario as u64 % count;
+    if runs_all() { first..first + count } else { sampled..sampled + 1 }
 }
 
 fn repeat(scenario: &Scenario, one: &str) {
@@ -296,13 +292,13 @@ fn external_voters_are_kept() {
 
 /// Runs each scenario without faults, and then with all kinds of faults.
 fn run_with_and_without_faults(scenarios: &[Scenario]) {
-    for scenario in scenarios {
+    for (number, scenario) in scenarios.iter().enumerate() {
         // An assertion inside a scenario does not print the scenario's name.
         println!("{}", scenario.name);
         let start = start(scenario.from);
         let plain = Run::without_faults(scenario).execute(&start);
         plain.check("undisturbed");
-        for seed in 0..3 {
+        for seed in seeds(3, number) {
             Run::with_faults(scenario, seed, plain.calls).execute(&start).check(&format!("seed:{seed}"));
         }
     }

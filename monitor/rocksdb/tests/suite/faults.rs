@@ -29,6 +29,19 @@ use mon_rocksdb::{OpenError, RocksStore, TableFormat, open};
 
 use crate::folder;
 
+/// Environment variable with the seed of random cuts and damage.
+const SEED: &str = "MON_TEST_SEED";
+
+/// Returns N where one in N cuts or damages is tested: `sample`, or 1 if all are requested.
+fn one_in(sample: usize) -> usize {
+    if std::env::var_os("MON_ALL_CRASH_POINTS").is_some() { 1 } else { sample }
+}
+
+/// Returns the number in an environment variable.
+fn setting(name: &str, default: u64) -> u64 {
+    std::env::var(name).map_or(default, |text| text.parse().unwrap())
+}
+
 fn reopen(data: &Path) -> Result<RocksStore, OpenError> {
     open(data, TableFormat::Reef)
 }

@@ -16,12 +16,14 @@ use rand_chacha::ChaCha8Rng;
 use super::disk::{Disk, Hole, Left, NamesLeft, SECTOR};
 use super::recording::{self, Call};
 use super::workload::{self, Content};
-use super::{keep_for_inspection, reopen};
+use super::{SEED, keep_for_inspection, one_in, reopen, setting};
 use crate::folder;
 
 /// Environment variable with the number of recorded writes. More writes give more crash points.
 const WRITES: &str = "MON_CRASH_WRITES";
 const WRITES_DEFAULT: u64 = 560;
+/// The sample has one cut in this many.
+const SAMPLE_ONE_IN: usize = 12;
 /// Environment variable for the recorded process: directory, first write, end of the range, whether it exits
 /// cleanly, and the WAL writer.
 const CHILD: &str = "MON_CRASH_CHILD";
@@ -63,11 +65,8 @@ const FAILURES_MAX: usize = 10;
 
 #[test]
 fn nothing_acknowledged_is_lost_wherever_the_power_is_cut() {
-    if !recording::available() {
-        eprintln!("SKIPPED: no strace, or no permission to trace: crash points are not tested");
-        return;
-    }
-    let writes = std::env::var(WRITES).map_or(WRITES_DEFAULT, |text| text.parse().unwrap());
+    assert!(recording::available(), "strace is missing or may not trace: run `apt-get install strace`");
+    let writes = setting(WRITES, WRITES_DEFAULT);
     let scratch = folder::scratch("mon-faults-");
     let data = scratch.path().join("data");
     std::fs::create_dir(&data).unwrap();
@@ -119,13 +118,8 @@ fn nothing_acknowledged_is_lost_wherever_the_power_is_cut() {
         count(&counts.recreated),
         count(&counts.written_on)
     );
-    let per_write = if third().is_some() { 6 } else { 18 };
-    assert!(count(&counts.points) >= per_write * writes, "too few cuts: is something not recorded?");
-}
-
-/// Returns which third of the cuts to test. The gate tests a different third in each rotation.
-fn third() -> Option<usize> {
-    std::env::var("CRASH_THIRD").ok().map(|third| third.parse().unwrap())
+    let cuts_min = 18 * writes / one_in(SAMPLE_ONE_IN) as u64;
+    assert!(count(&counts.points) >= cuts_min, "too few cuts: is something not recorded?");
 }
 
 /// Replays system calls and generates the states that a power cut after each may leave.
@@ -144,7 +138,7 @@ impl Cutter {
             disk: Disk::default(),
             acknowledged: 0,
             number: 0,
-            rng: ChaCha8Rng::seed_from_u64(1),
+            rng: ChaCha8Rng::seed_from_u64(setting(SEED, 1)),
             seen: BTreeSet::new(),
             points,
         }
@@ -218,7 +212,7 @@ impl Cutter {
     fn submit(&mut self, what: &str, left: Left) {
         let mut hasher = DefaultHasher::new();
         (&left, self.acknowledged).hash(&mut hasher);
-        if self.seen.insert(hasher.finish()) && third().is_none_or(|third| self.seen.len() % 3 == third) {
+        if self.seen.insert(hasher.finish()) && self.seen.len().is_multiple_of(one_in(SAMPLE_ONE_IN)) {
             let what = format!("call {}: {what}", self.number);
             // Sending fails only if a worker has failed, and then the test fails anyway.
             let _ = self.points.send(Point { what, left, acknowledged: self.acknowledged });

@@ -15,11 +15,13 @@ use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
 use super::disk::Left;
-use super::{keep_for_inspection, reopen, workload};
+use super::{SEED, keep_for_inspection, one_in, reopen, setting, workload};
 use crate::folder;
 
 /// Environment variable that multiplies the number of damaged bits and positions per file.
 const EFFORT: &str = "MON_DAMAGE_EFFORT";
+/// The sample has one damage in this many, and at least one of each file.
+const SAMPLE_ONE_IN: usize = 3;
 const WRITES: u64 = 330;
 const WORKERS: usize = 2;
 const FAILURES_MAX: usize = 10;
@@ -69,7 +71,7 @@ enum Shape {
 
 #[test]
 fn no_damage_goes_unnoticed() {
-    let effort = std::env::var(EFFORT).map_or(1, |text| text.parse().unwrap());
+    let effort = setting(EFFORT, 1) as usize;
     let counts = Mutex::new(Counts::new());
     let total: usize = [Shape::Compacted, Shape::Layered, Shape::Flushed]
         .into_iter()
@@ -79,7 +81,7 @@ fn no_damage_goes_unnoticed() {
     for ((file, damage), ends) in counts.into_inner().unwrap() {
         println!("    {file:<12} {damage:<12} {ends:?}");
     }
-    assert!(total >= 2000);
+    assert!(total >= 2000 / one_in(SAMPLE_ONE_IN));
 }
 
 fn damage_one_by_one(shape: Shape, effort: usize, counts: &Mutex<Counts>) -> usize {
@@ -87,7 +89,7 @@ fn damage_one_by_one(shape: Shape, effort: usize, counts: &Mutex<Counts>) -> usi
     let data = scratch.path().join("data");
     let expected = fill(&data, shape);
     let sound = folder::read(&data).unwrap();
-    let mut rng = ChaCha8Rng::seed_from_u64(2);
+    let mut rng = ChaCha8Rng::seed_from_u64(setting(SEED, 2));
     let damages: Vec<(String, Damage)> = sound
         .iter()
         .filter_map(|(path, content)| Some((path, content.as_ref()?)))
@@ -100,7 +102,7 @@ fn damage_one_by_one(shape: Shape, effort: usize, counts: &Mutex<Counts>) -> usi
                 "*.sst" | "*.log" if shape == Shape::Flushed => 1,
                 _ => usize::MAX,
             };
-            let each = damages.len().div_ceil(keep).max(1);
+            let each = damages.len().div_ceil(keep).max(one_in(SAMPLE_ONE_IN));
             damages.into_iter().step_by(each).map(|damage| (path.clone(), damage)).collect::<Vec<_>>()
         })
         .collect();
