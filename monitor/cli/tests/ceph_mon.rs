@@ -62,10 +62,6 @@ impl Folder {
     }
 }
 
-fn is_root() -> bool {
-    rustix::process::geteuid().is_root()
-}
-
 /// The arguments common to all containers of a Rook monitor.
 const ROOK: &str = "--fsid=0f6b4a3e-1a0f-4a3c-9d8e-3b6d2a1c5e7f --keyring=@/keyring \
     --default-log-to-stderr=true --default-err-to-stderr=true --default-mon-cluster-log-to-stderr=true \
@@ -126,29 +122,6 @@ fn cephadm_mkfs_creates_files_owned_by_the_monitor_user() {
         .ceph_mon(0, "-i host1 -c @/conf --mon-data @/data --setuser # --setgroup # --extract-monmap @/out");
     assert_eq!((folder.owner("out"), folder.owner("data/store.db/CURRENT")), (folder.user, folder.user));
     assert_eq!(folder.map("out").mons.keys().collect::<Vec<_>>(), ["host1"]);
-}
-
-#[test]
-fn setuser_applies_only_if_the_user_owns_the_match_path() {
-    let folder = Folder::new();
-    folder.ceph_mon(0, &format!("{ROOK} --mkfs"));
-    let extract = "-i a -c /dev/null --mon-data @/data --setuser # --setgroup # --extract-monmap";
-    folder.ceph_mon(0, &format!("{extract} @/his --setuser-match-path=@/data/store.db"));
-    assert_eq!(folder.owner("his"), folder.user);
-    let printed = folder.ceph_mon(10, &format!("{extract} @/none --setuser-match-path=@/nowhere"));
-    assert!(printed.contains("setuser_match_path") && printed.contains("nowhere"), "{printed}");
-    if !is_root() {
-        return eprintln!("SKIPPED: staying root where the path is not the user's needs root");
-    }
-    for (user, group) in [(0, CEPH), (CEPH, 0)] {
-        chown(folder.path("data/store.db"), Some(user), Some(group)).unwrap();
-        let printed = folder.ceph_mon(0, &format!("{extract} @/ours --setuser-match-path=@/data/store.db"));
-        assert!(
-            printed.contains(&format!("belongs to user {user}, group {group}: staying user 0")),
-            "{printed}"
-        );
-        assert_eq!(folder.owner("ours"), 0);
-    }
 }
 
 /// The arguments of a manually deployed first monitor.
@@ -272,4 +245,30 @@ fn show_config_prints_options_and_starts_no_monitor() {
         "{all}"
     );
     assert!(folder.ceph_mon(1, "-c ceph.conf --show-config-value nothing").contains("option not found"));
+}
+
+mod system_tier {
+    use super::*;
+
+    #[test]
+    fn setuser_applies_only_if_the_user_owns_the_match_path() {
+        assert!(rustix::process::geteuid().is_root(), "run this test as root");
+        let folder = Folder::new();
+        folder.ceph_mon(0, &format!("{ROOK} --mkfs"));
+        let extract = "-i a -c /dev/null --mon-data @/data --setuser # --setgroup # --extract-monmap";
+        folder.ceph_mon(0, &format!("{extract} @/his --setuser-match-path=@/data/store.db"));
+        assert_eq!(folder.owner("his"), folder.user);
+        let printed = folder.ceph_mon(10, &format!("{extract} @/none --setuser-match-path=@/nowhere"));
+        assert!(printed.contains("setuser_match_path") && printed.contains("nowhere"), "{printed}");
+        for (user, group) in [(0, CEPH), (CEPH, 0)] {
+            chown(folder.path("data/store.db"), Some(user), Some(group)).unwrap();
+            let printed =
+                folder.ceph_mon(0, &format!("{extract} @/ours --setuser-match-path=@/data/store.db"));
+            assert!(
+                printed.contains(&format!("belongs to user {user}, group {group}: staying user 0")),
+                "{printed}"
+            );
+            assert_eq!(folder.owner("ours"), 0);
+        }
+    }
 }

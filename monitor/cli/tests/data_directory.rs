@@ -1,5 +1,5 @@
 //! The commands on a stopped monitor's data directory: exit codes, messages, and that unmodified Ceph can read the
-//! result (if its packages are installed as chroots).
+//! result.
 #![allow(clippy::unwrap_used, reason = "helpers of tests")]
 
 use std::path::{Path, PathBuf};
@@ -235,74 +235,71 @@ fn unusable_stores_are_rejected() {
     expect(folder.extract(&[]), 1, "leveldb");
 }
 
-/// Returns a chroot of unmodified Ceph, and a temporary directory in its `/tmp`.
-fn ceph_chroot(release: u8) -> Option<(PathBuf, tempfile::TempDir)> {
-    let cache = std::env::var_os("XDG_CACHE_HOME").map(PathBuf::from);
-    let cache = cache.or_else(|| Some(PathBuf::from(std::env::var_os("HOME")?).join(".cache")))?;
-    let root = cache.join("moncluster/stock").join(release.to_string());
-    let folder = tempfile::Builder::new().prefix("mon-daemon-").tempdir_in(root.join("tmp"));
-    match folder {
-        Ok(folder) if root.join("usr/bin/ceph-mon").exists() => Some((root, folder)),
-        _ => {
-            eprintln!("SKIPPED: no usable Ceph {release} in {}", root.display());
-            None
+mod system_tier {
+    use super::*;
+
+    /// Returns a chroot of unmodified Ceph, and a temporary directory in its `/tmp`.
+    fn ceph_chroot(release: u8) -> (PathBuf, tempfile::TempDir) {
+        let root = mon_client::stock::root_of(release).unwrap_or_else(|error| panic!("{error}"));
+        let folder = tempfile::Builder::new().prefix("mon-daemon-").tempdir_in(root.join("tmp")).unwrap();
+        (root, folder)
+    }
+
+    fn run_in_chroot(root: &Path, folder: &Path, script: &str) -> String {
+        let inside = Path::new("/").join(folder.strip_prefix(root).unwrap());
+        let script = format!("cd {} && {script}", inside.display());
+        let output = Command::new("chroot").arg(root).args(["bash", "-ec", &script]).output().unwrap();
+        let printed = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+        assert!(output.status.success(), "{script}: {printed}");
+        printed
+    }
+
+    #[test]
+    fn ceph_mon_reads_a_store_created_by_moncluster() {
+        for (release, name) in [(16, "pacific"), (18, "reef"), (20, "tentacle")] {
+            let (root, ceph_folder) = ceph_chroot(release);
+            let folder = Folder(ceph_folder);
+            std::fs::write(folder.path("keyring.in"), KEYRING).unwrap();
+            expect(folder.mkfs(&["--release", name]), 0, "created");
+            let run = |script: &str| run_in_chroot(&root, folder.0.path(), script);
+            let keys = run("ceph-monstore-tool a dump-keys");
+            for key in [
+                "mkfs / keyring",
+                "mkfs / monmap",
+                "monitor / cluster_uuid",
+                "monitor / feature_set",
+                "monitor / magic",
+            ] {
+                assert!(keys.contains(key), "{key} in {keys}");
+            }
+            let map = run(
+                "ceph-mon -i a --mon-data $PWD/a -c /dev/null --extract-monmap m && monmaptool --print m",
+            );
+            assert!(map.contains("10.0.0.1:3300/0") && map.contains("mon.a") && map.contains(FSID), "{map}");
+            expect(folder.extract(&[]), 0, "epoch 0");
+            let extracted = run("monmaptool --print monmap");
+            assert!(extracted.contains("mon.a"), "{extracted}");
         }
     }
-}
 
-fn run_in_chroot(root: &Path, folder: &Path, script: &str) -> String {
-    let inside = Path::new("/").join(folder.strip_prefix(root).unwrap());
-    let script = format!("cd {} && {script}", inside.display());
-    let output = Command::new("chroot").arg(root).args(["bash", "-ec", &script]).output().unwrap();
-    let printed = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
-    assert!(output.status.success(), "{script}: {printed}");
-    printed
-}
-
-#[test]
-fn ceph_mon_reads_a_store_created_by_moncluster() {
-    for (release, name) in [(16, "pacific"), (18, "reef"), (20, "tentacle")] {
-        let Some((root, ceph_folder)) = ceph_chroot(release) else { continue };
-        let folder = Folder(ceph_folder);
-        std::fs::write(folder.path("keyring.in"), KEYRING).unwrap();
-        expect(folder.mkfs(&["--release", name]), 0, "created");
-        let run = |script: &str| run_in_chroot(&root, folder.0.path(), script);
-        let keys = run("ceph-monstore-tool a dump-keys");
-        for key in [
-            "mkfs / keyring",
-            "mkfs / monmap",
-            "monitor / cluster_uuid",
-            "monitor / feature_set",
-            "monitor / magic",
-        ] {
-            assert!(keys.contains(key), "{key} in {keys}");
+    #[test]
+    fn moncluster_reads_a_store_created_by_ceph_mon() {
+        for release in [16, 18, 20] {
+            let (root, folder) = ceph_chroot(release);
+            let folder = Folder(folder);
+            std::fs::write(folder.path("keyring.in"), KEYRING).unwrap();
+            run_in_chroot(
+                &root,
+                folder.0.path(),
+                &format!(
+                    "monmaptool --create --fsid {FSID} --addv a [v2:127.0.0.1:3300] --addv b [v2:127.0.0.1:3301] mm && \
+                     ceph-mon --mkfs -i a --fsid {FSID} --monmap mm --keyring keyring.in --mon-data $PWD/a -c /dev/null"
+                ),
+            );
+            expect(folder.mkfs(&[]), 0, "already holds a monitor");
+            expect(folder.extract(&[]), 0, "epoch 0");
+            let map = run_in_chroot(&root, folder.0.path(), "monmaptool --print monmap");
+            assert!(map.contains("mon.a") && map.contains("mon.b"), "{map}");
         }
-        let map =
-            run("ceph-mon -i a --mon-data $PWD/a -c /dev/null --extract-monmap m && monmaptool --print m");
-        assert!(map.contains("10.0.0.1:3300/0") && map.contains("mon.a") && map.contains(FSID), "{map}");
-        expect(folder.extract(&[]), 0, "epoch 0");
-        let extracted = run("monmaptool --print monmap");
-        assert!(extracted.contains("mon.a"), "{extracted}");
-    }
-}
-
-#[test]
-fn moncluster_reads_a_store_created_by_ceph_mon() {
-    for release in [16, 18, 20] {
-        let Some((root, folder)) = ceph_chroot(release) else { continue };
-        let folder = Folder(folder);
-        std::fs::write(folder.path("keyring.in"), KEYRING).unwrap();
-        run_in_chroot(
-            &root,
-            folder.0.path(),
-            &format!(
-                "monmaptool --create --fsid {FSID} --addv a [v2:127.0.0.1:3300] --addv b [v2:127.0.0.1:3301] mm && \
-             ceph-mon --mkfs -i a --fsid {FSID} --monmap mm --keyring keyring.in --mon-data $PWD/a -c /dev/null"
-            ),
-        );
-        expect(folder.mkfs(&[]), 0, "already holds a monitor");
-        expect(folder.extract(&[]), 0, "epoch 0");
-        let map = run_in_chroot(&root, folder.0.path(), "monmaptool --print monmap");
-        assert!(map.contains("mon.a") && map.contains("mon.b"), "{map}");
     }
 }

@@ -12,40 +12,6 @@ use support::http::Endpoint;
 use ureq::http::Method;
 
 #[test]
-fn another_local_user_gets_only_probes_and_metrics() {
-    if !geteuid().is_root() {
-        return eprintln!("SKIPPED: connecting as another user needs root");
-    }
-    let dev = Dev::up("1", &[]);
-    dev.put(0..1);
-    let port = dev.port + 100;
-    // Linux changes the user of the calling thread only.
-    let as_another_user = std::thread::spawn(move || {
-        let uid = Uid::from_raw(1234);
-        rustix::thread::set_thread_res_uid(uid, uid, uid).unwrap();
-        let endpoint = Endpoint::at(port);
-        for (method, path) in [
-            (Method::GET, "/v1/kv/key/0"),
-            (Method::PUT, "/v1/kv/planted"),
-            (Method::DELETE, "/v1/kv/key/0"),
-            (Method::GET, "/v1/watch"),
-            (Method::GET, "/v1/events"),
-            (Method::GET, "/v1/status"),
-            (Method::POST, "/v1/leader/step-down"),
-        ] {
-            let answer = endpoint.request(method, path, &[], "");
-            assert!(answer.status == 403 && answer.text.contains("uid 1234"), "{path}: {answer:?}");
-        }
-        for path in ["/livez", "/metrics"] {
-            assert_eq!(endpoint.request(Method::GET, path, &[], "").status, 200, "{path}");
-        }
-    });
-    as_another_user.join().unwrap();
-    assert_eq!(Endpoint::at(port).get("/v1/kv?prefix=planted")["keys"], json!([]));
-    dev.expect(0..1);
-}
-
-#[test]
 fn changes_are_in_the_audit_log_without_values() {
     let dev = Dev::up("3", &[]);
     let [leader, peon] = [100, 101].map(|offset| Endpoint::at(dev.port + offset));
@@ -65,4 +31,40 @@ fn changes_are_in_the_audit_log_without_values() {
             .then_some(()))
     });
     assert!(complete.is_ok() && !audit.contains("top-secret"), "{audit}");
+}
+
+mod system_tier {
+    use super::*;
+
+    #[test]
+    fn another_local_user_gets_only_probes_and_metrics() {
+        assert!(geteuid().is_root(), "run this test as root");
+        let dev = Dev::up("1", &[]);
+        dev.put(0..1);
+        let port = dev.port + 100;
+        // Linux changes the user of the calling thread only.
+        let as_another_user = std::thread::spawn(move || {
+            let uid = Uid::from_raw(1234);
+            rustix::thread::set_thread_res_uid(uid, uid, uid).unwrap();
+            let endpoint = Endpoint::at(port);
+            for (method, path) in [
+                (Method::GET, "/v1/kv/key/0"),
+                (Method::PUT, "/v1/kv/planted"),
+                (Method::DELETE, "/v1/kv/key/0"),
+                (Method::GET, "/v1/watch"),
+                (Method::GET, "/v1/events"),
+                (Method::GET, "/v1/status"),
+                (Method::POST, "/v1/leader/step-down"),
+            ] {
+                let answer = endpoint.request(method, path, &[], "");
+                assert!(answer.status == 403 && answer.text.contains("uid 1234"), "{path}: {answer:?}");
+            }
+            for path in ["/livez", "/metrics"] {
+                assert_eq!(endpoint.request(Method::GET, path, &[], "").status, 200, "{path}");
+            }
+        });
+        as_another_user.join().unwrap();
+        assert_eq!(Endpoint::at(port).get("/v1/kv?prefix=planted")["keys"], json!([]));
+        dev.expect(0..1);
+    }
 }

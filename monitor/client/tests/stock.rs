@@ -1,4 +1,4 @@
-//! Tests the client against ceph-mon of each installed release.
+//! Tests the client against ceph-mon of each release.
 
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test fails by panicking")]
 
@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use bytes::Bytes;
-use mon_client::stock::{StockError, StockTrio};
+use mon_client::stock::StockTrio;
 use mon_client::{Client, ClientError, CommandReply, Mode, Target};
 use mon_types::crypto_key::CryptoKey;
 use mon_types::id::Version;
@@ -18,30 +18,27 @@ use serde_json::Value;
 /// Longer than ceph-mon needs to form a quorum, or to re-form it after losing a monitor (15 s).
 const TIMEOUT: Duration = Duration::from_secs(60);
 
-#[tokio::test(flavor = "multi_thread")]
-async fn pacific() {
-    exercise(16).await;
-}
+mod system_tier {
+    use super::exercise;
 
-#[tokio::test(flavor = "multi_thread")]
-async fn reef() {
-    exercise(18).await;
-}
+    #[tokio::test(flavor = "multi_thread")]
+    async fn pacific() {
+        exercise(16).await;
+    }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn tentacle() {
-    exercise(20).await;
+    #[tokio::test(flavor = "multi_thread")]
+    async fn reef() {
+        exercise(18).await;
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn tentacle() {
+        exercise(20).await;
+    }
 }
 
 async fn exercise(release: u8) {
-    let mut trio = match StockTrio::start(release) {
-        Ok(trio) => trio,
-        Err(error @ (StockError::NoRoot { .. } | StockError::NotRoot)) => {
-            eprintln!("SKIPPED: client against Ceph {release}: {error}");
-            return;
-        }
-        Err(error) => panic!("{error}"),
-    };
+    let mut trio = StockTrio::start(release).unwrap_or_else(|error| panic!("{error}"));
     let admin = "client.admin".parse().unwrap();
     let keyring = trio.keyring();
     let mut target = Target::from_conf(&trio.conf(), admin, Some(&keyring)).unwrap();

@@ -197,24 +197,28 @@ mod tests {
         (stream, peer)
     }
 
+    async fn check_uid(listen: &str, connect: &str) {
+        let listener = TcpListener::bind(format!("{listen}:0")).await.unwrap();
+        let port = listener.local_addr().unwrap().port();
+        let mut client = TcpStream::connect(format!("{connect}:{port}")).await.unwrap();
+        let (_stream, peer) = accept(&listener).await;
+        let own = rustix::process::geteuid().as_raw();
+        assert_eq!(peer.uid().await.unwrap(), own, "{connect}");
+        client.shutdown().await.unwrap();
+        assert_eq!(peer.connection.client_uid().unwrap(), own, "{connect}, half closed");
+    }
+
     #[tokio::test]
-    async fn the_uid_is_found_over_ipv4_ipv6_and_mapped_addresses() {
-        let has_ipv6 = TcpListener::bind("[::1]:0").await.is_ok();
-        for (listen, connect) in
-            [("127.0.0.1", "127.0.0.1"), ("[::1]", "[::1]"), ("127.0.0.1", "[::ffff:127.0.0.1]")]
-        {
-            if connect.starts_with('[') && !has_ipv6 {
-                eprintln!("SKIPPED: {connect} needs IPv6 on loopback");
-                continue;
-            }
-            let listener = TcpListener::bind(format!("{listen}:0")).await.unwrap();
-            let port = listener.local_addr().unwrap().port();
-            let mut client = TcpStream::connect(format!("{connect}:{port}")).await.unwrap();
-            let (_stream, peer) = accept(&listener).await;
-            let own = rustix::process::geteuid().as_raw();
-            assert_eq!(peer.uid().await.unwrap(), own, "{connect}");
-            client.shutdown().await.unwrap();
-            assert_eq!(peer.connection.client_uid().unwrap(), own, "{connect}, half closed");
+    async fn the_uid_is_found_over_ipv4() {
+        check_uid("127.0.0.1", "127.0.0.1").await;
+    }
+
+    /// Many containers have no IPv6 on loopback.
+    mod system_tier {
+        #[tokio::test]
+        async fn the_uid_is_found_over_ipv6_and_mapped_addresses() {
+            super::check_uid("[::1]", "[::1]").await;
+            super::check_uid("127.0.0.1", "[::ffff:127.0.0.1]").await;
         }
     }
 

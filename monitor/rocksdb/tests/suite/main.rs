@@ -2,14 +2,13 @@
 //! each binary links RocksDB.
 #![allow(clippy::unwrap_used, reason = "helpers of tests")]
 
-mod ceph_tools;
 mod core_cuts;
 mod crash;
-mod disk;
 mod faults;
 mod folder;
 mod log_damage;
 mod released;
 mod rocksdb_wal;
 mod store;
+mod system_tier;
 mod wal;

@@ -31,7 +31,7 @@ fn oci_archive(root: &Path, scratch: &Path) -> PathBuf {
 }
 
 #[test]
-fn one_layer_is_added_and_its_program_needs_nothing_of_the_image() {
+fn one_layer_is_added() {
     let (root, scratch) = (root("20.2.4"), [(); 3].map(|()| tempfile::tempdir().unwrap()));
     let [first, second, third] = scratch.each_ref().map(TempDir::path);
     let ceph = CephImage::read(&oci_archive(root.path(), first), second).unwrap();
@@ -46,10 +46,20 @@ fn one_layer_is_added_and_its_program_needs_nothing_of_the_image() {
     let files = image.files(&[ORIGINAL_MON, "tmp/left-over"]).unwrap();
     assert_eq!(files, [(ORIGINAL_MON, b"the original".to_vec())].into());
     assert!(rejection(&out).contains("already has moncluster"));
+}
 
-    let alone = third.join("alone");
-    tar::Archive::new(File::open(&added.path).unwrap()).unpack(&alone).unwrap();
-    if rustix::process::geteuid().is_root() {
+mod system_tier {
+    use super::*;
+
+    #[test]
+    fn the_added_program_needs_nothing_of_the_image() {
+        let (root, scratch) = (root("20.2.4"), [(); 3].map(|()| tempfile::tempdir().unwrap()));
+        let [first, second, third] = scratch.each_ref().map(TempDir::path);
+        let (out, alone) = (first.join("out.tar"), first.join("alone"));
+        let ceph = CephImage::read(root.path(), second).unwrap();
+        ceph.write_with(Path::new("/bin/ls"), "ceph:ours", second, &out).unwrap();
+        let added = Base::read(&out, third).unwrap().layers.pop().unwrap();
+        tar::Archive::new(File::open(&added.path).unwrap()).unpack(&alone).unwrap();
         output(Command::new("chroot").arg(&alone).arg("/usr/bin/ceph-mon")).unwrap();
     }
 }

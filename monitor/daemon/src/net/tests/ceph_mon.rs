@@ -1,37 +1,33 @@
-//! Tests of the network layer as the third monitor next to two ceph-mon daemons, for each release with a local
-//! chroot.
+//! Tests of the network layer as the third monitor next to two ceph-mon daemons, for each release.
 
-use mon_client::stock::{StockError, StockTrio};
+use mon_client::stock::StockTrio;
 use mon_types::keyring::Keyring;
 use mon_types::message::{MMonProbe, ProbeOp};
 use rustix::process::Signal;
 
 use super::*;
 
-#[tokio::test(flavor = "multi_thread")]
-async fn pacific() {
-    run_as_third_monitor(16, Release::Pacific).await;
-}
+mod system_tier {
+    use super::*;
 
-#[tokio::test(flavor = "multi_thread")]
-async fn reef() {
-    run_as_third_monitor(18, Release::Reef).await;
-}
+    #[tokio::test(flavor = "multi_thread")]
+    async fn pacific() {
+        run_as_third_monitor(16, Release::Pacific).await;
+    }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn tentacle() {
-    run_as_third_monitor(20, Release::Tentacle).await;
+    #[tokio::test(flavor = "multi_thread")]
+    async fn reef() {
+        run_as_third_monitor(18, Release::Reef).await;
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn tentacle() {
+        run_as_third_monitor(20, Release::Tentacle).await;
+    }
 }
 
 async fn run_as_third_monitor(number: u8, release: Release) {
-    let mut trio = match StockTrio::start(number) {
-        Ok(trio) => trio,
-        Err(error @ (StockError::NoRoot { .. } | StockError::NotRoot)) => {
-            eprintln!("SKIPPED: sessions with ceph-mon {number}: {error}");
-            return;
-        }
-        Err(error) => panic!("{error}"),
-    };
+    let mut trio = StockTrio::start(number).unwrap_or_else(|error| panic!("{error}"));
     let [a, b, c] = [0, 1, 2].map(|index| trio.mons()[index].addr);
     trio.signal(c, Signal::KILL).unwrap();
     let keyring: Keyring = std::fs::read_to_string(trio.keyring()).unwrap().parse().unwrap();

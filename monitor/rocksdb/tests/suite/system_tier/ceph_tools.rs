@@ -1,6 +1,4 @@
 //! Ceph's tools read what moncluster writes, and moncluster reads what `ceph-mon --mkfs` wrote.
-//!
-//! Runs for each release that is installed as a chroot, and reports the others as skipped.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -18,18 +16,10 @@ struct CephRoot {
 }
 
 impl CephRoot {
-    fn of(release: u8) -> Option<Self> {
-        let cache = std::env::var_os("XDG_CACHE_HOME").map(PathBuf::from);
-        let cache = cache.or_else(|| Some(PathBuf::from(std::env::var_os("HOME")?).join(".cache")))?;
-        let root = cache.join("moncluster/stock").join(release.to_string());
-        let folder = tempfile::Builder::new().prefix("mon-rocksdb-").tempdir_in(root.join("tmp"));
-        match folder {
-            Ok(folder) if root.join("usr/bin/ceph-kvstore-tool").exists() => Some(Self { root, folder }),
-            _ => {
-                eprintln!("SKIPPED: no usable Ceph {release} in {}", root.display());
-                None
-            }
-        }
+    fn of(release: u8) -> Self {
+        let root = mon_client::stock::root_of(release).unwrap_or_else(|error| panic!("{error}"));
+        let folder = tempfile::Builder::new().prefix("mon-rocksdb-").tempdir_in(root.join("tmp")).unwrap();
+        Self { root, folder }
     }
 
     fn inside(&self) -> PathBuf {
@@ -49,7 +39,7 @@ impl CephRoot {
 #[test]
 fn ceph_tools_read_a_moncluster_store() {
     for release in [16, 18, 20] {
-        let Some(ceph) = CephRoot::of(release) else { continue };
+        let ceph = CephRoot::of(release);
         let data = ceph.folder.path();
         let format = TableFormat::for_release(release);
         let store = create(data, format).unwrap();
@@ -101,7 +91,7 @@ fn ceph_tools_read_a_moncluster_store() {
 #[test]
 fn ceph_tools_replay_reused_wal_files() {
     for release in [16, 18, 20] {
-        let Some(ceph) = CephRoot::of(release) else { continue };
+        let ceph = CephRoot::of(release);
         let store = create(ceph.folder.path(), TableFormat::for_release(release)).unwrap().with_log_pages(16);
         let model = MemoryStore::new();
         wal::apply_and_compare(&store, &model, 0..200);
@@ -125,7 +115,7 @@ fn ceph_tools_replay_reused_wal_files() {
 #[test]
 fn store_from_ceph_mon_mkfs_opens() {
     for release in [16, 18, 20] {
-        let Some(ceph) = CephRoot::of(release) else { continue };
+        let ceph = CephRoot::of(release);
         let fsid = "0f6b4a3e-1a0f-4a3c-9d8e-3b6d2a1c5e7f";
         ceph.run(&format!(
             "ceph-authtool --create-keyring k --gen-key -n mon. --cap mon 'allow *' && \

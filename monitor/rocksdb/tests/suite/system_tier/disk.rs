@@ -1,6 +1,4 @@
 //! A full disk and a read-only one: clear errors, and nothing that was acknowledged is lost.
-//!
-//! The test mounts a small file system, so it needs root, and reports that it is skipped otherwise.
 
 use std::path::Path;
 use std::process::Command;
@@ -15,13 +13,11 @@ use rand_chacha::ChaCha8Rng;
 struct SmallDisk(tempfile::TempDir);
 
 impl SmallDisk {
-    fn mounted() -> Option<Self> {
+    fn mounted() -> Self {
         let disk = Self(tempfile::tempdir().unwrap());
         let mounted = mount(&["-t", "tmpfs", "-o", "size=40m", "tmpfs"], disk.path());
-        if !mounted {
-            eprintln!("SKIPPED: mounting a small file system for the test is not allowed here");
-        }
-        mounted.then_some(disk)
+        assert!(mounted, "cannot mount a tmpfs: run this test as root");
+        disk
     }
 
     fn path(&self) -> &Path {
@@ -51,7 +47,7 @@ fn put(key: u64) -> [Transaction; 1] {
 
 #[test]
 fn full_then_read_only() {
-    let Some(disk) = SmallDisk::mounted() else { return };
+    let disk = SmallDisk::mounted();
     let store = create(disk.path(), TableFormat::Reef).unwrap();
     let mut acknowledged = 0;
     let error = loop {
