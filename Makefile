@@ -1,7 +1,7 @@
 # One-liners over `cargo xtask`; the logic is in xtask/.
 CARGO ?= cargo
 
-.PHONY: demo demo-k8s test soak check fix interop setup
+.PHONY: demo demo-k8s test test-system soak check fix interop setup
 
 demo: rust ## step-by-step demo from scratch: three monitors, the ceph CLI, a leader failure
 	$(CARGO) run --quiet --profile demo --package xtask -- demo
@@ -9,13 +9,16 @@ demo: rust ## step-by-step demo from scratch: three monitors, the ceph CLI, a le
 demo-k8s: rust ## demo on a local Kubernetes cluster (or that of KUBECONFIG): chart, a whole Ceph cluster, a dead node
 	$(CARGO) run --quiet --profile demo --package xtask -- k8s demo
 
-test: rust ## the gate: lints, tests, simulator, nemesis, interop with Ceph, Kubernetes
+test: rust ## the tests that need no root: unit, store and daemon tests, samples of the simulator and crash points
 	$(CARGO) xtask test
 
-soak: rust ## all rotations of the gate, with more seeds and rounds; takes hours
-	$(CARGO) xtask soak
+test-system: rust ## as root: a fixed list of tests with Ceph 16, 18 and 20, the nemesis, and Kubernetes
+	$(CARGO) xtask test-system
 
-check: rust ## the part of the gate that runs no tests
+soak: rust ## suites in full, with fresh seeds: PART="store sim" (default: all, for many hours), SEED=7
+	$(CARGO) xtask soak $(if $(SEED),--seed $(SEED)) $(PART)
+
+check: rust ## format, tidy, clippy and the dependency policy
 	$(CARGO) xtask check
 
 fix: rust ## format, and apply automatic lint fixes

@@ -88,7 +88,7 @@ pub(crate) fn dist(profile: &str, build: Build<'_>, report: &mut Report) -> Resu
 pub(crate) fn test(profile: &str, build: Build<'_>, report: &mut Report) -> Result<()> {
     stock::provide(&[16, 18], report)?;
     let Some(deb) = dist(profile, build, report)? else { return Ok(()) };
-    // A backup with an OSD takes too long for the gate, which tests the profile `dev`.
+    // The profile `dev` is for a quick test, and a backup with an OSD takes long.
     let backup = if profile == "dev" { "backup" } else { "osd" };
     let mut tracks: Vec<Track<'_>> = Vec::new();
     for (release, debian, glibc, guides) in [

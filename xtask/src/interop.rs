@@ -1,56 +1,72 @@
 //! Runs the tests against unmodified Ceph (tests/interop).
 
 use std::ffi::OsStr;
+use std::path::PathBuf;
 use std::process::Command;
 
 use anyhow::{Result, ensure};
 
 use crate::gate::{Build, build_now, cargo};
+use crate::output::output;
 use crate::report::Report;
-use crate::rotation::{self, Rotation};
-use crate::{kernel, native, paths, previous, stock};
+use crate::{conda, kernel, native, paths, previous, stock};
 
-/// Provides the Ceph roots, builds the daemon and the runner, and runs the tests whose name contains the filter,
-/// against all releases or those of the rotation.
-pub(crate) fn run(
-    filter: &str,
-    rotation: Option<Rotation>,
-    build: Build<'_>,
-    report: &mut Report,
-) -> Result<()> {
-    stock::provide(&stock::RELEASES, report)?;
-    if filter.starts_with("kernel") || "kernel".contains(filter) {
-        kernel::provide(report);
-    }
-    // A separate workspace, which keeps its many dependencies out of this one.
-    let client = paths::target().join("rados-client");
-    let mut independent = cargo();
-    independent
-        .args(["build", "--locked", "--manifest-path", "tests/rados-client/Cargo.toml", "--target-dir"])
-        .arg(&client);
-    let has_client = report.step("build the independent Rust client", &mut independent);
+/// The S3 server of the case `backup::to_s3`, on conda-forge.
+const SEAWEEDFS: &str = "seaweedfs=4.18";
+
+/// Builds the daemon and the runner, provides what the cases need, and runs them. `arguments` are those of
+/// `mon-interop test`: filters, `--exclude` and `--seed`.
+pub(crate) fn run(arguments: &[impl AsRef<OsStr>], build: Build<'_>, report: &mut Report) -> Result<()> {
     if !build(&["mon", "mon-interop"], report) {
         return Ok(());
     }
-    let mut runner = Command::new(paths::target().join("mon-interop"));
-    runner.arg("test").arg("--mon").arg(paths::target().join("mon")).arg("--stock").arg(stock::folder());
-    runner.args(["--seed", &rotation::seed().to_string()]);
-    if has_client {
-        runner.arg("--rados-client").arg(client.join("debug/rados-client-check"));
+    let command = || {
+        let mut runner = Command::new(paths::target().join("mon-interop"));
+        runner.arg("test").arg("--mon").arg(paths::target().join("mon")).arg("--stock").arg(stock::folder());
+        runner.args(arguments);
+        runner
+    };
+    let cases = output(command().arg("--list"))?;
+    let has = |prefix: &str| cases.lines().any(|case| case.starts_with(prefix));
+    let mut runner = command();
+    stock::provide(&stock::RELEASES, report)?;
+    if has("kernel::") {
+        kernel::provide(report);
     }
-    let upgrades = filter.starts_with("upgrade::from") || "upgrade::from_previous_version".contains(filter);
-    if rotation.is_none()
-        && upgrades
+    if has("ui::") {
+        native::browser(report);
+    }
+    if has("backup::to_s3") && !native::on_path("weed") {
+        match conda::provide(&[SEAWEEDFS], report) {
+            Ok(folder) => {
+                runner.env("PATH", native::path_with(folder)?);
+            }
+            Err(error) => report.note(format!("SeaweedFS: {error:#}")),
+        }
+    }
+    if has("rust_client::")
+        && let Some(program) = build_rados_client(report)
+    {
+        runner.arg("--rados-client").arg(program);
+    }
+    if has("upgrade::from_previous_version")
         && let Some(program) = previous::provide(report)
     {
         runner.env("PREVIOUS_MON", program);
     }
-    if let Some(Rotation(turn)) = rotation {
-        runner.args(["--rotation", &turn.to_string()]);
-    }
     let again = |test: &str| Some(format!("cargo xtask interop {test}"));
-    report.tests("interop", &again, runner.arg(filter));
+    report.tests("interop", &again, &mut runner);
     Ok(())
+}
+
+/// Builds the test program of the independent Rust client. It is a separate workspace, which keeps its many
+/// dependencies out of this one.
+fn build_rados_client(report: &mut Report) -> Option<PathBuf> {
+    let target = paths::target().join("rados-client");
+    let mut build = cargo();
+    build.args(["build", "--locked", "--manifest-path", "tests/rados-client/Cargo.toml", "--target-dir"]);
+    let is_built = report.step("build the independent Rust client", build.arg(&target));
+    is_built.then(|| target.join("debug/rados-client-check"))
 }
 
 /// Runs the differential tester with these options.

@@ -11,7 +11,7 @@ use anyhow::{Context, Result, bail, ensure};
 use crate::gate::Build;
 use crate::native::{self, on_path};
 use crate::report::{Report, Track};
-use crate::{chart, conda, disk_space, gate, image, paths, stock};
+use crate::{conda, disk_space, gate, image, paths, stock};
 
 /// Directory of the Go modules that pin the programs' versions.
 const PINS: &str = "tests/k8s/programs";
@@ -42,19 +42,21 @@ const SAMPLE_RELEASE: u8 = 20;
 /// The Cargo profile with the shortest build.
 const DEMO_PROFILE: &str = "demo";
 
-/// Checks the chart and runs the scenarios that have found the most bugs. Always uses the local lab, ignoring
-/// `KUBECONFIG`.
-pub(crate) fn gate(build: Build<'_>, report: &mut Report) -> Result<()> {
-    provide(report)?;
-    chart::chart(false, report)?;
-    run(&["test", "--part", "gate"].map(str::to_owned), false, &profile("dev"), build, report)
+/// The Kubernetes cluster that the harness uses.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Lab {
+    /// The one that `KUBECONFIG` names.
+    Existing,
+    /// One on this machine.
+    Local,
+    /// One on this machine, with IPv6 beside IPv4.
+    DualStack,
 }
 
-/// Checks the chart and runs all scenarios. Nothing else may run meanwhile, because most measure times.
-pub(crate) fn soak(report: &mut Report) -> Result<()> {
-    provide(report)?;
-    chart::chart(false, report)?;
-    run(&["test".to_owned()], false, &profile("dev"), &gate::build_now, report)
+/// Runs the scenarios that these arguments of `k8s test` select. Always uses the local lab, ignoring `KUBECONFIG`.
+pub(crate) fn test(selection: &[&str], lab: Lab, build: Build<'_>, report: &mut Report) -> Result<()> {
+    let arguments: Vec<_> = ["test"].iter().chain(selection).map(ToString::to_string).collect();
+    run(&arguments, lab, &profile("dev"), build, report)
 }
 
 /// Runs a command of the harness: `up`, `down`, `status`, `test`, ... ; `programs` only builds.
@@ -64,16 +66,11 @@ pub(crate) fn k8s(arguments: &[String], report: &mut Report) -> Result<()> {
     let is_built = |profile| paths::target_of(profile).join("moncluster-operator").exists();
     let is_demo = arguments.first().is_some_and(|verb| verb == "demo") || is_built(DEMO_PROFILE);
     let profile = profile(if is_demo && !is_built("dev") { DEMO_PROFILE } else { "dev" });
-    run(arguments, existing, &profile, &gate::build_now, report)
+    run(arguments, if existing { Lab::Existing } else { Lab::Local }, &profile, &gate::build_now, report)
 }
 
-fn run(
-    arguments: &[String],
-    existing: bool,
-    profile: &str,
-    build: Build<'_>,
-    report: &mut Report,
-) -> Result<()> {
+fn run(arguments: &[String], lab: Lab, profile: &str, build: Build<'_>, report: &mut Report) -> Result<()> {
+    let existing = lab == Lab::Existing;
     let verb = arguments.first().map_or("--help", String::as_str);
     if verb == "programs" {
         return provide(report);
@@ -122,18 +119,18 @@ fn run(
     let mut harness = Command::new(paths::target_of(harness_profile).join("moncluster-k8s"));
     harness.arg("--programs").arg(folder()?).arg("--stock").arg(stock::root(RELEASE));
     harness.arg("--plugins").arg(paths::target_of(profile));
-    let path = std::env::var_os("PATH").unwrap_or_default();
-    harness.env(
-        "PATH",
-        std::env::join_paths(std::env::split_paths(&path).chain([native::unpacked_programs("containerd")]))?,
-    );
+    harness.env("PATH", native::path_with(native::unpacked_programs("containerd"))?);
     harness.args(image.map(|path| [OsString::from("--image"), path.into()]).into_iter().flatten());
     harness.args(arguments);
     if !existing {
         harness.env_remove("KUBECONFIG");
     }
+    if lab == Lab::DualStack {
+        harness.env("DUAL_STACK", "1");
+    }
     if verb == "test" {
-        let again = |test: &str| Some(format!("cargo xtask k8s test {test}"));
+        let setting = if lab == Lab::DualStack { "DUAL_STACK=1 " } else { "" };
+        let again = |test: &str| Some(format!("{setting}cargo xtask k8s test {test}"));
         report.tests("kubernetes", &again, &mut harness);
     } else {
         let status = harness.status().context("cannot start the harness")?;

@@ -1,4 +1,4 @@
-//! The project's tooling. See `gate.rs` for what `make test` does.
+//! The project's tooling. `gate.rs`, `system.rs` and `soak.rs` have the three tiers of tests.
 
 mod ceph_test;
 mod chart;
@@ -19,10 +19,10 @@ mod output;
 mod paths;
 mod previous;
 mod report;
-mod rotation;
 mod sim;
 mod soak;
 mod stock;
+mod system;
 mod tidy;
 
 use std::process::ExitCode;
@@ -35,7 +35,7 @@ use crate::report::Report;
 #[derive(Parser)]
 #[command(
     name = "cargo xtask",
-    about = "Development tasks: setup, Ceph roots for tests, the gate, the demo, tidy",
+    about = "Development tasks: setup, Ceph roots, tests, the demo, tidy",
     after_help = "Examples:\n  \
         cargo xtask check          before a commit\n  \
         cargo xtask test           before a review\n  \
@@ -61,24 +61,38 @@ enum Command {
         #[arg(value_parser = clap::value_parser!(u8).range(16..=20))]
         releases: Vec<u8>,
     },
-    /// Run the gate: lints, tests, simulator, nemesis, interop with Ceph, Kubernetes.
+    /// Run the tests that need no root: unit, store and daemon tests, and samples of the simulator and crash points.
     #[command(after_help = "Examples:\n  \
-        cargo xtask test\n  \
-        cargo xtask test --rotation 7    the same part of the large suites again\n  \
-        cargo xtask test --no-interop")]
+        cargo xtask test")]
     Test {
-        /// Skip the tests that need Ceph.
-        #[arg(long)]
-        no_interop: bool,
-        /// Selects the part of the large suites to run. Default: derived from the commit.
-        #[arg(long, value_parser = clap::value_parser!(u64).range(..rotation::TURNS))]
-        rotation: Option<u64>,
+        /// Has no effect, because these tests need no Ceph.
+        #[arg(long = "no-interop", hide = true)]
+        _no_interop: bool,
     },
-    /// Run all rotations of the gate, with more seeds and rounds. Takes hours.
+    /// Run the fixed list of tests with real Ceph, real faults and real Kubernetes. Needs root.
     #[command(after_help = "Examples:\n  \
-        cargo xtask soak")]
-    Soak,
-    /// Run the gate's static checks: format, lints, docs, tidy.
+        cargo xtask test-system\n  \
+        cargo xtask test-system nemesis kubernetes")]
+    TestSystem {
+        /// Suites to run. Default: all.
+        suites: Vec<system::Suite>,
+    },
+    /// Run suites in full, with fresh seeds. All parts together take many hours.
+    #[command(after_help = "Examples:\n  \
+        cargo xtask soak --list\n  \
+        cargo xtask soak store interop-18\n  \
+        cargo xtask soak --seed 7 sim    all parts named sim-*, repeatably")]
+    Soak {
+        /// Parts to run. A name also selects the parts that continue it after a hyphen. Default: all.
+        parts: Vec<String>,
+        /// Print the names of the parts instead of running them.
+        #[arg(long)]
+        list: bool,
+        /// The first seed. Default: a fresh one.
+        #[arg(long)]
+        seed: Option<u32>,
+    },
+    /// Run the static checks: format, tidy, clippy, dependency policy.
     #[command(after_help = "Examples:\n  \
         cargo xtask check")]
     Check,
@@ -89,10 +103,10 @@ enum Command {
     /// Run only the interop tests against Ceph.
     #[command(after_help = "Examples:\n  \
         cargo xtask interop\n  \
-        cargo xtask interop reef    tests whose name contains 'reef'")]
+        cargo xtask interop sync ::18    tests whose name contains 'sync' or '::18'")]
     Interop {
-        /// Run only tests whose name contains this.
-        filter: Option<String>,
+        /// Run only tests whose name contains one of these.
+        filters: Vec<String>,
     },
     /// Run the differential tester: the same seeded steps on ceph-mon and on moncluster.
     #[command(
@@ -229,6 +243,9 @@ enum Command {
 
 fn main() -> ExitCode {
     let mut report = Report::default();
+    if std::env::var_os("CI").is_some() {
+        report.forbid_skips();
+    }
     match run(Arguments::parse().command, &mut report) {
         Ok(()) => report.close(),
         Err(error) => {
@@ -248,13 +265,13 @@ fn run(command: Command, report: &mut Report) -> Result<()> {
             let releases = if releases.is_empty() { stock::RELEASES.to_vec() } else { releases };
             stock::provide(&releases, report)?;
         }
-        Command::Test { no_interop, rotation } => gate::test(!no_interop, rotation, report)?,
-        Command::Soak => soak::soak(report)?,
+        Command::Test { .. } => gate::test(report)?,
+        Command::TestSystem { suites } => system::test(&suites, report)?,
+        Command::Soak { parts, list: true, .. } => soak::list(&parts)?,
+        Command::Soak { parts, list: false, seed } => soak::soak(&parts, seed, report)?,
         Command::Check => gate::check(report)?,
         Command::Fix => fix::fix(report),
-        Command::Interop { filter } => {
-            interop::run(&filter.unwrap_or_default(), None, &gate::build_now, report)?;
-        }
+        Command::Interop { filters } => interop::run(&filters, &gate::build_now, report)?,
         Command::Differ { arguments } => interop::differ(&arguments, report)?,
         Command::Capture { release } => interop::capture(release, report)?,
         Command::Chart { bless } => chart::chart(bless, report)?,

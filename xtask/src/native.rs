@@ -1,10 +1,13 @@
 //! System packages that the build and the tests need, and their installation.
 
+use std::ffi::OsString;
 use std::io::{BufRead, BufReader};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
+
+use anyhow::{Result, ensure};
 
 use crate::paths;
 use crate::report::Report;
@@ -166,11 +169,27 @@ pub(crate) fn image(report: &mut Report) {
 }
 
 /// Packages for the unit tests.
-const TESTS: [Package; 1] = [Package {
-    name: "strace",
-    present: || on_path("strace"),
-    purpose: "records what the store does to its files, for the crash points",
-}];
+const TESTS: [Package; 2] = [
+    Package {
+        name: "strace",
+        present: || on_path("strace"),
+        purpose: "records what the store does to its files, for the crash points",
+    },
+    Package {
+        name: "xz-utils",
+        present: || on_path("xz"),
+        purpose: "unpacks the stores of released versions",
+    },
+];
+
+/// Packages for the test of the status page.
+const BROWSER: [Package; 1] =
+    [Package { name: "chromium", present: || on_path("chromium"), purpose: "opens the status page" }];
+
+/// Installs the packages for the test of the status page.
+pub(crate) fn browser(report: &mut Report) {
+    install_missing(&BROWSER.iter().collect::<Vec<_>>(), report);
+}
 
 /// Installs the missing packages. Returns whether the crates that link RocksDB can be built.
 pub(crate) fn setup(report: &mut Report) -> bool {
@@ -178,22 +197,33 @@ pub(crate) fn setup(report: &mut Report) -> bool {
     BUILD.iter().all(|package| (package.present)())
 }
 
-/// Installs everything that the gate needs, at once. Returns whether the crates that link RocksDB can be built.
-pub(crate) fn all(report: &mut Report) -> bool {
-    let all = BUILD
-        .iter()
-        .chain(&CEPH_ROOTS)
-        .chain(&TESTS)
-        .chain(&IMAGE)
-        .chain(&KERNEL)
-        .chain(&NEMESIS)
-        .chain(&KUBERNETES)
-        .chain(&DIST);
-    install_missing(&all.collect::<Vec<_>>(), report);
-    BUILD.iter().all(|package| (package.present)())
+/// Installs the packages for building the workspace, or fails with the command that does.
+pub(crate) fn require_for_build(report: &mut Report) -> Result<()> {
+    require(BUILD.iter(), report)
 }
 
-/// Serializes installations by the gate's parallel tracks.
+/// Installs the packages for `make test`, or fails with the command that does.
+pub(crate) fn require_for_tests(report: &mut Report) -> Result<()> {
+    require(BUILD.iter().chain(&TESTS).chain(&IMAGE), report)
+}
+
+/// Installs the packages for `make test-system` at once, or fails with the command that does.
+pub(crate) fn require_for_system_tests(report: &mut Report) -> Result<()> {
+    let suites = CEPH_ROOTS.iter().chain(&NEMESIS).chain(&KUBERNETES);
+    require(BUILD.iter().chain(&TESTS).chain(&IMAGE).chain(suites), report)
+}
+
+fn require<'a>(packages: impl Iterator<Item = &'a Package>, report: &mut Report) -> Result<()> {
+    let packages: Vec<_> = packages.collect();
+    if rustix::process::geteuid().is_root() {
+        install_missing(&packages, report);
+    }
+    let missing: Vec<_> = packages.iter().filter(|it| !(it.present)()).map(|it| it.name).collect();
+    ensure!(missing.is_empty(), "packages are missing: run `sudo apt-get install {}`", missing.join(" "));
+    Ok(())
+}
+
+/// Serializes installations by parallel tracks.
 static INSTALLING: Mutex<()> = Mutex::new(());
 
 fn install_missing(packages: &[&Package], report: &mut Report) {
@@ -273,6 +303,12 @@ fn apt(arguments: &[&str]) -> bool {
 pub(crate) fn on_path(program: &str) -> bool {
     std::env::var_os("PATH")
         .is_some_and(|path| std::env::split_paths(&path).any(|folder| folder.join(program).is_file()))
+}
+
+/// Returns the PATH with one more directory at its end.
+pub(crate) fn path_with(folder: PathBuf) -> Result<OsString> {
+    let path = std::env::var_os("PATH").unwrap_or_default();
+    Ok(std::env::join_paths(std::env::split_paths(&path).chain([folder]))?)
 }
 
 fn libclang() -> bool {

@@ -1,27 +1,18 @@
 //! Runs the nemesis (tests/nemesis) in its own network and mount namespaces.
 
 use std::process::Command;
-use std::time::{SystemTime, UNIX_EPOCH};
 
 use anyhow::Result;
 
 use crate::gate::Build;
 use crate::report::Report;
-use crate::{native, paths};
+use crate::{native, paths, soak};
 
 /// Options of `unshare` that create these namespaces: as root, and unprivileged where the system allows that.
 const UNSHARE_OPTIONS: [&[&str]; 2] = [
     &["--net", "--mount", "--propagation", "private"],
     &["--user", "--map-root-user", "--net", "--mount", "--propagation", "private"],
 ];
-
-/// Enough rounds for each fault class once on each of the two clusters.
-const GATE_ROUNDS: &str = "22";
-
-/// Runs the nemesis's part of the gate.
-pub(crate) fn gate(build: Build<'_>, report: &mut Report) -> Result<()> {
-    run(&["--rounds", GATE_ROUNDS].map(str::to_owned), build, report)
-}
 
 /// Builds the daemon and the runner, and runs it with these arguments.
 pub(crate) fn run(arguments: &[String], build: Build<'_>, report: &mut Report) -> Result<()> {
@@ -36,8 +27,7 @@ pub(crate) fn run(arguments: &[String], build: Build<'_>, report: &mut Report) -
     let mut arguments = arguments.to_vec();
     // Choose the seed here, so that the summary can print it.
     if !arguments.iter().any(|argument| argument.starts_with("--seed") || argument == "--help") {
-        let seed = SystemTime::now().duration_since(UNIX_EPOCH)?.as_secs() % u64::from(u32::MAX);
-        arguments.extend(["--seed".to_owned(), seed.to_string()]);
+        arguments.extend(["--seed".to_owned(), soak::fresh_seed().to_string()]);
     }
     let mut runner = Command::new("unshare");
     runner.args(*way).arg(paths::target().join("mon-nemesis"));

@@ -28,6 +28,8 @@ pub(crate) struct Report {
     /// Lines that the current failure may still add to `reasons`; zero between failures.
     reading: usize,
     skips: Vec<String>,
+    /// Whether a skip fails the run.
+    forbids_skips: bool,
     notes: Vec<String>,
     times: Times,
     /// The track's name, which prefixes each line while several tracks run in parallel.
@@ -68,10 +70,20 @@ impl Report {
         !self.failures.is_empty()
     }
 
+    /// Returns the number of passes, failures and skips so far.
+    pub(crate) fn total(&self) -> usize {
+        self.passed + self.failures.len() + self.skips.len()
+    }
+
+    /// Makes the run fail if anything is skipped.
+    pub(crate) fn forbid_skips(&mut self) {
+        self.forbids_skips = true;
+    }
+
     /// Records something that could not run here.
     pub(crate) fn skip(&mut self, text: impl Into<String>) {
         let text = text.into();
-        self.line(&format!("SKIPPED: {text}"));
+        self.line(&format!("SKIPPED: {text}")); // allowed: it is counted
         self.skips.push(text);
     }
 
@@ -173,7 +185,7 @@ impl Report {
     }
 
     fn panicked() -> Self {
-        Self { failures: vec!["a track of the gate panicked, see above".to_owned()], ..Self::default() }
+        Self { failures: vec!["a track panicked, see above".to_owned()], ..Self::default() }
     }
 
     /// Runs a command to completion. Its output lines are forwarded and passed to `see`.
@@ -241,7 +253,7 @@ impl Report {
 
     /// Prints the summary. The last line is also parsed by programs.
     pub(crate) fn close(mut self) -> ExitCode {
-        if self.passed + self.failures.len() + self.skips.len() == 0 {
+        if self.total() == 0 {
             return ExitCode::SUCCESS;
         }
         println!();
@@ -256,12 +268,16 @@ impl Report {
             }
         };
         list("Notes", &self.notes);
-        list("Skipped here", &self.skips);
+        list(if self.forbids_skips { "Skipped, which fails this run" } else { "Skipped here" }, &self.skips);
         list("Failed", &self.failures);
         self.reasons.iter().for_each(|text| println!("    {text}"));
         list("To repeat the failures", &self.rerun_commands);
         println!("{} passed, {} failed, {} skipped", self.passed, self.failures.len(), self.skips.len());
-        if self.failures.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+        if self.failed() || (self.forbids_skips && !self.skips.is_empty()) {
+            ExitCode::FAILURE
+        } else {
+            ExitCode::SUCCESS
+        }
     }
 }
 
@@ -293,6 +309,21 @@ mod tests {
         assert_eq!(report.skips[0], "unit: d: no stock 18");
         assert_eq!(report.reasons, ["---- c stdout ----", "left is not right"]);
         assert_eq!(report.rerun_commands, ["cargo test c"]);
+    }
+
+    #[test]
+    fn a_skip_is_no_pass_and_fails_a_run_that_forbids_it() {
+        for (forbids_skips, code) in [(false, ExitCode::SUCCESS), (true, ExitCode::FAILURE)] {
+            let mut report = Report { forbids_skips, ..Report::default() };
+            report.in_parallel(vec![(
+                "track",
+                Box::new(|report| {
+                    report.count("unit", &|_| None, "test a ... skipped: no Ceph");
+                    Ok(())
+                }),
+            )]);
+            assert_eq!((report.passed, report.close()), (0, code));
+        }
     }
 
     #[test]

@@ -1,6 +1,5 @@
-//! Builds the simulator with optimizations and runs it. The daemon cannot enable its planted-bugs feature.
-
-mod planted;
+//! Runs the simulator and the model: a sample in the tests' build, and everything else in an optimized build with
+//! planted bugs.
 
 use std::process::{Child, Command, Stdio};
 
@@ -8,18 +7,28 @@ use anyhow::{Context, Result, bail};
 
 use crate::image::git;
 use crate::report::Report;
-use crate::rotation::Rotation;
 use crate::{gate, paths};
-use planted::Planted;
 
-/// The gate's runs: mode, number of seeds, and events per seed before the run settles. Over frames, a `MutedLeader`
-/// seldom finds an idle quorum: in fewer runs it is never injected, and a fault that was never injected fails the
-/// gate.
-const MODES: [(&str, u32, &str); 4] =
-    [("consensus", 500, EVENTS), ("monitor", 300, "2500"), ("wire", 800, "3000"), ("daemons", 150, "8000")];
+/// A mode of the simulator, and how much of it the tiers run.
+pub(crate) struct Mode {
+    pub(crate) name: &'static str,
+    /// Number of events per seed before the run settles.
+    events: &'static str,
+    /// Number of seeds in `make test`, from 0 on.
+    sample: u32,
+    /// Number of fresh seeds in `make soak`.
+    soak: u32,
+}
+
+pub(crate) const MODES: [Mode; 4] = [
+    Mode { name: "consensus", events: EVENTS, sample: 16, soak: 5000 },
+    Mode { name: "monitor", events: "2500", sample: 16, soak: 3000 },
+    Mode { name: "wire", events: "3000", sample: 24, soak: 8000 },
+    Mode { name: "daemons", events: "8000", sample: 4, soak: 1500 },
+];
 const EVENTS: &str = "20000";
-/// Number of model states per scenario: about a minute in total.
-const MODEL_STATES: u32 = 1_500_000;
+/// Number of model states per scenario.
+const MODEL_STATES: &str = "15000000";
 /// Planted bugs that the model must find, each in the scenario that covers what it breaks.
 const MODEL_BUGS: [(&str, &str); 16] = [
     ("start", "EpochNotStored"),
@@ -39,10 +48,10 @@ const MODEL_BUGS: [(&str, &str); 16] = [
     ("swap", "ReplaceByOldMajority"),
     ("learner", "LearnerCounts"),
 ];
+/// The optimized Cargo profile.
+const PROFILE: &str = "sim";
 /// Environment variable that passes the commit to the simulator.
 const COMMIT: &str = "MON_SIM_COMMIT";
-/// Number of seeds that must produce the same trace in two processes.
-const DETERMINISM_SEEDS: &str = "50";
 
 /// Runs the simulator; its arguments are documented by `cargo xtask sim -- --help`.
 pub(crate) fn sim(arguments: &[String]) -> Result<()> {
@@ -62,66 +71,84 @@ pub(crate) fn model(arguments: &[String]) -> Result<()> {
     Ok(())
 }
 
-/// The amount of simulation to run.
-#[derive(Debug, Clone, Copy)]
-pub(crate) enum Effort {
-    /// All seeds, and the rotation's planted bugs, or all of them if the simulator has changed.
-    Gate(Rotation),
-    /// Ten times as many seeds, and all planted bugs.
-    Soak,
+/// Runs the fixed sample of each mode. It uses the `dev` profile, because an optimized build takes longer than the
+/// sample.
+pub(crate) fn sample(report: &mut Report) -> Result<()> {
+    MODES.iter().for_each(|mode| run_seeds("dev", mode, 0, mode.sample, report));
+    check_determinism("dev", &["--seeds", "2", "--events", "3000"], report)
 }
 
-/// Checks every invariant over many seeds, that planted bugs are found, and that runs are deterministic.
-pub(crate) fn check(effort: Effort, report: &mut Report) -> Result<()> {
-    if !report.step("build with planted bugs", &mut command("build")) {
+/// Runs many seeds of a mode, and checks that its runs are deterministic.
+pub(crate) fn soak(mode: &Mode, first_seed: u32, report: &mut Report) -> Result<()> {
+    if !build(report) {
         return Ok(());
     }
-    let commit = commit();
-    // Run the binaries directly: cargo would check for changes a hundred times.
-    let program = |name: &str, arguments: &[&str]| {
-        let mut program = Command::new(paths::target_of("sim").join(name));
-        program.env(COMMIT, &commit).args(arguments);
-        program
-    };
-    let run = |arguments: &[&str]| program("mon-sim", arguments);
-    let model = |arguments: &[&str]| program("mon-model", arguments);
-    let more = if matches!(effort, Effort::Soak) { 10 } else { 1 };
-    for (mode, seeds, events) in MODES {
-        let seeds = (seeds * more).to_string();
-        let arguments = ["--mode", mode, "--seeds", &seeds, "--events", events];
-        report.step(&format!("mode {mode}, {seeds} seeds of {events} events"), &mut run(&arguments));
-    }
-    let states = (MODEL_STATES * more).to_string();
-    report.step("model, small clusters in every order", &mut model(&["--states", &states]));
-    let planted = Planted::choose(effort)?;
-    report.note(planted.to_string());
-    let mut all_found = true;
-    for bug in &planted.bugs {
-        all_found &= report.step("planted bugs", &mut run(&["bugs", "--events", EVENTS, "--bug", bug]));
-    }
-    for (number, (scenario, bug)) in MODEL_BUGS.iter().enumerate() {
-        if planted.has(number) {
-            let mut model = model(&["--scenario", scenario, "--bug", bug]);
-            all_found &= report.step("model, planted bugs", &mut model);
-        }
-    }
-    if all_found {
-        planted.remember()?;
-    }
-    let hashes =
-        || run(&["hashes", "--seeds", DETERMINISM_SEEDS, "--events", EVENTS]).stdout(Stdio::piped()).spawn();
-    check_determinism(report, [hashes()?, hashes()?])
+    run_seeds(PROFILE, mode, first_seed, mode.soak, report);
+    let from = first_seed.to_string();
+    check_determinism(
+        PROFILE,
+        &["--mode", mode.name, "--from", &from, "--seeds", "50", "--events", mode.events],
+        report,
+    )
 }
 
-/// Checks that both processes print the same, non-empty output.
-fn check_determinism(report: &mut Report, children: [Child; 2]) -> Result<()> {
-    report.heading(&format!("determinism, {DETERMINISM_SEEDS} seeds in two processes"));
-    let [one, other] = children.map(Child::wait_with_output);
+/// Searches all scenarios of the model, and checks that it finds its planted bugs.
+pub(crate) fn soak_model(report: &mut Report) {
+    if build(report) {
+        let model = || program(PROFILE, "mon-model");
+        report.step("model, small clusters in every order", model().args(["--states", MODEL_STATES]));
+        for (scenario, bug) in MODEL_BUGS {
+            report.step("model, planted bugs", model().args(["--scenario", scenario, "--bug", bug]));
+        }
+    }
+}
+
+/// Checks that the simulator finds every planted bug.
+pub(crate) fn find_planted_bugs(report: &mut Report) {
+    if build(report) {
+        report.step("planted bugs", program(PROFILE, "mon-sim").args(["bugs", "--events", EVENTS]));
+    }
+}
+
+fn build(report: &mut Report) -> bool {
+    report.step("build with planted bugs", &mut command("build"))
+}
+
+fn run_seeds(profile: &str, mode: &Mode, first: u32, count: u32, report: &mut Report) {
+    let Mode { name, events, .. } = mode;
+    let mut run = program(profile, "mon-sim");
+    run.args([
+        "--mode",
+        name,
+        "--from",
+        &first.to_string(),
+        "--seeds",
+        &count.to_string(),
+        "--events",
+        events,
+    ]);
+    report.step(&format!("mode {name}, {count} seeds of {events} events"), &mut run);
+}
+
+/// Returns the command for a built program.
+fn program(profile: &str, name: &str) -> Command {
+    let mut program = Command::new(paths::target_of(profile).join(name));
+    program.env(COMMIT, commit());
+    program
+}
+
+/// Checks that two processes print the same trace hashes for the seeds that `arguments` select.
+fn check_determinism(profile: &str, arguments: &[&str], report: &mut Report) -> Result<()> {
+    report.heading("determinism, the same seeds in two processes");
+    let start = || program(profile, "mon-sim").arg("hashes").args(arguments).stdout(Stdio::piped()).spawn();
+    let [one, other] = [start()?, start()?].map(Child::wait_with_output);
     let (one, other) = (one.context(NO_HASHES)?, other.context(NO_HASHES)?);
     if one.stdout == other.stdout && !one.stdout.is_empty() {
         report.pass();
     } else {
-        report.fail("the same seed gave two different traces (`cargo xtask sim hashes`)");
+        let arguments = arguments.join(" ");
+        report
+            .fail(format!("the same seed gave two different traces (`cargo xtask sim hashes {arguments}`)"));
     }
     Ok(())
 }
@@ -139,6 +166,15 @@ fn commit() -> String {
 
 fn command(verb: &str) -> Command {
     let mut command = gate::cargo();
-    command.args([verb, "--quiet", "--profile", "sim", "--package", "mon-sim", "--features", "planted-bugs"]);
+    command.args([
+        verb,
+        "--quiet",
+        "--profile",
+        PROFILE,
+        "--package",
+        "mon-sim",
+        "--features",
+        "planted-bugs",
+    ]);
     command
 }

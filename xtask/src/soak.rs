@@ -1,42 +1,220 @@
-//! The soak test: all rotations of the gate, with more seeds and rounds. It runs before a release and each night. A
-//! failure here becomes a case of the gate.
+//! The third tier of tests (`make soak PART=...`): all suites in full, with fresh seeds, in parts that should each
+//! take under 45 minutes on two cores. A failure here becomes a regression test in one of the other tiers.
+
+use std::time::{SystemTime, UNIX_EPOCH};
 
 use anyhow::{Result, ensure};
 
-use crate::gate::{self, build_now};
+use crate::gate::{self, SYSTEM_TIER, build_now, cargo};
+use crate::k8s::Lab;
 use crate::report::Report;
-use crate::sim::{self, Effort};
-use crate::{ceph_test, disk_space, dist, interop, k8s, native, nemesis, paths, stock};
+use crate::{ceph_test, disk_space, dist, interop, k8s, native, nemesis, paths, sim, stock};
 
-/// Number of nemesis rounds.
-const ROUNDS: &str = "200";
-/// Settings for more crash points and corruptions of the store (docs/internals/testing.md).
-const MORE: [(&str, &str); 2] = [("MON_CRASH_WRITES", "4000"), ("MON_DAMAGE_EFFORT", "20")];
+/// A part: its name, and the function that runs it with a seed.
+struct Part {
+    name: String,
+    run: Run,
+}
 
-/// Runs all suites sequentially, because some of them measure times.
-pub(crate) fn soak(report: &mut Report) -> Result<()> {
+type Run = Box<dyn Fn(u32, &mut Report) -> Result<()>>;
+
+/// The interop cases of the part `upgrade`. The parts `interop-RELEASE` have all others.
+const UPGRADE: &str = "upgrade::";
+
+/// Runs of the differential tester, by the name of their part without the release.
+const DIFFER: [(&str, &[&[&str]]); 5] = [
+    ("differ-steps", &[&["--total", "100000"]]),
+    (
+        "differ-modes",
+        &[
+            &["--quorum", "--total", "3000"],
+            &["--batched", "--total", "10000"],
+            &["--quorum", "--mixed", "a"],
+            &["--quorum", "--mixed", "c"],
+        ],
+    ),
+    ("live-single", &[&["--live", "--all-episodes", "--seeds", "2", "--frozen", "1000"]]),
+    ("live-quorum", &[&["--live", "--all-episodes", "--quorum"]]),
+    ("live-mixed", &[&["--live", "--all-episodes", "--quorum", "--mixed", "c"]]),
+];
+
+/// Parts with Kubernetes scenarios, and their filters. `k8s-rest` has all other scenarios.
+const KUBERNETES: [(&str, &str, Lab); 5] = [
+    ("k8s-nodes", "node::,drain::,partition::,killed::", Lab::Local),
+    ("k8s-recovery", "lost::,outage::,backup::,mistakes::,identity::", Lab::Local),
+    (
+        "k8s-storage-faults",
+        "storage::node_dies,storage::every_node,storage::files_lost,storage::block_mode",
+        Lab::Local,
+    ),
+    ("k8s-storage-changes", "storage::", Lab::Local),
+    ("k8s-ipv6", "outside::both_families", Lab::DualStack),
+];
+
+/// Runs the parts that `names` select, or all, one after the other, because some of them measure times.
+pub(crate) fn soak(names: &[String], seed: Option<u32>, report: &mut Report) -> Result<()> {
+    let parts = select(names)?;
+    report.forbid_skips();
     disk_space::ensure()?;
-    ensure!(native::all(report), "the monitor cannot be built without the packages above");
-    gate::unit_tests(true, &MORE, report);
-    interop::run("", None, &build_now, report)?;
-    for release in stock::RELEASES.map(|release| release.to_string()) {
-        let saved = paths::target().join("differ").join(&release).display().to_string();
-        let common = ["--release", release.as_str(), "--save", saved.as_str()];
-        let mut differ = |mode: &[&str]| interop::differ(&[common.as_slice(), mode].concat(), report);
-        differ(&["--total", "100000"])?;
-        differ(&["--live", "--all-episodes", "--seeds", "2", "--frozen", "1000"])?;
-        differ(&["--live", "--all-episodes", "--quorum"])?;
-        differ(&["--live", "--all-episodes", "--quorum", "--mixed", "c"])?;
-        differ(&["--quorum", "--total", "3000"])?;
-        differ(&["--batched", "--total", "10000"])?;
-        for name in ["a", "c"] {
-            differ(&["--quorum", "--mixed", name])?;
+    native::require_for_tests(report)?;
+    let seed = seed.unwrap_or_else(fresh_seed);
+    report.note(format!("seed {seed}; the same again: cargo xtask soak --seed {seed} {}", names.join(" ")));
+    for Part { name, run } in parts {
+        report.heading(&format!("part {name}"));
+        if let Err(error) = run(seed, report) {
+            report.fail(format!("{name}: {error:#}"));
         }
     }
-    ceph_test::run(report)?;
-    dist::test("dist", &build_now, report)?;
-    nemesis::run(&["--rounds", ROUNDS].map(str::to_owned), &build_now, report)?;
-    nemesis::run(&["--class", "all-slow", "--rounds", "4"].map(str::to_owned), &build_now, report)?;
-    k8s::soak(report)?;
-    sim::check(Effort::Soak, report)
+    Ok(())
+}
+
+/// Prints the names of the parts that `names` select, or of all.
+pub(crate) fn list(names: &[String]) -> Result<()> {
+    select(names)?.iter().for_each(|part| println!("{}", part.name));
+    Ok(())
+}
+
+/// Returns a seed that differs from run to run.
+pub(crate) fn fresh_seed() -> u32 {
+    // Suites use consecutive seeds, so the seconds would repeat most of the last run's.
+    SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().subsec_nanos()
+}
+
+/// A name selects the part of that name, and all whose name continues it after a hyphen.
+fn select(names: &[String]) -> Result<Vec<Part>> {
+    let mut parts = parts();
+    let all: Vec<String> = parts.iter().map(|part| part.name.clone()).collect();
+    let selects = |name: &str, part: &str| format!("{part}-").starts_with(&format!("{name}-"));
+    for name in names {
+        ensure!(all.iter().any(|part| selects(name, part)), "no part {name}: choose from {}", all.join(", "));
+    }
+    parts.retain(|part| names.is_empty() || names.iter().any(|name| selects(name, &part.name)));
+    Ok(parts)
+}
+
+fn part(name: impl Into<String>, run: impl Fn(u32, &mut Report) -> Result<()> + 'static) -> Part {
+    Part { name: name.into(), run: Box::new(run) }
+}
+
+fn parts() -> Vec<Part> {
+    let mut parts = vec![
+        cargo_test("unit", &["--", "--skip", SYSTEM_TIER], &[("MON_FUZZ_INPUTS", "60000")]),
+        cargo_test(
+            "store",
+            &["--test", "suite", "faults::"],
+            &[("MON_ALL_CRASH_POINTS", "1"), ("MON_CRASH_WRITES", "4000"), ("MON_DAMAGE_EFFORT", "20")],
+        ),
+        cargo_test(
+            "operator",
+            &["--profile", "soak", "--test", "crash_points"],
+            &[("MON_ALL_CRASH_POINTS", "1")],
+        ),
+        part("rustdoc", |_, report| {
+            let mut doc = cargo();
+            report.step(
+                "rustdoc",
+                doc.args(["doc", "--workspace", "--no-deps"]).env("RUSTDOCFLAGS", "-D warnings"),
+            );
+            Ok(())
+        }),
+    ];
+    parts.extend(
+        sim::MODES.map(|mode| {
+            part(format!("sim-{}", mode.name), move |seed, report| sim::soak(&mode, seed, report))
+        }),
+    );
+    parts.extend([
+        part("model", |_, report| {
+            sim::soak_model(report);
+            Ok(())
+        }),
+        part("planted-bugs", |_, report| {
+            sim::find_planted_bugs(report);
+            Ok(())
+        }),
+        part("nemesis", |seed, report| {
+            let seed = seed.to_string();
+            [["--rounds", "200"].as_slice(), &["--class", "all-slow", "--rounds", "4"]].iter().try_for_each(
+                |run| {
+                    let arguments: Vec<_> =
+                        run.iter().chain(&["--seed", &seed]).map(ToString::to_string).collect();
+                    nemesis::run(&arguments, &build_now, report)
+                },
+            )
+        }),
+    ]);
+    parts.extend(stock::RELEASES.map(|release| {
+        part(format!("interop-{release}"), move |seed, report| {
+            let arguments = [&format!("::{release}"), "--exclude", UPGRADE, "--seed", &seed.to_string()];
+            interop::run(&arguments, &build_now, report)
+        })
+    }));
+    parts.push(part("upgrade", |_, report| interop::run(&[UPGRADE], &build_now, report)));
+    parts.extend(
+        DIFFER.iter().flat_map(|(name, runs)| stock::RELEASES.map(|release| differ(name, release, runs))),
+    );
+    parts.push(part("ceph-test", |_, report| ceph_test::run(report)));
+    parts.push(part("packages", |_, report| dist::test("dist", &build_now, report)));
+    parts.extend(kubernetes());
+    parts
+}
+
+fn cargo_test(name: &'static str, arguments: &'static [&str], settings: &'static [(&str, &str)]) -> Part {
+    part(name, move |seed, report| {
+        let seed = seed.to_string();
+        let seeds = ["PROPTEST_RNG_SEED", "MON_TEST_SEED"].map(|variable| (variable, seed.as_str()));
+        gate::cargo_test(name, arguments, &[settings, &seeds].concat(), report);
+        Ok(())
+    })
+}
+
+fn differ(name: &str, release: u8, runs: &'static [&[&str]]) -> Part {
+    part(format!("{name}-{release}"), move |seed, report| {
+        let (release, seed) = (release.to_string(), seed.to_string());
+        let saved = paths::target().join("differ").join(&release).display().to_string();
+        let common = ["--release", &release, "--seed", &seed, "--save", &saved];
+        runs.iter().try_for_each(|run| interop::differ(&[&common, *run].concat(), report))
+    })
+}
+
+/// Each part leaves out the scenarios of those before it, so that every scenario is in exactly one.
+fn kubernetes() -> Vec<Part> {
+    let mut earlier = Vec::new();
+    let parts = KUBERNETES.into_iter().chain([("k8s-rest", "", Lab::Local)]).map(|(name, filter, lab)| {
+        let selection = [&[filter], earlier.as_slice()].concat();
+        earlier.extend(["--exclude", filter]);
+        part(name, move |_, report| k8s::test(&selection, lab, &build_now, report))
+    });
+    parts.collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn selected(names: &[&str]) -> Result<Vec<String>> {
+        let names: Vec<_> = names.iter().map(ToString::to_string).collect();
+        Ok(select(&names)?.into_iter().map(|part| part.name).collect())
+    }
+
+    #[test]
+    fn a_name_selects_a_part_or_a_group() {
+        assert_eq!(
+            selected(&["interop", "store"]).unwrap(),
+            ["store", "interop-16", "interop-18", "interop-20"]
+        );
+        assert_eq!(selected(&[]).unwrap().len(), parts().len());
+        assert!(selected(&["store", "inter"]).unwrap_err().to_string().starts_with("no part inter: choose"));
+    }
+
+    #[test]
+    fn the_table_in_contributing_names_every_part_and_no_other() {
+        let rows = include_str!("../../CONTRIBUTING.md")
+            .lines()
+            .skip_while(|line| !line.ends_with("| soak parts |"));
+        let cells = rows.take_while(|line| line.starts_with('|')).filter_map(|line| line.rsplit('|').nth(1));
+        let names: Vec<_> = cells.flat_map(|cell| cell.split('`').skip(1).step_by(2)).collect();
+        assert!(!names.is_empty());
+        assert_eq!(selected(&names).unwrap(), selected(&[]).unwrap());
+    }
 }

@@ -208,7 +208,7 @@ struct Totals {
 /// Interval between progress reports.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(10);
 
-/// Reports progress periodically on standard error, because a run of the gate takes minutes.
+/// Reports progress periodically on standard error, because a soak takes minutes.
 struct Progress {
     begun: Instant,
     last_report: Instant,

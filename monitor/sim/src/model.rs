@@ -38,7 +38,7 @@
 //!
 //! # Limits
 //! States are identified by 64-bit hashes, so two can collide. Among n states the probability of any collision is
-//! at most n²/2^65: 6 in 10^8 for 1.5 million, the bound in the gate. Members and messages have 128-bit hashes.
+//! at most n²/2^65: 6 in 10^6 for 15 million, the bound in the soak. Members and messages have 128-bit hashes.
 //!
 //! Not covered: client reads and replies, full syncs of learners, ceph-mon members, random election backoffs (they
 //! come from a fixed seed), and anything that needs a larger budget.

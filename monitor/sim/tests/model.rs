@@ -1,4 +1,4 @@
-//! Explores the model's smallest scenarios completely. The larger ones are run by `cargo xtask model` and the gate.
+//! Explores the model's smallest scenarios completely. The larger ones are run by `cargo xtask model`.
 
 use mon_sim::model::{Budget, Reduction, Scenario, Search, SearchResult, Start, Verdict};
 

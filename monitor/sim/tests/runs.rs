@@ -1,4 +1,4 @@
-//! A few simulator runs with everything enabled, in an ordinary build. The gate runs many more
+//! A few simulator runs with everything enabled, in an ordinary build. `make test` and the soak run more
 //! (`xtask/src/sim.rs`).
 
 use mon_sim::run::run;

@@ -52,8 +52,9 @@ fn every_shell_block_is_covered() -> Result<()> {
 #[test]
 fn make_targets_exist() -> Result<()> {
     let makefile = fs::read_to_string(root().join("Makefile"))?;
-    check_commands("make", |_, targets| {
-        ensure!(targets.iter().all(|target| makefile.contains(&format!("\n{target}:"))), "no such target");
+    check_commands("make", |_, arguments| {
+        let mut targets = arguments.iter().filter(|argument| !argument.contains('='));
+        ensure!(targets.all(|target| makefile.contains(&format!("\n{target}:"))), "no such target");
         Ok(())
     })
 }

@@ -46,16 +46,21 @@ const ALL_RELEASES: &[u8] = &[16, 18, 20];
 /// For cases that do not depend on the client's release.
 const ONE_RELEASE: &[u8] = &[18];
 
-/// All cases, the slowest first.
+/// All cases, the slowest first. `make soak` runs each, and CI those that `xtask/src/system.rs` lists.
 pub(crate) const ALL: &[Case] = &[
+    case("backup::restores_with_osds", ALL_RELEASES, backup::restores_with_osds),
+    case("backup::to_s3", ONE_RELEASE, backup::to_s3),
+    alone("ui::follows_the_leader", ONE_RELEASE, ui::follows_the_leader),
+    case("upgrade::across_releases", &[16], upgrade::across_releases),
+    case("upgrade::from_previous_version", ALL_RELEASES, upgrade::from_previous_version),
     case("cli::exit_codes", ALL_RELEASES, cli::exit_codes),
-    always("leader::changes_membership", ALL_RELEASES, leader::changes_membership),
-    always("leader::dies_and_returns", ALL_RELEASES, leader::dies_and_returns),
-    always("leader::serves_ceph_mon_peons", ALL_RELEASES, leader::serves_ceph_mon_peons),
-    always("leader::waits_for_old_leases", ALL_RELEASES, leader::waits_for_old_leases),
+    case("leader::changes_membership", ALL_RELEASES, leader::changes_membership),
+    case("leader::dies_and_returns", ALL_RELEASES, leader::dies_and_returns),
+    case("leader::serves_ceph_mon_peons", ALL_RELEASES, leader::serves_ceph_mon_peons),
+    case("leader::waits_for_old_leases", ALL_RELEASES, leader::waits_for_old_leases),
     case("migration::there_and_back", ALL_RELEASES, migration::there_and_back),
-    always("sync::from_ceph_mon", ALL_RELEASES, sync::from_ceph_mon),
-    always("sync::to_ceph_mon", ALL_RELEASES, sync::to_ceph_mon),
+    case("sync::from_ceph_mon", ALL_RELEASES, sync::from_ceph_mon),
+    case("sync::to_ceph_mon", ALL_RELEASES, sync::to_ceph_mon),
     case("kernel::maps_and_mounts", ALL_RELEASES, kernel::maps_and_mounts),
     case("rook::there_and_back", &[20], rook::there_and_back),
     case("cephadm::there_and_back", &[18, 20], cephadm::there_and_back),
@@ -74,7 +79,7 @@ pub(crate) const ALL: &[Case] = &[
     case("maps::pruned_and_trimmed", ALL_RELEASES, maps::pruned_and_trimmed),
     case("differ::live_regressions", ALL_RELEASES, differ::live_regressions),
     case("differ::sample", ALL_RELEASES, differ::sample),
-    always("differ::regressions", ALL_RELEASES, differ::regressions),
+    case("differ::regressions", ALL_RELEASES, differ::regressions),
     case("succession::peons_apply_incrementals", ALL_RELEASES, succession::peons_apply_incrementals),
     case("succession::trims_leave_full_copies", ALL_RELEASES, succession::trims_leave_full_copies),
     case("peon::survives_the_leader", ALL_RELEASES, peon::survives_the_leader),
@@ -112,28 +117,13 @@ pub(crate) const ALL: &[Case] = &[
     alone("hostile::half_open", ONE_RELEASE, hostile::half_open),
 ];
 
-/// Too long for the gate: these run only without a rotation.
-pub(crate) const LONG: &[Case] = &[
-    case("backup::restores_with_osds", ALL_RELEASES, backup::restores_with_osds),
-    case("backup::to_s3", ONE_RELEASE, backup::to_s3),
-    alone("ui::follows_the_leader", ONE_RELEASE, ui::follows_the_leader),
-    case("upgrade::across_releases", &[16], upgrade::across_releases),
-    case("upgrade::from_previous_version", ALL_RELEASES, upgrade::from_previous_version),
-];
-
 const fn case(name: &'static str, releases: &'static [u8], run: fn(&World) -> Result<()>) -> Case {
-    Case { name, releases, always: false, alone: false, run }
-}
-
-/// Defines a case that runs against every release in every rotation. For mixed quorums of moncluster and ceph-mon
-/// under load and faults, where releases differ the most, and for steps that were recorded with only one release.
-const fn always(name: &'static str, releases: &'static [u8], run: fn(&World) -> Result<()>) -> Case {
-    Case { name, releases, always: true, alone: false, run }
+    Case { name, releases, alone: false, run }
 }
 
 /// Defines a case that runs alone, because it measures time or memory, or checks for spurious elections.
 const fn alone(name: &'static str, releases: &'static [u8], run: fn(&World) -> Result<()>) -> Case {
-    Case { name, releases, always: false, alone: true, run }
+    Case { name, releases, alone: true, run }
 }
 
 /// Three moncluster monitors.

@@ -247,8 +247,7 @@ fn run_steps(
     Ok(())
 }
 
-/// Runs the gate's sample of generated steps. The commit determines the seeds, so that each commit tries new ones,
-/// and a run of the gate can be repeated.
+/// Runs two seeds of generated steps, one of them batched.
 pub(crate) fn sample(world: &World) -> Result<()> {
     let mut coverage = Coverage::default();
     let plan = Plan { steps: 1000, all_episodes: false, frozen: 0, only: &[], save: None };

@@ -49,16 +49,14 @@ enum Command {
         /// Path of the tests/rados-client binary.
         #[arg(long)]
         rados_client: Option<PathBuf>,
-        /// Run each case against only one release, selected by this number. Cases that every release must pass
-        /// still run against all.
-        #[arg(long)]
-        rotation: Option<usize>,
         /// The first seed of the case `differ::sample`.
         #[arg(long, default_value_t = 1)]
         seed: u32,
-        /// Run only the cases whose name contains this.
-        #[arg(default_value = "")]
-        filter: String,
+        /// Print the names of the selected cases instead of running them.
+        #[arg(long)]
+        list: bool,
+        #[command(flatten)]
+        selection: runner::Selection,
     },
     /// Send the same seeded steps to ceph-mon and to moncluster, and report the differences.
     Differ {
@@ -90,17 +88,24 @@ enum Command {
 
 fn main() -> ExitCode {
     let ok = match Arguments::parse().command {
-        Command::Test { places, rados_client, rotation, seed, filter } => {
+        Command::Test { places, rados_client, seed, list, selection } => {
             let run = runner::Run {
                 binary: &places.mon,
                 ceph_roots: &places.stock,
                 rados_client: rados_client.as_deref(),
-                rotation,
                 seed,
-                filter: &filter,
             };
-            let long = if rotation.is_none() { case::LONG } else { &[] };
-            runner::run(&[long, case::ALL].concat(), &run)
+            match selection.select(case::ALL) {
+                Ok(chosen) if list => {
+                    chosen.iter().for_each(|(case, release)| println!("{}", runner::name(case, *release)));
+                    true
+                }
+                Ok(chosen) => runner::run(&chosen, &run),
+                Err(error) => {
+                    eprintln!("test: {error:#}");
+                    false
+                }
+            }
         }
         Command::Differ { places, options } => match differ::run(&places.mon, &places.stock, &options) {
             Ok(is_same) => is_same,

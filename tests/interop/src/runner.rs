@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Mutex, PoisonError};
 use std::time::Instant;
 
-use anyhow::Result;
+use anyhow::{Result, ensure};
 
 use crate::ceph_root::CephRoot;
 
@@ -23,8 +23,6 @@ pub(crate) struct World {
     pub(crate) rados_client: Option<PathBuf>,
     /// Whether to keep the cluster directories for inspection.
     pub(crate) keep: bool,
-    /// Whether this is a rotation of the gate, in which a case may leave out variants.
-    pub(crate) is_rotated: bool,
     /// The first seed of the differential tester's sample.
     pub(crate) seed: u32,
 }
@@ -38,13 +36,11 @@ pub(crate) struct Case {
     pub(crate) alone: bool,
     /// The releases that it runs against.
     pub(crate) releases: &'static [u8],
-    /// Whether it runs against all its releases even in a rotation.
-    pub(crate) always: bool,
     /// The test function.
     pub(crate) run: fn(&World) -> Result<()>,
 }
 
-/// The reason why a case could not run. An error of this type is not a failure.
+/// The reason why a case could not run. `cargo xtask` lists such a case as skipped, which fails CI.
 #[derive(Debug)]
 pub(crate) struct Skip(pub(crate) String);
 
@@ -76,22 +72,38 @@ pub(crate) struct Run<'a> {
     pub(crate) ceph_roots: &'a Path,
     /// The test program for the independent Rust client, if it was built.
     pub(crate) rados_client: Option<&'a Path>,
-    /// Selects the one release that each case runs against. `None` runs all releases.
-    pub(crate) rotation: Option<usize>,
     /// The first seed of the differential tester's sample.
     pub(crate) seed: u32,
-    /// Only cases whose name contains this.
-    pub(crate) filter: &'a str,
 }
 
-/// Runs the matching cases. Returns `true` if none failed.
-pub(crate) fn run(cases: &[Case], run: &Run<'_>) -> bool {
-    let chosen: Vec<(&Case, u8)> = cases
-        .iter()
-        .enumerate()
-        .flat_map(|(number, case)| releases(case, number, run).iter().map(move |release| (case, *release)))
-        .filter(|(case, release)| name(case, *release).contains(run.filter))
-        .collect();
+/// The cases to run, by parts of their names. A name ends with the release: `sync::to_ceph_mon::18`.
+#[derive(Debug, clap::Args)]
+pub(crate) struct Selection {
+    /// Run only the cases whose name contains one of these. Each must match a case.
+    filters: Vec<String>,
+    /// Leave out the cases whose name contains this. Can be repeated.
+    #[arg(long)]
+    exclude: Vec<String>,
+}
+
+impl Selection {
+    /// Returns the selected cases, each with its release.
+    pub(crate) fn select<'a>(&self, cases: &'a [Case]) -> Result<Vec<(&'a Case, u8)>> {
+        let mut chosen: Vec<_> =
+            cases.iter().flat_map(|case| case.releases.iter().map(move |release| (case, *release))).collect();
+        let matches = |(case, release): &(&Case, u8), filter: &str| name(case, *release).contains(filter);
+        chosen.retain(|run| !self.exclude.iter().any(|filter| matches(run, filter)));
+        for filter in &self.filters {
+            ensure!(chosen.iter().any(|run| matches(run, filter)), "no case has '{filter}' in its name");
+        }
+        chosen
+            .retain(|run| self.filters.is_empty() || self.filters.iter().any(|filter| matches(run, filter)));
+        Ok(chosen)
+    }
+}
+
+/// Runs cases, each against its release. Returns `true` if none failed.
+pub(crate) fn run(chosen: &[(&Case, u8)], run: &Run<'_>) -> bool {
     let failures = Mutex::new(Vec::new());
     for (workers, alone) in [(WORKERS, false), (1, true)] {
         let queue = Mutex::new(chosen.iter().filter(|(case, _)| case.alone == alone));
@@ -118,19 +130,8 @@ pub(crate) fn run(cases: &[Case], run: &Run<'_>) -> bool {
     failures.is_empty()
 }
 
-/// Returns the releases for a case. In a rotation, cases get different releases, so that each run covers all of
-/// them.
-fn releases<'a>(case: &'a Case, number: usize, run: &Run<'_>) -> &'a [u8] {
-    match run.rotation {
-        Some(turn) if !case.always => {
-            let one = (turn + number) % case.releases.len();
-            &case.releases[one..=one]
-        }
-        Some(_) | None => case.releases,
-    }
-}
-
-fn name(case: &Case, release: u8) -> String {
+/// Returns the name of a case with its release.
+pub(crate) fn name(case: &Case, release: u8) -> String {
     format!("{}::{release}", case.name)
 }
 
@@ -143,7 +144,6 @@ fn run_case(case: &Case, release: u8, run: &Run<'_>) -> Option<String> {
             ceph_root,
             rados_client: run.rados_client.map(Into::into),
             keep: std::env::var_os("KEEP").is_some(),
-            is_rotated: run.rotation.is_some(),
             seed: run.seed,
         },
         Err(reason) => {
@@ -165,4 +165,25 @@ fn run_case(case: &Case, release: u8, run: &Run<'_>) -> Option<String> {
         }
     }
     None
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn select(filters: &[&str], exclude: &[&str]) -> Result<Vec<String>> {
+        let cases =
+            ["a::x", "b::y"].map(|name| Case { name, alone: false, releases: &[16, 18], run: |_| Ok(()) });
+        let owned = |words: &[&str]| words.iter().map(ToString::to_string).collect();
+        let chosen = Selection { filters: owned(filters), exclude: owned(exclude) }.select(&cases)?;
+        Ok(chosen.iter().map(|(case, release)| name(case, *release)).collect())
+    }
+
+    #[test]
+    fn filters_select_cases_and_each_must_match_one() {
+        assert_eq!(select(&[], &[]).unwrap().len(), 4);
+        assert_eq!(select(&["b::y::18", "a::x"], &[]).unwrap(), ["a::x::16", "a::x::18", "b::y::18"]);
+        assert_eq!(select(&["::16"], &["a::"]).unwrap(), ["b::y::16"]);
+        assert!(select(&["a::x", "b::y::20"], &[]).unwrap_err().to_string().contains("b::y::20"));
+    }
 }

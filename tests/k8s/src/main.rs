@@ -23,7 +23,6 @@ use clap::{Parser, Subcommand};
 use crate::kube::Kube;
 use crate::lab::Lab;
 use crate::runner::Selection;
-use crate::scenario::Part;
 use crate::timings::Timings;
 use crate::world::World;
 
@@ -110,15 +109,15 @@ enum Command {
     /// Run the scenarios on a new cluster, which is removed afterwards unless `KEEP=1` is set.
     #[command(after_help = "Examples:\n  \
         cargo xtask k8s test\n  \
-        cargo xtask k8s test --part gate        the gate's scenarios\n  \
+        cargo xtask k8s test --exclude storage  all but those\n  \
         KEEP=1 cargo xtask k8s test drain       scenarios whose name contains 'drain'")]
     Test {
-        /// Run only the scenarios whose name contains this.
+        /// Run only the scenarios whose name contains one of these comma-separated words.
         #[arg(default_value = "")]
         filter: String,
-        /// Run only the gate's scenarios, or only the others.
-        #[arg(long)]
-        part: Option<Part>,
+        /// Leave out the scenarios whose name contains one of these comma-separated words.
+        #[arg(long, value_delimiter = ',')]
+        exclude: Vec<String>,
     },
     /// Run a demo of the operator on a new cluster (`KEEP=1` leaves it up), or on the one that KUBECONFIG names.
     #[command(after_help = "Examples:\n  \
@@ -183,7 +182,7 @@ fn run(places: &Places, command: Command) -> Result<ExitCode> {
         Command::NodeReturn { node } => require_lab(&kube)?.restart_node(lab::node_number(&node)?)?,
         Command::Partition { node } => require_lab(&kube)?.disconnect(lab::node_number(&node)?)?,
         Command::Heal { node } => require_lab(&kube)?.reconnect(lab::node_number(&node)?)?,
-        Command::Test { filter, part } => return test(&kube, places, &Selection { filter, part }),
+        Command::Test { filter, exclude } => return test(&kube, places, &Selection { filter, exclude }),
         Command::Demo => run_demo(&kube)?,
         Command::Kubectl { arguments } => return run_and_forward_exit_code(kube.kubectl().args(arguments)),
         Command::Helm { arguments } => return run_and_forward_exit_code(kube.helm().args(arguments)),
@@ -193,6 +192,7 @@ fn run(places: &Places, command: Command) -> Result<ExitCode> {
 
 /// Runs scenarios in a new lab or, with `KEEP`, in the running one.
 fn test(kube: &Kube, places: &Places, choice: &Selection) -> Result<ExitCode> {
+    choice.check()?;
     let keep = std::env::var_os("KEEP").is_some();
     let world = World { kube: kube.clone(), timings: Timings::default(), ceph_root: places.stock.clone() };
     let Some(lab) = kube.lab() else {

@@ -3,9 +3,9 @@
 use std::process::Command;
 use std::time::Instant;
 
-use anyhow::Result;
+use anyhow::{Result, ensure};
 
-use crate::scenario::{self, Part, Scenario};
+use crate::scenario::{self, Scenario};
 use crate::storage::SAMPLE_RELEASE;
 use crate::world::World;
 
@@ -14,8 +14,8 @@ use crate::world::World;
 pub(crate) struct Selection {
     /// Comma-separated words, one of which must be in the name.
     pub(crate) filter: String,
-    /// `None` selects all.
-    pub(crate) part: Option<Part>,
+    /// Words that must not be in the name.
+    pub(crate) exclude: Vec<String>,
 }
 
 /// After this many consecutive failures the cluster or the image is broken, and each further scenario would wait
@@ -55,10 +55,21 @@ pub(crate) fn run(world: &World, choice: &Selection) -> bool {
 }
 
 impl Selection {
+    /// Fails if a word of the filter selects no scenario.
+    pub(crate) fn check(&self) -> Result<()> {
+        for word in self.filter.split(',') {
+            ensure!(
+                self.scenarios().any(|it| it.name.contains(word)),
+                "no scenario has '{word}' in its name"
+            );
+        }
+        Ok(())
+    }
+
     fn scenarios(&self) -> impl Iterator<Item = &'static Scenario> {
         let is_named = |name: &str| self.filter.split(',').any(|word| name.contains(word));
         scenario::ALL.iter().filter(move |scenario| {
-            is_named(scenario.name) && self.part.is_none_or(|part| part.has(scenario))
+            is_named(scenario.name) && !self.exclude.iter().any(|word| scenario.name.contains(word))
         })
     }
 }

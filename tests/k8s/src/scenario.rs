@@ -38,8 +38,6 @@ pub(crate) struct Scenario {
     pub(crate) needs_ceph_image: bool,
     /// Whether it needs IPv6 beside IPv4.
     pub(crate) needs_dual_stack: bool,
-    /// Whether the gate runs it. The others largely repeat these, or the operator's crash point tests.
-    pub(crate) gate: bool,
 }
 
 const fn on_nodes(name: &'static str, run: Run) -> Scenario {
@@ -50,56 +48,31 @@ const fn on_nodes(name: &'static str, run: Run) -> Scenario {
         needs_ceph_cli: false,
         needs_ceph_image: false,
         needs_dual_stack: false,
-        gate: false,
     }
-}
-
-const fn in_gate(name: &'static str, run: Run) -> Scenario {
-    Scenario { gate: true, ..on_nodes(name, run) }
 }
 
 const fn with_storage(name: &'static str, run: Run) -> Scenario {
     Scenario { needs_ceph_image: true, ..on_nodes(name, run) }
 }
 
-/// A subset of the scenarios.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
-pub(crate) enum Part {
-    /// The gate's scenarios.
-    Gate,
-    /// All other scenarios.
-    Rest,
-}
-
-impl Part {
-    /// Returns whether a scenario belongs to this part.
-    pub(crate) fn has(self, scenario: &Scenario) -> bool {
-        scenario.gate == (self == Self::Gate)
-    }
-}
-
-/// All scenarios. The first ones install what the others use, and the last one uninstalls it.
+/// All scenarios. The first ones install what the others use, and the last one uninstalls it. `make soak` runs
+/// each, and CI those that `xtask/src/system.rs` lists.
 pub(crate) const ALL: &[Scenario] = &[
     on_nodes("lab::a_node_dies_and_returns", node::dies_and_returns),
     on_nodes("api::good_and_bad_objects", api::good_and_bad_objects),
     Scenario {
-        name: "install::chart_sample_and_ceph_s",
-        run: install::chart_sample_and_ceph_s,
-        needs_nodes: true,
         needs_ceph_cli: true,
-        needs_ceph_image: false,
-        needs_dual_stack: false,
-        gate: true,
+        ..on_nodes("install::chart_sample_and_ceph_s", install::chart_sample_and_ceph_s)
     },
     on_nodes("pod::peon_deleted", pod::peon_deleted),
-    in_gate("pod::leader_deleted", pod::leader_deleted),
+    on_nodes("pod::leader_deleted", pod::leader_deleted),
     on_nodes("pod::container_killed", pod::container_killed),
-    in_gate("scale::three_five_three", scale::three_five_three),
+    on_nodes("scale::three_five_three", scale::three_five_three),
     on_nodes("scale::from_one", scale::from_one),
-    in_gate("node::deleted", node::deleted),
+    on_nodes("node::deleted", node::deleted),
     on_nodes("node::dead", node::dead),
     on_nodes("node::disk_wiped", node::disk_wiped),
-    in_gate("drain::every_node", drain::every_node),
+    on_nodes("drain::every_node", drain::every_node),
     on_nodes("change::rolled", change::rolled),
     on_nodes("partition::member", partition::member),
     on_nodes("partition::operator", partition::operator),
@@ -107,14 +80,14 @@ pub(crate) const ALL: &[Scenario] = &[
     on_nodes("operator::down_for_a_healing", operator::down_for_a_healing),
     on_nodes("killed::during_scaling", killed::scaling),
     on_nodes("killed::during_deaths_of_pods", killed::deaths_of_pods),
-    in_gate("killed::during_a_replacement", killed::a_replacement),
+    on_nodes("killed::during_a_replacement", killed::a_replacement),
     on_nodes("killed::during_the_death_of_a_node", killed::the_death_of_a_node),
     on_nodes("killed::during_the_loss_of_a_disk", killed::the_loss_of_a_disk),
     on_nodes("killed::during_a_partition", killed::a_partition),
     on_nodes("killed::during_a_drain", killed::a_drain),
     on_nodes("killed::during_a_change", killed::a_change),
-    in_gate("lost::two_of_three", lost::two_of_three),
-    in_gate("lost::two_for_good", lost::two_for_good),
+    on_nodes("lost::two_of_three", lost::two_of_three),
+    on_nodes("lost::two_for_good", lost::two_for_good),
     Scenario { needs_ceph_cli: true, ..on_nodes("lost::the_addresses", lost::the_addresses) },
     on_nodes("neighbours::names_are_taken", neighbours::names_are_taken),
     on_nodes("neighbours::nothing_is_pruned", neighbours::nothing_is_pruned),
@@ -141,9 +114,9 @@ pub(crate) const ALL: &[Scenario] = &[
     on_nodes("shortage::memory", shortage::memory),
     on_nodes("scale::beside_kept_claims", scale::beside_kept_claims),
     Scenario { needs_dual_stack: true, ..on_nodes("outside::both_families", outside::both_families) },
-    in_gate("identity::deleted_and_adopted", identity::deleted_and_adopted),
+    on_nodes("identity::deleted_and_adopted", identity::deleted_and_adopted),
     on_nodes("identity::deleted_for_good", identity::deleted_for_good),
-    Scenario { gate: true, ..with_storage("storage::node_dies", storage::nodes::node_dies) },
+    with_storage("storage::node_dies", storage::nodes::node_dies),
     with_storage("storage::every_node_drained", storage::nodes::every_node_drained),
     with_storage("storage::files_lost", storage::volumes::files_lost),
     with_storage("storage::typos", storage::changes::typos),

@@ -19,7 +19,7 @@ const WRITE_BLOCKS: &str = "head -c 262144 /dev/urandom >/tmp/data && dd if=/tmp
 const WRITE_FILE: &str = "dd if=/tmp/data of=/mnt/file bs=256k conv=fsync && echo 3 >/proc/sys/vm/drop_caches && cmp /mnt/file /tmp/data";
 const UNMAP: &str = "echo 0 force >/sys/bus/rbd/remove_single_major";
 
-/// Maps an image and mounts a file system over msgr1. Without a rotation, also with each mode of msgr2.
+/// Maps an image and mounts a file system over msgr1, and with each mode of msgr2.
 pub(crate) fn maps_and_mounts(world: &World) -> Result<()> {
     let mut guest = Guest::boot(&world.ceph_root.kernel())?;
     let settings = format!("{SETTINGS}osd pool default size = 1\nosd pool default pg num = 2\n");
@@ -37,7 +37,7 @@ pub(crate) fn maps_and_mounts(world: &World) -> Result<()> {
     let key = cluster.ceph(&["auth", "get-key", "client.admin"])?.ok()?;
 
     let v2_ports: Vec<u16> = cluster.mons.iter().map(|mon| mon.port).collect();
-    for mode in &MODES[..if world.is_rotated { 1 } else { MODES.len() }] {
+    for mode in MODES {
         let ports = if mode.is_some() { &v2_ports } else { &v1_ports };
         let mons: Vec<String> = ports.iter().map(|port| format!("127.0.0.1:{port}")).collect();
         let option = mode.map(|mode| format!(",ms_mode={mode}")).unwrap_or_default();

@@ -1,0 +1,129 @@
+//! The second tier of tests (`make test-system`): a fixed list with real Ceph, real faults and real Kubernetes. CI
+//! runs it after `make test`. `make soak` runs the cases, fault classes and scenarios that are not listed here.
+
+use anyhow::{Result, ensure};
+
+use crate::gate::{self, SYSTEM_TIER};
+use crate::k8s::Lab;
+use crate::report::{Report, Track};
+use crate::{chart, disk_space, interop, k8s, native, nemesis, stock};
+
+/// Cases of `tests/interop/src/case.rs`. One without `::RELEASE` runs against all its releases.
+const INTEROP: &[&str] = &[
+    // Mixed quorums.
+    "leader::serves_ceph_mon_peons",
+    "leader::dies_and_returns",
+    "leader::changes_membership::20",
+    "leader::waits_for_old_leases::18",
+    "peon::votes_and_forwards::20",
+    "peon::survives_the_leader::16",
+    "peon::catches_up::18",
+    "sync::from_ceph_mon::16",
+    "sync::to_ceph_mon::20",
+    // Takeover and rollback.
+    "migration::there_and_back",
+    "store::ceph_mon_takes_over",
+    "takeover::is_checked::18",
+    // Steps that once showed a difference from ceph-mon.
+    "differ::regressions",
+    "differ::live_regressions::20",
+];
+
+/// Fault classes of `tests/nemesis/src/fault.rs`. Each gets one round, on three monitors.
+const NEMESIS: &[&str] = &[
+    "kill",
+    "pause",
+    "partition",
+    "one-way",
+    "one-link",
+    "disk-full",
+    "disk-slow",
+    "disk-hung",
+    "clock",
+    "replace",
+    "power-cut",
+    "distant",
+];
+const NEMESIS_SEED: &str = "1";
+
+/// Scenarios of `tests/k8s/src/scenario.rs`.
+const KUBERNETES: &[&str] = &["install::chart_sample_and_ceph_s", "node::deleted"];
+
+/// The programs of these suites. One command builds them all.
+const PROGRAMS: [&str; 6] =
+    ["mon", "mon-interop", "mon-nemesis", "moncluster-k8s", "moncluster-operator", "kubectl-moncluster"];
+
+/// A suite of the tier.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
+pub(crate) enum Suite {
+    /// The cargo tests in modules named `system_tier`.
+    Unit,
+    /// The monitor beside Ceph 16, 18 and 20.
+    Interop,
+    /// Faults in real monitors.
+    Nemesis,
+    /// The chart, and the operator on Kubernetes.
+    Kubernetes,
+}
+
+/// Runs the given suites, or all if none is given.
+pub(crate) fn test(suites: &[Suite], report: &mut Report) -> Result<()> {
+    report.forbid_skips();
+    ensure!(rustix::process::geteuid().is_root(), "the system tests need root; `make test` does not");
+    disk_space::ensure()?;
+    native::require_for_system_tests(report)?;
+    let has = |suite| suites.is_empty() || suites.contains(&suite);
+    // Download and compile everything first, because daemons with timeouts must not run beside a compiler.
+    let mut tracks: Vec<Track<'_>> = vec![
+        ("ceph", Box::new(|report| stock::provide(&stock::RELEASES, report))),
+        (
+            "build",
+            Box::new(|report| {
+                if report.step("the programs", &mut gate::build(&PROGRAMS)) && has(Suite::Unit) {
+                    gate::build_tests(report);
+                }
+                Ok(())
+            }),
+        ),
+    ];
+    if has(Suite::Kubernetes) {
+        tracks.push((
+            "kubernetes",
+            Box::new(|report| k8s::provide(report).and_then(|()| chart::chart(false, report))),
+        ));
+    }
+    report.in_parallel(tracks);
+    if report.failed() {
+        return Ok(());
+    }
+    // The interop cases mostly wait for ceph-mon's timeouts, so the other suites run beside them, one at a time.
+    let run = |track: &'static [Suite]| {
+        move |report: &mut Report| {
+            track.iter().filter(|suite| has(**suite)).try_for_each(|suite| run_suite(*suite, report))
+        }
+    };
+    report.in_parallel(vec![
+        ("ceph", Box::new(run(&[Suite::Interop]))),
+        ("others", Box::new(run(&[Suite::Unit, Suite::Nemesis, Suite::Kubernetes]))),
+    ]);
+    Ok(())
+}
+
+fn run_suite(suite: Suite, report: &mut Report) -> Result<()> {
+    let built = |_: &[&str], _: &mut Report| true;
+    match suite {
+        Suite::Unit => {
+            gate::cargo_test("unit tests that need root", &["--tests", SYSTEM_TIER], &[], report);
+            Ok(())
+        }
+        Suite::Interop => interop::run(INTEROP, &built, report),
+        Suite::Nemesis => {
+            let rounds = NEMESIS.len().to_string();
+            let classes = NEMESIS.iter().flat_map(|class| ["--class", class]);
+            let arguments =
+                ["--seed", NEMESIS_SEED, "--sizes", "3", "--rounds", &rounds].into_iter().chain(classes);
+            nemesis::run(&arguments.map(str::to_owned).collect::<Vec<_>>(), &built, report)
+        }
+        Suite::Kubernetes => k8s::test(&[&KUBERNETES.join(",")], Lab::Local, &built, report),
+    }
+}
