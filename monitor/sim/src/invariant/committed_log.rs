@@ -41,6 +41,8 @@ pub struct CommittedLog {
     /// Config keys that were set to the same value twice.
     pub twice: BTreeSet<String>,
     set: BTreeSet<(String, Bytes)>,
+    /// What was last written under `moncluster/`.
+    own_keys: BTreeMap<String, Bytes>,
 }
 
 /// One committed value, decoded.
@@ -63,6 +65,7 @@ pub struct CommittedValue {
     pub done: Vec<String>,
     /// The config keys that the value writes or removes, independently of its delta.
     pub touched: BTreeSet<String>,
+    own_keys: BTreeMap<String, Bytes>,
 }
 
 /// Services with versions of their own.
@@ -81,7 +84,7 @@ impl CommittedLog {
                 return Err(format!("value {version} is missing from the first store that committed it"));
             };
             let value = Transaction::from_bytes(&bytes).map_err(|error| error.to_string())?;
-            values.push(CommittedValue::read(Version(version), &value)?);
+            values.push(CommittedValue::read(Version(version), &value, &self.own_keys)?);
         }
         Ok(values)
     }
@@ -105,6 +108,7 @@ impl CommittedLog {
         self.operations.extend(chosen.operations);
         self.done.extend(chosen.done.into_iter().map(|mark| (mark, chosen.version)));
         self.services.extend(chosen.services);
+        self.own_keys.extend(chosen.own_keys);
     }
 
     /// Returns the newest version of the key/value service.
@@ -146,10 +150,22 @@ impl CommittedLog {
 }
 
 impl CommittedValue {
-    fn read(version: Version, value: &Transaction) -> Result<Self, String> {
-        let mut chosen = Self { version, ..Self::default() };
+    fn read(
+        version: Version,
+        value: &Transaction,
+        own_keys: &BTreeMap<String, Bytes>,
+    ) -> Result<Self, String> {
+        let (mut chosen, mut is_copy) = (Self { version, ..Self::default() }, false);
         for op in value.ops() {
             match op {
+                // The leader begins to write its own keys again, for members that a ceph-mon has synced.
+                Op::Erase { prefix, key } if prefix == "moncluster" && key == "equal_at" => is_copy = true,
+                Op::Put { prefix, key, value } if prefix == "moncluster" => {
+                    let is_first = chosen.own_keys.insert(key.to_string(), value.clone()).is_none();
+                    if !(is_copy && is_first && own_keys.get(key.as_str()) == Some(value)) {
+                        chosen.read_put(prefix, key, value)?;
+                    }
+                }
                 Op::Put { prefix, key, value } => chosen.read_put(prefix, key, value)?,
                 Op::Erase { prefix, key } if prefix == "mon_config_key" => {
                     chosen.touched.insert(key.to_string());

@@ -19,8 +19,7 @@ impl Invariant for MapChanges {
 
     fn chosen(&mut self, committed: &CommittedLog, chosen: &CommittedValue) -> CheckResult {
         let epoch = committed.map_epoch();
-        // Beside a ceph-mon, the leader copies the stored results to the other members.
-        for id in chosen.operations.iter().filter(|id| !committed.operations.contains(*id)) {
+        for id in &chosen.operations {
             let expected = id.rsplit_once("-e").and_then(|(_, epoch)| epoch.parse::<u64>().ok());
             if expected.is_some_and(|expected| expected != epoch) {
                 return Err(format!("operation {id} is done in epoch {epoch}"));
