@@ -12,7 +12,7 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use mon_store::{DiskSpace, Page};
-use mon_types::kv::{KvRead, StoreError, Transaction};
+use mon_types::kv::{KvRead, PageLimit, StoreError, Transaction};
 use rocksdb::DB;
 use rocksdb::checkpoint::Checkpoint;
 
@@ -268,7 +268,7 @@ impl KvRead for Content {
         parked.map_or_else(|| raw::read(&self.db, prefix, key), |value| Ok(Some(value)))
     }
 
-    fn scan(&self, prefix: &str, start: &str, limit: usize) -> Result<Page, StoreError> {
+    fn scan_page(&self, prefix: &str, start: &str, limit: PageLimit) -> Result<Page, StoreError> {
         let mut recent = lock(&self.recent);
         recent.scan(prefix, start, limit, |from| raw::scan(&self.db, prefix, from, limit))
     }

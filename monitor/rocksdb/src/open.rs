@@ -6,7 +6,7 @@ use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
 use bytes::Bytes;
-use mon_types::kv::{KvRead, StoreError};
+use mon_types::kv::{KvRead, Page, PageLimit, StoreError};
 use rocksdb::{DB, Options};
 use rustix::fs::{FlockOperation, fcntl_lock};
 
@@ -123,7 +123,7 @@ impl KvRead for ReadOnlyStore {
         raw::read(&self.db, prefix, key)
     }
 
-    fn scan(&self, prefix: &str, start: &str, limit: usize) -> Result<Vec<(String, Bytes)>, StoreError> {
+    fn scan_page(&self, prefix: &str, start: &str, limit: PageLimit) -> Result<Page, StoreError> {
         raw::scan(&self.db, prefix, start, limit)
     }
 }

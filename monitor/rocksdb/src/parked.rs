@@ -9,7 +9,7 @@ use std::path::PathBuf;
 
 use bytes::Bytes;
 use mon_store::Page;
-use mon_types::kv::{Key, StoreError};
+use mon_types::kv::{Key, PageLimit, StoreError};
 use mon_types::text;
 
 use crate::log_writer::{WalPosition, read_at};
@@ -110,30 +110,43 @@ impl Parked {
         found.map(|(.., place)| self.load(*place)).transpose()
     }
 
-    /// Merges the parked values into `below`, the same scan of the SST files.
+    /// Merges the parked values into a scan of the SST files. `below` scans those from a given key, with the same
+    /// limit.
     pub(crate) fn scan(
         &self,
         prefix: &str,
         start: &str,
-        limit: usize,
-        below: Page,
+        limit: PageLimit,
+        below: impl Fn(&str) -> Result<Page, StoreError>,
     ) -> Result<Page, StoreError> {
         let own = self.places[self.position(prefix, start)..].iter().take_while(|(own, ..)| own == prefix);
-        let own: Vec<_> =
-            own.take(limit).map(|(_, key, place)| (text::to_bytes(key).into_owned(), Err(*place))).collect();
-        if own.is_empty() {
-            return Ok(below);
+        let mut found: BTreeMap<_, _> = own
+            .take(limit.keys)
+            .map(|(_, key, place)| (text::to_bytes(key).into_owned(), Err(*place)))
+            .collect();
+        if found.is_empty() {
+            return below(start);
         }
-        let below = below.into_iter().map(|(key, value)| (text::to_bytes(&key).into_owned(), Ok(value)));
-        let mut found: BTreeMap<_, _> = below.collect();
-        found.extend(own);
-        found
-            .into_iter()
-            .take(limit)
-            .map(|(key, value)| {
-                Ok((text::from_bytes(&key).into_owned(), value.or_else(|place| self.load(place))?))
-            })
-            .collect()
+        let (mut left, mut next) = (limit, Some(start.to_owned()));
+        while let Some(from) = next.filter(|_| !left.is_reached()) {
+            let page = below(&from)?;
+            next = limit.next_start(&page);
+            for (key, value) in page {
+                // A parked value may be shorter than the one that it replaces.
+                let newest = found.entry(text::to_bytes(&key).into_owned()).or_insert(Ok(value));
+                left.charge(newest.as_ref().map_or(0, Bytes::len));
+            }
+        }
+        let (mut left, mut page) = (limit, Page::new());
+        for (key, value) in found {
+            if left.is_reached() {
+                break;
+            }
+            let value = value.or_else(|place| self.load(place))?;
+            left.charge(value.len());
+            page.push((text::from_bytes(&key).into_owned(), value));
+        }
+        Ok(page)
     }
 
     /// Returns the index of the first entry at or after the key.

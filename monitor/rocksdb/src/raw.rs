@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use mon_store::Page;
-use mon_types::kv::{Key, StoreError};
+use mon_types::kv::{Key, PageLimit, StoreError};
 use mon_types::text;
 use rocksdb::{DB, ErrorKind, ReadOptions};
 
@@ -25,7 +25,7 @@ pub(crate) fn read_with(
     }
 }
 
-pub(crate) fn scan(db: &DB, prefix: &str, start: &str, limit: usize) -> Result<Page, StoreError> {
+pub(crate) fn scan(db: &DB, prefix: &str, start: &str, limit: PageLimit) -> Result<Page, StoreError> {
     scan_with(db, ReadOptions::default(), prefix, start, limit)
 }
 
@@ -34,19 +34,20 @@ pub(crate) fn scan_with(
     mut options: ReadOptions,
     prefix: &str,
     start: &str,
-    limit: usize,
+    mut limit: PageLimit,
 ) -> Result<Page, StoreError> {
     let (first, key_offset) = (raw_key(prefix, start), text::to_bytes(prefix).len() + 1);
     options.set_iterate_upper_bound(after_prefix(prefix));
     let mut cursor = db.raw_iterator_opt(options);
     let mut found = Vec::new();
     cursor.seek(&first);
-    while found.len() < limit {
+    while !limit.is_reached() {
         let Some((raw, value)) = cursor.item() else { break };
         let key = text::from_bytes(&raw[key_offset..]);
         found.push((key.into(), Bytes::copy_from_slice(value)));
+        limit.charge(value.len());
         // A single step may skip any number of tombstones, so avoid the last one.
-        if found.len() < limit {
+        if !limit.is_reached() {
             cursor.next();
         }
     }
@@ -114,7 +115,7 @@ mod tests {
         let mut changes = mon_store::Changes::default();
         changes.apply(mon_types::kv::Op::Put { prefix: "p".into(), key: "a".into(), value: "2".into() });
         set_perf_stats(PerfStatsLevel::EnableCount);
-        let passed = [1, 2].map(|limit| {
+        let passed = [1, 2].map(PageLimit::from).map(|limit| {
             let mut counts = PerfContext::default();
             counts.reset();
             assert_eq!(changes.scan("p", "", limit, |from| scan(&db, "p", from, limit)).unwrap().len(), 1);

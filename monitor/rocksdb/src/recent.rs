@@ -3,7 +3,7 @@
 
 use bytes::Bytes;
 use mon_store::{Changes, Page};
-use mon_types::kv::StoreError;
+use mon_types::kv::{PageLimit, StoreError};
 
 use crate::batch;
 use crate::parked::Parked;
@@ -65,10 +65,10 @@ impl Recent {
         &mut self,
         prefix: &str,
         start: &str,
-        limit: usize,
+        limit: PageLimit,
         below: impl Fn(&str) -> Result<Page, StoreError>,
     ) -> Result<Page, StoreError> {
-        let below = |from: &str| self.parked.scan(prefix, from, limit, below(from)?);
+        let below = |from: &str| self.parked.scan(prefix, from, limit, &below);
         let frozen = self.frozen.sort();
         let page =
             self.newer.sort().scan(prefix, start, limit, |from| frozen.scan(prefix, from, limit, below))?;

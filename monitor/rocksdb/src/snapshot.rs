@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use mon_store::{Changes, Page};
-use mon_types::kv::{KvRead, Op, StoreError};
+use mon_types::kv::{KvRead, Op, PageLimit, StoreError};
 use rocksdb::{DB, ReadOptions};
 
 use crate::parked::Parked;
@@ -48,7 +48,7 @@ impl KvRead for DbSnapshot {
         raw::read_with(self.borrow_owner(), &self.read_options(), prefix, key)
     }
 
-    fn scan(&self, prefix: &str, start: &str, limit: usize) -> Result<Page, StoreError> {
+    fn scan_page(&self, prefix: &str, start: &str, limit: PageLimit) -> Result<Page, StoreError> {
         raw::scan_with(self.borrow_owner(), self.read_options(), prefix, start, limit)
     }
 }
@@ -76,7 +76,7 @@ impl KvRead for Snapshot<'_> {
         Ok(self.scan(prefix, key, 1)?.pop().filter(|(found, _)| found == key).map(|(_, value)| value))
     }
 
-    fn scan(&self, prefix: &str, start: &str, limit: usize) -> Result<Page, StoreError> {
+    fn scan_page(&self, prefix: &str, start: &str, limit: PageLimit) -> Result<Page, StoreError> {
         self.newer.scan(prefix, start, limit, |from| {
             let mut options = self.tables.read_options();
             options.fill_cache(false);

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use mon_store::{CompactionCallback, KvStore, Page};
-use mon_types::kv::{KvRead, Op, StoreError, Transaction};
+use mon_types::kv::{KvRead, Op, PageLimit, StoreError, Transaction};
 use rocksdb::DB;
 
 use crate::compaction::Compactor;
@@ -116,10 +116,10 @@ impl KvRead for RocksStore {
         }
     }
 
-    fn scan(&self, prefix: &str, start: &str, limit: usize) -> Result<Page, StoreError> {
+    fn scan_page(&self, prefix: &str, start: &str, limit: PageLimit) -> Result<Page, StoreError> {
         match &self.backend {
-            Backend::Moncluster { content, .. } => content.scan(prefix, start, limit),
-            Backend::RocksDb(wal) => wal.visible().scan(prefix, start, limit),
+            Backend::Moncluster { content, .. } => content.scan_page(prefix, start, limit),
+            Backend::RocksDb(wal) => wal.visible().scan_page(prefix, start, limit),
         }
     }
 }

@@ -5,12 +5,9 @@ use std::collections::BTreeMap;
 use std::ops::Bound::{Included, Unbounded};
 
 use bytes::Bytes;
-use mon_types::kv::{Key, Op, StoreError};
+use mon_types::kv::{Key, Op, Page, PageLimit, StoreError};
 
 use crate::order::{original, sortable};
-
-/// Keys with their values, in order.
-pub type Page = Vec<(String, Bytes)>;
 
 /// Changes on top of a store.
 #[derive(Debug, Default)]
@@ -62,29 +59,31 @@ impl Changes {
         &self,
         prefix: &str,
         start: &str,
-        limit: usize,
+        limit: PageLimit,
         below: impl Fn(&str) -> Result<Page, StoreError>,
     ) -> Result<Page, StoreError> {
         let Some(own) = self.0.get(prefix) else { return below(start) };
         let start = sortable(start.to_owned());
         let values = own.keys.range::<str, _>((Included(start.as_str()), Unbounded));
         let values = values.filter_map(|(key, value)| Some((key.to_string(), value.clone()?)));
-        let mut found: BTreeMap<String, Bytes> = values.take(limit).collect();
-        let (mut kept, mut next) = (0, Some(start));
-        while let Some(from) = next.filter(|_| kept < limit) {
+        let mut found: BTreeMap<String, Bytes> = limit.collect(values).into_iter().collect();
+        let (mut left, mut next) = (limit, Some(start));
+        while let Some(from) = next.filter(|_| !left.is_reached()) {
             let page = below(&original(Cow::from(own.end_of_range(&from).unwrap_or(&from))))?;
-            next = page.last().filter(|_| page.len() == limit).map(|(key, _)| sortable(format!("{key}\0")));
+            next = limit.next_start(&page).map(sortable);
             for (key, value) in page {
                 let key = sortable(key);
                 match own.find(&key) {
-                    None => drop(found.insert(key, value)),
-                    Some(Some(_)) => {}
-                    Some(None) => continue,
+                    None => {
+                        left.charge(value.len());
+                        found.insert(key, value);
+                    }
+                    Some(Some(newer)) => left.charge(newer.len()),
+                    Some(None) => {}
                 }
-                kept += 1;
             }
         }
-        Ok(found.into_iter().take(limit).map(|(key, value)| (original(key), value)).collect())
+        Ok(limit.collect(found.into_iter().map(|(key, value)| (original(key), value))))
     }
 }
 
@@ -138,8 +137,12 @@ pub(crate) mod tests {
                 let found = changes.find(prefix, key).map(Option::<&Bytes>::cloned);
                 assert_eq!(found.map_or_else(|| below.read(prefix, key), Ok), expected.read(prefix, key));
                 for limit in [0, 1, 2, 3, usize::MAX] {
-                    let page = changes.scan(prefix, key, limit, |from| below.scan(prefix, from, limit));
-                    assert_eq!(page, expected.scan(prefix, key, limit));
+                    for bytes in [1, 3, 9, usize::MAX] {
+                        let limit = PageLimit { keys: limit, bytes };
+                        let page =
+                            changes.scan(prefix, key, limit, |from| below.scan_page(prefix, from, limit));
+                        assert_eq!(page, expected.scan_page(prefix, key, limit));
+                    }
                 }
             }
             below.apply(&writes, true).unwrap();

@@ -1,7 +1,7 @@
 //! Conformance tests that every backend must pass.
 
 use bytes::Bytes;
-use mon_types::kv::{StoreError, Transaction};
+use mon_types::kv::{PageLimit, StoreError, Transaction};
 
 use crate::store::KvStore;
 
@@ -123,6 +123,8 @@ fn scans_are_ordered_and_bounded(store: &impl KvStore) {
     expect_keys(store, "p", "a0", 1, &["ab"]);
     expect_keys(store, "p", "d", 5, &[]);
     expect_keys(store, "p", "", 0, &[]);
+    let page = store.scan_page("p", "", PageLimit { keys: 5, bytes: 3 });
+    assert_eq!(page.map(|page| page.len()), Ok(3), "a page ends at its limit in bytes");
 }
 
 fn keys_sort_by_their_bytes(store: &impl KvStore) {

@@ -17,9 +17,10 @@ mod writer;
 
 pub mod conformance;
 
-pub use changes::{Changes, Page};
+pub use changes::Changes;
 pub use disk::{DiskLevel, DiskLimits, DiskSpace};
 pub use memory::MemoryStore;
+pub use mon_types::kv::Page;
 pub use store::{CompactionCallback, Digest, KvStore};
 pub use view::View;
 pub use writer::{Round, WriteFailed, Writer};

@@ -15,7 +15,7 @@ use std::ops::Bound;
 use std::sync::{PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
 use bytes::Bytes;
-use mon_types::kv::{KvRead, Op, StoreError, Transaction};
+use mon_types::kv::{KvRead, Op, Page, PageLimit, StoreError, Transaction};
 
 use crate::order::{original, sortable};
 use crate::store::KvStore;
@@ -183,12 +183,12 @@ impl KvRead for MemoryStore {
         Ok(self.read_state().content.get(prefix).and_then(|keys| keys.values.get(&*key)).cloned())
     }
 
-    fn scan(&self, prefix: &str, start: &str, limit: usize) -> Result<Vec<(String, Bytes)>, StoreError> {
+    fn scan_page(&self, prefix: &str, start: &str, limit: PageLimit) -> Result<Page, StoreError> {
         let state = self.read_state();
         let Some(keys) = state.content.get(prefix) else { return Ok(Vec::new()) };
         let start = sortable(Cow::from(start));
         let from = keys.values.range::<str, _>((Bound::Included(&*start), Bound::Unbounded));
-        Ok(from.take(limit).map(|(key, value)| (original(key.clone()), value.clone())).collect())
+        Ok(limit.collect(from.map(|(key, value)| (original(key.clone()), value.clone()))))
     }
 }
 

@@ -6,10 +6,10 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use foldhash::fast::FixedState;
-use mon_types::kv::{KvRead, Op, StoreError, Transaction};
+use mon_types::kv::{KvRead, Op, Page, PageLimit, StoreError, Transaction};
 use mon_types::text::to_bytes;
 
-use crate::changes::{Changes, Page};
+use crate::changes::Changes;
 
 /// A write, prepared for looking up keys.
 #[derive(Debug)]
@@ -72,13 +72,13 @@ impl Overlay {
         })
     }
 
-    /// [`KvRead::scan`] of `below` with the writes applied.
+    /// [`KvRead::scan_page`] of `below` with the writes applied.
     pub(crate) fn scan(
         &self,
         below: &dyn KvRead,
         prefix: &str,
         start: &str,
-        limit: usize,
+        limit: PageLimit,
     ) -> Result<Page, StoreError> {
         let mut changes = Changes::default();
         let ops = self.0.iter().flat_map(|layer| layer.write.ops());
@@ -91,7 +91,7 @@ impl Overlay {
             Op::Compact { .. } => false,
         };
         ops.filter(matters).for_each(|op| changes.apply(op.clone()));
-        let page = changes.scan(prefix, start, limit, |from| below.scan(prefix, from, limit))?;
+        let page = changes.scan(prefix, start, limit, |from| below.scan_page(prefix, from, limit))?;
         let own = |value: Bytes| if value.is_unique() { value } else { detached(&value) };
         Ok(page.into_iter().map(|(key, value)| (key, own(value))).collect())
     }

@@ -12,7 +12,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use mon_types::kv::{KvRead, StoreError, Transaction};
+use mon_types::kv::{KvRead, Page, PageLimit, StoreError, Transaction};
 
 use crate::cache::Cache;
 use crate::overlay::{Layer, Overlay, detached};
@@ -109,7 +109,7 @@ impl<S: KvRead> KvRead for View<S> {
         Ok(value)
     }
 
-    fn scan(&self, prefix: &str, start: &str, limit: usize) -> Result<Vec<(String, Bytes)>, StoreError> {
+    fn scan_page(&self, prefix: &str, start: &str, limit: PageLimit) -> Result<Page, StoreError> {
         self.overlay.scan(&*self.store, prefix, start, limit)
     }
 }

@@ -152,6 +152,7 @@ mod tests {
 
     use bytes::Bytes;
     use mon_types::kv::KvRead;
+    use mon_types::kv::{Page, PageLimit};
 
     use super::*;
     use crate::memory::MemoryStore;
@@ -179,8 +180,8 @@ mod tests {
         fn read(&self, prefix: &str, key: &str) -> Result<Option<Bytes>, StoreError> {
             self.inner.read(prefix, key)
         }
-        fn scan(&self, prefix: &str, start: &str, limit: usize) -> Result<Vec<(String, Bytes)>, StoreError> {
-            self.inner.scan(prefix, start, limit)
+        fn scan_page(&self, prefix: &str, start: &str, limit: PageLimit) -> Result<Page, StoreError> {
+            self.inner.scan_page(prefix, start, limit)
         }
     }
 

@@ -150,6 +150,55 @@ impl Transaction {
     }
 }
 
+/// Keys with their values, in order.
+pub type Page = Vec<(String, Bytes)>;
+
+/// Where a page ends: with this many keys, or with the value that reaches this many bytes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct PageLimit {
+    pub keys: usize,
+    pub bytes: usize,
+}
+
+impl PageLimit {
+    /// Returns whether no further key fits.
+    #[must_use]
+    pub fn is_reached(self) -> bool {
+        self.keys == 0 || self.bytes == 0
+    }
+
+    /// Subtracts one key with `bytes`.
+    pub fn charge(&mut self, bytes: usize) {
+        *self = Self { keys: self.keys.saturating_sub(1), bytes: self.bytes.saturating_sub(bytes) };
+    }
+
+    /// Returns where the scan continues after a page with this limit, or `None` at the end of the prefix.
+    #[must_use]
+    pub fn next_start(mut self, page: &Page) -> Option<String> {
+        page.iter().for_each(|(_, value)| self.charge(value.len()));
+        // The next possible key is the same one followed by a zero byte.
+        page.last().filter(|_| self.is_reached()).map(|(key, _)| format!("{key}\0"))
+    }
+
+    /// Collects a page, and takes no entry beyond it.
+    pub fn collect(mut self, mut entries: impl Iterator<Item = (String, Bytes)>) -> Page {
+        let mut page = Page::new();
+        while !self.is_reached()
+            && let Some((key, value)) = entries.next()
+        {
+            self.charge(value.len());
+            page.push((key, value));
+        }
+        page
+    }
+}
+
+impl From<usize> for PageLimit {
+    fn from(keys: usize) -> Self {
+        Self { keys, bytes: usize::MAX }
+    }
+}
+
 /// A read-only view of the store. Writes are visible once they are reported as persisted, and may be visible
 /// slightly earlier. The core therefore never infers from the view that its own write is complete.
 pub trait KvRead {
@@ -159,12 +208,20 @@ pub trait KvRead {
     /// Returns [`StoreError`] if the read fails. The process must then stop rather than guess.
     fn read(&self, prefix: &str, key: &str) -> Result<Option<Bytes>, StoreError>;
 
-    /// Returns up to `limit` keys of a prefix with their values, in the order of their bytes, starting at `start`
-    /// (inclusive).
+    /// Returns keys of a prefix with their values, in the order of their bytes, from `start` (inclusive) until the
+    /// limit is reached.
     ///
     /// # Errors
     /// See [`KvRead::read`].
-    fn scan(&self, prefix: &str, start: &str, limit: usize) -> Result<Vec<(String, Bytes)>, StoreError>;
+    fn scan_page(&self, prefix: &str, start: &str, limit: PageLimit) -> Result<Page, StoreError>;
+
+    /// Like [`KvRead::scan_page`], for up to `limit` keys whose values are known to be small.
+    ///
+    /// # Errors
+    /// See [`KvRead::read`].
+    fn scan(&self, prefix: &str, start: &str, limit: usize) -> Result<Page, StoreError> {
+        self.scan_page(prefix, start, limit.into())
+    }
 
     /// Reads a counter. Returns `None` if the key is absent.
     ///

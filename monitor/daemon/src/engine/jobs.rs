@@ -6,7 +6,7 @@ use bytes::Bytes;
 use mon_core::event::Event;
 use mon_core::job::{Job, JobClass};
 use mon_rocksdb::RocksStore;
-use mon_types::kv::{KvRead, StoreError};
+use mon_types::kv::{KvRead, Page, PageLimit, StoreError};
 use rayon::{ThreadPool, ThreadPoolBuilder};
 
 use crate::engine::queue::EventSender;
@@ -79,7 +79,7 @@ impl KvRead for JobStore {
         self.with(|store| store.read(prefix, key))
     }
 
-    fn scan(&self, prefix: &str, start: &str, limit: usize) -> Result<Vec<(String, Bytes)>, StoreError> {
-        self.with(|store| store.scan(prefix, start, limit))
+    fn scan_page(&self, prefix: &str, start: &str, limit: PageLimit) -> Result<Page, StoreError> {
+        self.with(|store| store.scan_page(prefix, start, limit))
     }
 }

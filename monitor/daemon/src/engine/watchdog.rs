@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use mon_core::event::Event;
-use mon_types::kv::{KvRead, StoreError};
+use mon_types::kv::{KvRead, Page, PageLimit, StoreError};
 use tracing::{error, info};
 
 use crate::engine::queue::EventSender;
@@ -138,8 +138,8 @@ impl KvRead for WatchedReads<'_> {
         self.0.read(prefix, key)
     }
 
-    fn scan(&self, prefix: &str, start: &str, limit: usize) -> Result<Vec<(String, Bytes)>, StoreError> {
+    fn scan_page(&self, prefix: &str, start: &str, limit: PageLimit) -> Result<Page, StoreError> {
         self.1.step();
-        self.0.scan(prefix, start, limit)
+        self.0.scan_page(prefix, start, limit)
     }
 }

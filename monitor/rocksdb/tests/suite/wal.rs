@@ -30,6 +30,8 @@ pub(crate) fn apply_and_compare(store: &RocksStore, model: &MemoryStore, writes:
         let key = format!("k{:03}", n * 13 % 150);
         assert_eq!(store.read("p", &key), model.read("p", &key), "write {n}");
         assert_eq!(store.scan("p", &key, 5), model.scan("p", &key, 5), "write {n}");
+        let limit = mon_types::kv::PageLimit { keys: 5, bytes: 1000 };
+        assert_eq!(store.scan_page("p", &key, limit), model.scan_page("p", &key, limit), "write {n}");
     }
 }
 
