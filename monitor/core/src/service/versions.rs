@@ -14,6 +14,8 @@ use crate::effect::Halt;
 pub(crate) const OWN_PREFIX: &str = "moncluster";
 pub(crate) const FIRST_COMMITTED: &str = "first_committed";
 pub(crate) const LAST_COMMITTED: &str = "last_committed";
+/// Maximum number of versions that one value trims: the default of `paxos_service_trim_max`.
+pub(crate) const TRIM_MAX: u64 = 500;
 
 /// The versions of a service that the store holds.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -50,8 +52,9 @@ impl Versions {
         next
     }
 
-    /// Erases the versions before `first`.
+    /// Erases the versions before `first`, but at most [`TRIM_MAX`].
     pub(crate) fn trim(self, prefix: &str, value: &mut Transaction, first: u64) {
+        let first = first.min(self.first.0 + TRIM_MAX);
         for version in self.first.0..first {
             value.erase(prefix, version.to_string());
         }

@@ -10,7 +10,7 @@ use mon_types::log::{LogCounters, LogEntry, LogIncremental, StoredLog};
 
 use super::{KEY_FULL_LATEST, Log};
 use crate::effect::Halt;
-use crate::service::versions::{FIRST_COMMITTED, LAST_COMMITTED};
+use crate::service::versions::{FIRST_COMMITTED, LAST_COMMITTED, TRIM_MAX};
 use crate::service::{Service, View};
 
 /// Adds a version with these entries to a value, and removes old versions.
@@ -45,7 +45,7 @@ pub(super) fn encode(
     if last.0 == 0 {
         value.put_u64(Log::NAME, FIRST_COMMITTED, next.0);
     } else if next.0 - first.0 > kept + FULL_INTERVAL && log.full > first {
-        let to = log.full.0.min(next.0 - kept);
+        let to = log.full.0.min(next.0 - kept).min(first.0 + TRIM_MAX);
         for version in first.0..to {
             value.erase(Log::NAME, version.to_string());
             value.erase(Log::NAME, format!("full_{version}"));
@@ -98,11 +98,15 @@ fn prune(
     keep: u64,
     value: &mut Transaction,
 ) -> BTreeMap<String, u64> {
-    let mut pruned_to = BTreeMap::new();
+    let (mut pruned_to, mut left) = (BTreeMap::new(), PRUNE_MAX);
     for (channel, (begin, end)) in
         channels.iter().filter(|(_, (begin, end))| end - begin > keep + PRUNE_BATCH)
     {
-        let first = (end - keep).min(begin + PRUNE_MAX);
+        if left == 0 {
+            break;
+        }
+        let first = (end - keep).min(begin + left);
+        left -= first - begin;
         let key = |number| LogCounters::entry_key(channel, number);
         // Keys are in the order of their numbers only while they have equally many digits.
         // And those of a channel `audit/1` would lie among those of `audit`.
@@ -128,6 +132,14 @@ mod tests {
     use mon_store::{KvStore, MemoryStore};
 
     use super::*;
+
+    #[test]
+    fn the_limit_of_pruning_applies_to_all_channels_together() {
+        let channels = (0..200).map(|number| (format!("a/{number}"), (0, 5000))).collect();
+        let mut value = Transaction::new();
+        assert_eq!(prune(&channels, 0, &mut value).values().sum::<u64>(), PRUNE_MAX);
+        assert_eq!(value.ops().len() as u64, PRUNE_MAX);
+    }
 
     #[test]
     fn pruning_keeps_up_with_full_values_and_leaves_the_newest_entries() {
