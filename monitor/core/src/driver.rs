@@ -59,6 +59,7 @@ impl DurabilityQueue {
     fn admit(&mut self, effect: Effect) -> Option<Effect> {
         let after = match &effect {
             Effect::Send { after, .. } | Effect::Reply { after, .. } => *after,
+            Effect::Compute(job) => job.after,
             _ => None,
         };
         match after {

@@ -17,6 +17,7 @@ use mon_types::kv_delta::StoredKvDelta;
 use mon_types::log::StoredLog;
 use mon_types::message::{DaemonProbe, Envelope};
 
+use crate::budget::Budget;
 pub use crate::command::reply::CommandReply;
 pub use crate::halt::Halt;
 pub use crate::ids::WriteId;
@@ -164,6 +165,8 @@ pub struct Effects {
     list: Vec<Effect>,
     last_write: WriteId,
     last_sync: WriteId,
+    /// The work since the effects were last drained, which ends a turn.
+    pub(crate) budget: Budget,
 }
 
 impl Effects {
@@ -215,7 +218,13 @@ impl Effects {
         self.list.push(Effect::Log(level, text.into()));
     }
 
+    /// Returns the effects of this turn so far.
+    pub(crate) fn pending(&self) -> &[Effect] {
+        &self.list
+    }
+
     pub fn drain(&mut self) -> std::vec::Drain<'_, Effect> {
+        self.budget = Budget::default();
         self.list.drain(..)
     }
 }

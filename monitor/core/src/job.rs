@@ -2,7 +2,7 @@
 //! arrives as `Event::Computed`.
 //!
 //! A job owns copies of the maps that it needs, and reads only store keys whose values never change. So only the
-//! timing of its result is an input.
+//! timing of its result is an input. The exception is a scan (`operations/scan.rs`), which may see later commits.
 
 use std::sync::Arc;
 
@@ -14,12 +14,15 @@ use mon_types::message::Message;
 
 use crate::command::reply::CommandReply;
 use crate::halt::Halt;
+use crate::ids::WriteId;
 
 /// A pure function with its arguments.
 #[derive(Clone)]
 pub struct Job {
     work: Arc<Work>,
     pub class: JobClass,
+    /// This write must be persisted first.
+    pub(crate) after: Option<WriteId>,
 }
 
 type Work = dyn Fn(&dyn KvRead) -> Computed + Send + Sync;
@@ -46,6 +49,19 @@ pub enum Computed {
     ValueRemainder(Result<Transaction, Halt>),
     /// The answers to the first queries for old OSD maps, in their order. `None` if the store lacked a map.
     OldMaps(Vec<Option<MapAnswer>>),
+    /// The reply to the admin socket command `sessions`.
+    Sessions(CommandReply),
+    /// The result of a read of many keys. `None` if the store could not be read.
+    Scanned(Option<Scanned>),
+}
+
+/// The result of a read of many keys.
+#[derive(Debug, Clone)]
+pub enum Scanned {
+    /// The reply to a command, in the requested format.
+    Reply(CommandReply),
+    /// The messages for a subscriber.
+    Update(Vec<Message>),
 }
 
 /// The answer to one query for old OSD maps.
@@ -58,15 +74,28 @@ pub struct MapAnswer {
 
 impl Job {
     pub(crate) fn new(work: impl Fn() -> Computed + Send + Sync + 'static) -> Self {
-        Self { work: Arc::new(move |_| work()), class: JobClass::Background }
+        Self { work: Arc::new(move |_| work()), class: JobClass::Background, after: None }
     }
 
     pub(crate) fn store_read(work: impl Fn(&dyn KvRead) -> Computed + Send + Sync + 'static) -> Self {
-        Self { work: Arc::new(work), class: JobClass::StoreRead }
+        Self { work: Arc::new(work), class: JobClass::StoreRead, after: None }
     }
 
     pub(crate) fn reply(work: impl Fn() -> CommandReply + Send + Sync + 'static) -> Self {
         Self::new(move || Computed::Reply(work()))
+    }
+
+    /// Adds a last step to a job that builds a reply.
+    pub(crate) fn map_reply(
+        self,
+        step: impl Fn(CommandReply) -> CommandReply + Send + Sync + 'static,
+    ) -> Self {
+        let first = self.work;
+        let work = move |store: &dyn KvRead| match first(store) {
+            Computed::Reply(reply) => Computed::Reply(step(reply)),
+            other => other,
+        };
+        Self { work: Arc::new(work), ..self }
     }
 
     pub(crate) fn value_remainder(

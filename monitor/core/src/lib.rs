@@ -8,6 +8,7 @@ pub mod effect;
 pub mod event;
 mod halt;
 mod ids;
+pub mod intake;
 pub mod job;
 pub mod mgr_client;
 pub mod quorum;
@@ -21,6 +22,7 @@ pub mod command;
 pub mod config;
 pub mod status;
 
+mod budget;
 pub mod bug;
 pub mod cx;
 pub mod driver;

@@ -28,6 +28,7 @@ mod held_replies;
 mod mgr_client;
 mod mgr_proxy;
 mod mon_status;
+mod notify;
 mod old_maps;
 mod op_history;
 mod operation;
@@ -42,6 +43,7 @@ mod quorum_timeout;
 mod read;
 mod reply;
 mod reply_cache;
+mod scan;
 mod scores;
 mod submit;
 mod subscribe;
@@ -68,7 +70,7 @@ use crate::bug::{self, Bug};
 use crate::command::table::Table;
 use crate::config::{Config, Identity, Settings};
 use crate::cx::Cx;
-use crate::effect::{Effect, Effects, Halt, Level};
+use crate::effect::{Effect, Effects, Halt, Level, ReplyTarget};
 use crate::event::{DiskUse, RequestId};
 use crate::now::Now;
 use crate::quorum::{ConsensusCommand, QuorumView, ScrubReport};
@@ -98,12 +100,20 @@ pub struct Operations {
     table: &'static Table,
     /// On the leader: writes that wait for the next value, in order. MDS and manager beacons precede all others.
     queue: VecDeque<Operation>,
+    /// On the leader: messages with log entries that are not in the queue yet, so that a burst delays no other write.
+    log_backlog: VecDeque<Operation>,
     batch_delay: batch_delay::BatchDelay,
     pacer: pacing::Pacer,
     daemon_watch: daemon_watch::DaemonWatch,
     failure_reports: failure_reports::FailureReports,
     /// The time at which lagging subscribers are sent their next OSD maps.
     next_backlog: Option<Duration>,
+    /// Set while work is left that did not fit into the budget of its turn.
+    resume_at: Option<Duration>,
+    outdated: notify::Outdated,
+    scans: scan::Scans,
+    /// The `sessions` commands that wait for a job, with their formats. It runs for the first.
+    session_listings: VecDeque<(ReplyTarget, Option<serde_json::Value>)>,
     old_maps: old_maps::OldMaps,
     in_flight: Option<propose::InFlight>,
     unproposed: Option<propose::Unproposed>,
@@ -122,7 +132,7 @@ pub struct Operations {
     log_position: LogPosition,
     /// Whether this monitor has left the quorum because its disk is hung.
     is_disk_hung: bool,
-    /// Operations that arrived without a quorum, and wait for one.
+    /// Operations that wait for a quorum, and after an election for a turn with budget left.
     waiting: VecDeque<Operation>,
     mgr: mgr_client::MgrClient,
     mgr_proxy: mgr_proxy::MgrProxy,
@@ -171,11 +181,16 @@ impl Operations {
             state,
             table: Table::for_release(identity.release),
             queue: VecDeque::new(),
+            log_backlog: VecDeque::new(),
             batch_delay: batch_delay::BatchDelay::default(),
             pacer: pacing::Pacer::default(),
             daemon_watch: daemon_watch::DaemonWatch::default(),
             failure_reports: failure_reports::FailureReports::default(),
             next_backlog: None,
+            resume_at: None,
+            outdated: notify::Outdated::default(),
+            scans: scan::Scans::default(),
+            session_listings: VecDeque::new(),
             old_maps: old_maps::OldMaps::default(),
             in_flight: None,
             unproposed: None,
@@ -322,9 +337,9 @@ impl Operations {
         if !self.uncertain.is_empty() || auth::needs_read(&self.state.live) {
             self.reads.check_uncertain();
         }
+        let (queued, waiting) = (std::mem::take(&mut self.queue), std::mem::take(&mut self.waiting));
         self.resume_forwarded(cx);
-        for operation in std::mem::take(&mut self.queue).into_iter().chain(std::mem::take(&mut self.waiting))
-        {
+        for operation in queued.into_iter().chain(waiting) {
             self.resubmit(cx, operation);
         }
         self.resend_failure_reports(cx);
@@ -356,6 +371,8 @@ impl Operations {
         for operation in self.reads.take_all() {
             self.waiting.push_back(operation);
         }
+        self.waiting.extend(self.scans.cancel());
+        self.queue.append(&mut self.log_backlog);
         self.queue.append(&mut self.pacer.held);
         // The peons that forwarded these send them again to the next leader.
         self.queue.retain(|operation| !matches!(operation.origin, Origin::Peer { .. }));
@@ -406,6 +423,7 @@ impl Operations {
             self.batch_delay.deadline(self.queue.len()),
             self.pacer.deadline(),
             self.next_backlog,
+            self.resume_at,
             self.mgr.deadline(),
         ]
         .into_iter()

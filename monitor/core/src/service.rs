@@ -29,6 +29,7 @@ pub(crate) mod mgr;
 pub(crate) mod mgrstat;
 pub(crate) mod monmap;
 pub(crate) mod osd;
+pub(crate) mod owned_view;
 pub(crate) mod request;
 pub(crate) mod session;
 mod state;

@@ -111,6 +111,16 @@ impl LogEntry {
     pub fn key(&self) -> LogEntryKey {
         LogEntryKey { rank: self.rank, stamp: self.stamp, seq: self.seq }
     }
+
+    /// Returns the approximate size of the encoding.
+    #[must_use]
+    pub fn size_bytes(&self) -> usize {
+        Self::SIZE_MIN
+            + self.name.id.len()
+            + 36 * self.addrs.0.len()
+            + self.message.len()
+            + self.channel.len()
+    }
 }
 
 impl LogIncremental {

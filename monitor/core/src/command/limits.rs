@@ -8,6 +8,8 @@ pub(crate) const NAME_BYTES_MAX: usize = 4096;
 /// Maximum size of a command's JSON in bytes, without a config-key value. The largest other arguments are an
 /// option's value and an entity's caps, with 1 MiB.
 const COMMAND_BYTES_MAX: usize = 8 << 20;
+/// Maximum number of values in a command. The longest lists name every OSD.
+const COMMAND_VALUES_MAX: usize = 50_000;
 /// JSON needs at most this many bytes for one byte of UTF-8: `\u0001`.
 const JSON_BYTES_PER_BYTE_MAX: usize = 6;
 /// Maximum size of an error message in bytes, and of a rejected command that its reply repeats.
@@ -33,9 +35,29 @@ pub(crate) fn command_bytes(parts: &[String]) -> usize {
 }
 
 /// Rejects a command that is too large to be parsed: the core serves nothing else meanwhile.
-pub(crate) fn check_command_size(parts: &[String], kv_value_bytes_max: usize) -> Result<(), TooLong> {
+pub(crate) fn check_command_size(parts: &[String], kv_value_bytes_max: usize) -> Result<(), String> {
     let max = kv_value_bytes_max.saturating_mul(JSON_BYTES_PER_BYTE_MAX).saturating_add(COMMAND_BYTES_MAX);
-    check_length("command", command_bytes(parts), max)
+    let bytes = command_bytes(parts);
+    check_length("command", bytes, max).map_err(|error| error.to_string())?;
+    if bytes > COMMAND_VALUES_MAX && count_values(parts) > COMMAND_VALUES_MAX {
+        return Err(format!("the command has over {COMMAND_VALUES_MAX} values: split it"));
+    }
+    Ok(())
+}
+
+/// Counts the values in JSON without parsing it.
+fn count_values(parts: &[String]) -> usize {
+    let (mut count, mut is_quoted, mut is_escaped) = (0, false, false);
+    for byte in parts.iter().flat_map(|part| part.bytes()) {
+        match byte {
+            _ if is_escaped => is_escaped = false,
+            b'\\' => is_escaped = true,
+            b'"' => is_quoted = !is_quoted,
+            b',' | b'[' | b'{' if !is_quoted => count += 1,
+            _ => {}
+        }
+    }
+    count
 }
 
 /// Omits the middle of an error message that quotes a huge argument. The reason is before or after the argument.

@@ -57,13 +57,17 @@ pub struct Settings {
     pub osdmap_inline_entries_max: usize,
     /// Number of consecutive OSD map epochs before changes are paced. Default 12.
     pub osdmap_burst: u32,
+    /// Time for each OSD that is up by which the first epoch for peering PGs waits for more requests; 0 turns that
+    /// pacing off. Default 3 ms.
+    pub peering_wait: Duration,
     /// Minimum bytes of recent write results to keep, so that a resent write is not executed again; up to twice as
     /// many are kept. Clients resend within seconds, and a result takes about 80 bytes. Default 16 MiB.
     pub results_kept_bytes: u64,
     /// Minimum number of results in one Paxos value for them to be packed under one key. Fewer results get
     /// individual keys, which are faster to look up. Default 8.
     pub results_packed_min: usize,
-    /// Bytes of input after which a Paxos value takes no further operation. Default 4 MiB.
+    /// Work after which a Paxos value takes no further operation: bytes of input, and more for what takes long to
+    /// prepare (`budget.rs`). Default 4 MiB.
     pub value_bytes_max: usize,
     /// Maximum size of a config-key value in bytes. Default 65536 (`mon_config_key_max_entry_size`).
     pub kv_value_bytes_max: usize,
@@ -163,6 +167,7 @@ impl Default for Settings {
             value_operations_max: 1024,
             osdmap_inline_entries_max: 100,
             osdmap_burst: 12,
+            peering_wait: Duration::from_millis(3),
             results_kept_bytes: 16 << 20,
             results_packed_min: 8,
             value_bytes_max: 4 << 20,

@@ -132,6 +132,7 @@ impl Operations {
         envelope: Envelope,
         parsed: Option<Box<Parsed>>,
     ) -> Result<(), Halt> {
+        self.update_session(cx, session)?;
         let Some(found) = self.state.sessions.find(session) else { return Ok(()) };
         if found.requester.id_origin == IdOrigin::NewToLegacy && self.must_reconnect(cx, &envelope.message) {
             self.close_session(cx, session);

@@ -73,7 +73,10 @@ impl Operations {
     fn is_releasable(&self, reply: &HeldReply) -> bool {
         // Without a quorum, subscribers get no updates.
         let lacks_update = || match reply.operation.origin {
-            Origin::Client(session) => !self.may_serve_maps() && self.has_unsent_update(session),
+            Origin::Client(session) => {
+                self.is_update_postponed(session)
+                    || (!self.may_serve_maps() && self.has_unsent_update(session))
+            }
             Origin::Peer { .. } | Origin::Admin(_) => false,
         };
         (reply.version <= self.log_position.applied && !lacks_update()) || bug::is_on(Bug::ReplyBeforeUpdate)

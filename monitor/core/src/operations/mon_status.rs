@@ -88,30 +88,35 @@ pub(super) fn mon_status(identity: &Identity, map: &MonMap, state: &State<'_>) -
     out.into()
 }
 
-/// Returns the output of `sessions`: the client sessions of this monitor.
-pub(super) fn sessions(sessions: &Sessions, by: Release) -> Value {
-    let list = sessions.iter().map(|(_, session)| {
-        let requester = &session.requester;
-        let features = requester.features;
-        let shown = requester.addrs.0.first().copied().unwrap_or_default();
-        let socket = EntityAddr { socket: requester.socket, ..shown };
-        json!({
-            "name": requester.instance().to_string(),
-            "entity_name": requester.entity.to_string(),
-            "addrs": render::addrvec(&requester.addrs),
-            "socket_addr": render::addr(&socket),
-            "con_type": requester.con_type.as_str(),
-            "con_features": features,
-            "con_features_hex": format!("{features:x}"),
-            "con_features_release": Features(features).release_shown(by).name(),
-            "open": true,
-            "caps": { "text": requester.caps.text() },
-            "authenticated": true,
-            "global_id": requester.global_id,
-            "global_id_status": requester.id_origin.as_str(),
-            "osd_epoch": session.osdmap_sent.0,
-            "remote_host": session.hostname,
-        })
-    });
-    list.collect()
+/// Copies the client sessions of this monitor, and returns a function that builds the output of `sessions`.
+pub(super) fn sessions(sessions: &Sessions, by: Release) -> impl Fn() -> Value + use<> {
+    let copies = sessions.iter().map(|(_, it)| (it.requester.clone(), it.osdmap_sent, it.hostname.clone()));
+    let copies: Vec<_> = copies.collect();
+    move || {
+        copies
+            .iter()
+            .map(|(requester, osdmap_sent, hostname)| {
+                let features = requester.features;
+                let shown = requester.addrs.0.first().copied().unwrap_or_default();
+                let socket = EntityAddr { socket: requester.socket, ..shown };
+                json!({
+                    "name": requester.instance().to_string(),
+                    "entity_name": requester.entity.to_string(),
+                    "addrs": render::addrvec(&requester.addrs),
+                    "socket_addr": render::addr(&socket),
+                    "con_type": requester.con_type.as_str(),
+                    "con_features": features,
+                    "con_features_hex": format!("{features:x}"),
+                    "con_features_release": Features(features).release_shown(by).name(),
+                    "open": true,
+                    "caps": { "text": requester.caps.text() },
+                    "authenticated": true,
+                    "global_id": requester.global_id,
+                    "global_id_status": requester.id_origin.as_str(),
+                    "osd_epoch": osdmap_sent.0,
+                    "remote_host": hostname,
+                })
+            })
+            .collect()
+    }
 }

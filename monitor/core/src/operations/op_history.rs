@@ -132,7 +132,10 @@ impl From<Release> for DumpFormat {
     }
 }
 
-/// Returns the output of `ops`: the operations that are not answered yet.
+/// Maximum number of operations that `ops` lists, because administrators run it when the monitor is overloaded.
+const LISTED_MAX: usize = 2000;
+
+/// Returns the output of `ops`: the number of operations that are not answered yet, and the oldest of them.
 pub(super) fn in_flight<'a>(
     now: Now,
     form: DumpFormat,
@@ -141,14 +144,15 @@ pub(super) fn in_flight<'a>(
     let mut waiting: Vec<&Operation> = waiting.collect();
     waiting.sort_by_key(|operation| operation.arrived);
     let list: Vec<Value> = waiting
-        .into_iter()
+        .iter()
+        .take(LISTED_MAX)
         .enumerate()
         .map(|(number, operation)| {
             let shown = OpSummary::of(now, operation);
             shown.json(now.mono.saturating_sub(operation.arrived), number as u64, form, false)
         })
         .collect();
-    json!({ "num_ops": list.len(), "ops": list })
+    json!({ "num_ops": waiting.len(), "ops": list })
 }
 
 impl CompletedOp {

@@ -4,11 +4,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use mon_types::addr::AddrVec;
-use mon_types::encode::Encode;
 use mon_types::message::Message;
 
 use super::pending_bytes::Reservation;
-use crate::command::limits::command_bytes;
+use crate::budget::message_bytes;
 use crate::event::{RequestId, SessionId};
 use crate::service::request::{Call, Requester};
 
@@ -69,16 +68,15 @@ impl Operation {
 
     /// Returns the size of the input in bytes.
     pub(super) fn size_bytes(&self) -> usize {
-        match &self.message {
-            Message::MonCommand(command) => command.input.len() + command_bytes(&command.cmd),
-            Message::Log(log) => log.entries.iter().map(|entry| entry.message.len()).sum(),
-            Message::MonMgrReport(report) => report.digest.len() + report.service_map.len(),
-            Message::Subscribe(subscribe) => {
-                subscribe.hostname.len()
-                    + subscribe.what.keys().map(|name| name.len() + ITEM_BYTES).sum::<usize>()
-            }
-            Message::MgrBeacon(beacon) => beacon.to_bytes().len(),
+        let items = match &self.message {
+            Message::Subscribe(subscribe) => subscribe.what.len(),
             _ => 0,
-        }
+        };
+        message_bytes(&self.message) + items * ITEM_BYTES
+    }
+
+    /// Returns the approximate memory in bytes of a submitted operation.
+    pub(super) fn reserved_bytes(&self) -> usize {
+        self.reservation.as_ref().map_or(0, |reservation| reservation.bytes)
     }
 }

@@ -80,7 +80,7 @@ impl Operations {
     /// Rejects a huge command with EFBIG, as ceph-mon does for a huge config-key value.
     pub(super) fn check_command_size(&self, parts: &[String]) -> Result<(), CommandReply> {
         limits::check_command_size(parts, self.state.settings.kv_value_bytes_max)
-            .map_err(|error| CommandReply::refused(Errno::EFBIG, error.to_string()))
+            .map_err(|text| CommandReply::refused(Errno::EFBIG, text))
     }
 
     fn validate_command(

@@ -11,7 +11,7 @@ pub(super) struct PendingBytes(Arc<AtomicUsize>);
 #[derive(Debug)]
 pub(super) struct Reservation {
     total: PendingBytes,
-    bytes: usize,
+    pub(super) bytes: usize,
 }
 
 impl PendingBytes {

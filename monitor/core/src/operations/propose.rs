@@ -1,11 +1,13 @@
 //! Group commit on the leader: all queued writes are batched into one Paxos value.
 
+use mon_osdmap::PoolId;
 use mon_types::kv::Transaction;
 use mon_types::message::Message;
 
 use super::Operations;
 use super::operation::{Operation, Origin};
 use super::reply_cache::ReplyCache;
+use crate::budget::{ITEM_WORK, TURN_WORK, Task};
 use crate::bug::{self, Bug};
 use crate::cx::Cx;
 use crate::effect::{CommandReply, Effect, Halt};
@@ -59,7 +61,7 @@ impl Operations {
         }
         // The next value would reuse the sequence number of a lost one, which would then look committed.
         let has_uncertain = self.uncertain.iter().any(|lost| !lost.waiters.is_empty());
-        let nothing_waits = self.queue.is_empty() && !self.state.upkeep_due;
+        let nothing_waits = self.queue.is_empty() && self.log_backlog.is_empty() && !self.state.upkeep_due;
         if !self.is_leader()
             || self.in_flight.is_some()
             || self.unproposed.is_some()
@@ -71,6 +73,7 @@ impl Operations {
         let mut value = Transaction::new();
         self.highest_tids.enforce_limit();
         let mut cache = ReplyCache::open(cx.store, self.state.settings.results_kept_bytes)?;
+        self.queue_log_backlog();
         let waiters = self.prepare_queue(cx, &mut cache)?;
         self.charge_epoch(cx.now.mono);
         if self.state.upkeep_due {
@@ -82,6 +85,11 @@ impl Operations {
         if value.is_empty() && rest.is_none() {
             for (operation, answer) in waiters {
                 self.reply_without_commit(cx, operation, answer);
+            }
+            if (!self.queue.is_empty() && !self.can_prepare(cx))
+                || (self.queue.is_empty() && !self.log_backlog.is_empty())
+            {
+                self.resume_at = Some(cx.now.mono);
             }
             return Ok(None);
         }
@@ -136,18 +144,18 @@ impl Operations {
         cx: &mut Cx<'_>,
         cache: &mut ReplyCache,
     ) -> Result<Vec<(Operation, Answer)>, Halt> {
-        let (operations_max, bytes_max) =
-            (self.state.settings.value_operations_max, self.state.settings.value_bytes_max);
+        let operations_max = self.state.settings.value_operations_max;
         let mut waiters: Vec<(Operation, Answer)> = Vec::with_capacity(self.queue.len().min(operations_max));
-        let (mut bytes, mut work, mut pg_reports) = (0, 0.0, 0);
+        let mut pg_reports = 0;
         while waiters.len() - pg_reports + pg_reports / PG_REPORTS_PER_OPERATION < operations_max
-            && bytes < bytes_max
-            && work < 1.0
+            && self.can_prepare(cx)
         {
             let Some(operation) = self.queue.pop_front() else { break };
             if !self.has_waiting_requester(&operation) {
                 continue;
             }
+            let work = self.write_work(&operation, cx.out.budget.spent(Task::Prepare));
+            cx.out.budget.charge(Task::Prepare, work);
             let id = self.command_id(&operation);
             if let Some(mut reply) = cache.find(cx.store, &mut self.highest_tids, &id)? {
                 if let Some(call) = &operation.call {
@@ -173,11 +181,6 @@ impl Operations {
                 self.queue.push_front(operation);
                 break;
             }
-            bytes += operation.size_bytes();
-            work += operation
-                .call
-                .as_ref()
-                .map_or(0.0, |call| osd::command_round_cost(self.osdmap(), call.name()));
             self.audit(cx, &operation, matches!(prepared, Prepared::Changed(_)));
             let is_kept = cache.record(id, &prepared, |reply| match &operation.call {
                 Some(call) => auth::redact_keys(&self.state.round(cx), call, reply),
@@ -197,6 +200,46 @@ impl Operations {
             }
         }
         Ok(waiters)
+    }
+
+    /// Queues log entries for half a value, unless earlier ones are still queued.
+    fn queue_log_backlog(&mut self) {
+        if self.log_backlog.is_empty() || self.queue.iter().any(|it| matches!(it.message, Message::Log(_))) {
+            return;
+        }
+        let mut work = 0;
+        while let Some(operation) = self.log_backlog.pop_front_if(|_| work < TURN_WORK / 2) {
+            work += self.write_work(&operation, 0);
+            self.queue.push_back(operation);
+        }
+    }
+
+    fn can_prepare(&self, cx: &Cx<'_>) -> bool {
+        cx.out.budget.spent(Task::Prepare) < self.state.settings.value_bytes_max
+    }
+
+    /// Estimates the work of preparing and committing a write, in a round that has `spent` so far.
+    fn write_work(&self, operation: &Operation, spent: usize) -> usize {
+        let (map, bytes) = (self.osdmap(), operation.reserved_bytes());
+        match (&operation.call, &operation.message) {
+            (Some(call), _) if call.command.is_frequent => ITEM_WORK + bytes,
+            (Some(_), _) if self.state.is_rollback_costly() => TURN_WORK / 4 + 8 * bytes,
+            // The command may parse its input, and copies the round for its rollback.
+            (Some(call), _) => ITEM_WORK + 8 * bytes + osd::command_work(map, call.name()) + spent / 512,
+            (None, Message::OsdPgCreated(_)) => bytes,
+            (None, Message::Log(log)) => (1 + log.entries.len()) * ITEM_WORK + bytes,
+            (None, Message::OsdPgTemp(request)) => (1 + request.pg_temp.len()) * ITEM_WORK + bytes,
+            // These visit the other reporters, and the OSDs that the round has marked down.
+            (None, Message::OsdFailure(_) | Message::OsdMarkMeDown(_)) => 8 * ITEM_WORK + bytes,
+            // It copies the service map, even if it has none.
+            (None, Message::MonMgrReport(_)) => TURN_WORK / 4 + 2 * bytes,
+            // It copies the pool.
+            (None, Message::PoolOp(request)) => {
+                let snaps = map.pool(PoolId(request.pool.into())).map_or(0, |pool| pool.snaps.len());
+                4 * ITEM_WORK + bytes + 32 * snaps + map.osds.len()
+            }
+            (None, _) => 2 * bytes + ITEM_WORK,
+        }
     }
 
     /// Replies after a confirmed read, because no commit shows that this monitor still leads.
@@ -222,7 +265,7 @@ impl Operations {
         }
         match call.command.run {
             Run::Write(run) => self.state.prepare_command(cx, run, call),
-            Run::Read(_) | Run::LongRead(_) | Run::Constant(_) | Run::Consensus(..) => {
+            Run::Read(_) | Run::LongRead(_) | Run::Scan(_) | Run::Constant(_) | Run::Consensus(..) => {
                 Err(Halt::Invariant(format!("'{}' is not a write, but was queued as one", call.name())))
             }
         }

@@ -2,10 +2,13 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
+use mon_types::message::Message;
+
 use super::Operations;
 use super::operation::Operation;
+use crate::budget::{ITEM_WORK, MeteredStore, TURN_WORK, Task, message_bytes};
 use crate::cx::Cx;
-use crate::effect::Halt;
+use crate::effect::{Effect, Halt};
 use crate::quorum::ReadId;
 use crate::service::auth;
 use crate::service::request::Answer;
@@ -15,6 +18,8 @@ use crate::service::request::Answer;
 pub(super) struct Reads {
     unrequested: Vec<Waiting>,
     requested: BTreeMap<ReadId, Vec<Waiting>>,
+    /// Confirmed reads that wait for a turn with budget left.
+    confirmed: VecDeque<Waiting>,
     /// The read whose reply a job is computing. Only one runs at a time, as each may take many megabytes.
     pub(super) computing: Option<Operation>,
     /// Confirmed reads that wait for the running job.
@@ -48,14 +53,19 @@ impl Reads {
 
     pub(super) fn count(&self) -> usize {
         self.unrequested.len()
+            + self.confirmed.len()
             + self.long.len()
             + self.osdmaps.len()
             + self.requested.values().map(Vec::len).sum::<usize>()
     }
 
     pub(super) fn operations(&self) -> impl Iterator<Item = &Operation> {
-        let unconfirmed =
-            self.requested.values().flatten().chain(&self.unrequested).filter_map(|waiting| match waiting {
+        let unconfirmed = self
+            .confirmed
+            .iter()
+            .chain(self.requested.values().flatten())
+            .chain(&self.unrequested)
+            .filter_map(|waiting| match waiting {
                 Waiting::Query(operation) | Waiting::Answered(operation, _) => Some(&**operation),
                 Waiting::Uncertain => None,
             });
@@ -65,7 +75,9 @@ impl Reads {
     /// Removes all operations that have not read the state yet, to be submitted again.
     pub(super) fn take_all(&mut self) -> Vec<Operation> {
         let requested = std::mem::take(&mut self.requested).into_values().flatten();
-        requested
+        std::mem::take(&mut self.confirmed)
+            .into_iter()
+            .chain(requested)
             .chain(std::mem::take(&mut self.unrequested))
             .filter_map(|waiting| match waiting {
                 Waiting::Query(operation) | Waiting::Answered(operation, _) => Some(*operation),
@@ -101,16 +113,56 @@ impl Operations {
         let later = self.reads.requested.split_off(&ReadId(id.0 + 1));
         let ready = std::mem::replace(&mut self.reads.requested, later);
         auth::read_confirmed(&mut self.state.local_context(cx));
-        for waiting in ready.into_values().flatten() {
+        self.reads.confirmed.extend(ready.into_values().flatten());
+        self.serve_reads(cx)
+    }
+
+    /// Serves confirmed reads in order, as far as the budget of the turn allows.
+    pub(super) fn serve_reads(&mut self, cx: &mut Cx<'_>) -> Result<(), Halt> {
+        while let Some(waiting) = self.reads.confirmed.pop_front_if(|_| !cx.out.budget.is_spent(Task::Read)) {
+            let (store, before) = (MeteredStore::new(cx.store), cx.out.pending().len());
+            let cx = &mut Cx { now: cx.now, store: &store, out: cx.out };
+            let mut work = ITEM_WORK;
             match waiting {
                 Waiting::Query(operation) => {
+                    work += self.read_work(&operation);
                     self.audit_read(cx, &operation);
                     self.query(cx, *operation)?;
                 }
                 Waiting::Answered(operation, answer) => self.deliver(cx, &operation, answer),
                 Waiting::Uncertain => self.resolve_uncertain(cx)?,
             }
+            let output: usize = cx.out.pending()[before..].iter().map(reply_bytes).sum();
+            cx.out.budget.charge(Task::Read, work + store.work() + 8 * output);
+        }
+        if !self.reads.confirmed.is_empty() {
+            self.resume_at = Some(cx.now.mono);
         }
         Ok(())
+    }
+
+    /// Estimates the work of a read, besides that for its keys and its output.
+    fn read_work(&self, operation: &Operation) -> usize {
+        let maps = &self.state.maps;
+        let work = match (&operation.call, &operation.message) {
+            // Most commands summarize a map, with far more work than output.
+            (Some(call), _) if !call.name().starts_with("config-key") => {
+                let services = maps.mgrstat.stat.service_map.services.values();
+                let gateways: usize = services.map(|service| service.daemons.len()).sum();
+                32 * (ITEM_WORK + maps.osd.map.osds.len() + 4 * gateways)
+            }
+            // The store keeps these keys next to the OSD maps, and may have to load a block with one.
+            (None, Message::GetPurgedSnaps(_)) => TURN_WORK / 32,
+            _ => 0,
+        };
+        work + operation.reserved_bytes()
+    }
+}
+
+fn reply_bytes(effect: &Effect) -> usize {
+    match effect {
+        Effect::Reply { message, .. } | Effect::Send { message, .. } => message_bytes(&message.message),
+        Effect::AdminReply { reply, .. } => reply.output.len(),
+        _ => 0,
     }
 }

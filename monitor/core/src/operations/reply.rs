@@ -49,6 +49,7 @@ impl Operations {
                 self.deliver(cx, &operation, Answer::Command(reply));
                 Ok(())
             }
+            Run::Scan(run) => self.scan_command(cx, operation, run),
             Run::LongRead(_) if self.reads.computing.is_some() => {
                 self.reads.long.push_back(operation);
                 Ok(())
@@ -56,7 +57,8 @@ impl Operations {
             Run::LongRead(run) => {
                 match rejection_to_reply(run(&self.state.read(cx), call).map(Ok), Err)? {
                     Ok(job) => {
-                        cx.out.push(Effect::Compute(job));
+                        let call = call.clone();
+                        cx.out.push(Effect::Compute(job.map_reply(move |reply| call.formatted(reply))));
                         self.reads.computing = Some(operation);
                     }
                     Err(rejection) => self.deliver(cx, &operation, Answer::Command(rejection)),
@@ -79,9 +81,11 @@ impl Operations {
             Computed::PgIndex(groups) => osd::install_index(&mut self.state.live, groups),
             Computed::ValueRemainder(rest) => self.complete_value(rest?),
             Computed::OldMaps(answers) => self.send_old_maps(cx, answers)?,
+            Computed::Sessions(reply) => self.send_sessions(cx, reply),
+            Computed::Scanned(result) => self.finish_scan(cx, result)?,
             Computed::Reply(reply) => {
                 if let Some(operation) = self.reads.computing.take() {
-                    self.deliver(cx, &operation, Answer::Command(reply));
+                    self.deliver_formatted(cx, operation, reply);
                 }
             }
         }

@@ -5,6 +5,7 @@ use mon_types::message::Message;
 use super::Operations;
 use super::operation::{Operation, Origin};
 use super::parse_and_authorize::Disposition;
+use crate::budget::{ITEM_WORK, Task};
 use crate::bug::{self, Bug};
 use crate::command::parsed::Parsed;
 use crate::cx::Cx;
@@ -40,7 +41,9 @@ impl Operations {
     pub(super) fn submit(&mut self, cx: &mut Cx<'_>, mut operation: Operation) {
         let settings = &self.state.settings;
         let waiting = self.queue.len()
+            + self.log_backlog.len()
             + self.pacer.held.len()
+            + self.scans.count()
             + self.waiting.len()
             + self.forwarded.len()
             + self.held_replies.len()
@@ -65,17 +68,43 @@ impl Operations {
             operation.reservation =
                 Some(self.pending_bytes.reserve(OPERATION_BYTES + operation.size_bytes()));
         }
-        let Some(quorum) = &self.state.quorum else {
+        if self.state.quorum.is_none() {
             self.trace_command(cx, &operation, || "waits for a quorum");
             self.waiting.push_back(operation);
-            return;
-        };
-        match (is_read_only(&operation), quorum.is_leader) {
+        } else if self.waiting.is_empty() && !cx.out.budget.is_spent(Task::Submit) {
+            self.dispatch(cx, operation);
+        } else {
+            self.waiting.push_back(operation);
+            self.resume_at = Some(cx.now.mono);
+        }
+    }
+
+    /// Continues with the operations that a new quorum could not take in one turn.
+    pub(super) fn submit_waiting(&mut self, cx: &mut Cx<'_>) {
+        while self.state.quorum.is_some()
+            && let Some(operation) = self.waiting.pop_front()
+        {
+            if self.has_waiting_requester(&operation) {
+                self.dispatch(cx, operation);
+            }
+            if cx.out.budget.is_spent(Task::Submit) {
+                self.resume_at = Some(cx.now.mono);
+                return;
+            }
+        }
+    }
+
+    fn dispatch(&mut self, cx: &mut Cx<'_>, operation: Operation) {
+        cx.out.budget.charge(Task::Submit, ITEM_WORK + operation.reserved_bytes());
+        match (is_read_only(&operation), self.is_leader()) {
             (true, false) if operation.call.as_ref().is_some_and(|call| call.command.needs_leader) => {
                 self.forward(cx, operation);
             }
             (true, _) if bug::is_on(Bug::ReadUnconfirmed) => drop(self.query(cx, operation)),
             (true, _) => self.reads.query(operation),
+            (false, true) if matches!(operation.message, Message::Log(_)) => {
+                self.log_backlog.push_back(operation)
+            }
             (false, true) => self.enqueue(cx.now.mono, operation),
             (false, false) => self.forward(cx, operation),
         }

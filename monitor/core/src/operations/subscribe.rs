@@ -13,13 +13,14 @@ use mon_types::release::Release;
 
 use super::client::osd_of;
 use super::{Operations, digest};
+use crate::budget::{ITEM_WORK, Task, message_bytes};
 use crate::bug::{self, Bug};
 use crate::cx::Cx;
 use crate::effect::Halt;
 use crate::event::SessionId;
 use crate::service::request::Requester;
 use crate::service::session::{Session, Subscription};
-use crate::service::{Service, fs, osd, topic};
+use crate::service::{Service, fs, kv, osd, topic};
 
 /// Seconds after which old clients subscribe again (`mon_subscribe_interval`).
 const INTERVAL_SECS: u32 = 86_400;
@@ -111,31 +112,6 @@ impl Operations {
         Ok(())
     }
 
-    /// Sends updates to the subscribers of the services that have changed.
-    pub(super) fn notify_subscribers(
-        &mut self,
-        cx: &mut Cx<'_>,
-        has_changed: impl Fn(&str) -> bool,
-    ) -> Result<(), Halt> {
-        let is_due = |name: &str, wanted: &Subscription| {
-            topic(name).is_some_and(|(service, topic)| {
-                has_changed(service)
-                    && (topic.versions)(&self.state.maps)
-                        .is_some_and(|available| wanted.next <= available.last)
-            })
-        };
-        let sessions = self.state.sessions.subscribers(&has_changed);
-        let all = sessions.flat_map(|(id, session)| session.subscriptions.iter().map(move |sub| (id, sub)));
-        let due: Vec<(SessionId, String)> = all
-            .filter(|(_, (name, wanted))| is_due(name, wanted))
-            .map(|(id, (name, _))| (id, name.clone()))
-            .collect();
-        for (id, name) in due {
-            self.update_subscriber(cx, id, &name)?;
-        }
-        Ok(())
-    }
-
     /// Returns whether a session has subscribed to a version that it has not been sent yet.
     pub(super) fn has_unsent_update(&self, id: SessionId) -> bool {
         let mut subscriptions = self.state.sessions.find(id).into_iter().flat_map(|it| &it.subscriptions);
@@ -145,11 +121,17 @@ impl Operations {
         })
     }
 
-    /// Continues with subscribers that lacked more OSD maps than one batch holds.
+    /// Continues with the work that did not fit into earlier turns, and with subscribers that lacked more OSD maps
+    /// than one batch holds.
     ///
     /// # Errors
     /// If the store is damaged.
     pub fn send_backlogs(&mut self, cx: &mut Cx<'_>) -> Result<(), Halt> {
+        if self.resume_at.take().is_some() {
+            self.submit_waiting(cx);
+            self.serve_reads(cx)?;
+            self.update_outdated(cx)?;
+        }
         match self.next_backlog.take_if(|at| *at <= cx.now.mono) {
             Some(_) => self.notify_subscribers(cx, |service| service == osd::Osd::NAME),
             None => Ok(()),
@@ -209,6 +191,8 @@ impl Operations {
         {
             self.old_maps.enqueue_subscriber(id);
             self.read_old_maps(cx);
+        } else if kv::needs_all_keys(read.maps, name, wanted.next) {
+            self.scan_subscription(cx, id, name)?;
         } else {
             let messages = (topic.update)(&read, session, name, wanted.next)?;
             self.send_update(cx, id, name, messages);
@@ -224,9 +208,14 @@ impl Operations {
         name: &str,
         mut messages: Vec<Message>,
     ) {
-        let (Some((_, topic)), Some(session)) = (topic(name), self.state.sessions.find(id)) else { return };
+        let (Some((service, topic)), Some(session)) = (topic(name), self.state.sessions.find(id)) else {
+            return;
+        };
         let wanted = session.subscriptions.get(name).copied();
         let (Some(wanted), Some(available)) = (wanted, (topic.versions)(&self.state.maps)) else { return };
+        cx.out.budget.charge(Task::Notify, ITEM_WORK + messages.iter().map(update_work).sum::<usize>());
+        let reached = messages.last().and_then(version_reached);
+        messages.retain(has_content);
         if messages.is_empty() && topic.waits_for_a_message() {
             return;
         }
@@ -242,7 +231,16 @@ impl Operations {
         // An MDS map has an epoch of its own, which may be older than the FSMap's (`MDSMonitor::check_sub`).
         let mdsmap_sent =
             if let Some(Message::MdsMap(map)) = messages.last() { Some(MapEpoch(map.epoch)) } else { None };
-        let sent = osdmap_sent.or(mdsmap_sent).map_or(available.last, |epoch| Version(epoch.0.into()));
+        let sent = osdmap_sent
+            .or(mdsmap_sent)
+            .map(|epoch| Version(epoch.0.into()))
+            .or(reached)
+            .unwrap_or(available.last);
+        let has_more = reached.is_some_and(|reached| reached < available.last);
+        if has_more {
+            self.outdated.add(id, service);
+            self.resume_at = Some(cx.now.mono);
+        }
         if osdmap_sent.is_some() && sent < available.last && !wanted.onetime {
             self.next_backlog.get_or_insert(cx.now.mono + BACKLOG_PAUSE);
         }
@@ -251,12 +249,39 @@ impl Operations {
         }
         if let Some(session) = self.state.sessions.find_mut(id) {
             session.osdmap_sent = osdmap_sent.unwrap_or(session.osdmap_sent);
-            if wanted.onetime && is_answered && !bug::is_on(Bug::OneTimeGoesOn) {
+            if wanted.onetime && is_answered && !has_more && !bug::is_on(Bug::OneTimeGoesOn) {
                 session.subscriptions.remove(name);
             } else if let Some(wanted) = session.subscriptions.get_mut(name) {
                 wanted.next = if bug::is_on(Bug::SubscriptionRepeats) { sent } else { sent.next() };
             }
         }
+    }
+}
+
+/// Estimates the work of building a message of an update.
+fn update_work(message: &Message) -> usize {
+    match message {
+        // These are shared, not encoded.
+        Message::OsdMap(_) => message_bytes(message),
+        Message::Log(log) => message_bytes(message) + log.entries.len() * ITEM_WORK / 4,
+        _ => 4 * message_bytes(message),
+    }
+}
+
+/// Returns the version at which an update of log entries or config keys ends.
+fn version_reached(last: &Message) -> Option<Version> {
+    match last {
+        Message::Log(log) => Some(log.paxos.version),
+        Message::KvData(update) => Some(update.version),
+        _ => None,
+    }
+}
+
+fn has_content(message: &Message) -> bool {
+    match message {
+        Message::Log(log) => !log.entries.is_empty(),
+        Message::KvData(update) => !update.incremental || !update.data.is_empty(),
+        _ => true,
     }
 }
 

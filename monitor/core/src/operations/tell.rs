@@ -21,10 +21,14 @@ use crate::command::xml::{self, Layout};
 use crate::cx::Cx;
 use crate::effect::{CommandReply, Effect, Halt, ReplyTarget};
 use crate::event::SessionId;
+use crate::job::{Computed, Job};
 use crate::quorum::{ConsensusCommand, QuorumView};
 use crate::service::cluster::{quorum, version};
 use crate::service::health;
 use crate::service::request::{Errno, Requester};
+
+/// More sessions are listed by a job.
+const INLINE_SESSIONS_MAX: usize = 1000;
 
 impl Operations {
     /// `ceph tell mon.X`: runs a command of the admin socket if the client's caps allow it.
@@ -96,6 +100,15 @@ impl Operations {
                 cx.out.push(Effect::ProcessCommand { reply_target: asker, command: words, arguments });
                 return;
             }
+            Some(SocketCommand { words: "sessions", .. })
+                if self.state.sessions.count() > INLINE_SESSIONS_MAX =>
+            {
+                self.session_listings.push_back((asker, arguments.get("format").cloned()));
+                if self.session_listings.len() == 1 {
+                    self.list_sessions(cx);
+                }
+                return;
+            }
             Some(SocketCommand { handled_by: HandledBy::Monitor, words, .. }) => {
                 let reply = self.monitor_command(cx, words, &arguments);
                 xml::socket_reply(words, arguments.get("format"), reply)
@@ -111,6 +124,23 @@ impl Operations {
         send_command_reply(cx, asker, reply);
     }
 
+    /// Starts the job for the first `sessions` command that waits.
+    fn list_sessions(&self, cx: &mut Cx<'_>) {
+        let Some((_, form)) = self.session_listings.front().cloned() else { return };
+        let list = mon_status::sessions(&self.state.sessions, self.state.identity.release);
+        cx.out.push(Effect::Compute(Job::new(move || {
+            let reply = CommandReply::output(format::json(json_format(form.as_ref()), &list()));
+            Computed::Sessions(xml::socket_reply("sessions", form.as_ref(), reply))
+        })));
+    }
+
+    pub(super) fn send_sessions(&mut self, cx: &mut Cx<'_>, reply: CommandReply) {
+        if let Some((asker, _)) = self.session_listings.pop_front() {
+            send_command_reply(cx, asker, reply);
+        }
+        self.list_sessions(cx);
+    }
+
     /// Runs an admin socket command that concerns the monitor rather than the process.
     fn monitor_command(
         &mut self,
@@ -118,10 +148,7 @@ impl Operations {
         words: &str,
         arguments: &BTreeMap<String, Value>,
     ) -> CommandReply {
-        let form = match arguments.get("format").and_then(Value::as_str) {
-            Some("json") => Format::Json,
-            Some(_) | None => Format::JsonPretty,
-        };
+        let form = json_format(arguments.get("format"));
         let output = |value: &Value| CommandReply::output(format::json(form, value));
         let order = |services: &mut Self, order: ConsensusCommand, text: &str| {
             services.consensus_commands.push(order);
@@ -183,7 +210,7 @@ impl Operations {
                 CommandReply::output(scores::dump(&self.connection_scores, interval, release, form))
             }
             "connection scores reset" => order(self, ConsensusCommand::ResetConnectionScores, ""),
-            "sessions" => output(&mon_status::sessions(&self.state.sessions, self.state.identity.release)),
+            "sessions" => output(&mon_status::sessions(&self.state.sessions, self.state.identity.release)()),
             "ops" | "dump_ops_in_flight" => output(&self.operations(cx)),
             "dump_historic_ops" | "dump_historic_ops_by_duration" => {
                 let longest_first = words != "dump_historic_ops";
@@ -229,12 +256,18 @@ impl Operations {
         let queued = self
             .queue
             .iter()
+            .chain(&self.log_backlog)
             .chain(&self.pacer.held)
+            .chain(self.scans.operations())
             .chain(&self.waiting)
             .chain(self.forwarded.values().map(Box::as_ref))
             .chain(self.held_replies.iter().map(|reply| &*reply.operation));
         queued.chain(proposed).chain(self.reads.operations()).chain(self.mgr_proxy.operations())
     }
+}
+
+fn json_format(argument: Option<&Value>) -> Format {
+    if argument.and_then(Value::as_str) == Some("json") { Format::Json } else { Format::JsonPretty }
 }
 
 fn send_command_reply(cx: &mut Cx<'_>, asker: ReplyTarget, reply: CommandReply) {

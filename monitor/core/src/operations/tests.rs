@@ -65,3 +65,4 @@ mod stretch;
 mod stretch_commands;
 mod subscriptions;
 mod tell;
+mod turns;

@@ -80,6 +80,7 @@ pub(crate) struct Handshakes {
     ids: global_id::Ids,
     pending_keys: pending_key::Used,
     published: handshake::Published,
+    import: Option<import::Import>,
 }
 
 impl Service for Auth {
@@ -126,6 +127,7 @@ impl Service for Auth {
     }
 
     fn quorum_formed(here: &mut LocalContext<'_>, _quorum: &QuorumView) {
+        here.live.auth.import = None;
         handshake::publish(here);
         global_id::serve_waiting(here);
         global_id::request_block_if_low(here);

@@ -15,11 +15,11 @@ use mon_types::message::{MMonGetVersion, MMonGetVersionReply, Message};
 use mon_types::release::Release;
 use serde_json::{Map, Value, json};
 
-use super::command::{Command, Xml, consensus_command, long_read, read};
+use super::command::{Command, Xml, consensus_command, long_read, read, scan};
 use super::handler::Handler;
 use super::monmap::metadata::{counts, last_metadata};
 use super::request::{Call, Errno, Failure};
-use super::{LocalContext, Read, Service, fs, mgr, mgrstat, osd, topic};
+use super::{LocalContext, Read, Service, View, fs, mgr, mgrstat, osd, topic};
 use crate::command::arguments::Format;
 use crate::command::format;
 use crate::effect::CommandReply;
@@ -31,12 +31,12 @@ pub(crate) struct Cluster;
 const COMMANDS: &[Command] = &[
     read("status", "print a summary of health, services, data and IO", status::status),
     read("quorum_status", "print the monitors in quorum, the leader and the monmap", quorum_status),
-    read("versions", "count running daemons by version", versions).xml(Xml::Root("version")),
+    scan("versions", "count running daemons by version", versions).xml(Xml::Root("version")),
     read("features", "count connected daemons and clients by release and features", feature_map).on_leader(),
     // Only the leader knows `osdmap_clean_epochs`.
     long_read("report", "print all maps, health and monitor state as JSON, for bug reports", report::report)
         .on_leader(),
-    read("node ls", "print which daemons run on which host", nodes).xml(Xml::Argument("type", "nodes")),
+    scan("node ls", "print which daemons run on which host", nodes).xml(Xml::Argument("type", "nodes")),
     read("time-sync-status", "print the clock skew and latency of each monitor", time_sync)
         .xml(Xml::Root("time_sync")),
     consensus_command(
@@ -107,15 +107,15 @@ fn quorum_status(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> 
     }))
 }
 
-fn versions(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
+fn versions(view: &View<'_>, call: &Call) -> Result<CommandReply, Failure> {
     let mut kinds = vec![
-        ("mon", counts(read, "ceph_version")?),
-        ("mgr", json!(mgr::count_metadata(read, "ceph_version")?)),
-        ("osd", json!(osd::count_by_property(&read.view, "ceph_version")?)),
-        ("mds", json!(fs::count_metadata(&read.view, "ceph_version")?)),
+        ("mon", counts(view, "ceph_version")?),
+        ("mgr", json!(mgr::count_metadata(view, "ceph_version")?)),
+        ("osd", json!(osd::count_by_property(view, "ceph_version")?)),
+        ("mds", json!(fs::count_metadata(view, "ceph_version")?)),
     ];
-    let hides_gateways = read.identity.release >= Release::Tentacle;
-    let services = read.maps.mgrstat.stat.service_map.services.iter();
+    let hides_gateways = view.identity.release >= Release::Tentacle;
+    let services = view.maps.mgrstat.stat.service_map.services.iter();
     let services = services.filter(|(name, _)| !(hides_gateways && *name == "nvmeof"));
     for (name, service) in
         services.filter(|(name, _)| !["client", "mds", "mgr", "mon", "osd"].contains(&name.as_str()))
@@ -133,7 +133,7 @@ fn versions(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
         *overall.entry(version.clone()).or_default() += count.as_u64().unwrap_or(0);
     }
     // From 17 on, empty parts are left out.
-    let shows_all = read.identity.release < Release::Quincy;
+    let shows_all = view.identity.release < Release::Quincy;
     let shown = kinds.into_iter().filter(|(_, counts)| shows_all || *counts != json!({}));
     let mut all: Map<_, _> = shown.map(|(kind, counts)| (kind.to_owned(), counts)).collect();
     all.insert("overall".into(), json!(overall));
@@ -146,14 +146,14 @@ fn feature_map(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
 }
 
 /// `node ls`: lists the daemons on each host.
-fn nodes(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
+fn nodes(view: &View<'_>, call: &Call) -> Result<CommandReply, Failure> {
     let mut hosts: BTreeMap<String, Vec<String>> = BTreeMap::new();
-    for (name, metadata) in last_metadata(read)? {
+    for (name, metadata) in last_metadata(view)? {
         let host = metadata.get("hostname").cloned().unwrap_or_default();
         hosts.entry(host).or_default().push(name);
     }
-    let (mons, mgrs) = (json!(hosts), json!(mgr::by_host(read)?));
-    let (osds, mdss) = (json!(osd::osds_by_host(&read.view)?), json!(fs::by_host(&read.view)?));
+    let (mons, mgrs) = (json!(hosts), json!(mgr::by_host(view)?));
+    let (osds, mdss) = (json!(osd::osds_by_host(view)?), json!(fs::by_host(view)?));
     let shown = match call.arguments.text("type").unwrap_or("all") {
         "mon" => mons,
         "mgr" => mgrs,

@@ -4,7 +4,7 @@
 //! entry is rejected.
 
 use super::request::{Call, Failure, Prepared};
-use super::{Read, Round, find};
+use super::{Read, Round, View, find};
 use crate::command::socket;
 use crate::command::table::{CommandDesc, Flags};
 use crate::effect::CommandReply;
@@ -49,6 +49,8 @@ pub(crate) enum Run {
     Read(fn(&Read<'_>, &Call) -> Result<CommandReply, Failure>),
     /// A read whose reply is built by a job, because it grows with the cluster.
     LongRead(fn(&Read<'_>, &Call) -> Result<Job, Failure>),
+    /// A read of any number of store keys. If they are too many for one turn, it is repeated in a job.
+    Scan(fn(&View<'_>, &Call) -> Result<CommandReply, Failure>),
     /// On any member, even without a quorum: the reply is constant for the lifetime of the process.
     Constant(fn(&Read<'_>, &Call) -> Result<CommandReply, Failure>),
     /// On the leader.
@@ -99,7 +101,7 @@ impl Command {
     /// Whether the command is read-only, so that any member may run it.
     pub(crate) fn is_read_only(&self) -> bool {
         match self.run {
-            Run::Read(_) | Run::LongRead(_) | Run::Constant(_) => true,
+            Run::Read(_) | Run::LongRead(_) | Run::Scan(_) | Run::Constant(_) => true,
             Run::Write(_) | Run::Consensus(..) => false,
         }
     }
@@ -121,6 +123,15 @@ pub(crate) const fn long_read(
     run: fn(&Read<'_>, &Call) -> Result<Job, Failure>,
 ) -> Command {
     Command::new(name, help, Run::LongRead(run))
+}
+
+/// Defines a read of any number of store keys.
+pub(crate) const fn scan(
+    name: &'static str,
+    help: &'static str,
+    run: fn(&View<'_>, &Call) -> Result<CommandReply, Failure>,
+) -> Command {
+    Command::new(name, help, Run::Scan(run))
 }
 
 /// Defines a command that needs no quorum.

@@ -65,7 +65,7 @@ pub(crate) struct Committed {
 /// The pending changes of a round.
 #[derive(Debug, Default, Clone)]
 pub(crate) struct Changes {
-    map: Option<FsMap>,
+    pub(super) map: Option<FsMap>,
     /// Metadata reported by booting daemons.
     metadata: BTreeMap<Gid, Metadata>,
     /// Health metrics that differ from the committed ones.

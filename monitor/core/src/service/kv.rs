@@ -19,9 +19,11 @@ use std::sync::Arc;
 
 use bytes::{BufMut, Bytes, BytesMut};
 use mon_types::id::Version;
-use mon_types::kv::{Key, KvRead, StoreError, Transaction, format_key};
+use mon_types::kv::{Key, KvRead, PageLimit, StoreError, Transaction, format_key};
 use mon_types::kv_delta::{KvDelta, StoredKvDelta};
-use mon_types::text::to_bytes;
+use mon_types::text::{from_bytes, to_bytes};
+
+pub(crate) use self::subscribe::needs_all_keys;
 
 use super::command::Command;
 use super::topic::Topic;
@@ -196,23 +198,57 @@ pub(crate) fn for_each_key(
     after: &str,
     visit: &mut dyn FnMut(&str, &Bytes) -> ControlFlow<()>,
 ) -> Result<(), StoreError> {
-    // The next possible key is the same one followed by a zero byte.
     let wanted = to_bytes(prefix);
-    let mut start =
-        if to_bytes(after) < wanted || after.is_empty() { prefix.to_owned() } else { format!("{after}\0") };
-    loop {
-        let batch = store.scan(DATA_PREFIX, &start, SCAN_BATCH)?;
-        let full = batch.len() == SCAN_BATCH;
-        for (key, value) in &batch {
+    // The next possible key is the same one followed by a zero byte.
+    let mut next = Some(if to_bytes(after) < wanted || after.is_empty() {
+        prefix.to_owned()
+    } else {
+        format!("{after}\0")
+    });
+    // Many prefixes have only a few keys.
+    let mut limit = PageLimit { keys: 4, ..PAGE };
+    while let Some(start) = next {
+        let page = store.scan_page(DATA_PREFIX, &start, limit)?;
+        for (key, value) in &page {
             if !to_bytes(key).starts_with(&wanted) || visit(key, value).is_break() {
                 return Ok(());
             }
         }
-        match batch.last() {
-            Some((key, _)) if full => start = format!("{key}\0"),
-            _ => return Ok(()),
-        }
+        next = limit.next_start(&page);
+        limit.keys = PAGE.keys.min(4 * limit.keys);
     }
+    Ok(())
+}
+
+/// Returns the keys with `prefix` in order, with what `keep` takes from each value, and the version that they belong
+/// to. In a job the store advances meanwhile, so the changes of each new version are applied to the keys read so far.
+fn read_keys<T>(
+    store: &dyn KvRead,
+    prefix: &str,
+    keep: impl Fn(&Bytes) -> T,
+) -> Result<(Version, impl Iterator<Item = (String, T)>), Halt> {
+    let (mut found, mut seen) = (BTreeMap::new(), versions(store)?.last);
+    let (wanted, mut next) = (to_bytes(prefix), Some(prefix.to_owned()));
+    while let Some(start) = next {
+        let page = store.scan_page(DATA_PREFIX, &start, PAGE)?;
+        next = PAGE.next_start(&page).filter(|next| to_bytes(next).starts_with(&wanted));
+        let page = page.iter().map(|(key, value)| (to_bytes(key), value));
+        let page = page.take_while(|(key, _)| key.starts_with(&wanted));
+        found.extend(page.map(|(key, value)| (key.into_owned(), keep(value))));
+        let newest = versions(store)?;
+        let trimmed = || StoreError::Backend(format!("the config keys of version {seen} are trimmed"));
+        for version in changes_since(store, seen, newest)?.ok_or_else(trimmed)? {
+            for change in version.changes(prefix) {
+                let key = to_bytes(&change.key).into_owned();
+                match change.value {
+                    Some(value) => found.insert(key, keep(&value)),
+                    None => found.remove(&key),
+                };
+            }
+        }
+        seen = newest.last;
+    }
+    Ok((seen, found.into_iter().map(|(key, value)| (from_bytes(&key).into_owned(), value))))
 }
 
 /// Added to the checksum to make a revision. It is larger than any version, and exact in a JSON number.
@@ -221,7 +257,8 @@ const UNTRACKED: u64 = 1 << 52;
 const DELTAS_KEPT: u64 = 50;
 /// Surplus versions are trimmed in one batch once there are more than this.
 const TRIM_MIN: u64 = 25;
-const SCAN_BATCH: usize = 256;
+/// The most that one scan reads.
+const PAGE: PageLimit = PageLimit { keys: 256, bytes: 1 << 20 };
 
 #[cfg(test)]
 mod tests {

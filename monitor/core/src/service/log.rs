@@ -27,10 +27,11 @@ use mon_types::caps::Access;
 use mon_types::id::{Rank, Version};
 use mon_types::kv::{KvRead, Transaction, format_key};
 use mon_types::log::{
-    CHANNEL_AUDIT, CHANNEL_CLUSTER, LogEntry, LogSummary, Priority, StoredEntry, StoredLog,
+    CHANNEL_AUDIT, CHANNEL_CLUSTER, LogEntry, LogEntryKey, LogSummary, Priority, StoredEntry, StoredLog,
 };
 use mon_types::message::{MLog, MLogAck, Message};
 use mon_types::text::{from_bytes, to_bytes};
+use rpds::{RedBlackTreeSetSync, VectorSync};
 
 pub(crate) use self::lease_factors::report_bad_lease_factors;
 pub(crate) use self::scrub::{report_scrub, report_scrub_in_progress};
@@ -63,6 +64,16 @@ pub(crate) struct Committed {
     recent_count: usize,
 }
 
+/// The entries of a round. Copies share them, because each command copies the round for its rollback.
+#[derive(Debug, Default, Clone)]
+pub(crate) struct Changes {
+    entries: VectorSync<LogEntry>,
+    /// The keys and channels of the entries from daemons.
+    keys: RedBlackTreeSetSync<(LogEntryKey, String)>,
+    /// The channels that those entries create.
+    channels: RedBlackTreeSetSync<String>,
+}
+
 /// Entries of this process that are not committed yet.
 #[derive(Debug, Default)]
 pub(crate) struct LocalEntries {
@@ -82,7 +93,7 @@ impl Service for Log {
     })];
     const TOPICS: &'static [Topic] = &[subscribe::TOPIC];
     type Map = Committed;
-    type Next = Vec<LogEntry>;
+    type Next = Changes;
     type Live = LocalEntries;
 
     fn version(map: &Committed) -> Version {
@@ -168,13 +179,13 @@ impl Service for Log {
     fn encode(round: &mut Round<'_>, value: &mut Transaction) -> Result<(), Halt> {
         let deferred = &round.live.log.deferred;
         // Deferred entries alone do not trigger a proposal.
-        let due = !round.next.log.is_empty()
+        let due = !round.next.log.entries.is_empty()
             || deferred.is_due(round.now.mono)
             || encode::is_full_overdue(round)
             || (!deferred.is_empty() && !value.is_empty());
         if due {
             let mut entries = round.live.log.deferred.take();
-            entries.append(&mut round.next.log);
+            entries.extend(std::mem::take(&mut round.next.log).entries.iter().cloned());
             encode::encode(round.view, entries, value)?;
         }
         Ok(())
@@ -216,12 +227,14 @@ fn handle_log_entries(round: &mut Round<'_>, message: &MLog) -> Prepared {
     let fsid = round.identity.fsid;
     let ack = MLogAck { fsid, last: Version(last.seq), channel: last.channel.clone() };
     let (committed, pending) = (&round.view.maps.log, &mut round.next.log);
-    let before = pending.len();
-    let mut channels = Channels::new(&committed.summary, pending);
+    let before = pending.entries.len();
+    let mut channels = Channels { summary: &committed.summary, added: &mut pending.channels };
     for entry in message.entries.iter().take(ENTRIES_MAX).map(entry::truncated) {
         let entry = channels.assign(entry);
-        if !committed.has(&entry) && !pending.iter().any(|known| is_same(known, &entry)) {
-            pending.push(entry);
+        let key = (entry.key(), entry.channel.clone());
+        if !pending.keys.contains(&key) && !committed.has(&entry) {
+            pending.keys.insert_mut(key);
+            pending.entries.push_back_mut(entry);
         }
     }
     if message.entries.len() > ENTRIES_MAX {
@@ -230,13 +243,17 @@ fn handle_log_entries(round: &mut Round<'_>, message: &MLog) -> Prepared {
         write(round, Priority::WARN, CHANNEL_CLUSTER, text);
     }
     let answer = Answer::Message(Box::new(ack.into()));
-    if round.next.log.len() == before { Prepared::Unchanged(answer) } else { Prepared::Changed(answer) }
+    if round.next.log.entries.len() == before {
+        Prepared::Unchanged(answer)
+    } else {
+        Prepared::Changed(answer)
+    }
 }
 
 /// Adds an entry of this monitor to the current round.
 pub(crate) fn write(round: &mut Round<'_>, priority: Priority, channel: &str, text: String) {
     let entry = entry::new_local(&round.view, &mut round.live.log.seq, priority, channel, text);
-    round.next.log.push(entry);
+    round.next.log.entries.push_back_mut(entry);
 }
 
 /// Adds an entry of this monitor that is committed together with the next change.

@@ -70,7 +70,7 @@ pub(crate) struct Committed {
 /// The pending changes of a round.
 #[derive(Debug, Default, Clone)]
 pub(crate) struct Changes {
-    map: Option<MgrMap>,
+    pub(super) map: Option<MgrMap>,
     /// Metadata by manager name; `None` if the manager was removed.
     metadata: BTreeMap<String, Option<Metadata>>,
     commands: Option<ManagerCommands>,

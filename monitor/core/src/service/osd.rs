@@ -55,6 +55,7 @@ use crate::effect::Halt;
 use crate::quorum::QuorumView;
 
 pub(crate) use self::commands::blocklist::blocklist_addrs;
+pub(crate) use self::daemons::metadata::metadata_field;
 pub(crate) use self::epoch::conflicts::conflicts_with_pending;
 pub(crate) use self::epoch::messages::MapQuery;
 pub(crate) use self::epoch::pending::request_epoch;
@@ -62,9 +63,7 @@ pub(crate) use self::epoch::prune::pinned_epochs;
 pub(crate) use self::epoch::share::{OSDMAP_TOPIC, is_catching_up, is_old_epoch, last_epoch_in, maps_from};
 pub(crate) use self::epoch::trim::clean_epochs;
 pub(crate) use self::pg::prime::install_index;
-pub(crate) use self::query::{
-    all_metadata, count_by_property, objectstore, osds_by_host, summary, summary_json,
-};
+pub(crate) use self::query::{all_metadata, count_by_property, osds_by_host, summary, summary_json};
 pub(crate) use self::stretch::osds_in_other_sites;
 
 /// The OSD map service.
@@ -87,11 +86,19 @@ pub(crate) struct Committed {
     /// Cached health findings for this map.
     health_cache: Arc<health::CheckCache>,
     compiled: OnceLock<Arc<Compiled>>,
+    counts: OnceLock<(u32, u32)>,
     /// Set after a restore, until no OSD has a newer map.
     pause: Option<restore::Pause>,
 }
 
 impl Committed {
+    /// Returns the number of OSDs, and of those that are up.
+    pub(crate) fn counts(&self) -> (u32, u32) {
+        let count =
+            || self.map.existing().fold((0, 0), |(all, up), (_, osd)| (all + 1, up + u32::from(osd.is_up())));
+        *self.counts.get_or_init(count)
+    }
+
     /// Maps PGs to OSDs. The CRUSH map is compiled once per epoch, however many messages need it.
     fn placement(&self) -> Placement<'_> {
         self.map.placement_with(self.compiled.get_or_init(|| self.map.compile().into()).clone())
@@ -119,6 +126,19 @@ pub(crate) struct Changes {
     /// Snapshot IDs consumed by the removal of a self-managed snapshot. They count as purged.
     unused_snap_ids: Vec<(PoolId, u64)>,
     restore: restore::Changes,
+}
+
+impl Changes {
+    /// Whether the round so far makes PGs peer: it creates a pool, or changes CRUSH or an OSD's state or weight.
+    pub(super) fn starts_peering(&self) -> bool {
+        let moves = |inc: &Incremental| {
+            !(inc.new_state.is_empty()
+                && inc.new_up_client.is_empty()
+                && inc.new_weight.is_empty()
+                && inc.new_pool_names.is_empty())
+        };
+        self.crush.is_some() || self.inc.as_deref().is_some_and(moves)
+    }
 }
 
 /// The leader's in-memory state about OSDs.
@@ -287,12 +307,14 @@ impl Service for Osd {
     }
 }
 
-/// Returns the fraction of a round that a command uses, from 0 to 1. Pool and CRUSH commands visit every OSD, so a
-/// hundred of them in one round would delay the heartbeats of a large cluster.
-pub(crate) fn command_round_cost(map: &OsdMap, command: &str) -> f32 {
+/// Returns the work of a command that grows with the cluster. Pool and CRUSH commands visit every OSD, so a hundred of
+/// them in one round would delay the heartbeats of a large cluster.
+pub(crate) fn command_work(map: &OsdMap, command: &str) -> usize {
     // A CRUSH command also copies the CRUSH map.
-    const OSDS_PER_ROUND: [(&str, f32); 3] =
-        [("osd crush ", 20_000.0), ("osd purge", 20_000.0), ("osd pool ", 100_000.0)];
-    let found = OSDS_PER_ROUND.iter().find(|(words, _)| command.starts_with(words));
-    found.map_or(0.0, |(_, osds)| map.osds.len() as f32 / osds)
+    const WORK_PER_OSD: [(&str, usize); 4] =
+        [("osd crush ", 210), ("osd purge", 210), ("osd pool ", 42), ("osd ", 1)];
+    WORK_PER_OSD
+        .iter()
+        .find(|(words, _)| command.starts_with(words))
+        .map_or(0, |(_, work)| work * map.osds.len())
 }

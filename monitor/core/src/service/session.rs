@@ -11,7 +11,7 @@ use super::config::{CrushIndex, EntityLocation};
 use super::request::Requester;
 use crate::event::SessionId;
 
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(crate) struct Session {
     pub(crate) requester: Arc<Requester>,
     /// Subscriptions by name.
@@ -89,14 +89,13 @@ impl Sessions {
         self.subscribers.entry(service).or_default().insert(id);
     }
 
-    /// Returns the sessions that may have a subscription to one of these services.
+    /// Returns each of these services with the sessions that may have a subscription to it.
     pub(crate) fn subscribers(
         &self,
         is_wanted: impl Fn(&str) -> bool,
-    ) -> impl Iterator<Item = (SessionId, &Session)> {
-        let wanted = self.subscribers.iter().filter(|(service, _)| is_wanted(service));
-        let ids: BTreeSet<SessionId> = wanted.flat_map(|(_, ids)| ids).copied().collect();
-        ids.into_iter().filter_map(|id| Some((id, self.find(id)?)))
+    ) -> impl Iterator<Item = (&'static str, SessionId, &Session)> {
+        let wanted = self.subscribers.iter().filter(move |(service, _)| is_wanted(service));
+        wanted.flat_map(|(service, ids)| ids.iter().filter_map(|id| Some((*service, *id, self.find(*id)?))))
     }
 
     /// Updates CRUSH locations after the CRUSH map changed. A session that moved gets its configuration again.

@@ -99,6 +99,17 @@ impl State {
         self.next.osd.needs_epoch
     }
 
+    /// Whether this round holds a whole map that [`State::prepare_command`] copies for each rollback.
+    pub(crate) fn is_rollback_costly(&self) -> bool {
+        let next = &self.next;
+        next.mgr.map.is_some() || next.fs.map.is_some() || next.mgrstat.is_some() || next.health.is_some()
+    }
+
+    /// Whether this round makes PGs peer.
+    pub(crate) fn starts_peering(&self) -> bool {
+        self.next.osd.starts_peering()
+    }
+
     /// Whether the cluster has its first maps. The leader creates them in its first value, and prepares no request
     /// before that.
     pub(crate) fn has_initial_maps(&self) -> bool {

@@ -22,7 +22,8 @@ pub(crate) struct Topic {
     pub(crate) is_always_sent: bool,
     /// Whether an update is sent only if it differs from the previous one.
     pub(crate) only_if_changed: bool,
-    /// Builds the messages for a subscriber that needs everything from this version on.
+    /// Builds the messages for a subscriber that needs everything from this version on. Log entries and config keys
+    /// may end early, at the version of the last message. Such a message is not sent if it has no content.
     pub(crate) update: Update,
 }
 

@@ -219,6 +219,9 @@ impl World {
                 self.with(|services, cx| services.computed(cx, job.run(cx.store)).unwrap());
                 continue;
             }
+            if self.services.resume_at.is_some() {
+                self.with(|services, cx| services.send_backlogs(cx).unwrap());
+            }
             if self.services.needs_read() {
                 self.reads += 1;
                 let id = ReadId(self.reads);
@@ -231,7 +234,10 @@ impl World {
             }
             if self.in_flight.is_some() && self.commits {
                 self.commit();
-            } else if !self.services.needs_read() && self.next_job().is_none() {
+            } else if !self.services.needs_read()
+                && self.next_job().is_none()
+                && self.services.resume_at.is_none()
+            {
                 return;
             }
         }

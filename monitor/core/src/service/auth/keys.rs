@@ -23,10 +23,7 @@ pub(super) fn find(round: &Round<'_>, name: &EntityName) -> Option<EntityAuth> {
 
 /// Applies the changes of one command atomically.
 pub(super) fn change(round: &mut Round<'_>, changes: Vec<lockout::Change>) -> Result<(), Failure> {
-    for (name, auth) in &changes {
-        auth.iter().try_for_each(|auth| check_size(round, name, auth))?;
-    }
-    lockout::check(round, &changes)?;
+    check(round, &changes)?;
     for (name, auth) in changes {
         match auth {
             Some(auth) => set(round, name, auth),
@@ -38,6 +35,14 @@ pub(super) fn change(round: &mut Round<'_>, changes: Vec<lockout::Change>) -> Re
         }
     }
     Ok(())
+}
+
+/// Rejects the changes of one command if they are too large, or would lock out all administrators.
+pub(super) fn check(round: &Round<'_>, changes: &[lockout::Change]) -> Result<(), Failure> {
+    for (name, auth) in changes {
+        auth.iter().try_for_each(|auth| check_size(round, name, auth))?;
+    }
+    lockout::check(round, changes)
 }
 
 /// Maximum length of a new entity's name in bytes, without its type.

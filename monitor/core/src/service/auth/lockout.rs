@@ -4,6 +4,8 @@
 //! exists, any other mistake can be corrected with commands. [`check`] sees all entity changes of a command
 //! together, so that caps can move from one client to another in one step.
 
+use std::collections::BTreeSet;
+
 use mon_types::auth::EntityAuth;
 use mon_types::caps::MonCap;
 use mon_types::crypto_key::CryptoKind;
@@ -39,8 +41,8 @@ pub(super) fn check(round: &Round<'_>, changes: &[Change]) -> Result<(), Failure
     let stays = changes
         .iter()
         .any(|(name, auth)| auth.as_ref().is_some_and(|auth| is_administrator(&policy, name, auth)));
-    let changed = |name: &EntityName| changes.iter().any(|(other, _)| other == name);
-    if stays || keys.secrets.keys().any(|name| !changed(name) && is_now(name)) {
+    let changed: BTreeSet<&EntityName> = changes.iter().map(|(name, _)| name).collect();
+    if stays || keys.secrets.keys().any(|name| !changed.contains(name) && is_now(name)) {
         return Ok(());
     }
     let text = format!(
@@ -57,7 +59,7 @@ pub(super) fn admits_administrators(round: &Round<'_>, next: &CipherPolicy) -> b
     any(next) || !any(&policy(round))
 }
 
-fn is_administrator(policy: &CipherPolicy, name: &EntityName, auth: &EntityAuth) -> bool {
+pub(super) fn is_administrator(policy: &CipherPolicy, name: &EntityName, auth: &EntityAuth) -> bool {
     let caps = || auth.caps_for(EntityType::Mon).and_then(|text| text.parse::<MonCap>().ok());
     name.kind == EntityType::Client
         && policy.allows(auth.key.kind())

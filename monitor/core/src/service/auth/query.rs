@@ -15,30 +15,44 @@ use super::render::{entity, key, keyring};
 use crate::command::arguments::Format;
 use crate::command::{format, timestamp};
 use crate::effect::CommandReply;
-use crate::service::Read;
-use crate::service::command::{Command, read};
+use crate::service::command::{Command, long_read, read};
 use crate::service::request::{Call, Errno, Failure};
+use crate::service::{Read, View};
 
 pub(super) const COMMANDS: &[Command] = &[
     read("auth get", "print an entity's keyring", get).xml(XML).reveals_secrets(),
     read("auth get-key", "print an entity's key", print_key).xml(XML).reveals_secrets(),
     read("auth print-key", "alias of auth get-key", print_key).xml(XML).reveals_secrets(),
     read("auth print_key", "alias of auth get-key", print_key).xml(XML).reveals_secrets(),
-    read("auth export", "print an entity, or all of them, as a keyring", export).xml(XML).reveals_secrets(),
-    read("auth ls", "print all entities with their keys and caps", ls).xml(XML).reveals_secrets(),
-    read("auth list", "deprecated alias of auth ls", ls).xml(XML).reveals_secrets(),
-    read("auth dump-keys", "print the keys of all entities and the rotating service keys", dump_keys)
-        .xml(XML),
+    long_read("auth export", "print an entity, or all of them, as a keyring", |read, call| {
+        Ok(read.reply_in_job(call, export))
+    })
+    .xml(XML)
+    .reveals_secrets(),
+    long_read("auth ls", "print all entities with their keys and caps", |read, call| {
+        Ok(read.reply_in_job(call, ls))
+    })
+    .xml(XML)
+    .reveals_secrets(),
+    long_read("auth list", "deprecated alias of auth ls", |read, call| Ok(read.reply_in_job(call, ls)))
+        .xml(XML)
+        .reveals_secrets(),
+    long_read(
+        "auth dump-keys",
+        "print the keys of all entities and the rotating service keys",
+        |read, call| Ok(read.reply_in_job(call, dump_keys)),
+    )
+    .xml(XML),
 ];
 
 /// Releases before 17 print more on stderr.
-fn has_verbose_replies(read: &Read<'_>) -> bool {
-    read.identity.release < Release::Quincy
+fn has_verbose_replies(view: &View<'_>) -> bool {
+    view.identity.release < Release::Quincy
 }
 
 /// Returns the entity that a command names, or fails with the message from `missing`.
 fn find(
-    read: &Read<'_>,
+    view: &View<'_>,
     call: &Call,
     missing: impl Fn(&EntityName) -> String,
 ) -> Result<(EntityName, EntityAuth), Failure> {
@@ -46,8 +60,8 @@ fn find(
     let Ok(name) = text.parse::<EntityName>() else {
         return Err(Failure::refused(Errno::EINVAL, format!("invalid entity_auth {text}")));
     };
-    let of_file = (name == EntityName::mon()).then_some(&read.settings.mon_key);
-    match read.maps.auth.keys.secrets.get(&name).or(of_file).cloned() {
+    let of_file = (name == EntityName::mon()).then_some(&view.settings.mon_key);
+    match view.maps.auth.keys.secrets.get(&name).or(of_file).cloned() {
         Some(auth) => Ok((name, auth)),
         None => Err(Failure::refused(Errno::ENOENT, missing(&name))),
     }
@@ -68,33 +82,33 @@ fn print_key(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
     Ok(CommandReply::output(key(call.arguments.format(), &auth.key, "")))
 }
 
-fn export(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
+fn export(view: &View<'_>, call: &Call) -> Result<CommandReply, Failure> {
     let form = call.arguments.format();
     if call.arguments.text("entity").is_some_and(|text| !text.is_empty()) {
-        let (name, auth) = find(read, call, |name| format!("no key for {name}"))?;
+        let (name, auth) = find(view, call, |name| format!("no key for {name}"))?;
         return Ok(CommandReply::output(keyring(form, &name, &auth)));
     }
-    let secrets = &read.maps.auth.keys.secrets;
+    let secrets = &view.maps.auth.keys.secrets;
     let entities = secrets.iter().map(|(name, auth)| (name.clone(), auth.clone())).collect();
     let text = || Keyring { entities }.to_text().to_string();
     let list = || secrets.iter().map(|(name, auth)| entity(name, auth)).collect();
     Ok(CommandReply::output(format::text_or_json(form, text, list)))
 }
 
-fn ls(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
-    let keys = &read.maps.auth.keys;
+fn ls(view: &View<'_>, call: &Call) -> Result<CommandReply, Failure> {
+    let keys = &view.maps.auth.keys;
     // As in Ceph, pending keys are not listed.
     let listed =
         |(name, auth): (_, &EntityAuth)| entity(name, &EntityAuth { pending_key: None, ..auth.clone() });
     let dump = || json!({ "auth_dump": keys.secrets.iter().map(listed).collect::<Vec<_>>() });
     let reply = CommandReply::output(format::text_or_json(call.arguments.format(), || listing(keys), dump));
-    Ok(if has_verbose_replies(read) { reply.with_message("installed auth entries:\n") } else { reply })
+    Ok(if has_verbose_replies(view) { reply.with_message("installed auth entries:\n") } else { reply })
 }
 
-fn dump_keys(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
+fn dump_keys(view: &View<'_>, call: &Call) -> Result<CommandReply, Failure> {
     match call.arguments.format() {
         Format::Plain => Err(Failure::refused(Errno::EINVAL, "plain output is not supported: add -f json")),
-        form => Ok(CommandReply::output(format::json(form, &dump(&read.maps.auth.keys)))),
+        form => Ok(CommandReply::output(format::json(form, &dump(&view.maps.auth.keys)))),
     }
 }
 

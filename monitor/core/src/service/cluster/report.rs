@@ -23,20 +23,23 @@ pub(super) fn report(read: &Read<'_>, call: &Call) -> Result<Job, Failure> {
         Format::Plain => Format::JsonPretty,
         form => form,
     };
-    let (rest, map, release) = (build_report(read, call)?, read.maps.osd.map.clone(), read.identity.release);
-    Ok(Job::reply(move || {
-        let mut all = rest.clone();
+    let rest = build_report(read, call)?;
+    Ok(read.reply_in_job(call, move |view, _| {
+        let (mut all, map, release) = (rest.clone(), &view.maps.osd.map, view.identity.release);
+        all["osd_metadata"] = osd::all_metadata(view)?;
+        all["servicemap"] = mgrstat::service_map(&view.maps.mgrstat.stat.service_map);
+        all["fsmap"] = fs::render::json(&view.maps.fs.map, release);
         all["osdmap"] = map.dump(release);
         all["crushmap"] = map.crush.dump(release);
         let output = format::json(form, &all);
         // Compact JSON is sent without its newline.
         let sent = if form == Format::Json { output.trim_ascii_end() } else { &output };
         let sum = !crc32c::crc32c_append(!CHECKSUM_SEED, sent);
-        CommandReply::output(output).with_message(format!("report {sum}"))
+        Ok(CommandReply::output(output).with_message(format!("report {sum}")))
     }))
 }
 
-/// Builds the report, with placeholders for the OSD map and the CRUSH map, which are large.
+/// Builds the report, with placeholders for the large parts.
 fn build_report(read: &Read<'_>, call: &Call) -> Result<Value, Failure> {
     let (maps, release) = (read.maps, read.identity.release);
     let mut out = Map::new();
@@ -55,7 +58,7 @@ fn build_report(read: &Read<'_>, call: &Call) -> Result<Value, Failure> {
     put("monmap", monmap::render::json(read.monmap(), release).into());
     put("quorum", quorum.into());
     put("osdmap", Value::Null);
-    put("osd_metadata", osd::all_metadata(&read.view)?);
+    put("osd_metadata", Value::Null);
     put("osdmap_clean_epochs", osd::clean_epochs(read));
     put("osdmap_first_committed", maps.osd.versions.first.0.into());
     put("osdmap_last_committed", maps.osd.versions.last.0.into());
@@ -64,7 +67,7 @@ fn build_report(read: &Read<'_>, call: &Call) -> Result<Value, Failure> {
     if let Some((first, last)) = pinned.first().zip(pinned.last()) {
         put("osdmap_manifest", json!({"first_pinned": first, "last_pinned": last, "pinned_maps": pinned}));
     }
-    put("fsmap", fs::render::json(&maps.fs.map, release));
+    put("fsmap", Value::Null);
     let mdsmap = Versions::read(read.store, "mdsmap")?;
     put("mdsmap_first_committed", mdsmap.first.0.into());
     put("mdsmap_last_committed", mdsmap.last.0.into());
@@ -74,7 +77,7 @@ fn build_report(read: &Read<'_>, call: &Call) -> Result<Value, Failure> {
     for (key, value) in mgrstat::digest_json(&maps.mgrstat.stat.digest, release) {
         put(key, value);
     }
-    put("servicemap", mgrstat::service_map(&maps.mgrstat.stat.service_map));
+    put("servicemap", Value::Null);
     put("mgrstat_first_committed", maps.mgrstat.versions.first.0.into());
     put("mgrstat_last_committed", maps.mgrstat.versions.last.0.into());
     let log = Versions::read(read.store, "logm")?;

@@ -28,6 +28,8 @@ pub(super) const COMMANDS: &[Command] = &[
 const VALUE_BYTES_MAX: usize = 1 << 20;
 /// Maximum size of the file for `config assimilate-conf`, in bytes.
 const CONF_BYTES_MAX: usize = 8 << 20;
+/// Maximum number of options in that file.
+const CONF_OPTIONS_MAX: usize = 10_000;
 
 /// Edits the settings whose keys start with `keys`. Returns `None` if the edit must wait for the next round.
 pub(super) fn change<T>(
@@ -110,6 +112,11 @@ fn assimilate_conf(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failu
     let normal = std::str::from_utf8(&call.input).map(mon_types::text::normalize);
     let input = normal.as_deref().map_or(&call.input[..], str::as_bytes);
     let conf = parse_conf(input).map_err(|error| Failure::refused(Errno::EINVAL, error.to_string()))?;
+    let count: usize = conf.values().map(|settings| settings.len()).sum();
+    if count > CONF_OPTIONS_MAX {
+        let text = format!("the file has {count} options; the limit is {CONF_OPTIONS_MAX}: split it");
+        return Err(Failure::refused(Errno::EINVAL, text));
+    }
     for (section, settings) in &conf {
         check_length("section", section.len(), NAME_BYTES_MAX)?;
         settings.values().try_for_each(|value| check_length("value", value.len(), VALUE_BYTES_MAX))?;

@@ -10,7 +10,7 @@ use mon_osdmap::crush::CrushMap;
 use mon_types::entity::{EntityName, EntityType};
 
 /// The CRUSH location and device class of an entity.
-#[derive(Debug, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct EntityLocation {
     /// Names of the buckets above the entity, by type.
     pub(super) location: BTreeMap<String, String>,
@@ -56,12 +56,17 @@ impl CrushIndex {
         self.buckets.get(host).map(|bucket| self.location(*bucket)).unwrap_or_default()
     }
 
+    /// Returns the buckets above an item, from its parent up.
+    pub(crate) fn ancestors(&self, item: i32) -> impl Iterator<Item = i32> {
+        std::iter::successors(self.parents.get(&item), |id| self.parents.get(id)).copied()
+    }
+
     fn location(&self, item: i32) -> BTreeMap<String, String> {
         let Some(crush) = &self.crush else { return BTreeMap::new() };
         let mut location = BTreeMap::new();
-        for id in std::iter::successors(self.parents.get(&item), |id| self.parents.get(id)) {
-            let kind = crush.bucket(*id).and_then(|bucket| crush.types.get(&i32::from(bucket.type_id)));
-            if let Some((kind, name)) = kind.zip(crush.names.get(id)) {
+        for id in self.ancestors(item) {
+            let kind = crush.bucket(id).and_then(|bucket| crush.types.get(&i32::from(bucket.type_id)));
+            if let Some((kind, name)) = kind.zip(crush.names.get(&id)) {
                 location.entry(kind.clone()).or_insert_with(|| name.clone());
             }
         }

@@ -11,15 +11,16 @@ use super::subscribe::with_entity;
 use super::{database, options};
 use crate::command::{format, timestamp};
 use crate::effect::CommandReply;
-use crate::service::command::{Command, Xml, read};
+use crate::service::command::{Command, Xml, long_read, read, scan};
 use crate::service::request::{Call, Errno, Failure};
-use crate::service::{Read, kv};
+use crate::service::{Read, View, kv};
 
 pub(super) const COMMANDS: &[Command] = &[
-    read("config dump", "print the config database", dump).xml(Xml::Root("config")),
+    long_read("config dump", "print the config database", |read, call| Ok(read.reply_in_job(call, dump)))
+        .xml(Xml::Root("config")),
     read("config get", "print the options that apply to a daemon or client, or one option's value", get)
         .xml(Xml::Root("config")),
-    read("config log", "print recent changes to the config database", log).xml(Xml::Root("changesets")),
+    scan("config log", "print recent changes to the config database", log).xml(Xml::Root("changesets")),
     read("config ls", "list all option names", ls).xml(Xml::Root("options")),
     read("config help", "print an option's type, default and description", help).xml(Xml::Root("option")),
     read(
@@ -33,8 +34,8 @@ pub(super) const COMMANDS: &[Command] = &[
 /// Number of changes that `config log` shows by default.
 const LOG_SHOWN: i64 = 10;
 
-fn dump(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
-    let (database, options) = (database(read), options(read));
+fn dump(view: &View<'_>, call: &Call) -> Result<CommandReply, Failure> {
+    let (database, options) = (database(view), options(view));
     Ok(CommandReply::output(format::text_or_json(
         call.arguments.format(),
         || show::dump_text(database, options),
@@ -63,12 +64,12 @@ fn get(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
     })
 }
 
-fn log(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
-    let last = read.maps.config.last().0;
+fn log(view: &View<'_>, call: &Call) -> Result<CommandReply, Failure> {
+    let last = view.maps.config.last().0;
     // A negative number means all.
     let count = u64::try_from(call.arguments.int("num").unwrap_or(LOG_SHOWN)).unwrap_or(last).min(last);
     let versions = (last - count + 1..=last).rev();
-    let sets = versions.map(|version| change_set(read.store, Version(version)));
+    let sets = versions.map(|version| change_set(view.store, Version(version)));
     let sets = sets.collect::<Result<Vec<_>, _>>()?;
     Ok(CommandReply::output(format::text_or_json(
         call.arguments.format(),

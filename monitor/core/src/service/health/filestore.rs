@@ -32,7 +32,10 @@ pub(super) fn check(round: &mut Round<'_>, checks: &mut HealthCheckMap) -> Resul
         for (id, osd) in map.existing().filter(|(_, osd)| !osd.state.contains(OsdState::DESTROYED)) {
             let backend = match known.osds.get(&id).filter(|(booted, _)| *booted == osd.info.up_from) {
                 Some(backend) => *backend,
-                None => (osd.info.up_from, osd::objectstore(&view, id)?.as_deref() == Some("filestore")),
+                None => (
+                    osd.info.up_from,
+                    osd::metadata_field(&view, id, "osd_objectstore")?.as_deref() == Some("filestore"),
+                ),
             };
             osds.insert(id, backend);
         }

@@ -6,7 +6,6 @@ use std::time::Duration;
 use mon_options::opt;
 use mon_types::health::{HealthCheckMap, Severity};
 use mon_types::metadata::Metadata;
-use mon_types::osd::OsdId;
 
 use crate::effect::Halt;
 use crate::service::monmap::metadata::last_metadata;
@@ -84,11 +83,8 @@ fn older(view: &View<'_>) -> Result<Versions, Halt> {
     note_all("mon", other);
     note_all("mgr", mgr::all_metadata(view)?);
     note_all("mds", fs::all_metadata(view)?);
-    for metadata in osd::all_metadata(view)?.as_array().into_iter().flatten() {
-        let id = metadata["id"].as_i64().and_then(|id| i32::try_from(id).ok());
-        if let Some(id) = id.filter(|id| view.maps.osd.map.is_up(OsdId(*id))) {
-            note(format!("osd.{id}"), metadata[KEY].as_str());
-        }
+    for (id, _) in view.maps.osd.map.existing().filter(|(_, osd)| osd.is_up()) {
+        note(format!("osd.{id}"), osd::metadata_field(view, id, KEY)?.as_deref());
     }
     let newest = |versions: &Versions| versions.keys().max_by_key(|version| numbers(version)).cloned();
     let major = |version: &str| numbers(version).first().copied();

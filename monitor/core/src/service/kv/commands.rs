@@ -7,25 +7,25 @@ use mon_options::{Schema, locks_out};
 use mon_types::text::to_bytes;
 use serde_json::{Value, json};
 
-use super::{DATA_PREFIX, for_each_key, revision, set, value};
+use super::{DATA_PREFIX, for_each_key, read_keys, revision, set, value};
 use crate::bug::{self, Bug};
 use crate::command::format;
 use crate::effect::CommandReply;
-use crate::service::command::{Command, Xml, read, write};
+use crate::service::command::{Command, Xml, read, scan, write};
 use crate::service::request::{Call, Errno, Failure, Prepared};
-use crate::service::{Read, Round};
+use crate::service::{Read, Round, View};
 
 pub(super) const COMMANDS: &[Command] = &[
     read("config-key get", "print a key's value", get).xml(Xml::Plain).reveals_secrets(),
     read("config-key exists", "succeed if a key exists", exists),
-    read("config-key ls", "list all keys", ls).xml(Xml::Root("keys")),
-    read("config-key list", "deprecated alias of config-key ls", ls).xml(Xml::Root("keys")),
-    read("config-key dump", "print keys with their values, optionally those with a prefix", dump)
+    scan("config-key ls", "list all keys", ls).xml(Xml::Root("keys")),
+    scan("config-key list", "deprecated alias of config-key ls", ls).xml(Xml::Root("keys")),
+    scan("config-key dump", "print keys with their values, optionally those with a prefix", dump)
         .xml(Xml::Root("config-key_store"))
         .reveals_secrets(),
     read("config-key stat", "print a key's value with the revision that config-key cas takes", stat)
         .reveals_secrets(),
-    read("config-key page", "list one page of the keys with a prefix, starting after a given key", page),
+    scan("config-key page", "list one page of the keys with a prefix, starting after a given key", page),
     write("config-key set", "set a key to a value given as an argument or with -i", put)
         .secret(&["val"])
         .frequent(),
@@ -76,21 +76,17 @@ fn stat(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
     Ok(CommandReply::output(format::json(call.arguments.format(), &stat)))
 }
 
-fn dump(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
-    let mut all = serde_json::Map::new();
-    for_each_key(read.store, key(call), "", &mut |key, value| {
-        all.insert(key.into(), dump_value(value));
-        ControlFlow::Continue(())
-    })?;
+fn dump(view: &View<'_>, call: &Call) -> Result<CommandReply, Failure> {
+    let all = read_keys(view.store, key(call), dump_value)?.1.collect();
     Ok(CommandReply::output(format::json(call.arguments.format(), &Value::Object(all))))
 }
 
 /// Lists up to `limit` keys after a given key, for listings too long for one reply. Not in Ceph.
-fn page(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
+fn page(view: &View<'_>, call: &Call) -> Result<CommandReply, Failure> {
     let (after, limit) = (call.arguments.text("after"), call.arguments.int("limit"));
     let limit = limit.and_then(|limit| usize::try_from(limit).ok()).unwrap_or(usize::MAX);
     let (mut keys, mut more) = (Vec::new(), false);
-    for_each_key(read.store, key(call), after.unwrap_or_default(), &mut |key, _| {
+    for_each_key(view.store, key(call), after.unwrap_or_default(), &mut |key, _| {
         more = keys.len() >= limit;
         if more {
             return ControlFlow::Break(());
@@ -101,12 +97,8 @@ fn page(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
     Ok(CommandReply::output(format::json(call.arguments.format(), &json!({ "keys": keys, "more": more }))))
 }
 
-fn ls(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
-    let mut keys = Vec::new();
-    for_each_key(read.store, "", "", &mut |key, _| {
-        keys.push(Value::from(key));
-        ControlFlow::Continue(())
-    })?;
+fn ls(view: &View<'_>, call: &Call) -> Result<CommandReply, Failure> {
+    let keys = read_keys(view.store, "", |_| ())?.1.map(|(key, ())| key.into()).collect();
     Ok(CommandReply::output(format::json(call.arguments.format(), &Value::Array(keys))))
 }
 

@@ -2,20 +2,20 @@
 //! state there.
 
 use std::collections::BTreeMap;
-use std::ops::ControlFlow;
 
 use mon_types::caps::Access;
 use mon_types::id::Version;
 use mon_types::message::{MKVData, Message};
 use mon_types::release::Release;
 
-use super::{for_each_key, stored_version};
+use super::{read_keys, stored_version};
+use crate::budget::TURN_WORK;
 use crate::bug::{self, Bug};
 use crate::effect::Halt;
-use crate::service::View;
 use crate::service::request::Requester;
 use crate::service::session::Session;
 use crate::service::topic::Topic;
+use crate::service::{Maps, View};
 
 pub(super) const TOPIC: Topic = Topic {
     name: "kv:",
@@ -29,41 +29,37 @@ pub(super) const TOPIC: Topic = Topic {
     update,
 };
 
+/// Returns whether a subscription is for config keys, and cannot be served from the stored changes.
+pub(crate) fn needs_all_keys(maps: &Maps, name: &str, next: Version) -> bool {
+    TOPIC.is_named(name) && (next.0 == 0 || next < maps.kv.versions.first)
+}
+
 fn update(view: &View<'_>, session: &Session, name: &str, next: Version) -> Result<Vec<Message>, Halt> {
     let prefix = name.strip_prefix("kv:").unwrap_or_default();
-    let mut updates = updates(view, prefix, next)?;
-    updates.retain_mut(|update| retain_permitted(&session.requester, view.identity.release, update));
-    Ok(updates.into_iter().map(Message::from).collect())
-}
-
-fn updates(view: &View<'_>, prefix: &str, next: Version) -> Result<Vec<MKVData>, Halt> {
-    let versions = view.maps.kv.versions;
-    let last = versions.last;
-    if next.0 == 0 || next < versions.first {
-        let mut data = BTreeMap::new();
-        for_each_key(view.store, prefix, "", &mut |key, value| {
-            data.insert(key.to_owned(), Some(value.clone()));
-            ControlFlow::Continue(())
-        })?;
-        return Ok(vec![MKVData { version: last, prefix: prefix.into(), incremental: false, data }]);
-    }
     let mut updates = Vec::new();
-    for version in next.0..=last.0 {
-        let stored = stored_version(view.store, Version(version))?;
-        let data: BTreeMap<_, _> = stored.changes(prefix).map(|change| (change.key, change.value)).collect();
-        if !data.is_empty() {
-            let version = Version(version);
+    if needs_all_keys(view.maps, name, next) {
+        let (version, keys) = read_keys(view.store, prefix, |value| Some(value.clone()))?;
+        updates.push(MKVData { version, prefix: prefix.into(), incremental: false, data: keys.collect() });
+    } else {
+        let mut bytes = 0;
+        for version in (next.0..=view.maps.kv.versions.last.0).map(Version) {
+            let stored = stored_version(view.store, version)?;
+            let data = stored.changes(prefix).map(|change| (change.key, change.value)).collect();
             updates.push(MKVData { version, prefix: prefix.into(), incremental: true, data });
+            bytes += stored.delta.size_bytes();
+            if bytes >= 2 * TURN_WORK {
+                break;
+            }
         }
     }
-    Ok(updates)
-}
-
-/// Removes keys that the requester may not read. Returns whether there is anything left to send. Caps for one key do
-/// not include longer keys that begin with it.
-fn retain_permitted(requester: &Requester, release: Release, update: &mut MKVData) -> bool {
-    update.data.retain(|key, _| may_get(requester, release, key) || bug::is_on(Bug::SubscriptionIgnoresCaps));
-    !update.incremental || !update.data.is_empty()
+    // Caps for one key do not include longer keys that begin with it.
+    let is_permitted = |key: &str| {
+        session.requester.caps.is_unlimited()
+            || may_get(&session.requester, view.identity.release, key)
+            || bug::is_on(Bug::SubscriptionIgnoresCaps)
+    };
+    updates.iter_mut().for_each(|update| update.data.retain(|key, _| is_permitted(key)));
+    Ok(updates.into_iter().map(Message::from).collect())
 }
 
 fn may_get(requester: &Requester, release: Release, key: &str) -> bool {

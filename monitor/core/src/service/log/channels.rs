@@ -2,9 +2,8 @@
 //!
 //! Only the leader applies the limit, before it proposes an entry. So all members store the same, ceph-mon too.
 
-use std::collections::BTreeSet;
-
 use mon_types::log::{CHANNEL_AUDIT, CHANNEL_CLUSTER, LogEntry, LogSummary};
+use rpds::RedBlackTreeSetSync;
 
 /// Number of channels from which no new one is created. Ceph needs at most one for each manager module.
 const CHANNELS_MAX: usize = 256;
@@ -13,28 +12,18 @@ const STANDARD: [&str; 3] = [CHANNEL_CLUSTER, CHANNEL_AUDIT, "cephadm"];
 
 /// The channels of the committed log and of this round.
 pub(super) struct Channels<'a> {
-    summary: &'a LogSummary,
-    added: BTreeSet<String>,
+    pub(super) summary: &'a LogSummary,
+    pub(super) added: &'a mut RedBlackTreeSetSync<String>,
 }
 
-impl<'a> Channels<'a> {
-    pub(super) fn new(summary: &'a LogSummary, pending: &[LogEntry]) -> Self {
-        let mut channels = Self { summary, added: BTreeSet::new() };
-        for entry in pending {
-            if !channels.has(&entry.channel) {
-                channels.added.insert(entry.channel.clone());
-            }
-        }
-        channels
-    }
-
+impl Channels<'_> {
     /// Moves an entry to the channel `cluster` if its own would exceed the limit.
     pub(super) fn assign(&mut self, mut entry: LogEntry) -> LogEntry {
         if self.has(&entry.channel) {
             return entry;
         }
         if self.count() < CHANNELS_MAX || STANDARD.contains(&entry.channel.as_str()) {
-            self.added.insert(entry.channel.clone());
+            self.added.insert_mut(entry.channel.clone());
         } else {
             entry.channel = CHANNEL_CLUSTER.into();
         }
@@ -50,6 +39,6 @@ impl<'a> Channels<'a> {
     /// After an upgrade from Ceph 16, a channel may have both a tail and counters. It then counts twice.
     fn count(&self) -> usize {
         let counted = self.summary.counters.as_ref().map_or(0, |counters| counters.channels.len());
-        counted + self.summary.tails.len() + self.added.len()
+        counted + self.summary.tails.len() + self.added.size()
     }
 }

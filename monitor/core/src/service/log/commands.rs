@@ -8,23 +8,23 @@ use mon_types::log::{CHANNEL_CLUSTER, LogCounters, LogEntry, Priority};
 use super::{Log, entry};
 use crate::command::format;
 use crate::effect::{CommandReply, Halt};
-use crate::service::command::{Command, Xml, read, write};
+use crate::service::command::{Command, Xml, scan, write};
 use crate::service::request::{Call, Errno, Failure, Prepared};
 use crate::service::versions::read_optional;
-use crate::service::{Read, Round, Service};
+use crate::service::{Round, Service, View};
 
 pub(super) const COMMANDS: &[Command] = &[
-    read("log last", "print the latest entries of the cluster log", last).xml(Xml::Root("tail")),
+    scan("log last", "print the latest entries of the cluster log", last).xml(Xml::Root("tail")),
     write("log", "write a message to the cluster log", log),
 ];
 
-fn last(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
+fn last(view: &View<'_>, call: &Call) -> Result<CommandReply, Failure> {
     // A negative number means all entries, as for one channel in Ceph 18.
     let count =
         call.arguments.int("num").map_or(LAST_DEFAULT, |num| usize::try_from(num).unwrap_or(usize::MAX));
     let level = parse_level(call.arguments.text("level").unwrap_or("info"))?;
     let channel = call.arguments.text("channel").unwrap_or(CHANNEL_CLUSTER);
-    let entries = newest(read, count, level, channel)?;
+    let entries = newest(view, count, level, channel)?;
     let text = || {
         let mut out = String::new();
         for entry in &entries {
@@ -37,8 +37,8 @@ fn last(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
 }
 
 /// Returns the newest entries of a channel (`*` for all) at or above `level`, oldest first.
-fn newest(read: &Read<'_>, count: usize, level: Priority, channel: &str) -> Result<Vec<LogEntry>, Halt> {
-    let summary = &read.maps.log.summary;
+fn newest(view: &View<'_>, count: usize, level: Priority, channel: &str) -> Result<Vec<LogEntry>, Halt> {
+    let summary = &view.maps.log.summary;
     let wanted = |name: &str| channel == "*" || channel == name;
     let mut entries: Vec<LogEntry> = Vec::new();
     for (_, tail) in summary.tails.iter().filter(|(name, _)| wanted(name)) {
@@ -49,7 +49,7 @@ fn newest(read: &Read<'_>, count: usize, level: Priority, channel: &str) -> Resu
         let mut found = Vec::new();
         for number in (*begin..*end).rev().take(READ_BACK_MAX) {
             let key = LogCounters::entry_key(name, number);
-            let Some(entry) = read_optional::<LogEntry>(read.store, Log::NAME, &key)? else { break };
+            let Some(entry) = read_optional::<LogEntry>(view.store, Log::NAME, &key)? else { break };
             if entry.priority >= level {
                 found.push(entry);
                 if found.len() >= count {
@@ -83,7 +83,7 @@ fn log(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
         channel: CHANNEL_CLUSTER.into(),
         ..entry::blank()
     };
-    round.next.log.push(entry);
+    round.next.log.entries.push_back_mut(entry);
     Ok(Prepared::changed(CommandReply::default()))
 }
 

@@ -6,6 +6,7 @@ use mon_types::message::paxos_service::PaxosServiceMessage;
 use mon_types::message::{MLog, Message};
 
 use super::{entry, stored_version};
+use crate::budget::{ITEM_WORK, TURN_WORK};
 use crate::effect::Halt;
 use crate::service::View;
 use crate::service::session::Session;
@@ -27,7 +28,7 @@ fn level(name: &str) -> Option<Priority> {
 fn update(view: &View<'_>, _: &Session, name: &str, next: Version) -> Result<Vec<Message>, Halt> {
     let log = &view.maps.log;
     let level = level(name).unwrap_or(Priority::ERROR);
-    let last = log.versions.last;
+    let mut last = log.versions.last;
     let entries: Vec<LogEntry> = if next.0 == 0 {
         // A new subscriber first gets the newest entry, which shows that the subscription works.
         let newest = log.recent().find(|entry| entry.priority >= level);
@@ -44,13 +45,18 @@ fn update(view: &View<'_>, _: &Session, name: &str, next: Version) -> Result<Vec
                 ..entry::blank()
             });
         }
-        for version in next.max(first).0..=last.0 {
+        let mut work = 0;
+        for version in next.max(first).0..=log.versions.last.0 {
             let stored = stored_version(view.store, version)?;
             entries
                 .extend(stored.iter().filter(|entry| entry.priority >= level).map(|entry| entry.to_entry()));
+            work += stored.size_bytes() + stored.count() * ITEM_WORK;
+            if work >= TURN_WORK {
+                last = Version(version);
+                break;
+            }
         }
         entries
     };
-    let log = MLog { paxos: PaxosServiceMessage::at(last), fsid: view.identity.fsid, entries };
-    Ok(if log.entries.is_empty() { Vec::new() } else { vec![log.into()] })
+    Ok(vec![MLog { paxos: PaxosServiceMessage::at(last), fsid: view.identity.fsid, entries }.into()])
 }

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use mon_types::caps::Access;
 use mon_types::encode::{Decode, Encode};
+use mon_types::health::HealthCheckMap;
 use mon_types::log::{CHANNEL_CLUSTER, Priority};
 use mon_types::message::MMonMgrReport;
 use mon_types::message::opaque::Rest;
@@ -12,9 +13,12 @@ use mon_types::pgmap::PgMapDigest;
 use mon_types::release::Release;
 use mon_types::service_map::{ProgressEvent, ServiceMap};
 
-use super::availability;
+use super::{MgrChecks, availability};
 use crate::service::request::{Answer, Prepared, Requester};
 use crate::service::{Round, View, log};
+
+/// Maximum number of health checks in a report. Every evaluation of health copies them, and each new one is logged.
+const CHECKS_MAX: usize = 1000;
 
 /// Content of the next version.
 #[derive(Debug, Clone)]
@@ -52,10 +56,15 @@ pub(super) fn prepare(round: &mut Round<'_>, report: &MMonMgrReport) -> Prepared
     let availability = availability::update_availability(round, &digest);
     let (digest, progress_events) = (report.digest.clone(), report.progress_events.clone());
     round.next.mgrstat = Some(Report { digest, service_map, progress_events, availability });
-    let found = &mut round.live.mgrstat;
-    if found.checks.as_ref() != Some(&report.health_checks) {
-        found.checks = Some(report.health_checks.clone());
-        found.are_new = true;
+    let checks =
+        report.health_checks.0.iter().take(CHECKS_MAX).map(|(code, check)| (code.clone(), check.clone()));
+    let checks = Some(HealthCheckMap(checks.collect()));
+    if round.live.mgrstat.checks != checks {
+        round.live.mgrstat = MgrChecks { checks, are_new: true };
+        if let count @ 1.. = report.health_checks.0.len().saturating_sub(CHECKS_MAX) {
+            let text = format!("dropped {count} health checks of the manager: the limit is {CHECKS_MAX}");
+            log::write(round, Priority::WARN, CHANNEL_CLUSTER, text);
+        }
     }
     Prepared::Changed(Answer::Nothing)
 }

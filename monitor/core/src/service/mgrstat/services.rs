@@ -9,17 +9,19 @@ use serde_json::{Map, Value, json};
 
 use crate::command::{format, timestamp};
 use crate::effect::CommandReply;
-use crate::service::Read;
-use crate::service::command::{Command, Xml, read};
+use crate::service::View;
+use crate::service::command::{Command, Xml, long_read};
 use crate::service::mgr::render::legacy_or_blank;
 use crate::service::request::{Call, Failure};
 
 pub(super) const COMMANDS: &[Command] =
-    &[read("service dump", "print the service map: RGW, rbd-mirror and other daemons", dump)
-        .xml(Xml::Root("service_map"))];
+    &[long_read("service dump", "print the service map: RGW, rbd-mirror and other daemons", |read, call| {
+        Ok(read.reply_in_job(call, dump))
+    })
+    .xml(Xml::Root("service_map"))];
 
-fn dump(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
-    let value = json(&read.maps.mgrstat.stat.service_map);
+fn dump(view: &View<'_>, call: &Call) -> Result<CommandReply, Failure> {
+    let value = json(&view.maps.mgrstat.stat.service_map);
     Ok(CommandReply::output(format::json(call.arguments.format(), &value)))
 }
 

@@ -12,15 +12,15 @@ pub(super) use self::overview::COMMANDS as OVERVIEW;
 pub(super) use self::placement::COMMANDS as PLACEMENT;
 pub(super) use self::tree::{COMMANDS as TREE, begin_row, format_weight, label};
 
-pub(crate) use self::metadata::{all_metadata, count_by_property, objectstore, osds_by_host};
+pub(crate) use self::metadata::{all_metadata, count_by_property, osds_by_host};
 pub(crate) use self::overview::{summary, summary_json};
 
 use mon_osdmap::{OsdId, OsdMap};
 use mon_types::id::Version;
 
-use crate::service::Read;
 use crate::service::osd::epoch::share;
 use crate::service::request::{Call, Errno, Failure};
+use crate::service::{Read, View};
 
 /// Returns the map of the `epoch` argument, or the newest map.
 fn requested_map(read: &Read<'_>, call: &Call) -> Result<OsdMap, Failure> {
@@ -35,7 +35,7 @@ fn requested_map(read: &Read<'_>, call: &Call) -> Result<OsdMap, Failure> {
 }
 
 /// Returns the OSD of the `id` argument, if given. Rejects an OSD that does not exist.
-fn requested_osd(read: &Read<'_>, call: &Call, errno: Errno) -> Result<Option<OsdId>, Failure> {
+fn requested_osd(read: &View<'_>, call: &Call, errno: Errno) -> Result<Option<OsdId>, Failure> {
     let Some(number) = call.arguments.int("id") else { return Ok(None) };
     let id = i32::try_from(number).map(OsdId).unwrap_or(OsdId(-1));
     match read.maps.osd.map.exists(id) {

@@ -7,7 +7,7 @@
 //! ```
 //! OSDs that missed maps request the by-epoch records before they boot.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use mon_osdmap::pool::PoolFlags;
@@ -46,8 +46,14 @@ pub(super) fn handle_remove_snaps(
     let mut has_changed = false;
     for (id, snaps) in &request.snaps {
         let id = PoolId((*id).into());
-        for snap in snaps.iter().copied().filter(|snap| *snap < SNAP_ID_END) {
-            if is_removed(round, id, snap)? {
+        let snaps: BTreeSet<u64> = snaps.iter().copied().filter(|snap| *snap < SNAP_ID_END).collect();
+        // The store is read once for each run of purged snapshots, not for each snapshot.
+        let mut purged = 0..0;
+        for snap in snaps {
+            if snap >= purged.end {
+                purged = purged_run(&round.view, id, snap)?.unwrap_or(u64::MAX..u64::MAX);
+            }
+            if purged.contains(&snap) || is_queued(round, id, snap) {
                 continue;
             }
             let mut map = round.next_osdmap();
@@ -79,12 +85,14 @@ pub(super) fn pools_list_removed_snaps(map: &Pending<'_>) -> bool {
 
 /// Whether a snapshot is queued for trimming, as of this round, or purged already.
 pub(super) fn is_removed(round: &mut Round<'_>, pool: PoolId, snap: u64) -> Result<bool, Halt> {
+    Ok(is_queued(round, pool, snap)
+        || purged_run(&round.view, pool, snap)?.is_some_and(|run| run.contains(&snap)))
+}
+
+fn is_queued(round: &mut Round<'_>, pool: PoolId, snap: u64) -> bool {
     let map = round.next_osdmap();
     let has = |snaps: Option<&SnapSet>| snaps.is_some_and(|snaps| snaps.contains(snap));
-    if has(map.next.new_removed_snaps.get(&pool)) || has(map.base.removed_snaps_queue.get(&pool)) {
-        return Ok(true);
-    }
-    Ok(purged_run(&round.view, pool, snap)?.is_some_and(|run| run.contains(&snap)))
+    has(map.next.new_removed_snaps.get(&pool)) || has(map.base.removed_snaps_queue.get(&pool))
 }
 
 /// Returns the first run of a pool's purged snapshots that ends after `snap`. A run's key contains its last ID.

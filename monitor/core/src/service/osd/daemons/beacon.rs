@@ -12,7 +12,7 @@ use mon_types::log::{CHANNEL_CLUSTER, Priority};
 use mon_types::message::{MOSDAlive, MOSDBeacon, MOSDFull};
 use mon_types::time::UTime;
 
-use crate::service::osd::daemons::down_out;
+use crate::service::osd::daemons::{down_out, failure};
 use crate::service::osd::epoch::pending::{changed_sending_maps, request_epoch};
 use crate::service::osd::stretch;
 use crate::service::request::{Answer, Prepared, Requester};
@@ -170,11 +170,14 @@ fn mark_silent_down(round: &mut Round<'_>) {
     let silent: Vec<_> =
         beacons.iter().filter(|(_, it)| is_silent(it)).map(|(id, it)| (*id, it.at)).collect();
     for (id, at) in silent {
-        if crate::service::osd::daemons::failure::can_mark_down(round, id) {
+        if failure::is_epoch_full(round) {
+            break;
+        }
+        if failure::can_mark_down(round, id) {
             let secs = now.saturating_sub(at).as_secs_f64();
             let text = format!("osd.{id} marked down after no beacon for {secs:.6} seconds");
             log::write(round, Priority::INFO, CHANNEL_CLUSTER, text);
-            crate::service::osd::daemons::failure::mark_down(round, id);
+            failure::mark_down(round, id);
         }
     }
 }

@@ -3,10 +3,10 @@
 use std::sync::Arc;
 
 use mon_options::opt;
+use mon_osdmap::OsdId;
 use mon_osdmap::features::osd_release;
 use mon_osdmap::map::MapFlags;
 use mon_osdmap::osd::{FixedWeight, LaggyProbability, Osd, OsdState, OsdXinfo};
-use mon_osdmap::{OsdId, Pending};
 use mon_types::caps::Access;
 use mon_types::entity::EntityType;
 use mon_types::features::Features;
@@ -128,28 +128,24 @@ fn rejection_reason(
 
 /// Whether an OSD may be marked up: no `noup` flag applies to it.
 fn can_mark_up(round: &mut Round<'_>, id: OsdId, osd: &Osd) -> bool {
-    !has_flag(&round.next_osdmap(), id, osd, MapFlags::NOUP, OsdState::NOUP)
+    !has_flag(round, id, osd, MapFlags::NOUP, OsdState::NOUP)
 }
 
 /// Whether a flag applies to an OSD: set on the cluster, on the OSD, on its device class or on an ancestor bucket.
 pub(in crate::service::osd) fn has_flag(
-    map: &Pending<'_>,
+    round: &mut Round<'_>,
     id: OsdId,
     osd: &Osd,
     all: MapFlags,
     own: OsdState,
 ) -> bool {
-    if map.flags().contains(all) || osd.state.contains(own) {
+    if round.next_osdmap().flags().contains(all) || osd.state.contains(own) {
         return true;
     }
-    let (nodes, classes) = (&map.base.crush_node_flags, &map.base.device_class_flags);
-    if nodes.is_empty() && classes.is_empty() {
-        return false;
-    }
-    let crush = &map.base.crush;
+    let map = round.osdmap();
+    let (nodes, classes, crush) = (&map.crush_node_flags, &map.device_class_flags, &map.crush);
     let of_class = crush.item_classes.get(&id.0).and_then(|class| classes.get(class));
-    let ancestors = std::iter::successors(crush.parent(id.0), |item| crush.parent(*item));
-    let mut flags = ancestors.filter_map(|item| nodes.get(&item)).chain(of_class);
+    let mut flags = round.live.config.ancestors(id.0).filter_map(|item| nodes.get(&item)).chain(of_class);
     flags.any(|flags| flags.contains(own))
 }
 
@@ -165,6 +161,7 @@ fn mark_up(round: &mut Round<'_>, id: OsdId, osd: &Osd, requester: &Requester, m
         round.option(opt::MON_OSD_LAGGY_WEIGHT) as f32,
         round.option(opt::MON_OSD_LAGGY_MAX_INTERVAL) as u32,
     );
+    let is_noin = has_flag(round, id, osd, MapFlags::NOIN, OsdState::NOIN);
     let map = round.next_osdmap();
     let epoch = map.base.epoch;
     map.next.new_up_client.insert(id, requester.addrs.clone());
@@ -188,7 +185,7 @@ fn mark_up(round: &mut Round<'_>, id: OsdId, osd: &Osd, requester: &Requester, m
     xinfo.features = Features(message.osd_features);
     let has = if osd.exists() { osd.state } else { OsdState::NEW };
     let is_wanted = marks_all_in || marks_in.iter().any(|(state, on)| *on && has.contains(*state));
-    if is_wanted && !has_flag(&map, id, osd, MapFlags::NOIN, OsdState::NOIN) {
+    if is_wanted && !is_noin {
         let weight = if xinfo.old_weight == FixedWeight::ZERO { FixedWeight::ONE } else { xinfo.old_weight };
         map.next.new_weight.insert(id, weight);
         xinfo.old_weight = FixedWeight::ZERO;

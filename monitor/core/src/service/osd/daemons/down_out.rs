@@ -75,11 +75,13 @@ pub(in crate::service::osd) fn upkeep(round: &mut Round<'_>) {
         if (count_in as f64) < min_in {
             return;
         }
-        let mut next = round.next_osdmap();
-        let Some(osd) = next.osd(id).filter(|osd| !osd.is_up() && osd.is_in()) else { continue };
-        if has_flag(&next, id, &osd, MapFlags::NOOUT, OsdState::NOOUT) {
+        let Some(osd) = round.next_osdmap().osd(id).filter(|osd| !osd.is_up() && osd.is_in()) else {
+            continue;
+        };
+        if has_flag(round, id, &osd, MapFlags::NOOUT, OsdState::NOOUT) {
             continue;
         }
+        let mut next = round.next_osdmap();
         next.change_state(id, OsdState::AUTOOUT, OsdState::default());
         let mut xinfo = osd.xinfo;
         xinfo.old_weight = osd.weight;

@@ -6,7 +6,7 @@ use std::time::Duration;
 use mon_options::opt;
 use mon_osdmap::map::MapFlags;
 use mon_osdmap::osd::{Osd, OsdState};
-use mon_osdmap::{Incremental, OsdId, OsdMap};
+use mon_osdmap::{Incremental, OsdId};
 use mon_types::caps::Access;
 use mon_types::id::MapEpoch;
 use mon_types::log::{CHANNEL_CLUSTER, Priority};
@@ -95,7 +95,7 @@ pub(in crate::service::osd) fn handle_failure(
     if message.flags.contains(FailureFlags::IMMEDIATE) {
         let text = format!("osd.{target} reported immediately failed by osd.{reporter}");
         log::write(round, Priority::DEBUG, CHANNEL_CLUSTER, text);
-        let at = location(map, target);
+        let at = location(round, target);
         let text = format!("osd.{target} failed ({at}) (connection refused reported by osd.{reporter})");
         log::write(round, Priority::INFO, CHANNEL_CLUSTER, text);
         mark_dead(round, target);
@@ -122,17 +122,19 @@ fn check_failure(round: &mut Round<'_>, target: OsdId) -> bool {
     let map = round.osdmap();
     let Some(osd) = map.osd(target) else { return false };
     let Some(reports) = round.live.osd.reports.get(&target) else { return false };
+    let Some(failed_for) = reports.since.values().map(|since| since.elapsed(now)).min() else { return false };
+    let mut grace = round.option(opt::OSD_HEARTBEAT_GRACE).as_secs_f64();
+    if failed_for.as_secs_f64() < grace {
+        return false;
+    }
     let level = round.option(opt::MON_OSD_REPORTER_SUBTREE_LEVEL);
     let level = map.crush.type_named(&level);
     let subtree_of = |reporter: &OsdId| {
-        let ancestors = std::iter::successors(map.crush.parent(reporter.0), |item| map.crush.parent(*item));
         let is_level = |item: &i32| map.crush.bucket(*item).map(|bucket| i32::from(bucket.type_id)) == level;
-        ancestors.into_iter().find(is_level).unwrap_or(reporter.0)
+        round.live.config.ancestors(reporter.0).find(is_level).unwrap_or(reporter.0)
     };
     let reporter_subtrees: BTreeSet<i32> =
         reports.since.keys().filter(|id| map.exists(**id)).map(subtree_of).collect();
-    let Some(failed_for) = reports.since.values().map(|since| since.elapsed(now)).min() else { return false };
-    let mut grace = round.option(opt::OSD_HEARTBEAT_GRACE).as_secs_f64();
     if round.option(opt::MON_OSD_ADJUST_HEARTBEAT_GRACE) {
         let since_down = |osd: &Osd| {
             Duration::from_secs(round.now.wall.sec.saturating_sub(osd.xinfo.down_stamp.sec).into())
@@ -154,7 +156,7 @@ fn check_failure(round: &mut Round<'_>, target: OsdId) -> bool {
     let (count, secs) = (reporter_subtrees.len(), failed_for.as_secs_f64());
     let text = format!(
         "osd.{target} failed ({}) ({count} reporters from different {} after {secs:.6} >= grace {grace:.6})",
-        location(map, target),
+        location(round, target),
         round.option(opt::MON_OSD_REPORTER_SUBTREE_LEVEL)
     );
     log::write(round, Priority::INFO, CHANNEL_CLUSTER, text);
@@ -163,9 +165,8 @@ fn check_failure(round: &mut Round<'_>, target: OsdId) -> bool {
 }
 
 /// Formats an OSD's CRUSH location for the cluster log, from the root down: `root=default,host=a`.
-fn location(map: &OsdMap, id: OsdId) -> String {
-    let crush = &map.crush;
-    let ancestors = std::iter::successors(crush.parent(id.0), |item| crush.parent(*item));
+fn location(round: &Round<'_>, id: OsdId) -> String {
+    let (crush, ancestors) = (&round.osdmap().crush, round.live.config.ancestors(id.0));
     let shown = |item: i32| {
         let kind = crush.types.get(&crush.bucket(item)?.type_id.into())?;
         Some(format!("{kind}={}", crush.names.get(&item)?))
@@ -204,6 +205,9 @@ pub(in crate::service::osd) fn upkeep(round: &mut Round<'_>) {
     });
     let targets: Vec<OsdId> = round.live.osd.reports.keys().copied().collect();
     for target in targets {
+        if is_epoch_full(round) {
+            break;
+        }
         if can_mark_down(round, target) {
             check_failure(round, target);
         }
@@ -214,17 +218,22 @@ pub(in crate::service::osd) fn upkeep(round: &mut Round<'_>) {
 /// are left, it is more likely that the monitors are cut off.
 pub(in crate::service::osd) fn can_mark_down(round: &mut Round<'_>, id: OsdId) -> bool {
     let min_up_ratio = round.option(opt::MON_OSD_MIN_UP_RATIO);
-    let (all, up) = round
-        .osdmap()
-        .existing()
-        .fold((0u32, 0u32), |(all, up), (_, osd)| (all + 1, up + u32::from(osd.is_up())));
+    let Some(osd) = round.next_osdmap().osd(id).filter(|osd| osd.is_up()) else { return false };
+    if has_flag(round, id, &osd, MapFlags::NODOWN, OsdState::NODOWN) {
+        return false;
+    }
+    let (all, up) = round.maps.osd.counts();
     let map = round.next_osdmap();
-    let Some(osd) = map.osd(id).filter(|osd| osd.is_up()) else { return false };
     let goes_down =
         |(id, change): &(&OsdId, &OsdState)| change.contains(OsdState::UP) && map.base.is_up(**id);
     let up = up - map.next.new_state.iter().filter(goes_down).count() as u32;
-    !has_flag(&map, id, &osd, MapFlags::NODOWN, OsdState::NODOWN)
-        && f64::from(up) / f64::from(all.max(1)) >= min_up_ratio
+    f64::from(up) / f64::from(all.max(1)) >= min_up_ratio
+}
+
+/// Whether upkeep should mark no more OSDs down in this epoch. It runs again after each epoch.
+pub(super) fn is_epoch_full(round: &Round<'_>) -> bool {
+    const STATE_CHANGES_MAX: usize = 1000;
+    round.next.osd.inc.as_ref().is_some_and(|inc| inc.new_state.len() >= STATE_CHANGES_MAX)
 }
 
 pub(in crate::service::osd) fn mark_down(round: &mut Round<'_>, id: OsdId) {

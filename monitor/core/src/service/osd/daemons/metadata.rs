@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use mon_osdmap::OsdId;
-use mon_types::encode::Encode;
-use mon_types::kv::Transaction;
+use mon_types::encode::{DecodeError, Encode, Reader};
+use mon_types::kv::{StoreError, Transaction};
 use mon_types::metadata::Metadata;
 
 use crate::effect::Halt;
@@ -16,6 +16,23 @@ const PREFIX: &str = "osd_metadata";
 /// Returns the metadata from an OSD's last boot, or `None` if it has never booted.
 pub(in crate::service::osd) fn load(view: &View<'_>, id: OsdId) -> Result<Option<Metadata>, Halt> {
     read_optional(view.store, PREFIX, &id.to_string())
+}
+
+/// Returns one field of an OSD's metadata. The others are not decoded, which would take ten times as long.
+pub(crate) fn metadata_field(view: &View<'_>, id: OsdId, name: &str) -> Result<Option<String>, Halt> {
+    let key = id.to_string();
+    let Some(bytes) = view.store.read(PREFIX, &key)? else { return Ok(None) };
+    let find = |mut input: Reader<'_>| -> Result<_, DecodeError> {
+        let wanted = mon_types::text::to_bytes(name);
+        for _ in 0..input.count(8)? {
+            if input.slice()? == &*wanted {
+                return Ok(Some(input.text()?.into_owned()));
+            }
+            input.slice()?;
+        }
+        Ok(None)
+    };
+    Ok(find(Reader::new(&bytes)).map_err(|error| StoreError::undecodable(PREFIX, &key, &error))?)
 }
 
 /// Writes new metadata to a transaction, and erases that of removed OSDs.

@@ -60,13 +60,18 @@ fn changed_osds(inc: &Incremental) -> impl Iterator<Item = OsdId> {
 }
 
 fn names_changed_osd(round: &Round<'_>, inc: &Incremental, call: &Call) -> bool {
-    let is_named = |word: &str| {
-        let named = parse_osd(round.osdmap(), word).ok();
-        changed_osds(inc).any(|id| named == Some(id) || is_wildcard(&[word]))
+    let is_changed = |id: OsdId| {
+        inc.new_state.contains_key(&id)
+            || inc.new_weight.contains_key(&id)
+            || inc.new_up_client.contains_key(&id)
     };
-    let number = call.arguments.int("id");
+    let is_named = |word: &str| {
+        parse_osd(round.osdmap(), word).is_ok_and(is_changed)
+            || (is_wildcard(&[word]) && changed_osds(inc).next().is_some())
+    };
+    let number = call.arguments.int("id").and_then(|id| i32::try_from(id).ok());
     ["ids", "who"].iter().flat_map(|list| call.arguments.texts(list)).any(is_named)
-        || changed_osds(inc).any(|id| number == Some(id.0.into()))
+        || number.map(OsdId).is_some_and(is_changed)
 }
 
 /// Whether the command names a PG whose pool or explicit mapping changes.

@@ -12,17 +12,17 @@ use super::requested_osd;
 use crate::command::columns::{Align, TextTable};
 use crate::command::format::{json as to_json, text_or_json};
 use crate::effect::{CommandReply, Halt};
-use crate::service::command::{Command, Xml, read};
-use crate::service::osd::daemons::metadata::load;
+use crate::service::command::{Command, Xml, read, scan};
+use crate::service::osd::daemons::metadata::{load, metadata_field};
 use crate::service::request::{Call, Errno, Failure};
 use crate::service::{Read, View};
 
 pub(in crate::service::osd) const COMMANDS: &[Command] = &[
-    read("osd metadata", "print the metadata of one OSD or all: host, devices, version", metadata),
-    read("osd count-metadata", "count OSDs by a metadata field", count)
+    scan("osd metadata", "print the metadata of one OSD or all: host, devices, version", metadata),
+    scan("osd count-metadata", "count OSDs by a metadata field", count)
         .xml(Xml::Argument("property", "osd count-metadata")),
-    read("osd versions", "count OSDs by version", versions).xml(Xml::Root("ceph_version")),
-    read(
+    scan("osd versions", "count OSDs by version", versions).xml(Xml::Root("ceph_version")),
+    scan(
         "osd numa-status",
         "print the NUMA nodes of each OSD's network, storage and CPU affinity",
         numa_status,
@@ -30,16 +30,16 @@ pub(in crate::service::osd) const COMMANDS: &[Command] = &[
     read("osd find", "print the address, host and CRUSH location of an OSD", find),
 ];
 
-fn metadata(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
+fn metadata(view: &View<'_>, call: &Call) -> Result<CommandReply, Failure> {
     let form = call.arguments.format();
     // As in Ceph, a negative ID means all OSDs.
     if call.arguments.int("id").is_some_and(|id| id >= 0)
-        && let Some(id) = requested_osd(read, call, Errno::ENOENT)?
+        && let Some(id) = requested_osd(view, call, Errno::ENOENT)?
     {
-        let fields = load(&read.view, id)?.ok_or_else(|| Failure::refused(Errno::ENOENT, ""))?;
+        let fields = load(view, id)?.ok_or_else(|| Failure::refused(Errno::ENOENT, ""))?;
         return Ok(CommandReply::output(to_json(form, &metadata_with_id(id, fields))));
     }
-    Ok(CommandReply::output(to_json(form, &all_metadata(read)?)))
+    Ok(CommandReply::output(to_json(form, &all_metadata(view)?)))
 }
 
 /// Converts an OSD's metadata to JSON, with its ID first.
@@ -61,15 +61,10 @@ pub(crate) fn count_by_property(view: &View<'_>, property: &str) -> Result<BTree
     let mut counts: BTreeMap<String, u64> = BTreeMap::new();
     // As in Ceph, only running OSDs count: upgrades wait until `ceph versions` shows one version.
     for (id, _) in view.maps.osd.map.existing().filter(|(id, _)| view.maps.osd.map.is_up(*id)) {
-        let value = load(view, id)?.and_then(|mut fields| fields.remove(property));
+        let value = metadata_field(view, id, property)?;
         *counts.entry(value.unwrap_or_else(|| "unknown".into())).or_default() += 1;
     }
     Ok(counts)
-}
-
-/// Returns the object store backend of an OSD's last boot.
-pub(crate) fn objectstore(view: &View<'_>, id: OsdId) -> Result<Option<String>, Halt> {
-    Ok(load(view, id)?.and_then(|mut fields| fields.remove("osd_objectstore")))
 }
 
 /// Returns the OSDs on each host. Tentacle (20) leaves out destroyed ones.
@@ -83,20 +78,20 @@ pub(crate) fn osds_by_host(view: &View<'_>) -> Result<BTreeMap<String, Vec<i32>>
         .existing()
         .filter(|(_, osd)| shows_destroyed || !osd.state.contains(OsdState::DESTROYED))
     {
-        if let Some(host) = load(view, id)?.and_then(|fields| fields.get("hostname").cloned()) {
+        if let Some(host) = metadata_field(view, id, "hostname")? {
             hosts.entry(host).or_default().push(id.0);
         }
     }
     Ok(hosts)
 }
 
-fn count(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
-    let counts = count_by_property(&read.view, call.arguments.text("property").unwrap_or_default())?;
+fn count(view: &View<'_>, call: &Call) -> Result<CommandReply, Failure> {
+    let counts = count_by_property(view, call.arguments.text("property").unwrap_or_default())?;
     Ok(CommandReply::output(to_json(call.arguments.format(), &json!(counts))))
 }
 
-fn versions(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
-    let counts = count_by_property(&read.view, "ceph_version")?;
+fn versions(view: &View<'_>, call: &Call) -> Result<CommandReply, Failure> {
+    let counts = count_by_property(view, "ceph_version")?;
     Ok(CommandReply::output(to_json(call.arguments.format(), &json!(counts))))
 }
 
@@ -124,10 +119,10 @@ fn parse_cpu_list(list: &str) -> Option<BTreeSet<u16>> {
     Some(cpus)
 }
 
-fn numa_status(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
+fn numa_status(view: &View<'_>, call: &Call) -> Result<CommandReply, Failure> {
     let (mut table, mut all) = (TextTable::new(&NUMA_COLUMNS), Vec::new());
-    for (id, _) in read.maps.osd.map.existing() {
-        let Some(fields) = load(&read.view, id)? else { continue };
+    for (id, _) in view.maps.osd.map.existing() {
+        let Some(fields) = load(view, id)? else { continue };
         let field = |key: &str| fields.get(key).map(String::as_str);
         let host = field("hostname").unwrap_or_default();
         let (node, cpus) = field("numa_node").zip(field("numa_node_cpus")).unwrap_or(("-", "-"));
