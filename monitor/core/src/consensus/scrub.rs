@@ -7,6 +7,9 @@
 //! Every member checksums its store at the same version. A member that is past it does not reply, and the leader
 //! retries at a later version. ceph-mon does the same (`Monitor::scrub`), and waits five minutes for a missing
 //! reply.
+//!
+//! The protocol counts keys, and a hundred OSD maps may have half a gigabyte. So the leader requests only as many keys
+//! as fit into [`CHUNK_BYTES`]. A ceph-mon leader does not, but its timeouts allow for the longer turn.
 
 mod chunk;
 
@@ -15,7 +18,7 @@ use std::time::Duration;
 
 use mon_types::addr::AddrVec;
 use mon_types::id::{Rank, Version};
-use mon_types::kv::{KvRead, StoreError};
+use mon_types::kv::{KvRead, PageLimit, StoreError};
 use mon_types::message::{MMonScrub, ScrubOp, ScrubResult};
 
 use self::chunk::{ScrubChunk, checksum_chunk};
@@ -56,6 +59,8 @@ struct Step {
     results: BTreeMap<Rank, ScrubResult>,
 }
 
+/// Bytes of values at which a chunk ends.
+const CHUNK_BYTES: usize = 4 << 20;
 /// How long the leader waits for the checksums of a chunk.
 const REPLY_TIMEOUT: Duration = Duration::from_secs(5);
 /// Retry interval while a value is in flight. A commit also triggers a retry.
@@ -180,7 +185,8 @@ impl Consensus {
         }
         let keys_max = usize::try_from(asked.num_keys).ok().filter(|keys| *keys > 0).unwrap_or(usize::MAX);
         let from = if starts_over(&asked.key) { &Default::default() } else { &asked.key };
-        if let Some(part) = checksum_chunk_at(cx.store, asked.version, !view.all_moncluster, from, keys_max)?
+        if let Some(part) =
+            checksum_chunk_at(cx.store, asked.version, !view.all_moncluster, from, keys_max.into())?
         {
             let num_keys = i32::try_from(part.keys).unwrap_or(i32::MAX);
             let result =
@@ -198,23 +204,20 @@ impl Consensus {
             return Ok(());
         }
         running.due = cx.now.mono + RETRY_INTERVAL;
-        let (version, mut keys_max) = (self.paxos.last_committed(), self.config.scrub_keys_max.max(1));
         if !free {
             return Ok(());
         }
+        let version = self.paxos.last_committed();
+        let mut limit = PageLimit { keys: self.config.scrub_keys_max.max(1) as usize, bytes: CHUNK_BYTES };
         let own = loop {
-            match checksum_chunk_at(
-                cx.store,
-                version,
-                !view.all_moncluster,
-                &running.from,
-                keys_max as usize,
-            )? {
-                Some(own) if starts_over(&own.last) && !own.is_end => keys_max += 1,
+            match checksum_chunk_at(cx.store, version, !view.all_moncluster, &running.from, limit)? {
+                Some(own) if starts_over(&own.last) && !own.is_end => limit = (own.keys + 1).into(),
                 Some(own) => break own,
                 None => return Ok(()),
             }
         };
+        // At the end a peon must also count keys that the leader lacks.
+        let keys_max = if own.is_end { limit.keys } else { own.keys };
         let ask = MMonScrub {
             op: ScrubOp::Scrub,
             version,
@@ -292,12 +295,12 @@ fn checksum_chunk_at(
     version: Version,
     with_ceph_mon: bool,
     from: &(String, String),
-    keys_max: usize,
+    limit: PageLimit,
 ) -> Result<Option<ScrubChunk>, StoreError> {
     if store_version(store)? != version {
         return Ok(None);
     }
-    let part = checksum_chunk(store, with_ceph_mon, from, keys_max)?;
+    let part = checksum_chunk(store, with_ceph_mon, from, limit)?;
     Ok((store_version(store)? == version).then_some(part))
 }
 

@@ -37,6 +37,24 @@ fn equal_stores_are_found_equal_to_the_last_key() {
     }
 }
 
+/// A ceph-mon peon knows only the number of keys in the request.
+#[test]
+fn chunks_of_large_values_have_fewer_keys_at_every_member() {
+    let mut c = Cluster::up(6, 3);
+    let (mut maps, map) = (Transaction::new(), bytes::Bytes::from(vec![7; 3 << 20]));
+    (0..10).for_each(|epoch| maps.put("osdmap", format!("full_{epoch}"), map.clone()));
+    c.nodes.iter().for_each(|node| node.store.apply(std::slice::from_ref(&maps), true).unwrap());
+    let other = (0..3).find(|node| Some(*node) != c.leader()).unwrap();
+    let mut damage = Transaction::new();
+    damage.put("osdmap", "full_5", "rotten");
+    c.nodes[other].store.apply(&[damage], true).unwrap();
+    let leader = scrub(&mut c);
+    c.run_until("a result", ms(2000), |c| !c.nodes[leader].scrubs.is_empty());
+    let report = &c.nodes[leader].scrubs[0];
+    assert_eq!((report.keys["osdmap"], report.differences.len()), (10, 1));
+    assert_eq!(report.differences[0].member_result.prefix_keys, [("osdmap".to_owned(), 2)].into());
+}
+
 #[test]
 fn writes_and_a_scrub_do_not_block_each_other() {
     let mut c = Cluster::up(2, 3);

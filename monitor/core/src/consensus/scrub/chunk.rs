@@ -1,7 +1,7 @@
 //! Checksums of a chunk of the store, computed as ceph-mon does.
 
 use mon_types::checksum::ceph_crc32c;
-use mon_types::kv::{KvRead, StoreError};
+use mon_types::kv::{KvRead, PageLimit, StoreError};
 use mon_types::message::ScrubResult;
 
 use crate::consensus::sync::PREFIXES;
@@ -22,40 +22,37 @@ pub(super) struct ScrubChunk {
 const PAXOS_PREFIX: &str = "paxos";
 /// Prefixes that ceph-mon does not scrub (observed with 16.2.15 and 20.2.4).
 const SKIPPED_BY_CEPH_MON: &[&str] = &["device", "moncluster", "monitor_store"];
-/// Number of keys read per scan.
-const PAGE: usize = 64;
+/// The most that one scan reads.
+const PAGE: PageLimit = PageLimit { keys: 256, bytes: 4 << 20 };
 
-/// Checksums at most `keys_max` keys after `from`.
+/// Checksums the keys after `from` until the limit is reached.
 pub(super) fn checksum_chunk(
     store: &dyn KvRead,
     with_ceph_mon: bool,
     from: &(String, String),
-    keys_max: usize,
+    mut left: PageLimit,
 ) -> Result<ScrubChunk, StoreError> {
     let is_left_out =
         |prefix: &str| prefix == PAXOS_PREFIX || (with_ceph_mon && SKIPPED_BY_CEPH_MON.contains(&prefix));
     let mut part = ScrubChunk { last: from.clone(), ..ScrubChunk::default() };
     for prefix in PREFIXES.iter().filter(|prefix| **prefix >= from.0.as_str() && !is_left_out(prefix)) {
         // The key right after the last one.
-        let mut next = if *prefix == from.0 { format!("{}\0", from.1) } else { String::new() };
-        loop {
-            let wanted = PAGE.min(keys_max - part.keys);
-            if wanted == 0 {
+        let mut next = Some(if *prefix == from.0 { format!("{}\0", from.1) } else { String::new() });
+        while let Some(start) = next {
+            if left.is_reached() {
                 return Ok(part);
             }
-            let page = store.scan(prefix, &next, wanted)?;
-            let is_last = page.len() < wanted;
+            let limit = PageLimit { keys: left.keys.min(PAGE.keys), bytes: left.bytes.min(PAGE.bytes) };
+            let page = store.scan_page(prefix, &start, limit)?;
+            next = limit.next_start(&page);
             for (key, value) in page {
                 let sum = part.result.prefix_crc.entry((*prefix).to_owned()).or_default();
                 *sum = ceph_crc32c(*sum, &value);
                 *part.result.prefix_keys.entry((*prefix).to_owned()).or_default() += 1;
+                left.charge(value.len());
                 part.keys += 1;
                 part.last = ((*prefix).to_owned(), key);
             }
-            if is_last {
-                break;
-            }
-            next = format!("{}\0", part.last.1);
         }
     }
     part.is_end = true;
@@ -95,7 +92,7 @@ mod tests {
     /// The expected checksums come from ceph-mon 16.2.15 and 20.2.4.
     #[test]
     fn checksums_match_ceph_mon() {
-        let part = checksum_chunk(&store(), true, &Default::default(), 100).unwrap();
+        let part = checksum_chunk(&store(), true, &Default::default(), 100.into()).unwrap();
         let expected = [
             ("config", 2, 3_140_514_009),
             ("mon_config_key", 1, 153_784_257),
@@ -118,7 +115,7 @@ mod tests {
         for keys_max in 1..10 {
             let (mut from, mut seen) = (Default::default(), Vec::new());
             loop {
-                let part = checksum_chunk(&store, false, &from, keys_max).unwrap();
+                let part = checksum_chunk(&store, false, &from, keys_max.into()).unwrap();
                 assert!(part.keys <= keys_max);
                 seen.extend(part.result.prefix_keys.iter().map(|(prefix, keys)| (prefix.clone(), *keys)));
                 from = part.last;

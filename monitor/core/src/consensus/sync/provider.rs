@@ -7,7 +7,7 @@ use bytes::Bytes;
 use mon_types::addr::AddrVec;
 use mon_types::encode::Encode;
 use mon_types::id::{Epoch, Version};
-use mon_types::kv::{KvRead, StoreError, Transaction};
+use mon_types::kv::{KvRead, PageLimit, StoreError, Transaction};
 
 use super::prefixes::PREFIXES;
 use super::requester::Kind;
@@ -114,7 +114,8 @@ impl Provider {
             return Ok(None);
         }
         session.deadline = now + config.sync_timeout * 2;
-        let mut budget = Budget { bytes: config.sync_payload_bytes_max, keys: config.sync_payload_keys_max };
+        let mut budget =
+            PageLimit { bytes: config.sync_payload_bytes_max, keys: config.sync_payload_keys_max };
         let mut copy = Transaction::new();
         if let Some(start) = session.start.take()
             && let Some(value) = paxos.values(store, start, 1)?.remove(&start)
@@ -128,14 +129,15 @@ impl Provider {
         };
         if session.sent < last_committed {
             for (version, value) in paxos.values(store, session.sent.next(), budget.bytes)? {
-                if !budget.take(value.len()) {
+                if budget.is_reached() {
                     break;
                 }
+                budget.charge(value.len());
                 copy.put_version(log::PREFIX, version, value);
                 session.sent = version;
             }
         }
-        session.copy_keys(&mut copy, &mut budget, store)?;
+        session.copy_keys(&mut copy, budget, store)?;
         let last = session.cursor.is_none() && session.sent >= last_committed;
         let chunk = Chunk { reached: session.sent, last, bytes: copy.to_bytes() };
         if last {
@@ -145,50 +147,60 @@ impl Provider {
     }
 }
 
-#[derive(Debug, Clone)]
-struct Budget {
-    bytes: usize,
-    keys: usize,
-}
-
-impl Budget {
-    /// Charges one entry to the budget, and returns whether it fits. The first always does, because the limits are
-    /// positive.
-    fn take(&mut self, bytes: usize) -> bool {
-        if self.bytes == 0 || self.keys == 0 {
-            return false;
-        }
-        self.bytes = self.bytes.saturating_sub(bytes);
-        self.keys -= 1;
-        true
-    }
-}
-
 impl Session {
     fn copy_keys(
         &mut self,
         copy: &mut Transaction,
-        budget: &mut Budget,
+        mut budget: PageLimit,
         store: &dyn KvRead,
     ) -> Result<(), StoreError> {
-        const PAGE: usize = 64;
         debug_assert!(self.kind == Kind::Full || self.cursor.is_none());
-        while let Some((index, from)) = self.cursor.take() {
+        while let Some((index, from)) = self.cursor.take_if(|_| !budget.is_reached()) {
             let Some(prefix) = PREFIXES.get(index) else { return Ok(()) };
-            let page = store.scan(prefix, &from, PAGE)?;
-            let full = page.len() == PAGE;
-            let mut next = from;
+            let page = store.scan_page(prefix, &from, budget)?;
+            self.cursor =
+                Some(budget.next_start(&page).map_or((index + 1, String::new()), |next| (index, next)));
             for (key, value) in page {
-                if !budget.take(prefix.len() + key.len() + value.len()) {
+                if budget.is_reached() {
                     self.cursor = Some((index, key));
-                    return Ok(());
+                    break;
                 }
-                // The key right after this one.
-                next = format!("{key}\0");
+                budget.charge(prefix.len() + key.len() + value.len());
                 copy.put(prefix, key, value);
             }
-            self.cursor = Some(if full { (index, next) } else { (index + 1, String::new()) });
         }
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use mon_store::{KvStore, MemoryStore};
+
+    use super::*;
+    use crate::budget::MeteredStore;
+
+    #[test]
+    fn large_values_are_read_once() {
+        let (store, mut write) = (MemoryStore::new(), Transaction::new());
+        for epoch in 0..100 {
+            write.put("osdmap", format!("{epoch}"), "small");
+            write.put("osdmap", format!("full_{epoch}"), vec![0; 100_000]);
+        }
+        store.apply(&[write.clone()], true).unwrap();
+        let (store, mut copy) = (MeteredStore::new(&store), Transaction::new());
+        let mut session = Session {
+            peer: AddrVec::default(),
+            kind: Kind::Full,
+            start: None,
+            sent: Version(0),
+            cursor: Some((0, String::new())),
+            deadline: Duration::ZERO,
+        };
+        while session.cursor.is_some() {
+            session.copy_keys(&mut copy, PageLimit { keys: 2000, bytes: 50_000 }, &store).unwrap();
+        }
+        assert_eq!(copy.size_bytes(), write.size_bytes());
+        assert!(store.work() < 11_000_000, "{}", store.work());
     }
 }
