@@ -36,6 +36,7 @@ mod overview;
 mod pacing;
 mod parse_and_authorize;
 mod peer;
+mod peering;
 mod pending_bytes;
 mod propose;
 mod publish;
@@ -104,6 +105,7 @@ pub struct Operations {
     log_backlog: VecDeque<Operation>,
     batch_delay: batch_delay::BatchDelay,
     pacer: pacing::Pacer,
+    peering: peering::Peering,
     daemon_watch: daemon_watch::DaemonWatch,
     failure_reports: failure_reports::FailureReports,
     /// The time at which lagging subscribers are sent their next OSD maps.
@@ -187,6 +189,7 @@ impl Operations {
             daemon_watch: daemon_watch::DaemonWatch::default(),
             failure_reports: failure_reports::FailureReports::default(),
             next_backlog: None,
+            peering: peering::Peering::default(),
             resume_at: None,
             outdated: notify::Outdated::default(),
             scans: scan::Scans::default(),
@@ -374,6 +377,7 @@ impl Operations {
         self.waiting.extend(self.scans.cancel());
         self.queue.append(&mut self.log_backlog);
         self.queue.append(&mut self.pacer.held);
+        self.queue.append(&mut self.peering.held);
         // The peons that forwarded these send them again to the next leader.
         self.queue.retain(|operation| !matches!(operation.origin, Origin::Peer { .. }));
         self.waiting.retain(|operation| !matches!(operation.origin, Origin::Peer { .. }));
@@ -382,6 +386,7 @@ impl Operations {
     /// Runs the timers that are due at [`Operations::next_deadline`].
     pub fn tick(&mut self, cx: &mut Cx<'_>) {
         self.release_paced(cx.now.mono);
+        self.release_peering(cx.now.mono);
         // The batch delay must expire even when nothing can be proposed.
         self.should_delay_batch(cx.now);
         self.tick_mgr(cx);
@@ -422,6 +427,7 @@ impl Operations {
             Some(self.next_tick),
             self.batch_delay.deadline(self.queue.len()),
             self.pacer.deadline(),
+            self.peering.deadline(),
             self.next_backlog,
             self.resume_at,
             self.mgr.deadline(),

@@ -5,9 +5,8 @@
 //! next epoch. If that wait collects only one change, a script is sending changes serially: batching cannot help,
 //! and the debt is reset.
 //!
-//! Only commands of the OSD service, pool operations, boots and a large cluster's reports of created PGs wait.
-//! Failure reports, `up_thru`, `pg_temp` and the blocklisting of a replaced manager or MDS do not pass through
-//! here, and their epochs add no debt.
+//! Only commands of the OSD service, pool operations and boots wait. Failure reports and the blocklisting of a replaced
+//! manager or MDS do not, and their epochs add no debt. Requests of peering PGs have their own pacing (`peering.rs`).
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -18,6 +17,7 @@ use mon_types::message::Message;
 
 use super::Operations;
 use super::operation::Operation;
+use super::peering::is_peering_request;
 use crate::config::Settings;
 use crate::service::Service;
 use crate::service::osd::Osd;
@@ -75,7 +75,10 @@ impl Operations {
             let behind_others = self.queued_beacons();
             return self.queue.insert(behind_others, operation);
         }
-        if !is_paced(&operation, self.osdmap().osds.len()) {
+        if is_peering_request(&operation) {
+            return self.hold_peering(now, operation);
+        }
+        if !is_paced(&operation) {
             return self.queue.push_back(operation);
         }
         let pacer = &mut self.pacer;
@@ -127,8 +130,7 @@ impl Operations {
             }
             return;
         }
-        let up = self.osdmap().existing().filter(|(_, osd)| osd.is_up()).count();
-        let up = u32::try_from(up).unwrap_or(u32::MAX);
+        let (_, up) = self.state.maps.osd.counts();
         let (settings, pacer) = (&self.state.settings, &mut self.pacer);
         let interval =
             configured(settings, opt::PAXOS_PROPOSE_INTERVAL).unwrap_or_else(|| default_interval(up));
@@ -147,15 +149,13 @@ fn is_beacon(operation: &Operation) -> bool {
     matches!(operation.message, Message::MdsBeacon(_) | Message::MgrBeacon(_))
 }
 
-fn is_paced(operation: &Operation, osds: usize) -> bool {
+fn is_paced(operation: &Operation) -> bool {
     match &operation.call {
         Some(call) => {
             let is_named = || Osd::COMMANDS.iter().copied().flatten().any(|known| known.name == call.name());
             // Checking `is_frequent` first skips the search for config-key writes.
             !call.command.is_frequent && is_named()
         }
-        // In a small cluster these would use up the burst, and delay the commands that follow a pool's creation.
-        None if matches!(operation.message, Message::OsdPgCreated(_)) => osds > LARGE_CLUSTER_OSDS as usize,
         None => {
             matches!(operation.message, Message::PoolOp(_) | Message::RemoveSnaps(_) | Message::OsdBoot(_))
         }
@@ -172,7 +172,7 @@ fn default_interval(osds_up: u32) -> Duration {
 }
 
 /// Returns an option only if it is set: Ceph's defaults would delay every change.
-fn configured(settings: &Settings, key: Key<Duration>) -> Option<Duration> {
+pub(super) fn configured(settings: &Settings, key: Key<Duration>) -> Option<Duration> {
     key.find(&settings.options).map(|time| time.min(CONFIGURED_MAX))
 }
 

@@ -79,6 +79,7 @@ impl Operations {
         if self.state.upkeep_due {
             self.state.upkeep(cx)?;
         }
+        self.record_peering_epoch(cx.now.mono);
         let packed_min = self.packed_min();
         cache.close(cx.store, &mut self.highest_tids, packed_min, &mut value)?;
         let rest = self.state.encode(cx, &mut value)?;

@@ -43,6 +43,7 @@ impl Operations {
         let waiting = self.queue.len()
             + self.log_backlog.len()
             + self.pacer.held.len()
+            + self.peering.held.len()
             + self.scans.count()
             + self.waiting.len()
             + self.forwarded.len()

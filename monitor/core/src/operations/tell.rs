@@ -258,6 +258,7 @@ impl Operations {
             .iter()
             .chain(&self.log_backlog)
             .chain(&self.pacer.held)
+            .chain(&self.peering.held)
             .chain(self.scans.operations())
             .chain(&self.waiting)
             .chain(self.forwarded.values().map(Box::as_ref))

@@ -141,6 +141,7 @@ impl World {
         let mut config = Config::default();
         // Time stands still in most tests.
         config.services.osdmap_burst = u32::MAX;
+        config.services.peering_wait = Duration::ZERO;
         config.services.mon_key = EntityAuth::new(CryptoKey::aes(UTime::default(), [3; 16]), release);
         config.services.mon_key.set_caps("mon", "allow *");
         let options = options.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned()));

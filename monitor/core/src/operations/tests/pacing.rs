@@ -72,8 +72,8 @@ fn a_burst_commits_at_once_and_churn_is_batched() {
 }
 
 #[test]
-fn reports_of_created_pgs_are_paced_only_in_a_large_cluster() {
-    for (max_osd, expected) in [(100, 32..33), (1001, 1..16)] {
+fn reports_of_created_pgs_share_an_epoch() {
+    for max_osd in [100, 1001] {
         let mut world = paced(&[]);
         assert_eq!(world.run(&json!({"prefix": "osd setmaxosd", "newmax": max_osd})).code, 0);
         assert_eq!(world.run(&json!({"prefix": "osd pool create", "pool": "new", "pg_num": 32})).code, 0);
@@ -82,10 +82,46 @@ fn reports_of_created_pgs_are_paced_only_in_a_large_cluster() {
             let osd = world.open_session(300 + u64::from(seed), "osd.0", "allow profile osd");
             world.client_send(osd, 0, MOSDPGCreated { pg: PgId::new(pool, seed), ..Default::default() });
         }
-        pass_ms(&mut world, 360);
-        assert!(expected.contains(&(epoch(&world) - before)), "{before} to {}", epoch(&world));
+        pass_ms(&mut world, 12);
+        assert_eq!(epoch(&world), before + 1);
         assert!(!world.services.osdmap().pool(pool).unwrap().flags.contains(PoolFlags::CREATING));
     }
+}
+
+/// Every millisecond osd.0 requests `up_thru` for the newest map. Returns the times of the epochs in milliseconds.
+fn peer(world: &mut World, ms: u64) -> Vec<u64> {
+    let osd = world.open_session(100, "osd.0", "allow profile osd");
+    let has_new_epoch = |_: &u64| {
+        let before = epoch(world);
+        let paxos = PaxosServiceMessage::at(Version(before.into()));
+        world.client_send(osd, 0, MOSDAlive { paxos, want: MapEpoch(before) });
+        pass_ms(world, 1);
+        epoch(world) > before
+    };
+    (1..=ms).filter(has_new_epoch).collect()
+}
+
+#[test]
+fn the_interval_of_peering_doubles_until_an_osd_fails_or_peering_ends() {
+    let mut world = paced(&[]);
+    assert_eq!(peer(&mut world, 4000), [12, 36, 84, 180, 372, 756, 1524, 2524, 3524]);
+    assert_eq!(world.run(&json!({"prefix": "osd down", "ids": ["3"]})).code, 0);
+    assert_eq!(peer(&mut world, 40), [12, 30]);
+    pass_ms(&mut world, 100);
+    pass_ms(&mut world, 2100);
+    assert_eq!(peer(&mut world, 40), [9, 27]);
+    assert_eq!(peer(&mut paced(&[("paxos_propose_interval", "0")]), 3), [1, 2, 3]);
+}
+
+#[test]
+fn requests_of_peering_pgs_survive_an_election() {
+    let mut world = paced(&[]);
+    let before = epoch(&world);
+    assert_eq!(peer(&mut world, 1), [0; 0]);
+    world.lose_quorum();
+    world.form_quorum();
+    pass_ms(&mut world, 12);
+    assert_eq!(world.services.osdmap().osd(OsdId(0)).unwrap().info.up_thru.0, before);
 }
 
 #[test]
@@ -106,7 +142,7 @@ fn a_script_seldom_waits() {
 }
 
 #[test]
-fn failures_up_thru_fencing_and_other_services_do_not_wait() {
+fn failures_up_thru_fencing_and_other_services_do_not_wait_for_churn() {
     let mut world = paced(&[]);
     let manager = world.open_session(1, "mgr.x", "allow profile mgr");
     let available = super::manager::available("x", 11);
@@ -118,6 +154,7 @@ fn failures_up_thru_fencing_and_other_services_do_not_wait() {
     let osd = world.open_session(100, "osd.0", "allow profile osd");
     let paxos = PaxosServiceMessage::at(Version(before.into()));
     world.client_send(osd, 0, MOSDAlive { paxos, want: MapEpoch(before) });
+    pass_ms(&mut world, 12);
     let (target, flags) = (OsdId(3), FailureFlags(FailureFlags::FAILED.0 | FailureFlags::IMMEDIATE.0));
     let target_addrs = world.services.osdmap().addrs(target).unwrap().client.clone();
     let (fsid, at) = (fsid(), MapEpoch(before));

@@ -1,0 +1,93 @@
+//! Batches the requests of peering PGs into few OSD map epochs: `up_thru`, `pg_temp` and reports of created PGs.
+//!
+//! After a change every OSD sends some, each when it has processed the map. I/O waits for them, so the first epoch
+//! comes soon, after a wait that grows with the number of OSDs. The interval then doubles with each epoch up to
+//! ceph-mon's. The next change that makes PGs peer starts again with the short wait.
+
+use std::collections::VecDeque;
+use std::time::Duration;
+
+use mon_options::opt;
+use mon_types::message::Message;
+
+use super::Operations;
+use super::operation::Operation;
+use super::pacing::configured;
+
+/// The longest wait of a request whose interval has passed: the default of `paxos_min_wait`.
+const FIRST_WAIT_MAX: Duration = Duration::from_millis(50);
+/// The default of `paxos_propose_interval`.
+const INTERVAL_MAX: Duration = Duration::from_secs(1);
+
+#[derive(Debug, Default)]
+pub(super) struct Peering {
+    /// Requests that wait, oldest first.
+    pub(super) held: VecDeque<Operation>,
+    release_at: Duration,
+    /// Whether requests were released into the queue since the last round.
+    is_released: bool,
+    /// The number of epochs for requests since peering has started, and the time of the last.
+    epochs: u32,
+    last_epoch_at: Duration,
+}
+
+impl Peering {
+    pub(super) fn deadline(&self) -> Option<Duration> {
+        (!self.held.is_empty()).then_some(self.release_at)
+    }
+}
+
+pub(super) fn is_peering_request(operation: &Operation) -> bool {
+    matches!(operation.message, Message::OsdAlive(_) | Message::OsdPgTemp(_) | Message::OsdPgCreated(_))
+}
+
+impl Operations {
+    pub(super) fn hold_peering(&mut self, now: Duration, operation: Operation) {
+        if self.peering.held.is_empty() {
+            self.schedule_peering(now);
+        }
+        self.peering.held.push_back(operation);
+        self.release_peering(now);
+    }
+
+    fn schedule_peering(&mut self, now: Duration) {
+        let (settings, peering) = (&self.state.settings, &mut self.peering);
+        let interval_max = configured(settings, opt::PAXOS_PROPOSE_INTERVAL).unwrap_or(INTERVAL_MAX);
+        if now > peering.last_epoch_at + 2 * interval_max {
+            peering.epochs = 0;
+        }
+        let (_, up) = self.state.maps.osd.counts();
+        let wait = (settings.peering_wait * up).min(FIRST_WAIT_MAX).min(interval_max);
+        let interval = match peering.epochs {
+            0 => Duration::ZERO,
+            epochs => wait.saturating_mul(2u32.saturating_pow(epochs)).min(interval_max),
+        };
+        peering.release_at = (now + wait).max(peering.last_epoch_at + interval);
+    }
+
+    /// Queues the held requests once their release time is reached.
+    pub(super) fn release_peering(&mut self, now: Duration) {
+        if self.peering.deadline().is_some_and(|at| at <= now) {
+            self.peering.is_released = true;
+            self.queue.append(&mut self.peering.held);
+        }
+    }
+
+    /// Accounts for the round that was just prepared.
+    pub(super) fn record_peering_epoch(&mut self, now: Duration) {
+        let is_released = std::mem::take(&mut self.peering.is_released);
+        if !self.state.changes_osdmap() {
+            return;
+        }
+        let peering = &mut self.peering;
+        if self.state.starts_peering() {
+            let before = peering.release_at;
+            peering.epochs = 0;
+            self.schedule_peering(now);
+            self.peering.release_at = self.peering.release_at.min(before);
+        } else if is_released {
+            (peering.epochs, peering.last_epoch_at) = (peering.epochs.saturating_add(1), now);
+            self.schedule_peering(now);
+        }
+    }
+}
