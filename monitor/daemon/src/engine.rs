@@ -8,6 +8,7 @@
 
 pub(crate) mod clock;
 pub(crate) mod cluster_log;
+pub(crate) mod fairness;
 pub(crate) mod feed;
 pub mod handle;
 pub(crate) mod jobs;
@@ -23,6 +24,7 @@ use std::time::Duration;
 
 use arc_swap::ArcSwap;
 use mon_cephx::server::AuthView;
+use mon_core::consensus::Role;
 use mon_core::driver::{Driver, DurabilityQueue};
 use mon_core::effect::{CommandReply, Effect, Halt, KvVersion, Level, ReplyTarget};
 use mon_core::event::Event;
@@ -39,6 +41,7 @@ use crate::admin::counters::Readings;
 use crate::admin::process::{self, Process};
 use crate::engine::clock::Clock;
 use crate::engine::cluster_log::ClusterLogQueue;
+use crate::engine::fairness::Fairness;
 use crate::engine::feed::Feed;
 use crate::engine::jobs::Jobs;
 use crate::engine::latency::Latencies;
@@ -63,6 +66,7 @@ pub struct Engine {
     pub publishers: Publishers,
     pub latencies: Latencies,
     pub polling: Polling,
+    pub fairness: Fairness,
     pub process: Process,
     pub durability: DurabilityQueue,
     pub progress: Arc<Progress>,
@@ -92,6 +96,11 @@ impl Engine {
         loop {
             if let Some(halt) = self.halt.take() {
                 return halt;
+            }
+            self.fairness.rest().await;
+            if self.fairness.take_deadline_check() && self.is_leader_overdue() {
+                self.feed(Event::Deadline);
+                continue;
             }
             if self.storage.can_show_next() {
                 // A commit usually arrives with the next proposal. The disk writes that while the services read the
@@ -127,6 +136,12 @@ impl Engine {
         }
     }
 
+    /// A peon's deadline always waits for queued events, because one of them may be the heartbeat that cancels it.
+    fn is_leader_overdue(&self) -> bool {
+        self.monitor.consensus().role() == Role::Leader
+            && self.monitor.next_deadline().is_some_and(|at| at <= self.clock.mono())
+    }
+
     fn dispatch(&mut self, event: Event) {
         match event {
             Event::Persisted(id) if !self.storage.advance(id) => {}
@@ -136,7 +151,8 @@ impl Engine {
 
     async fn next_event(&mut self, events: &mut EventReceiver, deadline: Option<Instant>) -> Option<Event> {
         let start = Instant::now();
-        if let Some(event) = events.try_client(start, deadline) {
+        if let Some(event) = events.try_client(start, deadline.filter(|_| !self.fairness.are_clients_first()))
+        {
             return Some(event);
         }
         if !events.is_empty() {
@@ -216,10 +232,13 @@ impl Driver for Engine {
 
     fn handle(&mut self, event: Event) -> Vec<Effect> {
         let now = self.clock.now();
-        self.latencies.on_event(self.clock.instant(now.mono), &event);
+        let (start, is_deadline) = (self.clock.instant(now.mono), matches!(event, Event::Deadline));
+        self.latencies.on_event(start, &event);
         self.progress.step();
         self.monitor.handle(now, &WatchedReads(self.storage.view(), &self.progress), event);
-        self.latencies.on_turn_end(Instant::now());
+        let end = Instant::now();
+        self.latencies.on_turn_end(end);
+        self.fairness.record_turn(start, end, is_deadline);
 
         let consensus = self.monitor.consensus();
         self.latencies.on_paxos_progress(consensus.in_flight(), consensus.last_committed());

@@ -106,6 +106,7 @@ mod tests {
         let text = metrics.render(&mon_core::status::Status::default());
         assert!(text.contains("moncluster_command_seconds_count 1\n"), "{text}");
         assert!(text.contains("moncluster_command_seconds_sum 0.03\n"), "{text}");
+        assert!(text.contains("moncluster_turn_max_seconds 0.03\n"), "{text}");
     }
 
     #[tokio::test(start_paused = true)]

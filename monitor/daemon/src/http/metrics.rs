@@ -35,6 +35,8 @@ pub struct Metrics {
     commit: Histogram,
     /// Time that the core spends on one event.
     turn: Histogram,
+    /// The longest of those times, in seconds.
+    turn_max: Gauge<f64, AtomicU64>,
     /// Expiry of the endpoint's certificate in Unix seconds; 0 without a certificate.
     certificate: Gauge,
     /// `commit` and `fsync` again, for the perf counters, because a histogram cannot be read back.
@@ -71,6 +73,7 @@ impl Default for Metrics {
             command: histogram(),
             commit: histogram(),
             turn: histogram(),
+            turn_max: Gauge::default(),
             certificate: Gauge::default(),
             commit_total: Total::default(),
             fsync_total: Total::default(),
@@ -104,6 +107,7 @@ impl Metrics {
     /// Records the time that the core spent on one event.
     pub fn observe_turn(&self, took: Duration) {
         self.turn.observe(took.as_secs_f64());
+        self.turn_max.set(self.turn_max.get().max(took.as_secs_f64()));
     }
 
     /// Sets the expiry time of the endpoint's certificate.
@@ -123,6 +127,12 @@ impl Metrics {
             "Time the event loop spends on one event, during which all others wait",
             seconds.clone(),
             self.turn.clone(),
+        );
+        registry.register_with_unit(
+            "moncluster_turn_max",
+            "Longest time the event loop has spent on one event since the monitor started",
+            seconds.clone(),
+            self.turn_max.clone(),
         );
         registry.register_with_unit(
             "moncluster_store_sync",

@@ -1,15 +1,17 @@
 //! A client session: passes its messages to the core, and the core's replies back.
 
+use std::error::Error;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
 use mon_cephx::server::Authenticated;
 use mon_core::event::{ClientInfo, Event, SessionId};
+use mon_core::intake;
 use mon_types::addr::AddrVec;
 use mon_types::caps::MonCap;
 use mon_types::entity::EntityType;
 use mon_types::features::Features;
-use mon_types::message::Envelope;
+use mon_types::message::{Envelope, RawMessage};
 use mon_wire::{Incoming, Policy, Session, SessionError, SessionEvent, SessionFrame};
 use tokio::sync::{Semaphore, mpsc};
 use tracing::debug;
@@ -26,6 +28,7 @@ use crate::engine::queue::Stopping;
 
 /// Maximum number of replies taken from the engine at a time.
 const BATCH: usize = 256;
+const DECODE_INLINE_BYTES_MAX: usize = 64 << 10;
 
 struct Client<'a, T> {
     shared: &'a Shared,
@@ -166,17 +169,23 @@ impl<T: Transport> Client<'_, T> {
                 self.opened = true;
                 Event::ClientOpened { session, client: self.info(peer.addrs, peer.features).into() }
             }
-            SessionEvent::Message(raw) => match Envelope::decode(&raw) {
-                Ok(message) => {
-                    let event = Event::from_client(session, message.into(), self.shared.config.release);
-                    return self.shared.events.client_message(event, raw.payload_len()).await;
+            SessionEvent::Message(raw) => {
+                let (kind, bytes) = (raw.kind, raw.payload_len());
+                match decode(raw).await {
+                    Ok(parts) => {
+                        let bytes = bytes / parts.len();
+                        for part in parts {
+                            let event = Event::from_client(session, part.into(), self.shared.config.release);
+                            self.shared.events.client_message(event, bytes).await?;
+                        }
+                    }
+                    Err(error) => {
+                        self.log_close(Reason::Message, &format_args!("message {kind}: {error}"));
+                        self.session.close();
+                    }
                 }
-                Err(error) => {
-                    self.log_close(Reason::Message, &format_args!("message {}: {error}", raw.kind));
-                    self.session.close();
-                    return Ok(());
-                }
-            },
+                return Ok(());
+            }
             SessionEvent::Alive => Event::ClientAlive { session },
             SessionEvent::Down(error) | SessionEvent::Closed(error) => {
                 debug!("client {} from {}: {error}", self.authenticated.entity, self.remote);
@@ -212,4 +221,13 @@ impl<T: Transport> Client<'_, T> {
             challenge: *challenge,
         }
     }
+}
+
+/// Decodes a message into one or more parts. A large one is decoded on another thread, because this one may also run
+/// the event loop.
+async fn decode(raw: RawMessage) -> Result<Vec<Envelope>, Box<dyn Error + Send + Sync>> {
+    intake::check_size(&raw)?;
+    let is_large = raw.front.len() > DECODE_INLINE_BYTES_MAX;
+    let decode = move || Envelope::decode(&raw).map(intake::split);
+    Ok(if is_large { tokio::task::spawn_blocking(decode).await? } else { decode() }?)
 }

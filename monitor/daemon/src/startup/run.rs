@@ -242,6 +242,7 @@ async fn serve(settings: &Settings, prepared: Prepared, logs: Logs) -> Result<Ha
         durability: DurabilityQueue::default(),
         progress,
         halt: None,
+        fairness: Default::default(),
         polling: Polling::new(if cpus() > 1 { settings.process.poll_time } else { Duration::ZERO }),
     };
     let halt = engine.run(inbox).await;
