@@ -11,6 +11,7 @@ mod listener;
 mod load;
 mod osds;
 mod report;
+mod turns;
 mod waits;
 
 use std::net::SocketAddr;
@@ -49,6 +50,8 @@ pub(crate) enum BenchError {
         "the benchmark's OSDs stay in the map, so this needs a new cluster: create one with 'mon dev up'"
     )]
     NotDisposable,
+    #[error("{0:#}")]
+    Turns(anyhow::Error),
     #[error("interrupted")]
     Interrupted,
     #[error("'{0}' did not finish within {1:?}; see the monitors' logs")]
@@ -138,6 +141,7 @@ pub(crate) async fn run(args: BenchArgs) -> Result<(), BenchError> {
             Ok(()) = tokio::signal::ctrl_c() => Err(BenchError::Interrupted),
             result = waits(cluster) => result,
         },
+        Benchmark::Turns(args) => turns::run(&args).map_err(BenchError::Turns),
         Benchmark::Osds(args) => osds(&args).await,
         Benchmark::Put(args) => load(&args, load::Operation::Put).await,
         Benchmark::Get(args) => load(&args, load::Operation::Get).await,

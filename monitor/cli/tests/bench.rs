@@ -105,3 +105,14 @@ fn fake_osds_boot_create_a_pool_and_lose_a_rack() {
         !again.status.success() && String::from_utf8_lossy(&again.stderr).contains("needs a new cluster")
     );
 }
+
+#[test]
+fn every_case_of_turns_runs() {
+    let output = Command::new(env!("CARGO_BIN_EXE_mon"))
+        .args(["bench", "turns", "--osds", "40", "-o", "json"])
+        .output()
+        .unwrap();
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    let report: Value = serde_json::from_slice(&output.stdout).unwrap();
+    assert!(report["clusters"][0]["figures"]["full sync"].is_number(), "{report}");
+}

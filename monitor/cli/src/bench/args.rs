@@ -42,6 +42,22 @@ pub(super) enum Benchmark {
         mon bench waits --conf /tmp/cluster/ceph.conf    a new `mon dev` cluster"
     )]
     Waits(ClusterArgs),
+    /// Measure the longest turn of the event loop for each message type, sync, scrub and trim, in CPU time
+    #[command(after_help = "Three monitors run in this process, with stores in a temporary directory.\n\n\
+        Examples:\n  \
+        mon bench turns\n  \
+        mon bench turns --osds 1000 -o json")]
+    Turns(TurnsArgs),
+}
+
+#[derive(Debug, Args)]
+pub(super) struct TurnsArgs {
+    /// Number of OSDs. All other sizes are in proportion, and reach the monitor's limits at 10000
+    #[arg(long, default_value_t = 10_000, value_parser = clap::value_parser!(u32).range(40..=10_000))]
+    pub(super) osds: u32,
+    /// Output format
+    #[arg(long, short = 'o', value_enum, default_value_t = Output::Table)]
+    pub(super) output: Output,
 }
 
 /// The cluster to measure and the output format.
