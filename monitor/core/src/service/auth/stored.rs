@@ -16,7 +16,7 @@ use mon_types::kv::{KvRead, Op, StoreError, Transaction};
 use super::checks::Findings;
 use super::{Auth, Committed, stored_release};
 use crate::effect::Halt;
-use crate::service::versions::{FIRST_COMMITTED, Versions, read_required};
+use crate::service::versions::{FIRST_COMMITTED, TRIM_MAX, Versions, read_required};
 use crate::service::{Service, View};
 
 /// The encoding of the keys, `format_version` (3 since Nautilus: with bootstrap keys for rbd-mirror).
@@ -94,7 +94,7 @@ pub(super) fn encode(view: &View<'_>, changes: Vec<AuthChange>, value: &mut Tran
         map.put_full(keys, value);
     }
     // Only versions that a committed full copy covers may be removed.
-    let to = map.full.0.min(last.next().0.saturating_sub(kept));
+    let to = map.full.0.min(last.next().0.saturating_sub(kept)).min(first.0 + TRIM_MAX);
     if to > first.0 + TRIM_MIN {
         for version in first.0..to {
             value.erase(Auth::NAME, version.to_string());
