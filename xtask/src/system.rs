@@ -20,6 +20,8 @@ const INTEROP: &[&str] = &[
     "peon::catches_up::18",
     "sync::from_ceph_mon::16",
     "sync::to_ceph_mon::20",
+    "succession::trims_leave_full_copies",
+    "succession::peons_apply_incrementals::20",
     // Takeover and rollback.
     "migration::there_and_back",
     "store::ceph_mon_takes_over",
