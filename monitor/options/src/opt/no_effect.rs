@@ -150,7 +150,7 @@ pub(crate) const NO_EFFECT: &[(&str, &[&str])] = &[
         ],
     ),
     (
-        "log lines are written immediately, without an in-memory log or crash dumps",
+        "log lines wait in a queue of fixed size, without an in-memory log or crash dumps",
         &[
             "log_max_new",
             "log_max_recent",
