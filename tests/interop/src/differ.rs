@@ -7,6 +7,7 @@ mod batched;
 mod client;
 mod coverage;
 mod episodes;
+mod epochs;
 mod explained;
 mod generator;
 mod live;
@@ -22,7 +23,7 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result, anyhow, bail};
+use anyhow::{Context, Result, anyhow, bail, ensure};
 
 use self::coverage::Coverage;
 use self::generator::Generator;
@@ -36,6 +37,9 @@ const SLOW_STEP: Duration = Duration::from_secs(2);
 
 /// With a `--total` of at least this many steps, unexplained coverage fails the run.
 const FULL_COVERAGE_STEPS: usize = 100_000;
+
+/// A sample that compared fewer steps fails.
+const SAMPLE_STEPS_MIN: usize = 200;
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Options {
@@ -261,6 +265,12 @@ pub(crate) fn sample(world: &World) -> Result<()> {
             );
         }
     }
+    ensure!(
+        coverage.steps() >= SAMPLE_STEPS_MIN,
+        "ceph-mon crashed early in seeds {} and the next: only {} steps were compared",
+        world.seed,
+        coverage.steps()
+    );
     note(format!("{} steps from seed {}", coverage.steps(), world.seed));
     Ok(())
 }

@@ -82,7 +82,7 @@ const HEALTH_NOT_COMPARED: &[(&[&str], &str)] = &[
     (&["POOL_ERASURE_CODE_MISMATCH"], "ceph-mon does not have it"),
 ];
 
-/// Steps that moncluster rejects and ceph-mon accepts: the start of the prefix, and a part of moncluster's message.
+/// Steps that moncluster rejects and ceph-mon accepts: the prefix, and a part of moncluster's message.
 const REJECTED_ON_PURPOSE: &[(&str, &str)] = &[
     ("osd new", "the input is not valid JSON"),
     ("osd new", "ids must be below"),
@@ -94,14 +94,18 @@ const REJECTED_ON_PURPOSE: &[(&str, &str)] = &[
     ("fs new", "Permission denied"),
     ("fs rename", "Permission denied"),
     ("osd tier add", "cannot be a tier of itself"),
+    ("osd tier add-cache", "cannot be a tier of itself"),
     ("osd tier add-cache", "is an ec pool"),
     ("osd tier add-cache", "has snapshot state"),
     ("fs compat", "Invalid feature"),
     ("fs set", "max_xattr_size must be non-negative"),
-    ("osd pool stretch", "size must be from 1"),
-    ("osd pool stretch", "only replicated pools"),
+    ("osd pool stretch set", "size must be from 1"),
+    ("osd pool stretch unset", "size must be from 1"),
+    ("osd pool stretch set", "only replicated pools"),
+    ("osd pool stretch unset", "only replicated pools"),
     ("osd rm", "is still up"),
-    ("mds compat rm_", "Invalid feature"),
+    ("mds compat rm_compat", "Invalid feature"),
+    ("mds compat rm_incompat", "Invalid feature"),
     ("mds set_state", "does not exist"),
     ("fs set", "invalid hex value"),
     ("osd create", "ids must be below"),
@@ -388,8 +392,7 @@ pub(super) fn is_freed_memory(path: &str, ceph_mon: &str) -> bool {
 
 pub(super) fn is_rejected_on_purpose(step: &Step, moncluster: &Reply) -> bool {
     let name = step.name();
-    let applies =
-        |(start, message): &(&str, &str)| name.starts_with(start) && moncluster.message.contains(message);
+    let applies = |(prefix, message): &(&str, &str)| name == *prefix && moncluster.message.contains(message);
     moncluster.code != 0 && REJECTED_ON_PURPOSE.iter().any(applies)
 }
 

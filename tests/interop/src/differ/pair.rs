@@ -324,11 +324,20 @@ impl Pair {
         // moncluster first, so that a crash of ceph-mon does not hide one of moncluster.
         self.moncluster.observe(scope)?;
         self.ceph_mon.observe(scope)?;
-        Ok(self.moncluster.state.mismatch(&self.ceph_mon.state, &self.ignored))
+        let (moncluster, ceph_mon) = (&self.moncluster.state, &self.ceph_mon.state);
+        let epochs = || moncluster.epochs.mismatch(&ceph_mon.epochs, &self.ignored);
+        Ok(moncluster.mismatch(ceph_mon, &self.ignored).or_else(epochs))
     }
 
     /// Waits until the states are equal and, in live mode, idle. Returns what still differs at the timeout.
     fn settle(&mut self, scope: Scope) -> Result<Option<Mismatch>> {
+        let mismatch = self.wait_until_equal(scope)?;
+        self.moncluster.state.epochs.agree();
+        self.ceph_mon.state.epochs.agree();
+        Ok(mismatch)
+    }
+
+    fn wait_until_equal(&mut self, scope: Scope) -> Result<Option<Mismatch>> {
         let is_first = self.ceph_mon.state.of("health").is_null();
         let mut mismatch = self.compare_states(scope)?;
         let may_lag = |found: &Mismatch| self.has_daemons || found.path.starts_with("health") || is_first;

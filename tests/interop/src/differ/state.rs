@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use anyhow::{Context, Result};
 use serde_json::{Map, Value, json};
 
+use super::epochs::Epochs;
 use super::explained;
 
 /// Fields with times, epochs, addresses, process IDs and secrets.
@@ -60,6 +61,7 @@ pub(super) struct State {
     parts: BTreeMap<&'static str, (String, Value)>,
     /// The `crush_version` of the last `osd dump`.
     pub(super) crush_version: Option<u64>,
+    pub(super) epochs: Epochs,
 }
 
 impl State {
@@ -80,6 +82,7 @@ impl State {
         if self.parts.get(command).is_none_or(|(known, _)| *known != output) {
             let json = parse(&output).with_context(|| format!("{command} printed invalid JSON: {output}"))?;
             self.crush_version = json["crush_version"].as_u64().or(self.crush_version);
+            self.epochs.update(command, &json);
             self.parts.insert(command, (output, normalise(command, json)));
         }
         Ok(())
