@@ -69,8 +69,8 @@ impl Epochs {
     }
 
     fn show(&self, path: &str) -> String {
-        let [before, after] =
-            [&self.agreed, &self.current].map(|values| values.get(path).map_or("0".into(), Value::to_string));
+        let [before, after] = [&self.agreed, &self.current]
+            .map(|values| values.get(path).map_or_else(|| "0".into(), Value::to_string));
         if self.has_changed(path) {
             format!("changed from {before} to {after}")
         } else {
