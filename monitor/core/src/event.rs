@@ -8,6 +8,7 @@ use mon_types::addr::AddrVec;
 use mon_types::caps::MonCap;
 use mon_types::crypto_key::CryptoKey;
 use mon_types::entity::{EntityName, EntityType};
+use mon_types::health::Severity;
 use mon_types::id::GlobalId;
 use mon_types::message::{DaemonProbe, Envelope};
 use mon_types::release::Release;
@@ -73,6 +74,8 @@ pub enum Event {
     Admin { request: RequestId, command: AdminCommand },
     /// A new measurement of the usage of the store's disk.
     Disk(DiskUse),
+    /// The daemon raises or updates a health check of this monitor, or clears it with `None`.
+    LocalCheck { code: &'static str, check: Option<LocalCheck> },
     /// Whether a job's read of the store is overdue. It is sent when that changes.
     ReadsHung(bool),
     /// The settings have changed.
@@ -100,6 +103,16 @@ impl Event {
             None => Self::PeerMessage { peer, message },
         }
     }
+}
+
+/// A health check for a condition that only the daemon sees, such as a failed backup.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct LocalCheck {
+    pub severity: Severity,
+    /// The same text on every monitor, with Ceph's placeholders: `mon%plurals% %names% %hasorhave% a slow disk`.
+    pub summary: &'static str,
+    /// The text after `mon.NAME: `. Every change of it is a commit, so it must not contain a time or a counter.
+    pub detail: String,
 }
 
 /// The result of a test connection to the address of a manager or MDS.

@@ -171,6 +171,10 @@ fn route(
             operations.set_disk_usage(cx, disk);
             consensus.set_disk_full(cx, operations.is_disk_full())
         }
+        Event::LocalCheck { code, check } => {
+            operations.set_local_check(cx, code, check);
+            Ok(())
+        }
         Event::ReadsHung(is_hung) => consensus.set_reads_hung(cx, is_hung),
         Event::Settings(config) => {
             consensus.set_config(cx, &config);

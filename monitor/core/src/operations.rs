@@ -72,7 +72,7 @@ use crate::command::table::Table;
 use crate::config::{Config, Identity, Settings};
 use crate::cx::Cx;
 use crate::effect::{Effect, Effects, Halt, Level, ReplyTarget};
-use crate::event::{DiskUse, RequestId};
+use crate::event::{DiskUse, LocalCheck, RequestId};
 use crate::now::Now;
 use crate::quorum::{ConsensusCommand, QuorumView, ScrubReport};
 use crate::service::config::ConfigDb;
@@ -445,6 +445,10 @@ impl Operations {
 
     pub fn set_disk_usage(&mut self, cx: &mut Cx<'_>, disk: DiskUse) {
         health::update_disk_usage(&mut self.state.local_context(cx), disk);
+    }
+
+    pub fn set_local_check(&mut self, cx: &mut Cx<'_>, code: &'static str, check: Option<LocalCheck>) {
+        health::set_local_check(&mut self.state.local_context(cx), code, check);
     }
 
     pub fn request_global_id(&mut self, cx: &mut Cx<'_>, request: RequestId) {

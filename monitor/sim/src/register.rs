@@ -91,6 +91,7 @@ impl Process for Registers {
                 | Event::Admin { .. }
                 | Event::Computed(_)
                 | Event::Disk(_)
+                | Event::LocalCheck { .. }
                 | Event::DaemonProbed { .. }
                 | Event::Mgr { .. }
                 | Event::ReadsHung(_)

@@ -42,7 +42,7 @@ use super::versions::{FIRST_COMMITTED, LAST_COMMITTED, Versions, read_optional};
 use super::{LocalContext, Round, Service, View};
 use crate::cx::Cx;
 use crate::effect::Halt;
-use crate::event::DiskUse;
+use crate::event::{DiskUse, LocalCheck};
 use crate::quorum::QuorumView;
 
 /// The service.
@@ -91,6 +91,8 @@ pub(crate) struct LocalState {
     /// Whether the quorum has a ceph-mon, so that any commit may hold such checks.
     is_mixed: bool,
     pub(crate) disk: DiskUse,
+    /// The checks that the daemon has raised, by code.
+    raised: BTreeMap<&'static str, LocalCheck>,
     /// Sync latency while the disk is slow.
     pub(crate) slow_sync: Option<std::time::Duration>,
     pub(crate) skews: ClockSkews,
@@ -192,6 +194,15 @@ pub(crate) fn update_disk_usage(here: &mut LocalContext<'_>, disk: DiskUse) {
         here.request_upkeep();
         local::report_checks(here);
     }
+}
+
+/// Raises or clears a check of the daemon. Without a quorum it is reported when one forms.
+pub(crate) fn set_local_check(here: &mut LocalContext<'_>, code: &'static str, check: Option<LocalCheck>) {
+    match check {
+        Some(check) => here.live.health.raised.insert(code, check),
+        None => here.live.health.raised.remove(code),
+    };
+    local::report_checks(here);
 }
 
 /// Returns all checks, with the summaries of the members' local checks filled in.

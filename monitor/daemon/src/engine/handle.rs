@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use mon_core::effect::{CommandReply, KvVersion};
-use mon_core::event::{AdminCommand, Caller};
+use mon_core::event::{AdminCommand, Caller, LocalCheck};
 use mon_core::status::Status;
 use mon_types::log::LogEntry;
 use tokio::sync::{Semaphore, watch};
@@ -96,6 +96,12 @@ impl CoreHandle {
         arguments: BTreeMap<String, serde_json::Value>,
     ) -> Result<CommandReply, RequestError> {
         self.request(AdminCommand::Socket { prefix: prefix.into(), arguments }, REPLY_TIMEOUT).await
+    }
+
+    /// Raises a health check of this monitor in `ceph health`, or clears it with `None`. This does not block, and
+    /// works before the event loop runs and without a quorum.
+    pub fn set_local_check(&self, code: &'static str, check: Option<LocalCheck>) {
+        self.requests.set_local_check(code, check);
     }
 
     /// Returns whether the core replies within `timeout`.

@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use mon_core::effect::CommandReply;
-use mon_core::event::{AdminCommand, Event, RequestId};
+use mon_core::event::{AdminCommand, Event, LocalCheck, RequestId};
 use mon_types::id::GlobalId;
 use tokio::sync::oneshot;
 
@@ -60,6 +60,11 @@ impl Requests {
         self.waiting(|waiting| waiting.global_ids.insert(request, sender));
         self.events.client(Event::GlobalIdRequested { request }).await?;
         receiver.await.map_err(|_| Stopping)
+    }
+
+    /// Raises a health check of this monitor, or clears it with `None`.
+    pub fn set_local_check(&self, code: &'static str, check: Option<LocalCheck>) {
+        let _stopping = self.events.internal(Event::LocalCheck { code, check });
     }
 
     /// Passes a command's reply to the waiting task, if it still waits.

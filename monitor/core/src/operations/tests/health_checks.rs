@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 
 use super::failover::become_peon;
 use super::harness::{World, addrs, fsid};
-use crate::event::DiskUse;
+use crate::event::{DiskUse, LocalCheck};
 
 pub(super) fn run(world: &mut World, command: Value) {
     let reply = world.run(&command);
@@ -73,6 +73,25 @@ fn a_peon_repeats_its_checks_until_they_are_committed() {
     let disk = DiskUse { bytes_total: 100 << 30, bytes_available: 20 << 30, bytes_store: 1 };
     world.with(|services, cx| services.set_disk_usage(cx, disk));
     assert!(reports_at_tick(&mut world));
+}
+
+#[test]
+fn a_check_of_the_daemon_is_shown_until_it_is_cleared_and_reaches_the_leader() {
+    let mut world = World::new();
+    let summary = "mon%plurals% %names% %hasorhave% a fault";
+    let raised = LocalCheck { severity: Severity::Error, summary, detail: "the cause".into() };
+    world.with(|services, cx| services.set_local_check(cx, "MON_FAULT", Some(raised.clone())));
+    assert_eq!(check(&mut world, "MON_FAULT"), ["mon a has a fault", "mon.a: the cause"]);
+    world.with(|services, cx| services.set_local_check(cx, "MON_FAULT", None));
+    assert_eq!(check(&mut world, "MON_FAULT"), [""; 0]);
+
+    become_peon(&mut world);
+    world.with(|services, cx| services.set_local_check(cx, "MON_FAULT", Some(raised)));
+    let reports = |message: &Message| match message {
+        Message::HealthChecks(report) => report.health_checks.0.contains_key("MON_FAULT"),
+        _ => false,
+    };
+    assert!(world.sent_to(&addrs(3301)).iter().any(|message| reports(message)));
 }
 
 #[test]

@@ -76,6 +76,9 @@ fn local_checks(here: &LocalContext<'_>) -> HealthCheckMap {
         check_auth_disabled(&mut checks, name, settings);
     }
     check_address(&mut checks, here);
+    for (code, check) in &here.live.health.raised {
+        checks.add(code, check.severity, check.summary).detail.push(format!("mon.{name}: {}", check.detail));
+    }
     let insecure = here.sessions.iter().map(|(_, session)| &session.requester);
     let mut insecure = insecure.filter(|client| client.id_origin == IdOrigin::ReclaimedInsecurely).peekable();
     if settings.allow_insecure_reclaim
