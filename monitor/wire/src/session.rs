@@ -224,6 +224,12 @@ impl Session {
         Ok(())
     }
 
+    /// Drops the selected messages among those that wait to be written, or written again. The peer tolerates the
+    /// gap in the sequence numbers.
+    pub fn discard_unsent(&mut self, is_selected: impl Fn(&RawMessage) -> bool) {
+        self.queue.discard_unsent(is_selected);
+    }
+
     /// Returns whether a peer session should connect now. Respond with [`Self::attach_outgoing`] or
     /// [`Self::handle_dial_failed`]. If an incoming connection was attached meanwhile, drop the attempt.
     pub fn poll_dial(&mut self, now: Duration) -> bool {

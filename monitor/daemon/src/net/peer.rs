@@ -9,7 +9,7 @@ use std::time::Duration;
 use mon_core::event::Event;
 use mon_types::addr::AddrVec;
 use mon_types::features::Features;
-use mon_types::message::Envelope;
+use mon_types::message::{Envelope, RawMessage};
 use mon_wire::{Connection, Identity, Incoming, Policy, Session, SessionEvent, SessionFrame, SessionKey};
 use tokio::sync::{mpsc, oneshot};
 use tracing::{debug, error, warn};
@@ -144,6 +144,7 @@ fn spawn(shared: &Arc<Shared>, key: SessionKey, addrs: &AddrVec) -> PeerEntry {
         in_monmap: false,
         failures: 0,
         held_until: None,
+        is_moncluster: None,
     };
     tokio::spawn(peer.run_to_end(receiver, generation));
     PeerEntry { generation, commands }
@@ -173,6 +174,8 @@ struct Peer {
     failures: u32,
     /// Time until which pending output may be held back to be batched with the next message.
     held_until: Option<Duration>,
+    /// Whether the peer has sent a private message in this session. `None` until the first session opens.
+    is_moncluster: Option<bool>,
 }
 
 impl Peer {
@@ -313,11 +316,15 @@ impl Peer {
         match event {
             SessionEvent::Opened(opened) => {
                 self.failures = 0;
+                self.discard_private_messages(opened.resumed);
                 let event = Event::PeerConnected { peer: opened.addrs, features: opened.features };
                 self.shared.events.peer(event).await
             }
             SessionEvent::Message(raw) => match Envelope::decode(&raw) {
                 Ok(message) => {
+                    if raw.is_private() {
+                        self.is_moncluster = Some(true);
+                    }
                     let peer = self.session.peer().clone();
                     let event = Event::from_peer(peer, message.into(), self.shared.config.release);
                     self.shared.events.peer_message(event, raw.payload_len()).await
@@ -336,6 +343,16 @@ impl Peer {
                 debug!("connection with monitor {}: {error}", self.session.peer());
                 self.report_down(false).await
             }
+        }
+    }
+
+    /// After a reconnect, drops the queued private messages unless the peer is known to read them. A ceph-mon may have
+    /// replaced the moncluster that they were meant for. It closes the connection at such a message without
+    /// acknowledging it, so the session would resend it forever, and deliver nothing else.
+    fn discard_private_messages(&mut self, resumed: bool) {
+        let is_known = resumed && self.is_moncluster == Some(true);
+        if self.is_moncluster.replace(is_known).is_some() && !is_known {
+            self.session.discard_unsent(RawMessage::is_private);
         }
     }
 

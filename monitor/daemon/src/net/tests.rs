@@ -19,7 +19,7 @@ use mon_types::encode::Encode;
 use mon_types::entity::EntityName;
 use mon_types::features::Features;
 use mon_types::id::GlobalId;
-use mon_types::message::{MMonGetMap, MMonMap, MPing, Message};
+use mon_types::message::{MMonGetMap, MMonMap, MPing, Message, StepDown};
 use mon_types::release::Release;
 use mon_types::time::UTime;
 use mon_wire::auth::{AuthMethod, Mode};
@@ -161,6 +161,10 @@ fn ping(text: &str) -> Envelope {
     MPing { report: Some(text.into()) }.into()
 }
 
+fn private_message() -> Envelope {
+    StepDown { epoch: mon_types::id::Epoch(2), successor: Rank(1) }.into()
+}
+
 /// A client that behaves like librados.
 struct Client {
     session: Session,
@@ -265,6 +269,25 @@ async fn monitors_connect_exchange_messages_and_detect_disconnects() {
     }
     b.net.set_peers(Some(Rank(1)), &[]);
     assert_eq!(a.peer_down().await, b.addrs);
+}
+
+#[tokio::test]
+async fn private_messages_do_not_reach_the_next_process_at_an_address() {
+    let address = free_address();
+    let (mut a, mut b) = (mon().await, mon_at(address).await);
+    let is_private = |event| match event {
+        Event::PeerMessage { message, .. } => Some(message.to_raw().is_private()),
+        _ => None,
+    };
+    a.net.send(&b.addrs, private_message(), Duration::ZERO);
+    b.net.send(&a.addrs, private_message(), Duration::ZERO);
+    assert!(a.until(is_private).await && b.until(is_private).await);
+    b.net.stop().await;
+    assert_eq!(a.peer_down().await, b.addrs);
+    a.net.send(&b.addrs, private_message(), Duration::ZERO);
+    a.net.send(&b.addrs, ping("for any monitor"), Duration::ZERO);
+    let mut next = mon_at(address).await;
+    assert!(!next.until(is_private).await);
 }
 
 #[tokio::test]

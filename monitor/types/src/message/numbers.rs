@@ -2,6 +2,14 @@
 
 use super::*;
 
+impl RawMessage {
+    /// Returns whether only moncluster knows the message's type. ceph-mon closes the connection when it gets one.
+    #[must_use]
+    pub fn is_private(&self) -> bool {
+        self.kind >= 0x6d00
+    }
+}
+
 macro_rules! numbers {
     ($($body:ty = $kind:literal, $version:literal / $compat:literal;)*) => {
         $(impl Payload for $body {

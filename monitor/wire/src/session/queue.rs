@@ -28,6 +28,15 @@ impl Queue {
         }
     }
 
+    /// Drops the selected messages among those that wait to be written.
+    pub(super) fn discard_unsent(&mut self, is_selected: impl Fn(&RawMessage) -> bool) {
+        self.unsent.retain(|(_, message)| {
+            let is_kept = !is_selected(message);
+            self.bytes -= if is_kept { 0 } else { accounted_bytes(message) };
+            is_kept
+        });
+    }
+
     pub(super) fn bytes(&self) -> usize {
         self.bytes
     }

@@ -40,6 +40,9 @@ async fn run_as_third_monitor(number: u8, release: Release) {
         mon.net.set_peers(Some(rank), &peers);
         for peer in &peers {
             probe(&mut mon, peer).await;
+            // ceph-mon closes the connection at a type that it does not know. Later messages must still arrive.
+            mon.net.send(peer, private_message(), Duration::ZERO);
+            probe(&mut mon, peer).await;
         }
         mon.net.stop().await;
     }
