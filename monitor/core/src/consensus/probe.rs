@@ -76,8 +76,33 @@ impl Consensus {
     }
 
     pub(crate) fn send_probe(&mut self, cx: &mut Cx<'_>, to: &AddrVec) -> Result<(), StoreError> {
-        let m = self.probe_message(cx, ProbeOp::Probe, self.paxos.last_committed())?;
+        let mut m = self.probe_message(cx, ProbeOp::Probe, self.paxos.last_committed())?;
+        // ceph-mon sends 0 here. A higher version makes an electing ceph-mon that is behind start a sync with its
+        // election timer still running, and it aborts if that fires (`Monitor::handle_probe_probe`).
+        if !self.liveness.is_confirmed_moncluster(to) {
+            m.paxos_first_version = Version(0);
+        }
         cx.out.send(to, m, None);
+        Ok(())
+    }
+
+    /// Probes a peer again if its reply shows that it is a moncluster, and lacks versions that this monitor has trimmed.
+    /// The first probe may have had no first version.
+    fn probe_peer_behind(
+        &mut self,
+        cx: &mut Cx<'_>,
+        from: &AddrVec,
+        m: &MMonProbe,
+    ) -> Result<(), StoreError> {
+        let is_behind = self.paxos.first_committed() > m.paxos_last_version.next();
+        let is_moncluster = !m.past.is_empty();
+        if self.role == Role::Probing
+            && is_behind
+            && is_moncluster
+            && self.probe.probed_back.insert(from.clone())
+        {
+            cx.out.send(from, self.probe_message(cx, ProbeOp::Probe, self.paxos.last_committed())?, None);
+        }
         Ok(())
     }
 
@@ -152,6 +177,7 @@ impl Consensus {
         }
         if m.op == ProbeOp::Reply {
             self.record_peer_monmap(from, &m.monmap);
+            self.probe_peer_behind(cx, from, &m)?;
         }
         let (first, last) = (m.paxos_first_version, m.paxos_last_version);
         match m.op {

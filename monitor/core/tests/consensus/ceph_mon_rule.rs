@@ -2,11 +2,13 @@
 //! ceph-mon.
 
 use mon_core::config::Config;
+use mon_core::effect::Effect;
 use mon_core::event::Event;
+use mon_types::message::Message;
 use rand::RngExt;
 
 use crate::cluster::{Cluster, ms, seeds};
-use crate::node::addrs;
+use crate::node::{addrs, identity};
 
 fn config() -> Config {
     Config { ceph_mon_rule: true, ..Config::default() }
@@ -34,6 +36,28 @@ pub(crate) fn wait_for_stable_quorum(c: &mut Cluster) {
         c.write();
         c.run(ms(1000));
     }
+}
+
+/// Regression: the first version in a probe made a ceph-mon sync during an election, and abort.
+#[test]
+fn a_probe_that_may_reach_a_ceph_mon_has_no_first_version() {
+    let mut c = up(1);
+    c.kill(1);
+    c.nodes[1].boot([1; 32]);
+    let time = c.time;
+    let features = identity(0).features.0;
+    let effects = [Event::Started, Event::PeerConnected { peer: addrs(0), features }]
+        .map(|event| c.nodes[1].handle(time, event, &mut c.oracle));
+    let probes = effects.iter().flatten().filter_map(|effect| match effect {
+        Effect::Send { message, .. } => match &message.message {
+            Message::Probe(probe) => Some((probe.paxos_first_version, probe.paxos_last_version)),
+            _ => None,
+        },
+        _ => None,
+    });
+    let probes: Vec<_> = probes.collect();
+    assert!(!probes.is_empty());
+    assert!(probes.iter().all(|(first, last)| first.0 == 0 && last.0 > 0), "{probes:?}");
 }
 
 #[test]
