@@ -221,6 +221,19 @@ enum Command {
         #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
         arguments: Vec<String>,
     },
+    /// Inject faults into a whole Ceph cluster under checked I/O, with moncluster and ceph-mon. Needs root.
+    #[command(
+        disable_help_flag = true,
+        after_help = "Examples:\n  \
+            cargo xtask thrash --help             its options\n  \
+            cargo xtask thrash --release 18\n  \
+            cargo xtask thrash --part mixed --stretch --seed 17"
+    )]
+    Thrash {
+        /// Arguments for the thrash.
+        #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
+        arguments: Vec<String>,
+    },
     /// Model-check the core exhaustively at small size: `model --states N`, `model --bug NAME`.
     #[command(after_help = "Examples:\n  \
         cargo xtask model --states 5000000\n  \
@@ -290,6 +303,7 @@ fn run(command: Command, report: &mut Report) -> Result<()> {
         Command::Sim { arguments } => sim::sim(&arguments)?,
         Command::Model { arguments } => sim::model(&arguments)?,
         Command::Nemesis { arguments } => nemesis::run(&arguments, &gate::build_now, report)?,
+        Command::Thrash { arguments } => nemesis::thrash(&arguments, &gate::build_now, report)?,
         Command::Tidy { bless } => tidy::tidy(bless, report)?,
     }
     Ok(())

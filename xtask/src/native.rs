@@ -42,13 +42,14 @@ const CEPH_ROOTS: [Package; 1] = [Package {
 }];
 
 /// Packages for the nemesis.
-const NEMESIS: [Package; 3] = [
+const NEMESIS: [Package; 4] = [
     Package { name: "iproute2", present: || on_path("ip"), purpose: "creates network namespaces" },
     Package {
         name: "e2fsprogs",
         present: || on_path("mkfs.ext4"),
         purpose: "creates disks that can be full or slow",
     },
+    Package { name: "xfsprogs", present: || on_path("xfs_io"), purpose: "makes disks fail" },
     Package { name: "faketime", present: || on_path("faketime"), purpose: "makes wall clocks jump" },
 ];
 

@@ -1,12 +1,12 @@
-//! Runs the nemesis (tests/nemesis) in its own network and mount namespaces.
+//! Runs the nemesis and the thrash (tests/nemesis) in their own network and mount namespaces.
 
 use std::process::Command;
 
-use anyhow::Result;
+use anyhow::{Context, Result};
 
 use crate::gate::Build;
 use crate::report::Report;
-use crate::{native, paths, soak};
+use crate::{native, paths, soak, stock};
 
 /// Options of `unshare` that create these namespaces: as root, and unprivileged where the system allows that.
 const UNSHARE_OPTIONS: [&[&str]; 2] = [
@@ -24,18 +24,44 @@ pub(crate) fn run(arguments: &[String], build: Build<'_>, report: &mut Report) -
     if !build(&["mon", "mon-nemesis"], report) {
         return Ok(());
     }
+    let mut runner = runner(way, "nemesis");
+    run_seeded("nemesis", &mut runner, arguments, report);
+    Ok(())
+}
+
+/// Builds the daemon and the runner, provides Ceph, and runs the thrash with these arguments.
+pub(crate) fn thrash(arguments: &[String], build: Build<'_>, report: &mut Report) -> Result<()> {
+    let words: Vec<_> = arguments.iter().flat_map(|argument| argument.split('=')).collect();
+    let release = words.windows(2).find(|pair| pair[0] == "--release").map_or("20", |pair| pair[1]);
+    let release = release.parse().ok().filter(|release| stock::RELEASES.contains(release));
+    let release = release.context("invalid --release: choose 16, 18 or 20")?;
+    native::nemesis(report);
+    stock::provide(&stock::RELEASES, report)?;
+    stock::provide_checker(release)?;
+    if build(&["mon", "mon-nemesis"], report) {
+        // In a PID namespace, no daemon outlives the runner.
+        let way = [UNSHARE_OPTIONS[0], &["--pid", "--fork", "--kill-child"]].concat();
+        let mut runner = runner(&way, "thrash");
+        run_seeded("thrash", runner.args(["thrash", "--stock"]).arg(stock::folder()), arguments, report);
+    }
+    Ok(())
+}
+
+fn runner(unshare_options: &[&str], name: &str) -> Command {
+    let mut runner = Command::new("unshare");
+    runner.args(unshare_options).arg(paths::target().join("mon-nemesis"));
+    runner.arg("--mon").arg(paths::target().join("mon")).arg("--out").arg(paths::target().join(name));
+    runner
+}
+
+fn run_seeded(name: &str, runner: &mut Command, arguments: &[String], report: &mut Report) {
     let mut arguments = arguments.to_vec();
     // Choose the seed here, so that the summary can print it.
     if !arguments.iter().any(|argument| argument.starts_with("--seed") || argument == "--help") {
         arguments.extend(["--seed".to_owned(), soak::fresh_seed().to_string()]);
     }
-    let mut runner = Command::new("unshare");
-    runner.args(*way).arg(paths::target().join("mon-nemesis"));
-    runner.arg("--mon").arg(paths::target().join("mon"));
-    runner.arg("--out").arg(paths::target().join("nemesis")).args(&arguments);
-    let again = |_: &str| Some(format!("cargo xtask nemesis {}", arguments.join(" ")));
-    report.tests("nemesis", &again, &mut runner);
-    Ok(())
+    let again = |_: &str| Some(format!("cargo xtask {name} {}", arguments.join(" ")));
+    report.tests(name, &again, runner.args(&arguments));
 }
 
 /// Returns whether these options of `unshare` work, and network namespaces can be added inside.

@@ -38,6 +38,18 @@ const DIFFER: [(&str, &[&[&str]]); 5] = [
     ("live-mixed", &[&["--live", "--all-episodes", "--quorum", "--mixed", "c"]]),
 ];
 
+/// Parts with the thrash, and the arguments of their runs.
+const THRASH: [(&str, &[&str]); 5] = [
+    ("thrash-16", &["--part mixed --release 16"; 2]),
+    ("thrash-18", &["--part mixed --release 18"; 2]),
+    ("thrash-20", &["--part mixed --release 20"; 2]),
+    ("thrash-stretch", &["--part mixed --stretch"; 2]),
+    (
+        "thrash-compare",
+        &["--part compare", "--part compare --stretch --fault site-loss,site-split,site-link"],
+    ),
+];
+
 /// Parts with Kubernetes scenarios, and their filters. `k8s-rest` has all other scenarios.
 const KUBERNETES: [(&str, &str, Lab); 5] = [
     ("k8s-nodes", "node::,drain::,partition::,killed::", Lab::Local),
@@ -147,6 +159,15 @@ fn parts() -> Vec<Part> {
         part(format!("interop-{release}"), move |seed, report| {
             let arguments = [&format!("::{release}"), "--exclude", UPGRADE, "--seed", &seed.to_string()];
             interop::run(&arguments, &build_now, report)
+        })
+    }));
+    parts.extend(THRASH.map(|(name, runs)| {
+        part(name, move |seed, report| {
+            runs.iter().zip(u64::from(seed)..).try_for_each(|(run, seed)| {
+                let arguments: Vec<_> =
+                    format!("{run} --seed {seed}").split(' ').map(str::to_owned).collect();
+                nemesis::thrash(&arguments, &build_now, report)
+            })
         })
     }));
     parts.push(part("upgrade", |_, report| interop::run(&[UPGRADE], &build_now, report)));

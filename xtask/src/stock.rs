@@ -129,13 +129,34 @@ fn add_missing_mds(root: &Path) -> Result<()> {
     if root.join("usr/bin/ceph-mds").exists() {
         return Ok(());
     }
-    let asked = Command::new("chroot")
-        .arg(root)
-        .args(["dpkg-query", "-W", "-f", "${Version}", "ceph-mon"])
-        .output()?;
-    let package = format!("ceph-mds={}", String::from_utf8_lossy(&asked.stdout));
+    let package = format!("ceph-mds={}", package_version(root)?);
     run_in_root(root, &["apt-get", "update"])?;
     run_in_root(root, &["apt-get", "install", "-y", "--no-install-recommends", &package])
+}
+
+/// Adds `ceph_test_rados` to the root that the thrash takes it from for a release. The rest of Debian's ceph-test is
+/// large, and for Ceph 16 the package is empty.
+pub(crate) fn provide_checker(release: u8) -> Result<()> {
+    let release = release.max(18);
+    let root = root(release);
+    let lock = File::create(folder().join(format!("{release}.lock")))?;
+    lock.lock().context("cannot lock the directory of Ceph roots")?;
+    if root.join("usr/bin/ceph_test_rados").exists() {
+        return Ok(());
+    }
+    let script = format!(
+        "cd $(mktemp -d); apt-get update; apt-get download ceph-test={}
+         dpkg-deb --fsys-tarfile *.deb | tar -x ./usr/bin/ceph_test_rados
+         mv usr/bin/ceph_test_rados /usr/bin; rm -r $PWD",
+        package_version(&root)?
+    );
+    run_in_root(&root, &["sh", "-ec", &script])
+        .with_context(|| format!("no ceph_test_rados; if Debian has a newer Ceph, remove {}", root.display()))
+}
+
+fn package_version(root: &Path) -> Result<String> {
+    let query = ["dpkg-query", "-W", "-f", "${Version}", "ceph-mon"];
+    Ok(String::from_utf8(Command::new("chroot").arg(root).args(query).output()?.stdout)?)
 }
 
 /// Removes the import of bcrypt from the manager. In Debian 13 no module loads otherwise: each imports bcrypt,

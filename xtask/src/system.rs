@@ -48,6 +48,10 @@ const NEMESIS: &[&str] = &[
 ];
 const NEMESIS_SEED: &str = "1";
 
+/// Arguments of a short mixed thrash, with one round of each fault.
+const THRASH: &str =
+    "--part mixed --release 18 --seed 1 --rounds 4 --fault kill,force-sync,power-cut,disk-failed";
+
 /// Scenarios of `tests/k8s/src/scenario.rs`.
 const KUBERNETES: &[&str] = &["install::chart_sample_and_ceph_s", "node::deleted"];
 
@@ -64,6 +68,8 @@ pub(crate) enum Suite {
     Interop,
     /// Faults in real monitors.
     Nemesis,
+    /// Faults in a whole Ceph cluster, whose monitors switch between moncluster and ceph-mon.
+    Thrash,
     /// The chart, and the operator on Kubernetes.
     Kubernetes,
 }
@@ -98,7 +104,8 @@ pub(crate) fn test(suites: &[Suite], report: &mut Report) -> Result<()> {
     if report.failed() {
         return Ok(());
     }
-    // The interop cases mostly wait for ceph-mon's timeouts, so the other suites run beside them, one at a time.
+    // The interop cases and the thrash mostly wait for ceph-mon's timeouts, so the other suites run beside them, one at
+    // a time.
     let run = |track: &'static [Suite]| {
         move |report: &mut Report| {
             track.iter().filter(|suite| has(**suite)).try_for_each(|suite| run_suite(*suite, report))
@@ -106,6 +113,7 @@ pub(crate) fn test(suites: &[Suite], report: &mut Report) -> Result<()> {
     };
     report.in_parallel(vec![
         ("ceph", Box::new(run(&[Suite::Interop]))),
+        ("thrash", Box::new(run(&[Suite::Thrash]))),
         ("others", Box::new(run(&[Suite::Unit, Suite::Nemesis, Suite::Kubernetes]))),
     ]);
     Ok(())
@@ -125,6 +133,9 @@ fn run_suite(suite: Suite, report: &mut Report) -> Result<()> {
             let arguments =
                 ["--seed", NEMESIS_SEED, "--sizes", "3", "--rounds", &rounds].into_iter().chain(classes);
             nemesis::run(&arguments.map(str::to_owned).collect::<Vec<_>>(), &built, report)
+        }
+        Suite::Thrash => {
+            nemesis::thrash(&THRASH.split(' ').map(str::to_owned).collect::<Vec<_>>(), &built, report)
         }
         Suite::Kubernetes => k8s::test(&[&KUBERNETES.join(",")], Lab::Local, &built, report),
     }

@@ -11,7 +11,7 @@ use tempfile::TempDir;
 const TOOL_TIMEOUT_S: u32 = 120;
 
 /// Returns the name of a release from 16 on. Later releases get the newest known name.
-pub(crate) fn release_name(release: u8) -> &'static str {
+pub fn release_name(release: u8) -> &'static str {
     match release {
         ..=16 => "pacific",
         17 => "quincy",
@@ -23,15 +23,15 @@ pub(crate) fn release_name(release: u8) -> &'static str {
 
 /// A Ceph root.
 #[derive(Debug, Clone)]
-pub(crate) struct CephRoot {
+pub struct CephRoot {
     /// 16, 18 or 20.
-    pub(crate) release: u8,
+    pub release: u8,
     root: PathBuf,
 }
 
 impl CephRoot {
     /// Finds the root of a release under `folder`, or returns why it cannot be used.
-    pub(crate) fn find(folder: &Path, release: u8) -> Result<Self, String> {
+    pub fn find(folder: &Path, release: u8) -> Result<Self, String> {
         let root = folder.join(release.to_string());
         if !root.join("usr/bin/ceph-mon").exists() {
             return Err(format!("no Ceph {release} here (cargo xtask stock {release})"));
@@ -43,22 +43,22 @@ impl CephRoot {
     }
 
     /// Returns the root of another release, if it is installed.
-    pub(crate) fn other_release(&self, release: u8) -> Option<Self> {
+    pub fn other_release(&self, release: u8) -> Option<Self> {
         Self::find(self.root.parent()?, release).ok()
     }
 
     /// Returns the directory beside the roots that has the Linux kernel and its initramfs.
-    pub(crate) fn kernel(&self) -> PathBuf {
+    pub fn kernel(&self) -> PathBuf {
         self.root.with_file_name("kernel")
     }
 
     /// Returns whether the root has a program.
-    pub(crate) fn has(&self, program: &str) -> bool {
+    pub fn has(&self, program: &str) -> bool {
         self.root.join("usr/bin").join(program).exists()
     }
 
     /// Creates a directory that both the host and the chroot see. It is removed on drop unless `keep` is set.
-    pub(crate) fn scratch(&self, keep: bool) -> Result<TempDir> {
+    pub fn scratch(&self, keep: bool) -> Result<TempDir> {
         let mut builder = tempfile::Builder::new();
         builder.prefix("mi-").disable_cleanup(keep);
         builder
@@ -67,24 +67,24 @@ impl CephRoot {
     }
 
     /// Converts a host path to the path inside the chroot.
-    pub(crate) fn chroot_path(&self, path: &Path) -> PathBuf {
+    pub fn chroot_path(&self, path: &Path) -> PathBuf {
         path.strip_prefix(&self.root).map_or_else(|_| path.to_owned(), |rest| Path::new("/").join(rest))
     }
 
     /// Builds the command for a short-running program of the root.
-    pub(crate) fn tool(&self, program: impl AsRef<OsStr>) -> Command {
+    pub fn tool(&self, program: impl AsRef<OsStr>) -> Command {
         self.tool_within(TOOL_TIMEOUT_S, program)
     }
 
     /// Builds the command for a program of the root that must exit within `seconds`.
-    pub(crate) fn tool_within(&self, seconds: u32, program: impl AsRef<OsStr>) -> Command {
+    pub fn tool_within(&self, seconds: u32, program: impl AsRef<OsStr>) -> Command {
         let mut command = Command::new("timeout");
         command.args(["-k", "5", &seconds.to_string(), "chroot"]).arg(&self.root).arg(program);
         command
     }
 
     /// Builds the command for a program of the root that runs until it is stopped or the test runner exits.
-    pub(crate) fn daemon(&self, program: impl AsRef<OsStr>) -> Command {
+    pub fn daemon(&self, program: impl AsRef<OsStr>) -> Command {
         let mut command = Command::new("setpriv");
         command.args(["--pdeathsig", "KILL", "chroot"]).arg(&self.root).arg(program);
         command

@@ -4,7 +4,6 @@
 mod browser;
 mod capture;
 mod case;
-mod ceph_root;
 mod cluster;
 mod containers;
 mod daemons;
@@ -12,7 +11,6 @@ mod demo;
 mod differ;
 mod guest;
 mod mount;
-mod outcome;
 mod port;
 mod program;
 mod runner;
@@ -23,6 +21,7 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 use clap::{Parser, Subcommand};
+use mon_interop::{ceph_root, outcome};
 
 #[derive(Parser)]
 struct Arguments {

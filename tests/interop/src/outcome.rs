@@ -6,24 +6,24 @@ use anyhow::{Context, Result, bail, ensure};
 use serde_json::Value;
 
 /// The exit code of a program that was killed by a signal.
-pub(crate) const KILLED: i32 = -1;
+pub const KILLED: i32 = -1;
 
 /// The result of a finished program.
 #[derive(Debug)]
-pub(crate) struct RunOutcome {
+pub struct RunOutcome {
     /// The command line, for messages.
-    pub(crate) what: String,
+    pub what: String,
     /// Exit code, or [`KILLED`].
-    pub(crate) code: i32,
+    pub code: i32,
     /// Standard output.
-    pub(crate) out: String,
+    pub out: String,
     /// Standard error.
-    pub(crate) err: String,
+    pub err: String,
 }
 
 impl RunOutcome {
     /// Runs a program to completion, with `input` on its standard input.
-    pub(crate) fn run(command: &mut Command, input: &str) -> Result<Self> {
+    pub fn run(command: &mut Command, input: &str) -> Result<Self> {
         let what = describe(command);
         let mut child = command
             .stdin(Stdio::piped())
@@ -46,20 +46,20 @@ impl RunOutcome {
     }
 
     /// Returns the output of a program that must have succeeded.
-    pub(crate) fn ok(self) -> Result<String> {
+    pub fn ok(self) -> Result<String> {
         ensure!(self.code == 0, "{self}");
         Ok(self.out)
     }
 
     /// Parses the output as JSON.
-    pub(crate) fn json(self) -> Result<Value> {
+    pub fn json(self) -> Result<Value> {
         let what = self.what.clone();
         let out = self.ok()?;
         serde_json::from_str(&out).with_context(|| format!("{what}: not JSON: {out}"))
     }
 
     /// Checks that the command failed with this errno (the CLI exits with it).
-    pub(crate) fn fails_with(self, errno: i32) -> Result<Self> {
+    pub fn fails_with(self, errno: i32) -> Result<Self> {
         if self.code != errno {
             bail!("must fail with {errno}: {self}");
         }
@@ -67,7 +67,7 @@ impl RunOutcome {
     }
 
     /// Checks that standard output or standard error contains `text`.
-    pub(crate) fn prints(self, text: &str) -> Result<Self> {
+    pub fn prints(self, text: &str) -> Result<Self> {
         ensure!(self.out.contains(text) || self.err.contains(text), "must print '{text}': {self}");
         Ok(self)
     }

@@ -24,6 +24,7 @@ use moncluster_wait as wait;
 use serde_json::{Value, json};
 use tokio::runtime::Handle;
 
+use crate::disk::FileSystem;
 use crate::member::{Member, PORT};
 use crate::network::Network;
 
@@ -90,7 +91,7 @@ impl Cluster {
     pub(crate) fn next_member(&mut self) -> Result<Member> {
         self.members_created += 1;
         let slot = self.network.add()?;
-        Member::create(&self.folder, format!("m{}", self.members_created), slot)
+        Member::create(&self.folder, format!("m{}", self.members_created), slot, FileSystem::Small)
     }
 
     /// Returns a monitor's address.
@@ -253,7 +254,7 @@ impl Cluster {
         let mut last = String::new();
         let result = wait::until("the cluster to recover", RECOVERY_TIMEOUT, || {
             for index in 0..self.members.len() {
-                if let Some(ended) = self.members[index].exit_status()? {
+                if let Some(ended) = self.members[index].process.exit_status()? {
                     bail!("mon.{} exited unexpectedly: {ended}", self.members[index].name);
                 }
             }
@@ -300,8 +301,8 @@ impl Cluster {
     pub(crate) fn kill_all(&mut self) {
         for member in &mut self.members {
             // A monitor that is not running cannot be signalled.
-            if member.signal(rustix::process::Signal::KILL).is_ok() {
-                let _ = member.reap();
+            if member.process.signal(rustix::process::Signal::KILL).is_ok() {
+                let _ = member.process.reap();
             }
         }
     }
@@ -312,10 +313,10 @@ impl Cluster {
         const REPLICATED: [&str; 7] =
             ["auth", "health", "kv", "logm", "mon_config_key", "moncluster", "monmap"];
         const PAGE: usize = 10_000;
-        self.members.iter().try_for_each(|member| member.signal(rustix::process::Signal::KILL))?;
+        self.members.iter().try_for_each(|member| member.process.signal(rustix::process::Signal::KILL))?;
         let mut stores = Vec::new();
         for member in &mut self.members {
-            member.reap()?;
+            member.process.reap()?;
             let store = mon_rocksdb::peek(&member.data())?;
             let mut content = BTreeMap::new();
             for prefix in REPLICATED {

@@ -1,4 +1,4 @@
-//! A small disk for every monitor: its own file system, which can be filled and frozen.
+//! A disk for every monitor: its own file system, which can be filled, frozen and failed.
 
 use std::fs::{self, File};
 use std::io::{self, Write};
@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result, bail, ensure};
 use moncluster_wait as wait;
 use rustix::fs::FallocateFlags;
 
@@ -21,24 +21,35 @@ pub(crate) struct Disk {
     freezes: bool,
 }
 
-const SIZE_MB: u64 = 64;
+/// The kinds of ext4 file systems.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum FileSystem {
+    /// 64 MiB without a journal, which fills quickly.
+    Small,
+    /// 1 GiB, which is enough for ceph-mon. Its journal lets it survive [`Disk::fail`].
+    Journaled,
+}
+
 /// How long a slow disk runs between freezes.
 const THAWED_TIME: Duration = Duration::from_millis(50);
 
 impl Disk {
     /// Creates an ext4 file system in a file, or a tmpfs if loop devices are unavailable.
-    pub(crate) fn create(mount: &Path) -> Result<Self> {
+    pub(crate) fn create(mount: &Path, file_system: FileSystem) -> Result<Self> {
+        let (size_mb, journal): (u64, _) = match file_system {
+            FileSystem::Small => (64, "^has_journal"),
+            FileSystem::Journaled => (1024, "has_journal"),
+        };
         fs::create_dir_all(mount)?;
         let image = mount.with_extension("img");
         let file = File::create(&image)?;
-        file.set_len(SIZE_MB << 20)?;
-        let freezes =
-            run(Command::new("mkfs.ext4").args(["-q", "-F", "-m", "0", "-O", "^has_journal"]).arg(&image))
-                .and_then(|()| run(Command::new("mount").args(["-o", "loop,noatime"]).arg(&image).arg(mount)))
-                .is_ok();
+        file.set_len(size_mb << 20)?;
+        let freezes = run(Command::new("mkfs.ext4").args(["-q", "-F", "-m", "0", "-O", journal]).arg(&image))
+            .and_then(|()| mount_image(mount))
+            .is_ok();
         if !freezes {
             fs::remove_file(&image)?;
-            let size = format!("size={SIZE_MB}m");
+            let size = format!("size={size_mb}m");
             run(Command::new("mount").args(["-t", "tmpfs", "-o", &size, "tmpfs"]).arg(mount))?;
         }
         Ok(Self { mount: mount.to_owned(), freezes })
@@ -75,6 +86,19 @@ impl Disk {
             Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error).context("cannot free a disk"),
             _ => Ok(()),
         }
+    }
+
+    /// Makes all I/O fail with EIO. Data that was not synced is lost, as in a power cut.
+    pub(crate) fn fail(&self) -> Result<()> {
+        run(Command::new("xfs_io").args(["-x", "-c", "shutdown"]).arg(&self.mount))?;
+        ensure!(self.write_latency().is_err(), "{} still takes writes", self.mount.display());
+        Ok(())
+    }
+
+    /// Mounts a failed disk again. No process may be using it.
+    pub(crate) fn remount(&self) -> Result<()> {
+        run(Command::new("umount").arg(&self.mount))?;
+        mount_image(&self.mount)
     }
 
     /// Blocks all writes until the result is dropped.
@@ -156,6 +180,10 @@ impl Drop for Slow {
             let _ = run(Command::new("fsfreeze").arg("-u").arg(&self.mount));
         }
     }
+}
+
+fn mount_image(mount: &Path) -> Result<()> {
+    run(Command::new("mount").args(["-o", "loop,noatime"]).arg(mount.with_extension("img")).arg(mount))
 }
 
 fn run(command: &mut Command) -> Result<()> {

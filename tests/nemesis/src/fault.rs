@@ -18,8 +18,8 @@ use serde_json::{Value, json};
 pub(crate) use self::class::Class;
 use crate::cluster::Cluster;
 use crate::disk::{Frozen, Slow};
-use crate::member::was_killed;
 use crate::network::{LINK_DELAY, Link};
+use crate::process::was_killed;
 use crate::rejoin;
 
 /// An active fault.
@@ -133,9 +133,11 @@ impl Fault {
     /// Returns whether the fault is observably still active.
     pub(crate) fn is_active(&self, cluster: &mut Cluster) -> Result<bool> {
         Ok(match &self.state {
-            State::Dead(victims) => victims.iter().all(|index| cluster.members[*index].pid().is_none()),
+            State::Dead(victims) => {
+                victims.iter().all(|index| cluster.members[*index].process.pid().is_none())
+            }
             State::Stopped(victims) => {
-                victims.iter().all(|index| cluster.members[*index].process_state() == Some('T'))
+                victims.iter().all(|index| cluster.members[*index].process.state() == Some('T'))
             }
             State::Cut(links) => dead_links(cluster)? == *links,
             State::Full(victims) => {
@@ -176,7 +178,7 @@ impl Fault {
         match self.state {
             State::Dead(victims) => victims.into_iter().try_for_each(|index| cluster.start(index)),
             State::Stopped(victims) => {
-                victims.into_iter().try_for_each(|index| cluster.members[index].signal(Signal::CONT))
+                victims.into_iter().try_for_each(|index| cluster.members[index].process.signal(Signal::CONT))
             }
             State::Cut(_) => {
                 cluster.network.block(BTreeSet::new())?;
@@ -187,7 +189,7 @@ impl Fault {
             State::Full(victims) => {
                 for index in victims {
                     cluster.members[index].disk.free()?;
-                    if let Some(ended) = cluster.members[index].exit_status()? {
+                    if let Some(ended) = cluster.members[index].process.exit_status()? {
                         let name = &cluster.members[index].name;
                         ensure!(
                             ended.code() == Some(NO_SPACE),
@@ -244,9 +246,9 @@ fn names(cluster: &Cluster, members: &[usize]) -> String {
 }
 
 fn kill(cluster: &mut Cluster, victims: Vec<usize>, lasts_ms: u64) -> Result<Option<Fault>> {
-    victims.iter().try_for_each(|index| cluster.members[*index].signal(Signal::KILL))?;
+    victims.iter().try_for_each(|index| cluster.members[*index].process.signal(Signal::KILL))?;
     let ended: Vec<ExitStatus> =
-        victims.iter().map(|index| cluster.members[*index].reap()).collect::<Result<_>>()?;
+        victims.iter().map(|index| cluster.members[*index].process.reap()).collect::<Result<_>>()?;
     if !ended.iter().all(|ended| was_killed(*ended)) {
         bail!("killed, but exited with {ended:?}");
     }
@@ -257,7 +259,7 @@ fn kill(cluster: &mut Cluster, victims: Vec<usize>, lasts_ms: u64) -> Result<Opt
 
 fn pause(cluster: &mut Cluster, rng: &mut ChaCha12Rng) -> Result<Option<Fault>> {
     let victims = minority(cluster, rng);
-    victims.iter().try_for_each(|index| cluster.members[*index].signal(Signal::STOP))?;
+    victims.iter().try_for_each(|index| cluster.members[*index].process.signal(Signal::STOP))?;
     let lasts = Duration::from_millis(rng.random_range(300..2500));
     let what = format!("{} stopped for {} ms", names(cluster, &victims), lasts.as_millis());
     let fault =
@@ -360,8 +362,8 @@ fn set_clocks(cluster: &mut Cluster, rng: &mut ChaCha12Rng) -> Result<Option<Fau
     // Starting with a wrong clock is a different case from seeing it jump.
     let (restarted, _) = offsets[0];
     if rng.random() {
-        cluster.members[restarted].signal(Signal::KILL)?;
-        cluster.members[restarted].reap()?;
+        cluster.members[restarted].process.signal(Signal::KILL)?;
+        cluster.members[restarted].process.reap()?;
         cluster.start(restarted)?;
         what.push(format!("{} restarted", cluster.members[restarted].name));
     }
@@ -387,8 +389,8 @@ fn replace(cluster: &mut Cluster, rng: &mut ChaCha12Rng) -> Result<Option<Fault>
     let old = cluster.members[index].name.clone();
     let dead = rng.random();
     if dead {
-        cluster.members[index].signal(Signal::KILL)?;
-        cluster.members[index].reap()?;
+        cluster.members[index].process.signal(Signal::KILL)?;
+        cluster.members[index].process.reap()?;
     }
     let mut new = cluster.next_member()?;
     let address = format!("[v2:{}]", cluster.address(&new));
@@ -398,7 +400,7 @@ fn replace(cluster: &mut Cluster, rng: &mut ChaCha12Rng) -> Result<Option<Fault>
     let command = cluster.run_command(&new, &["--mon-learner=true"]);
     new.start(&cluster.network, command)?;
     wait::until("the new member to follow", Duration::from_secs(60), || {
-        if let Some(ended) = new.exit_status()? {
+        if let Some(ended) = new.process.exit_status()? {
             bail!("mon.{} exited unexpectedly: {ended}", new.name);
         }
         Ok(new.status(&cluster.network).is_ok_and(|status| status["state"] == "learner").then_some(()))
@@ -412,7 +414,7 @@ fn replace(cluster: &mut Cluster, rng: &mut ChaCha12Rng) -> Result<Option<Fault>
     })
     .with_context(|| last.clone())?;
     if !dead {
-        let ended = cluster.members[index].reap()?;
+        let ended = cluster.members[index].process.reap()?;
         ensure!(
             ended.code() == Some(REMOVED) || ended.signal().is_none() && ended.success(),
             "replaced mon.{old} exited with {ended}"

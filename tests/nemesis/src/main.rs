@@ -9,8 +9,10 @@ mod fault;
 mod load;
 mod member;
 mod network;
+mod process;
 mod rejoin;
 mod round;
+mod thrash;
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode};
@@ -54,6 +56,15 @@ struct Arguments {
     /// Sizes of the clusters, which run in parallel.
     #[arg(long, value_delimiter = ',', default_values_t = [3, 5])]
     sizes: Vec<usize>,
+    #[command(subcommand)]
+    mode: Option<Mode>,
+}
+
+#[derive(clap::Subcommand)]
+enum Mode {
+    /// Inject faults into a whole Ceph cluster that serves checked I/O, with moncluster and ceph-mon.
+    #[command(hide = true)]
+    Thrash(thrash::Arguments),
 }
 
 fn main() -> ExitCode {
@@ -79,6 +90,9 @@ fn run(arguments: &Arguments) -> Result<bool> {
         runtime: runtime.handle().clone(),
     };
     std::fs::create_dir_all(&arguments.out)?;
+    if let Some(Mode::Thrash(thrash)) = &arguments.mode {
+        return thrash::run(thrash, &arguments.out.canonicalize()?, &tools);
+    }
     let folder = arguments.out.canonicalize()?.join(format!("seed-{seed}"));
     if folder.exists() {
         std::fs::remove_dir_all(&folder)?;

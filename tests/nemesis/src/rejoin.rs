@@ -19,8 +19,8 @@ pub(crate) fn restart_peon(cluster: &mut Cluster, rng: &mut ChaCha12Rng) -> Resu
     let before = wait_for_full_quorum(cluster)?;
     let size = cluster.members.len();
     let peon = (cluster.leader().context("no leader")? + rng.random_range(1..size)) % size;
-    cluster.members[peon].signal(Signal::KILL)?;
-    cluster.members[peon].reap()?;
+    cluster.members[peon].process.signal(Signal::KILL)?;
+    cluster.members[peon].process.reap()?;
     cluster.start(peon)?;
     wait_for_full_quorum(cluster)?;
     Ok((peon, before))

@@ -95,7 +95,7 @@ const RULES: &[Rule] = &[
     },
     Rule {
         name: "mon-nemesis",
-        may_use: &["mon-types", "mon-client", "mon-rocksdb", "mon-sim", "moncluster-wait"],
+        may_use: &["mon-types", "mon-client", "mon-interop", "mon-rocksdb", "mon-sim", "moncluster-wait"],
         must_not_use: &[],
     },
     Rule {

@@ -1,0 +1,129 @@
+//! The thrash: faults in a whole Ceph cluster that serves checked I/O. `cargo xtask thrash` runs it, and
+//! docs/internals/testing.md describes it.
+
+mod admin;
+mod churn;
+mod clients;
+mod cluster;
+mod compare;
+mod daemon_fault;
+mod daemons;
+mod mixed;
+mod monitor_fault;
+mod probe;
+mod round;
+mod verify;
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use anyhow::{Result, anyhow};
+use mon_interop::ceph_root::CephRoot;
+use mon_interop::outcome::RunOutcome;
+
+use self::cluster::Plan;
+use self::monitor_fault::MonitorFault;
+use crate::cluster::Tools;
+
+#[derive(Debug, clap::Args)]
+#[command(after_help = "Examples:\n  \
+    cargo xtask thrash                                 both parts on Ceph 20, 25 minutes\n  \
+    cargo xtask thrash --part mixed --release 16       only the random faults\n  \
+    cargo xtask thrash --part compare --fault disk-hung\n  \
+    cargo xtask thrash --stretch --seed 17 --keep")]
+pub(crate) struct Arguments {
+    /// Directory with the Ceph roots.
+    #[arg(long, hide = true)]
+    stock: PathBuf,
+    /// Ceph release: 16, 18 or 20.
+    #[arg(long, default_value_t = 20)]
+    release: u8,
+    /// Run only this part. Default: both.
+    #[arg(long)]
+    part: Option<Part>,
+    /// Seed that selects faults, victims and programs. Default: a random one.
+    #[arg(long)]
+    seed: Option<u64>,
+    /// Duration of the mixed part's faults, in seconds.
+    #[arg(long, default_value_t = 600)]
+    seconds: u64,
+    /// Number of rounds of the mixed part, instead of a duration.
+    #[arg(long, conflicts_with = "seconds")]
+    rounds: Option<usize>,
+    /// Run five monitors in stretch mode, instead of three.
+    #[arg(long)]
+    stretch: bool,
+    /// Inject only these monitor faults. Default: all.
+    #[arg(long, value_delimiter = ',')]
+    fault: Vec<MonitorFault>,
+    /// Keep the logs and stores even if nothing failed.
+    #[arg(long)]
+    keep: bool,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
+enum Part {
+    /// Random faults, while the monitors switch between moncluster and ceph-mon.
+    Mixed,
+    /// Each fault once in a moncluster quorum and in a ceph-mon quorum, with the times until service resumes.
+    Compare,
+}
+
+/// `ceph_test_rados` is not in Debian's packages of earlier releases. That of this release also tests them.
+const CHECKER_RELEASE_MIN: u8 = 18;
+
+/// Runs the selected parts. Returns whether all passed.
+pub(crate) fn run(arguments: &Arguments, out: &Path, tools: &Tools) -> Result<bool> {
+    let Arguments { release, stretch, .. } = *arguments;
+    let seed = arguments.seed.unwrap_or_else(|| rand::random::<u32>().into());
+    let faults = MonitorFault::select(&arguments.fault, stretch)?;
+    // The chroots see /run and all later mounts below it, so one ceph.conf serves both programs.
+    mount(&["--make-shared"], Path::new("/run"))?;
+    let ceph_root = mount_root(&arguments.stock, release)?;
+    let checker_root = match release < CHECKER_RELEASE_MIN {
+        true => mount_root(&arguments.stock, CHECKER_RELEASE_MIN)?,
+        false => ceph_root.clone(),
+    };
+    let mut passed = true;
+    for (part, name) in [(Part::Mixed, "mixed"), (Part::Compare, "compare")] {
+        if arguments.part.is_some_and(|only| only != part) {
+            continue;
+        }
+        let name = format!("{name}{}::{release}", if stretch { "_stretch" } else { "" });
+        let folder = out.join(format!("{}-seed-{seed}", name.replace("::", "-")));
+        if folder.exists() {
+            fs::remove_dir_all(&folder)?;
+        }
+        println!("    {name}, seed {seed}");
+        let plan = Plan { folder: &folder, ceph_root: &ceph_root, tools, stretch };
+        let result = match part {
+            Part::Mixed => mixed::run(plan, &checker_root, &faults, arguments, seed),
+            Part::Compare => compare::run(plan, &faults, seed),
+        };
+        match &result {
+            Ok(()) => println!("test thrash::{name} ... ok"),
+            Err(error) => println!("test thrash::{name} ... FAILED\n    {error:#}"),
+        }
+        match result.is_ok() && !arguments.keep {
+            true => fs::remove_dir_all(&folder)?,
+            false => println!("    logs and the monitors' disk images are in {}", folder.display()),
+        }
+        passed &= result.is_ok();
+    }
+    Ok(passed)
+}
+
+/// Mounts what daemons need into a Ceph root, in this process's mount namespace only.
+fn mount_root(stock: &Path, release: u8) -> Result<CephRoot> {
+    let ceph_root = CephRoot::find(stock, release).map_err(|why| anyhow!(why))?;
+    let root = stock.join(release.to_string());
+    mount(&["-t", "proc", "proc"], &root.join("proc"))?;
+    mount(&["--rbind", "/dev"], &root.join("dev"))?;
+    mount(&["--rbind", "/run"], &root.join("run"))?;
+    Ok(ceph_root)
+}
+
+fn mount(arguments: &[&str], target: &Path) -> Result<()> {
+    RunOutcome::run(Command::new("mount").args(arguments).arg(target), "")?.ok().map(drop)
+}

@@ -1,0 +1,176 @@
+//! Ceph's OSDs, managers and MDS daemons, with their pools, the file system and stretch mode.
+
+use std::fs;
+
+use anyhow::{Context, Result, ensure};
+use mon_interop::outcome::RunOutcome;
+use serde_json::{Value, json};
+
+use super::admin::items;
+use super::cluster::Cluster;
+use crate::process::Process;
+
+/// An OSD, manager or MDS.
+#[derive(Debug)]
+pub(super) struct Daemon {
+    pub(super) process: Process,
+    pub(super) slot: usize,
+}
+
+/// The number of OSDs. Each site has two.
+pub(super) const OSDS: usize = 4;
+/// The replicated pool, and the erasure-coded one, which a stretch cluster lacks.
+pub(super) const REPLICATED: &str = "replicated";
+pub(super) const ERASURE: &str = "erasure";
+pub(super) const FILE_SYSTEM: &str = "cephfs";
+
+const STRETCH_RULE: &str = "rule stretch {\nid 1\ntype replicated\nstep take default\n\
+    step choose firstn 0 type datacenter\nstep chooseleaf firstn 2 type host\nstep emit\n}\n";
+
+/// Returns the site of a monitor in stretch mode, or of an OSD. The tiebreaker has site 2.
+pub(super) fn site_of(index: usize) -> usize {
+    index / 2
+}
+
+impl Cluster {
+    /// Starts BlueStore OSDs, two managers and two MDS daemons, and waits until they serve.
+    pub(super) fn add_daemons(&mut self) -> Result<()> {
+        for id in 0..OSDS {
+            let (name, uuid) = (format!("osd.{id}"), uuid::Uuid::new_v4().to_string());
+            self.admin.run(&json!({"prefix": "osd new", "uuid": uuid, "id": id}))?;
+            let caps = ["mon", "allow profile osd", "mgr", "allow profile osd", "osd", "allow *"];
+            self.add_daemon(&name, self.osd_slot(site_of(id)), &caps)?;
+            let mut mkfs = self.ceph_command(&self.ceph_root, "ceph-osd");
+            mkfs.args(["--mkfs", "--no-mon-config", "-n", &name, "--osd-uuid", &uuid]);
+            RunOutcome::run(&mut mkfs, "")?.ok()?;
+            self.start_daemon(&name)?;
+        }
+        for name in ["mgr.x", "mgr.y", "mds.x", "mds.y"] {
+            let profile = format!("allow profile {}", &name[..3]);
+            let caps = ["mon", &profile, "mgr", "allow profile mds", "osd", "allow *", "mds", "allow *"];
+            self.add_daemon(name, self.client_slot(), &caps)?;
+            self.start_daemon(name)?;
+        }
+        self.wait_for("the OSDs to boot", |cluster| ensure_osds_up(&cluster.admin.json("status")?))?;
+        self.create_pools()?;
+        if self.stretch {
+            self.enable_stretch_mode()?;
+        }
+        self.wait_for_daemons()?;
+        self.wait_until_clean()
+    }
+
+    fn add_daemon(&mut self, name: &str, slot: usize, caps: &[&str]) -> Result<()> {
+        let keyring =
+            self.admin.run(&json!({"prefix": "auth get-or-create", "entity": name, "caps": caps}))?;
+        fs::create_dir(self.folder.join(name))?;
+        fs::write(self.folder.join(name).join("keyring"), keyring)?;
+        self.daemons.push(Daemon { process: Process::new(&self.folder, name.into()), slot });
+        Ok(())
+    }
+
+    /// Returns the process of a daemon.
+    pub(super) fn daemon(&mut self, name: &str) -> Result<&mut Process> {
+        let mut processes = self.daemons.iter_mut().map(|daemon| &mut daemon.process);
+        processes.find(|process| process.name == name).with_context(|| format!("no {name} here"))
+    }
+
+    /// Starts a daemon, without waiting for it.
+    pub(super) fn start_daemon(&mut self, name: &str) -> Result<()> {
+        let (kind, id) = name.split_once('.').context("a daemon's name has a dot")?;
+        let mut command = self.ceph_command(&self.ceph_root, &format!("ceph-{kind}"));
+        command.args(["-f", "-i", id]);
+        if kind == "osd" {
+            let site = site_of(id.parse()?);
+            command.arg(format!("--crush-location=root=default datacenter=dc{site} host=h{id}"));
+        }
+        let daemon = self.daemons.iter_mut().find(|daemon| daemon.process.name == name);
+        let Daemon { process, slot } = daemon.with_context(|| format!("no {name} here"))?;
+        process.start(self.network.namespace(*slot), command)
+    }
+
+    /// Returns the pools on which `ceph_test_rados` runs.
+    pub(super) fn rados_pools(&self) -> &'static [&'static str] {
+        if self.stretch { &[REPLICATED] } else { &[REPLICATED, ERASURE] }
+    }
+
+    fn create_pools(&self) -> Result<()> {
+        let create = |pool: &str| json!({"prefix": "osd pool create", "pool": pool, "pg_num": 4});
+        let mut commands = vec![
+            json!({"prefix": "osd set-require-min-compat-client", "version": "luminous", "yes_i_really_mean_it": true}),
+            create(REPLICATED),
+            create("metadata"),
+            create("files"),
+            json!({"prefix": "fs new", "fs_name": FILE_SYSTEM, "metadata": "metadata", "data": "files"}),
+        ];
+        if !self.stretch {
+            commands.extend([
+                json!({"prefix": "osd erasure-code-profile set", "name": "small", "profile": ["k=2", "m=1"]}),
+                json!({"prefix": "osd pool create", "pool": ERASURE, "pg_num": 4, "pool_type": "erasure",
+                    "erasure_code_profile": "small"}),
+            ]);
+        }
+        let enable = |pool| json!({"prefix": "osd pool application enable", "pool": pool, "app": "rados"});
+        commands.extend(self.rados_pools().iter().map(enable));
+        commands.iter().try_for_each(|command| self.admin.run(command).map(drop))
+    }
+
+    fn enable_stretch_mode(&mut self) -> Result<()> {
+        self.admin.run(&json!({"prefix": "mon set election_strategy", "strategy": "connectivity"}))?;
+        for (index, monitor) in self.monitors.iter().enumerate() {
+            let location = format!("datacenter=dc{}", site_of(index));
+            self.admin
+                .run(&json!({"prefix": "mon set_location", "name": monitor.name, "args": [location]}))?;
+        }
+        let crush = self.folder.join("crush");
+        fs::write(&crush, self.admin.run(&json!({"prefix": "osd getcrushmap"}))?)?;
+        let text = RunOutcome::run(self.ceph_root.tool("crushtool").arg("-d").arg(&crush), "")?.ok()?;
+        let source = crush.with_extension("txt");
+        fs::write(&source, text + STRETCH_RULE)?;
+        RunOutcome::run(self.ceph_root.tool("crushtool").arg("-c").arg(&source).arg("-o").arg(&crush), "")?
+            .ok()?;
+        self.admin.run_with(&json!({"prefix": "osd setcrushmap"}), &fs::read(crush)?.into())?;
+        let enable = json!({"prefix": "mon enable_stretch_mode", "tiebreaker_mon": "e",
+            "new_crush_rule": "stretch", "dividing_bucket": "datacenter"});
+        // The election that it causes can lose the reply, and a second attempt is rejected.
+        let reply = self.admin.attempt(&enable, &bytes::Bytes::new());
+        self.wait_for("stretch mode", |cluster| {
+            ensure!(cluster.admin.json("mon dump")?["stretch_mode"] == true, "{reply:?}");
+            Ok(())
+        })
+    }
+
+    /// Waits until all OSDs are up, and a manager and an MDS are active, each with a standby.
+    pub(super) fn wait_for_daemons(&mut self) -> Result<()> {
+        self.wait_for("all daemons", |cluster| {
+            let status = cluster.admin.json("status")?;
+            ensure_osds_up(&status)?;
+            let (mgrmap, fsmap) = (&status["mgrmap"], &status["fsmap"]);
+            let (available, standbys) = (&mgrmap["available"], &mgrmap["num_standbys"]);
+            ensure!(
+                available == true && standbys == 1,
+                "manager available: {available}, standbys: {standbys}"
+            );
+            ensure!(fsmap["by_rank"][0]["status"] == "up:active" && fsmap["up:standby"] == 1, "{fsmap}");
+            Ok(())
+        })
+    }
+
+    /// Waits until all PGs are clean, and stretch mode is not degraded.
+    pub(super) fn wait_until_clean(&mut self) -> Result<()> {
+        self.wait_for("clean PGs", |cluster| {
+            let states = &cluster.admin.json("status")?["pgmap"]["pgs_by_state"];
+            let names: Vec<_> = items(states).filter_map(|state| state["state_name"].as_str()).collect();
+            let is_clean = |name: &&str| name.starts_with("active+clean") && !name.contains("remapped");
+            ensure!(!names.is_empty() && names.iter().all(is_clean), "{states}");
+            let stretch = &cluster.admin.json("osd dump")?["stretch_mode"];
+            ensure!(stretch["degraded_stretch_mode"] == 0, "{stretch}");
+            Ok(())
+        })
+    }
+}
+
+fn ensure_osds_up(status: &Value) -> Result<()> {
+    ensure!(status["osdmap"]["num_up_osds"] == OSDS, "{}", status["osdmap"]);
+    Ok(())
+}
