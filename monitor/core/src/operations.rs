@@ -136,6 +136,8 @@ pub struct Operations {
     is_disk_hung: bool,
     /// Operations that wait for a quorum, and after an election for a turn with budget left.
     waiting: VecDeque<Operation>,
+    /// The number of operations submitted so far.
+    submitted: u64,
     mgr: mgr_client::MgrClient,
     mgr_proxy: mgr_proxy::MgrProxy,
     /// Counts of elections and dropped messages since the process started, for the metrics.
@@ -208,6 +210,7 @@ impl Operations {
             log_position: LogPosition::default(),
             is_disk_hung: false,
             waiting: VecDeque::new(),
+            submitted: 0,
             mgr: mgr_client::MgrClient::default(),
             mgr_proxy: mgr_proxy::MgrProxy::default(),
             counters: COUNTERS.map(|name| (name, 0)).into(),
@@ -340,11 +343,7 @@ impl Operations {
         if !self.uncertain.is_empty() || auth::needs_read(&self.state.live) {
             self.reads.check_uncertain();
         }
-        let (queued, waiting) = (std::mem::take(&mut self.queue), std::mem::take(&mut self.waiting));
-        self.resume_forwarded(cx);
-        for operation in queued.into_iter().chain(waiting) {
-            self.resubmit(cx, operation);
-        }
+        self.resubmit_pending(cx);
         self.resend_failure_reports(cx);
         self.restart_daemon_watch(cx);
         self.read_old_maps(cx);
@@ -399,6 +398,7 @@ impl Operations {
             self.close_session(cx, session);
         }
         self.drop_abandoned_mgr_commands(cx);
+        self.expire_ignored_forwards(cx);
         self.close_misplaced_osd_sessions(cx);
         match self.state.quorum {
             Some(_) => self.state.upkeep_due = true,

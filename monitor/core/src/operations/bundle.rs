@@ -24,6 +24,10 @@ impl Operations {
     pub(super) fn deliver_all(&mut self, cx: &mut Cx<'_>, answers: Vec<(Operation, Answer)>) {
         let mut bundles = BTreeMap::<AddrVec, Bundle>::new();
         for (operation, answer) in answers {
+            if self.awaits_update(&operation) {
+                self.deliver_after_updates(cx, operation, answer);
+                continue;
+            }
             self.record_completion(cx, &operation, &answer);
             match (&operation.origin, answer) {
                 (Origin::Peer { addrs, tid, accepts_bundles: true }, Answer::Command(reply))

@@ -8,6 +8,8 @@ use super::Operations;
 use crate::cx::Cx;
 use crate::event::SessionId;
 use crate::service::health::{self, render};
+use crate::service::kv;
+use crate::service::session::Session;
 
 /// The name of the managers' subscription. It has no versions: there is always a digest to send.
 pub(crate) const SUBSCRIPTION: &str = "mgrdigest";
@@ -16,7 +18,7 @@ impl Operations {
     /// Sends the digest to every subscriber. Nothing is sent without a quorum, because the state may be stale.
     pub(super) fn send_digests(&mut self, cx: &mut Cx<'_>) {
         let sessions = self.state.sessions.iter();
-        let all = sessions.filter(|(_, session)| session.subscriptions.contains_key(SUBSCRIPTION));
+        let all = sessions.filter(|(_, session)| self.wants_digest(session));
         let all: Vec<SessionId> = all.map(|(id, _)| id).collect();
         if all.is_empty() || self.state.quorum.is_none() {
             return;
@@ -28,6 +30,14 @@ impl Operations {
                 session.subscriptions.retain(|name, wanted| name != SUBSCRIPTION || !wanted.onetime);
             }
         }
+    }
+
+    /// A manager starts its modules when the first digest arrives, with the config keys that it has by then
+    /// (`Mgr::init`). So the digest waits for a job that reads those keys.
+    fn wants_digest(&self, session: &Session) -> bool {
+        let mut all = session.subscriptions.iter();
+        session.subscriptions.contains_key(SUBSCRIPTION)
+            && !all.any(|(name, wanted)| kv::needs_all_keys(&self.state.maps, name, wanted.next))
     }
 
     fn digest(&self, cx: &Cx<'_>) -> MMgrDigest {

@@ -9,6 +9,7 @@
 //! forward tid is random and chosen once per process; the lower half is a counter.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use mon_types::addr::{AddrType, AddrVec, EntityAddr};
 use mon_types::entity::{EntityInstanceName, EntityType};
@@ -26,6 +27,10 @@ use crate::effect::{CommandReply, Halt, Level};
 use crate::event::IdOrigin;
 use crate::quorum::QuorumView;
 use crate::service::request::{Answer, Requester};
+
+/// How long a peon waits for a ceph-mon leader's reply to a daemon's message: two of that leader's accept timeouts, and
+/// less than `mon_op_complaint_time`.
+const CEPH_MON_REPLY_TIMEOUT: Duration = Duration::from_secs(20);
 
 impl Operations {
     pub(super) fn forward(&mut self, cx: &mut Cx<'_>, mut operation: Operation) {
@@ -70,11 +75,26 @@ impl Operations {
         cx.out.send(&quorum.leader_addrs, forward, None);
     }
 
-    /// After an election: resends to the new leader the operations that the old one has not answered.
-    pub(super) fn resume_forwarded(&mut self, cx: &mut Cx<'_>) {
-        for (_, operation) in std::mem::take(&mut self.forwarded) {
-            self.resubmit(cx, *operation);
+    /// Completes the messages that a ceph-mon leader has ignored, which would otherwise be slow ops until the next
+    /// election. It does not answer what its own peons drop unforwarded, such as the `up_thru` request of an OSD that is
+    /// down (`OSDMonitor::preprocess_alive`, `preprocess_boot`, `preprocess_full`).
+    pub(super) fn expire_ignored_forwards(&mut self, cx: &mut Cx<'_>) {
+        if !self.is_quorum_mixed() {
+            return;
         }
+        // An election forwards them again.
+        let (now, formed) = (cx.now.mono, self.state.quorum_changed);
+        let ignored = self.forwarded.extract_if(.., |_, operation| {
+            !matches!(operation.message, Message::MonCommand(_) | Message::PoolOp(_))
+                && now >= operation.arrived.max(formed) + CEPH_MON_REPLY_TIMEOUT
+        });
+        for (_, operation) in ignored.collect::<Vec<_>>() {
+            self.deliver(cx, &operation, Answer::Nothing);
+        }
+    }
+
+    fn is_quorum_mixed(&self) -> bool {
+        self.state.quorum.as_ref().is_some_and(|quorum| !quorum.all_moncluster)
     }
 
     /// Returns whether clients of this monitor wait for replies from the leader.
@@ -87,11 +107,11 @@ impl Operations {
     /// Handles a new session with another monitor. If that is the leader, forwarded operations or their replies may
     /// have been lost, so the operations are resent. They are not resent to a ceph-mon leader, which does not
     /// detect duplicates.
-    pub fn peer_connected(&self, cx: &mut Cx<'_>, peer: &AddrVec) {
+    pub fn peer_connected(&mut self, cx: &mut Cx<'_>, peer: &AddrVec) {
         let leads =
             |quorum: &QuorumView| quorum.all_moncluster && !quorum.is_leader && quorum.leader_addrs == *peer;
         if self.state.quorum.as_ref().is_some_and(leads) {
-            self.forwarded.values().for_each(|operation| self.send_forward(cx, operation));
+            self.resubmit_pending(cx);
         }
     }
 
@@ -150,6 +170,15 @@ impl Operations {
     /// On a peon: handles a reply that the leader sent at `version`.
     pub(super) fn handle_route(&mut self, cx: &mut Cx<'_>, route: MRoute, version: Version) {
         let Some(operation) = self.take_forwarded(route.session_mon_tid) else { return };
+        // A ceph-mon leader sends an empty route before this ack (`OSDMonitor::preprocess_remove_snaps`). Its own peons
+        // acknowledge the MDS's next attempt themselves.
+        if route.message.is_none()
+            && matches!(operation.message, Message::RemoveSnaps(_))
+            && self.is_quorum_mixed()
+        {
+            self.forwarded.insert(operation.forward_tid, operation);
+            return;
+        }
         if route.message.is_none() && route.send_osdmap_first > 0 {
             // Wait for a confirmed read, because the map for the reply may not be in the local store yet.
             return self.reads.answered(*operation, Answer::OsdMaps(MapEpoch(route.send_osdmap_first)));

@@ -1,10 +1,10 @@
-//! On a peon: holds the leader's replies until the commits before them are applied and sent to subscribers.
+//! Holds the replies to writes until the commits before them are applied and sent to subscribers.
 //!
 //! ceph-mon applies a commit before it reads the next message, so a client gets the update that its command caused
 //! before the reply. The manager relies on that: a late `MKVData` would overwrite a newer value in its cache
 //! (`ActivePyModules::set_store`). Here a commit becomes visible only after the peon's own accept is on disk, and a
 //! peon may lack the value altogether. So a moncluster leader puts its last committed version into the `tid` of each
-//! `Route` and `Bundle`, which ceph-mon leaves 0 and ignores.
+//! `Route` and `Bundle`, which ceph-mon leaves 0 and ignores. On any member, a large update takes a job or several turns.
 
 use mon_types::id::Version;
 
@@ -52,6 +52,19 @@ impl Operations {
         } else {
             self.held_replies.push(reply);
         }
+    }
+
+    /// Delivers a reply of this monitor, after the updates that its client still waits for.
+    pub(super) fn deliver_after_updates(&mut self, cx: &mut Cx<'_>, operation: Operation, answer: Answer) {
+        if self.awaits_update(&operation) {
+            self.held_replies.push(HeldReply { version: Version(0), operation: operation.into(), answer });
+        } else {
+            self.deliver(cx, &operation, answer);
+        }
+    }
+
+    pub(super) fn awaits_update(&self, operation: &Operation) -> bool {
+        matches!(operation.origin, Origin::Client(session) if self.is_update_postponed(session))
     }
 
     /// Delivers the held replies that no longer have to wait, in order.

@@ -39,6 +39,8 @@ pub(super) struct Operation {
     pub(super) redacted: Option<String>,
     /// Monotonic time of arrival.
     pub(super) arrived: Duration,
+    /// The position in the order of arrival, which an election must not change. 0 until it is submitted.
+    pub(super) sequence: u64,
     /// The tid with which this monitor forwarded the operation; 0 if it did not.
     pub(super) forward_tid: u64,
     /// The operation's share of the bytes of all pending operations.
@@ -61,6 +63,7 @@ impl Operation {
             call: None,
             redacted: None,
             arrived,
+            sequence: 0,
             forward_tid: 0,
             reservation: None,
         }

@@ -60,7 +60,7 @@ impl Operations {
             return Ok(Some(value));
         }
         // The next value would reuse the sequence number of a lost one, which would then look committed.
-        let has_uncertain = self.uncertain.iter().any(|lost| !lost.waiters.is_empty());
+        let has_uncertain = self.has_uncertain_writes();
         let nothing_waits = self.queue.is_empty() && self.log_backlog.is_empty() && !self.state.upkeep_due;
         if !self.is_leader()
             || self.in_flight.is_some()
@@ -224,6 +224,8 @@ impl Operations {
         let (map, bytes) = (self.osdmap(), operation.reserved_bytes());
         match (&operation.call, &operation.message) {
             (Some(call), _) if call.command.is_frequent => ITEM_WORK + bytes,
+            // It reads the history for up to a turn.
+            (Some(call), _) if call.name() == "config reset" => self.state.settings.value_bytes_max,
             (Some(_), _) if self.state.is_rollback_costly() => TURN_WORK / 4 + 8 * bytes,
             // The command may parse its input, and copies the round for its rollback.
             (Some(call), _) => ITEM_WORK + 8 * bytes + osd::command_work(map, call.name()) + spent / 512,
@@ -304,6 +306,7 @@ impl Operations {
     /// were committed.
     pub(super) fn resolve_uncertain(&mut self, cx: &mut Cx<'_>) -> Result<(), Halt> {
         let stored = cx.store.read_u64(OWN_PREFIX, &self.proposal_key())?.unwrap_or(0);
+        let blocked_others = self.has_uncertain_writes();
         for in_flight in std::mem::take(&mut self.uncertain) {
             for (operation, answer) in in_flight.waiters {
                 // Peons resend the operations that they forwarded.
@@ -313,13 +316,20 @@ impl Operations {
                 }
                 let done = in_flight.proposal <= stored && !bug::is_on(Bug::UncertainTakenForLost);
                 if done {
-                    self.deliver(cx, &operation, answer);
+                    self.deliver_after_updates(cx, operation, answer);
                 } else {
-                    self.resubmit(cx, operation);
+                    self.waiting.push_back(operation);
                 }
             }
         }
+        if blocked_others {
+            self.resubmit_pending(cx);
+        }
         Ok(())
+    }
+
+    pub(super) fn has_uncertain_writes(&self) -> bool {
+        self.uncertain.iter().any(|lost| !lost.waiters.is_empty())
     }
 
     fn proposal_key(&self) -> String {

@@ -129,7 +129,7 @@ impl Operations {
                     self.audit_read(cx, &operation);
                     self.query(cx, *operation)?;
                 }
-                Waiting::Answered(operation, answer) => self.deliver(cx, &operation, answer),
+                Waiting::Answered(operation, answer) => self.deliver_after_updates(cx, *operation, answer),
                 Waiting::Uncertain => self.resolve_uncertain(cx)?,
             }
             let output: usize = cx.out.pending()[before..].iter().map(reply_bytes).sum();

@@ -43,7 +43,8 @@ impl Operations {
             );
             return Ok(());
         };
-        match call.command.run {
+        let long = call.command.long.filter(|(is_long, _)| is_long(&self.state.read(cx), call));
+        match long.map_or(call.command.run, |(_, run)| Run::LongRead(run)) {
             Run::Read(run) | Run::Constant(run) => {
                 let reply = rejection_to_reply(run(&self.state.read(cx), call), |rejection| rejection)?;
                 self.deliver(cx, &operation, Answer::Command(reply));

@@ -110,7 +110,11 @@ impl Operations {
         {
             // Only a read in the event loop can prove damage.
             let result = if result.is_some() { result } else { self.read_inline(cx, cx.store, &scan)? };
+            let is_subscription = matches!(scan, Scan::Subscription(..));
             self.complete_scan(cx, scan, result);
+            if is_subscription {
+                self.send_digests(cx);
+            }
         }
         self.start_scan(cx);
         Ok(())

@@ -65,14 +65,13 @@ impl Operations {
             self.close_session(cx, session);
             return;
         }
-        if operation.reservation.is_none() {
-            operation.reservation =
-                Some(self.pending_bytes.reserve(OPERATION_BYTES + operation.size_bytes()));
-        }
+        self.submitted += 1;
+        operation.sequence = self.submitted;
+        operation.reservation = Some(self.pending_bytes.reserve(OPERATION_BYTES + operation.size_bytes()));
         if self.state.quorum.is_none() {
             self.trace_command(cx, &operation, || "waits for a quorum");
             self.waiting.push_back(operation);
-        } else if self.waiting.is_empty() && !cx.out.budget.is_spent(Task::Submit) {
+        } else if self.waiting.is_empty() && self.can_dispatch() && !cx.out.budget.is_spent(Task::Submit) {
             self.dispatch(cx, operation);
         } else {
             self.waiting.push_back(operation);
@@ -82,7 +81,7 @@ impl Operations {
 
     /// Continues with the operations that a new quorum could not take in one turn.
     pub(super) fn submit_waiting(&mut self, cx: &mut Cx<'_>) {
-        while self.state.quorum.is_some()
+        while self.can_dispatch()
             && let Some(operation) = self.waiting.pop_front()
         {
             if self.has_waiting_requester(&operation) {
@@ -93,6 +92,11 @@ impl Operations {
                 return;
             }
         }
+    }
+
+    /// A write whose value may have been lost goes first, so all others wait until the store has shown its outcome.
+    fn can_dispatch(&self) -> bool {
+        self.state.quorum.is_some() && !self.has_uncertain_writes()
     }
 
     fn dispatch(&mut self, cx: &mut Cx<'_>, operation: Operation) {
@@ -111,11 +115,13 @@ impl Operations {
         }
     }
 
-    /// Resubmits an operation after a quorum change, if its requester still waits for the reply.
-    pub(super) fn resubmit(&mut self, cx: &mut Cx<'_>, operation: Operation) {
-        if self.has_waiting_requester(&operation) {
-            self.submit(cx, operation);
-        }
+    /// Submits the unanswered operations again, in their order of arrival. ceph-mon keeps that order across an election,
+    /// and daemons do not wait for one reply before they send the next `pg_temp` request, beacon or report.
+    pub(super) fn resubmit_pending(&mut self, cx: &mut Cx<'_>) {
+        self.waiting.extend(std::mem::take(&mut self.forwarded).into_values().map(|operation| *operation));
+        self.waiting.append(&mut self.queue);
+        self.waiting.make_contiguous().sort_by_key(|operation| operation.sequence);
+        self.submit_waiting(cx);
     }
 
     /// Returns whether the requester still waits for the reply.

@@ -67,7 +67,8 @@ impl Operations {
             session.hostname.clone_from(&subscribe.hostname);
         }
         if subscribe.what.contains_key("config") {
-            session.location = self.state.live.config.locate(&session.requester.entity, &session.hostname);
+            session.location =
+                self.state.live.config.crush.locate(&session.requester.entity, &session.hostname);
         }
         let release = self.state.identity.release;
         let mut allowed: Vec<String> = Vec::new();

@@ -29,7 +29,8 @@ use crate::quorum::{ConsensusCommand, QuorumView};
 pub(crate) struct Cluster;
 
 const COMMANDS: &[Command] = &[
-    read("status", "print a summary of health, services, data and IO", status::status),
+    read("status", "print a summary of health, services, data and IO", status::status)
+        .long_if(status::is_long, status::status_in_job),
     read("quorum_status", "print the monitors in quorum, the leader and the monmap", quorum_status),
     scan("versions", "count running daemons by version", versions).xml(Xml::Root("version")),
     read("features", "count connected daemons and clients by release and features", feature_map).on_leader(),

@@ -17,6 +17,8 @@ pub(crate) struct Command {
     /// One line for `ceph --help`.
     pub(crate) help: &'static str,
     pub(crate) run: Run,
+    /// For a read that is usually short: when it is not, and the function that then replaces `run`.
+    pub(crate) long: Option<(IsLong, RunLong)>,
     /// Arguments that may be secret. Neither the audit log nor `ops` shows them.
     pub(crate) secret: &'static [&'static str],
     pub(crate) xml: Xml,
@@ -28,6 +30,9 @@ pub(crate) struct Command {
     /// Whether peons forward this read, because only the leader has the data.
     pub(crate) needs_leader: bool,
 }
+
+type IsLong = fn(&Read<'_>, &Call) -> bool;
+type RunLong = fn(&Read<'_>, &Call) -> Result<Job, Failure>;
 
 /// Name of the root element when the output is XML.
 #[derive(Debug, Clone, Copy)]
@@ -48,7 +53,7 @@ pub(crate) enum Run {
     /// On any member, from committed state.
     Read(fn(&Read<'_>, &Call) -> Result<CommandReply, Failure>),
     /// A read whose reply is built by a job, because it grows with the cluster.
-    LongRead(fn(&Read<'_>, &Call) -> Result<Job, Failure>),
+    LongRead(RunLong),
     /// A read of any number of store keys. If they are too many for one turn, it is repeated in a job.
     Scan(fn(&View<'_>, &Call) -> Result<CommandReply, Failure>),
     /// On any member, even without a quorum: the reply is constant for the lifetime of the process.
@@ -65,6 +70,7 @@ impl Command {
             name,
             help,
             run,
+            long: None,
             secret: &[],
             xml: Xml::Name,
             is_frequent: false,
@@ -93,6 +99,11 @@ impl Command {
         self
     }
 
+    pub(crate) const fn long_if(mut self, is_long: IsLong, run: RunLong) -> Self {
+        self.long = Some((is_long, run));
+        self
+    }
+
     pub(crate) const fn on_leader(mut self) -> Self {
         self.needs_leader = true;
         self
@@ -117,11 +128,7 @@ pub(crate) const fn read(
 }
 
 /// Defines a read that may take too long to run on the core.
-pub(crate) const fn long_read(
-    name: &'static str,
-    help: &'static str,
-    run: fn(&Read<'_>, &Call) -> Result<Job, Failure>,
-) -> Command {
+pub(crate) const fn long_read(name: &'static str, help: &'static str, run: RunLong) -> Command {
     Command::new(name, help, Run::LongRead(run))
 }
 

@@ -63,6 +63,14 @@ pub(crate) struct Changes {
     is_reset: bool,
 }
 
+/// In-memory state of this monitor.
+#[derive(Debug, Default)]
+pub(crate) struct Live {
+    pub(crate) crush: CrushIndex,
+    /// On the leader: a `config reset` that continues in the next turn.
+    reset: Option<change::Reset>,
+}
+
 impl Committed {
     fn database(&self, release: Release) -> &Database {
         self.database.get_or_init(|| Database::load_shared(self.stored.clone(), &Schema::new(release)).into())
@@ -82,13 +90,13 @@ impl Service for ConfigDb {
     const TOPICS: &'static [Topic] = &[subscribe::TOPIC];
     type Map = Committed;
     type Next = Changes;
-    type Live = CrushIndex;
+    type Live = Live;
 
     fn version(map: &Committed) -> Version {
         map.versions.last
     }
 
-    fn refresh(map: &mut Arc<Committed>, _: &mut CrushIndex, cx: &mut Cx<'_>) -> Result<bool, Halt> {
+    fn refresh(map: &mut Arc<Committed>, _: &mut Live, cx: &mut Cx<'_>) -> Result<bool, Halt> {
         let versions = Versions::read(cx.store, Self::NAME)?;
         let keys = kv::versions(cx.store)?;
         if versions == map.versions && map.keys == Some(keys.last) {

@@ -156,14 +156,14 @@ impl State {
             return Ok(if changed { vec![Monmap::NAME] } else { Vec::new() });
         }
         let changed = self.maps.refresh(&mut self.live, cx)?;
-        let has_moved = self.live.config.update(&self.maps.osd.map.crush);
+        let has_moved = self.live.config.crush.update(&self.maps.osd.map.crush);
         if has_moved {
-            self.sessions.relocate(&self.live.config);
+            self.sessions.relocate(&self.live.config.crush);
         }
         self.origin.refresh(cx.store)?;
         let is_taken_over = self.origin.is_taken_over();
         if has_moved || changed.contains(&ConfigDb::NAME) || is_taken_over != self.stored.is_taken_over {
-            let values = config::own_values(&self.identity, &self.maps, &self.live.config);
+            let values = config::own_values(&self.identity, &self.maps, &self.live.config.crush);
             self.stored = Stored { values, is_taken_over };
             self.settings = config::settings(&self.startup_settings, &self.stored, self.identity.release);
         }

@@ -223,6 +223,7 @@ impl World {
             if self.services.resume_at.is_some() {
                 self.with(|services, cx| services.send_backlogs(cx).unwrap());
             }
+            self.with(|services, cx| services.release_replies(cx));
             if self.services.needs_read() {
                 self.reads += 1;
                 let id = ReadId(self.reads);

@@ -4,17 +4,18 @@ use std::collections::BTreeSet;
 
 use mon_osdmap::{OsdId, PgId, PoolId};
 use mon_store::KvStore;
+use mon_types::encode::Encode;
 use mon_types::health::Severity;
 use mon_types::id::Version;
 use mon_types::kv::{KvRead, Op, Page, PageLimit, StoreError, Transaction};
 use mon_types::message::{
-    MCommand, MKVData, MLog, MMonSubscribe, MOSDBeacon, MOSDPGTemp, MRemoveSnaps, Message, RawMessage,
-    SubscribeItem,
+    MCommand, MKVData, MLog, MMonMgrReport, MMonSubscribe, MOSDBeacon, MOSDPGTemp, MRemoveSnaps, Message,
+    RawMessage, SubscribeItem,
 };
 use serde_json::{Value, json};
 
 use super::failover::{become_peon, forwards};
-use super::harness::{World, command_message, fsid};
+use super::harness::{World, addrs, command_message, fsid};
 use super::log_and_health::entry;
 use super::stretch::{boot_message, two_sites};
 use crate::budget::{MeteredStore, TURN_WORK};
@@ -140,6 +141,21 @@ fn a_backlog_is_forwarded_in_order_over_several_turns() {
 }
 
 #[test]
+fn a_backlog_is_resent_in_order_over_several_turns_when_the_leader_reconnects() {
+    let mut world = World::new();
+    become_peon(&mut world);
+    let (session, value) = (admin(&mut world, 1), "v".repeat(60_000));
+    (0..100).for_each(|_| receive(&mut world, session, command_message(&set_key("k", &value))));
+    let first = forwards(&mut world);
+    world.with(|services, cx| services.peer_connected(cx, &addrs(3301)));
+    let mut resent = forwards(&mut world);
+    assert!(resent.len() < 80 && is_due_at_once(&world), "{}", resent.len());
+    world.settle();
+    resent.extend(forwards(&mut world));
+    assert!(resent == first);
+}
+
+#[test]
 fn many_subscribers_are_updated_over_several_turns_and_before_their_replies() {
     let mut world = World::new();
     let next = world.services.versions()["kv"].0 + 1;
@@ -261,6 +277,61 @@ fn a_subscriber_gets_all_keys_of_one_version_while_they_change() {
     assert_eq!(updates.collect::<Vec<_>>(), [(false, 199), (true, 1)]);
 }
 
+/// The manager starts its modules on the first digest, and overwrites its cache with each update.
+#[test]
+fn a_manager_gets_its_config_keys_before_a_digest_and_before_a_reply() {
+    let mut world = with_large_keys();
+    let (session, mut subscribe) = (admin(&mut world, 1), subscription("kv:k", 0));
+    subscribe.what.extend(subscription("mgrdigest", 0).what);
+    world.computes = false;
+    world.client_send(session, 0, subscribe);
+    world.advance_secs(10);
+    world.client_send(session, 1, command_message(&set_key("k000", "new")));
+    assert_eq!(world.take_replies(session).len(), 0);
+    world.computes = true;
+    world.settle();
+    let names: Vec<_> = world.take_replies(session).iter().map(|reply| reply.message.name()).collect();
+    assert_eq!(names, ["KvData", "MgrDigest", "MonCommandAck"]);
+}
+
+#[test]
+fn a_long_config_history_is_undone_over_several_turns() {
+    let mut world = World::new();
+    let set = |name, value: &str| json!({"prefix": "config set", "who": "osd", "name": name, "value": value});
+    assert_eq!(world.run(&set("crush_location_hook", "first")).code, 0);
+    let version = world.services.versions()["config"].0;
+    for number in 0..100 {
+        assert_eq!(world.run(&set("crush_location_hook", &format!("{number:>060000}"))).code, 0);
+    }
+    assert_eq!(world.run(&set("osd_max_backfills", "7")).code, 0);
+    let request = world.send(&json!({"prefix": "config reset", "num": version}), b"");
+    let work = store_work(&mut world, |services, cx| assert!(services.take_proposal(cx).unwrap().is_none()));
+    assert!(work < TURN_WORK && is_due_at_once(&world), "{work}");
+    world.settle();
+    assert_eq!(world.reply_to(request).unwrap().code, 0);
+    let dump = world.json(json!({"prefix": "config dump"}));
+    assert!(dump.as_array().unwrap().iter().map(|row| &row["value"]).eq([&json!("first")]), "{dump}");
+}
+
+#[test]
+fn the_status_with_many_gateways_is_built_by_a_job() {
+    let mut world = World::new();
+    let (session, stat) = (admin(&mut world, 1), &world.services.state.maps.mgrstat.stat);
+    let mut map = stat.service_map.clone();
+    let gateways = (0..1000).map(|id| (id.to_string(), Default::default()));
+    map.services.entry("rgw".into()).or_default().daemons.extend(gateways);
+    let (digest, service_map) = (stat.digest.to_bytes(), map.to_bytes());
+    world.client_send(session, 0, MMonMgrReport { digest, service_map, ..Default::default() });
+    world.computes = false;
+    assert!(world.text(&json!({"prefix": "status"})).contains("1000 daemons active"));
+    let request = world.send(&json!({"prefix": "status", "format": "json"}), b"");
+    world.settle();
+    assert!(world.reply_to(request).is_none());
+    world.run_job(None);
+    let status: Value = serde_json::from_slice(&world.reply_to(request).unwrap().output).unwrap();
+    assert!(status["servicemap"]["services"]["rgw"]["daemons"]["999"].is_object());
+}
+
 #[test]
 fn a_large_keyring_is_imported_over_several_values_and_an_election() {
     let mut world = World::new();
@@ -359,8 +430,8 @@ fn removed_snapshots_need_no_store_read_each() {
 fn surplus_health_checks_of_the_manager_are_dropped_with_a_warning() {
     let mut world = World::new();
     let session = admin(&mut world, 1);
-    let digest = mon_types::encode::Encode::to_bytes(&world.services.state.maps.mgrstat.stat.digest);
-    let mut report = mon_types::message::MMonMgrReport { digest, ..Default::default() };
+    let digest = world.services.state.maps.mgrstat.stat.digest.to_bytes();
+    let mut report = MMonMgrReport { digest, ..Default::default() };
     (0..1005).for_each(|number| _ = report.health_checks.add(&format!("C{number}"), Severity::Warning, ""));
     world.client_send(session, 0, report);
     assert_eq!(world.services.state.maps.health.of_service("mgrstat").unwrap().0.len(), 1000);

@@ -1,6 +1,7 @@
 //! `ceph -s`.
 
 use std::fmt::Write as _;
+use std::time::Duration;
 
 use mon_types::fsmap::FsMap;
 use mon_types::release::Release;
@@ -8,20 +9,38 @@ use mon_types::service_map::ProgressEvent;
 use serde_json::{Map, Value, json};
 
 use super::quorum::{leader_name, members};
+use crate::command::arguments::Format;
 use crate::command::format;
 use crate::effect::CommandReply;
+use crate::job::Job;
 use crate::service::health::{self, render};
 use crate::service::mgrstat::{self, summary};
 use crate::service::request::{Call, Failure};
-use crate::service::{Read, fs, mgr, osd};
+use crate::service::{Read, View, fs, mgr, osd};
 
 pub(super) fn status(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
     let fsmap = fs::visible(read, &call.requester);
     Ok(CommandReply::output(format::text_or_json(
         call.arguments.format(),
         || text(read, &fsmap),
-        || json(read, &fsmap),
+        || json(read, &fsmap, read.quorum_age),
     )))
+}
+
+/// Whether the output has a service map of so many gateways that it needs a job.
+pub(super) fn is_long(read: &Read<'_>, call: &Call) -> bool {
+    const DAEMONS_INLINE_MAX: usize = 250;
+    let services = read.maps.mgrstat.stat.service_map.services.values();
+    call.arguments.format() != Format::Plain
+        && services.map(|service| service.daemons.len()).sum::<usize>() > DAEMONS_INLINE_MAX
+}
+
+pub(super) fn status_in_job(read: &Read<'_>, call: &Call) -> Result<Job, Failure> {
+    let quorum_age = read.quorum_age;
+    Ok(read.reply_in_job(call, move |view, call| {
+        let value = json(view, &fs::visible(view, &call.requester), quorum_age);
+        Ok(CommandReply::output(format::json(call.arguments.format(), &value)))
+    }))
 }
 
 /// `fsmap` has the file systems that the client may see. As in Ceph, the number of volumes includes the others.
@@ -95,7 +114,7 @@ fn section(out: &mut String, heading: &str, lines: &str) {
     }
 }
 
-fn json(read: &Read<'_>, fsmap: &FsMap) -> Value {
+fn json(read: &View<'_>, fsmap: &FsMap, quorum_age: Duration) -> Value {
     let map = read.monmap();
     let (ranks, names) = members(map, read.quorum);
     let checks = health::merged(read);
@@ -115,7 +134,7 @@ fn json(read: &Read<'_>, fsmap: &FsMap) -> Value {
         "election_epoch": read.quorum.map_or(0, |quorum| quorum.epoch.0),
         "quorum": ranks,
         "quorum_names": names,
-        "quorum_age": read.quorum_age.as_secs(),
+        "quorum_age": quorum_age.as_secs(),
         "monmap": {
             "epoch": map.epoch,
             "min_mon_release_name": map.min_mon_release.name(),

@@ -1,11 +1,14 @@
 //! `config set` and the other commands that change options.
 
 use bytes::Bytes;
-use mon_options::{Database, PREFIX, Pending, assimilate, no_such_version, parse_conf, rm, set, set_notice};
+use mon_options::{
+    ChangeSet, Database, PREFIX, Pending, assimilate, no_such_version, parse_conf, rm, set, set_notice,
+};
 use mon_types::id::Version;
 
 use super::query::change_set;
 use super::{database, options};
+use crate::budget::{MeteredStore, TURN_WORK};
 use crate::command::limits::{NAME_BYTES_MAX, check_length};
 use crate::effect::CommandReply;
 use crate::service::command::{Command, Xml, write};
@@ -86,6 +89,18 @@ fn remove_option(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure
     Ok(put(round, &key, None))
 }
 
+/// The progress of a `config reset`. The history is never trimmed, so reading it may take several turns.
+#[derive(Debug)]
+pub(super) struct Reset {
+    to: u64,
+    /// The version of the config keys, which hold the history.
+    keys: Option<Version>,
+    /// The newest version that is not read yet.
+    next: Version,
+    /// The oldest change of each setting so far.
+    undone: ChangeSet,
+}
+
 fn reset(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     if !round.next.config.pending.is_empty() {
         return Ok(Prepared::NextRound);
@@ -93,8 +108,19 @@ fn reset(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     let last = round.maps.config.last();
     let to = call.arguments.int("num").and_then(|to| u64::try_from(to).ok());
     let to = to.filter(|to| *to <= last.0).ok_or_else(no_such_version)?;
-    let undone = (to + 1..=last.0).rev().map(|version| change_set(round.store, Version(version)));
-    let undone = undone.collect::<Result<Vec<_>, _>>()?;
+    let keys = round.maps.config.keys;
+    let started = round.live.config.reset.take().filter(|reset| (reset.to, reset.keys) == (to, keys));
+    let mut reset = started.unwrap_or(Reset { to, keys, next: last, undone: ChangeSet::default() });
+    let store = MeteredStore::new(round.store);
+    while reset.next.0 > to {
+        if store.work() >= TURN_WORK / 2 {
+            round.live.config.reset = Some(reset);
+            return Ok(Prepared::NextRound);
+        }
+        reset.undone.changes.extend(change_set(&store, reset.next)?.changes);
+        reset.next = reset.next.previous();
+    }
+    let undone = [reset.undone];
     let done = CommandReply::default();
     Ok(match change(round, "", |pending, database| pending.reset(database, &undone, Version(to))) {
         Some(true) => {

@@ -51,7 +51,7 @@ fn get(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
     if key.as_deref() == Some("fsid") {
         return Ok(CommandReply::output(format!("{}\n", read.monmap().fsid)));
     }
-    with_entity(read.maps, &name, &read.live.config.locate(&name, ""), |entity| {
+    with_entity(read.maps, &name, &read.live.config.crush.locate(&name, ""), |entity| {
         Ok(CommandReply::output(match &key {
             // Text in every format.
             Some(key) => show::get_one(database, options, entity, key)?.into(),

@@ -20,7 +20,7 @@ pub(super) const TOPIC: Topic = Topic {
 
 /// Returns the options of the entity named in an `MGetConfig`.
 pub(crate) fn handle_get_config(read: &Read<'_>, asked: &MGetConfig) -> MConfig {
-    let location = read.live.config.host_location(&asked.host);
+    let location = read.live.config.crush.host_location(&asked.host);
     config(read, &asked.name, &EntityLocation { location, device_class: asked.device_class.clone() })
 }
 

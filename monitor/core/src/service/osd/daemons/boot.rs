@@ -145,7 +145,8 @@ pub(in crate::service::osd) fn has_flag(
     let map = round.osdmap();
     let (nodes, classes, crush) = (&map.crush_node_flags, &map.device_class_flags, &map.crush);
     let of_class = crush.item_classes.get(&id.0).and_then(|class| classes.get(class));
-    let mut flags = round.live.config.ancestors(id.0).filter_map(|item| nodes.get(&item)).chain(of_class);
+    let mut flags =
+        round.live.config.crush.ancestors(id.0).filter_map(|item| nodes.get(&item)).chain(of_class);
     flags.any(|flags| flags.contains(own))
 }
 

@@ -131,7 +131,7 @@ fn check_failure(round: &mut Round<'_>, target: OsdId) -> bool {
     let level = map.crush.type_named(&level);
     let subtree_of = |reporter: &OsdId| {
         let is_level = |item: &i32| map.crush.bucket(*item).map(|bucket| i32::from(bucket.type_id)) == level;
-        round.live.config.ancestors(reporter.0).find(is_level).unwrap_or(reporter.0)
+        round.live.config.crush.ancestors(reporter.0).find(is_level).unwrap_or(reporter.0)
     };
     let reporter_subtrees: BTreeSet<i32> =
         reports.since.keys().filter(|id| map.exists(**id)).map(subtree_of).collect();
@@ -166,7 +166,7 @@ fn check_failure(round: &mut Round<'_>, target: OsdId) -> bool {
 
 /// Formats an OSD's CRUSH location for the cluster log, from the root down: `root=default,host=a`.
 fn location(round: &Round<'_>, id: OsdId) -> String {
-    let (crush, ancestors) = (&round.osdmap().crush, round.live.config.ancestors(id.0));
+    let (crush, ancestors) = (&round.osdmap().crush, round.live.config.crush.ancestors(id.0));
     let shown = |item: i32| {
         let kind = crush.types.get(&crush.bucket(item)?.type_id.into())?;
         Some(format!("{kind}={}", crush.names.get(&item)?))
