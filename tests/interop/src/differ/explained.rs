@@ -35,36 +35,16 @@ const NEEDS_QUORUM: &[&str] = &[
 /// Commands whose output is not compared, by the start of their prefix.
 const OWN_OUTPUT: &[(&[&str], &str)] = &[
     (
-        &[
-            "mon ",
-            "fsid",
-            "quorum_status",
-            "status",
-            "report",
-            "features",
-            "versions",
-            "node ls",
-            "time-sync-status",
-        ],
+        &["mon ", "fsid", "quorum_status", "features", "versions", "node ls", "time-sync-status"],
         "it describes the monitor's process, host or address",
     ),
-    (
-        &[
-            "config generate-minimal-conf",
-            "osd metadata",
-            "mds metadata",
-            "mgr dump",
-            "mgr metadata",
-            "osd find",
-        ],
-        "it has addresses",
-    ),
+    (&["config generate-minimal-conf", "mds metadata", "mgr dump", "mgr metadata"], "it has addresses"),
     (&["log last", "config log", "config-key ls", "config-key list"], "it has a history with times"),
     (&["osd getmap"], "it is binary, with times"),
     (&["auth get-key", "auth print", "auth get-or-create-key", "fs authorize"], "it is a random key"),
     (&["auth dump-keys"], "it has the rotating secrets, and ceph-mon prints caps with their length prefix"),
     (&["config help"], "moncluster has its own help texts"),
-    (&["df", "osd last-stat-seq", "osd pool availability-status"], "it has statistics that change over time"),
+    (&["osd last-stat-seq", "osd pool availability-status"], "it has statistics that change over time"),
 ];
 
 /// Health checks that are not compared.
@@ -80,39 +60,6 @@ const HEALTH_NOT_COMPARED: &[(&[&str], &str)] = &[
     ),
     (&["OSD_NO_DOWN_OUT_INTERVAL"], "ceph-mon raises it only at a later tick"),
     (&["POOL_ERASURE_CODE_MISMATCH"], "ceph-mon does not have it"),
-];
-
-/// Steps that moncluster rejects and ceph-mon accepts: the prefix, and a part of moncluster's message.
-const REJECTED_ON_PURPOSE: &[(&str, &str)] = &[
-    ("osd new", "the input is not valid JSON"),
-    ("osd new", "ids must be below"),
-    ("osd pool force-remove-snap", "still exists"),
-    ("osd pool force-remove-snap", "are not assigned yet"),
-    // ceph-mon checks the caps of `osd info` and `fs compat show` for these two, so that `allow r` is enough.
-    ("osd in", "access denied"),
-    ("fs compat", "access denied"),
-    ("fs new", "Permission denied"),
-    ("fs rename", "Permission denied"),
-    ("osd tier add", "cannot be a tier of itself"),
-    ("osd tier add-cache", "cannot be a tier of itself"),
-    ("osd tier add-cache", "is an ec pool"),
-    ("osd tier add-cache", "has snapshot state"),
-    ("fs compat", "Invalid feature"),
-    ("fs set", "max_xattr_size must be non-negative"),
-    ("osd pool stretch set", "size must be from 1"),
-    ("osd pool stretch unset", "size must be from 1"),
-    ("osd pool stretch set", "only replicated pools"),
-    ("osd pool stretch unset", "only replicated pools"),
-    ("osd rm", "is still up"),
-    ("mds compat rm_compat", "Invalid feature"),
-    ("mds compat rm_incompat", "Invalid feature"),
-    ("mds set_state", "does not exist"),
-    ("fs set", "invalid hex value"),
-    ("osd create", "ids must be below"),
-    // ceph-mon rejects this too, but resets the first pool's size with the next epoch.
-    ("mon disable_stretch_mode", "crush rule"),
-    // ceph-mon rejects this too, but only after it has created the pool's CRUSH rule.
-    ("osd pool create", "stretch mode does not support"),
 ];
 
 /// Commands that are generated but cannot succeed.
@@ -388,12 +335,6 @@ pub(super) fn is_unfiltered(step: &Step) -> bool {
 /// repeated. Its memory is then corrupt, which counts as a crash.
 pub(super) fn is_freed_memory(path: &str, ceph_mon: &str) -> bool {
     path.contains(".data_pools[") && ceph_mon.parse::<i64>().is_ok_and(|id| id > i64::from(u32::MAX))
-}
-
-pub(super) fn is_rejected_on_purpose(step: &Step, moncluster: &Reply) -> bool {
-    let name = step.name();
-    let applies = |(prefix, message): &(&str, &str)| name == *prefix && moncluster.message.contains(message);
-    moncluster.code != 0 && REJECTED_ON_PURPOSE.iter().any(applies)
 }
 
 /// Whether ceph-mon rejected `osd pool get-quota` of a pool that the manager has not reported. With an active manager,

@@ -15,7 +15,7 @@ use super::side::{Failed, Scope, Side};
 use super::state::{self, Mismatch, State};
 use super::step::{Event, Step};
 use super::stores::Store;
-use super::{explained, generator, live, texts};
+use super::{explained, generator, live, masked, rejected, texts};
 use crate::ceph_root::CephRoot;
 use crate::cluster::Kind;
 use crate::daemons::DAEMON_TIMEOUT;
@@ -263,7 +263,7 @@ impl Pair {
             batched.push(step, &moncluster)?;
         }
         self.is_live &= !matches!(step, Step::Event { event: Event::Freeze, .. });
-        if explained::is_rejected_on_purpose(step, &moncluster) {
+        if rejected::is_on_purpose(step, &moncluster, &self.moncluster.state) {
             return Ok(Outcome::Explained);
         }
         // Most steps only read, or are rejected by both. If one of those changes anything, the next comparison shows it.
@@ -285,7 +285,7 @@ impl Pair {
             // The step succeeded on only one side, so waiting for equal states is pointless.
             self.compare_states(Scope::All)?
         };
-        Ok(match (compare(step, self.release, &moncluster, &ceph_mon), states) {
+        Ok(match (compare(step, self.release, self.has_daemons, &moncluster, &ceph_mon), states) {
             (_, Some(found)) if explained::is_freed_memory(&found.path, &found.ceph_mon) => {
                 Outcome::CephMonCrashed(format!("{} is a heap address", found.path))
             }
@@ -372,7 +372,13 @@ impl Pair {
     }
 }
 
-fn compare(step: &Step, release: u8, moncluster: &Reply, ceph_mon: &Reply) -> Option<Mismatch> {
+fn compare(
+    step: &Step,
+    release: u8,
+    has_daemons: bool,
+    moncluster: &Reply,
+    ceph_mon: &Reply,
+) -> Option<Mismatch> {
     if moncluster.code != ceph_mon.code {
         let [moncluster, ceph_mon] =
             [moncluster, ceph_mon].map(|reply| format!("{} {}", reply.code, reply.message));
@@ -384,7 +390,8 @@ fn compare(step: &Step, release: u8, moncluster: &Reply, ceph_mon: &Reply) -> Op
         return None;
     }
     let [moncluster, ceph_mon] = [moncluster, ceph_mon].map(|reply| match state::parse(&reply.output) {
-        Some(json) => state::normalise(&name, json),
+        Some(json) => masked::mask(&name, json, has_daemons),
+        None if masked::COMMANDS.contains(&&*name) => Value::Null,
         None if reply.output.starts_with('<') => state::xml_paths(&reply.output),
         None => reply.output.trim_end().lines().collect(),
     });

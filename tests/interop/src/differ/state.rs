@@ -93,6 +93,11 @@ impl State {
         self.parts.get(command).map_or(&Value::Null, |(_, json)| json)
     }
 
+    /// Returns the output of one of [`Self::COMMANDS`] as it was printed.
+    pub(super) fn raw(&self, command: &str) -> &str {
+        self.parts.get(command).map_or("", |(output, _)| output)
+    }
+
     /// Returns the first field that differs from ceph-mon's state, apart from those with an ignored name.
     pub(super) fn mismatch(&self, ceph_mon: &Self, ignored: &[String]) -> Option<Mismatch> {
         let mut differing =
@@ -157,7 +162,7 @@ pub(super) fn normalise(command: &str, mut json: Value) -> Value {
         }
         "osd dump" => {
             for list in ["blocklist", "range_blocklist"] {
-                // Daemons that were replaced are on loopback, with ports and nonces of their own.
+                // Daemons are on loopback, with ports and nonces of their own. `Epochs` compares those by name.
                 let entries = json[list].as_object().into_iter().flatten().map(|(addr, _)| addr.clone());
                 let mut entries: Vec<String> = entries.filter(|addr| !addr.starts_with("127.")).collect();
                 entries.sort();

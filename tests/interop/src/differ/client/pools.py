@@ -32,7 +32,13 @@ def has_flag(_, pool, flag, is_set):
 
 def purges_snaps(_):
     """Returns whether the OSDs come to trim all removed snapshots, which then leave the OSD map."""
-    return becomes_true(lambda: not query("osd dump")["removed_snaps_queue"])
+
+    def is_purged():
+        # The entry of a pool that was deleted before its snapshots were trimmed stays for good.
+        dump = query("osd dump")
+        return not {entry["pool"] for entry in dump["removed_snaps_queue"]} & {pool["pool"] for pool in dump["pools"]}
+
+    return becomes_true(is_purged)
 
 
 def keeps_rbd_snapshot(_, pool):
