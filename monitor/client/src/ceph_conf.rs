@@ -51,7 +51,8 @@ impl CephConf {
     /// # Errors
     /// Returns [`BadConf`] if the file is unreadable or has a syntax error.
     pub fn read(path: &Path) -> Result<Self, BadConf> {
-        let bytes = std::fs::read(path)
+        let bytes = std::fs::File::open(path)
+            .and_then(mon_types::input::read)
             .map_err(|error| format!("{error}; name another file, or let this user read it"))
             .and_then(|bytes| match bom_encoding(&bytes) {
                 Some(encoding) => Err(format!(

@@ -109,7 +109,8 @@ impl FromStr for Keyring {
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         let mut keyring = Self::default();
         let mut section: Option<EntityName> = None;
-        for (i, line) in text.lines().enumerate() {
+        // Ceph also ends a line at a lone carriage return.
+        for (i, line) in text.lines().flat_map(|line| line.split('\r')).enumerate() {
             let bad = |why| BadKeyring { line: i + 1, why };
             match line.trim() {
                 blank if blank.is_empty() || blank.starts_with(['#', ';']) => {}
@@ -210,6 +211,12 @@ mod tests {
         let keyring: Keyring = PENDING.parse().unwrap();
         assert!(keyring.entities[&"client.x".parse().unwrap()].pending().is_some());
         assert_eq!(keyring.to_text().as_str(), PENDING);
+    }
+
+    #[test]
+    fn a_line_may_end_with_a_carriage_return() {
+        let text = "[client.a]\n\tkey = AQAAAAAAAAAAABAAAAECAwQFBgcICQoLDA0ODw==\n";
+        assert_eq!(text.replace('\n', "\r").parse::<Keyring>().unwrap(), text.parse().unwrap());
     }
 
     #[test]

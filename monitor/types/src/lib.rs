@@ -21,6 +21,7 @@ pub mod features;
 pub mod fsmap;
 pub mod health;
 pub mod id;
+pub mod input;
 pub mod key_server;
 pub mod keyring;
 pub mod kv;

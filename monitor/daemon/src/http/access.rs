@@ -4,6 +4,7 @@
 //! ensures, and run as root or as the monitor's user, as for the admin socket. Web pages in these users' browsers
 //! are rejected by checking `Host` and `Origin`, which pages cannot forge.
 
+use std::fs::File;
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -15,6 +16,7 @@ use axum::http::{HeaderMap, Method, StatusCode, header};
 use axum::middleware::Next;
 use axum::response::Response;
 use mon_core::event::Caller;
+use mon_types::input;
 use subtle::ConstantTimeEq;
 use zeroize::Zeroizing;
 
@@ -40,7 +42,8 @@ pub(super) struct Authorized(pub(super) AppState);
 /// A token that is reloaded when its file changes.
 pub struct TokenFile {
     file: PathBuf,
-    read: Mutex<(Option<SystemTime>, Zeroizing<String>)>,
+    /// The file's modification time and size when it was read, and its token.
+    read: Mutex<(Option<(SystemTime, u64)>, Zeroizing<String>)>,
 }
 
 /// The paths that the read-only token may GET. Keys, backups and the audit log contain secrets.
@@ -196,10 +199,9 @@ impl TokenFile {
         }
         let mut known = self.read.lock().unwrap_or_else(PoisonError::into_inner);
         let stamp = modified(&self.file);
-        // An unreadable or empty file keeps the previous token, so that a half-written file grants no access.
-        if stamp != known.0
-            && let Ok(token) = read_token(&self.file)
-        {
+        if stamp != known.0 {
+            // Emptying or removing the file revokes the token.
+            let Ok(token) = read_token(&self.file) else { return false };
             *known = (stamp, token);
         }
         expected(&known.1).as_bytes().ct_eq(sent.trim().as_bytes()).into()
@@ -215,16 +217,16 @@ fn derive_read_token(admin_token: &str) -> Zeroizing<String> {
 }
 
 fn read_token(file: &Path) -> Result<Zeroizing<String>, String> {
-    let text = Zeroizing::new(std::fs::read_to_string(file).map_err(|error| error.to_string())?);
-    let token = text.lines().next().unwrap_or_default().trim();
+    let text = File::open(file).and_then(input::read_text).map_err(|error| error.to_string())?;
+    let token = input::secret_line(&text)?;
     match token.len() {
         length if length < TOKEN_LEN_MIN => Err(format!("the token has only {length} characters")),
         _ => Ok(Zeroizing::new(token.into())),
     }
 }
 
-fn modified(file: &Path) -> Option<SystemTime> {
-    std::fs::metadata(file).and_then(|about| about.modified()).ok()
+fn modified(file: &Path) -> Option<(SystemTime, u64)> {
+    std::fs::metadata(file).and_then(|about| Ok((about.modified()?, about.len()))).ok()
 }
 
 /// Returns whether `Host` is a loopback name and the request does not come from a web page.
@@ -265,9 +267,16 @@ mod tests {
 
         std::fs::write(&file, "fedcba9876543210\n").unwrap();
         let later = SystemTime::now() + Duration::from_secs(5);
-        std::fs::File::options().write(true).open(&file).unwrap().set_modified(later).unwrap();
+        File::options().write(true).open(&file).unwrap().set_modified(later).unwrap();
         assert!(bearer("Bearer fedcba9876543210"));
         assert!(!bearer("Bearer 0123456789abcdef"));
+
+        std::fs::write(&file, "# Ansible managed\nfedcba9876543210\n").unwrap();
+        assert!(bearer("Bearer fedcba9876543210") && !bearer("Bearer # Ansible managed"));
+        std::fs::write(&file, "").unwrap();
+        assert!(!bearer("Bearer fedcba9876543210") && !bearer("Bearer "));
+        std::fs::remove_file(&file).unwrap();
+        assert!(!bearer("Bearer fedcba9876543210"));
     }
 
     /// The operator has the same value in its own test.

@@ -1,6 +1,6 @@
 //! Keyring files.
 
-use std::fs::OpenOptions;
+use std::fs::{File, OpenOptions};
 use std::io::{self, Write};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::Path;
@@ -8,15 +8,15 @@ use std::path::Path;
 use mon_types::auth::EntityAuth;
 use mon_types::crypto_key::CryptoKey;
 use mon_types::entity::EntityName;
+use mon_types::input;
 use mon_types::keyring::Keyring;
-use zeroize::Zeroizing;
 
 use crate::config::Settings;
 use crate::startup::exit::{Exit, Failed};
 
 pub fn read(path: &Path) -> Result<Keyring, Failed> {
     let failed = |why: String| Failed::new(Exit::Keyring, format!("keyring {}: {why}", path.display()));
-    let text = std::fs::read_to_string(path).map(Zeroizing::new);
+    let text = File::open(path).and_then(input::read_text);
     let text = text.map_err(|error| failed(format!("{error}; check the keyring option")))?;
     // Editors on other systems may prepend a byte-order mark.
     text.trim_start_matches('\u{feff}')
