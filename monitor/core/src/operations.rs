@@ -301,7 +301,7 @@ impl Operations {
 
     /// Before the first quorum: records the members that probing has found, for the first monmap.
     pub fn learn_members(&mut self, map: &MonMap) {
-        monmap::adopt_probed_map(&mut self.state.maps.monmap, map);
+        monmap::adopt_probed_map(&mut self.state.maps.monmap, &mut self.state.live.monmap, map);
     }
 
     /// Returns the committed monmap or, before the first commit, the one from mkfs.

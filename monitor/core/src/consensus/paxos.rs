@@ -421,7 +421,9 @@ impl Paxos {
         // Fsync monmap commits: a removed member exits soon and cannot send the commit to the remaining members
         // again.
         let is_monmap_change = changes_monmap(&write) && !bug::is_on(Bug::MonmapNotSynced);
-        let sync = !matches!(what, Write::Commit(_)) || is_monmap_change;
+        // And those of a monitor that is alone: a ceph-mon that takes over its store skips phase 1 (`Paxos::leader_init`).
+        let is_alone = self.term.as_ref().is_some_and(|term| term.addrs.len() == 1);
+        let sync = !matches!(what, Write::Commit(_)) || is_monmap_change || is_alone;
         let id = cx.out.persist(write, sync);
         if sync {
             self.last_sync = Some(id);

@@ -79,6 +79,10 @@ pub(crate) struct LocalState {
     copy_from: Option<String>,
     /// Whether this quorum has logged that `require_osd_release` holds the cluster's release back.
     warned_of_osd_release: bool,
+    /// The map with which the quorum formed, if the store had an older one.
+    probed: Option<MonMap>,
+    /// Whether this quorum's leader has looked for an injected map.
+    is_injection_checked: bool,
 }
 
 pub(crate) const KEY_LEARNERS: &str = "learners";
@@ -165,10 +169,12 @@ impl Service for Monmap {
         here.live.monmap.metadata_due = quorum.is_leader;
         here.live.monmap.copy_from = None;
         here.live.monmap.warned_of_osd_release = false;
+        here.live.monmap.is_injection_checked = false;
         join::send_join_if_needed(here);
     }
 
     fn upkeep(round: &mut Round<'_>) -> Result<(), Halt> {
+        commit_injected(round)?;
         features::raise_requirements(round);
         if let Some(claim) = join::own_join_request(&round.view, &mut round.live.monmap) {
             join::join(round, &claim);
@@ -220,23 +226,47 @@ pub(super) fn load_uncommitted(committed: &mut Arc<Committed>, store: &dyn KvRea
     Ok(changed)
 }
 
-/// Adopts the members that probing found, as long as no map is committed.
-pub(crate) fn adopt_probed_map(committed: &mut Arc<Committed>, map: &MonMap) {
+/// Adopts the members that probing found, as long as no map is committed. Otherwise a newer map is kept for
+/// [`commit_injected`].
+pub(crate) fn adopt_probed_map(committed: &mut Arc<Committed>, live: &mut LocalState, map: &MonMap) {
     if committed.versions.last.0 == 0 && committed.map != *map {
         Arc::make_mut(committed).map = map.clone();
     }
+    live.probed = (map.epoch > committed.map.epoch).then(|| map.clone());
+}
+
+/// Commits an injected map as a new epoch. An injection bypasses Paxos, so the members' stores may end at different
+/// epochs, or have different maps for one. The leader has all chosen values by now, so a newer map is an injected one.
+fn commit_injected(round: &mut Round<'_>) -> Result<(), Halt> {
+    if std::mem::replace(&mut round.live.monmap.is_injection_checked, true) {
+        return Ok(());
+    }
+    // Only an injection writes this key: the version, then the map.
+    let injected = round.store.read(Monmap::NAME, "latest")?;
+    let last = round.maps.monmap.versions.last.0;
+    let is_injected = injected.is_some_and(|bytes| bytes.starts_with(&last.to_le_bytes()));
+    if base(round).epoch > round.view.monmap().epoch || (is_injected && round.view.monmap().size() > 1) {
+        edit(round);
+    }
+    Ok(())
+}
+
+/// Returns the map that this round started from.
+fn base<'a>(round: &'a Round<'_>) -> &'a MonMap {
+    let committed = &round.view.maps.monmap.map;
+    round.live.monmap.probed.as_ref().filter(|map| map.epoch > committed.epoch).unwrap_or(committed)
 }
 
 /// Returns the map, including this round's changes.
 pub(crate) fn current<'a>(round: &'a Round<'_>) -> &'a MonMap {
-    round.next.monmap.map.as_ref().unwrap_or(&round.view.maps.monmap.map)
+    round.next.monmap.map.as_ref().unwrap_or_else(|| base(round))
 }
 
 /// Returns the next epoch's map for editing.
 pub(crate) fn edit<'a>(round: &'a mut Round<'_>) -> &'a mut MonMap {
-    let view = round.view;
+    let (view, base) = (round.view, round.next.monmap.map.is_none().then(|| base(round).clone()));
     round.next.monmap.map.get_or_insert_with(|| {
-        let mut map = view.monmap().clone();
+        let mut map = base.unwrap_or_default();
         let first = map.epoch == MapEpoch(0);
         map.epoch = map.epoch.next();
         map.changed = view.now.wall;

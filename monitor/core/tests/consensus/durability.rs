@@ -1,5 +1,7 @@
 //! An acknowledged write is on a majority of disks, and waits for no more than that.
 
+use mon_types::kv::KvRead;
+
 use crate::cluster::{Cluster, ms};
 
 const SLOW: Option<(u64, u64)> = Some((200_000, 200_000));
@@ -38,10 +40,20 @@ fn a_majority_of_disks_decides() {
 
 #[test]
 fn the_commit_record_is_not_waited_for() {
-    let mut c = Cluster::up(2, 1);
+    let mut c = Cluster::up(2, 3);
     c.write();
     assert!(c.nodes[0].store.unsynced_batches() > 0, "the record is there, and not synced");
     c.nodes[0].crash(0);
     c.start(0);
     c.heal_and_check();
+}
+
+/// A ceph-mon that is alone does not look for an accepted value.
+#[test]
+fn a_monitor_that_is_alone_syncs_the_commit_record() {
+    let mut c = Cluster::up(2, 1);
+    c.write();
+    let committed = c.nodes[0].consensus().last_committed();
+    c.nodes[0].crash(0);
+    assert_eq!(c.nodes[0].store.read_version("paxos", "last_committed"), Ok(committed));
 }

@@ -228,3 +228,21 @@ fn beside_a_ceph_mon_the_stored_osdmap_wins_over_the_incremental() {
     commit(&mut world, write);
     assert!(world.services.osdmap().matches_stored(&stored));
 }
+
+/// `ceph-monstore-tool rewrite-crush` leaves a Paxos value with a good full map and an empty incremental.
+#[test]
+fn an_epoch_from_rewrite_crush_is_loaded_in_full() {
+    let mut world = World::new();
+    let mut good = world.services.osdmap().clone();
+    assert_eq!(world.run(&json!({"prefix": "osd crush add-bucket", "name": "bad", "type": "rack"})).code, 0);
+    good.epoch = world.services.osdmap().epoch.next();
+    let (epoch, encode_features) = (good.epoch, good.encode_features());
+    let inc = mon_osdmap::Incremental { fsid: good.fsid, epoch, encode_features, ..Default::default() };
+    let mut write = Transaction::new();
+    write.put("osdmap", format!("full_{epoch}"), good.to_bytes_for(encode_features));
+    write.put("osdmap", epoch.to_string(), inc.to_bytes());
+    write.put_u64("osdmap", "last_committed", epoch.0.into());
+    commit(&mut world, write);
+    assert_eq!(world.run(&json!({"prefix": "osd set", "key": "noout"})).code, 0);
+    assert!(!world.text(&json!({"prefix": "osd tree"})).contains("bad"));
+}

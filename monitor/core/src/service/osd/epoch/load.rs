@@ -7,6 +7,7 @@ use mon_osdmap::{Incremental, OsdMap};
 use mon_types::encode::{Decode, DecodeError};
 use mon_types::id::Version;
 use mon_types::kv::{KvRead, StoreError, Transaction};
+use mon_types::time::UTime;
 
 use crate::bug::{self, Bug};
 use crate::cx::Cx;
@@ -84,6 +85,9 @@ fn apply_incrementals(
         let Some(step) = store.read(Osd::NAME, &key)? else { return Ok(None) };
         let inc = Incremental::from_bytes(&step)
             .map_err(|error| StoreError::undecodable(Osd::NAME, &key, &error))?;
+        if is_rewritten(&inc) {
+            return Ok(None);
+        }
         recent.push(Version(version), step);
         changed_upmaps = Some(inc.new_pg_upmap_items.keys().copied().collect());
         match map.apply(&inc) {
@@ -93,6 +97,12 @@ fn apply_incrementals(
         }
     }
     Ok(Some(Committed { map, recent, changed_upmaps, ..Committed::default() }))
+}
+
+/// Whether `ceph-monstore-tool rewrite-crush` has added this epoch. Its incremental is empty, without even a time,
+/// and only the full map has the new CRUSH map.
+fn is_rewritten(inc: &Incremental) -> bool {
+    inc.modified == UTime::default()
 }
 
 /// Loads the full map of an epoch that must decode.
