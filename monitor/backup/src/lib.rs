@@ -1,6 +1,7 @@
 //! Monitor backups: the archive format ([`Writer`], [`Reader`]), where archives are stored ([`Target`]), and which of them
 //! are kept ([`Retention`]). An archive is a sequence of store transactions; this crate does not know what their keys mean.
 
+pub mod agent;
 mod archive;
 mod cipher;
 mod name;

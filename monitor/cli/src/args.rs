@@ -154,9 +154,10 @@ pub(crate) enum Command {
     },
     /// List what would not work if a running Ceph cluster moved to moncluster
     ///
-    /// Read-only. Exits with 1 if there is a problem, or if the cluster cannot be read.
+    /// Changes nothing. Exits with 1 if there is a problem, or if the cluster or the store cannot be read.
     #[command(after_help = "Examples:\n  \
         mon check-takeover\n  \
+        mon check-takeover --rehearse /var/lib/ceph/mon/ceph-a    while ceph-mon is stopped\n  \
         mon check-takeover --conf ceph.conf --name client.check --keyring check.keyring")]
     CheckTakeover(crate::takeover::TakeoverArgs),
     #[command(flatten)]
@@ -265,7 +266,7 @@ impl Sources {
 }
 
 fn read_yaml(path: &Path) -> Result<YamlConf, BadYaml> {
-    let text = std::fs::read_to_string(path).map_err(|error| BadYaml {
+    let text = std::fs::File::open(path).and_then(mon_types::input::read_text).map_err(|error| BadYaml {
         path: path.into(),
         why: format!("cannot be read: {error}; check the path and the file's permissions"),
     })?;
@@ -290,6 +291,10 @@ impl MonitorArgs {
             return Err(Failed::new(mon_daemon::startup::exit::Exit::Usage, message));
         };
         let cluster = self.cluster.or_else(|| from_yaml("cluster")).unwrap_or_else(|| "ceph".into());
+        if cluster.is_empty() {
+            let message = "the cluster name is empty: pass --cluster NAME, or leave it out for 'ceph'";
+            return Err(Failed::new(mon_daemon::startup::exit::Exit::Usage, message));
+        }
         let sources = Sources {
             id,
             cluster,

@@ -7,6 +7,7 @@ use std::path::Path;
 use clap::{CommandFactory, Parser};
 use mon_store::KvStore;
 use mon_types::encode::{Decode, Encode};
+use mon_types::features::MonFeatures;
 use mon_types::monmap::MonMap;
 use mon_types::release::Release;
 
@@ -186,7 +187,8 @@ fn extract_monmap(settings: &Settings, path: &Path) -> Result<(), Failed> {
 
 fn inject_monmap(settings: &Settings, path: &Path) -> Result<(), Failed> {
     let bad = |why: String| Failed::new(Exit::Configuration, format!("monmap {}: {why}", path.display()));
-    let bytes = std::fs::read(path).map_err(|error| bad(error.to_string()))?;
+    let bytes =
+        std::fs::File::open(path).and_then(mon_types::input::read).map_err(|error| bad(error.to_string()))?;
     let mut monmap = MonMap::from_bytes(&bytes)
         .map_err(|error| bad(format!("{error}; expected a file from `ceph mon getmap` or monmaptool")))?;
     monmap.enable_msgr2();
@@ -222,8 +224,18 @@ fn shrink_monmap(
     }
 }
 
-fn inject(settings: &Settings, monmap: MonMap) -> Result<(), Failed> {
-    let store = mon_rocksdb::open(&settings.data, release::table_format(settings, &monmap))?;
+fn inject(settings: &Settings, mut monmap: MonMap) -> Result<(), Failed> {
+    let cluster = release::of_cluster(&mon_rocksdb::peek(&settings.data)?, &settings.data)?;
+    let store = mon_rocksdb::open(&settings.data, release::table_format(settings, cluster))?;
+    // `monmaptool --create` enters a release and features of its own choice.
+    if let Some(release) = cluster.and_then(Release::from_number)
+        && monmap.min_mon_release != release.number()
+    {
+        println!("the monmap gets the cluster's release {release} instead of {}", monmap.min_mon_release);
+        monmap.min_mon_release = release.number();
+        let current = monmap_store::newest(&store)?.unwrap_or_default().persistent_features;
+        monmap.persistent_features = current | (monmap.persistent_features & MonFeatures::all(release));
+    }
     let (injected, transaction) = monmap_store::inject_transaction(&store, monmap)?;
     store.apply(&[transaction], true)?;
     println!("injected as monmap epoch {}, with {}", injected.epoch, injected.ranks.join(", "));

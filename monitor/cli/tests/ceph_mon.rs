@@ -180,7 +180,7 @@ fn mkfs_accepts_a_literal_key_and_creates_no_parent_directories() {
 fn background_monitor_does_not_block_its_caller() {
     let folder = by_hand(
         "auth supported = none\nkeyring = /nowhere/keyring\nlog file = /nowhere/log\nmon cluster log file = /nowhere/log\n\
-         mon data avail crit = 0\nmon lease = soon\nms bind msgr1 = false",
+         mon data avail crit = 0\nmon lease = soon\nms bind msgr1 = false\nmon dns srv name =",
     );
     let address = std::net::TcpListener::bind(("127.0.0.1", 0)).unwrap().local_addr().unwrap();
     let start = format!(
@@ -213,7 +213,7 @@ fn ceph_conf_overrides_default_flags_and_flags_override_ceph_conf() {
         std::fs::write(folder.path("conf"), conf).unwrap();
         let common = format!(
             "-f -i a -c @/conf --public-addr {address} --mon-mkfs-if-empty --log-file=@/log --mon-http-listen= \
-             --default-mon-cluster-log-to-file=false"
+             --default-mon-cluster-log-to-file=false --mon-dns-srv-name= --ms-bind-retry-count=1"
         );
         folder.ceph_mon(30, &format!("{common} {more}"));
         let path: &Path = &folder.path("log");

@@ -44,6 +44,7 @@ impl Folder {
             &keyring,
             "--public-addr",
             "10.0.0.1",
+            "--dns-srv-name=",
         ];
         arguments.extend(more);
         mon(&arguments)
@@ -91,29 +92,22 @@ fn interrupted_mkfs_can_be_completed() {
     expect(folder.extract(&[]), 0, "epoch 0");
 }
 
-/// A pod's first start and all later ones have the same command line. Each start fails at the HTTP endpoint, whose
-/// token is too short, after the store has been checked.
+/// A pod's first start and all later ones have the same command line. Each start fails at its port, which is in
+/// use, after the store has been checked.
 #[test]
 fn run_creates_the_data_directory_only_with_mkfs_if_empty() {
     let folder = Folder::new();
+    let taken = std::net::TcpListener::bind(("127.0.0.1", 0)).unwrap();
+    let address = taken.local_addr().unwrap().to_string();
     let start = |more: &[&str]| {
         let (data, keyring) = (folder.path("a"), folder.path("keyring.in"));
         let mut arguments = vec!["run", "-n", "a", "--data", &data, "--keyring", &keyring];
         arguments.extend([
             "--public-addr",
-            "127.0.0.1:3300",
-            "--http-listen",
-            "0.0.0.0:0",
-            "--admin-socket",
-            "",
-        ]);
-        arguments.extend([
-            "--http-token-file",
-            &keyring,
-            "--http-tls-cert",
-            &keyring,
-            "--http-tls-key",
-            &keyring,
+            &address,
+            "--dns-srv-name=",
+            "--ms-bind-retry-count=1",
+            "--admin-socket=",
         ]);
         arguments.extend(["--log-to-file", "false", "--cluster-log-to-file", "false"]);
         arguments.extend(more);
@@ -122,10 +116,10 @@ fn run_creates_the_data_directory_only_with_mkfs_if_empty() {
     expect(start(&["--fsid", FSID]), 20, "no monitor store");
     expect(start(&["--mkfs-if-empty"]), 10, "missing fsid");
     for _ in 0..2 {
-        expect(start(&["--fsid", FSID, "--mkfs-if-empty"]), 10, "cannot read a token");
+        expect(start(&["--fsid", FSID, "--mkfs-if-empty"]), 30, "cannot listen");
     }
     expect(folder.extract(&[]), 0, "epoch");
-    expect(start(&["--fsid", FSID]), 10, "cannot read a token");
+    expect(start(&["--fsid", FSID]), 30, "cannot listen");
     let other = "ffffffff-1a0f-4a3c-9d8e-3b6d2a1c5e7f";
     expect(start(&["--fsid", other, "--mkfs-if-empty"]), 23, "belongs to cluster");
 }
@@ -136,6 +130,7 @@ fn run_alone(folder: &Folder, address: &str) -> Command {
     let (data, keyring) = (folder.path("a"), folder.path("keyring.in"));
     command.args(["run", "-n", "a", "--fsid", FSID, "--data", &data, "--keyring", &keyring]);
     command.args(["--mkfs-if-empty", "--public-addr", address, "--admin-socket", ""]);
+    command.args(["--dns-srv-name=", "--ms-bind-retry-count=1"]);
     command.args(["--pid-file", &folder.path("pid"), "--http-address-file", &folder.path("http")]);
     command.args(["--log-to-file", "false", "--cluster-log-to-file", "false"]);
     command
@@ -196,6 +191,7 @@ fn injection_increments_the_epoch() {
 fn invalid_input_has_specific_exit_codes() {
     let folder = Folder::new();
     expect(mon(&["mkfs"]), 2, "--name");
+    expect(folder.mkfs(&["--cluster="]), 2, "the cluster name is empty");
     expect(mon(&["frobnicate"]), 2, "unrecognized");
     expect(folder.mkfs(&["--lease", "soon"]), 10, "mon_lease = 'soon' (command line)");
     expect(folder.mkfs(&["--lease", "0"]), 10, "mon_lease = '0' (command line): must be at least 0.1");

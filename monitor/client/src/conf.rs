@@ -3,10 +3,12 @@
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 
+use mon_options::hosts;
 use mon_types::addr::{AddrType, EntityAddr, PORT_LEGACY, PORT_MSGR2};
 use mon_types::entity::EntityName;
 
 use crate::ceph_conf::CephConf;
+use crate::dns;
 
 /// The options that apply to one entity. Its name's section overrides its type's, which overrides `global`.
 #[derive(Debug, Default)]
@@ -28,10 +30,24 @@ impl Conf {
         }
     }
 
-    /// Returns the monitor addresses from `mon_host`, or else from the `[mon.*]` sections.
-    pub(crate) fn monitors(&self, entity: &EntityName) -> Vec<SocketAddr> {
-        let listed = self.value("mon_host", entity).filter(|listed| !listed.is_empty());
-        monitor_addresses(&listed.unwrap_or_else(|| self.mon_addrs.join(",")))
+    /// Returns the monitor addresses from `mon_host`, or else from the `[mon.*]` sections, or else from DNS SRV.
+    pub(crate) fn monitors(&self, entity: &EntityName) -> Result<Vec<SocketAddr>, String> {
+        let set = |name| self.value(name, entity).filter(|listed| !listed.is_empty());
+        let listed = match set("mon_host_override").or_else(|| set("mon_host")) {
+            Some(listed) => listed,
+            None if !self.mon_addrs.is_empty() => self.mon_addrs.join(","),
+            None => {
+                let srv_name = self.value("mon_dns_srv_name", entity);
+                dns::srv_monitors(srv_name.as_deref().unwrap_or(dns::SRV_NAME_DEFAULT))?.join(",")
+            }
+        };
+        match msgr2_sockets(&listed, &dns::resolve) {
+            found if found.is_empty() && !listed.is_empty() => Err(format!(
+                "no msgr2 address in '{listed}': correct mon_host or DNS. A monitor with only v1:IP:PORT needs \
+                 `ceph mon set-addrs NAME [v2:IP:3300,v1:IP:PORT]`, and that address in mon_host"
+            )),
+            found => Ok(found),
+        }
     }
 
     /// Returns the value of an option, with Ceph's metavariables expanded.
@@ -54,7 +70,11 @@ impl Conf {
 /// host names, which would need a resolver.
 #[must_use]
 pub fn monitor_addresses(mon_host: &str) -> Vec<SocketAddr> {
-    let all = mon_options::hosts::numeric_addrs(mon_host);
+    msgr2_sockets(mon_host, &|_| Vec::new())
+}
+
+fn msgr2_sockets(mon_host: &str, resolve: hosts::Resolver<'_>) -> Vec<SocketAddr> {
+    let all = hosts::all_addrs(mon_host, resolve);
     let msgr2 = |addr: &EntityAddr| addr.socket.filter(|_| addr.kind == AddrType::Msgr2);
     let has_msgr2 = |ip| all.iter().filter_map(msgr2).any(|socket| socket.ip() == ip);
     let beside_legacy = |addr: &EntityAddr| {
@@ -102,7 +122,7 @@ mod tests {
         assert_eq!(keyring(&other), "ceph.other");
         assert_eq!(keyring(&mon), "general");
         assert_eq!(Conf::for_entity(&file, &mon).value("mon_host", &mon).unwrap(), "10.0.0.1");
-        assert_eq!(Conf::for_entity(&file, &mon).monitors(&mon), ["10.0.0.1:3300".parse().unwrap()]);
+        assert_eq!(Conf::for_entity(&file, &mon).monitors(&mon).unwrap(), ["10.0.0.1:3300".parse().unwrap()]);
     }
 
     #[test]
@@ -111,7 +131,14 @@ mod tests {
         std::fs::write(file.path(), "[mon.a]\nmon addr = 10.0.0.1:6789\n[mon.b]\nmon addr = 10.0.0.2:3301\n")
             .unwrap();
         let admin: EntityName = "client.admin".parse().unwrap();
-        let found = Conf::for_entity(&CephConf::read(file.path()).unwrap(), &admin).monitors(&admin);
+        let found = Conf::for_entity(&CephConf::read(file.path()).unwrap(), &admin).monitors(&admin).unwrap();
         assert_eq!(found, ["10.0.0.1:3300".parse().unwrap(), "10.0.0.2:3301".parse().unwrap()]);
+    }
+
+    #[test]
+    fn host_names_are_resolved() {
+        let conf = Conf { options: [("mon_host".into(), "localhost:3301".into())].into(), ..Conf::default() };
+        let found = conf.monitors(&"client.admin".parse().unwrap()).unwrap();
+        assert!(found.contains(&"127.0.0.1:3301".parse().unwrap()), "{found:?}");
     }
 }

@@ -20,6 +20,7 @@
 pub mod ceph_conf;
 mod client;
 mod conf;
+pub mod dns;
 mod error;
 mod hunt;
 mod link;

@@ -65,8 +65,16 @@ pub enum TargetError {
         error: BadKeyring,
     },
     /// The configuration names no monitors.
-    #[error("{0}: no msgr2 address in mon_host; add mon_host = ADDRESS,...")]
+    #[error("{0}: no mon_host, and no DNS SRV record; add mon_host = ADDRESS,...")]
     NoMonitors(PathBuf),
+    /// The monitors that the configuration names cannot be found or used.
+    #[error("{path}: {why}")]
+    Monitors {
+        /// The configuration file.
+        path: PathBuf,
+        /// The cause, with a remedy.
+        why: String,
+    },
     /// No keyring has a key for the entity.
     #[error("no key for {entity} in {paths}; name a keyring that has one")]
     NoKey {
@@ -101,7 +109,8 @@ impl Target {
     /// Fails if a file is unreadable or invalid, or if the monitors or the key are missing.
     pub fn from_conf(path: &Path, entity: EntityName, keyring: Option<&Path>) -> Result<Self, TargetError> {
         let conf = Conf::for_entity(&CephConf::read(path)?, &entity);
-        let monitors = conf.monitors(&entity);
+        let monitors =
+            conf.monitors(&entity).map_err(|why| TargetError::Monitors { path: path.into(), why })?;
         if monitors.is_empty() {
             return Err(TargetError::NoMonitors(path.to_owned()));
         }
@@ -139,7 +148,7 @@ fn find_key(
             .collect(),
     };
     for path in paths.iter().filter(|path| keyring.is_some() || path.exists()) {
-        let text = Zeroizing::new(read(path)?);
+        let text = read(path)?;
         let ring: Keyring =
             text.parse().map_err(|error| TargetError::Keyring { path: path.clone(), error })?;
         if let Some(key) = ring.key_of(entity) {
@@ -150,8 +159,9 @@ fn find_key(
     Err(TargetError::NoKey { entity: entity.clone(), paths })
 }
 
-fn read(path: &Path) -> Result<String, TargetError> {
-    std::fs::read_to_string(path).map_err(|error| TargetError::Read { path: path.to_owned(), error })
+fn read(path: &Path) -> Result<Zeroizing<String>, TargetError> {
+    let text = std::fs::File::open(path).and_then(mon_types::input::read_text);
+    text.map_err(|error| TargetError::Read { path: path.to_owned(), error })
 }
 
 #[cfg(test)]

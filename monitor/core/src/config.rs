@@ -7,6 +7,8 @@ mod settings;
 
 use std::time::Duration;
 
+use mon_types::release::ReleaseNumber;
+
 pub use self::identity::Identity;
 pub use self::settings::{HistoryLimits, ManagerTimeouts, Settings};
 
@@ -113,6 +115,8 @@ pub struct Config {
     pub learner: bool,
     /// Whether the advertised release was not configured, and so must match the cluster's. Default false.
     pub follows_release: bool,
+    /// The release that the cluster is known to have reached. An injected monmap may name an older one.
+    pub release_floor: ReleaseNumber,
 
     /// Settings and limits of the services.
     pub services: Settings,
@@ -168,6 +172,7 @@ impl Default for Config {
             ceph_mon_rule: false,
             learner: false,
             follows_release: false,
+            release_floor: ReleaseNumber::default(),
             services: Settings::default(),
         }
     }

@@ -32,4 +32,5 @@ pub mod now;
 pub mod restore;
 
 pub use consensus::sync::force_sync;
+pub use service::auth::stored_mon_key;
 pub use service::config::stored_options;

@@ -148,6 +148,8 @@ pub struct Health {
     pub checks: BTreeMap<String, String>,
     /// Severity of each check, as in `status`.
     pub severities: BTreeMap<String, &'static str>,
+    /// The codes of the checks that are muted, and do not count for `status`.
+    pub muted: Vec<String>,
 }
 
 /// The usage of the store's disk.

@@ -207,7 +207,11 @@ fn health_checks() {
             && text.chars().all(|letter| matches!(letter, 'A'..='Z' | '0'..='9' | '_' | '{' | '}'))
             && !text.starts_with("HEALTH_")
     };
-    check("health", code.split('"').filter(is_code));
+    // The daemon raises checks too, but also names environment variables that way.
+    let (daemon, rows) = (source(&path("../daemon/src")), table());
+    let is_listed =
+        |text: &&str| rows.iter().any(|row| row.kind == "health" && row.state == "own" && row.name == *text);
+    check("health", code.split('"').filter(is_code).chain(daemon.split('"').filter(is_listed)));
 }
 
 #[test]

@@ -11,13 +11,13 @@ mod network;
 mod parse;
 
 use std::net::SocketAddr;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 /// The file format is shared with the clients.
 pub use mon_client::ceph_conf;
 use mon_core::config::Config as CoreConfig;
-use mon_options::{InvalidOption, Options, Source, opt};
+use mon_options::{Group, InvalidOption, Options, Source, opt};
 use mon_rocksdb::WalWriter;
 use mon_types::crypto_key::CryptoKey;
 use mon_types::id::Fsid;
@@ -47,7 +47,6 @@ pub struct Settings {
     pub keyring: PathBuf,
     /// The key of `mon.` itself, for mkfs without a keyring.
     pub key: Option<CryptoKey>,
-    pub addresses: AddressSettings,
     /// Names of the monitors in the initial quorum.
     pub mon_initial_members: Vec<String>,
     /// Whether startup runs mkfs if there is no data directory.
@@ -98,6 +97,8 @@ pub struct LimitSettings {
 /// The HTTP endpoint.
 #[derive(Debug, Clone)]
 pub struct HttpSettings {
+    /// A value that keeps the endpoint closed. The quorum does not need the endpoint, so the monitor still starts.
+    pub invalid: Option<InvalidOption>,
     /// Listen address. `None` disables the endpoint.
     pub listen: Option<SocketAddr>,
     /// Certificate chain and key.
@@ -116,6 +117,7 @@ pub struct HttpSettings {
 pub struct LogSettings {
     pub file: Option<PathBuf>,
     pub to_stderr: bool,
+    pub to_journald: bool,
     /// A tracing-subscriber filter.
     pub filter: String,
     pub json: bool,
@@ -144,15 +146,18 @@ impl Settings {
     /// # Errors
     /// The first invalid value.
     pub fn from_options(options: &Options, foreground: bool) -> Result<Self, InvalidOption> {
-        Self::read_leniently(options, foreground, None)
+        Self::read_leniently(options, foreground)
     }
 
-    /// Parses the settings after options have changed. Host names are not resolved again.
+    /// Parses the settings after options have changed.
     ///
     /// # Errors
     /// As [`Settings::from_options`].
     pub fn reload(&self, options: &Options) -> Result<Self, InvalidOption> {
-        Self::read_leniently(options, self.process.foreground, Some(&self.addresses))
+        let mut settings = Self::read_leniently(options, self.process.foreground)?;
+        settings.core.release_floor = self.core.release_floor;
+        settings.http.invalid.clone_from(&self.http.invalid);
+        Ok(settings)
     }
 
     /// Returns the warnings about invalid values in the config database.
@@ -161,32 +166,29 @@ impl Settings {
         self.warnings.iter().filter(move |warning| warning.contains(&origin))
     }
 
-    fn read_leniently(
-        options: &Options,
-        foreground: bool,
-        known: Option<&AddressSettings>,
-    ) -> Result<Self, InvalidOption> {
+    fn read_leniently(options: &Options, foreground: bool) -> Result<Self, InvalidOption> {
         let mut options = options.clone();
-        let mut ignored = Vec::new();
+        let (mut ignored, mut of_http) = (Vec::new(), None);
+        let is_of_http = |name: &str| opt::row(name).is_some_and(|row| row.group == Group::Http);
         loop {
-            match Self::read(&options, foreground, known) {
+            match Self::read(&options, foreground) {
                 Ok(mut settings) => {
                     settings.warnings.append(&mut ignored);
+                    settings.http.invalid = of_http.or(settings.http.invalid);
                     return Ok(settings);
                 }
                 Err(bad) if options.ignore(&bad.option) => {
                     ignored.push(format!("{bad}; it is ignored, as Ceph does"));
+                }
+                Err(bad) if is_of_http(&bad.option) && options.unset_highest(&bad.option) => {
+                    of_http = Some(bad)
                 }
                 Err(bad) => return Err(bad),
             }
         }
     }
 
-    fn read(
-        options: &Options,
-        foreground: bool,
-        known: Option<&AddressSettings>,
-    ) -> Result<Self, InvalidOption> {
+    fn read(options: &Options, foreground: bool) -> Result<Self, InvalidOption> {
         let who = options.who();
         check_name(&who.id)?;
         options.check()?;
@@ -197,8 +199,6 @@ impl Settings {
         }
         let release =
             options.parse_optional(opt::MON_RELEASE, str::parse)?.unwrap_or_else(|| options.release());
-        let addresses =
-            known.cloned().map_or_else(|| AddressSettings::from_options(options, &mut warnings), Ok)?;
         let auth = AuthSettings::from_options(options, &mut warnings)?;
         Ok(Self {
             name: who.id.clone(),
@@ -210,9 +210,9 @@ impl Settings {
             data: options
                 .path(opt::MON_DATA)
                 .ok_or_else(|| options.invalid(opt::MON_DATA, "must not be empty"))?,
-            keyring: keyring(options).ok_or_else(|| options.invalid(opt::KEYRING, "must not be empty"))?,
+            keyring: keyring(options)
+                .unwrap_or_else(|| Path::new(&options.get(opt::MON_DATA)).join("keyring")),
             key: options.parse_optional(opt::KEY, str::parse)?,
-            addresses,
             mon_initial_members: split_list(options.text(opt::MON_INITIAL_MEMBERS)),
             mkfs_if_empty: options.get(opt::MON_MKFS_IF_EMPTY),
             wal: match options.get(opt::MON_STORE_ROCKSDB_WAL) {
@@ -341,23 +341,21 @@ fn limits(options: &Options) -> Result<LimitSettings, InvalidOption> {
 
 fn http(options: &Options) -> Result<HttpSettings, InvalidOption> {
     let listen: Option<SocketAddr> = options.parse_optional(opt::MON_HTTP_LISTEN, str::parse)?;
-    let tls = match (options.path(opt::MON_HTTP_TLS_CERT), options.path(opt::MON_HTTP_TLS_KEY)) {
-        (Some(cert), Some(key)) => Some((cert, key)),
-        (None, None) => None,
-        (Some(_), None) => {
-            return Err(options.invalid(opt::MON_HTTP_TLS_KEY, "needed with mon_http_tls_cert"));
-        }
-        (None, Some(_)) => {
-            return Err(options.invalid(opt::MON_HTTP_TLS_CERT, "needed with mon_http_tls_key"));
-        }
-    };
+    let (cert, key) = (options.path(opt::MON_HTTP_TLS_CERT), options.path(opt::MON_HTTP_TLS_KEY));
     let token_file = options.path(opt::MON_HTTP_TOKEN_FILE);
     let exposed = listen.is_some_and(|addr| !addr.ip().is_loopback());
-    if exposed && (tls.is_none() || token_file.is_none()) {
-        let why = "a non-loopback endpoint needs both mon_http_tls_cert and mon_http_token_file";
-        return Err(options.invalid(opt::MON_HTTP_LISTEN, why));
-    }
+    let invalid = match (&cert, &key) {
+        (Some(_), None) => Some(options.invalid(opt::MON_HTTP_TLS_KEY, "needed with mon_http_tls_cert")),
+        (None, Some(_)) => Some(options.invalid(opt::MON_HTTP_TLS_CERT, "needed with mon_http_tls_key")),
+        _ if exposed && (cert.is_none() || token_file.is_none()) => {
+            let why = "a non-loopback endpoint needs both mon_http_tls_cert and mon_http_token_file";
+            Some(options.invalid(opt::MON_HTTP_LISTEN, why))
+        }
+        _ => None,
+    };
+    let tls = cert.zip(key);
     Ok(HttpSettings {
+        invalid,
         listen,
         tls,
         token_file,
@@ -373,8 +371,12 @@ fn log(options: &Options, foreground: bool, release: Release) -> Result<LogSetti
     let checked = |text: &str| EnvFilter::try_new(text).map(|_| text.to_owned());
     let filter =
         options.parse_optional(opt::MON_LOG_LEVEL, checked)?.unwrap_or_else(|| debug_filter(options));
+    let cluster = ClusterLogSettings::from_options(options, release)?;
+    // A container may lack the socket.
+    let to_journald = options.get(opt::LOG_TO_JOURNALD) && cluster.journald_socket.exists();
     Ok(LogSettings {
-        to_stderr: options.get(opt::LOG_TO_STDERR) || (foreground && file.is_none()),
+        to_stderr: options.get(opt::LOG_TO_STDERR) || (foreground && file.is_none() && !to_journald),
+        to_journald,
         file,
         filter,
         json: options.parse(opt::MON_LOG_FORMAT, |text| match text {
@@ -382,7 +384,7 @@ fn log(options: &Options, foreground: bool, release: Release) -> Result<LogSetti
             "json" => Ok(true),
             _ => Err("use text or json"),
         })?,
-        cluster: ClusterLogSettings::from_options(options, release)?,
+        cluster,
     })
 }
 

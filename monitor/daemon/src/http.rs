@@ -45,9 +45,9 @@ pub struct HttpConfig {
     pub listen: SocketAddr,
     /// Certificate and key; `None` for plain HTTP.
     pub tls: Option<TlsFiles>,
-    /// File whose first line is the token that `/v1` requires.
+    /// File with the token that `/v1` requires.
     pub token_file: Option<PathBuf>,
-    /// File whose first line is a token that can only read the status.
+    /// File with a token that can only read the status.
     pub read_token_file: Option<PathBuf>,
     /// Maximum number of concurrent connections.
     pub connections_max: usize,
@@ -82,7 +82,7 @@ pub enum HttpError {
     },
     /// A certificate or key that cannot be used.
     #[error(
-        "cannot use the tls certificate {certificate}: {source}; check that certificate and key belong together"
+        "cannot use the tls certificate {certificate}: {source}; check that this user can read certificate and key, and that they belong together"
     )]
     Tls {
         /// The certificate's file.

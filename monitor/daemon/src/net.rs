@@ -28,7 +28,9 @@ mod socket;
 mod throttled_log;
 mod transport;
 
+use std::collections::BTreeMap;
 use std::io;
+use std::net::SocketAddr;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
@@ -83,6 +85,8 @@ pub(crate) struct Shared {
     bulk_permits: Arc<tokio::sync::Semaphore>,
     probes: tokio::sync::Semaphore,
     throttled_log: ThrottledLog,
+    /// The addresses that cannot be bound yet, each with its line of the health check.
+    unbound: Mutex<BTreeMap<SocketAddr, String>>,
 }
 
 /// The event loop's access to the network. No call blocks or fails: an undeliverable message is lost with its
@@ -98,7 +102,7 @@ pub struct NetHandle {
 /// Binds the configured addresses and starts to serve.
 ///
 /// # Errors
-/// When an address cannot be bound. The message names the address.
+/// When the first address cannot be bound. The message names the address.
 pub(crate) async fn start(
     config: NetConfig,
     auth: Arc<ArcSwap<AuthView>>,
@@ -106,17 +110,10 @@ pub(crate) async fn start(
     requests: Requests,
     clock: Clock,
 ) -> io::Result<NetHandle> {
-    let mut listeners = Vec::new();
-    for address in &config.bind {
-        let listener = listener::bind(*address).map_err(|error| {
-            let text = format!(
-                "cannot listen on {address}: {error}; stop the process that has the port, or correct the address in \
-                 the monmap or public_bind_addr"
-            );
-            io::Error::new(error.kind(), text)
-        })?;
-        listeners.push(listener);
-    }
+    let first = match config.bind.first() {
+        Some(address) => Some(listener::bind_within(*address, config.bind_timeout).await?),
+        None => None,
+    };
     let wall = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     let sessions_max =
         config.client_limits.sessions_max.min(sessions_within(getrlimit(Resource::Nofile).current));
@@ -131,6 +128,7 @@ pub(crate) async fn start(
         is_disk_hung: false.into(),
         is_loop_blocked: false.into(),
         throttled_log: ThrottledLog::default(),
+        unbound: Mutex::default(),
         global_seq: GlobalSeq::starting_at(wall.as_secs() * 1000 + u64::from(wall.subsec_millis())),
         config,
         auth,
@@ -138,17 +136,19 @@ pub(crate) async fn start(
         requests,
         clock,
     });
-    let tasks = listeners
-        .into_iter()
-        .map(|listener| tokio::spawn(listener::run(listener, shared.clone(), listener::serve)));
-    let mut tasks: Vec<_> = tasks.collect();
-    if let Some(address) = shared.config.legacy {
-        match listener::bind(address) {
+    let mut tasks = Vec::from_iter(
+        first.map(|first| tokio::spawn(listener::run(first, shared.clone(), listener::serve))),
+    );
+    for address in shared.config.bind.iter().skip(1) {
+        tasks.push(listener::spawn(*address, shared.clone(), listener::serve));
+    }
+    for address in &shared.config.legacy {
+        if shared.config.addrs.legacy().is_some() {
+            tasks.push(listener::spawn(*address, shared.clone(), msgr1::serve));
+            continue;
+        }
+        match listener::bind(*address) {
             Ok(listener) => tasks.push(tokio::spawn(listener::run(listener, shared.clone(), msgr1::serve))),
-            Err(error) if shared.config.addrs.legacy().is_some() => tracing::warn!(
-                "cannot listen on {address}, the msgr1 port: {error}; kernel clients without ms_mode cannot use this \
-                 monitor. Free the port and restart, or set ms_bind_msgr1 = false"
-            ),
             // Another monitor on this host may have the port. Clients with valid credentials do not need it.
             Err(error) => tracing::info!(
                 "cannot listen on {address}, the msgr1 port: {error}; clients with plain addresses in mon_host that may not \

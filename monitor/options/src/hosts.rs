@@ -14,7 +14,9 @@ pub type Resolver<'a> = &'a dyn Fn(&str) -> Vec<IpAddr>;
 
 /// An invalid address, or a host name that does not resolve.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("'{0}' is not an address: use IP, IP:PORT, v2:IP:PORT or [v2:IP:PORT,v1:IP:PORT]")]
+#[error(
+    "'{0}' is neither an address nor a host name that resolves: use IP, IP:PORT, v2:IP:PORT or [v2:IP:PORT,v1:IP:PORT]"
+)]
 pub struct BadAddress(String);
 
 /// Returns the addresses of a monitor known only by its IP: msgr2 and optionally msgr1, at their default ports.
@@ -45,15 +47,16 @@ pub fn parse_list(text: &str, with_msgr1: bool, resolve: Resolver<'_>) -> Result
     Ok(monitors.collect::<Result<Vec<_>, _>>()?.concat())
 }
 
-/// Returns all valid numeric addresses in a list. Host names and invalid entries are skipped.
+/// Returns all addresses in a list. Invalid entries and host names that do not resolve are skipped.
 #[must_use]
-pub fn numeric_addrs(text: &str) -> Vec<EntityAddr> {
+pub fn all_addrs(text: &str, resolve: Resolver<'_>) -> Vec<EntityAddr> {
     let members = entries(text).into_iter().flat_map(|entry| group(entry).unwrap_or_else(|| vec![entry]));
-    members.filter_map(|member| scan(member, &|_| Vec::new()).ok()).flatten().map(complete).collect()
+    members.filter_map(|member| scan(member, resolve).ok()).flatten().map(complete).collect()
 }
 
 /// Splits at commas, semicolons and blanks outside of brackets, and between `]` and `[`.
-fn entries(text: &str) -> Vec<&str> {
+#[must_use]
+pub fn entries(text: &str) -> Vec<&str> {
     let (mut entries, mut start, mut depth) = (Vec::new(), 0, 0_usize);
     for (at, character) in text.char_indices() {
         match character {

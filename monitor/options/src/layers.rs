@@ -142,6 +142,12 @@ impl Options {
         self.values.retain(|_, layers| !layers.is_empty());
     }
 
+    /// Removes the value in effect, so that the next source applies. Returns whether there was one.
+    pub fn unset_highest(&mut self, name: &str) -> bool {
+        let source = self.highest(name).map(|(source, _)| source.clone());
+        source.inspect(|source| self.unset(name, source)).is_some()
+    }
+
     /// Sets a default that depends on the store.
     pub fn set_derived<T: Value>(&mut self, key: Key<T>, value: &str) {
         self.set(key.name(), value, Source::Default);
@@ -219,11 +225,7 @@ impl Options {
             Source::CommandLine => is_lenient && self.as_ceph_mon,
             Source::Default | Source::Yaml(_) | Source::Environment(_) | Source::Override => false,
         };
-        if ignore {
-            let source = source.clone();
-            self.unset(name, &source);
-        }
-        ignore
+        ignore && self.unset_highest(name)
     }
 
     /// Returns the effective value.
@@ -236,6 +238,12 @@ impl Options {
     #[must_use]
     pub fn is_set<T: Value>(&self, key: Key<T>) -> bool {
         self.highest(key.name()).is_some_and(|(source, _)| *source != Source::Default)
+    }
+
+    /// Returns the source of the value in effect; `None` if no source sets the option.
+    #[must_use]
+    pub fn source<T: Value>(&self, key: Key<T>) -> Option<&Source> {
+        self.highest(key.name()).map(|(source, _)| source)
     }
 
     /// Whether an option has the same value in effect as in `other`.

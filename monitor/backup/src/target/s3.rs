@@ -7,7 +7,6 @@ use std::time::Duration;
 use rusty_s3::actions::{CompleteMultipartUploadResponse, CreateMultipartUpload, ListObjectsV2};
 use rusty_s3::{Bucket, Credentials, S3Action};
 use ureq::http::{Request, Response};
-use ureq::tls::{PemItem, RootCerts, TlsConfig};
 use ureq::{Agent, Body};
 use zeroize::Zeroizing;
 
@@ -41,8 +40,6 @@ const SIGNATURE_LIFETIME: Duration = Duration::from_secs(900);
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(120);
 const DOWNLOAD_TIMEOUT: Duration = Duration::from_secs(3600);
-/// The system's certificate authorities on Debian and on Red Hat.
-const SYSTEM_CA_FILES: [&str; 2] = ["/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt"];
 
 impl S3 {
     /// `path` is `BUCKET` or `BUCKET/PREFIX`.
@@ -132,21 +129,18 @@ impl S3 {
 }
 
 fn agent(ca_bundle: Option<&str>) -> Result<Agent, String> {
-    // Another part of the process may have installed it already.
-    let _ = rustls::crypto::ring::default_provider().install_default();
-    let mut authorities = Vec::new();
-    if let Some(file) =
-        ca_bundle.or_else(|| SYSTEM_CA_FILES.into_iter().find(|file| Path::new(file).exists()))
-    {
-        let pem = std::fs::read(file).map_err(|error| format!("{file}: {error}"))?;
-        for item in ureq::tls::parse_pem(&pem) {
-            if let PemItem::Certificate(certificate) = item.map_err(|error| format!("{file}: {error}"))? {
-                authorities.push(certificate.to_owned());
-            }
-        }
-    }
+    let read = |file: std::path::PathBuf| {
+        let pem =
+            std::fs::File::open(&file).and_then(mon_types::input::read).map_err(|error| error.to_string());
+        let parsed = pem.and_then(|pem| crate::agent::parse_certificates(&String::from_utf8_lossy(&pem)));
+        parsed.map_err(|why| format!("{}: {why}", file.display()))
+    };
+    let trusted = match ca_bundle {
+        Some(file) => read(file.into())?,
+        // An endpoint without TLS needs none.
+        None => crate::agent::system_ca_bundle().and_then(|file| read(file).ok()).unwrap_or_default(),
+    };
     let config = Agent::config_builder()
-        .tls_config(TlsConfig::builder().root_certs(RootCerts::from(authorities)).build())
         .http_status_as_error(false)
         .max_redirects(0)
         .timeout_connect(Some(CONNECT_TIMEOUT))
@@ -154,7 +148,7 @@ fn agent(ca_bundle: Option<&str>) -> Result<Agent, String> {
         .timeout_recv_response(Some(REQUEST_TIMEOUT))
         .timeout_recv_body(Some(DOWNLOAD_TIMEOUT))
         .build();
-    Ok(config.into())
+    Ok(crate::agent::create(config, trusted))
 }
 
 impl Multipart<'_> {

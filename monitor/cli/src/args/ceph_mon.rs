@@ -1,9 +1,9 @@
 //! Parsing of the `ceph-mon` command line.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use mon_daemon::startup::exit::{Exit, Failed};
-use mon_options::CommandLine;
+use mon_options::{CommandLine, Options, opt};
 
 use crate::args::{Action, Invocation, Sources};
 
@@ -69,20 +69,42 @@ pub(crate) fn parse(
     if given.force_sync && !matches!(action, Action::Run { .. }) {
         return Err(usage_error("--force-sync applies only when the monitor runs"));
     }
-    let ceph_conf = given.conf.or_else(|| variable("CEPH_CONF").map(PathBuf::from));
-    let sources = Sources {
-        id,
-        cluster: given.cluster.unwrap_or_else(|| "ceph".into()),
-        ceph_conf: ceph_conf.or_else(|| given.no_config_file.then(|| "/dev/null".into())),
-        as_ceph_mon: true,
-        yaml: None,
-        options: given.options,
+    let is_conf_given = given.conf.is_some();
+    let listed = given.conf.or_else(|| variable("CEPH_CONF").map(PathBuf::from));
+    let merge = |cluster: &str| {
+        let ceph_conf = listed.as_deref().map(|list| first_existing(list, cluster));
+        let sources = Sources {
+            id: id.clone(),
+            cluster: cluster.into(),
+            ceph_conf: ceph_conf.or_else(|| given.no_config_file.then(|| "/dev/null".into())),
+            as_ceph_mon: true,
+            yaml: None,
+            options: given.options.clone(),
+        };
+        sources.merge(&variable)
     };
-    let options = Box::new(sources.merge(variable)?);
+    // As in Ceph, an empty name is no name. systemd passes that for a variable that is not set.
+    let cluster = given.cluster.filter(|name| !name.is_empty());
+    let mut options = Box::new(merge(cluster.as_deref().unwrap_or("ceph"))?);
+    // ceph-mon then takes the name of `--conf NAME.conf`. Earlier versions of moncluster did not, so the data directory decides.
+    let has_data = |options: &Options| options.path(opt::MON_DATA).is_some_and(|data| data.exists());
+    let of_file = listed.as_deref().and_then(|list| list.file_name()?.to_str()?.strip_suffix(".conf"));
+    if let Some(name) = of_file.filter(|_| is_conf_given && cluster.is_none() && !has_data(&options))
+        && let Some(named) = merge(name).ok().filter(has_data)
+    {
+        *options = named;
+    }
     Ok(match shows_config {
         true => Invocation::ShowConfig { name: given.show_config_value, options },
         false => Invocation::Perform { action, options },
     })
+}
+
+/// Returns the first existing file of a list such as `a.conf,/etc/ceph/$cluster.conf`, or else the list itself.
+fn first_existing(list: &Path, cluster: &str) -> PathBuf {
+    let expanded = list.to_string_lossy().replace("$cluster", cluster);
+    let mut files = std::iter::once(list).chain(expanded.split([',', ';']).map(Path::new));
+    files.find(|file| file.exists()).unwrap_or(list).into()
 }
 
 fn usage_error(message: impl std::fmt::Display) -> Failed {
@@ -92,7 +114,7 @@ fn usage_error(message: impl std::fmt::Display) -> Failed {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use mon_daemon::config::Settings;
+    use mon_daemon::config::{AddressSettings, Settings};
 
     fn job(line: &str) -> Result<Invocation, Failed> {
         parse(line.split(' ').filter(|part| !part.is_empty()).map(str::to_owned), |_| None)
@@ -117,7 +139,7 @@ mod tests {
         let (action, read) = settings(&format!("{common} --public-addr=10.0.0.1 --mkfs"));
         assert_eq!(action, Action::Mkfs { monmap: None });
         assert_eq!(read.name, "a");
-        assert_eq!(read.addresses.mon_host.len(), 2);
+        assert_eq!(AddressSettings::read(&read.options, &|_| Vec::new()).mon_host.len(), 2);
         assert_eq!(read.mon_initial_members, ["a", "b"]);
         assert_eq!(read.log.file, None);
         assert!(read.log.to_stderr && read.log.cluster.to_stderr);
@@ -128,7 +150,10 @@ mod tests {
                    --public-bind-addr=10.1.0.1 --set-crush-location=datacenter=a";
         let (action, read) = settings(&format!("{common} {run}"));
         assert_eq!(action, Action::Run { foreground: true, force_sync: false });
-        assert_eq!(read.addresses.bind_addr, Some("10.1.0.1:3300".parse().unwrap()));
+        assert_eq!(
+            AddressSettings::read(&read.options, &|_| Vec::new()).bind_addr,
+            Some("10.1.0.1:3300".parse().unwrap())
+        );
         assert_eq!(read.crush_location, [("datacenter".to_owned(), "a".to_owned())]);
     }
 
@@ -207,6 +232,23 @@ mod tests {
             panic!()
         };
         assert_eq!(options.who().id, "z");
-        assert_eq!(options.get(mon_options::opt::MON_LEASE).as_secs(), 6);
+        assert_eq!(options.get(opt::MON_LEASE).as_secs(), 6);
+    }
+
+    #[test]
+    fn cluster_name_and_file_are_found_as_in_ceph() {
+        let folder = tempfile::tempdir().unwrap();
+        let dir = folder.path().display();
+        std::fs::write(folder.path().join("backup.conf"), format!("[mon]\nmon data = {dir}/$cluster-$id\n"))
+            .unwrap();
+        let data = |more: &str| settings(&format!("-i a {more}")).1.data.file_name().unwrap().to_owned();
+        let conf = format!("-c {dir}/backup.conf");
+        assert_eq!(data(&format!("--cluster= {conf}")), "ceph-a");
+        assert_eq!(data(&format!("--cluster backup -c {dir}/none.conf,{dir}/$cluster.conf")), "backup-a");
+        std::fs::create_dir(folder.path().join("backup-a")).unwrap();
+        assert_eq!(data(&conf), "backup-a");
+        assert_eq!(data(&format!("--cluster ceph {conf}")), "ceph-a");
+        std::fs::create_dir(folder.path().join("ceph-a")).unwrap();
+        assert_eq!(data(&conf), "ceph-a");
     }
 }

@@ -1,12 +1,14 @@
 //! A client of the HTTP endpoint.
 
-use std::io::Read;
+use std::fs::File;
+use std::io::{self, ErrorKind, Read};
 use std::path::Path;
 use std::time::Duration;
 
+use mon_backup::agent;
+use mon_types::input;
 use serde_json::Value;
 use ureq::http::{Method, Request, Response, StatusCode};
-use ureq::tls::{Certificate, RootCerts, TlsConfig};
 use ureq::{Agent, Body};
 use zeroize::Zeroizing;
 
@@ -35,7 +37,7 @@ pub(crate) enum CtlError {
     },
     /// The server's certificate cannot be verified.
     #[error(
-        "the certificate of {url} is not trusted: {source}; pass the CA that signed it with \
+        "the certificate of {url} is not trusted: {source}; pass it or the CA that signed it with \
          --ca-file, and use a host name from the certificate in --url"
     )]
     Untrusted {
@@ -78,7 +80,7 @@ pub(crate) enum CtlError {
         /// The file's path.
         file: String,
         /// The I/O error.
-        source: std::io::Error,
+        source: io::Error,
     },
     /// The endpoint rejected the request.
     #[error("{}", .0.detail)]
@@ -98,7 +100,7 @@ pub(crate) enum CtlError {
     Usage(&'static str),
     /// Writing the output failed, for example because the pipe was closed.
     #[error("cannot write the output: {0}")]
-    Output(#[from] std::io::Error),
+    Output(#[from] io::Error),
 }
 
 fn token_trouble(shown: &bool) -> &'static str {
@@ -111,60 +113,33 @@ pub(super) struct HttpReply {
     response: Response<Body>,
 }
 
-/// The default CA bundle, at its location on Debian and derivatives.
-const SYSTEM_CA_BUNDLE: &str = "/etc/ssl/certs/ca-certificates.crt";
 /// Maximum size of a response body, except for watches.
 const RESPONSE_BYTES_MAX: u64 = 64 << 20;
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 /// Response timeout. Longer than the endpoint's own request timeout.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(40);
-
-/// Creates an agent that trusts the given CAs (PEM), or none. Statuses outside 2xx are returned as responses, not
-/// as errors.
-pub(crate) fn http_agent(authorities: Option<&[u8]>) -> Result<Agent, String> {
-    // Another part of the process may have installed it already.
-    let _ = rustls::crypto::ring::default_provider().install_default();
-    let mut certificates = Vec::new();
-    for item in authorities.into_iter().flat_map(ureq::tls::parse_pem) {
-        if let ureq::tls::PemItem::Certificate(certificate) = item.map_err(|error| error.to_string())? {
-            certificates.push(certificate);
-        }
-    }
-    if authorities.is_some() && certificates.is_empty() {
-        return Err("it contains no certificate".into());
-    }
-    let roots = RootCerts::from(certificates.iter().map(Certificate::to_owned));
-    let config = Agent::config_builder()
-        .tls_config(TlsConfig::builder().root_certs(roots).build())
-        .http_status_as_error(false)
-        .timeout_connect(Some(Duration::from_secs(10)))
-        .timeout_recv_response(Some(RESPONSE_TIMEOUT))
-        .build();
-    Ok(config.into())
-}
 
 impl Client {
     /// Creates a client from the command-line flags.
     pub(crate) fn new(endpoint: &Endpoint) -> Result<Self, CtlError> {
-        let read = |file: &Path| {
-            let error = |source| CtlError::File { file: file.display().to_string(), source };
-            std::fs::read(file).map(Zeroizing::new).map_err(error)
-        };
-        let of_system = Path::new(SYSTEM_CA_BUNDLE);
         let url = match &endpoint.url {
             Some(url) if url.starts_with("http://") || url.starts_with("https://") => url.clone(),
             Some(url) => return Err(CtlError::Url(url.clone())),
             None => local::find(&endpoint.run_dir, endpoint.mon.as_deref())?,
         };
-        let of_system = (url.starts_with("https:") && of_system.exists()).then_some(of_system);
-        let authorities = endpoint.ca_file.as_deref().or(of_system).map(read).transpose()?;
-        let agent = http_agent(authorities.as_ref().map(|pem| pem.as_slice())).map_err(|reason| {
-            let file = endpoint.ca_file.as_deref().map(|file| file.display().to_string()).unwrap_or_default();
-            CtlError::File { file, source: std::io::Error::new(std::io::ErrorKind::InvalidData, reason) }
-        })?;
-        let token = endpoint.token_file.as_deref().map(read).transpose()?.map(|bytes| {
-            let text = String::from_utf8_lossy(&bytes);
-            Zeroizing::new(text.lines().next().unwrap_or_default().trim().to_owned())
-        });
+        let of_system = agent::system_ca_bundle().filter(|_| url.starts_with("https:"));
+        let ca_file = endpoint.ca_file.as_deref().or(of_system.as_deref());
+        let trusted = ca_file.map(|file| read_file(file, agent::parse_certificates)).transpose()?;
+        // A token for a local monitor must not pass through a proxy.
+        let proxy =
+            endpoint.url.as_ref().and_then(|url| agent::proxy_for(url, |name| std::env::var(name).ok()));
+        let config = Agent::config_builder()
+            .proxy(proxy)
+            .http_status_as_error(false)
+            .timeout_connect(Some(CONNECT_TIMEOUT));
+        let agent = agent::create(config.build(), trusted.unwrap_or_default());
+        let token = |text: &str| Ok(Zeroizing::new(input::secret_line(text)?.to_owned()));
+        let token = endpoint.token_file.as_deref().map(|file| read_file(file, token)).transpose()?;
         let url = url.trim_end_matches('/').to_owned();
         Ok(Self { agent, url, token, timeout: Some(RESPONSE_TIMEOUT), output: endpoint.output })
     }
@@ -223,6 +198,14 @@ impl Client {
         let headers = if body.is_some() { &headers[..] } else { &[] };
         self.request(method, path, headers, body.as_ref().map(String::as_bytes))?.json()
     }
+}
+
+fn read_file<T>(file: &Path, parse: impl FnOnce(&str) -> Result<T, String>) -> Result<T, CtlError> {
+    let parse = |bytes: Zeroizing<Vec<u8>>| {
+        parse(&String::from_utf8_lossy(&bytes)).map_err(|why| io::Error::new(ErrorKind::InvalidData, why))
+    };
+    let parsed = File::open(file).and_then(input::read).and_then(parse);
+    parsed.map_err(|source| CtlError::File { file: file.display().to_string(), source })
 }
 
 /// Classifies a transport error as an unreachable endpoint or an untrusted certificate.

@@ -21,7 +21,8 @@ pub(super) fn status(client: &Client, out: &mut impl Write) -> Result<(), CtlErr
     writeln!(out, "monitor   mon.{} (rank {rank}), {}, {ready}", status.name, status.state)?;
     writeln!(out, "cluster   {}, {health}", status.fsid)?;
     for (check, summary) in &status.health.checks {
-        writeln!(out, "          {check}: {summary}")?;
+        let muted = if status.health.muted.contains(check) { " (muted)" } else { "" };
+        writeln!(out, "          {check}{muted}: {summary}")?;
     }
     let PaxosLine(paxos) = PaxosLine::from(&status);
     writeln!(out, "paxos     {paxos}")?;

@@ -108,6 +108,7 @@ fn render_conf(cluster: &Cluster) -> String {
          admin socket = {run}/$name.asok\n\
          mon release = {release}\n\
          mon ciphers = {ciphers}\n\
+         ms bind retry count = 1\n\
          mon data avail warn = 5\n\
          mon data avail crit = 1\n",
         fsid = cluster.fsid,
@@ -148,7 +149,10 @@ mod tests {
         options.set_from_ceph_conf(CephConf::read(&cluster.conf()).unwrap().entries(), &cluster.conf());
         let settings = Settings::from_options(&options, true).unwrap();
         assert_eq!(settings.warnings, Vec::<String>::new());
-        assert_eq!(settings.addresses.mon_host.len(), 2);
+        assert_eq!(
+            mon_daemon::config::AddressSettings::read(&settings.options, &|_| Vec::new()).mon_host.len(),
+            2
+        );
         assert_eq!(settings.data, folder.path().join("mon.c"));
         assert_eq!(settings.process.admin_socket, Some(cluster.admin_socket(&cluster.members[2])));
         assert_eq!(settings.http.listen, Some(cluster.members[2].http()));

@@ -8,7 +8,7 @@ use mon_types::id::MapEpoch;
 use mon_types::kv::{KvRead, StoreError, Transaction};
 use mon_types::monmap::MonMap;
 
-use crate::config::Identity;
+use crate::config::{Config, Identity};
 use crate::consensus::members::Members;
 use crate::consensus::sync::{Requester, SyncMarks};
 use crate::consensus::{Consensus, Role};
@@ -69,10 +69,10 @@ pub(super) fn check_release(identity: &Identity, map: &MonMap) -> Result<(), Hal
 }
 
 /// Checks that the presented release would not raise the cluster's release by accident, or by too many releases.
-fn check_release_step(identity: &Identity, follows: bool, map: &MonMap) -> Result<(), Halt> {
-    let (cluster, presented) = (map.min_mon_release, identity.release.number());
+fn check_release_step(identity: &Identity, config: &Config, map: &MonMap) -> Result<(), Halt> {
+    let (cluster, presented) = (map.min_mon_release.max(config.release_floor), identity.release.number());
     let is_known = map.epoch > MapEpoch(0) && cluster.0 > 0;
-    let fits = if follows { cluster == presented } else { cluster.can_upgrade_to(presented) };
+    let fits = if config.follows_release { cluster == presented } else { cluster.can_upgrade_to(presented) };
     if is_known && !fits { Err(Halt::ReleaseMismatch(cluster)) } else { Ok(()) }
 }
 
@@ -149,7 +149,7 @@ impl Consensus {
         map: MonMap,
         from_store: bool,
     ) -> Result<(), Halt> {
-        check_release_step(&self.identity, self.config.follows_release, &map)?;
+        check_release_step(&self.identity, &self.config, &map)?;
         check_release(&self.identity, &map)?;
         check_name(&self.identity, self.joined, &map)?;
         let before = std::mem::replace(&mut self.members, Members::new(map, &self.identity));

@@ -120,6 +120,8 @@ impl Operations {
             checks.0.iter().map(|(code, check)| (code.clone(), check.summary.clone())).collect();
         status.health.severities =
             checks.0.iter().map(|(code, check)| (code.clone(), check.severity.as_str())).collect();
+        let is_muted = |code: &&String| read.maps.health.mutes.0.contains_key(*code);
+        status.health.muted = checks.0.keys().filter(is_muted).cloned().collect();
         status.sessions = self.state.sessions.count() as u64;
         status.sessions_msgr1 = self.state.sessions.count_msgr1() as u64;
         status.disk = self.state.live.health.disk;

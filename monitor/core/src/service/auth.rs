@@ -45,6 +45,7 @@ pub(crate) use self::redact::{redact_keys, restore_keys};
 pub(crate) use self::stored::skip_global_ids;
 
 use self::checks::Findings;
+pub use self::mon_key::stored_mon_key;
 use super::command::Command;
 use super::versions::Versions;
 use super::{Changed, LocalContext, Round, Service, View, monmap};

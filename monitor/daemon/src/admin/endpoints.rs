@@ -1,22 +1,36 @@
 //! The admin socket and the HTTP endpoint.
 
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
-use crate::admin::asok::{self, AdminSocket, AsokError};
-use crate::config::Settings;
+use mon_core::event::LocalCheck;
+use mon_types::health::Severity;
+use tokio::task::JoinHandle;
+
+use crate::admin::asok::{self, AdminSocket};
+use crate::config::{HttpSettings, Settings};
 use crate::http::address_file::AddressFile;
-use crate::http::{self, AppState, HttpConfig, HttpError, Listening, TlsFiles};
-use crate::startup::exit::{Exit, Failed};
+use crate::http::{self, AppState, HttpConfig, Listening, TlsFiles};
+
+/// Interval of the attempts to open the HTTP endpoint. Its files or its address may appear later.
+const HTTP_RETRY: Duration = Duration::from_secs(2);
+const HTTP_CHECK: &str = "MON_HTTP_CLOSED";
 
 /// Both endpoints. Dropping this closes them.
 pub(crate) struct Endpoints {
     _socket: Option<AdminSocket>,
-    http: Option<Listening>,
+    _http: Option<Http>,
+    /// The task that opens the HTTP endpoint later, and then owns it.
+    retry: Option<JoinHandle<()>>,
+}
+
+struct Http {
+    listening: Listening,
     _address_file: Option<AddressFile>,
 }
 
-/// Opens the endpoints that are configured.
-pub(crate) async fn open(settings: &Settings, state: AppState) -> Result<Endpoints, Failed> {
+/// Opens the endpoints that are configured. Only administrators need them, so the monitor runs without one that fails.
+pub(crate) async fn open(settings: &Settings, state: AppState) -> Endpoints {
     let missing = folders(settings).into_iter().find(|folder| !folder.is_dir());
     if let Some(folder) = missing {
         tracing::warn!(
@@ -30,38 +44,67 @@ pub(crate) async fn open(settings: &Settings, state: AppState) -> Result<Endpoin
     if let Some(path) = settings.process.admin_socket.as_ref().filter(in_a_folder) {
         match asok::serve(path, state.core.clone()).await {
             Ok(open) => socket = Some(open),
-            Err(error @ AsokError::InUse(_)) => return Err(Failed::new(Exit::AddressInUse, error)),
-            // ceph-mon also runs without it: only administrators need it, the cluster does not.
-            Err(error @ AsokError::Open { .. }) => tracing::warn!("{error}"),
+            Err(error) => tracing::warn!("{error}"),
         }
     }
-    let (mut listening, mut address_file) = (None, None);
-    if let Some(listen) = settings.http.listen {
-        let tls = settings.http.tls.clone().map(|(certificate, key)| TlsFiles { certificate, key });
-        let config = HttpConfig {
-            listen,
-            tls,
-            token_file: settings.http.token_file.clone(),
-            read_token_file: settings.http.read_token_file.clone(),
-            connections_max: settings.http.connections_max,
-            timeout: settings.http.timeout,
+    let address_file = settings.http.address_file.as_ref().filter(in_a_folder).cloned();
+    let http = HttpSettings { address_file, ..settings.http.clone() };
+    match open_http(&http, &state).await {
+        Ok(open) => Endpoints { _socket: socket, _http: open, retry: None },
+        Err(why) => Endpoints {
+            _socket: socket,
+            _http: None,
+            retry: Some(tokio::spawn(retry_http(http, state, why))),
+        },
+    }
+}
+
+async fn open_http(settings: &HttpSettings, state: &AppState) -> Result<Option<Http>, String> {
+    if let Some(bad) = &settings.invalid {
+        return Err(format!("{bad}; correct it and restart the monitor"));
+    }
+    let Some(listen) = settings.listen else { return Ok(None) };
+    let config = HttpConfig {
+        listen,
+        tls: settings.tls.clone().map(|(certificate, key)| TlsFiles { certificate, key }),
+        token_file: settings.token_file.clone(),
+        read_token_file: settings.read_token_file.clone(),
+        connections_max: settings.connections_max,
+        timeout: settings.timeout,
+    };
+    let listening = http::serve(&config, state.clone()).await.map_err(|error| error.to_string())?;
+    tracing::info!(address = %listening.address, "serving http");
+    let address_file = settings.address_file.as_ref().and_then(|path| {
+        // The file only helps to find the endpoint, which works without it.
+        let warn = |error: &std::io::Error| {
+            tracing::warn!(
+                "cannot write {}: {error}; `mon status` etc. need --url. Make the directory writable, or set \
+                 mon_http_address_file",
+                path.display()
+            );
         };
-        let open = http::serve(&config, state).await.map_err(http_failure)?;
-        tracing::info!(address = %open.address, "serving http");
-        if let Some(path) = settings.http.address_file.as_ref().filter(in_a_folder) {
-            match AddressFile::write(path, open.address, config.tls.is_some()) {
-                Ok(written) => address_file = Some(written),
-                // The file only helps to find the endpoint, which works without it.
-                Err(error) => tracing::warn!(
-                    "cannot write {}: {error}; `mon status` etc. need --url. Make the directory writable, or set \
-                     mon_http_address_file",
-                    path.display()
-                ),
-            }
+        AddressFile::write(path, listening.address, config.tls.is_some()).inspect_err(warn).ok()
+    });
+    Ok(Some(Http { listening, _address_file: address_file }))
+}
+
+/// Keeps a health check raised until the HTTP endpoint opens.
+async fn retry_http(settings: HttpSettings, state: AppState, why: String) {
+    let (mut opened, mut reported) = (Err(why), String::new());
+    while let Err(why) = opened {
+        if why != reported {
+            tracing::error!("the http endpoint stays closed: {why}");
+            let summary = "mon%plurals% %names% cannot open the HTTP endpoint";
+            let check = LocalCheck { severity: Severity::Warning, summary, detail: why.clone() };
+            state.core.set_local_check(HTTP_CHECK, Some(check));
+            reported = why;
         }
-        listening = Some(open);
+        tokio::time::sleep(HTTP_RETRY).await;
+        opened = open_http(&settings, &state).await;
     }
-    Ok(Endpoints { _socket: socket, http: listening, _address_file: address_file })
+    state.core.set_local_check(HTTP_CHECK, None);
+    std::future::pending::<()>().await;
+    drop(opened);
 }
 
 /// Returns the directories of the admin socket and the address file, which are usually the same.
@@ -81,16 +124,12 @@ fn folder_of(path: &Path) -> Option<&Path> {
 
 impl Drop for Endpoints {
     fn drop(&mut self) {
-        if let Some(http) = &self.http {
-            http.stop();
-        }
+        self.retry.iter().for_each(JoinHandle::abort);
     }
 }
 
-fn http_failure(error: HttpError) -> Failed {
-    let exit = match &error {
-        HttpError::Bind { source, .. } => Exit::of_bind(source),
-        HttpError::Unprotected(_) | HttpError::Tls { .. } | HttpError::Token { .. } => Exit::Configuration,
-    };
-    Failed::new(exit, error)
+impl Drop for Http {
+    fn drop(&mut self) {
+        self.listening.stop();
+    }
 }

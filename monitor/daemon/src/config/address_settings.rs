@@ -2,14 +2,15 @@
 
 use std::net::SocketAddr;
 
-use mon_options::{InvalidOption, Options, opt};
+use mon_options::{InvalidOption, Options, hosts, opt};
 use mon_types::addr::{AddrVec, EntityAddr};
 
-use crate::config::address::{BadAddress, parse_addrs, parse_list};
+use crate::config::address::{BadAddress, Resolver};
 use crate::config::network::{Network, parse_networks};
 use crate::config::parse::split_list;
 
-/// The configured addresses, and the networks and interfaces to choose an address from.
+/// The configured addresses, and the networks and interfaces to choose an address from. A monitor that is in the
+/// monmap needs none of them, so an invalid value is an error only where it is used.
 #[derive(Debug, Clone, Default)]
 pub struct AddressSettings {
     /// This monitor's addresses, if configured. For a member, the monmap takes precedence.
@@ -26,62 +27,89 @@ pub struct AddressSettings {
     pub mon_host: Vec<AddrVec>,
     /// Monitors by name, from the `[mon.NAME]` sections of ceph.conf. Only used if `mon_host` is unset.
     pub named: Vec<(String, AddrVec)>,
+    /// The invalid values among this monitor's own options.
+    pub invalid_own: Vec<InvalidOption>,
+    /// The entries that are left out of `mon_host` and `named`, because they are invalid or do not resolve.
+    pub invalid_peers: Vec<InvalidOption>,
+    /// The monitors that are left out because they have no msgr2 address.
+    pub msgr1_only: Vec<AddrVec>,
 }
 
 impl AddressSettings {
-    /// Parses the options, and adds a warning for each questionable setting.
-    pub(super) fn from_options(options: &Options, warnings: &mut Vec<String>) -> Result<Self, InvalidOption> {
+    /// Parses the options, and resolves host names.
+    pub fn read(options: &Options, resolve: Resolver<'_>) -> Self {
         let bind_msgr1 = options.get(opt::MS_BIND_MSGR1);
-        let own_addrs = |text: &str| parse_own_addrs(text, bind_msgr1);
-        let public_addrs = match options.parse_optional(opt::PUBLIC_ADDRV, own_addrs)? {
-            Some(addrs) => Some(addrs),
-            None => options.parse_optional(opt::PUBLIC_ADDR, own_addrs)?,
+        let mut this = Self { bind_msgr1, ..Self::default() };
+        let mut own = |key, with_msgr1| {
+            let parsed = options.parse_optional(key, |text| parse_own_addrs(text, with_msgr1, resolve));
+            parsed.map_err(|bad| this.invalid_own.push(bad)).ok().flatten()
         };
-        let mut mon_host =
-            options.parse_optional(opt::MON_HOST, |text| parse_list(text, bind_msgr1))?.unwrap_or_default();
-        let mut named = Vec::new();
-        if mon_host.is_empty() {
-            for (name, addr) in options.mon_addrs() {
-                let addrs = parse_addrs(addr, bind_msgr1).map_err(|error| InvalidOption {
+        // As in Ceph, a blank IP means that the option is not set.
+        let is_blank = |addr: &EntityAddr| addr.socket.is_none_or(|socket| socket.ip().is_unspecified());
+        let public = [opt::PUBLIC_ADDRV, opt::PUBLIC_ADDR].map(|key| own(key, bind_msgr1));
+        this.bind_addr = own(opt::PUBLIC_BIND_ADDR, false).and_then(|addrs| addrs.0.first()?.socket);
+        this.public_addrs = public.into_iter().flatten().find(|addrs| !addrs.0.iter().all(is_blank));
+        match options.parse_optional(opt::PUBLIC_NETWORK, parse_networks) {
+            Ok(networks) => this.public_networks = networks.unwrap_or_default(),
+            Err(bad) => this.invalid_own.push(bad),
+        }
+        this.public_interfaces = split_list(options.text(opt::PUBLIC_NETWORK_INTERFACE));
+
+        let key = if options.text(opt::MON_HOST_OVERRIDE).is_some() {
+            opt::MON_HOST_OVERRIDE
+        } else {
+            opt::MON_HOST
+        };
+        let listed = options.get(key);
+        for bad in this.add_hosts(&listed, resolve) {
+            this.invalid_peers.push(options.invalid(key, bad));
+        }
+        for (name, addr) in options.mon_addrs().filter(|_| listed.is_empty()) {
+            match hosts::parse_addrs(addr, bind_msgr1, resolve) {
+                Ok(addrs) => {
+                    let reached = this.with_msgr2_or_noted(addrs);
+                    this.named.extend(reached.map(|addrs| (name.to_owned(), addrs)));
+                }
+                Err(error) => this.invalid_peers.push(InvalidOption {
                     option: "mon_addr".into(),
                     value: addr.into(),
                     origin: format!("section mon.{name}"),
                     why: error.to_string(),
-                })?;
-                named.push((name.to_owned(), addrs));
+                }),
             }
         }
-        let mut speaks_msgr2 = |addrs: &mut AddrVec| match with_msgr2_addr(addrs) {
-            Some(reached) => {
-                *addrs = reached;
-                true
+        this
+    }
+
+    /// Adds a list of monitors to `mon_host`. Returns the entries that are left out.
+    pub(crate) fn add_hosts(&mut self, list: &str, resolve: Resolver<'_>) -> Vec<BadAddress> {
+        let mut invalid = Vec::new();
+        for entry in hosts::entries(list) {
+            let parsed = hosts::parse_list(entry, self.bind_msgr1, resolve).map_err(|bad| invalid.push(bad));
+            for addrs in parsed.unwrap_or_default() {
+                let reached = self.with_msgr2_or_noted(addrs);
+                self.mon_host.extend(reached);
             }
-            None => {
-                warnings.push(format!(
-                    "mon_host: {addrs} is msgr1-only and is ignored; specify its msgr2 address (port 3300)"
-                ));
-                false
-            }
-        };
-        mon_host.retain_mut(&mut speaks_msgr2);
-        let mon_host = merge_duplicates(mon_host);
-        named.retain_mut(|(_, addrs)| speaks_msgr2(addrs));
-        if mon_host.is_empty() && named.is_empty() && options.is_set(opt::MON_INITIAL_MEMBERS) {
-            warnings.push(
-                "mon_initial_members without mon_host: the other monitors' addresses are unknown".into(),
-            );
         }
-        Ok(Self {
-            public_addrs,
-            bind_addr: options
-                .parse_optional(opt::PUBLIC_BIND_ADDR, |text| parse_addrs(text, false))?
-                .and_then(|addrs| addrs.0.first().and_then(|addr| addr.socket)),
-            bind_msgr1,
-            public_networks: options.parse_optional(opt::PUBLIC_NETWORK, parse_networks)?.unwrap_or_default(),
-            public_interfaces: split_list(options.text(opt::PUBLIC_NETWORK_INTERFACE)),
-            mon_host,
-            named,
-        })
+        self.mon_host = merge_duplicates(std::mem::take(&mut self.mon_host));
+        invalid
+    }
+
+    /// Returns a line for each value that is not used.
+    pub(crate) fn warnings(&self) -> impl Iterator<Item = String> {
+        let invalid =
+            self.invalid_own.iter().chain(&self.invalid_peers).map(|bad| format!("{bad}; it is ignored"));
+        invalid.chain(self.msgr1_only.iter().map(|addrs| {
+            format!("mon_host: {addrs} is msgr1-only and is ignored; specify its msgr2 address (port 3300)")
+        }))
+    }
+
+    fn with_msgr2_or_noted(&mut self, addrs: AddrVec) -> Option<AddrVec> {
+        let reached = with_msgr2_addr(&addrs);
+        if reached.is_none() {
+            self.msgr1_only.push(addrs);
+        }
+        reached
     }
 }
 
@@ -105,8 +133,8 @@ fn with_msgr2_addr(addrs: &AddrVec) -> Option<AddrVec> {
 
 /// Parses this monitor's addresses. Monitors have no nonces, and one that is given its msgr1 port listens on the
 /// msgr2 port.
-fn parse_own_addrs(text: &str, with_msgr1: bool) -> Result<AddrVec, BadAddress> {
-    let addrs = parse_addrs(text, with_msgr1)?;
+fn parse_own_addrs(text: &str, with_msgr1: bool, resolve: Resolver<'_>) -> Result<AddrVec, BadAddress> {
+    let addrs = hosts::parse_addrs(text, with_msgr1, resolve)?;
     let addrs = AddrVec(addrs.0.iter().map(|addr| EntityAddr { nonce: 0, ..*addr }).collect());
     Ok(with_msgr2_addr(&addrs).unwrap_or(addrs))
 }

@@ -8,12 +8,19 @@ use crate::config::parse::{parse_auth_method, parse_ciphers};
 /// The methods and keys that a monitor accepts.
 #[derive(Debug, Clone)]
 pub struct AuthSettings {
-    /// Whether monitors authenticate each other with cephx. Otherwise any peer can pose as a monitor.
-    pub cluster_cephx: bool,
-    /// Whether clients must use cephx. Otherwise they are not authenticated.
-    pub service_cephx: bool,
+    /// The methods for monitors and other daemons. With `none`, any peer can pose as a monitor.
+    pub cluster: AuthMethods,
+    /// The methods for clients.
+    pub service: AuthMethods,
     /// Key types that may log in regardless of the monmap's policy.
     pub emergency_allowed_ciphers: Vec<CryptoKind>,
+}
+
+/// The methods that an option lists; at least one.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct AuthMethods {
+    pub cephx: bool,
+    pub none: bool,
 }
 
 impl AuthSettings {
@@ -21,26 +28,24 @@ impl AuthSettings {
     pub(super) fn from_options(options: &Options, warnings: &mut Vec<String>) -> Result<Self, InvalidOption> {
         // As in Ceph, the old option overrides its successors.
         let old = options.parse_optional(opt::AUTH_SUPPORTED, parse_auth_method)?;
-        let mut cephx = |key: Key<String>, danger: &str| {
-            let cephx = match old {
-                Some(cephx) => cephx,
+        let mut methods = |key: Key<String>, danger: &str| {
+            let methods = match old {
+                Some(methods) => methods,
                 None => options.parse(key, parse_auth_method)?,
             };
-            if !cephx {
+            if methods.none {
                 let name = if old.is_some() { "auth_supported" } else { key.name() };
-                warnings.push(format!("{name} is none: {danger}"));
+                warnings
+                    .push(format!("{name} {} none: {danger}", if methods.cephx { "lists" } else { "is" }));
             }
-            Ok(cephx)
+            Ok(methods)
         };
         Ok(Self {
-            cluster_cephx: cephx(
+            cluster: methods(
                 opt::AUTH_CLUSTER_REQUIRED,
                 "any host that reaches the port can pose as a monitor and change everything",
             )?,
-            service_cephx: cephx(
-                opt::AUTH_SERVICE_REQUIRED,
-                "any client that reaches the port has full access",
-            )?,
+            service: methods(opt::AUTH_SERVICE_REQUIRED, "any client that reaches the port has full access")?,
             emergency_allowed_ciphers: options
                 .parse_optional(opt::MON_AUTH_EMERGENCY_ALLOWED_CIPHERS, parse_ciphers)?
                 .unwrap_or_default(),
@@ -49,6 +54,6 @@ impl AuthSettings {
 
     /// Returns whether cephx is used at all, which requires the key of `mon.`.
     pub fn needs_keyring(&self) -> bool {
-        self.cluster_cephx || self.service_cephx
+        self.cluster.cephx || self.service.cephx
     }
 }

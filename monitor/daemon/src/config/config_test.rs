@@ -12,6 +12,10 @@ fn settings(given: &[(&str, &str)]) -> Result<Settings, InvalidOption> {
     Settings::from_options(&options, true)
 }
 
+fn addresses(given: &[(&str, &str)]) -> AddressSettings {
+    AddressSettings::read(&settings(given).unwrap().options, &|_| Vec::new())
+}
+
 #[test]
 fn option_defaults_match_component_defaults() {
     let settings = settings(&[]).unwrap();
@@ -26,7 +30,7 @@ fn option_defaults_match_component_defaults() {
 #[test]
 fn mon_host_duplicates_are_merged() {
     let hosts = |text: &str| -> Vec<String> {
-        settings(&[("mon_host", text)]).unwrap().addresses.mon_host.iter().map(ToString::to_string).collect()
+        addresses(&[("mon_host", text)]).mon_host.iter().map(ToString::to_string).collect()
     };
     let both = "[v2:10.0.0.1:3300/0,v1:10.0.0.1:6789/0]";
     for text in [
@@ -42,10 +46,10 @@ fn mon_host_duplicates_are_merged() {
 
 #[test]
 fn msgr1_only_monitor_causes_a_warning() {
-    let settings = settings(&[("mon_host", "10.0.0.1,10.0.0.2:6789,v1:10.0.0.3:6790")]).unwrap();
-    let hosts: Vec<_> = settings.addresses.mon_host.iter().map(ToString::to_string).collect();
+    let addresses = addresses(&[("mon_host", "10.0.0.1,10.0.0.2:6789,v1:10.0.0.3:6790")]);
+    let hosts: Vec<_> = addresses.mon_host.iter().map(ToString::to_string).collect();
     assert_eq!(hosts, ["[v2:10.0.0.1:3300/0,v1:10.0.0.1:6789/0]", "[v2:10.0.0.2:3300/0,v1:10.0.0.2:6789/0]"]);
-    let warnings = settings.warnings;
+    let warnings: Vec<_> = addresses.warnings().collect();
     assert_eq!(warnings.len(), 1);
     assert!(warnings[0].contains("v1:10.0.0.3:6790"), "{warnings:?}");
 }
@@ -55,23 +59,42 @@ fn values_are_checked() {
     let error = |given: &[(&str, &str)]| settings(given).unwrap_err().option;
     assert_eq!(error(&[("fsid", "x")]), "fsid");
     assert_eq!(error(&[("mon_release", "octopus")]), "mon_release");
-    assert_eq!(error(&[("mon_host", "1.2.3.4:x")]), "mon_host");
     assert_eq!(error(&[("ms_mon_service_mode", "clear")]), "ms_mon_service_mode");
     assert_eq!(error(&[("mon_data_avail_crit", "101")]), "mon_data_avail_crit");
-    assert_eq!(error(&[("mon_http_listen", "0.0.0.0:80")]), "mon_http_listen");
-    let half = [("mon_http_listen", "0.0.0.0:80"), ("mon_http_token_file", "t")];
-    assert_eq!(error(&half), "mon_http_listen");
-    let other_half = [half[0], ("mon_http_tls_cert", "c"), ("mon_http_tls_key", "k")];
-    assert_eq!(error(&other_half), "mon_http_listen");
-    assert!(settings(&[half[0], half[1], other_half[1], other_half[2]]).is_ok());
-    assert_eq!(error(&[("mon_http_tls_cert", "c")]), "mon_http_tls_key");
-    assert_eq!(error(&[("mon_http_connections_max", "3")]), "mon_http_connections_max");
     for (name, zero) in [("mon_lease", "0"), ("paxos_min", "0"), ("mon_message_bytes_max", "0K")] {
         assert_eq!(error(&[(name, zero)]), name);
     }
     assert_eq!(error(&[("auth_service_required", "kerberos")]), "auth_service_required");
     assert_eq!(error(&[("key", "AQhush")]), "key");
+    assert_eq!(settings(&[("keyring", "")]).unwrap().keyring, settings(&[]).unwrap().keyring);
     assert!(!settings(&[("key", "AQhush")]).unwrap_err().to_string().contains("AQhush"));
+}
+
+#[test]
+fn invalid_http_values_only_close_the_endpoint() {
+    let error = |given: &[(&str, &str)]| {
+        let settings = settings(given).unwrap();
+        settings.reload(&settings.options).unwrap().http.invalid.unwrap().option
+    };
+    assert_eq!(error(&[("mon_http_listen", "localhost")]), "mon_http_listen");
+    assert_eq!(error(&[("mon_http_listen", "0.0.0.0:80")]), "mon_http_listen");
+    let half = [("mon_http_listen", "0.0.0.0:80"), ("mon_http_token_file", "t")];
+    assert_eq!(error(&half), "mon_http_listen");
+    let other_half = [half[0], ("mon_http_tls_cert", "c"), ("mon_http_tls_key", "k")];
+    assert_eq!(error(&other_half), "mon_http_listen");
+    assert!(settings(&[half[0], half[1], other_half[1], other_half[2]]).unwrap().http.invalid.is_none());
+    assert_eq!(error(&[("mon_http_tls_cert", "c")]), "mon_http_tls_key");
+    assert_eq!(error(&[("mon_http_connections_max", "3")]), "mon_http_connections_max");
+}
+
+#[test]
+fn invalid_addresses_are_kept_apart_from_the_valid_ones() {
+    let given = [("mon_host", "retired.test,10.0.0.1,1.2.3.4:x"), ("public_addr", "1.2.3.4:port")];
+    let read = addresses(&given);
+    assert_eq!((read.mon_host.len(), read.invalid_peers.len(), read.invalid_own.len()), (1, 2, 1));
+    assert_eq!(read.warnings().count(), 3);
+    assert_eq!(addresses(&[given[0], ("mon_host_override", "10.0.0.7,10.0.0.8")]).mon_host.len(), 2);
+    assert_eq!(addresses(&[("public_addr", "0.0.0.0")]).public_addrs, None);
 }
 
 /// ceph-mon 16, 18 and 20 start with every one of these files.
@@ -93,13 +116,11 @@ fn invalid_values_that_ceph_ignores_are_not_fatal() {
         (settings.core.lease, settings.options.get(opt::MON_DATA_AVAIL_WARN)),
         (Duration::from_secs(5), 15)
     );
-    assert_eq!((settings.core.paxos_min, settings.auth.service_cephx), (1000, true));
+    assert_eq!((settings.core.paxos_min, settings.auth.service.none), (1000, false));
     assert_eq!(settings.warnings.len(), 5, "{:?}", settings.warnings);
     assert!(settings.warnings[0].contains("line "), "{:?}", settings.warnings);
     // Values without a usable default are still fatal, and moncluster's own options are strict.
-    for wanted in
-        ["fsid = x", "mon host = 1.2.3.4:x", "public addr = 1.2.3.4:port", "mon heartbeat interval = x"]
-    {
+    for wanted in ["fsid = x", "mon heartbeat interval = x"] {
         assert!(read(&format!("[global]\n{wanted}\n")).is_err(), "{wanted}");
     }
 }
@@ -118,8 +139,7 @@ fn monitors_are_found_in_their_sections_too() {
         }
         let settings = Settings::from_options(&options, true).unwrap();
         assert_eq!(settings.warnings, Vec::<String>::new());
-        settings
-            .addresses
+        AddressSettings::read(&settings.options, &|_| Vec::new())
             .named
             .into_iter()
             .map(|(name, addrs)| format!("{name} {addrs}"))
@@ -136,12 +156,13 @@ fn monitors_are_found_in_their_sections_too() {
 fn auth_supported_overrides_the_newer_options() {
     let cephx = |given: &[(&str, &str)]| {
         let auth = settings(given).unwrap().auth;
-        (auth.cluster_cephx, auth.service_cephx)
+        (!auth.cluster.none, !auth.service.none)
     };
     assert_eq!(cephx(&[]), (true, true));
     assert_eq!(cephx(&[("auth_supported", "none")]), (false, false));
     assert_eq!(cephx(&[("auth_supported", "cephx"), ("auth_cluster_required", "none")]), (true, true));
     assert_eq!(cephx(&[("auth_cluster_required", "none")]), (false, true));
+    assert_eq!(cephx(&[("auth_service_required", "cephx, none")]), (true, false));
 }
 
 /// The name is used in paths.
@@ -163,7 +184,7 @@ fn name_must_not_escape_its_directory() {
 fn disabling_cephx_causes_a_warning() {
     let settings = settings(&[("auth_service_required", "none")]).unwrap();
     assert!(settings.warnings[0].contains("auth_service_required"), "{:?}", settings.warnings);
-    assert!(!settings.auth.service_cephx);
+    assert!(settings.auth.service.none);
 }
 
 #[test]

@@ -4,6 +4,8 @@ use mon_types::crypto_key::CryptoKind;
 use mon_types::monmap::CipherPolicy;
 use mon_wire::auth::Mode;
 
+use crate::config::auth::AuthMethods;
+
 pub(super) fn split_list(text: Option<String>) -> Vec<String> {
     let text = text.unwrap_or_default();
     text.split([',', ';', ' ', '\t']).filter(|part| !part.is_empty()).map(str::to_owned).collect()
@@ -17,15 +19,13 @@ pub(super) fn parse_pairs(text: &str) -> Result<Vec<(String, String)>, &'static 
     split_list(Some(text.into())).into_iter().map(pair).collect()
 }
 
-/// Returns whether cephx is required. A list of methods that includes cephx means cephx, because moncluster's
-/// clients always have it.
-pub(super) fn parse_auth_method(text: &str) -> Result<bool, &'static str> {
-    let methods = split_list(Some(text.into()));
-    match methods.iter().find(|method| !matches!(method.as_str(), "cephx" | "none")) {
-        Some(_) => Err("use cephx or none"),
-        None if methods.is_empty() => Err("use cephx or none"),
-        None => Ok(methods.iter().any(|method| method == "cephx")),
+pub(super) fn parse_auth_method(text: &str) -> Result<AuthMethods, &'static str> {
+    let listed = split_list(Some(text.into()));
+    if listed.is_empty() || listed.iter().any(|method| !matches!(method.as_str(), "cephx" | "none")) {
+        return Err("use cephx, none or both");
     }
+    let has = |method: &str| listed.iter().any(|listed| listed == method);
+    Ok(AuthMethods { cephx: has("cephx"), none: has("none") })
 }
 
 pub(super) fn parse_modes(text: &str) -> Result<Vec<Mode>, &'static str> {

@@ -1,8 +1,8 @@
 //! Buffering of cluster log entries for their outputs. Entries of many commits are batched into one write, and no
 //! reply waits for it.
 
-mod datagrams;
-mod format;
+pub(crate) mod datagrams;
+pub(crate) mod format;
 mod outputs;
 
 use std::time::Duration;

@@ -117,6 +117,7 @@ async fn metrics_include_moncluster_and_ceph_mixin_names() {
         status: "HEALTH_WARN".into(),
         checks: [("MON_DOWN".into(), "1/3 mons down, quorum a,b".into())].into(),
         severities: [("MON_DOWN".into(), "HEALTH_WARN")].into(),
+        muted: Vec::new(),
     };
     let core = ScriptedCore::new().with_status(Status { health, ..leader() }).handle();
     let metrics = Metrics::default();

@@ -105,6 +105,9 @@ pub struct HealthView {
     pub status: String,
     /// Summary of each failing health check, by check name.
     pub checks: std::collections::BTreeMap<String, String>,
+    /// Names of the checks that are muted, and do not count for the status.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub muted: Vec<String>,
 }
 
 /// Disk usage of the store, in bytes.
@@ -148,7 +151,11 @@ impl From<&Status> for StatusView {
                 bytes: sync.bytes,
                 provider: sync.provider.clone(),
             }),
-            health: HealthView { status: health.status.clone(), checks: health.checks.clone() },
+            health: HealthView {
+                status: health.status.clone(),
+                checks: health.checks.clone(),
+                muted: health.muted.clone(),
+            },
             sessions: *sessions,
             disk: DiskView {
                 bytes_total: disk.bytes_total,

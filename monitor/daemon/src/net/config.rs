@@ -2,6 +2,7 @@
 
 use std::net::SocketAddr;
 use std::sync::Arc;
+use std::time::Duration;
 
 use mon_types::addr::AddrVec;
 use mon_types::entity::EntityName;
@@ -15,10 +16,16 @@ use mon_wire::auth::Mode;
 pub(crate) struct NetConfig {
     /// This monitor's addresses, as in the monmap.
     pub addrs: AddrVec,
-    /// Bind addresses; usually the msgr2 address in `addrs`.
+    /// Bind addresses for msgr2, usually those in `addrs`. Other monitors connect to the first.
     pub bind: Vec<SocketAddr>,
-    /// Bind address for msgr1, if enabled.
-    pub legacy: Option<SocketAddr>,
+    /// Bind addresses for msgr1.
+    pub legacy: Vec<SocketAddr>,
+    /// How long to retry the first bind address.
+    pub bind_timeout: Duration,
+    /// Whether monitors and other daemons may log in without a key although `auth_none_name` is not set.
+    pub allow_keyless_daemons: bool,
+    /// Whether a msgr1 client that offers both methods must use cephx, where `none` is allowed too.
+    pub prefers_cephx: bool,
     /// The name sent to other monitors if monitors do not authenticate each other. `None` if they use cephx.
     pub auth_none_name: Option<EntityName>,
     /// The advertised wire features.
@@ -43,7 +50,10 @@ impl NetConfig {
         Self {
             addrs,
             bind,
-            legacy: None,
+            legacy: Vec::new(),
+            bind_timeout: Duration::ZERO,
+            allow_keyless_daemons: false,
+            prefers_cephx: false,
             auth_none_name: None,
             features,
             release: Release::Tentacle,

@@ -234,7 +234,8 @@ impl Authenticator<'_> {
             view: &view,
             wall: self.shared.clock.now().wall,
             secure: mode == Mode::Secure,
-            allow_keyless_daemons: self.shared.config.auth_none_name.is_some(),
+            allow_keyless_daemons: self.shared.config.allow_keyless_daemons
+                || self.shared.config.auth_none_name.is_some(),
             rng: &mut rand::rng(),
         };
         step(self.server, &mut context)

@@ -16,7 +16,7 @@ use mon_types::entity::EntityType;
 use mon_types::features::Features;
 use mon_types::id::GlobalId;
 use mon_types::message::{Envelope, MAuth, MAuthReply, Message, Payload};
-use mon_wire::auth::Mode;
+use mon_wire::auth::{AuthMethod, Mode};
 use mon_wire::msgr1::{Msgr1Error, Session};
 use mon_wire::{ConnectionError, SessionEvent};
 use tokio::net::TcpStream;
@@ -101,6 +101,13 @@ fn why_not_served(config: &NetConfig) -> Option<&'static str> {
 /// Returns the address that clients connect to. Behind a Service it differs from the socket's.
 fn public_address(addrs: &AddrVec, local: SocketAddr) -> SocketAddr {
     let beside_msgr2 = || addrs.msgr2_socket().map(|msgr2| (msgr2.ip(), local.port()).into());
+    if addrs
+        .0
+        .iter()
+        .any(|addr| addr.socket.is_some_and(|it| (it.ip(), it.port()) == (local.ip(), local.port())))
+    {
+        return local;
+    }
     addrs.legacy().and_then(|addr| addr.socket).or_else(beside_msgr2).unwrap_or(local)
 }
 
@@ -114,7 +121,11 @@ impl<'a> Login<'a> {
     }
 
     async fn run(&mut self) -> Result<Box<Authenticated>, LoginError> {
-        let hello = Hello::decode(&mut Reader::new(&self.next_auth().await?.auth_payload))?;
+        let mut hello = Hello::decode(&mut Reader::new(&self.next_auth().await?.auth_payload))?;
+        // As ceph-mon does (`AuthMethodList::pick`). The client uses the chosen method with the OSDs too.
+        if self.shared.config.prefers_cephx && hello.methods.contains(&AuthMethod::CEPHX.0) {
+            hello.methods.retain(|method| *method == AuthMethod::CEPHX.0);
+        }
         self.shared.admit_client()?;
         let (entity, remote) = (&hello.entity, self.remote);
         let not_served = why_not_served(&self.shared.config);

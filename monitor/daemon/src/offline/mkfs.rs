@@ -4,11 +4,13 @@
 
 use std::fs::DirBuilder;
 use std::io::ErrorKind;
+use std::net::IpAddr;
 use std::os::unix::fs::DirBuilderExt;
 use std::path::Path;
 use std::time::SystemTime;
 
-use mon_options::opt;
+use mon_client::dns;
+use mon_options::{Source, opt};
 use mon_store::KvStore;
 use mon_types::addr::{AddrType, AddrVec, EntityAddr};
 use mon_types::encode::Decode;
@@ -20,7 +22,7 @@ use mon_types::monmap::{ElectionStrategy, MonInfo, MonMap};
 use mon_types::release::Release;
 use mon_types::time::UTime;
 
-use crate::config::{AddressSettings, Settings};
+use crate::config::{AddressSettings, Settings, address};
 use crate::offline::monmap_store;
 use crate::startup::check;
 use crate::startup::exit::{Exit, Failed};
@@ -72,7 +74,7 @@ pub fn mkfs(settings: &Settings, monmap: Option<&Path>) -> Result<MkfsOutcome, F
         keyring_file::write(&data.join("keyring"), &own).map_err(io)?;
     }
     host::write_creation_info(data, settings.release).map_err(io)?;
-    let store = mon_rocksdb::create(data, release::table_format(settings, &monmap))?;
+    let store = mon_rocksdb::create(data, release::table_format(settings, release::of_monmap(&monmap)))?;
     store.apply(&[mon_core::mkfs::mkfs(&monmap, &keyring)], true)?;
     Ok(MkfsOutcome::Created(monmap.fsid))
 }
@@ -98,7 +100,9 @@ fn existing_fsid(settings: &Settings) -> Result<Option<Fsid>, Failed> {
 
 fn read_monmap(path: &Path) -> Result<MonMap, Failed> {
     let failed = |why: String| Failed::new(Exit::Configuration, format!("monmap {}: {why}", path.display()));
-    let bytes = std::fs::read(path).map_err(|error| failed(error.to_string()))?;
+    let bytes = std::fs::File::open(path)
+        .and_then(mon_types::input::read)
+        .map_err(|error| failed(error.to_string()))?;
     let mut monmap =
         MonMap::from_bytes(&bytes).map_err(|error| failed(format!("{error}; is the file truncated?")))?;
     monmap.enable_msgr2();
@@ -155,7 +159,8 @@ fn initial_monmap(settings: &Settings) -> Result<MonMap, Failed> {
         ciphers: shows_ciphers.then(|| settings.ciphers.clone()),
         ..MonMap::default()
     };
-    for (name, addrs) in initial_members(settings) {
+    let addresses = find_monitors(settings, dns::srv_monitors, dns::resolve)?;
+    for (name, addrs) in initial_members(settings, &addresses) {
         let mut info = MonInfo::new(name, addrs);
         info.time_added = shows_ciphers.then_some(now);
         monmap.add(info).map_err(|error| Failed::new(Exit::Configuration, format!("mon_host: {error}")))?;
@@ -169,11 +174,62 @@ fn initial_monmap(settings: &Settings) -> Result<MonMap, Failed> {
     Ok(monmap)
 }
 
-fn initial_members(settings: &Settings) -> Vec<(String, AddrVec)> {
+/// Returns the configured addresses, with the monitors of DNS SRV if there are no others. It fails rather than miss a
+/// monitor, because this one would then form a second cluster with the same fsid.
+fn find_monitors(
+    settings: &Settings,
+    srv_monitors: impl Fn(&str) -> Result<Vec<String>, String>,
+    resolve_all: impl Fn(&str) -> Vec<IpAddr>,
+) -> Result<AddressSettings, Failed> {
+    let mut found = AddressSettings::read(&settings.options, &|host| address::distinct(resolve_all(host)));
+    if let Some(bad) = found.invalid_own.iter().chain(&found.invalid_peers).next() {
+        return Err(bad.clone().into());
+    }
+    // The operator creates a cluster with an empty list in YAML.
+    let is_listed = matches!(settings.options.source(opt::MON_HOST), Some(Source::Yaml(_)));
+    if !is_listed && found.mon_host.is_empty() && found.named.is_empty() && found.msgr1_only.is_empty() {
+        let own = own_address::configured(&settings.name, &found).unwrap_or_default();
+        let own = own.and_then(|addrs| addrs.msgr2_socket()).map(|socket| socket.ip());
+        let resolve = |host: &str| {
+            let mut ips = resolve_all(host);
+            ips.sort_by_key(|ip| ip.is_ipv6() != own.is_some_and(|own| own.is_ipv6()));
+            address::distinct(ips)
+        };
+        let failure = match srv_monitors(&settings.options.get(opt::MON_DNS_SRV_NAME)) {
+            Ok(listed) => {
+                found.add_hosts(&listed.join(","), &resolve).first().map(|bad| format!("DNS SRV: {bad}"))
+            }
+            // No monitor of another host could reach this one.
+            Err(_) if own.is_some_and(|ip| ip.is_loopback()) => None,
+            Err(why) => Some(why),
+        };
+        if let Some(why) = failure {
+            let remedy = "give mon_host or a monmap; for the first monitor of a new cluster, mon_host is its own address";
+            return Err(Failed::new(Exit::Address, format!("{why}; {remedy}")));
+        }
+    }
+    // A v1 address may belong to a monitor whose v2 address is listed too.
+    let is_listed = |v1: &AddrVec| {
+        found.mon_host.iter().chain(found.named.iter().map(|(_, addrs)| addrs)).any(|v2| has_same_ip(v1, v2))
+    };
+    if let Some(addrs) = found.msgr1_only.iter().find(|addrs| !is_listed(addrs)) {
+        let message =
+            format!("the monitor at {addrs} has no msgr2 address: give that in mon_host, or pass a monmap");
+        return Err(Failed::new(Exit::Configuration, message));
+    }
+    Ok(found)
+}
+
+fn has_same_ip(left: &AddrVec, right: &AddrVec) -> bool {
+    let ip = |addrs: &AddrVec| Some(addrs.0.first()?.socket?.ip());
+    ip(left) == ip(right)
+}
+
+fn initial_members(settings: &Settings, addresses: &AddressSettings) -> Vec<(String, AddrVec)> {
     let Settings { name: own_name, mon_initial_members: names, .. } = settings;
-    let AddressSettings { mon_host, named, .. } = &settings.addresses;
+    let AddressSettings { mon_host, named, .. } = addresses;
     // If the own address cannot be determined, startup reports it. The other members may still be known.
-    let own = own_address::configured(settings).unwrap_or_default();
+    let own = own_address::configured(own_name, addresses).unwrap_or_default();
     let own = own.as_ref();
     let is_own = |addrs: &AddrVec| own.is_some_and(|own| own.0.iter().any(|addr| addrs.0.contains(addr)));
     let mut members: Vec<(String, AddrVec)> = mon_host
@@ -216,15 +272,51 @@ pub fn letter_name(index: usize) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use mon_options::{MonName, Options, Source};
+    use mon_options::{MonName, Options};
 
     fn members(name: &str, given: &[(&str, &str)]) -> Vec<String> {
+        with_srv(name, given, &Ok(Vec::new())).unwrap()
+    }
+
+    fn with_srv(
+        name: &str,
+        given: &[(&str, &str)],
+        srv: &Result<Vec<String>, String>,
+    ) -> Result<Vec<String>, Exit> {
         let mut options = Options::new(MonName { id: name.into(), cluster: "ceph".into() });
         for (option, value) in given {
             options.set(option, *value, Source::CommandLine);
         }
         let settings = Settings::from_options(&options, true).unwrap();
-        initial_members(&settings).into_iter().map(|(name, addrs)| format!("{name} {addrs}")).collect()
+        let ips = ["fd00::1", "10.0.0.1"].map(|ip| ip.parse().unwrap());
+        let resolve = |host: &str| if host == "a.lab.test" { ips.to_vec() } else { Vec::new() };
+        let addresses = find_monitors(&settings, |_| srv.clone(), resolve).map_err(|failed| failed.exit)?;
+        Ok(initial_members(&settings, &addresses)
+            .into_iter()
+            .map(|(name, addrs)| format!("{name} {addrs}"))
+            .collect())
+    }
+
+    #[test]
+    fn a_new_monitor_is_alone_only_if_no_other_can_have_been_missed() {
+        let own = ("public_addr", "10.0.0.2");
+        let records = |list: &str| Ok(list.split(' ').map(str::to_owned).collect());
+        let found = with_srv("b", &[own], &records("a.lab.test:3300 a.lab.test:6789"));
+        assert_eq!(found.unwrap(), ["noname-a [v2:10.0.0.1:3300/0,v1:10.0.0.1:6789/0]"]);
+        let found = with_srv("b", &[("public_addr", "fd00::2")], &records("a.lab.test:3300"));
+        assert_eq!(found.unwrap(), ["noname-a v2:[fd00::1]:3300/0"]);
+        assert_eq!(with_srv("b", &[own], &records("gone.lab.test:3300")), Err(Exit::Address));
+        let outage = Err("timeout".to_owned());
+        assert_eq!(with_srv("b", &[own], &outage), Err(Exit::Address));
+        assert_eq!(with_srv("b", &[own, ("mon_host", "10.0.0.2")], &outage).unwrap().len(), 1);
+        assert_eq!(with_srv("b", &[("public_addr", "127.0.0.1")], &outage).unwrap().len(), 1);
+        for hosts in ["10.0.0.2,gone.lab.test", "10.0.0.2,v1:10.0.0.1:6790", "v1:10.0.0.1:6790"] {
+            assert_eq!(
+                with_srv("b", &[own, ("mon_host", hosts)], &outage),
+                Err(Exit::Configuration),
+                "{hosts}"
+            );
+        }
     }
 
     #[test]

@@ -1,4 +1,4 @@
-//! Logging to standard error, to a file that can be rotated (`SIGHUP` reopens it), or to both, as text or JSON.
+//! Logging to standard error, to a file that can be rotated (`SIGHUP` reopens it), and to journald, as text or JSON.
 //!
 //! As in Ceph, a log file that cannot be opened is not fatal: after a reboot its directory may be missing on all
 //! hosts at once. Lines go to standard error until the file is writable at a `SIGHUP`.
@@ -15,6 +15,8 @@ use std::time::{Duration, Instant};
 
 use mon_types::log::StoredLog;
 use tracing::level_filters::LevelFilter;
+use tracing::{Level, Metadata};
+use tracing_subscriber::fmt::MakeWriter;
 use tracing_subscriber::layer::SubscriberExt;
 use tracing_subscriber::util::SubscriberInitExt;
 use tracing_subscriber::{EnvFilter, Layer, Registry, reload};
@@ -22,7 +24,8 @@ use tracing_subscriber::{EnvFilter, Layer, Registry, reload};
 pub(crate) use self::file::LogFile;
 use self::spool::{Flush, Spool};
 use crate::config::LogSettings;
-use crate::engine::cluster_log::Outputs;
+use crate::engine::cluster_log::datagrams::DatagramQueue;
+use crate::engine::cluster_log::{Outputs, format};
 use crate::startup::exit::{Exit, Failed};
 
 /// How long a flush waits for outputs that are blocked.
@@ -54,7 +57,7 @@ pub(crate) fn start(settings: &LogSettings) -> Result<Logs, Failed> {
     };
     let mut errors = logs.cluster().open();
     errors.extend(logs.daemon.change(settings, LogFile::open).err());
-    let layer = tracing_subscriber::fmt::layer().with_ansi(false).with_writer(logs.daemon.clone());
+    let layer = tracing_subscriber::fmt::layer().with_ansi(false).with_writer(Lines(logs.daemon.clone()));
     let layer: BoxedLayer = if settings.json { layer.json().boxed() } else { layer.boxed() };
     let started = tracing_subscriber::registry().with(layer.with_filter(filter)).try_init();
     started.map_err(|error| Failed::new(Exit::Failure, error))?;
@@ -161,12 +164,22 @@ struct DaemonLog(Mutex<DaemonOutputs>);
 struct DaemonOutputs {
     file: Option<LogFile>,
     to_stderr: bool,
+    journald: Option<DatagramQueue>,
 }
+
+/// Gives each line a writer that knows its level.
+struct Lines(Arc<DaemonLog>);
+
+struct Line<'a>(&'a DaemonLog, Level);
 
 impl DaemonLog {
     /// Switches to the configured outputs, even if the file cannot be opened yet.
     fn change(&self, settings: &LogSettings, open: fn(&LogFile) -> Result<(), String>) -> Result<(), String> {
-        self.lock().to_stderr = settings.to_stderr;
+        let mut outputs = self.lock();
+        outputs.to_stderr = settings.to_stderr;
+        let start = || DatagramQueue::start(&settings.cluster.journald_socket);
+        outputs.journald = settings.to_journald.then(|| outputs.journald.take().unwrap_or_else(start));
+        drop(outputs);
         if self.has_file(settings.file.as_deref()) {
             return Ok(());
         }
@@ -178,7 +191,9 @@ impl DaemonLog {
     }
 
     fn flush_all(&self) -> Vec<Flush> {
-        self.lock().file.iter().map(LogFile::flush).chain([STDERR.flush()]).collect()
+        let outputs = self.lock();
+        let journald = outputs.journald.iter().map(DatagramQueue::flush);
+        outputs.file.iter().map(LogFile::flush).chain(journald).chain([STDERR.flush()]).collect()
     }
 
     fn has_file(&self, path: Option<&Path>) -> bool {
@@ -190,9 +205,22 @@ impl DaemonLog {
     }
 }
 
-impl Write for &DaemonLog {
+impl<'a> MakeWriter<'a> for Lines {
+    type Writer = Line<'a>;
+
+    fn make_writer(&'a self) -> Line<'a> {
+        Line(&self.0, Level::INFO)
+    }
+
+    fn make_writer_for(&'a self, event: &Metadata<'_>) -> Line<'a> {
+        Line(&self.0, *event.level())
+    }
+}
+
+impl Write for Line<'_> {
     fn write(&mut self, line: &[u8]) -> io::Result<usize> {
-        let outputs = self.lock();
+        let outputs = self.0.lock();
+        outputs.journald.iter().for_each(|journald| journald.push(format::journal_line(self.1, line)));
         outputs.file.iter().for_each(|file| file.append(line.to_vec()));
         if outputs.to_stderr || outputs.file.as_ref().is_some_and(|file| !file.is_open()) {
             write_stderr(line.to_vec());
@@ -253,6 +281,36 @@ mod tests {
         logs.write_cluster_log(&entry);
         assert_eq!(read(&logs, &folder.path().join("ceph.log.1")), line.repeat(2));
         assert_eq!(read(&logs, &path), line);
+    }
+
+    /// podman gives every line on stderr the priority `err`.
+    #[test]
+    fn with_journald_a_line_has_its_priority_and_stays_off_stderr() {
+        let folder = tempfile::tempdir().unwrap();
+        let socket = folder.path().join("journal");
+        let mut options = Options::new(MonName { id: "a".into(), cluster: "ceph".into() });
+        for (name, value) in [
+            ("log_to_journald", "true"),
+            ("log_to_file", "false"),
+            ("log_to_stderr", "false"),
+            ("mon_journald_socket", socket.to_str().unwrap()),
+        ] {
+            options.set(name, value, Source::CommandLine);
+        }
+        let settings = || Settings::from_options(&options, true).unwrap().log;
+        assert!(settings().to_stderr, "there is no socket");
+        let journal = std::os::unix::net::UnixDatagram::bind(&socket).unwrap();
+        journal.set_read_timeout(Some(TIMEOUT)).unwrap();
+        assert!(!settings().to_stderr);
+        let log = DaemonLog::default();
+        log.change(&settings(), LogFile::open).unwrap();
+        Line(&log, Level::WARN).write_all(b"slow\n").unwrap();
+        let mut record = [0; 200];
+        let length = journal.recv(&mut record).unwrap();
+        assert_eq!(
+            &record[..length],
+            b"PRIORITY=4\nSYSLOG_IDENTIFIER=ceph-mon\nMESSAGE\n\x04\0\0\0\0\0\0\0slow\n"
+        );
     }
 
     #[test]

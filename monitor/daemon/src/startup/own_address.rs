@@ -4,9 +4,10 @@
 use std::net::{IpAddr, SocketAddr};
 
 use mon_types::addr::AddrVec;
+use mon_types::monmap::MonMap;
 
+use crate::config::AddressSettings;
 use crate::config::address::default_addrs;
-use crate::config::{AddressSettings, Settings};
 use crate::startup::exit::{Exit, Failed};
 
 /// An address of this host, and the interface that has it.
@@ -17,23 +18,28 @@ struct Interface {
 }
 
 /// Returns the first of: the configured public address, a local address in `public_network`, the address in this
-/// monitor's ceph.conf section, and a local address in `mon_host`.
-pub(crate) fn find(settings: &Settings) -> Result<AddrVec, Failed> {
-    if let Some(addrs) = configured(settings)? {
+/// monitor's ceph.conf section, a local address in `mon_host`, and one that the monmap lists without a name.
+pub(crate) fn find(name: &str, config: &AddressSettings, monmap: &MonMap) -> Result<AddrVec, Failed> {
+    if let Some(addrs) = configured(name, config)? {
         return Ok(addrs);
     }
+    let unnamed =
+        monmap.mons.values().filter(|info| info.name.starts_with("noname-")).map(|info| &info.addrs);
     let is_own = |addrs: &&AddrVec| addrs.msgr2_socket().is_some_and(is_local);
-    settings.addresses.mon_host.iter().find(is_own).cloned().ok_or_else(|| {
-        let name = &settings.name;
-        let message =
-            format!("mon.{name} is not in the monmap and has no address: give public_addr or public_network");
+    config.mon_host.iter().chain(unnamed).find(is_own).cloned().ok_or_else(|| {
+        let invalid: String = config.invalid_peers.iter().map(|bad| format!("; {bad}")).collect();
+        let message = format!(
+            "mon.{name} is not in the monmap and has no address: give public_addr or public_network{invalid}"
+        );
         Failed::new(Exit::Address, message)
     })
 }
 
-/// Like [`find`], but without guessing from `mon_host`.
-pub(crate) fn configured(settings: &Settings) -> Result<Option<AddrVec>, Failed> {
-    let config = &settings.addresses;
+/// Like [`find`], but without guessing.
+pub(crate) fn configured(name: &str, config: &AddressSettings) -> Result<Option<AddrVec>, Failed> {
+    if let Some(bad) = config.invalid_own.first() {
+        return Err(bad.clone().into());
+    }
     if config.public_addrs.is_some() {
         return Ok(config.public_addrs.clone());
     }
@@ -43,7 +49,7 @@ pub(crate) fn configured(settings: &Settings) -> Result<Option<AddrVec>, Failed>
         })?;
         return in_network(config, &interfaces).map(Some);
     }
-    let own = config.named.iter().find(|(name, _)| *name == settings.name);
+    let own = config.named.iter().find(|(listed, _)| listed == name);
     Ok(own.map(|(_, addrs)| addrs.clone()))
 }
 
@@ -77,9 +83,9 @@ fn in_network(config: &AddressSettings, interfaces: &[Interface]) -> Result<Addr
 }
 
 /// Returns whether an address is local, by binding a port on it.
-fn is_local(socket: SocketAddr) -> bool {
-    let ip: IpAddr = socket.ip();
-    std::net::UdpSocket::bind((ip, 0)).is_ok()
+pub(crate) fn is_local(mut socket: SocketAddr) -> bool {
+    socket.set_port(0);
+    std::net::UdpSocket::bind(socket).is_ok()
 }
 
 #[cfg(test)]
@@ -87,12 +93,12 @@ mod tests {
     use super::*;
     use mon_options::{MonName, Options, Source};
 
-    fn settings(given: &[(&str, &str)]) -> Settings {
+    fn settings(given: &[(&str, &str)]) -> AddressSettings {
         let mut options = Options::new(MonName { id: "a".into(), cluster: "ceph".into() });
         for (option, value) in given {
             options.set(option, *value, Source::CommandLine);
         }
-        Settings::from_options(&options, true).unwrap()
+        AddressSettings::read(&options, &|_| Vec::new())
     }
 
     fn both(ip: &str) -> String {
@@ -117,7 +123,7 @@ mod tests {
             interface("eth1", "fd00::1"),
         ];
         let picked = |given: &[(&str, &str)]| {
-            let found = in_network(&settings(given).addresses, &interfaces);
+            let found = in_network(&settings(given), &interfaces);
             found.map(|addrs| addrs.to_string()).map_err(|failed| failed.message)
         };
         let network = |text| ("public_network", text);
@@ -135,11 +141,19 @@ mod tests {
     #[test]
     fn configured_address_takes_precedence_over_guesses() {
         let found = |given: &[(&str, &str)]| {
-            find(&settings(given)).map(|addrs| addrs.to_string()).map_err(|failed| failed.exit)
+            find("a", &settings(given), &MonMap::default())
+                .map(|addrs| addrs.to_string())
+                .map_err(|failed| failed.exit)
         };
         let public = ("public_addr", "10.0.0.9");
         let network = ("public_network", "127.0.0.0/8");
         assert_eq!(found(&[]), Err(Exit::Address));
+        assert_eq!(
+            found(&[("mon_host", "late.test")]),
+            Err(Exit::Address),
+            "the units restart after this code"
+        );
+        assert_eq!(found(&[("public_addr", "1.2.3.4:port"), network]), Err(Exit::Configuration));
         assert_eq!(found(&[public, network]), Ok(both("10.0.0.9")));
         assert_eq!(found(&[network]), Ok(both("127.0.0.1")));
         let no_msgr1 = ("ms_bind_msgr1", "false");

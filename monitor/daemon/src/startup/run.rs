@@ -26,10 +26,12 @@ use mon_core::status::Status;
 use mon_options::opt;
 use mon_store::DiskSpace;
 use mon_store::KvStore;
+use mon_types::addr::AddrVec;
 use mon_types::auth::EntityAuth;
 use mon_types::crypto_key::CryptoKey;
 use mon_types::entity::{EntityName, EntityType};
 use mon_types::features::{Features, MonFeatures};
+use mon_types::id::Fsid;
 use mon_types::release::Release;
 use tokio::runtime::{Builder, Runtime};
 use tokio::signal::unix::{SignalKind, signal};
@@ -172,7 +174,10 @@ fn cpus() -> usize {
 }
 
 async fn serve(settings: &Settings, prepared: Prepared, logs: Logs) -> Result<Halt, Failed> {
-    let identity = identity(settings, &prepared);
+    let identity = Identity {
+        extra_probe_peers: prepared.seeds.clone(),
+        ..identity(settings, prepared.fsid, &prepared.addrs)
+    };
     let Identity { name, fsid, addrs, .. } = &identity;
     info!(%name, %fsid, %addrs, release = settings.release.name(), version = env!("CARGO_PKG_VERSION"), "starting");
 
@@ -197,7 +202,11 @@ async fn serve(settings: &Settings, prepared: Prepared, logs: Logs) -> Result<Ha
         .map_err(|error| Failed::new(Exit::of_bind(&error), error))?;
 
     let (status, status_reader) = watch::channel(Arc::new(Status::default()));
-    tokio::spawn(release::keep_file_current(settings.data.clone(), status_reader.clone()));
+    tokio::spawn(release::keep_file_current(
+        settings.data.clone(),
+        settings.core.release_floor,
+        status_reader.clone(),
+    ));
     let kv = Arc::new(Feed::new(FEED_ENTRIES_MAX, FEED_BYTES_MAX));
     let log = Arc::new(Feed::new(FEED_ENTRIES_MAX, FEED_BYTES_MAX));
     let published = Published { status: status_reader, kv: kv.clone(), log: log.clone() };
@@ -209,7 +218,7 @@ async fn serve(settings: &Settings, prepared: Prepared, logs: Logs) -> Result<Ha
         AppState { backups: Some(backups.0.clone()), ..AppState::new(handle.clone(), metrics.clone()) };
     let history = state.history.clone();
     tokio::spawn(history.clone().record(handle.published().status.clone(), metrics.clone()));
-    let _endpoints = endpoints::open(settings, state).await?;
+    let _endpoints = endpoints::open(settings, state).await;
     if detach::is_detached() {
         // The caller's stderr is about to be closed.
         logs.flush();
@@ -252,16 +261,16 @@ async fn serve(settings: &Settings, prepared: Prepared, logs: Logs) -> Result<Ha
     Ok(halt)
 }
 
-fn identity(settings: &Settings, prepared: &Prepared) -> Identity {
+pub(crate) fn identity(settings: &Settings, fsid: Fsid, addrs: &AddrVec) -> Identity {
     let release = settings.release;
-    let mut metadata = host::metadata(&prepared.addrs, release, |name| std::env::var(name).ok());
+    let mut metadata = host::metadata(addrs, release, |name| std::env::var(name).ok());
     metadata.extend(settings.crush_location.iter().cloned());
     metadata.extend(host::read_creation_info(&settings.data));
     Identity {
         name: settings.name.clone(),
         crush_location: settings.crush_location.iter().cloned().collect(),
-        addrs: prepared.addrs.clone(),
-        fsid: prepared.fsid,
+        addrs: addrs.clone(),
+        fsid,
         release,
         features: Features::all(release),
         mon_features: MonFeatures::all(release),
@@ -269,11 +278,11 @@ fn identity(settings: &Settings, prepared: &Prepared) -> Identity {
             .is_some_and(|replaced| replaced.has_aes256k),
         metadata,
         command_table: monitor::command_table(release),
-        extra_probe_peers: prepared.seeds.clone(),
+        extra_probe_peers: Vec::new(),
     }
 }
 
-fn core_config(settings: &Settings, mon_key: &CryptoKey) -> CoreConfig {
+pub(crate) fn core_config(settings: &Settings, mon_key: &CryptoKey) -> CoreConfig {
     CoreConfig { services: service_settings(settings, mon_key), ..settings.core.clone() }
 }
 
@@ -284,8 +293,8 @@ fn service_settings(settings: &Settings, mon_key: &CryptoKey) -> ServiceSettings
         options: settings.options.above_database(),
         option_defaults: settings.options.below_database(),
         emergency_allowed_ciphers: settings.auth.emergency_allowed_ciphers.clone(),
-        allow_none: !settings.auth.service_cephx,
-        allow_keyless_daemons: !settings.auth.cluster_cephx,
+        allow_none: settings.auth.service.none,
+        allow_keyless_daemons: settings.auth.cluster.none,
         sessions_max: settings.limits.client.sessions_max,
         operations_bytes_max: settings.limits.client_bytes_max,
         session_timeout: settings.limits.session_timeout,
@@ -312,16 +321,21 @@ fn not_ready_auth(services: &ServiceSettings) -> AuthView {
 }
 
 fn net_config(settings: &Settings, prepared: &Prepared, identity: &Identity) -> NetConfig {
-    let mut config = NetConfig::new(prepared.addrs.clone(), vec![prepared.bind], identity.features);
+    let mut config = NetConfig::new(prepared.addrs.clone(), prepared.bind.clone(), identity.features);
     config.cluster_modes.clone_from(&settings.modes.cluster);
     config.client_modes.clone_from(&settings.modes.service);
     config.client_limits = Arc::new(settings.limits.client.clone());
     config.client_bytes_max = settings.limits.client_bytes_max;
     config.peer_limits = Arc::new(settings.limits.peer.clone());
     config.release = identity.release;
-    config.legacy = prepared.legacy;
+    config.legacy.clone_from(&prepared.legacy);
+    let retries =
+        u32::try_from(settings.options.get(opt::MS_BIND_RETRY_COUNT).saturating_sub(1)).unwrap_or(0);
+    config.bind_timeout = settings.options.get(opt::MS_BIND_RETRY_DELAY).saturating_mul(retries);
     let name = || EntityName::new(EntityType::Mon, identity.name.as_str());
-    config.auth_none_name = (!settings.auth.cluster_cephx).then(name);
+    config.auth_none_name = (!settings.auth.cluster.cephx).then(name);
+    config.allow_keyless_daemons = settings.auth.cluster.none;
+    config.prefers_cephx = settings.auth.service.cephx;
     config
 }
 

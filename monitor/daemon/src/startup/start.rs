@@ -1,9 +1,10 @@
 //! Startup preparation: opens the store and determines the addresses. All their problems are detected here, before
 //! anything is written or a port is opened.
 
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::time::Duration;
 
 use mon_rocksdb::RocksStore;
 use mon_store::KvStore;
@@ -13,6 +14,7 @@ use mon_types::id::Fsid;
 use mon_types::kv::KvRead;
 use mon_types::monmap::MonMap;
 
+use crate::config::address;
 use crate::config::{AddressSettings, Settings};
 use crate::offline::mkfs;
 use crate::offline::monmap_store;
@@ -31,10 +33,10 @@ pub(crate) struct Prepared {
     pub store: Arc<RocksStore>,
     /// This monitor's addresses, from the monmap if it is a member.
     pub addrs: AddrVec,
-    /// The bind address for msgr2.
-    pub bind: SocketAddr,
-    /// The bind address for msgr1.
-    pub legacy: Option<SocketAddr>,
+    /// The bind addresses for msgr2; at least one.
+    pub bind: Vec<SocketAddr>,
+    /// The bind addresses for msgr1.
+    pub legacy: Vec<SocketAddr>,
     /// The key that all monitors share; may be empty without cephx.
     pub mon_key: CryptoKey,
     /// Other monitors to probe besides those in the monmap.
@@ -42,6 +44,9 @@ pub(crate) struct Prepared {
     /// Warnings to log once logging has started.
     pub warnings: Vec<String>,
 }
+
+/// How long a monitor that is in the monmap waits for DNS. It needs `mon_host` only if all its peers have moved.
+const RESOLVE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The PID file, which is removed on drop.
 #[derive(Debug)]
@@ -81,28 +86,37 @@ pub(crate) fn prepare(settings: &Settings) -> Result<Prepared, Failed> {
     if settings.mkfs_if_empty {
         mkfs::mkfs(settings, None)?;
     }
+    open(settings, address::resolve)
+}
+
+/// Checks and opens the store. `resolve` looks up host names.
+pub(crate) fn open(settings: &Settings, resolve: fn(&str) -> Vec<IpAddr>) -> Result<Prepared, Failed> {
     let peeked = mon_rocksdb::peek(&settings.data)?;
     let fsid = check::check(&peeked, settings.fsid, settings.release)?;
     let mut monmap = monmap_store::newest(&peeked)?.ok_or_else(|| {
         Failed::new(Exit::StoreDamaged, "the store holds no monmap; run mkfs on an empty directory")
     })?;
-    let table_format = release::table_format(settings, &monmap);
-    let settings = &with_stored_options(&release::resolve(settings, &monmap)?, &peeked)?;
+    let cluster = release::of_cluster(&peeked, &settings.data)?;
+    let table_format = release::table_format(settings, cluster);
+    let settings = &with_stored_options(&release::resolve(settings, cluster)?, &peeked)?;
+    let mon_key = match keyring_file::mon_key(&settings.keyring, &settings.data) {
+        Err(_) if !settings.auth.needs_keyring() => CryptoKey::default(),
+        // As in `Monitor::preinit`. Ceph's recovery from the OSDs puts the key there.
+        Err(failed) => mon_core::stored_mon_key(&peeked).ok_or(failed)?,
+        Ok(key) => key,
+    };
     // RocksDB locks the store again when it opens it.
     drop(peeked);
     let enabled = monmap.enable_msgr2();
-    let addrs = own_addrs(settings, &monmap)?;
-    let bind = match settings.addresses.bind_addr {
-        // Without a bind address, listen on the public one.
-        Some(bind) => bind,
-        None => listening_socket(&addrs)?,
-    };
-    let mon_key = match keyring_file::mon_key(&settings.keyring, &settings.data) {
-        Err(_) if !settings.auth.needs_keyring() => CryptoKey::default(),
-        key => key?,
-    };
+    let (addrs, addresses) = own_addrs(settings, &monmap, resolve)?;
+    let (bind, legacy) = bind_addresses(&addrs, &addresses)?;
     let store = mon_rocksdb::open_with(&settings.data, table_format, settings.wal)?;
-    let mut notes: Vec<String> = settings.database_warnings().cloned().collect();
+    let mut notes: Vec<String> = settings.database_warnings().cloned().chain(addresses.warnings()).collect();
+    if legacy.is_empty() && addrs.legacy().is_some() {
+        notes.push(
+            "ms_bind_msgr1 is false: clients cannot use this monitor's v1 address in the monmap".into(),
+        );
+    }
     if !enabled.is_empty() {
         store.apply(&[monmap_store::replace_transaction(&store, monmap)?], true)?;
         notes.push(format!(
@@ -111,10 +125,9 @@ pub(crate) fn prepare(settings: &Settings) -> Result<Prepared, Failed> {
             enabled.join(", mon.")
         ));
     }
-    let AddressSettings { mon_host, named, .. } = &settings.addresses;
+    let AddressSettings { mon_host, named, .. } = &addresses;
     let seeds = mon_host.iter().chain(named.iter().map(|(_, addrs)| addrs));
     let seeds = seeds.filter(|seed| !shares_addr(seed, &addrs)).cloned().collect();
-    let legacy = legacy_socket(&addrs, bind).filter(|_| settings.addresses.bind_msgr1);
     Ok(Prepared {
         settings: settings.clone(),
         legacy,
@@ -136,29 +149,46 @@ fn with_stored_options(settings: &Settings, store: &dyn KvRead) -> Result<Settin
 }
 
 /// Returns this monitor's addresses from the monmap, or else from the configuration or the host.
-fn own_addrs(settings: &Settings, monmap: &MonMap) -> Result<AddrVec, Failed> {
-    match monmap.mons.get(&settings.name).filter(|info| !info.addrs.is_blank()) {
-        Some(info) => Ok(info.addrs.clone()),
-        None => own_address::find(settings),
+fn own_addrs(
+    settings: &Settings,
+    monmap: &MonMap,
+    resolve: fn(&str) -> Vec<IpAddr>,
+) -> Result<(AddrVec, AddressSettings), Failed> {
+    if let Some(info) = monmap.mons.get(&settings.name).filter(|info| !info.addrs.is_blank()) {
+        let resolve = address::resolve_within(RESOLVE_TIMEOUT, resolve);
+        return Ok((info.addrs.clone(), AddressSettings::read(&settings.options, &resolve)));
     }
+    let addresses = AddressSettings::read(&settings.options, &resolve);
+    Ok((own_address::find(&settings.name, &addresses, monmap)?, addresses))
 }
 
-fn listening_socket(addrs: &AddrVec) -> Result<SocketAddr, Failed> {
-    addrs.msgr2_socket().ok_or_else(|| {
+/// Returns the bind addresses for msgr2 and msgr1: all of `addrs`, or their first ports at `public_bind_addr`.
+pub(crate) fn bind_addresses(
+    addrs: &AddrVec,
+    config: &AddressSettings,
+) -> Result<(Vec<SocketAddr>, Vec<SocketAddr>), Failed> {
+    let sockets = |kind| -> Vec<SocketAddr> {
+        addrs.0.iter().filter(|addr| addr.kind == kind).filter_map(|addr| addr.socket).collect()
+    };
+    let (mut msgr2, mut legacy) = (sockets(AddrType::Msgr2), sockets(AddrType::Legacy));
+    // A client with a bare IP in `mon_host` tries this port too, and learns there why it is refused.
+    if legacy.is_empty() {
+        let usual = msgr2.first().filter(|first| first.port() == PORT_MSGR2);
+        legacy.extend(usual.map(|first| SocketAddr::new(first.ip(), PORT_LEGACY)));
+    }
+    legacy.retain(|_| config.bind_msgr1);
+    if let Some(bind) = config.bind_addr {
+        msgr2 = vec![bind];
+        legacy = Vec::from_iter(legacy.first().map(|first| SocketAddr::new(bind.ip(), first.port())));
+    }
+    if msgr2.is_empty() {
         let message = format!(
             "{addrs} has no msgr2 address, which every monitor needs: inject a monmap that has one (`mon \
              extract-monmap`, `monmaptool --rm` and `--addv NAME [v2:IP:3300,v1:IP:6789]`, `mon inject-monmap`)"
         );
-        Failed::new(Exit::Address, message)
-    })
-}
-
-/// Returns the msgr1 bind address: the port in the monmap, or else the default port if msgr2 uses its default too.
-fn legacy_socket(addrs: &AddrVec, bind: SocketAddr) -> Option<SocketAddr> {
-    let port =
-        |kind| addrs.0.iter().find(|addr| addr.kind == kind).and_then(|addr| addr.socket).map(|it| it.port());
-    let usual = port(AddrType::Msgr2).filter(|port| *port == PORT_MSGR2).map(|_| PORT_LEGACY);
-    port(AddrType::Legacy).or(usual).map(|port| (bind.ip(), port).into())
+        return Err(Failed::new(Exit::Address, message));
+    }
+    Ok((msgr2, legacy))
 }
 
 fn shares_addr(left: &AddrVec, right: &AddrVec) -> bool {
@@ -178,13 +208,17 @@ mod tests {
             options.set(option, *value, Source::CommandLine);
         }
         let settings = Settings::from_options(&options, true).unwrap();
-        own_addrs(&settings, monmap).map(|addrs| addrs.to_string()).map_err(|failed| failed.exit)
+        own_addrs(&settings, monmap, |_| Vec::new())
+            .map(|(addrs, _)| addrs.to_string())
+            .map_err(|failed| failed.exit)
     }
 
     #[test]
     fn msgr1_bind_address() {
         let legacy = |addrs: &str, bind: &str| {
-            legacy_socket(&addrs.parse().unwrap(), bind.parse().unwrap()).map(|socket| socket.to_string())
+            let config =
+                AddressSettings { bind_addr: bind.parse().ok(), bind_msgr1: true, ..Default::default() };
+            bind_addresses(&addrs.parse().unwrap(), &config).unwrap().1.first().map(ToString::to_string)
         };
         assert_eq!(legacy("v2:10.0.0.1:3300", "10.0.0.1:3300").as_deref(), Some("10.0.0.1:6789"));
         assert_eq!(legacy("v2:10.0.0.1:3300", "0.0.0.0:3300").as_deref(), Some("0.0.0.0:6789"));
@@ -201,5 +235,19 @@ mod tests {
         assert_eq!(addrs(&[public], &monmap), Ok("[v2:10.0.0.9:3300/0,v1:10.0.0.9:6789/0]".into()));
         monmap.add(MonInfo::new("a", AddrVec::msgr2("10.0.0.1:3300".parse().unwrap()))).unwrap();
         assert_eq!(addrs(&[public], &monmap), Ok("v2:10.0.0.1:3300/0".into()));
+        let invalid = [("mon_host", "mon-a.lab.test"), ("public_addr", "x:y"), ("public_network", "eth0")];
+        assert_eq!(addrs(&invalid, &monmap), Ok("v2:10.0.0.1:3300/0".into()));
+    }
+
+    #[test]
+    fn every_address_is_bound() {
+        let addrs =
+            "[v2:10.0.0.1:3300,v1:10.0.0.1:6789,v2:[fd00::1]:3300,v1:[fd00::1]:6789]".parse().unwrap();
+        let bound =
+            bind_addresses(&addrs, &AddressSettings { bind_msgr1: true, ..Default::default() }).unwrap();
+        assert_eq!(
+            format!("{bound:?}"),
+            "([10.0.0.1:3300, [fd00::1]:3300], [10.0.0.1:6789, [fd00::1]:6789])"
+        );
     }
 }

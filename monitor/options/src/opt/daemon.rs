@@ -15,6 +15,9 @@ options! {
         .written("$mon_data/keyring").of(Path).local();
     KEY: String = ceph("key", "The mon. key, for mkfs without a keyring").of(Secret).local();
     MON_HOST: String = ceph("mon_host", "Monitor addresses or host names, separated by commas or spaces").local();
+    MON_HOST_OVERRIDE: String = ceph("mon_host_override", "Replaces mon_host if set").local();
+    MON_DNS_SRV_NAME: String = ceph("mon_dns_srv_name",
+        "SERVICE or SERVICE_DOMAIN of the DNS SRV records in which mkfs finds the monitors without mon_host; empty disables the lookup").local();
     MON_INITIAL_MEMBERS: String = ceph("mon_initial_members", "Names of the monitors that form the first quorum").local();
     PUBLIC_ADDR: String = ceph("public_addr", "Address of this monitor if it is not in the monmap").written("").local();
     PUBLIC_ADDRV: String = ceph("public_addrv", "Addresses of this monitor in the form [v2:IP:PORT,v1:IP:PORT]").local();
@@ -23,6 +26,9 @@ options! {
     PUBLIC_NETWORK_INTERFACE: String = ceph("public_network_interface", "Interfaces to pick the address in public_network from").local();
     PUBLIC_BIND_ADDR: String = ceph("public_bind_addr", "Address to listen on if it differs from the public address").written("").local();
     MS_BIND_MSGR1: bool = ceph("ms_bind_msgr1", "Listen on the msgr1 port, which kernel clients without ms_mode need").local();
+    MS_BIND_RETRY_COUNT: i64 = ceph("ms_bind_retry_count",
+        "The monitor exits if it cannot listen on its first address for this number, less one, of ms_bind_retry_delay").local();
+    MS_BIND_RETRY_DELAY: Duration = ceph("ms_bind_retry_delay", "Seconds that each retry of ms_bind_retry_count lasts").local();
     CRUSH_LOCATION: String = ceph("crush_location", "CRUSH location of this monitor, such as datacenter=a").local();
     MON_RELEASE: String = own("mon_release", "",
         "Ceph release to present, such as reef; a release newer than the cluster's upgrades the cluster irreversibly. \
@@ -55,7 +61,8 @@ options! {
     [Log]
     LOG_FILE: String = ceph("log_file", "Log file of the daemon").of(Path);
     LOG_TO_FILE: bool = ceph("log_to_file", "Write the daemon log to log_file");
-    LOG_TO_STDERR: bool = ceph("log_to_stderr", "Write the daemon log to stderr; always on in the foreground without a log file");
+    LOG_TO_STDERR: bool = ceph("log_to_stderr", "Write the daemon log to stderr; always on in the foreground without a log file or journald");
+    LOG_TO_JOURNALD: bool = ceph("log_to_journald", "Send the daemon log to journald, with each line's priority");
     DEBUG_MON: String = ceph("debug_mon", "Level of the daemon log: 0 to 4 info, 5 to 9 debug (traces each command), 10 and more trace");
     DEBUG_PAXOS: String = ceph("debug_paxos", "Log level of elections and Paxos: 5 or more logs debug messages");
     DEBUG_MS: String = ceph("debug_ms", "Log level of the messenger: 1 or more logs debug messages about connections");
@@ -108,8 +115,8 @@ options! {
     MON_BACKUP_S3_CONFIG_FILE: String = own("mon_backup_s3_config_file", "", "File with the S3 endpoint and credentials").of(Path).local();
 
     [Security]
-    AUTH_CLUSTER_REQUIRED: String = ceph("auth_cluster_required", "Authentication of monitors and other daemons: cephx or none; must match on all monitors").local();
-    AUTH_SERVICE_REQUIRED: String = ceph("auth_service_required", "Authentication of clients: cephx or none").local();
+    AUTH_CLUSTER_REQUIRED: String = ceph("auth_cluster_required", "Authentication of monitors and other daemons: cephx, none, or a list of both; must match on all monitors").local();
+    AUTH_SERVICE_REQUIRED: String = ceph("auth_service_required", "Authentication of clients: cephx, none, or a list of both").local();
     AUTH_SUPPORTED: String = ceph("auth_supported", "Deprecated; overrides auth_cluster_required and auth_service_required").local();
     AUTH_ALLOW_INSECURE_GLOBAL_ID_RECLAIM: bool = ceph("auth_allow_insecure_global_id_reclaim",
         "Allow clients without the fix for CVE-2021-20288 to reclaim their global_id without proof")

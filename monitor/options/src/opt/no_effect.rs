@@ -117,7 +117,6 @@ pub(crate) const NO_EFFECT: &[(&str, &[&str])] = &[
         &["mon_clock_drift_warn_backoff"],
     ),
     ("a monitor that was removed from the monmap must be recreated to rejoin", &["mon_force_quorum_join"]),
-    ("monitors are found through the monmap and mon_host only", &["mon_dns_srv_name", "mon_host_override"]),
     ("pass --monmap and --keyring to mkfs instead", &["monmap", "keyfile"]),
     ("pass --foreground, or `mon run --background`, instead", &["daemonize"]),
     ("NVMe-oF gateways are not supported", &["mon_nvmeofgw_*", "mon_max_nvmeof_epochs"]),
@@ -139,15 +138,8 @@ pub(crate) const NO_EFFECT: &[(&str, &[&str])] = &[
     ),
     ("use mon_cluster_log_to_syslog, which includes the monitors' entries", &["clog_to_syslog*"]),
     (
-        "the daemon log goes to log_file or to stderr, which systemd and container runtimes collect",
-        &[
-            "log_to_syslog",
-            "log_to_journald",
-            "err_to_stderr",
-            "err_to_syslog",
-            "err_to_journald",
-            "log_stderr_prefix",
-        ],
+        "the daemon log goes to log_file, stderr or journald",
+        &["log_to_syslog", "err_to_stderr", "err_to_syslog", "err_to_journald", "log_stderr_prefix"],
     ),
     (
         "log lines wait in a queue of fixed size, without an in-memory log or crash dumps",
@@ -204,7 +196,7 @@ pub(crate) const NO_EFFECT: &[(&str, &[&str])] = &[
         ],
     ),
     (
-        "msgr2 is always enabled, and the address family is that of the monitor's address",
+        "the monitor listens on its addresses in the monmap, of any family, and always on msgr2",
         &["ms_bind_msgr2", "ms_bind_ipv4", "ms_bind_ipv6", "ms_bind_prefer_ipv4"],
     ),
     (
@@ -216,7 +208,6 @@ pub(crate) const NO_EFFECT: &[(&str, &[&str])] = &[
             "ms_dpdk_*",
             "ms_tcp_*",
             "ms_crc_*",
-            "ms_bind_retry_*",
             "ms_bind_before_connect",
             "ms_connection_*",
             "ms_initial_backoff",

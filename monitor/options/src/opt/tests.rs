@@ -116,6 +116,8 @@ fn few_of_cephs_runtime_options_need_a_restart() {
         names,
         [
             "ms_bind_msgr1",
+            "ms_bind_retry_count",
+            "ms_bind_retry_delay",
             "mon_compact_on_start",
             "mon_session_timeout",
             "mon_election_default_strategy",

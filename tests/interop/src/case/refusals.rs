@@ -69,7 +69,8 @@ pub(crate) fn configuration(world: &World) -> Result<()> {
     let port = cluster.mon("a")?.port;
     {
         let _taken = TcpListener::bind(("127.0.0.1", port))?;
-        expect(start(&cluster, &cluster.path("moncluster.conf"))?, ADDRESS_IN_USE, "127.0.0.1")?;
+        fs::write(&conf, format!("{good}ms bind retry count = 1\n"))?;
+        expect(start(&cluster, &conf)?, ADDRESS_IN_USE, "127.0.0.1")?;
     }
     // A child that another worker was just forking may hold the port a moment longer.
     wait::until("the port", Duration::from_secs(5), || Ok(port::is_free(port).then_some(())))?;

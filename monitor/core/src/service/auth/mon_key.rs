@@ -10,8 +10,11 @@ use mon_types::auth::EntityAuth;
 use mon_types::crypto_key::CryptoKey;
 use mon_types::entity::EntityName;
 use mon_types::features::MonFeatures;
+use mon_types::kv::KvRead;
 
-use crate::service::View;
+use super::{Auth, Committed};
+use crate::service::versions::Versions;
+use crate::service::{Service, View};
 
 /// Whether every monitor of this cluster prefers the auth database to its keyring file.
 pub(super) fn can_rotate(view: &View<'_>) -> bool {
@@ -37,4 +40,12 @@ pub(super) fn fallback<'a>(view: &'a View<'_>) -> Option<&'a CryptoKey> {
 
 fn stored<'a>(view: &'a View<'_>) -> Option<&'a EntityAuth> {
     view.maps.auth.keys.secrets.get(&EntityName::mon())
+}
+
+/// Returns the key in the auth database of a store, for a monitor whose keyring file is lost.
+#[must_use]
+pub fn stored_mon_key(store: &dyn KvRead) -> Option<CryptoKey> {
+    let mut auth = Committed::default();
+    auth.load(store, Versions::read(store, Auth::NAME).ok()?).ok()?;
+    auth.keys.secrets.get(&EntityName::mon()).map(|auth| auth.key.clone()).filter(|key| !key.is_empty())
 }

@@ -12,7 +12,7 @@ const WARN_INTERVAL: Duration = Duration::from_secs(300);
 
 /// The queue for one socket.
 #[derive(Debug)]
-pub(super) struct DatagramQueue(Spool<Sender>);
+pub(crate) struct DatagramQueue(Spool<Sender>);
 
 #[derive(Debug, Default)]
 struct Sender {
@@ -25,15 +25,15 @@ struct Sender {
 }
 
 impl DatagramQueue {
-    pub(super) fn start(path: &Path) -> Self {
+    pub(crate) fn start(path: &Path) -> Self {
         Self(Spool::start(path.display().to_string(), Sender { path: path.into(), ..Sender::default() }))
     }
 
-    pub(super) fn push(&self, datagram: Vec<u8>) {
+    pub(crate) fn push(&self, datagram: Vec<u8>) {
         self.0.write(datagram, Sender::send);
     }
 
-    pub(super) fn flush(&self) -> Flush {
+    pub(crate) fn flush(&self) -> Flush {
         self.0.flush()
     }
 }
@@ -45,7 +45,7 @@ impl Sender {
         if self.warned.is_none_or(|at| at.elapsed() >= WARN_INTERVAL) {
             self.warned = Some(Instant::now());
             let (path, lost) = (self.path.display(), self.lost);
-            tracing::warn!("cannot send the cluster log to {path}: {error}; {lost} entries dropped so far");
+            tracing::warn!("cannot send the log to {path}: {error}; {lost} entries dropped so far");
         }
     }
 

@@ -78,6 +78,19 @@ pub(super) fn journal(entry: &StoredEntry<'_>) -> Vec<u8> {
     record
 }
 
+/// Formats a line of the daemon log in journald's native protocol.
+pub(crate) fn journal_line(level: tracing::Level, line: &[u8]) -> Vec<u8> {
+    let priority = match level {
+        tracing::Level::ERROR => 3,
+        tracing::Level::WARN => 4,
+        tracing::Level::INFO => 6,
+        _ => 7,
+    };
+    let text = truncated(line, TEXT_BYTES_MAX).trim_ascii_end();
+    let fields = format!("PRIORITY={priority}\nSYSLOG_IDENTIFIER={IDENTIFIER}\nMESSAGE\n");
+    [fields.as_bytes(), &(text.len() as u64).to_le_bytes(), text, b"\n"].concat()
+}
+
 fn author(entry: &StoredEntry<'_>) -> String {
     format!("{}.{}", entry.name.0.as_str(), String::from_utf8_lossy(truncated(entry.name.1, NAME_BYTES_MAX)))
 }

@@ -87,7 +87,7 @@ async fn mon_with(view: AuthView, change: impl FnOnce(&mut NetConfig)) -> (Mon, 
     let (v2, v1) = (free_address(), free_address());
     let addrs = format!("[v2:{v2},v1:{v1}]").parse().unwrap();
     let mut config =
-        NetConfig { legacy: Some(v1), ..NetConfig::new(addrs, vec![v2], Features::all(Release::Tentacle)) };
+        NetConfig { legacy: vec![v1], ..NetConfig::new(addrs, vec![v2], Features::all(Release::Tentacle)) };
     change(&mut config);
     (start_mon(config, view).await, v1)
 }
@@ -170,6 +170,33 @@ async fn behind_a_service_the_banner_has_the_public_address() {
     TcpStream::connect(at).await.unwrap().read_exact(&mut banner).await.unwrap();
     let shown = EntityAddr::decode_legacy(&mut Reader::new(&banner[BANNER.len()..])).unwrap();
     assert_eq!(shown.to_string(), "v1:10.96.0.5:6789/0");
+}
+
+#[tokio::test]
+async fn with_several_addresses_the_banner_has_the_dialled_one() {
+    let second = |config: &mut NetConfig| {
+        config.addrs =
+            format!("[v2:10.0.0.1:3300,v1:10.0.0.1:6789,v1:{}]", config.legacy[0]).parse().unwrap();
+    };
+    let (_mon, at) = mon_with(view(), second).await;
+    let mut banner = [0; 281];
+    TcpStream::connect(at).await.unwrap().read_exact(&mut banner).await.unwrap();
+    assert_eq!(
+        EntityAddr::decode_legacy(&mut Reader::new(&banner[BANNER.len()..])).unwrap().socket,
+        Some(at)
+    );
+}
+
+#[tokio::test]
+async fn where_both_methods_are_allowed_cephx_is_chosen() {
+    let (mut mon, at) =
+        mon_with(AuthView { allow_none: true, ..view() }, |config| config.prefers_cephx = true).await;
+    let (mut client, _) = Msgr1Client::connect(at, LINUX).await;
+    let cephx = client.hello("client.admin", GlobalId(0));
+    tokio::select! {
+        reply = cephx => assert_eq!(reply.unwrap().protocol, 2),
+        event = mon.next() => panic!("{event:?} reached the core"),
+    }
 }
 
 #[tokio::test]
@@ -259,6 +286,6 @@ async fn idle_connections_do_not_keep_a_client_out() {
 #[tokio::test]
 async fn msgr1_port_in_use_is_not_fatal() {
     let taken = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
-    let (mon, _) = mon_with(view(), |config| config.legacy = taken.local_addr().ok()).await;
+    let (mon, _) = mon_with(view(), |config| config.legacy = vec![taken.local_addr().unwrap()]).await;
     assert!(Client::connect(&mon.addrs, key(2), &[Mode::Crc]).await.is_err());
 }
