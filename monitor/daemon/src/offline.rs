@@ -2,4 +2,5 @@
 
 pub mod mkfs;
 pub mod monmap_store;
+pub mod rehearsal;
 pub mod restore;

@@ -36,7 +36,7 @@ mod sst_writer;
 mod wal;
 
 pub use mark::SYNCED_FILE;
-pub use open::{ReadOnlyStore, create, open, open_with, peek, store_exists};
+pub use open::{ReadOnlyStore, copy, create, open, open_with, peek, store_exists};
 pub use open_error::OpenError;
 pub use options::{TableFormat, WalWriter};
 pub use snapshot::Snapshot;

@@ -87,6 +87,33 @@ pub fn peek(data: &Path) -> Result<ReadOnlyStore, OpenError> {
     Ok(ReadOnlyStore { db, _log_folder: log_folder, _lock: lock, _in_use: in_use })
 }
 
+/// Copies the store of a data directory into another one. The store must not be in use, and is not changed.
+///
+/// # Errors
+/// As [`peek`], or if the copy would take more than a part of the free space, which a monitor may need.
+pub fn copy(data: &Path, to: &Path) -> Result<(), OpenError> {
+    let folder = existing_folder(data)?;
+    let (_in_use, _lock) = (InUse::mark(&folder)?, lock(&folder, false)?);
+    let (from_io, to_io) =
+        (|error| OpenError::from_io(&folder, &error), |error| OpenError::from_io(to, &error));
+    let entries =
+        std::fs::read_dir(&folder).and_then(Iterator::collect::<io::Result<Vec<_>>>).map_err(from_io)?;
+    // Closing any handle of LOCK would release the lock.
+    let files = entries.iter().filter(|entry| entry.file_name() != "LOCK" && entry.path().is_file());
+    let bytes: u64 =
+        files.clone().filter_map(|entry| entry.path().metadata().ok()).map(|about| about.len()).sum();
+    let space = mon_store::DiskSpace::measure(to).map_err(to_io)?;
+    if space.bytes_available < bytes * 2 + (space.bytes_total / 10).min(space.bytes_available / 2) {
+        return Err(OpenError::NoSpace(to.into()));
+    }
+    let target = to.join(STORE_FOLDER);
+    std::fs::create_dir(&target).and_then(|()| File::create(target.join("LOCK"))).map_err(to_io)?;
+    for entry in files {
+        std::fs::copy(entry.path(), target.join(entry.file_name())).map_err(from_io)?;
+    }
+    write_backend(to).map_err(to_io)
+}
+
 /// Opens the database read-only, and fails if any synced change is missing.
 fn open_read_only(folder: &Path) -> Result<(DB, tempfile::TempDir), OpenError> {
     let log_folder =

@@ -1,15 +1,17 @@
 //! Checks of ceph-mon's replies for problems that prevent a takeover.
 
 use mon_options::opt::{self, Support};
-use mon_osdmap::OsdMap;
-use mon_types::encode::Decode;
+use mon_options::{MonName, Options, Table};
+use mon_types::addr::PORT_MSGR2;
 use mon_types::features::{Features, MonFeatures};
 use mon_types::monmap::MonMap;
 use mon_types::release::{Release, ReleaseNumber};
 use serde_json::Value;
 
+const DATABASE: &str = "the config database";
+
 /// The state read from the cluster.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Facts {
     pub(super) monmap: MonMap,
     /// `ceph status`.
@@ -20,8 +22,6 @@ pub(super) struct Facts {
     pub(super) features: Value,
     /// `require_osd_release` in `ceph osd dump`; empty if it is missing.
     pub(super) require_osd_release: String,
-    /// `ceph osd getmap`.
-    pub(super) osdmap: Vec<u8>,
     pub(super) options: Vec<SetOption>,
 }
 
@@ -31,6 +31,41 @@ pub(super) struct SetOption {
     pub(super) source: String,
     pub(super) section: String,
     pub(super) name: String,
+    pub(super) value: String,
+}
+
+impl SetOption {
+    /// Returns the options in the output of `ceph config dump`.
+    pub(super) fn of_database(dump: &Value) -> Vec<Self> {
+        let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
+        let stored = |entry: &Value| Self {
+            source: DATABASE.into(),
+            section: text(&entry["section"]),
+            name: text(&entry["name"]),
+            value: text(&entry["value"]),
+        };
+        dump.as_array().into_iter().flatten().map(stored).collect()
+    }
+
+    fn is_for_monitors(&self) -> bool {
+        ["global", "mon"].contains(&self.section.as_str()) || self.section.starts_with("mon.")
+    }
+
+    fn normal_value(&self) -> Option<String> {
+        Options::new(MonName { id: "a".into(), cluster: "ceph".into() })
+            .normalize(&self.name, &self.value)
+            .ok()
+    }
+
+    /// Whether it makes no difference that moncluster does not act on this value, for the given reason.
+    fn is_harmless(&self, reason: &str) -> bool {
+        // ceph-mon takes its addresses from the monmap too, and the debug levels are those of its own code.
+        let is_irrelevant = self.name.starts_with("ms_bind_") || self.name.starts_with("debug_");
+        // ceph-mon ignores an invalid value.
+        let Some(value) = self.normal_value() else { return true };
+        let default = Table::find_in_any(Release::Tentacle, &self.name).map(|spec| spec.default_for(false));
+        is_irrelevant || reason.contains(&format!("(as if {value})")) || default == Some(value)
+    }
 }
 
 /// Returns one line for each problem, with the remedy.
@@ -38,9 +73,9 @@ pub(super) fn find(facts: &Facts) -> Vec<String> {
     let checks = [
         check_release,
         check_osd_release,
-        check_osdmap,
         check_monitors,
         check_clients,
+        check_msgr1,
         check_gateways,
         check_options,
     ];
@@ -88,22 +123,25 @@ fn check_osd_release(facts: &Facts) -> Vec<String> {
     }
 }
 
-/// Daemons compare the checksum of each new map with that of their own encoding.
-fn check_osdmap(facts: &Facts) -> Vec<String> {
-    let fault = match OsdMap::from_bytes(&facts.osdmap) {
-        Ok(map) if map.matches_stored(&facts.osdmap) => return Vec::new(),
-        Ok(_) => "has another checksum when moncluster encodes it".to_owned(),
-        Err(error) => format!("does not decode ({error})"),
-    };
-    vec![format!("the OSD map {fault}: keep ceph-mon, and report this with the output of `ceph osd getmap`")]
-}
-
 fn check_monitors(facts: &Facts) -> Vec<String> {
     let quorum = facts.status["quorum_names"].as_array().map(Vec::as_slice).unwrap_or_default();
     let mut problems = Vec::new();
     for (name, info) in &facts.monmap.mons {
         if info.addrs.msgr2_socket().is_none() {
-            problems.push(format!("mon.{name} has no msgr2 address: run `ceph mon enable-msgr2`"));
+            // `enable-msgr2` skips a monitor whose port is not 6789.
+            let remedy = match info
+                .addrs
+                .legacy()
+                .and_then(|addr| addr.socket)
+                .filter(|_| info.addrs.with_msgr2().is_none())
+            {
+                Some(v1) => {
+                    let v2 = std::net::SocketAddr::new(v1.ip(), PORT_MSGR2);
+                    format!("run `ceph mon set-addrs {name} '[v2:{v2},v1:{v1}]'`, and restart it")
+                }
+                None => "run `ceph mon enable-msgr2`".into(),
+            };
+            problems.push(format!("mon.{name} has no msgr2 address: {remedy}"));
         }
         if !quorum.iter().any(|member| member == name) {
             problems.push(format!(
@@ -120,8 +158,7 @@ fn check_clients(facts: &Facts) -> Vec<String> {
     for (kind, groups) in facts.features.as_object().into_iter().flatten() {
         for group in groups.as_array().into_iter().flatten() {
             let shown = group["features"].as_str().unwrap_or_default();
-            let bits = u64::from_str_radix(shown.trim_start_matches("0x"), 16).unwrap_or_default();
-            if !Features(bits).contains(required) {
+            if !features_of(group).contains(required) {
                 problems.push(format!(
                     "{} {kind} session(s) with features {shown} would be rejected: upgrade them to Linux 4.19 or Ceph 14, \
                      or later; `ceph tell mon.* sessions` lists their addresses",
@@ -131,6 +168,32 @@ fn check_clients(facts: &Facts) -> Vec<String> {
         }
     }
     problems
+}
+
+fn features_of(group: &Value) -> Features {
+    let shown = group["features"].as_str().unwrap_or_default();
+    Features(u64::from_str_radix(shown.trim_start_matches("0x"), 16).unwrap_or_default())
+}
+
+/// ceph-mon serves msgr1 at its address in the monmap, whatever the options are. Kernel clients use it unless they have `ms_mode`.
+fn check_msgr1(facts: &Facts) -> Vec<String> {
+    let has_kernel =
+        facts.features["client"].as_array().into_iter().flatten().any(|group| features_of(group).is_kernel());
+    let has_msgr1 = facts.monmap.mons.values().any(|info| info.addrs.legacy().is_some());
+    let closes_msgr1 = |option: &&SetOption| match option.name.as_str() {
+        "ms_mon_service_mode" => !option.value.contains("crc"),
+        // moncluster reads addresses only from local sources.
+        "ms_bind_msgr1" => option.source != DATABASE && option.normal_value().as_deref() == Some("false"),
+        _ => false,
+    };
+    let problem = |SetOption { name, value, .. }: &SetOption| {
+        format!(
+            "with {name} = {value} moncluster rejects msgr1, and kernel clients are connected: change it for the monitors, or \
+             pass --ignore-option {name} if all of them have ms_mode"
+        )
+    };
+    let options = facts.options.iter().filter(|option| has_kernel && has_msgr1 && option.is_for_monitors());
+    options.filter(closes_msgr1).map(problem).collect()
 }
 
 /// Running gateways register in the service map, and stopped ones raise health checks. `nvme-gw show` would need the
@@ -144,15 +207,14 @@ fn check_gateways(facts: &Facts) -> Vec<String> {
 }
 
 fn check_options(facts: &Facts) -> Vec<String> {
-    let is_for_monitors = |section: &str| ["global", "mon"].contains(&section) || section.starts_with("mon.");
-    let problem = |SetOption { source, section, name }: &SetOption| match opt::support(name) {
-        Support::NoEffect(reason) => Some(format!(
-            "{}. It is set for [{section}] in {source}: remove it, or pass --ignore-option {name}",
+    let problem = |option @ SetOption { source, section, name, .. }: &SetOption| match opt::support(name) {
+        Support::NoEffect(reason) if !option.is_harmless(reason) => Some(format!(
+            "{}. It is set for [{section}] in {source}: to accept that, pass --ignore-option {name}",
             opt::no_effect_notice(name, reason)
         )),
-        Support::Honored(_) | Support::OtherDaemon | Support::Unknown => None,
+        Support::NoEffect(_) | Support::Honored(_) | Support::OtherDaemon | Support::Unknown => None,
     };
-    facts.options.iter().filter(|option| is_for_monitors(&option.section)).filter_map(problem).collect()
+    facts.options.iter().filter(|option| option.is_for_monitors()).filter_map(problem).collect()
 }
 
 #[cfg(test)]
@@ -162,8 +224,14 @@ mod tests {
 
     use super::*;
 
-    fn option(section: &str, name: &str) -> SetOption {
-        SetOption { source: "ceph.conf".into(), section: section.into(), name: name.into() }
+    fn option(section: &str, setting: &str) -> SetOption {
+        let (name, value) = setting.split_once('=').unwrap();
+        SetOption {
+            source: "ceph.conf".into(),
+            section: section.into(),
+            name: name.into(),
+            value: value.into(),
+        }
     }
 
     /// Returns the problems of a healthy Reef cluster after `change` is applied.
@@ -181,11 +249,10 @@ mod tests {
             // Linux 6.1.
             features: json!({"client": [{"features": "0x2f018fb87aa4aafe", "num": 4}]}),
             require_osd_release: "reef".into(),
-            osdmap: OsdMap::default().to_bytes_for(OsdMap::default().encode_features()),
             options: vec![
-                option("mon", "mon_lease"),
-                option("osd", "ms_tcp_nodelay"),
-                option("global", "rgw_dns_name"),
+                option("mon", "mon_lease=3"),
+                option("osd", "ms_tcp_nodelay=false"),
+                option("global", "rgw_dns_name=s3"),
             ],
         };
         change(&mut facts);
@@ -195,6 +262,18 @@ mod tests {
     #[test]
     fn a_healthy_cluster_has_no_problem() {
         assert_eq!(problems_after(|_| ()), "");
+    }
+
+    #[test]
+    fn what_proxmox_juju_and_cephadm_set_is_no_problem() {
+        let settings = "ms_bind_ipv4=true ms_bind_ipv6=false ms_bind_ipv4=false ms_bind_ipv6=true mon_allow_pool_delete=true \
+            log_to_syslog=false err_to_syslog=False clog_to_syslog=false mon_cluster_log_to_syslog=false debug_mon=1/5 \
+            log_to_journald=true container_image=ceph ms_bind_msgr2=true debug_rocksdb=0/0 cephx_sign_messages=false \
+            mon_memory_target=2G mon_compact_on_trim=true ms_type=async+posix err_to_stderr=true";
+        let set = |facts: &mut Facts| {
+            facts.options.extend(settings.split(' ').map(|setting| option("global", setting)))
+        };
+        assert_eq!(problems_after(set), "");
     }
 
     #[test]
@@ -231,8 +310,21 @@ mod tests {
                 problems_after(|facts| facts.require_osd_release = "mimic".into()),
                 "require_osd_release is mimic",
             ),
-            (problems_after(|facts| facts.osdmap.truncate(9)), "the OSD map does not decode"),
-            (problems_after(|facts| *facts.osdmap.last_mut().unwrap() ^= 1), "the OSD map "),
+            (
+                problems_after(|facts| {
+                    facts.monmap.mons.get_mut("a").unwrap().addrs = "v1:10.0.0.1:6790".parse().unwrap()
+                }),
+                "set-addrs a '[v2:10.0.0.1:3300,v1:10.0.0.1:6790]'",
+            ),
+            (
+                problems_after(|facts| facts.options.push(option("global", "ms_mon_service_mode=secure"))),
+                "rejects msgr1",
+            ),
+            (problems_after(|facts| facts.options.push(option("mon", "ms_bind_msgr1=0"))), "rejects msgr1"),
+            (
+                problems_after(|facts| facts.options.push(option("global", "log_to_syslog=True"))),
+                "log_to_syslog has no",
+            ),
             (
                 problems_after(|facts| facts.status["health"]["checks"]["NVMEOF_GATEWAY_DOWN"] = json!({})),
                 "NVMe-oF",
@@ -240,7 +332,7 @@ mod tests {
             (problems_after(|facts| facts.features = old_kernel), "2 client session(s)"),
             (problems_after(|facts| facts.status["servicemap"]["services"]["nvmeof"] = json!({})), "NVMe-oF"),
             (
-                problems_after(|facts| facts.options.push(option("mon.a", "mon_memory_target"))),
+                problems_after(|facts| facts.options.push(option("mon.a", "mon_memory_target=4G"))),
                 "mon_memory_target has no effect",
             ),
         ] {

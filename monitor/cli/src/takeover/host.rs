@@ -1,0 +1,157 @@
+//! Checks of a monitor of this host: its unit, its options, its files and its addresses.
+
+use std::collections::BTreeSet;
+use std::os::unix::fs::MetadataExt;
+use std::path::{Path, PathBuf};
+
+use mon_daemon::config::Settings;
+use mon_daemon::offline::rehearsal;
+use mon_daemon::startup::exit::{Exit, Failed};
+use mon_options::{Options, opt};
+use mon_types::monmap::MonMap;
+
+use super::Report;
+use super::unit::{self, Service};
+use crate::args::{Invocation, ceph_mon};
+
+/// Returns the options of `ceph-mon --id NAME --conf FILE`.
+pub(super) fn plain_options(name: &str, conf: Option<&Path>) -> Result<Options, Failed> {
+    let conf = conf.map(|file| format!("--conf={}", file.display()));
+    parse([format!("--id={name}")].into_iter().chain(conf), |name| std::env::var(name).ok())
+}
+
+fn parse(
+    arguments: impl IntoIterator<Item = String>,
+    variable: impl Fn(&str) -> Option<String>,
+) -> Result<Options, Failed> {
+    match ceph_mon::parse(arguments, variable)? {
+        Invocation::Perform { options, .. } => Ok(*options),
+        Invocation::ShowConfig { .. } | Invocation::Help | Invocation::Version => {
+            Err(Failed::new(Exit::Usage, "the command line starts no monitor"))
+        }
+    }
+}
+
+/// Returns the options with which Ceph's unit would start moncluster, if that unit runs a monitor that `is_meant`.
+pub(super) fn unit_options(
+    name: &str,
+    is_meant: impl Fn(&Options) -> bool,
+    report: &mut Report,
+) -> Option<Options> {
+    let (before, after) = Service::load(&unit::FOLDERS.map(PathBuf::from), name)?;
+    compare_units(name, &before, &after, is_meant, report)
+}
+
+fn compare_units(
+    name: &str,
+    before: &Service,
+    after: &Service,
+    is_meant: impl Fn(&Options) -> bool,
+    report: &mut Report,
+) -> Option<Options> {
+    let options = |service: &Service| {
+        parse(service.arguments()?.iter().cloned(), |name| service.environment.get(name).cloned()).ok()
+    };
+    let (old, new, unit) = (options(before), options(after), format!("ceph-mon@{name}.service"));
+    if !old.iter().chain(&new).any(is_meant) {
+        return None;
+    }
+    let remedy = "write `/usr/bin/mon ceph-mon` for `/usr/bin/ceph-mon` in the unit's own ExecStart, instead of linking the drop-in";
+    let (Some(old), Some(new)) = (old, new) else {
+        report.problem(format!(
+            "{unit} runs `{}`, which the drop-in cannot replace: {remedy}",
+            before.command.first()?
+        ));
+        return None;
+    };
+    let names: BTreeSet<&str> = old.names_set().chain(new.names_set()).collect();
+    let lost = names.into_iter().filter(|name| *name != "host" && !old.has_same_value(&new, name));
+    let lost: Vec<&str> = lost.chain((old.who() != new.who()).then_some("the name")).collect();
+    if before.runs_moncluster() {
+        report.checked(format!("{unit}: it runs moncluster already"));
+        return Some(old);
+    } else if !after.runs_moncluster() {
+        report.problem(format!("another drop-in of {unit} sets ExecStart after moncluster.conf: {remedy}"));
+    } else if !lost.is_empty() {
+        report.problem(format!(
+            "the drop-in would change {} of {unit}: move that to ceph.conf, or {remedy}",
+            lost.join(", ")
+        ));
+    } else {
+        report.checked(format!("{unit}: the drop-in keeps its options"));
+    }
+    Some(old)
+}
+
+/// Checks what a monitor with these settings needs of this host. `data` is its real data directory.
+pub(super) fn check(settings: &Settings, data: &Path, monmap: &MonMap, report: &mut Report) {
+    let name = &settings.name;
+    if let Some(bad) = &settings.http.invalid {
+        report.problem(format!("the HTTP endpoint of mon.{name} would stay closed: {bad}"));
+    }
+    if settings.fsid.is_some_and(|fsid| fsid != monmap.fsid) {
+        report.problem(format!("mon.{name} would not start: set fsid to {} in its ceph.conf", monmap.fsid));
+    }
+    if std::fs::read_to_string(data.join("kv_backend")).is_ok_and(|backend| backend.trim() == "leveldb") {
+        report.problem(format!(
+            "mon.{name} has a LevelDB store: remove the monitor and add it again, with ceph-mon"
+        ));
+    }
+    if let Some(file) = settings.options.text(opt::SETUSER).and_then(|_| foreign_file(data)) {
+        let (file, data) = (file.display(), data.display());
+        report.problem(format!(
+            "{file} has another owner than the data directory: run `chown -R ceph: {data}`"
+        ));
+    }
+    let Some(info) = monmap.mons.get(name) else { return };
+    let foreign = rehearsal::foreign_addresses(settings, &info.addrs);
+    for socket in &foreign {
+        report.problem(format!(
+            "mon.{name} must listen on {}, which is not an address of this host",
+            socket.ip()
+        ));
+    }
+    if foreign.is_empty() {
+        report.checked(format!("mon.{name}: its options, and its addresses {} on this host", info.addrs));
+    }
+}
+
+/// Returns a file that the owner of the data directory cannot use. Ceph's tools leave such files when root runs them.
+fn foreign_file(data: &Path) -> Option<PathBuf> {
+    let owner = data.metadata().ok()?.uid();
+    let store =
+        std::fs::read_dir(data.join("store.db")).into_iter().flatten().flatten().map(|entry| entry.path());
+    let mut files = store.chain(["store.db", "keyring", "kv_backend"].map(|name| data.join(name)));
+    files.find(|file| {
+        let is_written = file.is_dir() || file.ends_with("LOCK");
+        file.metadata().is_ok_and(|about| {
+            owner != 0 && about.uid() != owner && (is_written || about.mode() & 0o044 == 0)
+        })
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn problems(before: &str, after: &str) -> String {
+        let service = |line: &str| Service {
+            command: line.split(' ').map(str::to_owned).collect(),
+            environment: [("CEPH_CONF".into(), "/dev/null".into())].into(),
+        };
+        let mut report = Report::default();
+        compare_units("a", &service(before), &service(after), |_| true, &mut report);
+        report.problems.join("\n")
+    }
+
+    #[test]
+    fn a_unit_that_the_drop_in_would_change_is_a_problem() {
+        let (stock, ours) = ("/usr/bin/ceph-mon -f --id a", "/usr/bin/mon ceph-mon -f --cluster ceph --id a");
+        assert_eq!(problems(stock, ours), "");
+        assert_eq!(problems(&format!("{ours} --mon-data /srv/a"), ours), "");
+        assert!(problems(&format!("{stock} --mon-data /srv/a"), ours).contains("would change mon_data"));
+        assert!(problems(&format!("{stock} --cluster backup"), ours).contains("would change the name"));
+        assert!(problems(stock, stock).contains("another drop-in"));
+        assert!(problems("/usr/bin/docker run ceph", ours).contains("runs `/usr/bin/docker`"));
+    }
+}
