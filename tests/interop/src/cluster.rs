@@ -81,6 +81,8 @@ pub(crate) struct Cluster {
     pub(crate) fsid: String,
     binary: PathBuf,
     settings: String,
+    /// Whether moncluster gets `mon_release`. As in the guides, only a cluster that it creates or upgrades has it.
+    sets_release: bool,
     // Dropped last: the directory must outlive the processes that use it.
     folder: TempDir,
 }
@@ -102,6 +104,7 @@ impl Cluster {
             fsid,
             binary: binary.to_owned(),
             settings: plan.settings.to_owned(),
+            sets_release: plan.mons.iter().any(|(_, kind)| *kind == Kind::Moncluster),
             folder,
         };
         cluster.write_configuration()?;
@@ -156,9 +159,10 @@ impl Cluster {
             self.path("ceph.conf"),
             self.configuration(&self.ceph_root.chroot_path(self.folder.path())),
         )?;
-        // moncluster presents the same release as the root's ceph-mon.
-        let release = release_name(self.ceph_root.release);
-        let conf = format!("{}mon release = {release}\n", self.configuration(self.folder.path()));
+        let mut conf = self.configuration(self.folder.path());
+        if self.sets_release {
+            conf += &format!("mon release = {}\n", release_name(self.ceph_root.release));
+        }
         fs::write(self.path("moncluster.conf"), conf)?;
         Ok(())
     }

@@ -50,7 +50,7 @@ await_quorum() {
     [[ $1 = start || $1 = restart || $* = 'enable --now '* ]] || return 0
     text=$(shopt -s nullglob; cat "/lib/systemd/system/${unit%@*}@.service" "/etc/systemd/system/$unit.service.d/"*.conf)
     user=$(sed -n 's/^User=//p' <<<"$text")
-    CLUSTER=ceph setpriv --reuid "${user:-root}" --regid "${user:-root}" --clear-groups --no-new-privs \
+    env $(sed -n 's/^Environment=//p' <<<"$text") setpriv --reuid "${user:-root}" --regid "${user:-root}" --clear-groups --no-new-privs \
         sh -c "exec $(sed -n "s/%i/${unit#*@}/; s/^ExecStart=//p" <<<"$text" | tail -n 1)" >>"$unit.out" 2>&1 &
     echo $! >"$unit.pid"
 }
@@ -115,6 +115,8 @@ guides_takeover() {
     systemctl start ceph-mon@a
     await '[ -S /run/ceph/ceph-mon.a.asok ] && ceph mon stat'
     run check-takeover
+    run rehearse
+    await 'ceph mon stat'
     run takeover
     await_quorum a
     run rollback

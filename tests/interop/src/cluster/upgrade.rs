@@ -28,6 +28,7 @@ impl Cluster {
             fsid: self.fsid.clone(),
             binary: binary.to_owned(),
             settings: self.settings.clone(),
+            sets_release: true,
             folder: ceph_root.scratch(keep)?,
         };
         next.write_configuration()?;
