@@ -110,7 +110,7 @@ fn reset(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     let to = to.filter(|to| *to <= last.0).ok_or_else(no_such_version)?;
     let keys = round.maps.config.keys;
     let started = round.live.config.reset.take().filter(|reset| (reset.to, reset.keys) == (to, keys));
-    let mut reset = started.unwrap_or(Reset { to, keys, next: last, undone: ChangeSet::default() });
+    let mut reset = started.unwrap_or_else(|| Reset { to, keys, next: last, undone: ChangeSet::default() });
     let store = MeteredStore::new(round.store);
     while reset.next.0 > to {
         if store.work() >= TURN_WORK / 2 {
