@@ -3,6 +3,8 @@
 mod directory;
 mod s3;
 mod s3_config;
+mod s3_http;
+mod web_identity;
 
 use std::io::{Read, Write};
 use std::path::{Path, PathBuf};
@@ -81,6 +83,15 @@ impl Target {
         format!("{}/{file}", self.location)
     }
 
+    /// Returns a warning if the target is a directory whose files will not last.
+    #[must_use]
+    pub fn warning(&self) -> Option<String> {
+        match &self.backend {
+            Backend::Directory(_) => directory::warning(Path::new(&self.location)),
+            Backend::S3(_) => None,
+        }
+    }
+
     /// Starts a new backup. A directory is created if needed, and must have `available_percent_min` of its file system free.
     ///
     /// # Errors
@@ -114,7 +125,7 @@ impl Target {
         }
     }
 
-    pub fn open(&self, file: &str) -> Result<Box<dyn Read>, Error> {
+    pub fn open(&self, file: &str) -> Result<Box<dyn Read + '_>, Error> {
         match &self.backend {
             Backend::Directory(path) => directory::open(&path.join(file)),
             Backend::S3(s3) => s3.open(file),

@@ -2,7 +2,7 @@
 
 use std::fs::{DirBuilder, File};
 use std::io::{self, Read, Write};
-use std::os::unix::fs::DirBuilderExt;
+use std::os::unix::fs::{DirBuilderExt, MetadataExt};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -40,6 +40,25 @@ pub(super) fn create(
     }
     let file = NamedTempFile::with_prefix_in(PARTIAL_PREFIX, directory).map_err(cannot)?;
     Ok(Box::new(Partial { file, directory: directory.into(), name: name.into() }))
+}
+
+/// Warns of a directory in memory, or in the root file system of a container.
+pub(super) fn warning(directory: &Path) -> Option<String> {
+    const TMPFS_MAGIC: u32 = 0x0102_1994;
+    const OVERLAYFS_MAGIC: u32 = 0x794c_7630;
+    let kind = u32::try_from(rustix::fs::statfs(directory).ok()?.f_type).ok()?;
+    let is_container = ["/run/.containerenv", "/.dockerenv", "/run/secrets/kubernetes.io"]
+        .iter()
+        .any(|it| Path::new(it).exists());
+    let device = |path: &Path| path.metadata().ok().map(|metadata| metadata.dev());
+    let place = match kind {
+        TMPFS_MAGIC => "in memory (tmpfs), and is lost at the next reboot: use a disk or S3",
+        _ if kind == OVERLAYFS_MAGIC || is_container && device(directory) == device(Path::new("/")) => {
+            "in the container's own file system, and is lost with the container: mount a directory of the host there"
+        }
+        _ => return None,
+    };
+    Some(format!("the backup in {} is {place}", directory.display()))
 }
 
 fn remove_abandoned(directory: &Path) -> io::Result<()> {
@@ -103,6 +122,12 @@ mod tests {
     use std::os::unix::fs::PermissionsExt;
 
     use super::*;
+
+    #[test]
+    fn a_directory_in_memory_gets_a_warning() {
+        assert!(warning(Path::new("/dev/shm")).unwrap().contains("tmpfs"));
+        assert_eq!(warning(Path::new("/proc")), None);
+    }
 
     #[test]
     fn a_backup_appears_when_committed_and_only_its_owner_can_read_it() {

@@ -2,22 +2,29 @@
 
 use std::io::{self, Read, Write};
 use std::path::Path;
-use std::time::Duration;
+use std::sync::{Mutex, PoisonError};
+use std::time::{Duration, Instant};
 
+use base64::prelude::{BASE64_STANDARD, Engine};
+use md5::{Digest, Md5};
 use rusty_s3::actions::{CompleteMultipartUploadResponse, CreateMultipartUpload, ListObjectsV2};
 use rusty_s3::{Bucket, Credentials, S3Action};
-use ureq::http::{Request, Response};
-use ureq::{Agent, Body};
+use ureq::Agent;
+use ureq::http::response::Parts;
+use ureq::http::{Request, StatusCode};
 use zeroize::Zeroizing;
 
 use super::Upload;
-use super::s3_config::S3Config;
+use super::s3_config::{Identity, S3Config};
+use super::s3_http::with_retries;
 use crate::Error;
 
 pub(super) struct S3 {
     agent: Agent,
     bucket: Bucket,
-    credentials: Credentials,
+    identity: Identity,
+    /// The credentials of a web identity, and when they were issued.
+    assumed: Mutex<Option<(Credentials, Instant)>>,
     /// Empty, or ends with a slash.
     prefix: String,
 }
@@ -32,6 +39,15 @@ struct Multipart<'a> {
     etags: Vec<String>,
 }
 
+/// A download in ranges, so that a broken or stalled connection repeats only one range.
+struct Download<'a> {
+    s3: &'a S3,
+    object: String,
+    range: io::Cursor<Vec<u8>>,
+    /// The start of the next range; `None` after the last one.
+    next: Option<u64>,
+}
+
 /// S3 allows 10,000 parts of at least 5 MiB.
 const PART_BYTES: usize = 8 << 20;
 const PARTS_MAX: usize = 10_000;
@@ -39,7 +55,13 @@ const LIST_PAGES_MAX: usize = 1000;
 const SIGNATURE_LIFETIME: Duration = Duration::from_secs(900);
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(120);
-const DOWNLOAD_TIMEOUT: Duration = Duration::from_secs(3600);
+/// A listing reads only the manifest of each backup.
+const FIRST_RANGE_BYTES: u64 = 64 << 10;
+/// Half the lifetime of a web identity's credentials.
+const RENEWAL_INTERVAL: Duration = Duration::from_secs(1800);
+/// The XML namespaces of Google Cloud Storage and of S3.
+const NAMESPACES: (&str, &str) =
+    ("http://doc.s3.amazonaws.com/2006-03-01", "http://s3.amazonaws.com/doc/2006-03-01/");
 
 impl S3 {
     /// `path` is `BUCKET` or `BUCKET/PREFIX`.
@@ -52,30 +74,39 @@ impl S3 {
         let invalid = |why: String| Error::Target(format!("cannot use {}: {why}", file.display()));
         let text = Zeroizing::new(std::fs::read_to_string(file).map_err(|error| invalid(error.to_string()))?);
         let (bucket, prefix) = path.split_once('/').unwrap_or((path, ""));
-        let S3Config { bucket, credentials, ca_bundle } = S3Config::parse(&text, bucket).map_err(invalid)?;
+        let S3Config { bucket, identity, ca_bundle } = S3Config::parse(&text, bucket).map_err(invalid)?;
         let prefix =
             prefix.split('/').filter(|part| !part.is_empty()).map(|part| format!("{part}/")).collect();
-        Ok(Self { agent: agent(ca_bundle.as_deref()).map_err(invalid)?, bucket, credentials, prefix })
+        Ok(Self {
+            agent: agent(ca_bundle.as_deref()).map_err(invalid)?,
+            bucket,
+            identity,
+            assumed: Mutex::default(),
+            prefix,
+        })
     }
 
     pub(super) fn create(&self, file: &str) -> Result<Box<dyn Upload + '_>, Error> {
         let object = format!("{}{file}", self.prefix);
-        let action = self.bucket.create_multipart_upload(Some(&self.credentials), &object);
+        let credentials = self.credentials()?;
+        let action = self.bucket.create_multipart_upload(Some(&credentials), &object);
         let created = CreateMultipartUpload::parse_response(&self.text("start an upload", &action, &[])?);
         let id = created.map_err(|error| self.failed("start an upload", error))?.upload_id().to_owned();
         Ok(Box::new(Multipart { s3: self, object, id: Some(id), part: Vec::new(), etags: Vec::new() }))
     }
 
-    pub(super) fn open(&self, file: &str) -> Result<Box<dyn Read>, Error> {
+    pub(super) fn open(&self, file: &str) -> Result<Box<dyn Read + '_>, Error> {
         let object = format!("{}{file}", self.prefix);
-        let action = self.bucket.get_object(Some(&self.credentials), &object);
-        Ok(Box::new(self.send(&format!("read {object}"), &action, &[])?.into_body().into_reader()))
+        let mut download = Download { s3: self, object, range: Default::default(), next: None };
+        download.fetch(0, FIRST_RANGE_BYTES)?;
+        Ok(Box::new(download))
     }
 
     pub(super) fn list(&self) -> Result<Vec<(String, u64)>, Error> {
         let (mut files, mut token) = (Vec::new(), None::<String>);
         for _ in 0..LIST_PAGES_MAX {
-            let mut action = self.bucket.list_objects_v2(Some(&self.credentials));
+            let credentials = self.credentials()?;
+            let mut action = self.bucket.list_objects_v2(Some(&credentials));
             action.with_prefix(self.prefix.as_str());
             action.with_delimiter("/");
             if let Some(token) = token.take() {
@@ -96,31 +127,47 @@ impl S3 {
 
     pub(super) fn remove(&self, file: &str) -> Result<(), Error> {
         let object = format!("{}{file}", self.prefix);
-        let action = self.bucket.delete_object(Some(&self.credentials), &object);
-        self.send(&format!("delete {object}"), &action, &[]).map(drop)
+        let credentials = self.credentials()?;
+        let action = self.bucket.delete_object(Some(&credentials), &object);
+        self.send(&format!("delete {object}"), &action, None, &[]).map(drop)
+    }
+
+    fn credentials(&self) -> Result<Credentials, Error> {
+        let identity = match &self.identity {
+            Identity::Keys(credentials) => return Ok(credentials.clone()),
+            Identity::Web(identity) => identity,
+        };
+        let mut assumed = self.assumed.lock().unwrap_or_else(PoisonError::into_inner);
+        let current = match assumed.take().filter(|(_, issued)| issued.elapsed() < RENEWAL_INTERVAL) {
+            Some(current) => current,
+            None => (identity.assume_role(&self.agent).map_err(Error::Target)?, Instant::now()),
+        };
+        Ok(assumed.insert(current).0.clone())
     }
 
     fn send<'a, A: S3Action<'a>>(
         &self,
         what: &str,
         action: &A,
+        header: Option<(&str, &str)>,
         body: &[u8],
-    ) -> Result<Response<Body>, Error> {
-        let url = action.sign(SIGNATURE_LIFETIME);
-        let request = Request::builder().method(A::METHOD.to_str()).uri(url.as_str()).body(body);
-        let sent = self.agent.run(request.map_err(|error| self.failed(what, error))?);
-        let mut response = sent.map_err(|error| self.failed(what, error))?;
-        if response.status().is_success() {
-            return Ok(response);
-        }
-        // Only the code: the rest of an error can repeat the signature.
-        let text = response.body_mut().read_to_string().unwrap_or_default();
-        let code = text.split_once("<Code>").and_then(|(_, rest)| rest.split_once('<')).unwrap_or_default().0;
-        Err(self.failed(what, format!("{} {code:.64}", response.status())))
+    ) -> Result<(Parts, Vec<u8>), Error> {
+        let send = || {
+            let request =
+                Request::builder().method(A::METHOD.to_str()).uri(action.sign(SIGNATURE_LIFETIME).as_str());
+            self.agent.run(
+                header
+                    .iter()
+                    .fold(request, |request, (name, value)| request.header(*name, *value))
+                    .body(body)?,
+            )
+        };
+        with_retries(send, |body| body.with_config().read_to_vec()).map_err(|why| self.failed(what, why))
     }
 
     fn text<'a>(&self, what: &str, action: &impl S3Action<'a>, body: &[u8]) -> Result<String, Error> {
-        self.send(what, action, body)?.body_mut().read_to_string().map_err(|error| self.failed(what, error))
+        let (_, reply) = self.send(what, action, None, body)?;
+        Ok(String::from_utf8_lossy(&reply).replacen(NAMESPACES.0, NAMESPACES.1, 1))
     }
 
     fn failed(&self, what: &str, why: impl std::fmt::Display) -> Error {
@@ -146,9 +193,34 @@ fn agent(ca_bundle: Option<&str>) -> Result<Agent, String> {
         .timeout_connect(Some(CONNECT_TIMEOUT))
         .timeout_send_body(Some(REQUEST_TIMEOUT))
         .timeout_recv_response(Some(REQUEST_TIMEOUT))
-        .timeout_recv_body(Some(DOWNLOAD_TIMEOUT))
+        .timeout_recv_body(Some(REQUEST_TIMEOUT))
         .build();
     Ok(crate::agent::create(config, trusted))
+}
+
+impl Download<'_> {
+    fn fetch(&mut self, start: u64, bytes: u64) -> Result<(), Error> {
+        let (s3, what, credentials) = (self.s3, format!("read {}", self.object), self.s3.credentials()?);
+        let action = s3.bucket.get_object(Some(&credentials), &self.object);
+        let range = format!("bytes={start}-{}", start + bytes - 1);
+        let (reply, content) = s3.send(&what, &action, Some(("range", &range)), &[])?;
+        // A server that ignores ranges has sent the whole object.
+        let range =
+            reply.headers.get("content-range").filter(|_| reply.status == StatusCode::PARTIAL_CONTENT);
+        let size = range.and_then(|range| range.to_str().ok()?.rsplit_once('/')?.1.parse::<u64>().ok());
+        self.next = Some(start + content.len() as u64).filter(|next| *next > start && Some(*next) < size);
+        self.range = io::Cursor::new(content);
+        Ok(())
+    }
+}
+
+impl Read for Download<'_> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        if let Some(next) = self.next.filter(|_| self.range.position() == self.range.get_ref().len() as u64) {
+            self.fetch(next, PART_BYTES as u64).map_err(io::Error::other)?;
+        }
+        self.range.read(buffer)
+    }
 }
 
 impl Multipart<'_> {
@@ -158,9 +230,12 @@ impl Multipart<'_> {
             return Err(s3.failed(what, "the backup is too large"));
         }
         let (number, id) = (self.etags.len() as u16 + 1, self.id.as_deref().unwrap_or_default());
-        let action = s3.bucket.upload_part(Some(&s3.credentials), &self.object, number, id);
-        let response = s3.send(what, &action, &self.part)?;
-        let etag = response.headers().get("etag").and_then(|etag| etag.to_str().ok());
+        // A bucket with Object Lock requires a checksum. This is the only one that all services know.
+        let (credentials, checksum) = (s3.credentials()?, BASE64_STANDARD.encode(Md5::digest(&self.part)));
+        let mut action = s3.bucket.upload_part(Some(&credentials), &self.object, number, id);
+        action.headers_mut().insert("content-md5", checksum.as_str());
+        let (reply, _) = s3.send(what, &action, Some(("content-md5", &checksum)), &self.part)?;
+        let etag = reply.headers.get("etag").and_then(|etag| etag.to_str().ok());
         self.etags.push(etag.ok_or_else(|| s3.failed(what, "the reply has no ETag"))?.to_owned());
         self.part.clear();
         Ok(())
@@ -187,7 +262,8 @@ impl Upload for Multipart<'_> {
         self.send_part()?;
         let (s3, what, id) = (self.s3, "complete an upload", self.id.as_deref().unwrap_or_default());
         let etags = self.etags.iter().map(String::as_str);
-        let action = s3.bucket.complete_multipart_upload(Some(&s3.credentials), &self.object, id, etags);
+        let credentials = s3.credentials()?;
+        let action = s3.bucket.complete_multipart_upload(Some(&credentials), &self.object, id, etags);
         let reply = s3.text(what, &action, action.clone().body().as_bytes())?;
         // S3 can report a failure with status 200.
         CompleteMultipartUploadResponse::parse(&reply).map_err(|error| s3.failed(what, error))?;
@@ -198,10 +274,12 @@ impl Upload for Multipart<'_> {
 
 impl Drop for Multipart<'_> {
     fn drop(&mut self) {
-        if let Some(id) = &self.id {
-            let action = self.s3.bucket.abort_multipart_upload(Some(&self.s3.credentials), &self.object, id);
+        if let Some(id) = &self.id
+            && let Ok(credentials) = self.s3.credentials()
+        {
+            let action = self.s3.bucket.abort_multipart_upload(Some(&credentials), &self.object, id);
             // The caller reports the error that ended the upload.
-            let _ = self.s3.send("abort an upload", &action, &[]);
+            let _ = self.s3.send("abort an upload", &action, None, &[]);
         }
     }
 }

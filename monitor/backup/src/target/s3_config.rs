@@ -6,14 +6,21 @@ use std::collections::BTreeMap;
 
 use rusty_s3::{Bucket, Credentials, UrlStyle};
 
+use super::web_identity::WebIdentity;
+
 pub(super) struct S3Config {
     pub(super) bucket: Bucket,
-    pub(super) credentials: Credentials,
+    pub(super) identity: Identity,
     /// A PEM file with the certificate authorities of the endpoint.
     pub(super) ca_bundle: Option<String>,
 }
 
-const KEYS: [&str; 7] = [
+pub(super) enum Identity {
+    Keys(Credentials),
+    Web(WebIdentity),
+}
+
+const KEYS: [&str; 11] = [
     "endpoint_url",
     "region",
     "aws_access_key_id",
@@ -21,6 +28,10 @@ const KEYS: [&str; 7] = [
     "aws_session_token",
     "addressing_style",
     "ca_bundle",
+    "role_arn",
+    "role_session_name",
+    "web_identity_token_file",
+    "sts_endpoint_url",
 ];
 
 impl S3Config {
@@ -36,9 +47,25 @@ impl S3Config {
                 .ok_or_else(|| format!("line {number} is not KEY = VALUE with one of {}", KEYS.join(", ")))?;
             values.insert(key.trim(), value.trim().to_owned());
         }
-        let mut required = |key| values.remove(key).ok_or_else(|| format!("{key} is missing"));
+        let required = |key| values.get(key).cloned().ok_or_else(|| format!("{key} is missing"));
         let endpoint = required("endpoint_url")?.parse().map_err(|error| format!("endpoint_url: {error}"))?;
-        let (key, secret) = (required("aws_access_key_id")?, required("aws_secret_access_key")?);
+        let has = |start: &str| values.keys().any(|key| key.starts_with(start));
+        let identity = if !["role_", "web_", "sts_"].into_iter().any(has) {
+            let (key, secret) = (required("aws_access_key_id")?, required("aws_secret_access_key")?);
+            Identity::Keys(match required("aws_session_token") {
+                Ok(token) => Credentials::new_with_token(key, secret, token),
+                Err(_) => Credentials::new(key, secret),
+            })
+        } else if has("aws_") {
+            return Err("give either access keys or a web identity".into());
+        } else {
+            Identity::Web(WebIdentity {
+                endpoint: required("sts_endpoint_url")?,
+                role: required("role_arn")?,
+                session: required("role_session_name").unwrap_or_else(|_| "moncluster".into()),
+                token_file: required("web_identity_token_file")?,
+            })
+        };
         let style = match values.get("addressing_style").map(String::as_str) {
             None | Some("path") => UrlStyle::Path,
             Some("virtual") => UrlStyle::VirtualHost,
@@ -48,10 +75,7 @@ impl S3Config {
         let bucket = Bucket::new(endpoint, style, bucket.to_owned(), region);
         Ok(Self {
             bucket: bucket.map_err(|error| format!("invalid endpoint_url or bucket name: {error}"))?,
-            credentials: match values.remove("aws_session_token") {
-                Some(token) => Credentials::new_with_token(key, secret, token),
-                None => Credentials::new(key, secret),
-            },
+            identity,
             ca_bundle: values.remove("ca_bundle"),
         })
     }
@@ -68,6 +92,8 @@ mod tests {
         assert_eq!(error(keys), "endpoint_url is missing");
         assert_eq!(error("endpoint_url = http://127.0.0.1:1"), "aws_access_key_id is missing");
         assert!(error("\nsecret = hidden").starts_with("line 2 ") && !error("hidden").contains("hidden"));
+        assert_eq!(error("endpoint_url = http://127.0.0.1:1\nrole_arn = r"), "sts_endpoint_url is missing");
+        assert!(error(&format!("{keys}endpoint_url = http://127.0.0.1:1\nrole_arn = r")).contains("either"));
         let config = S3Config::parse(&format!("{keys}endpoint_url = http://127.0.0.1:1"), "b").unwrap();
         assert_eq!(config.bucket.base_url().as_str(), "http://127.0.0.1:1/b/");
     }
