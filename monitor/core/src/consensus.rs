@@ -15,6 +15,7 @@ mod disks;
 mod divergence;
 mod election;
 mod election_cause;
+mod fence;
 mod hung_disk;
 mod learner;
 mod leaving;
@@ -22,7 +23,7 @@ mod members;
 mod membership;
 mod netsplit;
 mod old_leases;
-mod paxos;
+pub(crate) mod paxos;
 mod peer_liveness;
 mod ping;
 mod probe;
@@ -64,6 +65,7 @@ use crate::cx::Cx;
 use crate::effect::{Halt, WriteId};
 use crate::quorum::{ConsensusCommand, QuorumView, ReadId};
 
+pub use self::fence::request_fence;
 pub use self::timecheck::ClockReport;
 pub use crate::quorum::Outcome;
 pub use crate::role::Role;
@@ -97,6 +99,7 @@ pub struct Consensus {
     pub(crate) marks: SyncMarks,
     pub(crate) forced_sync: ForcedSync,
     pub(crate) histories: Histories,
+    pub(crate) fence: fence::Fence,
     pub(crate) timecheck: Timecheck,
     pub(crate) scrub: Scrub,
     pub(crate) view: Option<QuorumView>,
@@ -160,6 +163,7 @@ impl Consensus {
             provider: Provider::default(),
             forced_sync: ForcedSync::default(),
             histories: Histories::default(),
+            fence: fence::Fence::load(store)?,
             timecheck: Timecheck::default(),
             scrub: Scrub::default(),
             map_from_cluster: known,
@@ -249,6 +253,7 @@ impl Consensus {
         self.sync_done(cx, id);
         self.paxos.persisted(cx, id)?;
         self.sync_persisted(cx, id)?;
+        self.fence_persisted(cx, id)?;
         self.handover_persisted(cx, id)?;
         self.write_completed(cx, id)?;
         self.run_until_idle(cx)

@@ -41,6 +41,8 @@ pub(crate) struct Histories {
     /// Whether a peer far ahead appeared while this monitor led a quorum: the quorum was restored from a backup too
     /// old to compare.
     overtaken: bool,
+    /// Whether the store was wiped for another history, and no full sync has completed since.
+    pub(super) is_replaced: bool,
 }
 
 /// A comparison in progress, with the peer's messages that wait for it.

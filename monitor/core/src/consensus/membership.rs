@@ -116,6 +116,7 @@ impl Consensus {
         } else if learners_changed {
             self.publish_peers(cx);
         }
+        self.restart_log_at_fence(cx, map.epoch)?;
         self.run_until_idle(cx)
     }
 

@@ -176,6 +176,9 @@ impl Consensus {
             return Ok(());
         }
         if m.op == ProbeOp::Reply {
+            if self.is_dropped(from) {
+                return Ok(());
+            }
             self.record_peer_monmap(from, &m.monmap);
             self.probe_peer_behind(cx, from, &m)?;
         }

@@ -147,7 +147,7 @@ impl Consensus {
             self.log_foreign_monitor(cx, from, "a monitor", m.fsid);
             return Ok(());
         }
-        if self.stays_out() {
+        if self.stays_out() || self.is_dropped(from) {
             return Ok(());
         }
         if self.role == Role::Probing

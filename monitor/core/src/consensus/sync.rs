@@ -15,6 +15,7 @@ use mon_types::message::{MMonSync, SyncOp};
 
 use crate::bug::{self, Bug};
 use crate::consensus::divergence::overlap_start;
+use crate::consensus::fence::Fence;
 use crate::consensus::{Consensus, Outcome, Role};
 use crate::cx::Cx;
 use crate::effect::{Effect, Halt, Level, WriteId};
@@ -67,7 +68,7 @@ impl Consensus {
             start: self.paxos.last_committed(),
             reached: self.paxos.last_committed(),
             wiped: bug::is_on(Bug::WipeBeforeConsent),
-            discards_history: false,
+            discards_history: kind == Kind::Full && self.crosses_fence(cx.store, first)?,
             deadline: cx.now.mono + self.config.sync_timeout,
             keys: 0,
             bytes: 0,
@@ -82,6 +83,7 @@ impl Consensus {
         let mut write = requester::wipe();
         let gives_up = self.sync.as_ref().is_some_and(|sync| sync.discards_history);
         if self.histories.take_overtaken() || gives_up {
+            self.histories.is_replaced = true;
             cx.out.push(Effect::KeepCopy);
         }
         let kept = if gives_up {
@@ -253,10 +255,11 @@ impl Consensus {
                 Ok(())
             }
             Stage::Ending { write } if id >= write => {
-                let anew = sync.discards_history;
+                let anew = std::mem::take(&mut self.histories.is_replaced);
                 self.sync = None;
                 self.paxos.reload(cx.store)?;
                 self.histories.forget();
+                self.fence = Fence::load(cx.store)?;
                 cx.out.log(Level::Info, format!("synced up to {}", self.paxos.last_committed()));
                 self.outcomes.push(Outcome::StoreReplaced { anew });
                 self.bootstrap(cx, "the sync is done")
@@ -286,9 +289,10 @@ impl Consensus {
         }
     }
 
-    /// Whether the final write of a full sync is pending, so that the in-memory state is stale.
+    /// Whether the final write of a full sync or of a fence is pending, so that the in-memory state is stale.
     pub(crate) fn is_sync_ending(&self) -> bool {
-        self.sync.as_ref().is_some_and(|sync| matches!(sync.stage, Stage::Ending { .. }))
+        self.fence.write.is_some()
+            || self.sync.as_ref().is_some_and(|sync| matches!(sync.stage, Stage::Ending { .. }))
     }
 
     pub(crate) fn tick_sync(&mut self, cx: &mut Cx<'_>) -> Result<(), Halt> {

@@ -16,7 +16,7 @@ use super::monmap::{self, Monmap};
 use super::osd::{conflicts_with_pending, restore};
 use super::request::{Answer, Call, Failure, Prepared, Requester, rejection_to_reply};
 use super::session::Sessions;
-use super::{Changed, Live, LocalContext, Maps, Next, Read, Round, Service, View};
+use super::{Changed, Live, LocalContext, Maps, Next, Read, Round, Service, View, auth};
 use crate::bug::{self, Bug};
 use crate::config::{Identity, Settings};
 use crate::consensus::sync::SyncMarks;
@@ -176,7 +176,10 @@ impl State {
     pub(crate) fn reset_maps(&mut self, anew: bool) {
         self.origin = Origin::default();
         let before = std::mem::take(&mut self.maps);
-        if !anew {
+        if anew {
+            // The other history has reserved other global IDs, maybe far lower ones.
+            auth::forget_global_ids(&mut self.live);
+        } else {
             (self.maps.kv, self.maps.log) = (before.kv, before.log);
         }
     }

@@ -214,7 +214,7 @@ impl Node {
     ) -> Result<(), Halt> {
         loop {
             let outcomes = consensus.take_outcomes();
-            if outcomes.is_empty() {
+            if outcomes.is_empty() && !consensus.propose_fence(cx)? {
                 return Ok(());
             }
             for outcome in outcomes {

@@ -2,6 +2,7 @@
 
 mod divergence;
 mod elections;
+mod fence;
 mod forced_sync;
 mod leaving;
 mod ranks;

@@ -100,7 +100,8 @@ pub fn replace_transaction(store: &dyn KvRead, monmap: MonMap) -> Result<Transac
     }
 }
 
-/// Returns the transaction that makes `monmap` the newest. Its epoch becomes the next version.
+/// Returns the transaction that makes `monmap` the newest. Its epoch becomes the next version. If it drops a monitor,
+/// the next quorum fences that one off.
 pub fn inject_transaction(
     store: &dyn KvRead,
     mut monmap: MonMap,
@@ -114,6 +115,11 @@ pub fn inject_transaction(
     let mut transaction = Transaction::new();
     if version.0 == 1 {
         transaction.put_u64("monmap", "first_committed", 1);
+    }
+    if version.0 > 1
+        && newest(store)?.is_some_and(|old| old.mons.keys().any(|name| !monmap.mons.contains_key(name)))
+    {
+        mon_core::request_fence(&mut transaction);
     }
     if store.read("mon_sync", "latest_monmap")?.is_some() {
         // Otherwise the monitor would use the stashed monmap that it got from a peer.

@@ -58,7 +58,7 @@ const SESSIONS_MAX: usize = 16;
 
 impl Provider {
     /// Closes all sync sessions.
-    pub(super) fn close_all(&mut self) {
+    pub(crate) fn close_all(&mut self) {
         self.sessions.clear();
     }
 

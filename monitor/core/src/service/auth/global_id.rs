@@ -109,6 +109,11 @@ pub(super) fn reserve(round: &mut Round<'_>) {
     }
 }
 
+/// Forgets this monitor's share of the IDs, as if the process had just started.
+pub(crate) fn forget_global_ids(live: &mut Live) {
+    live.auth.ids.share = GlobalIds::default();
+}
+
 /// Whether a read must be confirmed before IDs are allocated.
 pub(crate) fn needs_read(live: &Live) -> bool {
     !live.auth.ids.share.is_confirmed()

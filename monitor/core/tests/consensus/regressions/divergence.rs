@@ -15,21 +15,21 @@ use crate::oracle::Oracle;
 /// The choices for which of three members keeps the data that the backup lacks.
 const EACH: [usize; 3] = [0, 1, 2];
 
-fn others(of: usize, count: usize) -> Vec<usize> {
+pub(super) fn others(of: usize, count: usize) -> Vec<usize> {
     (0..count).filter(|node| *node != of).collect()
 }
 
-fn writes(c: &mut Cluster, count: usize) {
+pub(super) fn writes(c: &mut Cluster, count: usize) {
     for _ in 0..count {
         c.write_with_retry(ms(10_000));
     }
 }
 
-fn has(store: &impl KvRead, key: &str) -> bool {
+pub(super) fn has(store: &impl KvRead, key: &str) -> bool {
     store.read("kv", key).unwrap().is_some()
 }
 
-fn mark(c: &mut Cluster, key: &str) {
+pub(super) fn mark(c: &mut Cluster, key: &str) {
     let mut write = Transaction::new();
     write.put("kv", key, "x");
     c.commit(write);

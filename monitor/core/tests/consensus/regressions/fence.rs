@@ -1,0 +1,105 @@
+//! After a restore or a forced monmap change, a monitor with the old store never overwrites the new quorum.
+
+use std::time::Duration;
+
+use mon_core::effect::Halt;
+use mon_store::{KvStore, MemoryStore};
+use mon_types::kv::{KvRead, Transaction};
+
+use super::divergence::{has, mark, others, writes};
+use super::propose_map;
+use super::sync::{three_of_which_c_is_behind, trimming};
+use crate::cluster::{Cluster, monmap, ms, put_map};
+use crate::oracle::Oracle;
+
+/// Returns a running cluster that has trimmed every value of its backup and has a newer monmap, and that backup.
+fn far_ahead_of_backup(seed: u64) -> (Cluster, MemoryStore) {
+    let mut c = three_of_which_c_is_behind(seed, &trimming(), 0);
+    c.start(2);
+    c.run_until("a quorum of three", ms(9000), |c| c.quorum_size() == 3);
+    c.run(ms(600));
+    let backup = c.nodes[0].store.clone();
+    propose_map(&mut c, 7, &[0, 1, 2]);
+    mark(&mut c, "lost");
+    writes(&mut c, 40);
+    c.run(ms(600));
+    (c, backup)
+}
+
+fn restore(c: &mut Cluster, node: usize, backup: &MemoryStore, mut write: Transaction) {
+    mon_core::request_fence(&mut write);
+    c.nodes[node].store = backup.clone();
+    c.nodes[node].store.apply(&[write], true).unwrap();
+    c.nodes[node].committed = 0;
+    c.oracle = Oracle::default();
+    c.start(node);
+}
+
+fn is_fenced(c: &Cluster) -> bool {
+    c.leader().is_some_and(|leader| c.nodes[leader].consensus().first_committed().0 > 1 << 32)
+}
+
+/// The crash falls on every step between the first election and the restart of the log.
+#[test]
+fn an_old_member_copies_the_restored_store_and_keeps_its_own() {
+    for step in 0..48 {
+        let (mut c, backup) = far_ahead_of_backup(step % 4);
+        let old = (step % 3) as usize;
+        let restored = others(old, 3);
+        (0..3).for_each(|node| c.kill(node));
+        restored.iter().for_each(|node| restore(&mut c, *node, &backup, Transaction::new()));
+        c.run(Duration::from_micros(step * 500));
+        let crashed = restored[(step % 2) as usize];
+        c.crash(crashed);
+        c.start(crashed);
+        c.run_until("the fence", ms(10_000), is_fenced);
+        mark(&mut c, "since");
+        if step % 5 == 0 {
+            restored.iter().for_each(|node| c.kill(*node));
+        }
+        c.start(old);
+        c.heal_and_check();
+        assert!(c.nodes.iter().all(|node| has(&node.store, "since") && !has(&node.store, "lost")));
+        assert!(has(c.nodes[old].kept_copy.as_ref().unwrap(), "lost"));
+    }
+}
+
+#[test]
+fn a_dropped_member_exits_although_its_monmap_was_newer() {
+    for survivors in [&[0][..], &[0, 1]] {
+        let (mut c, backup) = far_ahead_of_backup(1);
+        (0..3).for_each(|node| c.kill(node));
+        c.start(2);
+        for node in survivors {
+            let mut shrink = Transaction::new();
+            put_map(&mut shrink, &monmap(2, survivors));
+            restore(&mut c, *node, &backup, shrink);
+            c.run(ms(3000));
+        }
+        c.run_until("the exit", ms(30_000), |c| c.nodes[2].halted == Some(Halt::Removed));
+        c.run_until("the fence", ms(10_000), is_fenced);
+        assert!(survivors.iter().all(|node| !has(&c.nodes[*node].store, "lost")));
+    }
+}
+
+#[test]
+fn one_restored_member_yields_to_a_running_quorum() {
+    let (mut c, backup) = far_ahead_of_backup(2);
+    c.kill(0);
+    restore(&mut c, 0, &backup, Transaction::new());
+    c.heal_and_check();
+    assert!(!is_fenced(&c) && c.nodes.iter().all(|node| has(&node.store, "lost")));
+    assert_eq!(c.nodes[0].store.read("moncluster", "fence"), Ok(None));
+}
+
+#[test]
+fn a_member_that_is_restored_late_joins_the_restored_quorum() {
+    let (mut c, backup) = far_ahead_of_backup(3);
+    (0..3).for_each(|node| c.kill(node));
+    [1, 2].into_iter().for_each(|node| restore(&mut c, node, &backup, Transaction::new()));
+    c.run_until("the fence", ms(10_000), is_fenced);
+    mark(&mut c, "since");
+    restore(&mut c, 0, &backup, Transaction::new());
+    c.heal_and_check();
+    assert!(c.nodes.iter().all(|node| has(&node.store, "since")));
+}
