@@ -226,7 +226,7 @@ fn unusable_stores_are_rejected() {
     expect(folder.extract(&[]), 21, "already running");
     drop(held);
     std::fs::write(folder.path("a/store.db/CURRENT"), "MANIFEST-424242\n").unwrap();
-    expect(folder.extract(&[]), 22, "sync from its peers");
+    expect(folder.extract(&[]), 22, "if the other monitors have a quorum, recreate");
     std::fs::write(folder.path("a/kv_backend"), "leveldb").unwrap();
     expect(folder.extract(&[]), 1, "leveldb");
 }

@@ -9,7 +9,9 @@ pub enum Halt {
     #[error("terminated on request")]
     Terminated,
     /// This monitor was removed from the monmap.
-    #[error("this monitor was removed from the monmap; wipe its data directory before using the name again")]
+    #[error(
+        "this monitor was removed from the monmap; keep its data directory until the other monitors have a quorum, then recreate it to use the name again"
+    )]
     Removed,
     #[error("{0}")]
     StoreDamaged(#[from] mon_types::kv::StoreError),

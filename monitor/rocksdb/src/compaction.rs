@@ -11,6 +11,7 @@ use mon_types::kv::StoreError;
 use rocksdb::{CompactOptions, DB};
 
 use crate::content::Content;
+use crate::damage::check_compactions;
 use crate::raw::{KeyRange, merge_ranges};
 
 /// Maximum number of queued hints. Further hints are dropped: RocksDB compacts automatically later.
@@ -88,7 +89,8 @@ fn run(db: &DB, content: Option<&Content>, waiting: &Receiver<KeyRange>, waiters
         if !served.is_empty() {
             let flushed = flushed.and_then(|()| content.map_or(Ok(()), Content::retire_all));
             db.compact_range_opt(None::<&[u8]>, None::<&[u8]>, &options);
-            served.into_iter().for_each(|done| done(flushed.clone()));
+            let outcome = flushed.and_then(|()| check_compactions(db));
+            served.into_iter().for_each(|done| done(outcome.clone()));
             continue;
         }
         ranges.sort();

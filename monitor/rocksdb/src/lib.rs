@@ -6,6 +6,7 @@
 //! <mon data>/store.db/      RocksDB, default column family, bytewise order, LZ4
 //!     key = prefix | NUL | key
 //! <mon data>/store.db/SYNCED  how much is synced to disk, see mark.rs
+//! <mon data>/store.db/DAMAGED the first corruption that was met, see damage.rs
 //! <mon data>/store.db/SPARE   a WAL file kept for reuse, see wal.rs
 //! ```
 //!
@@ -16,6 +17,7 @@ mod store;
 mod batch;
 mod compaction;
 mod content;
+mod damage;
 mod flusher;
 mod in_use;
 mod integrity;
@@ -31,13 +33,16 @@ mod parked;
 mod raw;
 mod recent;
 mod rocksdb_wal;
+mod salvage;
 mod snapshot;
 mod sst_writer;
 mod wal;
 
+pub use damage::DAMAGED_FILE;
 pub use mark::SYNCED_FILE;
 pub use open::{ReadOnlyStore, copy, create, open, open_with, peek, store_exists};
 pub use open_error::OpenError;
 pub use options::{TableFormat, WalWriter};
+pub use salvage::{LostRange, SalvageMethod, salvage};
 pub use snapshot::Snapshot;
 pub use store::RocksStore;

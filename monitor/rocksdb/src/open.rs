@@ -20,7 +20,7 @@ use crate::store::RocksStore;
 
 const BACKEND_FILE: &str = "kv_backend";
 const BACKEND: &str = "rocksdb";
-const STORE_FOLDER: &str = "store.db";
+pub(crate) const STORE_FOLDER: &str = "store.db";
 
 /// Returns whether a data directory has a store, complete or not.
 #[must_use]
@@ -145,6 +145,21 @@ fn check_integrity(folder: &Path) -> Result<Option<Vec<Tail>>, OpenError> {
     }
 }
 
+impl ReadOnlyStore {
+    /// Reads every key, which checks the checksums of the SST files.
+    ///
+    /// # Errors
+    /// At the first corrupt block.
+    pub fn verify(&self) -> Result<(), StoreError> {
+        let mut cursor = self.db.raw_iterator();
+        cursor.seek_to_first();
+        while cursor.valid() {
+            cursor.next();
+        }
+        cursor.status().map_err(|error| raw::to_store_error("an SST file", &error))
+    }
+}
+
 impl KvRead for ReadOnlyStore {
     fn read(&self, prefix: &str, key: &str) -> Result<Option<Bytes>, StoreError> {
         raw::read(&self.db, prefix, key)
@@ -209,7 +224,7 @@ fn existing_folder(data: &Path) -> Result<PathBuf, OpenError> {
 }
 
 /// Takes the lock that RocksDB itself uses, so that Ceph's daemons and tools respect it.
-fn lock(folder: &Path, create: bool) -> Result<File, OpenError> {
+pub(crate) fn lock(folder: &Path, create: bool) -> Result<File, OpenError> {
     let path = folder.join("LOCK");
     let file = OpenOptions::new().read(true).write(true).create(create).truncate(false).open(&path);
     let file = file.map_err(|error| match error.kind() {

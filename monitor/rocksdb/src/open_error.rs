@@ -3,6 +3,7 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
+use mon_types::kv::DAMAGE_ADVICE;
 use rocksdb::ErrorKind;
 
 /// The reason why a store cannot be opened. Each variant has its own exit code in the daemon.
@@ -19,11 +20,7 @@ pub enum OpenError {
     )]
     Locked(PathBuf),
     /// Files are missing or corrupt.
-    #[error(
-        "the store {} is damaged: {why}; move the data directory away, make a new one with mkfs, and let the \
-         monitor sync from its peers, one monitor at a time",
-        .path.display()
-    )]
+    #[error("the store {} is damaged: {why}; {DAMAGE_ADVICE}", .path.display())]
     Damaged {
         /// The store's directory.
         path: PathBuf,

@@ -21,7 +21,7 @@ pub(crate) fn read_with(
 ) -> Result<Option<Bytes>, StoreError> {
     match db.get_pinned_opt(raw_key(prefix, key), options) {
         Ok(value) => Ok(value.map(|bytes| Bytes::copy_from_slice(&bytes))),
-        Err(error) => Err(to_store_error(&format!("{prefix}/{key}"), &error)),
+        Err(error) => Err(read_failed(db, &format!("{prefix}/{key}"), &error)),
     }
 }
 
@@ -51,8 +51,14 @@ pub(crate) fn scan_with(
             cursor.next();
         }
     }
-    cursor.status().map_err(|error| to_store_error(&format!("{prefix}/"), &error))?;
+    cursor.status().map_err(|error| read_failed(db, &format!("{prefix}/"), &error))?;
     Ok(found)
+}
+
+fn read_failed(db: &DB, what: &str, error: &rocksdb::Error) -> StoreError {
+    let error = to_store_error(what, error);
+    crate::damage::record(db.path(), &error);
+    error
 }
 
 pub(crate) fn raw_key(prefix: &str, key: &str) -> Vec<u8> {

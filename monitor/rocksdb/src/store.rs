@@ -12,6 +12,7 @@ use rocksdb::DB;
 
 use crate::compaction::Compactor;
 use crate::content::{Content, Parking, lock};
+use crate::damage;
 use crate::flusher::Flusher;
 use crate::in_use::InUse;
 use crate::options::WalWriter;
@@ -80,6 +81,13 @@ impl RocksStore {
         &self.path
     }
 
+    /// Returns the first corruption that a read, a write or a compaction has met, also in an earlier process.
+    #[must_use]
+    pub fn damage(&self) -> Option<String> {
+        let _recorded = damage::check_compactions(&self.db);
+        damage::recorded(&self.path)
+    }
+
     /// Takes a snapshot as of the last write that readers see.
     ///
     /// # Errors
@@ -133,12 +141,13 @@ impl KvStore for RocksStore {
     }
 
     fn record(&self, batch: Vec<Arc<Transaction>>, sync: bool) -> Result<(), StoreError> {
+        let record = |error: &StoreError| damage::record(&self.path, error);
         match &self.backend {
             Backend::Moncluster { content, hidden, .. } => {
-                let appended = content.append(&batch, sync)?;
+                let appended = content.append(&batch, sync).inspect_err(record)?;
                 lock(hidden).push_back(appended);
             }
-            Backend::RocksDb(wal) => wal.append(&batch, sync)?,
+            Backend::RocksDb(wal) => wal.append(&batch, sync).inspect_err(record)?,
         }
         let hints = batch.iter().flat_map(|write| write.ops()).filter_map(|op| match op {
             // Ceph requests this after each trim. Under load that is several times a second, and each compaction

@@ -199,7 +199,9 @@ impl Drop for Wal {
 
 fn next_log(folder: &Path, after: u64) -> io::Result<LogWriter> {
     let number = u32::try_from(after + 1).map_err(|_| {
-        io::Error::other("WAL file numbers are exhausted; recreate the store and let it sync")
+        io::Error::other(
+            "WAL file numbers are exhausted; if the other monitors have a quorum, recreate this one",
+        )
     })?;
     let path = log_path(folder, number);
     ignore_not_found(std::fs::rename(folder.join(SPARE_FILE), &path))?;

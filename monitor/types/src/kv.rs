@@ -247,14 +247,15 @@ pub trait KvRead {
     }
 }
 
+/// What to do about a damaged store. It may be the cluster's last one.
+pub const DAMAGE_ADVICE: &str = "keep the data directory; if the other monitors have a quorum, recreate this monitor; \
+                                 if no monitor has an intact store, run `mon salvage`";
+
 /// A store error.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum StoreError {
     /// The content is inconsistent or does not decode.
-    #[error(
-        "store is damaged at {what}: {why}; move the data directory away, make a new one with mkfs, and let the \
-         monitor sync from its peers, one monitor at a time"
-    )]
+    #[error("store is damaged at {what}: {why}; {DAMAGE_ADVICE}")]
     Damaged {
         /// The damaged key or file.
         what: String,

@@ -67,7 +67,7 @@ impl Exit {
         (
             Self::StoreDamaged,
             "the store is corrupt",
-            "move the data directory away, and [recreate the monitor](../guides/recovery.md#add-or-recreate-a-monitor)",
+            "if the other monitors have a quorum, [recreate the monitor](../guides/recovery.md#add-or-recreate-a-monitor); if this is the last store, [salvage it](../guides/recovery.md#salvage-the-last-store)",
         ),
         (Self::WrongFsid, "the store belongs to another cluster", "correct fsid or the data path"),
         (
@@ -95,7 +95,7 @@ impl Exit {
         (
             Self::Removed,
             "the monitor was removed from the monmap",
-            "nothing; wipe the data directory before using the name again",
+            "nothing; to use the name again, recreate the monitor once the others have a quorum",
         ),
         (Self::Invariant, "an internal invariant is violated", "report it, with the log"),
     ];

@@ -94,7 +94,10 @@ pub(crate) fn open(settings: &Settings, resolve: fn(&str) -> Vec<IpAddr>) -> Res
     let peeked = mon_rocksdb::peek(&settings.data)?;
     let fsid = check::check(&peeked, settings.fsid, settings.release)?;
     let mut monmap = monmap_store::newest(&peeked)?.ok_or_else(|| {
-        Failed::new(Exit::StoreDamaged, "the store holds no monmap; run mkfs on an empty directory")
+        Failed::new(
+            Exit::StoreDamaged,
+            format!("the store holds no monmap; {}", mon_types::kv::DAMAGE_ADVICE),
+        )
     })?;
     let cluster = release::of_cluster(&peeked, &settings.data)?;
     let table_format = release::table_format(settings, cluster);

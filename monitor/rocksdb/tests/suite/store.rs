@@ -166,7 +166,10 @@ fn damage_is_reported() {
     let check = |name: &str, damage: &dyn Fn(&Path)| {
         for error in errors_after(damage) {
             assert!(matches!(error, OpenError::Damaged { .. }), "{name}: {error:?}");
-            assert!(error.to_string().contains("sync from its peers"), "{name}: {error}");
+            assert!(
+                error.to_string().contains("if the other monitors have a quorum, recreate"),
+                "{name}: {error}"
+            );
         }
     };
     check("no CURRENT", &|data| std::fs::remove_file(data.join("store.db/CURRENT")).unwrap());
@@ -193,10 +196,7 @@ fn a_damaged_block_is_found_when_it_is_read() {
     let store = open(data.path(), TableFormat::Reef).unwrap();
     let error = store.read("p", "0000").unwrap_err();
     assert!(matches!(&error, StoreError::Damaged { what, .. } if what == "p/0000"), "{error:?}");
-    assert!(
-        error.to_string().contains("; move the data directory away, make a new one with mkfs"),
-        "{error}"
-    );
+    assert!(error.to_string().contains("; keep the data directory; if the other monitors"), "{error}");
     let error = store.scan("p", "", 10).unwrap_err();
     assert!(matches!(error, StoreError::Damaged { .. }), "{error:?}");
 }
@@ -231,4 +231,30 @@ fn full_compaction_frees_space_and_reports_completion() {
         assert!(std::time::Instant::now() < deadline, "{} of {before} bytes are left", store.size_bytes());
     }
     assert!(store.read("p", "0495").unwrap().is_some() && store.read("p", "0000").unwrap().is_none());
+}
+
+#[test]
+fn compaction_of_a_corrupt_block_fails_and_is_remembered() {
+    let data = tempfile::tempdir().unwrap();
+    let mut noise = noise(4000);
+    // Two SST files with the same keys, so that a compaction must read them.
+    for _ in 0..2 {
+        let store = create(data.path(), TableFormat::Reef).unwrap();
+        (0..50).for_each(|i| put(&store, &format!("{i:04}"), &noise(), false));
+    }
+    drop(open(data.path(), TableFormat::Reef).unwrap());
+    let files = std::fs::read_dir(data.path().join("store.db")).unwrap().map(|entry| entry.unwrap().path());
+    let table = files.filter(|path| path.extension().is_some_and(|it| it == "sst")).max().unwrap();
+    let mut bytes = std::fs::read(&table).unwrap();
+    bytes[50_000] ^= 0xff;
+    std::fs::write(&table, bytes).unwrap();
+
+    let store = open(data.path(), TableFormat::Reef).unwrap();
+    assert_eq!(store.damage(), None);
+    let (ends, ended) = std::sync::mpsc::channel();
+    store.compact(Box::new(move |compacted| ends.send(compacted).unwrap()));
+    let outcome = ended.recv_timeout(std::time::Duration::from_secs(60)).unwrap();
+    assert!(matches!(outcome, Err(StoreError::Damaged { .. })), "{outcome:?}");
+    drop(store);
+    assert!(open(data.path(), TableFormat::Reef).unwrap().damage().unwrap().contains("checksum"));
 }
