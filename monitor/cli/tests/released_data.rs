@@ -25,8 +25,15 @@ const COMMANDS: [(&str, &str); 7] = [
 
 /// Blocklist entries have expired since, and their removal is a new epoch.
 const EXPIRED: [&str; 3] = ["osd-dump/blocklist", "osd-dump/epoch", "osd-dump/modified"];
-/// A restore also pauses the OSD map, and skips FSMap epochs.
-const RESTORED: [&str; 4] = ["osd-dump/flags", "osd-dump/flags_num", "osd-dump/flags_set", "fs-dump/epoch"];
+/// A restore also pauses the OSD map, skips FSMap epochs, and marks file systems not joinable.
+const RESTORED: [&str; 6] = [
+    "osd-dump/flags",
+    "osd-dump/flags_num",
+    "osd-dump/flags_set",
+    "fs-dump/epoch",
+    "fs-dump/filesystems/0/mdsmap/epoch",
+    "fs-dump/filesystems/0/mdsmap/flags",
+];
 
 /// Each store runs alone, so that no peer can supply what it has lost.
 #[test]
@@ -65,6 +72,8 @@ fn every_released_backup_is_restored() {
         // Otherwise `mon dev up` would run mkfs.
         fs::write(dev.path("mon.a/made"), "").unwrap();
         start_and_compare(&dev, &[EXPIRED.as_slice(), &RESTORED].concat());
+        let dump: Value = serde_json::from_str(&dev.commands(&[COMMANDS[4].1.to_owned()])[0]).unwrap();
+        assert_eq!(dump["filesystems"][0]["mdsmap"]["flags"], 18 | 1, "the recorded flags, and not joinable");
     }
 }
 

@@ -50,6 +50,15 @@ pub struct Status {
     pub counters: BTreeMap<&'static str, u64>,
     pub overview: Overview,
     pub pgmap: PgMapTotals,
+    pub backup_digest: BackupDigest,
+}
+
+/// A checksum that changes when a new backup is due: with the file systems, their ranks, or the keys of OSDs.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize)]
+pub struct BackupDigest {
+    /// The versions of the auth database and the FSMap that it was computed from.
+    pub(crate) versions: [Version; 2],
+    pub value: u32,
 }
 
 /// Details for the status page and the perf counters. Without a quorum they are the last known ones.

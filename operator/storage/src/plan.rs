@@ -89,6 +89,10 @@ impl<'a> Planner<'a> {
             let message = "the OSD map is paused after a restore: see ceph osd restore status";
             self.out.block("RestorePaused", message.into());
         }
+        if self.ceph.checks.contains("FS_RESTORE_PAUSED") {
+            let message = "a file system is not joinable after a restore: see ceph health detail";
+            self.out.block("RestorePaused", message.into());
+        }
         self.track_clean_pgs();
         self.choose_failure_domain();
         self.find_pools();

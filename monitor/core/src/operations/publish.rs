@@ -124,6 +124,7 @@ impl Operations {
         status.health.muted = checks.0.keys().filter(is_muted).cloned().collect();
         status.sessions = self.state.sessions.count() as u64;
         status.sessions_msgr1 = self.state.sessions.count_msgr1() as u64;
+        status.backup_digest = crate::restore::backup_digest(read.maps, self.published.backup_digest);
         status.disk = self.state.live.health.disk;
         status.pgmap = mgrstat::summary::totals(&read.maps.mgrstat.stat.digest);
     }

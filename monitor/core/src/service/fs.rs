@@ -20,6 +20,7 @@ mod pending;
 mod query;
 mod ranks;
 pub(crate) mod render;
+pub(crate) mod restore;
 mod standby;
 mod subscribe;
 mod upkeep;
@@ -60,6 +61,7 @@ pub(crate) struct Committed {
     pub(crate) map: FsMap,
     /// Health metrics reported by each MDS.
     health: BTreeMap<Gid, MdsHealth>,
+    hold: Option<restore::Hold>,
 }
 
 /// The pending changes of a round.
@@ -70,6 +72,7 @@ pub(crate) struct Changes {
     metadata: BTreeMap<Gid, Metadata>,
     /// Health metrics that differ from the committed ones.
     health: BTreeMap<Gid, MdsHealth>,
+    hold: Option<restore::Hold>,
     /// Whether upkeep ran in this round. Only such a round trims old epochs.
     has_upkeep: bool,
 }
@@ -89,6 +92,7 @@ impl Service for Fs {
         commands::NAMES,
         commands::DAEMONS,
         commands::RANKS,
+        restore::COMMANDS,
     ];
     const MESSAGES: &'static [Handler] = &[
         handler!(Update, MdsBeacon, |round, from, told| Ok(beacon::handle_beacon(round, from, told))),
@@ -118,7 +122,7 @@ impl Service for Fs {
                 health.insert(*gid, told);
             }
         }
-        *map = Arc::new(Committed { versions, map: new, health });
+        *map = Arc::new(Committed { versions, map: new, health, hold: restore::load(cx.store)? });
         Ok(true)
     }
 
@@ -138,13 +142,15 @@ impl Service for Fs {
     fn upkeep(round: &mut Round<'_>) -> Result<(), Halt> {
         if round.view.maps.fs.versions.last.0 > 0 {
             upkeep::upkeep(round);
+            restore::upkeep(round);
             round.next.fs.has_upkeep = true;
         }
         Ok(())
     }
 
     fn encode(round: &mut Round<'_>, value: &mut Transaction) -> Result<(), Halt> {
-        let Changes { map, metadata, health, has_upkeep } = std::mem::take(&mut round.next.fs);
+        restore::encode(round, value);
+        let Changes { map, metadata, health, has_upkeep, .. } = std::mem::take(&mut round.next.fs);
         if has_upkeep {
             trim(round, value);
         }

@@ -22,8 +22,8 @@ const OBJECTS: usize = 8;
 /// The setting that [`http_url`] needs.
 pub(super) const HTTP: &str = "mon http address file = $mon_data/http\n";
 
-/// Follows docs/guides/backup.md: a cluster with objects and files runs for 50 epochs after a backup, loses all
-/// monitor stores, and is restored at new addresses.
+/// Follows docs/guides/backup.md: a cluster with objects and files gets 50 epochs and a second MDS rank after a
+/// backup, loses all monitor stores, and is restored at new addresses.
 pub(crate) fn restores_with_osds(world: &World) -> Result<()> {
     let settings = SETTINGS.replace("= memstore", "= bluestore")
         + HTTP
@@ -47,9 +47,12 @@ pub(crate) fn restores_with_osds(world: &World) -> Result<()> {
     run_all(&cluster, &[create("later")])?;
     let toggle = |n| json!({"prefix": if n % 2 == 0 { "osd set" } else { "osd unset" }, "key": "noscrub"});
     run_all(&cluster, &(0..50).map(toggle).collect::<Vec<_>>())?;
+    daemons.new_mds(&cluster, "n")?;
+    cluster.ceph(&["fs", "set", "vol", "max_mds", "2"])?.ok()?;
+    wait_for(&cluster, "a second rank", |status| active_ranks(status).len() == 2)?;
     write(&cluster, "later", "after")?;
     MONCLUSTER_TRIO.iter().try_for_each(|(name, _)| cluster.stop(name, Signal::KILL).map(drop))?;
-    ["mgr.x", "mds.m"].iter().chain(&OSDS).try_for_each(|name| daemons.kill(name))?;
+    ["mgr.x", "mds.m", "mds.n"].iter().chain(&OSDS).try_for_each(|name| daemons.kill(name))?;
 
     restore_elsewhere(&mut cluster, backup["path"].as_str().context("no path")?)?;
     // OSDs that start too early must not cause the monitors to commit a new epoch.
@@ -75,7 +78,11 @@ pub(crate) fn restores_with_osds(world: &World) -> Result<()> {
     note(mon(&cluster, &["restore-maps", &text(&cluster, "maps")])?.ok()?);
     OSDS.iter().try_for_each(|name| daemons.start(&cluster, "ceph-osd", name))?;
     daemons.start(&cluster, "ceph-mgr", "mgr.x")?;
-    daemons.start(&cluster, "ceph-mds", "mds.m")?;
+    ["mds.m", "mds.n"].iter().try_for_each(|name| daemons.start(&cluster, "ceph-mds", name))?;
+    let objects = rados(&cluster, &["-p", "meta", "ls"], "")?;
+    let ranks = objects.lines().filter(|name| name.ends_with("_inotable")).count().to_string();
+    note(cluster.ceph(&["health", "detail"])?.prints("FS_RESTORE_PAUSED")?.out);
+    cluster.ceph(&["fs", "restore", "resume", "vol", &ranks, "--yes-i-really-mean-it"])?.ok()?;
 
     for (pool, when) in [("data", "before"), ("later", "after")] {
         check(&cluster, pool, when)?;

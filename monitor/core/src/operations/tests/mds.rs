@@ -4,6 +4,7 @@ mod compat;
 mod departure;
 mod fast_failover;
 mod reports;
+mod restore;
 mod settings;
 mod standby_replay;
 

@@ -34,12 +34,12 @@ fn text<'a>(call: &'a Call, name: &str) -> &'a str {
     call.arguments.text(name).unwrap_or_default()
 }
 
-fn refused(errno: Errno, text: impl Into<String>) -> Failure {
+pub(super) fn refused(errno: Errno, text: impl Into<String>) -> Failure {
     Failure::refused(errno, text)
 }
 
 /// Returns the file system that an argument names, if the client may change it.
-fn writable_fs<'a>(
+pub(super) fn writable_fs<'a>(
     round: &'a Round<'_>,
     call: &Call,
     argument: &str,
@@ -54,7 +54,7 @@ fn writable_fs<'a>(
 }
 
 /// Fails with `why` unless `--yes-i-really-mean-it` was passed.
-fn require_confirmation(call: &Call, why: &str) -> Result<(), Failure> {
+pub(super) fn require_confirmation(call: &Call, why: &str) -> Result<(), Failure> {
     match call.arguments.switch("yes_i_really_mean_it") {
         true => Ok(()),
         false => Err(refused(Errno::EPERM, why)),

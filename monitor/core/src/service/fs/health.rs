@@ -3,9 +3,9 @@
 use mon_types::fsmap::{FsFlags, FsId, FsMap, MdsMap, MdsState};
 use mon_types::health::{HealthCheckMap, Severity};
 
-use super::metrics;
 use super::pending::current;
 use super::standby::find_replacement;
+use super::{metrics, restore};
 use crate::service::Round;
 use crate::service::health::DETAIL_MAX;
 
@@ -13,6 +13,7 @@ pub(super) fn checks(round: &Round<'_>) -> HealthCheckMap {
     let mut checks = HealthCheckMap::default();
     check_filesystems(&mut checks, current(round));
     metrics::checks(round, &mut checks);
+    restore::check(round, &mut checks);
     checks
 }
 

@@ -1,9 +1,9 @@
 //! CephFS pools: suitability checks and application tags. OSDs authorize clients by these tags (`allow rw tag
 //! cephfs data=NAME`).
 
-use mon_osdmap::PoolId;
 use mon_osdmap::Text;
 use mon_osdmap::pool::{AutoscaleMode, CacheMode, OptionValue, Pool, PoolFlags, PoolOption, PoolType};
+use mon_osdmap::{OsdMap, PoolId};
 use mon_types::release::Release;
 
 use crate::service::Round;
@@ -121,6 +121,17 @@ pub(crate) fn prepend_advice(advice: &str, failure: Failure) -> Failure {
         Failure::Refused(errno, text) => Failure::Refused(errno, format!("{advice}{text}")),
         halt @ Failure::Halt(_) => halt,
     }
+}
+
+/// Returns the pools that are tagged for a role, `metadata` or `data`, each with the name of its file system.
+pub(crate) fn tagged_pools<'a>(
+    map: &'a OsdMap,
+    role: &'a str,
+) -> impl Iterator<Item = (PoolId, String)> + 'a {
+    map.pools.iter().filter_map(move |(id, pool)| {
+        let name = pool.application_metadata.get(&Text::from(APPLICATION))?.get(&Text::from(role))?;
+        Some((*id, name.to_string()))
+    })
 }
 
 /// Tags the metadata and data pools with the name of their file system.

@@ -18,13 +18,15 @@ use mon_osdmap::{OsdId, OsdMap};
 use mon_types::encode::{Decode, Encode};
 use mon_types::health::{HealthCheckMap, Severity};
 use mon_types::id::MapEpoch;
-use mon_types::kv::Transaction;
+use mon_types::kv::{KvRead, Transaction};
 use mon_types::log::{CHANNEL_CLUSTER, Priority};
 use mon_types::message::Message;
 use serde_json::json;
 
 use super::daemons::beacon::sender_osd;
+use super::epoch::load::read_full_map;
 use super::epoch::pending::request_epoch;
+pub(crate) use super::epoch::prune::MANIFEST;
 use super::{Committed, Osd};
 use crate::command::format;
 use crate::cx::Cx;
@@ -32,7 +34,7 @@ use crate::effect::{CommandReply, Halt};
 use crate::service::command::{Command, read, write};
 use crate::service::health::DETAIL_MAX;
 use crate::service::request::{Answer, Call, Errno, Failure, Prepared, Requester};
-use crate::service::versions::{OWN_PREFIX, read_optional};
+use crate::service::versions::{OWN_PREFIX, Versions, read_optional};
 use crate::service::{Read, Round, Service, log};
 
 pub(super) const COMMANDS: &[Command] = &[
@@ -87,6 +89,11 @@ impl Pause {
 /// Adds the pause to a restored store.
 pub(crate) fn pause(value: &mut Transaction) {
     value.put(OWN_PREFIX, KEY, Pause::default().to_bytes());
+}
+
+/// Returns the newest map in a restored store.
+pub(crate) fn newest_map(store: &dyn KvRead) -> Result<OsdMap, Halt> {
+    read_full_map(store, Versions::read(store, Osd::NAME)?.last)
 }
 
 impl Committed {

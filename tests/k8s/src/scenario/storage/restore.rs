@@ -47,6 +47,8 @@ fn lose_and_restore(world: &World, storage: &Storage) -> Result<()> {
         println!("    {claim}: {}", log.lines().next().unwrap_or_default());
     }
     storage.patch(json!({"paused": false}))?;
+    let resume = ["fs", "restore", "resume", "cephfs", "1", "--yes-i-really-mean-it"];
+    storage.wait_status("the end of the OSD map's pause", |_| storage.ceph(&resume).is_ok())?;
     storage.wait_ready()?;
     written.verify()?;
     storage.wait_health_ok().map(drop)

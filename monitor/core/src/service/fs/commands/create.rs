@@ -11,6 +11,7 @@ use crate::service::Round;
 use crate::service::command::{Command, write};
 use crate::service::fs::filter::may_name;
 use crate::service::fs::pending::{current, done, edit};
+use crate::service::fs::restore::hold_new;
 use crate::service::fs::upkeep::assign_first_ranks;
 use crate::service::osd::cephfs::{self, PoolRole};
 use crate::service::request::{Call, Errno, Failure, Prepared};
@@ -73,6 +74,7 @@ fn new(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     cephfs::check_pool(round, metadata, PoolRole::Metadata, force, overlay).map_err(advised)?;
 
     let recover = call.arguments.switch("recover");
+    hold_new(round, metadata, data, recover)?;
     let mut fs = MdsMap {
         version: MdsMap::version_of(release),
         epoch: current(round).epoch.next(),

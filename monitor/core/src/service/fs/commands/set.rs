@@ -7,6 +7,7 @@ use super::{parse_bool, refused, text, writable_fs};
 use crate::service::Round;
 use crate::service::command::{Command, write};
 use crate::service::fs::pending::{current, done, edit, edit_fs};
+use crate::service::fs::restore::check_not_held;
 use crate::service::fs::upkeep::drop_standby_replays;
 use crate::service::request::{Call, Errno, Failure, Prepared};
 
@@ -45,6 +46,9 @@ fn set(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     }
     let SetResult { text, is_changed: is_news } =
         set_value(release, &mut fs, variable, text(call, "val"), call)?;
+    if fs.is_joinable() {
+        check_not_held(round, &writable_fs(round, call, "fs_name")?.1.mds_map)?;
+    }
     if is_news && let Some(next) = edit_fs(round, id) {
         let (epoch, modified) = (next.epoch, next.modified);
         *next = MdsMap { epoch, modified, ..fs };

@@ -10,6 +10,7 @@ use crate::service::fs::beacon::edit_daemon;
 use crate::service::fs::blocklist;
 use crate::service::fs::filter::may_change;
 use crate::service::fs::pending::{current, done, edit, edit_fs};
+use crate::service::fs::restore::check_not_held;
 use crate::service::fs::upkeep::drop_standby_replays;
 use crate::service::request::{Call, Errno, Failure, Prepared};
 
@@ -55,6 +56,7 @@ fn require_offline(fs: &MdsMap) -> Result<(), Failure> {
 fn reset(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     let (id, fs) = writable_fs(round, call, "fs_name")?;
     let old = fs.mds_map.clone();
+    check_not_held(round, &old)?;
     require_offline(&old)?;
     require_confirmation(
         call,

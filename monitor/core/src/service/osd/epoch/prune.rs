@@ -17,7 +17,7 @@ use crate::service::osd::{Osd, epoch::load};
 use crate::service::versions::read_optional;
 use crate::service::{Round, Service, View, log};
 
-pub(in crate::service::osd) const MANIFEST: &str = "osdmap_manifest";
+pub(crate) const MANIFEST: &str = "osdmap_manifest";
 
 #[derive(Debug, Default, Encode, Decode)]
 #[denc(version = 1, compat = 1)]

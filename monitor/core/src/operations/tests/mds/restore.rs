@@ -1,0 +1,116 @@
+//! File systems after a restore from a backup.
+
+use mon_osdmap::PoolId;
+use mon_types::fsmap::{MdsRank, MdsState};
+use mon_types::kv::KvRead;
+use serde_json::{Value, json};
+
+use super::super::harness::World;
+use super::super::restore::restore;
+use super::{Mds, active_and_standby, create_fs, fs, map, ok};
+
+const EPERM: i32 = -1;
+const EBUSY: i32 = -16;
+const EINVAL: i32 = -22;
+
+/// Restores a cluster with the file system `f`, and imports the OSD maps that `later` has caused after the backup.
+fn restored(later: impl FnOnce(&mut World)) -> World {
+    let (mut lost, mut world) = (active_and_standby().0, restore(active_and_standby().0));
+    later(&mut lost);
+    for epoch in world.services.osdmap().epoch.0..=lost.services.osdmap().epoch.0 {
+        let input = lost.store.read("osdmap", &epoch.to_string()).unwrap().unwrap();
+        assert_eq!(world.run_with_input(&json!({"prefix": "osd restore import"}), &input).code, 0);
+    }
+    assert_eq!(resume(&mut world, "f", 1), EBUSY);
+    ok(&mut world, json!({"prefix": "osd restore resume", "yes_i_really_mean_it": true}));
+    world
+}
+
+fn resume(world: &mut World, name: &str, ranks: u32) -> i32 {
+    let command =
+        json!({"prefix": "fs restore resume", "fs_name": name, "ranks": ranks, "yes_i_really_mean_it": true});
+    world.run(&command).code
+}
+
+fn advice(world: &mut World) -> String {
+    super::super::health_checks::check(world, "FS_RESTORE_PAUSED").join("\n")
+}
+
+fn on_f(prefix: &str) -> Value {
+    json!({"prefix": prefix, "fs_name": "f", "yes_i_really_mean_it": true})
+}
+
+fn is_released(world: &mut World) -> bool {
+    advice(world).is_empty() && world.store.read("moncluster", "fsmap_held").unwrap().is_none()
+}
+
+#[test]
+fn no_mds_joins_before_the_ranks_are_declared_and_then_each_rank_is_replayed() {
+    let mut world = restored(|lost| {
+        ok(lost, json!({"prefix": "osd pool create", "pool": "more", "pg_num": 4}));
+        ok(lost, json!({"prefix": "fs add_data_pool", "fs_name": "f", "pool": "more"}));
+    });
+    let _daemons = [Mds::boot(&mut world, 31, "a"), Mds::boot(&mut world, 32, "b")];
+    assert!(advice(&mut world).contains("`ceph fs restore resume f COUNT"));
+    for (variable, value) in [("max_mds", "2"), ("joinable", "true"), ("cluster_down", "false")] {
+        let set = json!({"prefix": "fs set", "fs_name": "f", "var": variable, "val": value});
+        assert_eq!(world.run(&set).code, EBUSY, "{variable}");
+    }
+    assert_eq!(world.run(&on_f("fs reset")).code, EBUSY);
+    assert_eq!(world.run(&json!({"prefix": "fs restore resume", "fs_name": "f", "ranks": 2})).code, EPERM);
+    assert!(fs(&world).up.is_empty());
+
+    assert_eq!([resume(&mut world, "f", 0), resume(&mut world, "f", 2)], [EINVAL, 0]);
+    let states = [0, 1].map(|rank| fs(&world).holder(MdsRank(rank)).map(|info| info.state));
+    assert_eq!(states, [Some(MdsState::REPLAY); 2]);
+    assert_eq!(fs(&world).data_pools, [PoolId(2), PoolId(3)]);
+    assert!(is_released(&mut world));
+}
+
+#[test]
+fn a_removed_file_system_stays_not_joinable_and_a_new_one_is_only_recovered() {
+    let mut world = restored(|lost| {
+        ok(
+            lost,
+            json!({"prefix": "config set", "who": "mon", "name": "mon_allow_pool_delete", "value": "true"}),
+        );
+        ["fs fail", "fs rm"].into_iter().for_each(|prefix| ok(lost, on_f(prefix)));
+        let sure = "yes_i_really_really_mean_it";
+        ok(lost, json!({"prefix": "osd pool rm", "pool": "f.data", "pool2": "f.data", sure: true}));
+        ok(lost, json!({"prefix": "osd pool rm", "pool": "f.meta", "pool2": "f.meta", sure: true}));
+        create_fs(lost, "g");
+    });
+    let text = advice(&mut world);
+    assert!(
+        text.contains("`ceph fs rm f ") && text.contains("`ceph fs new g g.meta g.data --force --recover`"),
+        "{text}"
+    );
+    assert_eq!(resume(&mut world, "f", 1), EINVAL);
+    ["fs fail", "fs rm"].into_iter().for_each(|prefix| ok(&mut world, on_f(prefix)));
+
+    let mut new =
+        json!({"prefix": "fs new", "fs_name": "g", "metadata": "g.meta", "data": "g.data", "force": true});
+    assert_eq!(world.run(&new).code, EPERM);
+    assert!(map(&world).filesystems.is_empty());
+    new["recover"] = true.into();
+    ok(&mut world, new);
+    assert!(advice(&mut world).contains("`ceph fs restore resume g COUNT"));
+    assert_eq!(resume(&mut world, "g", 1), 0);
+    assert!(fs(&world).is_joinable() && is_released(&mut world));
+}
+
+#[test]
+fn the_backup_digest_follows_ranks_and_osd_keys_but_not_failovers() {
+    let (mut world, ..) = active_and_standby();
+    let mut known = Default::default();
+    let mut changes = |command: Value| {
+        let before = crate::restore::backup_digest(&world.services.state.maps, known);
+        ok(&mut world, command);
+        known = crate::restore::backup_digest(&world.services.state.maps, before);
+        known.value != before.value
+    };
+    assert!(!changes(json!({"prefix": "mds fail", "role_or_gid": "a"})));
+    assert!(!changes(json!({"prefix": "auth add", "entity": "client.x"})));
+    assert!(changes(json!({"prefix": "auth add", "entity": "osd.7"})));
+    assert!(changes(json!({"prefix": "fs set", "fs_name": "f", "var": "max_mds", "val": "2"})));
+}

@@ -1,0 +1,71 @@
+//! Makes the readable keys of a damaged store consistent again.
+
+use mon_types::encode::{Decode, Encode};
+use mon_types::id::Version;
+use mon_types::kv::{KvRead, StoreError, Transaction};
+
+use crate::consensus::paxos::log::append_changes;
+use crate::service::osd::restore::MANIFEST;
+use crate::service::versions::{FIRST_COMMITTED, LAST_COMMITTED};
+
+/// Returns the write that replays the newest Paxos values. It brings back every lost key that they have changed.
+///
+/// # Errors
+/// When the store cannot be read.
+pub fn replay_log(store: &dyn KvRead) -> Result<Transaction, StoreError> {
+    let (versions, mut write) = (stored_versions(store, "paxos", "")?, Transaction::new());
+    // The newest value may only have been accepted. A quorum of one would commit it anyway.
+    let last = store.read_u64("paxos", LAST_COMMITTED)?.max(versions.last().copied()).unwrap_or(0);
+    let first = run_start(last, |version| versions.binary_search(&version).is_ok());
+    for key in (first..=last).map(|version| version.to_string()) {
+        let value = Transaction::from_bytes(&store.read("paxos", &key)?.unwrap_or_default());
+        append_changes(&mut write, value.map_err(|error| StoreError::undecodable("paxos", &key, &error))?);
+    }
+    versions.iter().filter(|version| **version < first).for_each(|old| write.erase("paxos", old.to_string()));
+    if first > last {
+        // The newest value is lost, and older ones would undo its changes. A log needs one value.
+        write.put_version("paxos", Version(last), Transaction::new().to_bytes());
+    }
+    write.put_u64("paxos", FIRST_COMMITTED, first.min(last));
+    write.put_u64("paxos", LAST_COMMITTED, last);
+    Ok(write)
+}
+
+/// Returns the write that trims each service to its newest versions without a gap, so that no client asks for a lost one.
+///
+/// # Errors
+/// When the store cannot be read.
+pub fn trim_to_gaps(store: &dyn KvRead) -> Result<Transaction, StoreError> {
+    let mut write = Transaction::new();
+    for service in ["kv", "logm", "mdsmap", "mgr", "mgrstat", "monmap", "osdmap"] {
+        let versions = stored_versions(store, service, "")?;
+        let full = if service == "osdmap" { stored_versions(store, service, "full_")? } else { Vec::new() };
+        let has = |all: &[u64], version| all.binary_search(&version).is_ok();
+        let last = store.read_version(service, LAST_COMMITTED)?.0;
+        let first = run_start(last, |it| has(&versions, it) && (service != "osdmap" || has(&full, it)));
+        if first > last || store.read_u64(service, FIRST_COMMITTED)? >= Some(first) {
+            continue;
+        }
+        versions.iter().filter(|it| **it < first).for_each(|old| write.erase(service, old.to_string()));
+        full.iter().filter(|it| **it < first).for_each(|old| write.erase(service, format!("full_{old}")));
+        write.put_u64(service, FIRST_COMMITTED, first);
+        write.erase(service, MANIFEST);
+    }
+    Ok(write)
+}
+
+/// Returns the sorted numbers of the keys that are `stem` and a number.
+fn stored_versions(store: &dyn KvRead, prefix: &str, stem: &str) -> Result<Vec<u64>, StoreError> {
+    let (mut versions, mut start) = (Vec::new(), stem.to_owned());
+    while let Some((key, _)) = store.scan(prefix, &start, 1)?.pop() {
+        versions.extend(key.strip_prefix(stem).and_then(|number| number.parse::<u64>().ok()));
+        start = format!("{key}\0");
+    }
+    versions.sort_unstable();
+    Ok(versions)
+}
+
+/// Returns the first of the consecutive versions that end at `last`, or `last + 1` if that one is missing.
+fn run_start(last: u64, has: impl Fn(u64) -> bool) -> u64 {
+    (0..=last).rev().take_while(|version| has(*version)).last().unwrap_or(last + 1)
+}
