@@ -33,6 +33,9 @@ pub struct Manifest {
     pub paxos_version: u64,
     pub monmap_epoch: u64,
     pub osdmap_epoch: u64,
+    /// The checksum of the file systems, ranks and OSD keys. A backup with another one than the cluster's is outdated.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub digest: Option<u32>,
     /// Present if the backup is encrypted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub salt: Option<String>,

@@ -47,6 +47,8 @@ pub(crate) enum Action {
     InjectMonmap(PathBuf),
     /// Create the data directory from a backup.
     Restore { backup: String, members: Vec<(String, AddrVec)> },
+    /// Replace a damaged store by its readable part.
+    Salvage,
     /// Keep only these members in the store's newest monmap, optionally at new addresses.
     ShrinkMonmap { keep: Vec<String>, moved: Vec<(String, SocketAddr)> },
 }
@@ -119,9 +121,9 @@ pub(crate) enum Command {
     },
     /// Remove all but the surviving monitors from a stopped monitor's monmap, after a majority is permanently lost
     ///
-    /// The survivors then form a quorum by themselves. Updates that only the removed monitors had are lost. The
-    /// removed monitors must never run again, because they would form a second quorum. Run this on every survivor,
-    /// with the same names.
+    /// The survivors then form a quorum by themselves. Updates that only the removed monitors had are lost. A
+    /// removed monitor exits when it reaches a survivor; several that reach none could form a second quorum. Run this on
+    /// every survivor, with the same names.
     #[command(after_help = "Examples:\n  \
         mon shrink-monmap --name a --data /var/lib/ceph/mon/ceph-a --keep a    only a is left\n  \
         mon shrink-monmap --name a --ceph-conf /etc/ceph/ceph.conf --keep a,d    two of five are left\n  \
@@ -151,6 +153,17 @@ pub(crate) enum Command {
         /// A monitor of the restored cluster; repeat for each one. Defaults to the monitors in the backup
         #[arg(long, value_name = "NAME=ADDRESS", value_parser = member)]
         member: Vec<(String, AddrVec)>,
+    },
+    /// Build a new store from the readable part of a damaged one, when no monitor has an intact store
+    ///
+    /// Keeps the damaged store beside the new one, and prints what is lost. The OSD map is then paused as after `mon
+    /// restore`. An intact store is left unchanged.
+    #[command(after_help = "Examples:\n  \
+        mon salvage --name a --ceph-conf /etc/ceph/ceph.conf --setuser ceph --setgroup ceph\n  \
+        mon salvage --name a --data /var/lib/ceph/mon/ceph-a")]
+    Salvage {
+        #[command(flatten)]
+        monitor: MonitorArgs,
     },
     /// List what would not work if a running Ceph cluster moved to moncluster
     ///

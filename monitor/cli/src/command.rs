@@ -47,6 +47,7 @@ pub(crate) fn main() -> Result<Exit, Failed> {
         Command::ShrinkMonmap { monitor, keep, moved } => {
             perform(Action::ShrinkMonmap { keep, moved }, &monitor.options()?)
         }
+        Command::Salvage { monitor } => perform(Action::Salvage, &monitor.options()?),
         Command::Restore { monitor, backup, member } => {
             perform(Action::Restore { backup, members: member }, &monitor.options()?)
         }
@@ -161,6 +162,7 @@ fn perform(action: Action, options: &Options) -> Result<Exit, Failed> {
                 "the OSD map is paused at epoch {epoch}: start the monitors, then see `ceph health detail`"
             );
         }
+        Action::Salvage => salvage(&settings)?,
         Action::ExtractMonmap(path) => extract_monmap(&settings, &path)?,
         Action::InjectMonmap(path) => inject_monmap(&settings, &path)?,
         Action::ShrinkMonmap { keep, moved } => shrink_monmap(&settings, &keep, &moved)?,
@@ -168,11 +170,42 @@ fn perform(action: Action, options: &Options) -> Result<Exit, Failed> {
     Ok(Exit::Success)
 }
 
+fn salvage(settings: &Settings) -> Result<(), Failed> {
+    let Some(salvaged) = mon_daemon::offline::salvage::salvage(settings)? else {
+        println!("the store is intact: left unchanged");
+        return Ok(());
+    };
+    println!("the damaged store is kept as {}: {}", salvaged.original.display(), salvaged.damage);
+    let (version, epoch) = (salvaged.paxos_version, salvaged.osdmap_epoch);
+    println!("salvaged up to Paxos version {version} and OSD map epoch {epoch}: any later change is lost");
+    if salvaged.method == mon_rocksdb::SalvageMethod::Repair {
+        println!(
+            "files were missing or unusable: keys outside the Paxos log may be lost, or have older values"
+        );
+    }
+    for (start, end) in &salvaged.lost {
+        println!(
+            "unreadable: the keys between {start:?} and {end:?}; they are lost unless the Paxos log had them"
+        );
+    }
+    if salvaged.monmap.size() > 1 {
+        println!(
+            "the monmap has {}: remove the lost ones with `mon shrink-monmap`",
+            salvaged.monmap.ranks.join(", ")
+        );
+    }
+    println!("the OSD map is paused as after a restore: start the monitor, then see `ceph health detail`");
+    Ok(())
+}
+
 fn stored_monmap(settings: &Settings) -> Result<MonMap, Failed> {
     let store = mon_rocksdb::peek(&settings.data)?;
     check::check(&store, settings.fsid, settings.release)?;
     monmap_store::newest(&store)?.ok_or_else(|| {
-        Failed::new(Exit::StoreDamaged, "the store holds no monmap; run mkfs on an empty directory")
+        Failed::new(
+            Exit::StoreDamaged,
+            format!("the store holds no monmap; {}", mon_types::kv::DAMAGE_ADVICE),
+        )
     })
 }
 

@@ -1,13 +1,16 @@
-//! `mon backup`, scheduled backups, `mon restore`, and what the read-only token allows.
+//! `mon backup`, scheduled backups, `mon restore`, `mon salvage`, crash reports, and what the read-only token allows.
 #![allow(clippy::unwrap_used, reason = "helpers of tests")]
 
 mod support;
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
-use std::process::Command;
+use std::os::unix::process::ExitStatusExt;
+use std::path::PathBuf;
+use std::process::{Child, Command};
 use std::time::Duration;
 
+use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
 use support::Dev;
 use support::http::Endpoint;
@@ -45,6 +48,7 @@ fn a_backup_taken_during_writes_restores_a_quorum() {
     assert!(mon(&dev, &format!("backup verify {path}")).unwrap_err().contains("is encrypted"));
 
     dev.run(&["down"]);
+    fs::rename(dev.path("mon.c/store.db"), dev.path("old.db")).unwrap();
     let restore = |name: &str, rest: &str| {
         mon(&dev, &format!("restore --name {name} --ceph-conf ceph.conf --backup-key-file key {rest}"))
     };
@@ -74,6 +78,116 @@ fn a_backup_taken_during_writes_restores_a_quorum() {
     dev.expect(0..10);
     let status = &dev.commands(&[json!({"prefix": "osd restore status"}).to_string()])[0];
     assert!(status.starts_with("paused"), "{status}");
+
+    // The old store of mon.c returns, and is replaced.
+    dev.put(100..101);
+    dev.run(&["down"]);
+    fs::remove_dir_all(dev.path("mon.c/store.db")).unwrap();
+    fs::rename(dev.path("old.db"), dev.path("mon.c/store.db")).unwrap();
+    dev.run(&["up"]);
+    dev.expect(100..101);
+    assert!(dev.status_over_http()["paxos"]["first_committed"].as_u64() > Some(1 << 32));
+    assert!(dev.path("mon.c/store.db.old-1").exists());
+}
+
+/// Starts mon.a of a stopped cluster with further options.
+fn start(dev: &Dev, options: &str) -> Child {
+    let mut command = Command::new("setpriv");
+    command.args(["--pdeathsig", "KILL", env!("CARGO_BIN_EXE_mon")]).current_dir(dev.path(""));
+    command.args(format!("run --name a --ceph-conf ceph.conf {options}").split_whitespace()).spawn().unwrap()
+}
+
+fn wait_for_check(dev: &Dev, code: &str, is_raised: bool) {
+    let has = || {
+        mon_a(dev, "status -o json")
+            .is_ok_and(|status| status.contains("HEALTH_") && status.contains(code) == is_raised)
+    };
+    moncluster_wait::until(code, TIMEOUT, || Ok(has().then_some(()))).unwrap();
+}
+
+fn mon_a(dev: &Dev, line: &str) -> Result<String, String> {
+    mon(dev, &format!("{line} --url http://127.0.0.1:{}", dev.port + 100))
+}
+
+fn largest(dev: &Dev, extension: &str) -> PathBuf {
+    let files = fs::read_dir(dev.path("mon.a/store.db")).unwrap().map(|entry| entry.unwrap().path());
+    let files = files.filter(|path| path.extension().is_some_and(|it| it == extension));
+    files.max_by_key(|path| path.metadata().unwrap().len()).unwrap()
+}
+
+#[test]
+fn a_failing_backup_is_a_health_check_and_an_osd_key_causes_a_backup() {
+    let dev = Dev::up("1", &[]);
+    dev.run(&["down"]);
+    let mut monitor = start(&dev, "--backup-interval 3600 --backup-min-avail 0 --backup-key-file key");
+    wait_for_check(&dev, "MON_BACKUP_FAILED", true);
+    fs::write(dev.path("key"), "0123456789abcdef".repeat(4)).unwrap();
+    mon_a(&dev, "backup").unwrap();
+    wait_for_check(&dev, "MON_BACKUP_FAILED", false);
+    monitor.kill().unwrap();
+    monitor.wait().unwrap();
+
+    let mut monitor = start(&dev, "--backup-interval 3600 --backup-min-avail 0");
+    wait_for_check(&dev, "MON_BACKUP_FAILED", false);
+    dev.commands(&[json!({"prefix": "auth add", "entity": "osd.0"}).to_string()]);
+    let has_two = || json(&dev, "backup list backups/mon.a").get(1).map(drop);
+    moncluster_wait::until("a second backup", TIMEOUT, || Ok(has_two())).unwrap();
+
+    kill_process(Pid::from_child(&monitor), Signal::ABORT).unwrap();
+    assert_eq!(monitor.wait().unwrap().signal(), Some(Signal::ABORT.as_raw()));
+    let reports = fs::read_dir(dev.path("run")).unwrap().map(|entry| entry.unwrap().path());
+    let reports: Vec<_> = reports.filter(|path| path.join("done").exists()).collect();
+    let meta: Value = serde_json::from_slice(&fs::read(reports[0].join("meta")).unwrap()).unwrap();
+    assert_eq!((reports.len(), &meta["entity_name"]), (1, &json!("mon.a")));
+}
+
+#[test]
+fn the_last_store_is_salvaged_from_each_kind_of_damage() {
+    let dev = Dev::up("1", &[]);
+    let salvage = || mon(&dev, "salvage --name a --ceph-conf ceph.conf").unwrap();
+    let noise = |n: u32| {
+        (0..3000).map(|at| format!("{:08x}", (n * 3000 + at).wrapping_mul(0x9e37_79b1))).collect::<String>()
+    };
+    let put =
+        |n| json!({"prefix": "config-key set", "key": format!("noise/{n}"), "val": noise(n)}).to_string();
+    dev.put(0..10);
+    dev.commands(&(0..30).map(put).collect::<Vec<_>>());
+    dev.run(&["down"]);
+    assert!(salvage().contains("intact"));
+    // A start moves the WAL into an SST file.
+    dev.run(&["up"]);
+    dev.run(&["down"]);
+    let mut bytes = fs::read(largest(&dev, "sst")).unwrap();
+    let at = bytes.len() / 4;
+    bytes[at] ^= 0xff;
+    fs::write(largest(&dev, "sst"), &bytes).unwrap();
+    dev.run(&["up"]);
+    assert!(mon_a(&dev, "backup --to copies").unwrap_err().contains("did not complete"));
+    wait_for_check(&dev, "MON_STORE_CORRUPT", true);
+    dev.run(&["down"]);
+    assert!(salvage().contains("unreadable: the keys between"));
+    dev.run(&["up"]);
+    wait_for_check(&dev, "MON_STORE_CORRUPT", false);
+    let get = |n| json!({"prefix": "config-key get", "key": format!("noise/{n}")}).to_string();
+    assert!(dev.commands(&(0..30).map(get).collect::<Vec<_>>()) == (0..30).map(noise).collect::<Vec<_>>());
+
+    for file in ["log", "CURRENT"] {
+        dev.commands(&(0..5).map(put).collect::<Vec<_>>());
+        dev.run(&["down"]);
+        match file {
+            "log" => {
+                fs::File::options().write(true).open(largest(&dev, file)).unwrap().set_len(60_000).unwrap()
+            }
+            _ => fs::remove_file(dev.path("mon.a/store.db").join(file)).unwrap(),
+        }
+        let error = mon(&dev, "extract-monmap --name a --ceph-conf ceph.conf monmap").unwrap_err();
+        assert!(error.contains("`mon salvage`"), "{error}");
+        assert!(salvage().contains("any later change is lost"));
+        dev.run(&["up"]);
+        dev.expect(0..10);
+        wait_for_check(&dev, "OSDMAP_RESTORE_PAUSED", true);
+    }
+    assert!(dev.path("mon.a/store.db.damaged-3").exists() && !dev.path("mon.a/salvage.tmp").exists());
 }
 
 #[test]
@@ -82,11 +196,9 @@ fn scheduled_backups_expire_and_the_read_only_token_gets_no_secrets() {
     dev.run(&["down"]);
     fs::write(dev.path("token"), "admin-0123456789abcdef").unwrap();
     fs::write(dev.path("read"), "read-0123456789abcdef").unwrap();
-    let mut command = Command::new("setpriv");
-    command.args(["--pdeathsig", "KILL", env!("CARGO_BIN_EXE_mon")]).current_dir(dev.path(""));
-    let line = "run --name a --ceph-conf ceph.conf --http-token-file token --http-read-token-file read \
-                --backup-interval 0.2 --backup-keep-last 2 --backup-keep-hourly 0 --backup-keep-daily 0 --backup-min-avail 0";
-    let mut monitor = command.args(line.split(' ')).spawn().unwrap();
+    let options = "--http-token-file token --http-read-token-file read --backup-interval 0.2 --backup-keep-last 2 \
+                   --backup-keep-hourly 0 --backup-keep-daily 0 --backup-min-avail 0";
+    let mut monitor = start(&dev, options);
 
     let list = || serde_json::from_str::<Value>(&mon(&dev, "backup list backups/mon.a -o json").ok()?).ok();
     let first =

@@ -49,11 +49,16 @@ pub struct Stored {
     pub path: String,
     #[serde(flatten)]
     pub summary: Summary,
+    /// Why the backup will not last where it is.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub warning: Option<String>,
 }
 
 /// The exclusive permit to take a backup.
 pub(crate) struct BackupPermit {
     in_quorum: bool,
+    /// The cluster's digest, from before the snapshot.
+    digest: u32,
     _running: OwnedMutexGuard<()>,
 }
 
@@ -81,7 +86,7 @@ impl Backups {
     ) -> BackupGuard {
         let backups = Arc::new(Self {
             settings: settings.backup.clone(),
-            record: Record::new(settings.backup.interval),
+            record: Record::new(settings.backup.interval, core.clone()),
             name: settings.name.clone(),
             store: Arc::downgrade(store),
             mon_key: mon_key.clone(),
@@ -97,6 +102,7 @@ impl Backups {
     pub(crate) async fn acquire_permit(&self, core: &CoreHandle) -> Result<BackupPermit, BackupError> {
         let running = self.running.clone().lock_owned().await;
         let (deadline, mut version) = (Instant::now() + QUORUM_TIMEOUT, None);
+        let digest = core.status().backup_digest.value;
         if core.status().ready {
             let reply =
                 timeout(QUORUM_TIMEOUT, core.command(json!({"prefix": "mon backup-version"}), Bytes::new()));
@@ -112,7 +118,7 @@ impl Backups {
             }
             sleep(POLL_INTERVAL).await;
         }
-        Ok(BackupPermit { in_quorum: version.is_some(), _running: running })
+        Ok(BackupPermit { in_quorum: version.is_some(), digest, _running: running })
     }
 
     /// Writes a backup to `mon_backup_path`, verifies it, and applies the retention.
@@ -120,11 +126,12 @@ impl Backups {
         let work = move || {
             let stored = self.store_blocking(&permit);
             match &stored {
-                Ok(Stored { path, summary }) => {
+                Ok(Stored { path, summary, warning }) => {
+                    warning.iter().for_each(|warning| warn!("{warning}"));
                     info!(path, bytes = summary.bytes, in_quorum = permit.in_quorum, "backup written");
                     // Without a quorum its content may be of any age.
                     if permit.in_quorum {
-                        self.record.succeeded(path.clone(), summary.manifest.created_ms);
+                        self.record.succeeded(path.clone(), &summary.manifest);
                     }
                 }
                 Err(error) => self.record.failed(error),
@@ -146,7 +153,7 @@ impl Backups {
         {
             warn!("cannot delete expired backups: {error}");
         }
-        Ok(Stored { path: target.path_of(&name.to_string()), summary })
+        Ok(Stored { path: target.path_of(&name.to_string()), summary, warning: target.warning() })
     }
 
     fn delete_expired(&self, target: &Target, new: &Name) -> Result<(), mon_backup::Error> {
@@ -164,6 +171,7 @@ impl Backups {
         let store = self.store.upgrade().ok_or(STOPPING)?;
         let snapshot = store.snapshot()?;
         let manifest = content::manifest(&snapshot, &self.name, permit.in_quorum)?;
+        let manifest = Manifest { digest: Some(permit.digest), ..manifest };
         let mut out = open(&manifest)?;
         let mut writer = Writer::new(&mut out, &manifest, secret)?;
         content::each_transaction(&snapshot, &self.mon_key, |transaction| {

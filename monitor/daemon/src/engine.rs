@@ -8,6 +8,7 @@
 
 pub(crate) mod clock;
 pub(crate) mod cluster_log;
+pub(crate) mod damage;
 pub(crate) mod fairness;
 pub(crate) mod feed;
 pub mod handle;

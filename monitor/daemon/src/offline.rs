@@ -4,3 +4,4 @@ pub mod mkfs;
 pub mod monmap_store;
 pub mod rehearsal;
 pub mod restore;
+pub mod salvage;

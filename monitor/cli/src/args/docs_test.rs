@@ -86,8 +86,8 @@ fn check_ceph(arguments: &[String], is_inline: bool) -> Result<()> {
         }
     }
     match words.as_slice() {
-        // The commands of the orchestrator module are in no table of the monitor.
-        [] | ["orch", ..] => return Ok(()),
+        // The commands of the manager's modules are in no table of the monitor.
+        [] | ["orch" | "crash", ..] => return Ok(()),
         ["tell" | "daemon"] if is_inline => return Ok(()),
         ["tell" | "daemon", _, rest @ ..] => {
             let known =

@@ -81,6 +81,7 @@ pub(super) fn run(endpoint: &Endpoint, args: &BackupArgs, out: &mut impl Write) 
             Stored {
                 path: backup.clone(),
                 summary: mon_backup::verify(target.open(file)?, secret()?.as_ref())?,
+                warning: target.warning(),
             }
         }
         (None, Some(to)) => {
@@ -103,14 +104,22 @@ pub(super) fn run(endpoint: &Endpoint, args: &BackupArgs, out: &mut impl Write) 
 }
 
 fn download(client: &Client, target: &Target, secret: Option<&Secret>) -> Result<Stored, CtlError> {
-    let reader = Reader::new(client.request(Method::GET, "/v1/snapshot", &[], None)?.reader(), None)?;
+    // The monitor can only end the download early: its status line is already sent.
+    let aborted = |error| match error {
+        mon_backup::Error::Invalid(why) => mon_backup::Error::Target(format!(
+            "the monitor did not complete the backup ({why}): `ceph health detail` or its log has the cause"
+        )),
+        other => other,
+    };
+    let reader = Reader::new(client.request(Method::GET, "/v1/snapshot", &[], None)?.reader(), None)
+        .map_err(aborted)?;
     let name = Name::of(reader.manifest());
     let mut upload = target.create(&name, 0)?;
     let mut writer = Writer::new(&mut upload, reader.manifest(), secret)?;
-    reader.read_all(|transaction| writer.write(&transaction))?;
+    reader.read_all(|transaction| writer.write(&transaction)).map_err(aborted)?;
     let summary = writer.finish()?;
     target.commit(upload, &summary, secret)?;
-    Ok(Stored { path: target.path_of(&name.to_string()), summary })
+    Ok(Stored { path: target.path_of(&name.to_string()), summary, warning: target.warning() })
 }
 
 /// Deletes expired backups, and writes the list of the others. Backups of all monitors count as one series, because
@@ -146,6 +155,7 @@ fn print_backup(stored: &Stored, output: Output, out: &mut impl Write) -> Result
             manifest.monitor
         );
     }
+    stored.warning.iter().for_each(|warning| eprintln!("mon: warning: {warning}"));
     if output == Output::Json {
         return Ok(writeln!(out, "{:#}", json!(stored))?);
     }

@@ -105,6 +105,7 @@ fn render_conf(cluster: &Cluster) -> String {
          mon log rotate size = 16M\n\
          mon backup path = {folder}/backups/$name\n\
          run dir = {run}\n\
+         crash dir = {run}\n\
          admin socket = {run}/$name.asok\n\
          mon release = {release}\n\
          mon ciphers = {ciphers}\n\

@@ -41,7 +41,7 @@ pub(super) fn manifest(store: &dyn KvRead, monitor: &str, in_quorum: bool) -> Re
         paxos_version: last("paxos")?,
         monmap_epoch: last("monmap")?,
         osdmap_epoch: last("osdmap")?,
-        salt: None,
+        ..Manifest::default()
     })
 }
 

@@ -1,14 +1,22 @@
-//! Results of this monitor's backups, for metrics and the status page.
+//! Results of this monitor's backups, for metrics, the status page and `ceph health`.
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use mon_backup::Manifest;
+use mon_core::event::LocalCheck;
+use mon_types::health::Severity;
 use prometheus_client::metrics::counter::ConstCounter;
 use prometheus_client::metrics::gauge::ConstGauge;
 use prometheus_client::registry::Registry;
 use serde::Serialize;
 
-pub struct Record(Mutex<RecordView>);
+use super::BackupError;
+use crate::engine::handle::CoreHandle;
+
+pub struct Record(Mutex<RecordView>, CoreHandle);
+
+const CHECK: &str = "MON_BACKUP_FAILED";
 
 #[derive(Debug, Clone, Default, Serialize)]
 pub struct RecordView {
@@ -21,11 +29,14 @@ pub struct RecordView {
     /// The error of the last attempt, if it failed.
     pub error: Option<String>,
     pub failures: u64,
+    /// The digest in the manifest of the last good backup.
+    #[serde(skip)]
+    pub(super) digest: Option<u32>,
 }
 
 impl Record {
-    pub(super) fn new(interval: Duration) -> Self {
-        Self(RecordView { interval_seconds: interval.as_secs_f64(), ..RecordView::default() }.into())
+    pub(super) fn new(interval: Duration, core: CoreHandle) -> Self {
+        Self(RecordView { interval_seconds: interval.as_secs_f64(), ..RecordView::default() }.into(), core)
     }
 
     pub fn view(&self) -> RecordView {
@@ -33,23 +44,31 @@ impl Record {
     }
 
     /// Records an existing backup found in the target, unless a newer one is already recorded.
-    pub(super) fn found(&self, path: String, created_ms: i64) {
+    pub(super) fn found(&self, path: String, manifest: &Manifest) {
         let mut view = self.lock();
         if view.time.is_none() {
-            (view.path, view.time) = (Some(path), Some(created_ms as f64 / 1e3));
+            view.set_last(path, manifest);
         }
     }
 
-    pub(super) fn succeeded(&self, path: String, created_ms: i64) {
+    pub(super) fn succeeded(&self, path: String, manifest: &Manifest) {
         let mut view = self.lock();
-        (view.path, view.time, view.error) = (Some(path), Some(created_ms as f64 / 1e3), None);
+        view.set_last(path, manifest);
+        view.error = None;
+        self.1.set_local_check(CHECK, None);
     }
 
-    pub(super) fn failed(&self, error: &dyn std::fmt::Display) {
+    pub(super) fn failed(&self, error: &BackupError) {
         tracing::warn!("backup failed: {error}");
         let mut view = self.lock();
         view.error = Some(error.to_string());
         view.failures += 1;
+        // Without a schedule no later backup would clear the check. A lost quorum has checks of its own.
+        if view.interval_seconds > 0.0 && !matches!(error, BackupError::Unavailable(_)) {
+            let summary = "backups of mon%plurals% %names% are failing";
+            let check = LocalCheck { severity: Severity::Warning, summary, detail: error.to_string() };
+            self.1.set_local_check(CHECK, Some(check));
+        }
     }
 
     fn lock(&self) -> MutexGuard<'_, RecordView> {
@@ -58,6 +77,11 @@ impl Record {
 }
 
 impl RecordView {
+    fn set_last(&mut self, path: String, manifest: &Manifest) {
+        (self.path, self.time) = (Some(path), Some(manifest.created_ms as f64 / 1e3));
+        self.digest = manifest.digest;
+    }
+
     /// Returns the seconds since the last good backup. Negative if the clock was set back.
     pub fn age(&self) -> Option<f64> {
         Some(jiff::Timestamp::now().as_millisecond() as f64 / 1e3 - self.time?)

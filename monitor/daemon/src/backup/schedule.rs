@@ -1,14 +1,18 @@
-//! Takes a backup every `mon_backup_interval`.
+//! Takes a backup every `mon_backup_interval`, and after each change of file systems, ranks or OSD keys.
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 
 use super::{BackupError, Backups};
 use crate::engine::handle::CoreHandle;
 
 const RETRY_INTERVAL_MAX: Duration = Duration::from_secs(300);
+/// How long a backup waits for the changes that follow a first one, as a new rank follows `max_mds`.
+const CHANGE_DELAY: Duration = Duration::from_secs(5);
+/// The minimum time between two backups that changes cause.
+const CHANGE_INTERVAL: Duration = Duration::from_secs(60);
 
 pub(super) async fn run(backups: Arc<Backups>, core: CoreHandle) {
     let interval = backups.settings.interval;
@@ -25,8 +29,16 @@ pub(super) async fn run(backups: Arc<Backups>, core: CoreHandle) {
     // A restart neither skips a backup nor adds one.
     let age = backups.record.view().age().and_then(|age| Duration::try_from_secs_f64(age).ok());
     let mut delay = age.map_or(Duration::ZERO, |age| interval.saturating_sub(age));
+    let mut change_delay = Duration::ZERO;
     loop {
-        sleep(delay).await;
+        let change = async {
+            sleep(change_delay).await;
+            let is_outdated = |digest| backups.record.view().digest != Some(digest);
+            let _stopping =
+                status.wait_for(|it| it.ready && is_outdated(it.backup_digest.value)).await.is_err();
+            sleep(CHANGE_DELAY).await;
+        };
+        let is_for_change = timeout(delay, change).await.is_ok();
         // Backups of a monitor outside the quorum would push good ones out of the retention.
         if status.wait_for(|status| status.ready && !status.health.status.is_empty()).await.is_err() {
             return;
@@ -41,6 +53,7 @@ pub(super) async fn run(backups: Arc<Backups>, core: CoreHandle) {
             }
         };
         delay = if is_done { interval } else { interval.min(RETRY_INTERVAL_MAX) };
+        change_delay = if is_done { CHANGE_INTERVAL * u32::from(is_for_change) } else { delay };
     }
 }
 
@@ -52,7 +65,7 @@ fn find_last(backups: &Backups, fsid: &str) -> Result<(), mon_backup::Error> {
         let file = entry.name.to_string();
         let manifest = mon_backup::read_manifest(target.open(&file)?);
         if let Some(manifest) = manifest.ok().filter(|manifest| manifest.in_quorum) {
-            backups.record.found(target.path_of(&file), manifest.created_ms);
+            backups.record.found(target.path_of(&file), &manifest);
             break;
         }
     }

@@ -51,6 +51,9 @@ impl Storage {
                 error!("{failed}");
                 logging::write_stderr(format!("mon: {failed}\n").into());
                 let is_full = matches!(failed.cause, StoreError::NoSpace(_));
+                if !is_full {
+                    crate::startup::crash::report(&failed.to_string());
+                }
                 logging::exit(if is_full { Exit::NoSpace } else { Exit::WriteFailed });
             }
         };

@@ -41,6 +41,9 @@ pub struct StatusView {
     pub disk: DiskView,
     /// The monitor's wall clock, in Unix seconds.
     pub wall_clock: u64,
+    /// A checksum of the file systems, their ranks and the OSD keys. A new backup is due when it changes.
+    #[serde(default)]
+    pub backup_digest: u32,
 }
 
 /// A quorum as one monitor sees it.
@@ -162,6 +165,7 @@ impl From<&Status> for StatusView {
                 bytes_available: disk.bytes_available,
                 bytes_store: disk.bytes_store,
             },
+            backup_digest: status.backup_digest.value,
             wall_clock: SystemTime::now()
                 .duration_since(SystemTime::UNIX_EPOCH)
                 .unwrap_or_default()

@@ -39,7 +39,10 @@ pub fn restore(
 ) -> Result<(Summary, MonMap), Failed> {
     let data = &settings.data;
     if mon_rocksdb::store_exists(data) {
-        let message = format!("{} already has a store: move the directory away first", data.display());
+        let message = format!(
+            "{} already has a store: if it is damaged, try `mon salvage`; to restore anyway, rename its store.db",
+            data.display()
+        );
         return Err(Failed::new(Exit::Failure, message));
     }
     let (target, file) = Target::of_file(backup, settings.backup.s3_config_file.as_deref())?;

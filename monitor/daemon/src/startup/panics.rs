@@ -7,7 +7,7 @@
 use std::panic::PanicHookInfo;
 
 use crate::startup::exit::Exit;
-use crate::startup::logging;
+use crate::startup::{crash, logging};
 
 /// Threads without which the monitor cannot work.
 const VITAL: [&str; 4] = ["main", "store-writer", "store-flusher", "mon-job"];
@@ -32,6 +32,7 @@ pub fn install_hook() {
         tracing::error!("{}; report it, with this log", in_one_line(info));
         before(info);
         if let Some(exit) = exit_code_for(std::thread::current().name()) {
+            crash::report(&in_one_line(info));
             logging::exit(exit);
         }
     }));

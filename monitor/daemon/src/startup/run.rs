@@ -45,6 +45,7 @@ use crate::backup::Backups;
 use crate::config::Settings;
 use crate::engine::clock::Clock;
 use crate::engine::cluster_log::ClusterLogQueue;
+use crate::engine::damage;
 use crate::engine::feed::Feed;
 use crate::engine::handle::{CoreHandle, Published};
 use crate::engine::jobs::Jobs;
@@ -58,6 +59,7 @@ use crate::engine::{Engine, Publishers};
 use crate::http::AppState;
 use crate::http::metrics::Metrics;
 use crate::net::{self, NetConfig};
+use crate::startup::crash;
 use crate::startup::detach;
 use crate::startup::exit::{Exit, Failed};
 use crate::startup::host;
@@ -98,6 +100,7 @@ pub fn run(settings: &Settings, force_sync: bool) -> Result<Exit, Failed> {
     let _pid_file = settings.process.pid_file.as_deref().map(PidFile::write).transpose()?;
     let logs = logging::start(&prepared.settings.log)?;
     panics::install_hook();
+    crash::enable(&prepared.settings);
     let exit = run_until_exit(settings, prepared, &logs, force_sync);
     logs.flush();
     exit
@@ -213,6 +216,7 @@ async fn serve(settings: &Settings, prepared: Prepared, logs: Logs) -> Result<Ha
     let handle = CoreHandle::new(requests.clone(), published);
     watch_signals(&events, logs.clone())?;
     tokio::spawn(measure_disk(settings.data.clone(), events.clone()));
+    tokio::spawn(damage::watch(Arc::downgrade(&prepared.store), handle.clone()));
     let backups = Backups::start(settings, &prepared.store, &prepared.mon_key, &handle);
     let state =
         AppState { backups: Some(backups.0.clone()), ..AppState::new(handle.clone(), metrics.clone()) };
@@ -255,6 +259,9 @@ async fn serve(settings: &Settings, prepared: Prepared, logs: Logs) -> Result<Ha
         polling: Polling::new(if cpus() > 1 { settings.process.poll_time } else { Duration::ZERO }),
     };
     let halt = engine.run(inbox).await;
+    if matches!(halt_failure(&halt).exit, Exit::StoreDamaged | Exit::Invariant | Exit::Failure) {
+        crash::report(&halt.to_string());
+    }
     net.stop_listening().await;
     tokio::time::sleep(FLUSH_TIME).await;
     net.stop().await;

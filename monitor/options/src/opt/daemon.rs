@@ -104,8 +104,9 @@ options! {
         .min("0.1").alias("mon_http_patience").restart();
 
     [Backup]
+    CRASH_DIR: String = ceph("crash_dir", "Directory for the crash reports that ceph-crash posts; empty disables them").of(Path).local();
     MON_BACKUP_PATH: String = own("mon_backup_path", "/var/backups/ceph/mon/$cluster-$id", "Directory or s3://BUCKET/PREFIX for backups").of(Path).local();
-    MON_BACKUP_INTERVAL: Duration = own("mon_backup_interval", "0", "Seconds between scheduled backups; 0 disables them").local();
+    MON_BACKUP_INTERVAL: Duration = own("mon_backup_interval", "0", "Seconds between scheduled backups, which also follow changes of file systems and OSD keys; 0 disables them").local();
     MON_BACKUP_KEEP_LAST: i64 = own("mon_backup_keep_last", "6", "Number of newest backups to keep").min("1").local();
     MON_BACKUP_KEEP_HOURLY: i64 = own("mon_backup_keep_hourly", "5", "Number of hours whose newest backup is kept").local();
     MON_BACKUP_KEEP_DAILY: i64 = own("mon_backup_keep_daily", "7", "Number of days (UTC) whose newest backup is kept").local();

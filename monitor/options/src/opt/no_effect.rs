@@ -142,14 +142,13 @@ pub(crate) const NO_EFFECT: &[(&str, &[&str])] = &[
         &["log_to_syslog", "err_to_stderr", "err_to_syslog", "err_to_journald", "log_stderr_prefix"],
     ),
     (
-        "log lines wait in a queue of fixed size, without an in-memory log or crash dumps",
+        "log lines wait in a queue of fixed size, without an in-memory log",
         &[
             "log_max_new",
             "log_max_recent",
             "log_flush_on_exit",
             "log_coarse_timestamps",
             "log_stop_at_utilization",
-            "crash_dir",
         ],
     ),
     (

@@ -1,0 +1,158 @@
+//! Builds a new store from the readable part of a damaged one, for a cluster that has no other store.
+//!
+//! The result is like a backup that was taken a moment before the damage, so it is completed like one.
+
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use mon_core::config::Identity;
+use mon_core::effect::{Effect, Halt};
+use mon_core::event::Event;
+use mon_core::monitor::Monitor;
+use mon_core::now::Now;
+use mon_rocksdb::{LostRange, OpenError, RocksStore, SalvageMethod, TableFormat};
+use mon_store::KvStore;
+use mon_types::features::{Features, MonFeatures};
+use mon_types::kv::{KvRead, Transaction};
+use mon_types::monmap::MonMap;
+use mon_types::release::Release;
+use mon_types::time::UTime;
+
+use super::monmap_store;
+use crate::config::Settings;
+use crate::startup::check;
+use crate::startup::exit::{Exit, Failed};
+
+const STAGING: &str = "salvage.tmp";
+
+/// What was damaged, and what the new store has.
+#[derive(Debug)]
+pub struct Salvaged {
+    pub damage: String,
+    pub method: SalvageMethod,
+    pub lost: Vec<LostRange>,
+    pub paxos_version: u64,
+    pub osdmap_epoch: u64,
+    pub monmap: MonMap,
+    /// Where the damaged store is kept.
+    pub original: PathBuf,
+}
+
+/// Replaces a damaged store. Returns `None` for one that is intact.
+///
+/// # Errors
+/// If too much is lost. The damaged store then stays in place.
+pub fn salvage(settings: &Settings) -> Result<Option<Salvaged>, Failed> {
+    let Some(damage) = find_damage(settings)? else { return Ok(None) };
+    let (data, staging) = (&settings.data, settings.data.join(STAGING));
+    let io = |error| Failed::new(Exit::ReadOnly, format!("cannot write to {}: {error}", data.display()));
+    let mut reason = String::new();
+    for method in [SalvageMethod::TruncateWal, SalvageMethod::Repair] {
+        if staging.exists() {
+            std::fs::remove_dir_all(&staging).map_err(io)?;
+        }
+        std::fs::create_dir(&staging).map_err(io)?;
+        let built = build(settings, &staging, method).and_then(|salvaged| {
+            let free = (1..).map(|n| data.join(format!("store.db.damaged-{n}"))).find(|path| !path.exists());
+            let original = free.unwrap_or_default();
+            std::fs::rename(data.join("store.db"), &original).map_err(io)?;
+            std::fs::rename(staging.join("store.db"), data.join("store.db")).map_err(io)?;
+            std::fs::File::open(data).and_then(|directory| directory.sync_all()).map_err(io)?;
+            Ok(Salvaged { damage: damage.clone(), original, ..salvaged })
+        });
+        std::fs::remove_dir_all(&staging).map_err(io)?;
+        match built {
+            Ok(salvaged) => return Ok(Some(salvaged)),
+            Err(failed) if is_damage(&failed) => reason = cause(&failed),
+            Err(failed) => return Err(failed),
+        }
+    }
+    let message = format!("too much of the store is lost ({reason}): it is unchanged; restore a backup");
+    Err(Failed::new(Exit::StoreDamaged, message))
+}
+
+fn is_damage(failed: &Failed) -> bool {
+    matches!(failed.exit, Exit::StoreDamaged | Exit::StoreMissing | Exit::Invariant | Exit::Failure)
+}
+
+/// Returns a message without its advice.
+fn cause(failed: &Failed) -> String {
+    failed.message.split("; ").next().unwrap_or_default().to_owned()
+}
+
+/// Reads every key, and loads every service.
+fn find_damage(settings: &Settings) -> Result<Option<String>, Failed> {
+    let store = match mon_rocksdb::peek(&settings.data) {
+        Ok(store) => store,
+        Err(OpenError::Damaged { why, .. } | OpenError::Failed { why, .. }) => return Ok(Some(why)),
+        Err(error) => return Err(error.into()),
+    };
+    match store.verify().map_err(Failed::from).and_then(|()| load_services(settings, &store)) {
+        Ok(_) => Ok(None),
+        Err(failed) if failed.exit != Exit::StoreMissing && is_damage(&failed) => Ok(Some(cause(&failed))),
+        Err(failed) => Err(failed),
+    }
+}
+
+fn build(settings: &Settings, staging: &Path, method: SalvageMethod) -> Result<Salvaged, Failed> {
+    // Every release reads this format. The monitor picks its own for later files.
+    let store: RocksStore = mon_rocksdb::create(staging, TableFormat::Pacific)?;
+    let lost = mon_rocksdb::salvage(&settings.data, &staging.join("damaged.db"), method, &store)?;
+    if store.read("mon_sync", "in_sync")?.is_some() {
+        return Err(Failed::new(Exit::StoreDamaged, "a sync had not filled it yet"));
+    }
+    store.apply(&[mon_core::restore::replay_log(&store)?], false)?;
+    store.apply(&[mon_core::restore::trim_to_gaps(&store)?], false)?;
+    // The identity of the store is in no Paxos value.
+    let (monmap, mut identity) = (stored_monmap(&store)?, Transaction::new());
+    identity.put("monitor", "magic", mon_core::mkfs::MAGIC);
+    identity.put("monitor", "cluster_uuid", format!("{}\n", monmap.fsid));
+    store.apply(&[identity], false)?;
+    let last = |service| store.read_version(service, "last_committed").map(|version| version.0);
+    let (paxos_version, osdmap_epoch) = (last("paxos")?, last("osdmap")?);
+    store.apply(&[mon_core::restore::complete(&store, Default::default()).map_err(damaged)?], true)?;
+    let monmap = load_services(settings, &store)?;
+    let (damage, original) = Default::default();
+    Ok(Salvaged { damage, method, lost, paxos_version, osdmap_epoch, monmap, original })
+}
+
+/// Starts a core on the store, and drops its effects. Returns the monmap.
+fn load_services(settings: &Settings, store: &dyn KvRead) -> Result<MonMap, Failed> {
+    let fsid = check::check(store, settings.fsid, Release::Tentacle)?;
+    let monmap = stored_monmap(store)?;
+    let name = settings.name.clone();
+    let Some(info) = monmap.mons.get(&name) else {
+        return Err(Failed::new(
+            Exit::Usage,
+            format!("mon.{name} is not in the store's monmap: correct --name"),
+        ));
+    };
+    let release = Release::from_number(monmap.min_mon_release).unwrap_or(settings.release);
+    let identity = Identity {
+        name,
+        addrs: info.addrs.clone(),
+        fsid,
+        release,
+        features: Features::all(release),
+        mon_features: MonFeatures::all(release),
+        enables_point_release_features: false,
+        crush_location: Default::default(),
+        metadata: Default::default(),
+        command_table: Default::default(),
+        extra_probe_peers: Vec::new(),
+    };
+    let mut monitor = Monitor::new(identity, settings.core.clone(), [0; 32], store).map_err(damaged)?;
+    monitor.handle(Now { mono: Duration::ZERO, wall: UTime::default() }, store, Event::Started);
+    let halt =
+        monitor.effects().find_map(|effect| if let Effect::Halt(halt) = effect { Some(halt) } else { None });
+    halt.map_or(Ok(monmap), |halt| Err(damaged(halt)))
+}
+
+fn stored_monmap(store: &dyn KvRead) -> Result<MonMap, Failed> {
+    monmap_store::newest(store)?.ok_or_else(|| Failed::new(Exit::StoreDamaged, "it has no monmap"))
+}
+
+fn damaged(halt: Halt) -> Failed {
+    let is_damage = matches!(halt, Halt::StoreDamaged(_) | Halt::Invariant(_));
+    Failed::new(if is_damage { Exit::StoreDamaged } else { Exit::FeaturesMissing }, halt)
+}
