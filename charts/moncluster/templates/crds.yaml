@@ -1537,6 +1537,11 @@ spec:
                       type: object
                     maxItems: 32
                     type: array
+                  digest:
+                    description: The monitors' last checksum of file systems, ranks and OSD keys. A change moves `nextTime` forward.
+                    format: int64
+                    nullable: true
+                    type: integer
                   enabledTime:
                     description: Time at which `spec.backup` was first seen.
                     format: date-time

@@ -280,3 +280,17 @@ const ALL: [Row; 34] = [
     Row::Backup,
     Row::Idle,
 ];
+
+#[test]
+fn a_change_of_file_systems_or_osd_keys_moves_the_next_backup_forward() {
+    let spec = json!({"backup": {"persistentVolumeClaim": {"claimName": "backups"}}});
+    let backup = json!({"settings": spec["backup"], "nextTime": "2026-01-01T13:00:00Z", "digest": 1});
+    let next_time = |digest: u32| {
+        let probe = json!({"answer": {"backupDigest": digest}});
+        let observation =
+            json!({"status": {"backup": backup}, "probes": {"a": probe, "b": probe, "c": probe}});
+        let case = json!({"about": "", "base": "three", "spec": spec, "observation": observation});
+        json!(decide(&serde_json::from_value(case).unwrap()).status)["backup"]["nextTime"].clone()
+    };
+    assert_eq!([next_time(1), next_time(2)], ["2026-01-01T13:00:00Z", "2026-01-01T12:01:00Z"]);
+}

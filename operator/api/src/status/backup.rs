@@ -25,6 +25,9 @@ pub struct BackupStatus {
     /// Time at which the next scheduled backup is due.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub next_time: Option<Moment>,
+    /// The monitors' last checksum of file systems, ranks and OSD keys. A change moves `nextTime` forward.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub digest: Option<i64>,
     /// The backup in progress. It is recorded before its pod is created.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub running: Option<RunningBackup>,

@@ -21,6 +21,8 @@ struct StatusView {
     sync: Option<SyncView>,
     health: HealthView,
     disk: DiskView,
+    #[serde(default)]
+    backup_digest: Option<u32>,
 }
 
 #[derive(Debug, Deserialize)]
@@ -92,6 +94,7 @@ pub fn parse_status(expected: &MemberName, body: &Value) -> Option<Answer> {
         store_bytes: view.disk.bytes_store,
         disk_bytes_total: view.disk.bytes_total,
         disk_bytes_available: view.disk.bytes_available,
+        backup_digest: view.backup_digest,
     })
 }
 

@@ -65,6 +65,9 @@ pub struct Answer {
     /// Free space on the store's file system, in bytes.
     #[serde(default)]
     pub disk_bytes_available: u64,
+    /// Checksum of the file systems, their ranks and the OSD keys; absent with an older monitor.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub backup_digest: Option<u32>,
 }
 
 /// `state` of a monitor's status. The monitor has its own enum: the two share only the HTTP interface and no crate,

@@ -14,6 +14,8 @@ pub(crate) const START_TIMEOUT: Duration = Duration::from_secs(300);
 const RUN_TIMEOUT: Duration = Duration::from_secs(3600);
 /// Delay after a failed backup, unless the interval is shorter.
 const RETRY_DELAY: Duration = Duration::from_secs(300);
+/// Delay of the backup after a change of file systems, ranks or OSD keys. Further changes share that backup.
+const CHANGE_DELAY: Duration = Duration::from_secs(60);
 
 /// Updates `status.backup`. Returns the event for a backup that has just finished.
 pub(super) fn update(view: &View<'_>, status: &mut MonClusterStatus) -> Option<Event> {
@@ -36,6 +38,12 @@ pub(super) fn update(view: &View<'_>, status: &mut MonClusterStatus) -> Option<E
         });
     }
     let backup = status.backup.as_mut()?;
+    if backup.running.is_none()
+        && let Some(digest) = view.quorum_source.and_then(|(_, answer)| answer.backup_digest).map(i64::from)
+        && backup.digest.replace(digest).is_some_and(|known| known != digest)
+    {
+        backup.next_time = backup.next_time.map(|due| due.min(now.after(CHANGE_DELAY)));
+    }
     let mut running = backup.running.take()?;
     let pod = view.observation.backup.pods.get(&running.pod_name);
     let rejected = view.observation.backup.rejected.as_ref().filter(|(pod, _)| *pod == running.pod_name);

@@ -129,6 +129,7 @@ pub(crate) fn steady(size: usize) -> Observation {
             store_bytes: 1 << 20,
             disk_bytes_total: 100,
             disk_bytes_available: 60,
+            backup_digest: None,
         };
         seen.probes.insert(name.clone(), Probe { at: seen.now, answer: Some(answer) });
         let mut member = MemberStatus::new(name.clone());

@@ -198,5 +198,6 @@ fn answer(world: &World, name: &MemberName) -> Option<Answer> {
         store_bytes: 1,
         disk_bytes_total: 100,
         disk_bytes_available: 50,
+        backup_digest: None,
     })
 }
