@@ -75,7 +75,8 @@ fn crds(definitions: &str) -> Result<String> {
 fn alerts(report: &mut Report) {
     if let Some(promtool) = native::promtool() {
         let tests = format!("{CHART}/testdata/alerts_test.yaml");
-        report.step("alert rules", Command::new(promtool).args(["test", "rules", &tests]));
+        let of_hosts = "monitor/cli/packaging/alerts_test.yaml";
+        report.step("alert rules", Command::new(promtool).args(["test", "rules", &tests, of_hosts]));
     } else {
         report.skip("alert rules: promtool is not installed (apt-get install prometheus)");
     }
@@ -133,7 +134,10 @@ mod tests {
     #[test]
     fn the_monitoring_guide_explains_every_alert() {
         let guide = include_str!("../../docs/guides/monitoring.md");
-        let rules = include_str!("../../charts/moncluster/files/alerts.yaml");
+        let rules = concat!(
+            include_str!("../../charts/moncluster/files/alerts.yaml"),
+            include_str!("../../monitor/cli/packaging/alerts.yaml")
+        );
         let alerts: Vec<_> = rules.lines().filter_map(|line| line.trim().strip_prefix("- alert: ")).collect();
         assert!(!alerts.is_empty());
         for alert in alerts {

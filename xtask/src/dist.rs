@@ -18,7 +18,8 @@ use crate::{native, paths, stock};
 const VERSION: &str = env!("CARGO_PKG_VERSION");
 const PACKAGING: &str = "monitor/cli/packaging";
 /// Files of the repository, and where the packages install them under `/usr`.
-const COPIED: [(&str, &str); 5] = [
+const COPIED: [(&str, &str); 6] = [
+    ("monitor/cli/packaging/alerts.yaml", "share/moncluster/alerts.yaml"),
     ("monitor/cli/packaging/moncluster@.service", "lib/systemd/system/moncluster@.service"),
     ("monitor/cli/packaging/ceph-mon.conf", "share/moncluster/ceph-mon.conf"),
     ("monitor/cli/packaging/tmpfiles.conf", "lib/tmpfiles.d/moncluster.conf"),
