@@ -4,6 +4,8 @@
 mod support;
 
 use std::fs;
+use std::io::{Read, Write};
+use std::net::TcpStream;
 use std::os::unix::fs::PermissionsExt;
 use std::os::unix::process::ExitStatusExt;
 use std::path::PathBuf;
@@ -139,6 +141,26 @@ fn a_failing_backup_is_a_health_check_and_an_osd_key_causes_a_backup() {
     let reports: Vec<_> = reports.filter(|path| path.join("done").exists()).collect();
     let meta: Value = serde_json::from_slice(&fs::read(reports[0].join("meta")).unwrap()).unwrap();
     assert_eq!((reports.len(), &meta["entity_name"]), (1, &json!("mon.a")));
+}
+
+/// `mon backup --to` reads nothing while S3 is slow.
+#[test]
+fn a_download_may_pause_for_longer_than_the_http_timeout() {
+    let dev = Dev::up("1", &[]);
+    dev.run(&["down"]);
+    let mut monitor = start(&dev, "--http-timeout 1");
+    wait_for_check(&dev, "MON_STORE_CORRUPT", false);
+    let connect = || TcpStream::connect(("127.0.0.1", dev.port + 100)).unwrap();
+    let mut download = connect();
+    download.write_all(b"GET /v1/snapshot HTTP/1.1\r\nHost: localhost\r\n\r\n").unwrap();
+    // Each of these ends after the timeout.
+    (0..2).for_each(|_| _ = connect().read(&mut [0]));
+    download.write_all(b"GET /readyz HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n").unwrap();
+    let mut replies = Vec::new();
+    download.read_to_end(&mut replies).unwrap();
+    assert_eq!(String::from_utf8_lossy(&replies).matches("HTTP/1.1 200").count(), 2);
+    monitor.kill().unwrap();
+    monitor.wait().unwrap();
 }
 
 #[test]

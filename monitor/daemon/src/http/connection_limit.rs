@@ -57,12 +57,16 @@ struct Connection {
     requests: usize,
     /// When the last request began or ended, or the connection was accepted.
     changed: Instant,
+    /// How long the client may be idle, or read nothing.
+    timeout: Duration,
     /// Dropped to close the connection.
     _close_on_drop: oneshot::Sender<()>,
 }
 
 /// Minimum interval between warnings about too many connections.
 const WARN_INTERVAL: Duration = Duration::from_secs(60);
+/// The timeout of a client that downloads a backup. It reads nothing while it uploads a part to S3, with retries.
+const BACKUP_TIMEOUT: Duration = Duration::from_secs(300);
 
 impl<A> ConnectionLimit<A> {
     /// Allows `connections_max` concurrent connections, and waits for each at most `timeout`.
@@ -98,7 +102,10 @@ impl Connections {
         let (stay, cut) = oneshot::channel();
         state.last += 1;
         let number = state.last;
-        state.open.insert(number, Connection { requests: 0, changed: Instant::now(), _close_on_drop: stay });
+        state.open.insert(
+            number,
+            Connection { requests: 0, changed: Instant::now(), timeout: self.timeout, _close_on_drop: stay },
+        );
         Some(Slot { connections: self.clone(), number, evicted: cut })
     }
 
@@ -106,7 +113,7 @@ impl Connections {
     fn request_deadline(&self, number: u64) -> Option<Instant> {
         let state = self.state();
         let one = state.open.get(&number)?;
-        (one.requests == 0).then(|| one.changed + self.timeout)
+        (one.requests == 0).then(|| one.changed + one.timeout)
     }
 
     /// Registers a new request. Returns `None` if too many `/v1` requests are in progress.
@@ -236,7 +243,13 @@ impl<S> LimitedStream<S> {
             self.writing = None;
             return result;
         }
-        let timeout = self.slot.connections.timeout;
+        let timeout = self
+            .slot
+            .connections
+            .state()
+            .open
+            .get(&self.slot.number)
+            .map_or(Duration::ZERO, |one| one.timeout);
         let timer = self.writing.get_or_insert_with(|| Box::pin(sleep(timeout)));
         ready!(timer.as_mut().poll(cx));
         Poll::Ready(Err(client_timed_out()))
@@ -310,9 +323,16 @@ where
         };
         let timeout = self.connections.timeout;
         let timed = |body| Body::new(TimedBody { body: Box::pin(body), timer: Box::pin(sleep(timeout)) });
+        let is_backup = request.uri().path() == "/v1/snapshot";
         let responding = self.inner.call(request.map(timed));
         Box::pin(async move {
             let response = responding.await?;
+            if is_backup
+                && response.status().is_success()
+                && let Some(one) = answering.connections.state().open.get_mut(&answering.number)
+            {
+                one.timeout = timeout.max(BACKUP_TIMEOUT);
+            }
             Ok(response.map(|body| Body::new(TrackedBody { body, _request: answering })))
         })
     }
