@@ -91,7 +91,7 @@ fn a_check_of_the_daemon_is_shown_until_it_is_cleared_and_reaches_the_leader() {
         Message::HealthChecks(report) => report.health_checks.0.contains_key("MON_FAULT"),
         _ => false,
     };
-    assert!(world.sent_to(&addrs(3301)).iter().any(|message| reports(message)));
+    assert!(world.sent_to(&addrs(3301)).iter().any(reports));
 }
 
 #[test]

@@ -91,7 +91,7 @@ fn unknown_pools(round: &Round<'_>, role: &'static str) -> Vec<(PoolId, String)>
 fn contradiction(round: &Round<'_>, fs: &MdsMap) -> Option<String> {
     let (osdmap, name) = (round.osdmap(), &fs.fs_name);
     let held_data = current_hold(round).and_then(|hold| hold.filesystems.get(&fs.metadata_pool));
-    let pools = [Some(&fs.metadata_pool), held_data.or(fs.data_pools.first())];
+    let pools = [Some(&fs.metadata_pool), held_data.or_else(|| fs.data_pools.first())];
     let owner = tagged_pools(osdmap, "metadata").find(|(pool, _)| *pool == fs.metadata_pool);
     let why = match owner {
         _ if pools.iter().any(|pool| pool.and_then(|pool| osdmap.pool(*pool)).is_none()) => {
