@@ -78,7 +78,7 @@ impl S3 {
         let prefix =
             prefix.split('/').filter(|part| !part.is_empty()).map(|part| format!("{part}/")).collect();
         Ok(Self {
-            agent: agent(ca_bundle.as_deref()).map_err(invalid)?,
+            agent: agent(ca_bundle.as_deref(), bucket.base_url().host_str()).map_err(invalid)?,
             bucket,
             identity,
             assumed: Mutex::default(),
@@ -175,7 +175,7 @@ impl S3 {
     }
 }
 
-fn agent(ca_bundle: Option<&str>) -> Result<Agent, String> {
+fn agent(ca_bundle: Option<&str>, host: Option<&str>) -> Result<Agent, String> {
     let read = |file: std::path::PathBuf| {
         let pem =
             std::fs::File::open(&file).and_then(mon_types::input::read).map_err(|error| error.to_string());
@@ -187,7 +187,9 @@ fn agent(ca_bundle: Option<&str>) -> Result<Agent, String> {
         // An endpoint without TLS needs none.
         None => crate::agent::system_ca_bundle().and_then(|file| read(file).ok()).unwrap_or_default(),
     };
+    let is_loopback = matches!(host, Some("localhost" | "127.0.0.1" | "[::1]"));
     let config = Agent::config_builder()
+        .proxy(ureq::Proxy::try_from_env().filter(|_| !is_loopback))
         .http_status_as_error(false)
         .max_redirects(0)
         .timeout_connect(Some(CONNECT_TIMEOUT))

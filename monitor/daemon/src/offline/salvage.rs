@@ -5,14 +5,12 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use mon_core::config::Identity;
 use mon_core::effect::{Effect, Halt};
 use mon_core::event::Event;
 use mon_core::monitor::Monitor;
 use mon_core::now::Now;
 use mon_rocksdb::{LostRange, OpenError, RocksStore, SalvageMethod, TableFormat};
 use mon_store::KvStore;
-use mon_types::features::{Features, MonFeatures};
 use mon_types::kv::{KvRead, Transaction};
 use mon_types::monmap::MonMap;
 use mon_types::release::Release;
@@ -20,8 +18,8 @@ use mon_types::time::UTime;
 
 use super::monmap_store;
 use crate::config::Settings;
-use crate::startup::check;
 use crate::startup::exit::{Exit, Failed};
+use crate::startup::{check, run};
 
 const STAGING: &str = "salvage.tmp";
 
@@ -120,27 +118,15 @@ fn build(settings: &Settings, staging: &Path, method: SalvageMethod) -> Result<S
 fn load_services(settings: &Settings, store: &dyn KvRead) -> Result<MonMap, Failed> {
     let fsid = check::check(store, settings.fsid, Release::Tentacle)?;
     let monmap = stored_monmap(store)?;
-    let name = settings.name.clone();
-    let Some(info) = monmap.mons.get(&name) else {
+    let name = &settings.name;
+    let Some(info) = monmap.mons.get(name) else {
         return Err(Failed::new(
             Exit::Usage,
             format!("mon.{name} is not in the store's monmap: correct --name"),
         ));
     };
     let release = Release::from_number(monmap.min_mon_release).unwrap_or(settings.release);
-    let identity = Identity {
-        name,
-        addrs: info.addrs.clone(),
-        fsid,
-        release,
-        features: Features::all(release),
-        mon_features: MonFeatures::all(release),
-        enables_point_release_features: false,
-        crush_location: Default::default(),
-        metadata: Default::default(),
-        command_table: Default::default(),
-        extra_probe_peers: Vec::new(),
-    };
+    let identity = run::identity(&Settings { release, ..settings.clone() }, fsid, &info.addrs);
     let mut monitor = Monitor::new(identity, settings.core.clone(), [0; 32], store).map_err(damaged)?;
     monitor.handle(Now { mono: Duration::ZERO, wall: UTime::default() }, store, Event::Started);
     let halt =
