@@ -99,19 +99,31 @@ fn upgrade(containers: &mut Containers, name: &str, image: Kind, quorum: &[&str]
     start(containers, name, "", quorum)
 }
 
-/// The cluster log goes to journald's socket. The daemon's log goes to stderr, which the unit passes to the journal.
+/// Both logs go to journald's socket. podman would give each line on stderr the priority `err`.
 fn check_logs(cluster: &Cluster, journal: &UnixDatagram) -> Result<()> {
-    cluster.ceph(&["log", "a line for the journal"])?.ok()?;
     journal.set_read_timeout(Some(DAEMON_TIMEOUT))?;
-    let mut record = vec![0; 1 << 17];
-    loop {
-        let length = journal.recv(&mut record)?;
-        let record = String::from_utf8_lossy(&record[..length]);
-        if record.contains("CEPH_CHANNEL=cluster") && record.contains("a line for the journal") {
-            break;
+    let receive = |field: &str, text: &str| -> Result<()> {
+        let mut record = vec![0; 1 << 17];
+        loop {
+            let length = journal.recv(&mut record)?;
+            let record = String::from_utf8_lossy(&record[..length]);
+            if record.contains(field) && record.contains(text) {
+                return Ok(());
+            }
         }
-    }
-    ensure!(cluster.log("host1").contains("starting"), "the daemon logs nothing:\n{}", cluster.log_tails());
+    };
+    receive("PRIORITY=6\n", "starting")?;
+    // The socket holds few records, so it is read while the command runs.
+    std::thread::scope(|scope| {
+        let received = scope.spawn(|| receive("CEPH_CHANNEL=cluster", "a line for the journal"));
+        cluster.ceph(&["log", "a line for the journal"])?.ok()?;
+        received.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+    })?;
+    ensure!(
+        !cluster.log("host1").contains("starting"),
+        "the daemon logs to stderr:\n{}",
+        cluster.log_tails()
+    );
     Ok(())
 }
 
