@@ -340,6 +340,9 @@ impl Paxos {
         if from_leader {
             self.heartbeats.record_leader_message(cx.now.mono);
             self.record_ack(cx.now.mono);
+            if m.op == PaxosOp::Lease {
+                self.record_phase_1_done();
+            }
         }
         match (m.op, rank) {
             (PaxosOp::Collect, _) if from_leader => self.handle_collect(cx, from, &m),

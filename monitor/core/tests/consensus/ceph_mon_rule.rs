@@ -4,6 +4,8 @@
 use mon_core::config::Config;
 use mon_core::effect::Effect;
 use mon_core::event::Event;
+use mon_store::KvStore;
+use mon_types::kv::Transaction;
 use mon_types::message::Message;
 use rand::RngExt;
 
@@ -125,6 +127,65 @@ fn successors_of_a_leader_that_is_cut_off_commit_nothing_while_it_may_read() {
         "{:?}",
         c.time - leased
     );
+}
+
+/// Regression: after failed elections the wait started anew, and writes stalled for 24 s instead of ceph-mon's 15 s.
+#[test]
+fn skipped_epochs_and_reelections_do_not_prolong_the_wait_for_old_leases() {
+    // Node 2 restarts after failed elections, during phase 1, or during the wait.
+    for restart_after in [None, Some(ms(0)), Some(ms(100))] {
+        let mut c = up(3);
+        let epoch = |c: &Cluster| c.nodes[1].consensus().view().map(|view| view.epoch.0);
+        let (leased, first) = (c.time, epoch(&c).unwrap());
+        c.write();
+        c.run(ms(50));
+        c.isolate(0);
+        match restart_after {
+            None => {
+                c.cut(1, 2);
+                c.run(ms(11_000));
+            }
+            Some(time) => {
+                c.run_until("a new quorum", ms(13_000), |c| epoch(c) > Some(first));
+                c.run(time);
+            }
+        }
+        c.kill(2);
+        if restart_after.is_none() {
+            let mut write = Transaction::new();
+            write.put_u64("monitor", "election_epoch", u64::from(first) + 5);
+            c.nodes[2].store.apply(&[write], true).unwrap();
+        }
+        c.restore_link(1, 2);
+        c.start(2);
+        let before = c.oracle.acked_count();
+        while c.oracle.acked_count() == before {
+            assert!(c.time < leased + ms(15_000), "{restart_after:?}: {}", c.describe());
+            c.propose_at(1);
+            c.read_at(0);
+            c.run(ms(10));
+        }
+        assert!(epoch(&c) > Some(first + 2), "{restart_after:?}: {}", c.describe());
+    }
+}
+
+/// The new leader's previous term says nothing about the leases of a quorum that formed without it.
+#[test]
+fn a_leader_that_missed_a_quorum_waits_for_its_leases() {
+    let mut c = up(3);
+    c.isolate(0);
+    c.run(ms(40_000));
+    assert_eq!(c.quorum_size(), 2);
+    c.isolate(1);
+    c.restore_link(0, 2);
+    let (cut, before) = (c.time, c.oracle.acked_count());
+    while c.oracle.acked_count() == before {
+        assert!(c.time < cut + ms(60_000), "{}", c.describe());
+        c.propose_at(0);
+        c.read_at(1);
+        c.run(ms(10));
+    }
+    assert!(c.time >= cut + ms(18_000), "{:?}", c.time - cut);
 }
 
 /// Its peon reads for one lease longer.

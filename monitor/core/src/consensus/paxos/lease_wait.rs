@@ -10,19 +10,23 @@
 //! For the same reason, a leader that was in the quorum of the epoch before knows when its leases expire: no lease
 //! is granted for long without every member's ack. A member that went silent was detected only after 10 s, so most
 //! of its lease has usually passed by then.
+//!
+//! Failed elections skip epochs, and the connectivity strategy has many. The leader then asks its peons for their last
+//! promise. A quorum in between would have had the promise of a majority, so there was none if a majority has promised
+//! nothing since the leader's previous term.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use mon_types::addr::AddrVec;
-use mon_types::id::{Epoch, Pn};
+use mon_types::id::{Epoch, Pn, Rank};
 use mon_types::message::PaxosOp;
 
 use super::log::Uncommitted;
 use super::{Paxos, Phase, Rule, Term};
 use crate::bug::{self, Bug};
 use crate::cx::Cx;
-use crate::effect::{Halt, Level};
+use crate::effect::{Halt, Level, WriteId};
 
 /// Members that may have a lease of an earlier quorum.
 #[derive(Debug, Clone, Default)]
@@ -30,10 +34,25 @@ pub(super) struct LeaseHolders {
     holders: BTreeSet<AddrVec>,
     /// When their leases expire, if the previous term shows that.
     expiries: BTreeMap<AddrVec, Duration>,
+    /// The epoch of that term.
+    previous: Option<Epoch>,
+    /// Set if epochs were skipped since that term. Without a majority of witnesses, the term shows nothing.
+    inquiry: Option<Inquiry>,
     /// When the wait started.
     since: Option<Duration>,
     /// When the next keepalive to ceph-mon peons is due.
     next_keepalive: Duration,
+}
+
+/// The question whether another quorum has formed since the previous term.
+#[derive(Debug, Clone)]
+struct Inquiry {
+    /// The proposal number of the previous term.
+    pn: Pn,
+    /// Peons whose next LAST is their answer, and no promise.
+    asked: BTreeSet<Rank>,
+    /// Members that had promised no higher number, including the leader.
+    witnesses: usize,
 }
 
 /// The lease wait of the last term in which this monitor finished phase 1.
@@ -57,6 +76,10 @@ pub(super) struct TermLeases {
     acked_at: Duration,
     /// Members that have reported that they left the quorum.
     departed: BTreeSet<AddrVec>,
+    /// The proposal number, once every member is known to have promised it.
+    pn: Option<Pn>,
+    /// On the leader: when the leases of absent members expire, as far as the term before has shown that.
+    expiries: BTreeMap<AddrVec, Duration>,
 }
 
 /// The result of phase 1.
@@ -70,28 +93,64 @@ pub(super) struct Phase1Result {
 impl Paxos {
     /// Starts the lease records of a term. `holders` are the monitors that its leader must wait for.
     pub(super) fn start_term_leases(&mut self, now: Duration, term: &Term, holders: BTreeSet<AddrVec>) {
+        let skips_epochs = |previous: &TermLeases| previous.term.epoch.next().next() != term.epoch;
         let previous = self.term_leases.take().filter(|previous| {
-            previous.term.epoch.next().next() == term.epoch && previous.term.addrs == term.addrs
+            previous.term.addrs == term.addrs && (!skips_epochs(previous) || previous.pn.is_some())
+        });
+        let unsure = previous.as_ref().filter(|previous| skips_epochs(previous) && !holders.is_empty());
+        let inquiry = unsure.and_then(|previous| previous.pn).map(|pn| Inquiry {
+            pn,
+            asked: term.others().map(|(rank, _)| rank).collect(),
+            witnesses: 1,
         });
         let expiry = |holder: &AddrVec| Some((holder.clone(), self.lease_expiry(previous.as_ref()?, holder)));
-        let expiries = holders.iter().filter_map(expiry).collect();
-        self.lease_holders = LeaseHolders { holders, expiries, ..LeaseHolders::default() };
+        let expiries: BTreeMap<_, _> = holders.iter().filter_map(expiry).collect();
+        let known = if inquiry.is_none() { expiries.clone() } else { BTreeMap::new() };
+        let previous = previous.map(|previous| previous.term.epoch);
+        self.lease_holders = LeaseHolders { holders, expiries, previous, inquiry, ..LeaseHolders::default() };
         self.term_leases = term.me.map(|_| TermLeases {
             term: term.clone(),
             started: now,
             granted_until: now,
             acked_at: now,
             departed: BTreeSet::new(),
+            pn: None,
+            expiries: known,
         });
+    }
+
+    /// Asks the peons for their last promise, if needed. They reject a COLLECT without a number, and reply with it.
+    pub(super) fn ask_for_last_promises(&self, cx: &mut Cx<'_>, after: WriteId) {
+        if let Some(mut m) =
+            self.message(cx, PaxosOp::Collect).filter(|_| self.lease_holders.inquiry.is_some())
+        {
+            m.pn = Pn(0);
+            self.broadcast(cx, &m, Some(after));
+        }
+    }
+
+    /// Records the number in a peon's LAST. Returns whether that was the answer to [`Self::ask_for_last_promises`].
+    pub(super) fn record_last_promise(&mut self, from: Rank, pn: Pn) -> bool {
+        let Some(inquiry) = &mut self.lease_holders.inquiry else { return false };
+        let is_answer = inquiry.asked.remove(&from);
+        inquiry.witnesses += usize::from(is_answer && pn <= inquiry.pn);
+        is_answer
+    }
+
+    /// Records that phase 1 has finished. In a quorum with leases, all members have then promised the same number.
+    pub(super) fn record_phase_1_done(&mut self) {
+        if let Some(leases) = self.term_leases.as_mut().filter(|leases| leases.term.rule == Rule::CephMon) {
+            leases.pn.get_or_insert(self.log.accepted_pn());
+        }
     }
 
     /// Returns when a monitor stops reading under a lease of the `previous` term or an earlier one.
     fn lease_expiry(&self, previous: &TermLeases, holder: &AddrVec) -> Duration {
-        let TermLeases { term, started, granted_until, acked_at, departed } = previous;
+        let TermLeases { term, started, granted_until, acked_at, departed, expiries, .. } = previous;
         let longest = self.config.old_lease_max();
         let rank = term.rank_of(holder).filter(|rank| term.quorum.contains(rank));
         match rank {
-            None => *started + longest,
+            None => expiries.get(holder).copied().unwrap_or(*started + longest),
             // A member dropped its earlier lease when it voted.
             Some(_) if term.rule == Rule::Majority || departed.contains(holder) => *started,
             Some(_) if term.is_leader() => *granted_until,
@@ -121,7 +180,16 @@ impl Paxos {
     /// Continues with the result of phase 1, now or once the old leases have expired.
     pub(super) fn await_leases(&mut self, cx: &mut Cx<'_>, found: Phase1Result) -> Result<(), Halt> {
         let now = cx.now.mono;
+        self.record_phase_1_done();
+        let majority = self.term.as_ref().map_or(usize::MAX, Term::majority);
+        if self.lease_holders.inquiry.as_ref().is_some_and(|inquiry| inquiry.witnesses < majority) {
+            self.lease_holders.expiries.clear();
+            self.lease_holders.previous = None;
+        }
         let LeaseHolders { holders, expiries, .. } = &self.lease_holders;
+        if let Some(leases) = &mut self.term_leases {
+            leases.expiries.clone_from(expiries);
+        }
         let has_expired = |holder| expiries.get(holder).is_some_and(|expiry| *expiry <= now);
         if holders.iter().all(has_expired) || bug::is_on(Bug::OldLeasesIgnored) {
             return self.finish_recovery(cx, found);
@@ -139,7 +207,7 @@ impl Paxos {
         let members: Vec<AddrVec> = term.addrs.values().cloned().collect();
         let absent = self.lease_holders.holders.clone();
         let continued = self.last_lease_wait.take().filter(|last| {
-            last.epoch.next().next() == term.epoch
+            (last.epoch.next().next() == term.epoch || Some(last.epoch) == self.lease_holders.previous)
                 && last.members == members
                 && absent.is_subset(&last.absent)
         });
