@@ -3,7 +3,7 @@
 use std::fmt::Display;
 
 use bytes::Bytes;
-use mon_types::encode::{Decode, DecodeError};
+use mon_types::encode::{Decode, DecodeError, Reader};
 use mon_types::id::Version;
 use mon_types::kv::{KvRead, StoreError, Transaction};
 
@@ -64,7 +64,13 @@ impl Versions {
 
 /// Reads and decodes a value that must exist.
 pub(crate) fn read_required<T: Decode>(store: &dyn KvRead, prefix: &str, key: &str) -> Result<T, Halt> {
-    read_required_with(store, prefix, key, |bytes| T::from_bytes(&bytes))
+    read_required_with(store, prefix, key, |bytes| decode_stored(&bytes))
+}
+
+/// Decodes a stored value, and ignores further bytes, as ceph-mon does. It appends the metadata of a manager that
+/// registers twice before a commit (`MgrMonitor::prepare_beacon`).
+fn decode_stored<T: Decode>(bytes: &[u8]) -> Result<T, DecodeError> {
+    T::decode(&mut Reader::new(bytes))
 }
 
 /// Reads a value that must exist, and decodes it with `decode`.
@@ -85,7 +91,7 @@ pub(crate) fn read_optional<T: Decode>(
     prefix: &str,
     key: &str,
 ) -> Result<Option<T>, Halt> {
-    let decoded = store.read(prefix, key)?.map(|bytes| T::from_bytes(&bytes)).transpose();
+    let decoded = store.read(prefix, key)?.map(|bytes| decode_stored(&bytes)).transpose();
     Ok(decoded.map_err(|error| StoreError::undecodable(prefix, key, &error))?)
 }
 
@@ -95,7 +101,7 @@ pub(crate) fn read_old_map<T: Decode>(
     prefix: &str,
     epoch: &str,
 ) -> Result<Option<T>, Failure> {
-    let decoded = store.read(prefix, epoch)?.map(|bytes| T::from_bytes(&bytes)).transpose();
+    let decoded = store.read(prefix, epoch)?.map(|bytes| decode_stored(&bytes)).transpose();
     decoded.map_err(|error| undecodable_map(epoch, &error))
 }
 

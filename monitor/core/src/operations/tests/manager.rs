@@ -5,7 +5,7 @@ use mon_store::KvStore;
 use mon_types::command_desc::{CommandDesc, ManagerCommands};
 use mon_types::encode::Encode;
 use mon_types::health::Severity;
-use mon_types::kv::KvRead;
+use mon_types::kv::{KvRead, Transaction};
 use mon_types::message::{
     Envelope, MMgrBeacon, MMonMgrReport, MMonSubscribe, Message, RawMessage, SubscribeItem,
 };
@@ -100,6 +100,18 @@ fn the_first_manager_becomes_active_and_the_next_stands_by() {
         world.text(&json!({"prefix": "status"})).contains("\n    mgr: x(active, since 0s), standbys: y\n")
     );
     assert!(world.store.read_u64("mgr", "ever_had_active_mgr").unwrap() == Some(1));
+}
+
+/// Regression: every leader exited with "store is damaged" at a command that reads the metadata.
+#[test]
+fn metadata_that_ceph_mon_has_stored_twice_in_one_value_is_read() {
+    let (mut world, ..) = two_managers();
+    let command = json!({"prefix": "mgr metadata", "who": "y"});
+    let (before, stored) = (world.json(command.clone()), world.store.read("mgr_metadata", "y").unwrap());
+    let mut write = Transaction::new();
+    write.put("mgr_metadata", "y", stored.unwrap().repeat(2));
+    world.store.apply(&[write], true).unwrap();
+    assert_eq!(world.json(command), before);
 }
 
 #[test]
