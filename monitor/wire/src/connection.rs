@@ -308,6 +308,11 @@ impl Connection {
         self.out.len()
     }
 
+    /// Replaces the limits. A listener does not know yet whether a client or a monitor is connecting.
+    pub(crate) fn set_limits(&mut self, limits: Arc<Limits>) {
+        self.limits = limits;
+    }
+
     /// Marks the session as established, which cancels the handshake timeout.
     pub(crate) fn set_established(&mut self) {
         self.established = true;

@@ -170,6 +170,20 @@ fn idle_peer_gets_keepalive_then_times_out() {
     assert_eq!(pair.nodes[0].closed, ["peer silent for 6s"]);
 }
 
+/// Regression: it kept a client's limits. After a netsplit, a ceph-mon that had connected was then reached only at TCP's
+/// next retransmission.
+#[test]
+fn an_accepted_connection_gets_the_limits_of_its_session() {
+    let mut pair = Pair::new(Mode::Crc);
+    pair.nodes[0].session.send(pair.now, message(1)).unwrap();
+    pair.finish();
+    let accepting = &mut pair.nodes[1].session;
+    let silent = pair.now + Duration::from_secs(6);
+    assert!(accepting.poll_timeout().is_some_and(|keepalive| keepalive < silent));
+    accepting.handle_timeout(silent);
+    assert!(!accepting.is_attached());
+}
+
 #[test]
 fn long_disconnect_resets_session_on_both_sides() {
     for (absence, resumed) in [(5, true), (40, false)] {

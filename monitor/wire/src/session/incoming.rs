@@ -89,6 +89,7 @@ impl Session {
                     self.fail(None, error.clone());
                     return Err(error);
                 }
+                connection.set_limits(self.limits.clone());
                 self.connection = Some(connection);
                 self.open(resumed);
                 Ok(Incoming::Attached)

@@ -164,14 +164,15 @@ impl Pair {
     pub(crate) fn settle(&mut self) {
         for node in 0..2 {
             if self.nodes[node].session.poll_dial(self.now) {
-                let limits = Arc::new(Limits::peer());
                 let new_end = |side, other| {
+                    // Like the daemon's listener.
+                    let limits = if side == Side::Connector { Limits::peer() } else { Limits::client() };
                     let remote = address(other);
                     End::Handshake(Box::new(Connection::new(
                         side,
                         EntityType::Mon,
                         remote,
-                        limits.clone(),
+                        Arc::new(limits),
                         self.now,
                     )))
                 };
