@@ -31,7 +31,7 @@ pub(crate) fn restores_with_osds(world: &World) -> Result<()> {
     let plan = Plan { settings: &settings, ..plan(MONCLUSTER_TRIO, &world.ceph_root) };
     let mut cluster = Cluster::up(&world.binary, &world.ceph_root, world.keep, plan)?;
     let mut daemons = Daemons::start_mgr_and_osds(&cluster)?;
-    daemons.new_mds(&cluster, "m")?;
+    ["m", "n"].iter().try_for_each(|id| daemons.new_mds(&cluster, id))?;
     let create = |pool: &str| json!({"prefix": "osd pool create", "pool": pool, "pg_num": 8});
     run_all(&cluster, &[create("data"), create("meta"), create("files")])?;
     run_all(&cluster, &[json!({"prefix": "fs new", "fs_name": "vol", "metadata": "meta", "data": "files"})])?;
@@ -47,7 +47,6 @@ pub(crate) fn restores_with_osds(world: &World) -> Result<()> {
     run_all(&cluster, &[create("later")])?;
     let toggle = |n| json!({"prefix": if n % 2 == 0 { "osd set" } else { "osd unset" }, "key": "noscrub"});
     run_all(&cluster, &(0..50).map(toggle).collect::<Vec<_>>())?;
-    daemons.new_mds(&cluster, "n")?;
     cluster.ceph(&["fs", "set", "vol", "max_mds", "2"])?.ok()?;
     wait_for(&cluster, "a second rank", |status| active_ranks(status).len() == 2)?;
     write(&cluster, "later", "after")?;
@@ -83,6 +82,7 @@ pub(crate) fn restores_with_osds(world: &World) -> Result<()> {
     let ranks = objects.lines().filter(|name| name.ends_with("_inotable")).count().to_string();
     note(cluster.ceph(&["health", "detail"])?.prints("FS_RESTORE_PAUSED")?.out);
     cluster.ceph(&["fs", "restore", "resume", "vol", &ranks, "--yes-i-really-mean-it"])?.ok()?;
+    wait_for(&cluster, "the second rank to recover and stop", |status| status["fsmap"]["in"] == 1)?;
 
     for (pool, when) in [("data", "before"), ("later", "after")] {
         check(&cluster, pool, when)?;
