@@ -140,7 +140,7 @@ impl Paxos {
     /// Records that phase 1 has finished. In a quorum with leases, all members have then promised the same number.
     pub(super) fn record_phase_1_done(&mut self) {
         if let Some(leases) = self.term_leases.as_mut().filter(|leases| leases.term.rule == Rule::CephMon) {
-            leases.pn.get_or_insert(self.log.accepted_pn());
+            leases.pn.get_or_insert_with(|| self.log.accepted_pn());
         }
     }
 

@@ -102,7 +102,6 @@ fn the_first_manager_becomes_active_and_the_next_stands_by() {
     assert!(world.store.read_u64("mgr", "ever_had_active_mgr").unwrap() == Some(1));
 }
 
-/// Regression: every leader exited with "store is damaged" at a command that reads the metadata.
 #[test]
 fn metadata_that_ceph_mon_has_stored_twice_in_one_value_is_read() {
     let (mut world, ..) = two_managers();
