@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, anyhow, ensure};
 use bytes::Bytes;
 use mon_interop::ceph_root::CephRoot;
+use moncluster_wait as wait;
 use rand::seq::SliceRandom;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha12Rng;
@@ -135,6 +136,13 @@ fn run_rounds(
         if hits_a_site {
             lab.cluster.wait_until_clean()?;
         }
+        // A ceph-mon leader crashes if it commits a monmap during a scrub (`Monitor::scrub`).
+        if !hits_a_site && monitor != Some(MonitorFault::Strategy) {
+            lab.cluster.wait_for_quorum()?;
+            // An earlier scrub may still run. The fault interrupts some.
+            lab.cluster.admin.attempt(&json!({"prefix": "mon scrub"}), &Bytes::new());
+            wait::hold(Duration::from_millis(rng.random_range(0..2000)));
+        }
         let offset = if rng.random() { 0 } else { rng.random_range(1..lab.cluster.monitors.len()) };
         let round = Round { monitor, offset, daemon, duration: Duration::from_secs(rng.random_range(0..12)) };
         let programs: Vec<_> = lab.cluster.indexes().map(|index| lab.cluster.describe(index)).collect();
@@ -149,8 +157,6 @@ fn run_rounds(
             gaps.rados.as_secs_f32(),
             gaps.cephfs.as_secs_f32(),
         );
-        // An earlier scrub may still run.
-        lab.cluster.admin.attempt(&json!({"prefix": "mon scrub"}), &Bytes::new());
         if rng.random() {
             let index = rng.random_range(lab.cluster.indexes());
             let signal = if rng.random() { Signal::KILL } else { Signal::TERM };
