@@ -81,6 +81,15 @@ impl EntityName {
     pub fn mon() -> Self {
         Self::new(EntityType::Mon, "")
     }
+
+    /// Decodes a name that may be unset. A ceph-mon peon resends a forwarded request without the client's name
+    /// (`Monitor::resend_routed_requests`), and its leader stores that in the cluster log.
+    pub(crate) fn decode_or(input: &mut Reader<'_>, unset: fn() -> Self) -> Result<Self, DecodeError> {
+        match u32::decode(&mut input.clone())? {
+            0 => <(u32, String)>::decode(input).map(|_| unset()),
+            _ => Self::decode(input),
+        }
+    }
 }
 
 impl fmt::Display for EntityName {

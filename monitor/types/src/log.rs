@@ -21,7 +21,7 @@ use serde::{Deserialize, Serialize};
 pub use self::stored::{StoredEntry, StoredLog};
 use crate::addr::AddrVec;
 use crate::encode::{Decode, DecodeError, Encode, Reader, envelope};
-use crate::entity::{EntityInstanceName, EntityName};
+use crate::entity::{EntityInstanceName, EntityName, EntityType};
 use crate::kv::{Key, format_key};
 use crate::tail::Tail;
 use crate::time::UTime;
@@ -29,7 +29,7 @@ use crate::time::UTime;
 /// One line of the cluster log.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LogEntry {
-    /// The author's entity name.
+    /// The author's entity name, or `client.` if ceph-mon has stored none.
     pub name: EntityName,
     /// The author's numeric name.
     pub rank: EntityInstanceName,
@@ -222,7 +222,7 @@ impl Decode for LogEntry {
         input.envelope("LogEntry", ENTRY_VERSION, |version, input| {
             check_version(version)?;
             Ok(Self {
-                name: Decode::decode(input)?,
+                name: EntityName::decode_or(input, || EntityName::new(EntityType::Client, ""))?,
                 rank: Decode::decode(input)?,
                 addrs: Decode::decode(input)?,
                 stamp: Decode::decode(input)?,
@@ -317,6 +317,20 @@ mod tests {
     fn entry_keys_sort_by_number_in_the_store() {
         assert_eq!(LogCounters::entry_key("audit", 0x1f), "audit/0000001f");
         assert!(LogCounters::entry_key("audit", 15) < LogCounters::entry_key("audit", 16));
+    }
+
+    /// Regression: ceph-mon 18 stored this for a `ceph log` during an election, and moncluster exited as damaged.
+    #[test]
+    fn an_entry_without_a_name_decodes() {
+        let body =
+            b"\0\0\0\0\0\0\0\0\x08[Y\x04\0\0\0\0\0\x02\x01\0\0\0\x01\x01\x01\x1c\0\0\0\x03\0\0\0Q\x064O\x10\0\0\0\
+            \x02\0\0\0\n\x01\0\x01\0\0\0\0\0\0\0\0\x9dp4k+\xe2\x8d\x14\0\0\0\0\0\0\0\0\x01\0\x0c\0\0\0churn 616443\
+            \x07\0\0\0cluster";
+        let bytes = [&[5, 5, body.len() as u8, 0, 0, 0], &body[..]].concat();
+        let entry = LogEntry::from_bytes(&bytes).unwrap();
+        assert_eq!((entry.name.to_string().as_str(), entry.message.as_str()), ("client.", "churn 616443"));
+        let version = StoredLog::new(&[&[1], &bytes[..]].concat().into()).unwrap();
+        assert_eq!(version.count(), 1);
     }
 
     #[test]

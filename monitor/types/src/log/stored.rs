@@ -116,7 +116,12 @@ impl Spans {
         let start = all.len() - input.remaining();
         let spans = input.envelope("LogEntry", ENTRY_VERSION, |version, input| {
             super::check_version(version)?;
-            let name = (EntityType::decode(input)?, span(input.slice()?));
+            // The type is 0 if ceph-mon has stored no name.
+            let kind = match u32::decode(&mut input.clone())? {
+                0 => u32::decode(input).map(|_| EntityType::Client)?,
+                _ => EntityType::decode(input)?,
+            };
+            let name = (kind, span(input.slice()?));
             let rank = EntityInstanceName::decode(input)?;
             AddrVec::skip_encoded(input)?;
             let key = LogEntryKey { rank, stamp: UTime::decode(input)?, seq: u64::decode(input)? };

@@ -71,14 +71,7 @@ impl Decode for MForward {
             client_caps: Decode::decode(input)?,
             message: Decode::decode(input)?,
             con_features: Decode::decode(input)?,
-            entity_name: match u32::decode(&mut input.clone())? {
-                0 => {
-                    u32::decode(input)?;
-                    String::decode(input)?;
-                    EntityName::mon()
-                }
-                _ => Decode::decode(input)?,
-            },
+            entity_name: EntityName::decode_or(input, EntityName::mon)?,
         })
     }
 }
