@@ -42,9 +42,12 @@ pub(super) struct Authorized(pub(super) AppState);
 /// A token that is reloaded when its file changes.
 pub struct TokenFile {
     file: PathBuf,
-    /// The file's modification time and size when it was read, and its token.
-    read: Mutex<(Option<(SystemTime, u64)>, Zeroizing<String>)>,
+    /// The file's version when it was read, and its token.
+    read: Mutex<(Option<FileVersion>, Zeroizing<String>)>,
 }
+
+/// A file's modification time and size.
+type FileVersion = (SystemTime, u64);
 
 /// The paths that the read-only token may GET. Keys, backups and the audit log contain secrets.
 const READABLE: [&str; 9] = [

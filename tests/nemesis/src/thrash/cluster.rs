@@ -194,7 +194,9 @@ impl Cluster {
                     is_complete && (state == "leader" || state == "peon"),
                     "{name} is {state} in {quorum}"
                 );
-                leader = leader.or((state == "leader").then_some(index));
+                if state == "leader" {
+                    leader = Some(index);
+                }
             }
             leader.context("no leader")
         })

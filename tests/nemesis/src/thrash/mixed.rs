@@ -125,7 +125,9 @@ fn run_rounds(
     let (mut monitor_deck, mut daemon_deck) = (Vec::new(), Vec::new());
     let mut switcher = Switcher { rng: ChaCha12Rng::seed_from_u64(rng.random()), switches: 0 };
     let mut rounds = 0;
-    while arguments.rounds.map_or(start.elapsed().as_secs() < arguments.seconds, |count| rounds < count)
+    while arguments
+        .rounds
+        .map_or_else(|| start.elapsed().as_secs() < arguments.seconds, |count| rounds < count)
         && !aborted.load(Ordering::Relaxed)
     {
         rounds += 1;
