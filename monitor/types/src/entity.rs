@@ -82,11 +82,11 @@ impl EntityName {
         Self::new(EntityType::Mon, "")
     }
 
-    /// Decodes a name that may be unset. A ceph-mon peon resends a forwarded request without the client's name
-    /// (`Monitor::resend_routed_requests`), and its leader stores that in the cluster log.
-    pub(crate) fn decode_or(input: &mut Reader<'_>, unset: fn() -> Self) -> Result<Self, DecodeError> {
+    /// Decodes a name, with `kind` if it has no type. A ceph-mon peon resends a forwarded request without the client's
+    /// name (`Monitor::resend_routed_requests`), and its leader stores that in the cluster log.
+    pub(crate) fn decode_or(input: &mut Reader<'_>, kind: EntityType) -> Result<Self, DecodeError> {
         match u32::decode(&mut input.clone())? {
-            0 => <(u32, String)>::decode(input).map(|_| unset()),
+            0 => <(u32, String)>::decode(input).map(|(_, id)| Self { kind, id }),
             _ => Self::decode(input),
         }
     }

@@ -222,7 +222,7 @@ impl Decode for LogEntry {
         input.envelope("LogEntry", ENTRY_VERSION, |version, input| {
             check_version(version)?;
             Ok(Self {
-                name: EntityName::decode_or(input, || EntityName::new(EntityType::Client, ""))?,
+                name: EntityName::decode_or(input, EntityType::Client)?,
                 rank: Decode::decode(input)?,
                 addrs: Decode::decode(input)?,
                 stamp: Decode::decode(input)?,

@@ -6,7 +6,7 @@ use super::entity_inst::EntityInst;
 use crate::addr::{AddrVec, EntityAddr};
 use crate::caps::MonCap;
 use crate::encode::{Decode, DecodeError, Encode, Reader};
-use crate::entity::EntityName;
+use crate::entity::{EntityName, EntityType};
 
 /// A client's request.
 #[derive(Debug, Clone, PartialEq, Eq, Encode)]
@@ -71,7 +71,7 @@ impl Decode for MForward {
             client_caps: Decode::decode(input)?,
             message: Decode::decode(input)?,
             con_features: Decode::decode(input)?,
-            entity_name: EntityName::decode_or(input, EntityName::mon)?,
+            entity_name: EntityName::decode_or(input, EntityType::Mon)?,
         })
     }
 }
