@@ -1,7 +1,7 @@
 //! A member acks one candidate per epoch, even across a restart, and a winner was acked by every member of its
 //! quorum. This holds without ceph-mon. In Ceph's elections both depend on timing.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use mon_types::encode::Decode;
 use mon_types::id::Epoch;
@@ -19,6 +19,8 @@ const PEER_INFO_KEY: &str = "moncluster";
 pub struct Votes {
     /// The candidate that each member acknowledged in an epoch.
     given: BTreeMap<(Epoch, usize), usize>,
+    /// Votes of members that were wiped since. A victory that waits for a slow disk still counts them.
+    forgotten: BTreeSet<((Epoch, usize), usize)>,
 }
 
 impl Invariant for Votes {
@@ -27,7 +29,7 @@ impl Invariant for Votes {
     }
 
     fn replaced(&mut self, node: usize) {
-        self.given.retain(|(_, voter), _| *voter != node);
+        self.forgotten.extend(self.given.extract_if(.., |(_, voter), _| *voter == node));
     }
 
     fn sent_to(&mut self, at: &Subject<'_>, to: usize, message: &Envelope) -> CheckResult {
@@ -64,7 +66,7 @@ impl Votes {
             let voter = map.name_of(*rank).map_or(usize::MAX, index_of);
             let given = self.given.get(&(epoch, voter)).copied();
             let voted_for_winner = given == Some(at.node) || voter == at.node && given.is_none();
-            if !voted_for_winner {
+            if !voted_for_winner && !self.forgotten.contains(&((epoch, voter), at.node)) {
                 return Err(format!(
                     "claims epoch {} with {}, which did not vote for it",
                     m.epoch,
