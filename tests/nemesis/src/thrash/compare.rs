@@ -20,8 +20,9 @@ const DURATION: Duration = Duration::from_secs(18);
 const PROBE_INTERVAL: Duration = Duration::from_millis(300);
 /// A longer stall of the monitors' writes counts as slower. A probe's reconnect can take this long.
 const MONITOR_TOLERANCE: Duration = Duration::from_secs(1);
-/// A longer stall of I/O counts as slower. OSD heartbeats and the monitors' ticks have a random phase.
-const IO_TOLERANCE: Duration = Duration::from_secs(6);
+/// A longer stall of I/O counts as slower. With either program, a client that has missed an OSD map can wait
+/// this long before it asks for one (`objecter_timeout` and `objecter_tick_interval`).
+const IO_TOLERANCE: Duration = Duration::from_secs(15);
 
 pub(super) fn run(plan: Plan<'_>, faults: &[MonitorFault], seed: u64) -> Result<()> {
     let mut labs = both([(2, Program::Moncluster), (3, Program::CephMon)], |(number, program)| {
