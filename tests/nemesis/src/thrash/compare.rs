@@ -23,6 +23,9 @@ const MONITOR_TOLERANCE: Duration = Duration::from_secs(1);
 /// A longer stall of I/O counts as slower. With either program, a client that has missed an OSD map can wait
 /// this long before it asks for one (`objecter_timeout` and `objecter_tick_interval`).
 const IO_TOLERANCE: Duration = Duration::from_secs(15);
+/// The same if the victim falls silent. Daemons pick a monitor at random, and stay with it for this long
+/// (`mon_client_ping_timeout` and `mon_client_ping_interval`).
+const SILENT_IO_TOLERANCE: Duration = Duration::from_secs(40);
 
 pub(super) fn run(plan: Plan<'_>, faults: &[MonitorFault], seed: u64) -> Result<()> {
     let mut labs = both([(2, Program::Moncluster), (3, Program::CephMon)], |(number, program)| {
@@ -42,9 +45,11 @@ pub(super) fn run(plan: Plan<'_>, faults: &[MonitorFault], seed: u64) -> Result<
             format!("{:>5.1} / {:>5.1}", gap(&moncluster).as_secs_f32(), gap(&ceph_mon).as_secs_f32())
         };
         let cells = [cell(|gaps| gaps.monitors), cell(|gaps| gaps.rados), cell(|gaps| gaps.cephfs)];
+        let is_silent = matches!(round.monitor, Some(MonitorFault::Pause | MonitorFault::Isolate));
+        let io_tolerance = if is_silent { SILENT_IO_TOLERANCE } else { IO_TOLERANCE };
         let is_slower = moncluster.monitors > ceph_mon.monitors + MONITOR_TOLERANCE
-            || moncluster.rados > ceph_mon.rados + IO_TOLERANCE
-            || moncluster.cephfs > ceph_mon.cephfs + IO_TOLERANCE;
+            || moncluster.rados > ceph_mon.rados + io_tolerance
+            || moncluster.cephfs > ceph_mon.cephfs + io_tolerance;
         println!("    {round:<32} {}{}", cells.join(" "), if is_slower { "  SLOWER" } else { "" });
         slower.extend(is_slower.then(|| round.to_string()));
     }
