@@ -36,8 +36,10 @@ pub(crate) fn thrash(arguments: &[String], build: Build<'_>, report: &mut Report
     let release = release.parse().ok().filter(|release| stock::RELEASES.contains(release));
     let release = release.context("invalid --release: choose 16, 18 or 20")?;
     native::nemesis(report);
-    stock::provide(&stock::RELEASES, report)?;
-    stock::provide_checker(release)?;
+    if !words.contains(&"--help") {
+        stock::provide(&stock::RELEASES, report)?;
+        stock::provide_checker(release)?;
+    }
     if build(&["mon", "mon-nemesis"], report) {
         // In a PID namespace, no daemon outlives the runner.
         let way = [UNSHARE_OPTIONS[0], &["--pid", "--fork", "--kill-child"]].concat();

@@ -135,7 +135,7 @@ fn add_missing_mds(root: &Path) -> Result<()> {
 }
 
 /// Adds `ceph_test_rados` to the root that the thrash takes it from for a release. The rest of Debian's ceph-test is
-/// large, and for Ceph 16 the package is empty.
+/// large, and for Ceph 16 the package is empty. If Debian has a newer Ceph by now, this upgrades the root.
 pub(crate) fn provide_checker(release: u8) -> Result<()> {
     let release = release.max(18);
     let root = root(release);
@@ -145,13 +145,13 @@ pub(crate) fn provide_checker(release: u8) -> Result<()> {
         return Ok(());
     }
     let script = format!(
-        "cd $(mktemp -d); apt-get update; apt-get download ceph-test={}
+        "cd $(mktemp -d); apt-get update
+         apt-get download ceph-test={} || exec apt-get install -y --no-install-recommends ceph-test
          dpkg-deb --fsys-tarfile *.deb | tar -x ./usr/bin/ceph_test_rados
          mv usr/bin/ceph_test_rados /usr/bin; rm -r $PWD",
         package_version(&root)?
     );
-    run_in_root(&root, &["sh", "-ec", &script])
-        .with_context(|| format!("no ceph_test_rados; if Debian has a newer Ceph, remove {}", root.display()))
+    run_in_root(&root, &["sh", "-ec", &script]).context("cannot install ceph_test_rados")
 }
 
 fn package_version(root: &Path) -> Result<String> {

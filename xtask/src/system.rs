@@ -83,7 +83,12 @@ pub(crate) fn test(suites: &[Suite], report: &mut Report) -> Result<()> {
     let has = |suite| suites.is_empty() || suites.contains(&suite);
     // Download and compile everything first, because daemons with timeouts must not run beside a compiler.
     let mut tracks: Vec<Track<'_>> = vec![
-        ("ceph", Box::new(|report| stock::provide(&stock::RELEASES, report))),
+        (
+            "ceph",
+            Box::new(|report| {
+                stock::provide(&stock::RELEASES, report).and_then(|()| stock::provide_checker(18))
+            }),
+        ),
         (
             "build",
             Box::new(|report| {
