@@ -1,5 +1,5 @@
 //! The comparison: the same faults in a moncluster quorum and in a ceph-mon quorum, at the same time and with
-//! default timeouts.
+//! the default election, lease and beacon timeouts.
 
 use std::thread;
 use std::time::Duration;
@@ -28,6 +28,11 @@ const IO_TOLERANCE: Duration = Duration::from_secs(15);
 const SILENT_IO_TOLERANCE: Duration = Duration::from_secs(40);
 
 pub(super) fn run(plan: Plan<'_>, faults: &[MonitorFault], seed: u64) -> Result<()> {
+    let rounds = rounds(faults);
+    ensure!(
+        !rounds.is_empty(),
+        "force-sync and strategy are not compared: add another fault, or --part mixed"
+    );
     let mut labs = both([(2, Program::Moncluster), (3, Program::CephMon)], |(number, program)| {
         let folder = plan.folder.join(program.to_string());
         Lab::start(Cluster::create(Plan { folder: &folder, ..plan }, number, program, "")?, PROBE_INTERVAL)
@@ -35,7 +40,7 @@ pub(super) fn run(plan: Plan<'_>, faults: &[MonitorFault], seed: u64) -> Result<
     println!("    longest stall in seconds, moncluster / ceph-mon");
     println!("    {:<32} {:>13} {:>13} {:>13}", "fault", "monitors", "RADOS", "CephFS");
     let mut slower = Vec::new();
-    for round in rounds(faults) {
+    for round in rounds {
         let [moncluster, ceph_mon] = both(labs.each_mut(), |lab| {
             lab.cluster.wait_until_clean()?;
             Ok(lab.run(round, &mut ChaCha12Rng::seed_from_u64(seed), Cluster::start)?.1)
