@@ -26,9 +26,6 @@ const SENT_ONLY: &str = "MAuthReply MCommandReply MConfig MFSMap MFSMapUser MGet
     MMgrDigest MMgrMap MMgrOpen MMgrReport MMgrUpdate MMonCommandAck MMonGetPurgedSnapsReply MMonGetVersionReply MMonMap \
     MMonSubscribeAck MOSDMap MOSDPGCreate2 MPoolOpReply MServiceMap MStatfsReply";
 
-/// Message types from this number on are moncluster's own, used between monitors.
-const OWN_TYPES: u16 = 0x6d00;
-
 /// The releases that the table describes.
 const RELEASES: [Release; 3] = [Release::Pacific, Release::Reef, Release::Tentacle];
 
@@ -134,7 +131,10 @@ fn messages() {
     let rows: BTreeSet<_> = inventory::service_messages().collect();
     let sent_only: BTreeSet<_> = SENT_ONLY.split(' ').collect();
     let mut handled = Vec::new();
-    for (variant, name, _) in Message::TYPES.iter().filter(|(.., number)| *number < OWN_TYPES) {
+    for (variant, name, _) in Message::TYPES
+        .iter()
+        .filter(|(.., number)| *number < mon_types::message::RawMessage::FIRST_PRIVATE_KIND)
+    {
         if sent_only.contains(name) {
             assert!(!rows.contains(variant), "{name} has a handler");
         } else {

@@ -211,7 +211,7 @@ impl OsdMap {
         if inc.crush.is_empty() {
             return Ok(());
         }
-        self.crush = Arc::new(CrushMap::from_bytes(&inc.crush).map_err(ApplyError::Crush)?);
+        self.crush = Arc::new(CrushMap::from_stored(&inc.crush).map_err(ApplyError::Crush)?);
         if self.require_osd_release >= LUMINOUS {
             self.crush_version = self.crush_version.wrapping_add(1);
         }

@@ -83,6 +83,8 @@ pub enum AutoscaleMode {
     Warn = 1,
     /// The autoscaler changes `pg_num`.
     On = 2,
+    /// The initial value of Ceph's `pg_pool_t`. No command sets it.
+    Unknown = 255,
 }
 
 /// The mode of a cache tier.

@@ -51,15 +51,15 @@ pub struct EntityAddr {
 pub struct AddrVec(pub Arc<[EntityAddr]>);
 
 impl AddrType {
-    fn from_wire(raw: u32) -> Result<Self, DecodeError> {
-        Ok(match raw {
-            0 => Self::None,
+    /// Ceph does not check the type, so an unknown one may be stored.
+    fn from_wire(raw: u32) -> Self {
+        match raw {
             1 => Self::Legacy,
             2 => Self::Msgr2,
             3 => Self::Any,
             4 => Self::Cidr,
-            _ => return Err(DecodeError::Invalid { what: "entity_addr_t type", value: raw.into() }),
-        })
+            _ => Self::None,
+        }
     }
 
     fn prefix(self) -> &'static str {
@@ -215,39 +215,44 @@ impl Encode for EntityAddr {
 }
 
 impl Decode for EntityAddr {
+    /// Also accepts the encoding without `MSG_ADDR2` (marker 0).
     fn decode(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        match u8::decode(input)? {
-            1 => {}
+        match u8::decode(&mut input.clone())? {
+            0 => {
+                let addr = Self::decode_legacy(input)?;
+                return Ok(if addr.socket.is_some() { addr } else { Self { kind: AddrType::None, ..addr } });
+            }
+            1 => input.take(1)?,
             marker => {
                 return Err(DecodeError::Invalid { what: "entity_addr_t marker", value: marker.into() });
             }
-        }
+        };
         input.envelope("entity_addr_t", 1, |_, input| {
-            let kind = AddrType::from_wire(u32::decode(input)?)?;
-            let nonce = u32::decode(input)?;
-            let mut sockaddr = Reader::new(input.slice()?);
-            let socket =
-                (sockaddr.remaining() > 0).then(|| decode_sockaddr(&mut sockaddr)).transpose()?.flatten();
-            Ok(Self { kind, nonce, socket })
+            let kind = AddrType::from_wire(u32::decode(input)?);
+            Ok(Self { kind, nonce: u32::decode(input)?, socket: decode_sockaddr(input.slice()?)? })
         })
     }
     const SIZE_MIN: usize = 19;
 }
 
-/// Decodes a sockaddr. Family 0 is a blank address, which Ceph daemons send before they know their own.
-fn decode_sockaddr(input: &mut Reader<'_>) -> Result<Option<SocketAddr>, DecodeError> {
-    let family = u16::decode(input)?;
+/// Decodes a sockaddr, whose missing bytes are zero. Family 0 is a blank address, which Ceph daemons send before they
+/// know their own. An unknown family is blank too: ceph-mon stores it, for example the number that FreeBSD has for IPv6.
+fn decode_sockaddr(bytes: &[u8]) -> Result<Option<SocketAddr>, DecodeError> {
+    let mut padded = [0; 28];
+    let length = bytes.len().min(padded.len());
+    padded[..length].copy_from_slice(&bytes[..length]);
+    let mut input = Reader::new(&padded);
+    let family = u16::decode(&mut input)?;
     let port = u16::from_be_bytes(input.array()?);
     match family {
-        0 => Ok(None),
         FAMILY_IPV4 => Ok(Some((IpAddr::V4(Ipv4Addr::from(input.array::<4>()?)), port).into())),
         FAMILY_IPV6 => {
             let flow = u32::from_be_bytes(input.array()?);
             let ip = Ipv6Addr::from(input.array::<16>()?);
-            let scope = u32::decode(input)?;
+            let scope = u32::decode(&mut input)?;
             Ok(Some(std::net::SocketAddrV6::new(ip, port, flow, scope).into()))
         }
-        other => Err(DecodeError::Invalid { what: "sockaddr family", value: other.into() }),
+        _ => Ok(None),
     }
 }
 
@@ -270,11 +275,11 @@ impl AddrVec {
 }
 
 impl Decode for AddrVec {
-    /// Also accepts the older form of the field: a single address (marker 1).
+    /// Also accepts the older form of the field: a single address (marker 0 or 1).
     fn decode(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
         let marker = input.clone().array::<1>()?[0];
         match marker {
-            1 => Ok(Self([EntityAddr::decode(input)?].into())),
+            0 | 1 => Ok(Self([EntityAddr::decode(input)?].into())),
             2 => {
                 u8::decode(input)?;
                 // Most vectors have one address, which needs no intermediate `Vec`.

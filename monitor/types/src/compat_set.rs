@@ -167,11 +167,12 @@ impl Encode for FeatureSet {
 }
 
 impl Decode for FeatureSet {
-    /// Rejects a mask that disagrees with the names, because required features must not be guessed.
+    /// Rejects a mask that disagrees with the names, because required features must not be guessed. Early releases
+    /// computed a wrong mask, which has bit 0 set; Ceph then uses the names.
     fn decode(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
         let mask = u64::decode(input)?;
         let set = Self(Decode::decode(input)?);
-        if set.0.keys().any(|id| !(1..64).contains(id)) || set.mask() != mask {
+        if set.0.keys().any(|id| !(1..64).contains(id)) || (mask & 1 == 0 && set.mask() != mask) {
             return Err(DecodeError::Invalid { what: "CompatSet mask", value: mask });
         }
         Ok(set)

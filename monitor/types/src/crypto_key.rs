@@ -179,6 +179,8 @@ impl FromStr for CryptoKey {
     /// Parses the base64 form. Surrounding whitespace is ignored.
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         let bytes = Zeroizing::new(STANDARD.decode(text.trim()).map_err(|_| BadKey::NotBase64)?);
+        // Only a stored key may have an unknown type.
+        CryptoKind::from_stored(&bytes)?;
         Ok(Self::from_bytes(&bytes)?)
     }
 }
@@ -224,11 +226,13 @@ impl Encode for CryptoKey {
 }
 
 impl Decode for CryptoKey {
-    /// Also accepts an empty secret and one that is too long, because ceph-mon stores them (`CryptoKey::_set_secret`).
+    /// Also accepts what ceph-mon stores (`CryptoKey::_set_secret`): a secret that is too long, and an empty one of any
+    /// type.
     fn decode(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        let kind = CryptoKind::decode(input)?;
+        let kind = CryptoKind::from_bytes(input.take(CryptoKind::SIZE_MIN)?);
         let created = UTime::decode(input)?;
         let length = u16::decode(input)?;
+        let kind = if length == 0 { kind.unwrap_or_default() } else { kind? };
         if (1..kind.secret_len()).contains(&usize::from(length)) {
             return Err(DecodeError::Invalid { what: "key length", value: length.into() });
         }

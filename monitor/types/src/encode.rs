@@ -52,6 +52,15 @@ pub trait Decode: Sized {
         input.end().map(|()| value)
     }
 
+    /// Reads the value at the start of `bytes`, and ignores further bytes, as ceph-mon does with what it has stored.
+    /// For example, it appends the metadata of a manager that registers twice before a commit.
+    ///
+    /// # Errors
+    /// Fails like [`Decode::decode`].
+    fn from_stored(bytes: &[u8]) -> Result<Self, DecodeError> {
+        Self::decode(&mut Reader::new(bytes))
+    }
+
     /// The minimum encoded size in bytes. It bounds element counts before allocation.
     const SIZE_MIN: usize = 1;
 }

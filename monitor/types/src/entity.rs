@@ -55,6 +55,12 @@ impl EntityType {
         })
     }
 
+    /// Decodes a type that ceph-mon has not checked; `None` if it is 0 or unknown. For example, a ceph-mon peon resends
+    /// a forwarded request without the client's name (`Monitor::resend_routed_requests`).
+    pub(crate) fn decode_unchecked(input: &mut Reader<'_>) -> Result<Option<Self>, DecodeError> {
+        u32::decode(input).map(Self::from_number)
+    }
+
     /// Returns the type's name as used in entity names and keyrings.
     #[must_use]
     pub fn as_str(self) -> &'static str {
@@ -80,15 +86,6 @@ impl EntityName {
     #[must_use]
     pub fn mon() -> Self {
         Self::new(EntityType::Mon, "")
-    }
-
-    /// Decodes a name, with `kind` if it has no type. A ceph-mon peon resends a forwarded request without the client's
-    /// name (`Monitor::resend_routed_requests`), and its leader stores that in the cluster log.
-    pub(crate) fn decode_or(input: &mut Reader<'_>, kind: EntityType) -> Result<Self, DecodeError> {
-        match u32::decode(&mut input.clone())? {
-            0 => <(u32, String)>::decode(input).map(|(_, id)| Self { kind, id }),
-            _ => Self::decode(input),
-        }
     }
 }
 

@@ -130,12 +130,12 @@ impl Encode for Severity {
 }
 
 impl Decode for Severity {
+    /// ceph-mon stores any number that a daemon reports, and only a lower one than `HEALTH_OK` changes the status.
     fn decode(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
         Ok(match u8::decode(input)? {
             0 => Self::Error,
             1 => Self::Warning,
-            2 => Self::Ok,
-            other => return Err(DecodeError::Invalid { what: "health severity", value: other.into() }),
+            _ => Self::Ok,
         })
     }
 }

@@ -22,7 +22,7 @@ use crate::release::Release;
 pub type Entities = RedBlackTreeMapSync<EntityName, EntityAuth>;
 
 /// The state of the cephx key server.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Encode, Decode)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Encode)]
 #[denc(byte = 1)]
 pub struct KeyServerData {
     /// The auth service's version.
@@ -73,6 +73,15 @@ pub struct AuthFull {
     pub keys: KeyServerData,
 }
 
+/// An [`AuthFull`] as ceph-mon may have stored it.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct StoredAuthFull {
+    pub full: AuthFull,
+    /// Whether a key without an entity name was left out. ceph-mon creates one for `fs authorize` with an empty name.
+    /// No client can log in with it, and no command can name it.
+    pub had_nameless: bool,
+}
+
 /// The value of `auth/N`: changes in order.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct AuthIncremental(pub Vec<AuthChange>);
@@ -87,7 +96,7 @@ pub enum AuthChange {
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum KeyServerChange {
-    /// No change.
+    /// No change. The change of a key without an entity name decodes as this.
     Nothing {
         /// Unused.
         name: EntityName,
@@ -128,6 +137,40 @@ const OP_ADD: u32 = 1;
 const OP_REMOVE: u32 = 2;
 const OP_SET_ROTATING: u32 = 3;
 
+fn decode_entity(input: &mut Reader<'_>) -> Result<(Option<EntityName>, EntityAuth), DecodeError> {
+    let (kind, id) = (EntityType::decode_unchecked(input)?, String::decode(input)?);
+    Ok((kind.map(|kind| EntityName { kind, id }), Decode::decode(input)?))
+}
+
+/// Decodes the keys, and returns whether one without an entity name was left out.
+fn decode_keys(input: &mut Reader<'_>) -> Result<(KeyServerData, bool), DecodeError> {
+    input.version_byte("KeyServerData", 1)?;
+    let (version, rotating_version) = Decode::decode(input)?;
+    let (mut secrets, mut had_nameless) = (Entities::default(), false);
+    for _ in 0..input.count(EntityName::SIZE_MIN + EntityAuth::SIZE_MIN)? {
+        match decode_entity(input)? {
+            (Some(name), auth) => secrets.insert_mut(name, auth),
+            (None, _) => had_nameless = true,
+        }
+    }
+    Ok((KeyServerData { version, rotating_version, secrets, rotating: Decode::decode(input)? }, had_nameless))
+}
+
+impl Decode for KeyServerData {
+    fn decode(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
+        decode_keys(input).map(|(keys, _)| keys)
+    }
+}
+
+impl Decode for StoredAuthFull {
+    fn decode(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
+        input.version_byte("AuthFull", 1)?;
+        let max_global_id = Decode::decode(input)?;
+        let (keys, had_nameless) = decode_keys(input)?;
+        Ok(Self { full: AuthFull { max_global_id, keys }, had_nameless })
+    }
+}
+
 impl Encode for KeyServerChange {
     fn encode(&self, out: &mut Vec<u8>) {
         out.push(1);
@@ -153,7 +196,9 @@ impl Decode for KeyServerChange {
         if op == OP_SET_ROTATING {
             return Ok(Self::SetRotating(input.contained()?));
         }
-        let (name, auth) = Decode::decode(input)?;
+        let (Some(name), auth) = decode_entity(input)? else {
+            return Ok(Self::Nothing { name: EntityName::mon(), auth: EntityAuth::default() });
+        };
         Ok(match op {
             OP_NOTHING => Self::Nothing { name, auth },
             OP_ADD => Self::Add { name, auth },

@@ -25,13 +25,13 @@ impl StoredKvDelta {
     /// Validates an encoded delta.
     ///
     /// # Errors
-    /// See [`KvDelta::from_bytes`].
+    /// See [`KvDelta::from_stored`].
     pub fn new(bytes: Bytes) -> Result<Self, DecodeError> {
         let mut input = Reader::new(&bytes);
         for _ in 0..u32::decode(&mut input)? {
             decode_change(&mut input)?;
         }
-        input.end().map(|()| Self(bytes))
+        Ok(Self(bytes.slice(..bytes.len() - input.remaining())))
     }
 
     /// Returns the changed keys with their new values.
@@ -86,6 +86,6 @@ mod tests {
         assert!(with_key("ä".as_bytes()).unwrap().iter().eq([("ä".into(), None)]));
         assert!(with_key(&[0xff]).unwrap().iter_prefix("\u{10ffff}").eq([("\u{10ffff}".into(), None)]));
         assert!((0..bytes.len()).all(|length| StoredKvDelta::new(bytes.slice(..length)).is_err()));
-        assert!(StoredKvDelta::new([&bytes[..], &[0]].concat().into()).is_err());
+        assert_eq!(StoredKvDelta::new([&bytes[..], &[0; 5]].concat().into()), StoredKvDelta::new(bytes));
     }
 }

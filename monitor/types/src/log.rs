@@ -29,7 +29,7 @@ use crate::time::UTime;
 /// One line of the cluster log.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LogEntry {
-    /// The author's entity name, or `client.` if ceph-mon has stored none.
+    /// The author's entity name, of type `client` if ceph-mon has stored no known type.
     pub name: EntityName,
     /// The author's numeric name.
     pub rank: EntityInstanceName,
@@ -217,12 +217,16 @@ fn check_version(version: u8) -> Result<(), DecodeError> {
     Ok(())
 }
 
+fn decode_author_type(input: &mut Reader<'_>) -> Result<EntityType, DecodeError> {
+    Ok(EntityType::decode_unchecked(input)?.unwrap_or(EntityType::Client))
+}
+
 impl Decode for LogEntry {
     fn decode(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
         input.envelope("LogEntry", ENTRY_VERSION, |version, input| {
             check_version(version)?;
             Ok(Self {
-                name: EntityName::decode_or(input, EntityType::Client)?,
+                name: EntityName { kind: decode_author_type(input)?, id: Decode::decode(input)? },
                 rank: Decode::decode(input)?,
                 addrs: Decode::decode(input)?,
                 stamp: Decode::decode(input)?,

@@ -170,10 +170,10 @@ impl Encode for MgrMap {
 }
 
 impl Decode for MgrMap {
-    /// Accepts v11, which early point releases of 16 and 17 write, and newer.
+    /// Accepts v8, which Nautilus writes, and newer. Early point releases of 16 and 17 write v11.
     fn decode(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
         input.envelope("MgrMap", MGRMAP_VERSION, |version, input| {
-            if version < 11 {
+            if version < 8 {
                 return Err(DecodeError::Invalid { what: "MgrMap version", value: version.into() });
             }
             Ok(Self {
@@ -188,9 +188,9 @@ impl Decode for MgrMap {
                 available_modules: Decode::decode(input)?,
                 active_change: Decode::decode(input)?,
                 always_on: Decode::decode(input)?,
-                active_features: Decode::decode(input)?,
-                last_failure_osd_epoch: Decode::decode(input)?,
-                clients: decode_clients(input, version >= 12)?,
+                active_features: if version >= 9 { Decode::decode(input)? } else { 0 },
+                last_failure_osd_epoch: if version >= 10 { Decode::decode(input)? } else { 0 },
+                clients: if version >= 11 { decode_clients(input, version >= 12)? } else { Vec::new() },
                 flags: (version >= 13).then(|| Decode::decode(input)).transpose()?,
                 force_disabled: (version >= 14).then(|| Decode::decode(input)).transpose()?,
                 tail: Tail::take(version, MGRMAP_VERSION, input),
@@ -229,18 +229,18 @@ impl Encode for Standby {
 
 impl Decode for Standby {
     fn decode(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        input.envelope("MgrMap::StandbyInfo", 4, |_, input| {
+        input.envelope("MgrMap::StandbyInfo", 4, |version, input| {
             let (gid, name) = Decode::decode(input)?;
             BTreeSet::<String>::decode(input)?;
             Ok(Self {
                 gid,
                 name,
                 available_modules: Decode::decode(input)?,
-                features: Decode::decode(input)?,
+                features: if version >= 4 { Decode::decode(input)? } else { 0 },
             })
         })
     }
-    const SIZE_MIN: usize = 34;
+    const SIZE_MIN: usize = 26;
 }
 
 #[cfg(test)]

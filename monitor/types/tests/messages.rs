@@ -32,9 +32,6 @@ const WITHOUT_SAMPLE: [&str; 3] = [
     "MMgrReport",
 ];
 
-/// Message types from this number on are moncluster's own.
-const OWN_TYPES: u16 = 0x6d00;
-
 fn samples() -> Vec<(PathBuf, RawMessage)> {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("testdata/messages");
     let mut files: Vec<PathBuf> = Vec::new();
@@ -88,7 +85,9 @@ fn ceph_messages_decode_and_encode_to_the_same_bytes() {
         assert_eq!(envelope.to_raw(), raw, "{}: {envelope:?}", path.display());
         kinds.insert(raw.kind);
     }
-    let missing = Message::TYPES.iter().filter(|(.., kind)| *kind < OWN_TYPES && !kinds.contains(kind));
+    let missing = Message::TYPES
+        .iter()
+        .filter(|(.., kind)| *kind < RawMessage::FIRST_PRIVATE_KIND && !kinds.contains(kind));
     let missing: BTreeSet<&str> = missing.map(|(_, name, _)| *name).collect();
     assert_eq!(missing, BTreeSet::from(WITHOUT_SAMPLE), "every type needs a sample from Ceph");
 }

@@ -6,7 +6,8 @@
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 use bytes::Bytes;
-use mon_types::encode::Decode;
+use mon_types::addr::AddrVec;
+use mon_types::encode::{Decode, Encode, envelope};
 use mon_types::features::Features;
 use mon_types::fsmap::MdsMap;
 use mon_types::mgrmap::MgrMap;
@@ -35,4 +36,18 @@ fn luminous_gets_the_manager_map_that_ceph_mon_sends() {
     let map = MgrMap::from_bytes(&current).unwrap();
     assert!(map.to_legacy_bytes_for(Features(0x3ffd_dff8_eea4_fffb)) == Some(luminous));
     assert_eq!(map.to_legacy_bytes_for(Features::SERVER_NAUTILUS), None);
+}
+
+#[test]
+fn a_manager_map_of_nautilus_decodes() {
+    let mut bytes = Vec::new();
+    envelope(&mut bytes, 8, 6, |out| {
+        ((7_u32, AddrVec::default()), ((0_u64, false), "")).encode(out);
+        (1_u32, 11_u64).encode(out);
+        // Empty lists follow the standby's name, and then the map's other fields, which are empty too.
+        envelope(out, 3, 1, |out| ((11_u64, "y"), 0_u64).encode(out));
+        out.extend([0; 24]);
+    });
+    let map = MgrMap::from_bytes(&bytes).unwrap();
+    assert_eq!((map.epoch.0, map.names().collect::<Vec<_>>()), (7, vec!["y"]));
 }

@@ -95,7 +95,8 @@ fn osdmaps(store: &dyn KvRead, count: u64) -> Result<u64, Fault> {
         let full = store.read("osdmap", &format!("full_{epoch}"))?;
         let inc = match store.read("osdmap", &epoch.to_string())? {
             Some(bytes) => decode::<Incremental>(&bytes, epoch, last)?,
-            None if epoch == first => None,
+            // `ceph-monstore-tool rebuild` stores only the full map of some epochs.
+            None if epoch == first || full.is_some() => None,
             None => return Err(Fault::at(epoch, "has no incremental")),
         };
         // `ceph-monstore-tool rewrite-crush` changes full maps without their incrementals, and adds one without a time.
@@ -153,6 +154,22 @@ mod tests {
         store.apply(&[write], false).unwrap();
         check(&store, u64::MAX, &mut report);
         report.problems.join("\n")
+    }
+
+    #[test]
+    fn an_epoch_of_a_rebuilt_store_needs_no_incremental() {
+        let (store, mut write) = (MemoryStore::new(), Transaction::new());
+        for epoch in [1, 2] {
+            let map = OsdMap {
+                epoch: MapEpoch(epoch),
+                require_osd_release: ReleaseNumber(18),
+                ..OsdMap::default()
+            };
+            write.put("osdmap", format!("full_{epoch}"), map.to_bytes());
+        }
+        write.put_u64("osdmap", "last_committed", 2);
+        store.apply(&[write], false).unwrap();
+        assert_eq!(osdmaps(&store, u64::MAX).map_err(|fault| fault.0), Ok(2));
     }
 
     #[test]

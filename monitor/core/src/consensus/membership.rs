@@ -53,7 +53,7 @@ pub(super) fn load_monmap(
 }
 
 fn decode(prefix: &str, key: &str, bytes: &[u8]) -> Result<MonMap, StoreError> {
-    MonMap::from_bytes(bytes).map_err(|error| StoreError::undecodable(prefix, key, &error))
+    MonMap::from_stored(bytes).map_err(|error| StoreError::undecodable(prefix, key, &error))
 }
 
 /// Checks that this monitor has the release and features that the monmap requires.

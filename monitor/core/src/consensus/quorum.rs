@@ -184,7 +184,7 @@ impl Consensus {
         const KEY: (&str, &str) = ("monitor_store", "last_metadata");
         let stored = match cx.store.read(KEY.0, KEY.1)? {
             Some(bytes) => {
-                LastMetadata::from_bytes(&bytes).map_err(|e| StoreError::undecodable(KEY.0, KEY.1, &e))?
+                LastMetadata::from_stored(&bytes).map_err(|e| StoreError::undecodable(KEY.0, KEY.1, &e))?
             }
             None => LastMetadata::default(),
         };

@@ -62,6 +62,7 @@ mod restore;
 mod rights_and_status;
 mod snapshots;
 mod squid;
+mod stored_values;
 mod stretch;
 mod stretch_commands;
 mod subscriptions;

@@ -108,9 +108,7 @@ impl Service for Auth {
         if versions == map.versions {
             return Ok(false);
         }
-        if Arc::make_mut(map).load(cx.store, versions)? {
-            let text =
-                "the full copy of the auth database was trimmed; recovered the keys from the Paxos log";
+        for text in Arc::make_mut(map).load(cx.store, versions)? {
             cx.out.log(Level::Warn, text);
         }
         Ok(true)

@@ -45,7 +45,7 @@ pub(crate) use self::upkeep::proven_dead;
 use super::command::Command;
 use super::handler::Handler;
 use super::topic::Topic;
-use super::versions::{Versions, read_optional, read_required};
+use super::versions::{Versions, read_health, read_required};
 use super::{Changed, LocalContext, Round, Service};
 use crate::cx::Cx;
 use crate::effect::Halt;
@@ -118,7 +118,7 @@ impl Service for Fs {
         new.add_implied_compat();
         let mut health = BTreeMap::new();
         for gid in new.roles.keys() {
-            if let Some(told) = read_optional(cx.store, HEALTH_PREFIX, &gid.to_string())? {
+            if let Some(told) = read_health(cx, HEALTH_PREFIX, &gid.to_string())? {
                 health.insert(*gid, told);
             }
         }

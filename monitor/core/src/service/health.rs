@@ -38,7 +38,7 @@ pub(crate) use self::check::{ClockSkews, DETAIL_MAX};
 pub(crate) use self::releases::has_check;
 
 use super::command::Command;
-use super::versions::{FIRST_COMMITTED, LAST_COMMITTED, Versions, read_optional};
+use super::versions::{FIRST_COMMITTED, LAST_COMMITTED, Versions, read_health};
 use super::{LocalContext, Round, Service, View};
 use crate::cx::Cx;
 use crate::effect::Halt;
@@ -120,7 +120,7 @@ impl Service for Health {
         }
         let mut services = BTreeMap::new();
         for name in CHECKING_SERVICES {
-            if let Some(checks) = read_optional::<HealthCheckMap>(cx.store, Self::NAME, name)? {
+            if let Some(checks) = read_health::<HealthCheckMap>(cx, Self::NAME, name)? {
                 services.insert(name.to_owned(), checks);
             }
         }
@@ -130,9 +130,9 @@ impl Service for Health {
         *map = Arc::new(Committed {
             versions,
             services,
-            quorum: read_optional(cx.store, Self::NAME, "quorum")?.unwrap_or_default(),
-            leader: read_optional(cx.store, Self::NAME, "leader")?.unwrap_or_default(),
-            mutes: read_optional(cx.store, Self::NAME, "mutes")?.unwrap_or_default(),
+            quorum: read_health(cx, Self::NAME, "quorum")?.unwrap_or_default(),
+            leader: read_health(cx, Self::NAME, "leader")?.unwrap_or_default(),
+            mutes: read_health(cx, Self::NAME, "mutes")?.unwrap_or_default(),
         });
         Ok(true)
     }

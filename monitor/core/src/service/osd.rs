@@ -64,6 +64,7 @@ pub(crate) use self::epoch::share::{OSDMAP_TOPIC, is_catching_up, is_old_epoch, 
 pub(crate) use self::epoch::trim::clean_epochs;
 pub(crate) use self::pg::prime::install_index;
 pub(crate) use self::query::{all_metadata, count_by_property, osds_by_host, summary, summary_json};
+pub(crate) use self::snaps::log_lost_purged_snaps;
 pub(crate) use self::stretch::osds_in_other_sites;
 
 /// The OSD map service.

@@ -211,14 +211,16 @@ impl State {
     /// Answers a query from committed state.
     pub(crate) fn handle_query(
         &self,
-        cx: &Cx<'_>,
+        cx: &mut Cx<'_>,
         requester: &Requester,
         message: &Message,
     ) -> Result<Option<Message>, Halt> {
-        match find_handler(message) {
-            Some(Handle::Query(run)) => run(&self.read(cx), requester, message),
-            Some(Handle::Update(_)) | None => Ok(None),
+        let Some(Handle::Query(run)) = find_handler(message) else { return Ok(None) };
+        let reply = run(&self.read(cx), requester, message)?;
+        if let Some(Message::GetPurgedSnapsReply(reply)) = &reply {
+            super::osd::log_lost_purged_snaps(reply, cx.out);
         }
+        Ok(reply)
     }
 
     /// Discards the changes of a round whose value will not be proposed.

@@ -3,12 +3,14 @@
 use std::fmt::Display;
 
 use bytes::Bytes;
-use mon_types::encode::{Decode, DecodeError, Reader};
+use mon_types::encode::{Decode, DecodeError};
 use mon_types::id::Version;
 use mon_types::kv::{KvRead, StoreError, Transaction};
+use mon_types::metadata::Metadata;
 
 use super::request::{Errno, Failure};
-use crate::effect::Halt;
+use crate::cx::Cx;
+use crate::effect::{Halt, Level};
 
 /// Store prefix for all data that only moncluster has.
 pub(crate) const OWN_PREFIX: &str = "moncluster";
@@ -64,13 +66,7 @@ impl Versions {
 
 /// Reads and decodes a value that must exist.
 pub(crate) fn read_required<T: Decode>(store: &dyn KvRead, prefix: &str, key: &str) -> Result<T, Halt> {
-    read_required_with(store, prefix, key, |bytes| decode_stored(&bytes))
-}
-
-/// Decodes a stored value, and ignores further bytes, as ceph-mon does. It appends the metadata of a manager that
-/// registers twice before a commit (`MgrMonitor::prepare_beacon`).
-fn decode_stored<T: Decode>(bytes: &[u8]) -> Result<T, DecodeError> {
-    T::decode(&mut Reader::new(bytes))
+    read_required_with(store, prefix, key, |bytes| T::from_stored(&bytes))
 }
 
 /// Reads a value that must exist, and decodes it with `decode`.
@@ -91,8 +87,35 @@ pub(crate) fn read_optional<T: Decode>(
     prefix: &str,
     key: &str,
 ) -> Result<Option<T>, Halt> {
-    let decoded = store.read(prefix, key)?.map(|bytes| decode_stored(&bytes)).transpose();
+    let decoded = store.read(prefix, key)?.map(|bytes| T::from_stored(&bytes)).transpose();
     Ok(decoded.map_err(|error| StoreError::undecodable(prefix, key, &error))?)
+}
+
+/// Reads a daemon's report on its health, or checks derived from such reports. An empty value is `None`, as in ceph-mon.
+/// So is one that does not decode, with a warning: the next report replaces it.
+pub(crate) fn read_health<T: Decode>(cx: &mut Cx<'_>, prefix: &str, key: &str) -> Result<Option<T>, Halt> {
+    let Some(bytes) = cx.store.read(prefix, key)?.filter(|bytes| !bytes.is_empty()) else { return Ok(None) };
+    let warn = |error: &_| cx.out.log(Level::Warn, format!("ignoring {prefix}/{key} in the store: {error}"));
+    Ok(T::from_stored(&bytes).inspect_err(warn).ok())
+}
+
+/// Reads the metadata of an OSD or a manager. As in ceph-mon, a value that does not decode counts as missing, and only
+/// the command that asks for this daemon fails ([`require_metadata`]).
+pub(crate) fn read_metadata(store: &dyn KvRead, prefix: &str, key: &str) -> Result<Option<Metadata>, Halt> {
+    Ok(store.read(prefix, key)?.and_then(|bytes| Metadata::from_stored(&bytes).ok()))
+}
+
+/// Reads the metadata of the daemon `kind.key` for a command.
+pub(crate) fn require_metadata(
+    store: &dyn KvRead,
+    prefix: &str,
+    kind: &str,
+    key: &str,
+) -> Result<Metadata, Failure> {
+    let bytes = store.read(prefix, key)?.ok_or_else(|| Failure::refused(Errno::ENOENT, ""))?;
+    Metadata::from_stored(&bytes).map_err(|error| {
+        Failure::refused(Errno::EIO, format!("{kind}.{key} metadata is corrupt: {error}; restart the daemon"))
+    })
 }
 
 /// Reads the map of an epoch that a command names; `None` if it does not exist.
@@ -101,7 +124,7 @@ pub(crate) fn read_old_map<T: Decode>(
     prefix: &str,
     epoch: &str,
 ) -> Result<Option<T>, Failure> {
-    let decoded = store.read(prefix, epoch)?.map(|bytes| decode_stored(&bytes)).transpose();
+    let decoded = store.read(prefix, epoch)?.map(|bytes| T::from_stored(&bytes)).transpose();
     decoded.map_err(|error| undecodable_map(epoch, &error))
 }
 

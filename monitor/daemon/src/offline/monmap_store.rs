@@ -20,7 +20,7 @@ use mon_types::monmap::{MonInfo, MonMap};
 /// Returns the newest monmap, if the store has any.
 pub fn newest(store: &dyn KvRead) -> Result<Option<MonMap>, StoreError> {
     let Some((prefix, key, bytes)) = newest_bytes(store)? else { return Ok(None) };
-    MonMap::from_bytes(&bytes).map(Some).map_err(|error| StoreError::undecodable(prefix, &key, &error))
+    MonMap::from_stored(&bytes).map(Some).map_err(|error| StoreError::undecodable(prefix, &key, &error))
 }
 
 fn newest_bytes(store: &dyn KvRead) -> Result<Option<(&'static str, String, Bytes)>, StoreError> {

@@ -43,7 +43,7 @@ pub fn check(store: &dyn KvRead, wanted: Option<Fsid>, shown: Release) -> Result
         return Err(StoreCheckError::WrongFsid { found, wanted });
     }
     if let Some(bytes) = store.read("monitor", "feature_set")? {
-        let needed = CompatSet::from_bytes(&bytes)
+        let needed = CompatSet::from_stored(&bytes)
             .map_err(|error| StoreError::undecodable("monitor", "feature_set", &error))?;
         let supported = CompatSet::supported();
         let lacking: Vec<String> =

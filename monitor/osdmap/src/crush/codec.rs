@@ -134,7 +134,8 @@ fn decode_later_parts(map: &mut CrushMap, input: &mut Reader<'_>) -> Result<(), 
     if input.remaining() > 0 {
         map.choose_args = Decode::decode(input)?;
     }
-    if input.remaining() > 0 {
+    // Up to Reef, ceph-mon ignores what follows, and stores the file of `osd setcrushmap` whole in the incremental.
+    if input.remaining() >= 8 {
         tunables.msr_descents = u32::decode(input)?;
         tunables.msr_collision_tries = u32::decode(input)?;
     }

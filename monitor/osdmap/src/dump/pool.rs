@@ -200,6 +200,7 @@ impl AutoscaleMode {
             Self::Off => "off",
             Self::Warn => "warn",
             Self::On => "on",
+            Self::Unknown => "???",
         }
     }
 }

@@ -39,7 +39,7 @@ impl Incremental {
             inc.fullmap = OsdMap::from_bytes(&inc.fullmap)?.to_bytes_for(features).into();
         }
         if !inc.crush.is_empty() {
-            inc.crush = CrushMap::from_bytes(&inc.crush)?.to_bytes(features).into();
+            inc.crush = CrushMap::from_stored(&inc.crush)?.to_bytes(features).into();
         }
         let mut out = Vec::new();
         inc.encode_with(features, &mut out);
@@ -185,7 +185,7 @@ fn encode_addr_map(
 
 impl Encode for Incremental {
     /// Encodes with the incremental's own features, as monitors store it. Only clients get addresses without
-    /// `MSG_ADDR2`, which the decoder does not accept.
+    /// `MSG_ADDR2`.
     fn encode(&self, out: &mut Vec<u8>) {
         self.encode_with(self.encode_features | Features::MSG_ADDR2, out);
     }

@@ -232,6 +232,7 @@ fn decode_autoscale_mode(input: &mut Reader<'_>) -> Result<AutoscaleMode, Decode
         0 => Ok(AutoscaleMode::Off),
         1 => Ok(AutoscaleMode::Warn),
         2 => Ok(AutoscaleMode::On),
+        255 => Ok(AutoscaleMode::Unknown),
         value => Err(DecodeError::Invalid { what: "autoscale mode of a pool", value: value.into() }),
     }
 }
@@ -296,5 +297,13 @@ mod tests {
             let expected = Pool { pg_autoscale_mode, peering_crush: read.peering_crush, ..pool.clone() };
             assert_eq!(read, expected);
         }
+    }
+
+    #[test]
+    fn the_unknown_autoscale_mode_is_kept() {
+        let (pool, mut bytes) =
+            (Pool { pg_autoscale_mode: AutoscaleMode::Unknown, ..Pool::default() }, Vec::new());
+        pool.encode(Features(u64::MAX), &mut bytes);
+        assert_eq!(Pool::from_bytes(&bytes), Ok(pool));
     }
 }

@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use mon_osdmap::crush::{Bucket, CrushMap};
+use mon_osdmap::{Incremental, OsdMap};
 use mon_types::encode::{Decode, DecodeError};
 use mon_types::features::Features;
 use mon_types::release::Release;
@@ -58,6 +59,20 @@ fn bytes_after_the_map_are_rejected() {
     let mut bytes = ceph_map("20.6");
     bytes.extend([1, 2, 3]);
     assert_eq!(CrushMap::from_bytes(&bytes), Err(DecodeError::Trailing { count: 3 }));
+}
+
+/// ceph-mon 18 accepts such a file for `osd setcrushmap`, and stores it whole.
+#[test]
+fn bytes_after_the_map_in_an_incremental_are_ignored() {
+    let (map, reef) = (OsdMap::default(), CrushMap::from_bytes(&ceph_map("20.6")).unwrap());
+    let reef = reef.to_bytes(Features::all(Release::Reef));
+    for count in [1, 7, 8, 9] {
+        let crush = [&reef[..], &vec![b'\n'; count]].concat().into();
+        let inc =
+            Incremental { crush, encode_features: Features::all(Release::Reef), ..Incremental::after(&map) };
+        assert_eq!(map.apply(&inc).unwrap().crush.to_bytes(inc.encode_features), reef, "{count}");
+        assert!(inc.to_bytes_for(Features::all(Release::Pacific)).is_ok(), "{count}");
+    }
 }
 
 #[test]

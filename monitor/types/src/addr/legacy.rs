@@ -51,13 +51,13 @@ impl EntityAddr {
     /// Decodes the encoding without `MSG_ADDR2` as a msgr1 address.
     ///
     /// # Errors
-    /// Too few bytes, or an unknown address family.
+    /// Too few bytes.
     pub fn decode_legacy(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
         let (_type, nonce) = <(u32, u32)>::decode(input)?;
         let mut sockaddr = input.array::<{ Self::LEGACY_LEN - 8 }>()?;
         // The byte order of the family is the only difference from the newer encoding.
         sockaddr.swap(0, 1);
-        Ok(Self { kind: AddrType::Legacy, nonce, socket: decode_sockaddr(&mut Reader::new(&sockaddr))? })
+        Ok(Self { kind: AddrType::Legacy, nonce, socket: decode_sockaddr(&sockaddr)? })
     }
 }
 

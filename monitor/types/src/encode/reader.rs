@@ -140,14 +140,12 @@ impl<'a> Reader<'a> {
         body(version, &mut inner)
     }
 
-    /// Reads a length-prefixed part that one value must fill (a bufferlist around a structure).
+    /// Reads the value at the start of a length-prefixed part (a bufferlist around a structure), and skips the rest.
     ///
     /// # Errors
-    /// [`DecodeError::Trailing`] when bytes are left in the part, and as [`Reader::nested`].
+    /// As [`Reader::nested`] and [`Decode::decode`].
     pub fn contained<T: Decode>(&mut self) -> Result<T, DecodeError> {
-        let mut inner = self.nested()?;
-        let value = T::decode(&mut inner)?;
-        inner.end().map(|()| value)
+        T::decode(&mut self.nested()?)
     }
 
     /// Takes a length-prefixed part as a reader of its own, one level deeper.

@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use super::FsId;
-use crate::addr::{AddrVec, EntityAddr};
+use crate::addr::AddrVec;
 use crate::compat_set::CompatSet;
 use crate::encode::{Decode, DecodeError, Encode, Reader, envelope};
 use crate::features::Features;
@@ -238,10 +238,7 @@ impl Decode for MdsInfo {
             let (gid, name) = Decode::decode(input)?;
             let (rank, incarnation) = Decode::decode(input)?;
             let (state, state_seq) = Decode::decode(input)?;
-            let addrs = match input.clone().array::<1>()? {
-                [0] => AddrVec([EntityAddr::decode_legacy(input)?].into()),
-                _ => AddrVec::decode(input)?,
-            };
+            let addrs = Decode::decode(input)?;
             let laggy_since = Decode::decode(input)?;
             <(MdsRank, String)>::decode(input)?;
             let export_targets = Decode::decode(input)?;

@@ -49,7 +49,7 @@ impl StoredLog {
     /// Validates and indexes an encoded `logm/N` value.
     ///
     /// # Errors
-    /// See [`LogIncremental::from_bytes`].
+    /// See [`LogIncremental::from_stored`].
     pub fn new(bytes: &Bytes) -> Result<Self, DecodeError> {
         let mut input = Reader::new(bytes);
         let is_keyed = input.version_byte("logm value", 2)? >= 2;
@@ -58,7 +58,7 @@ impl StoredLog {
         while announced.map_or_else(|| input.remaining() > 0, |announced| spans.len() < announced) {
             spans.push(Spans::read(bytes, &mut input)?);
         }
-        let pruned_to = is_keyed.then(|| Decode::from_bytes(input.take_rest())).transpose()?;
+        let pruned_to = is_keyed.then(|| Decode::decode(&mut input)).transpose()?;
         Ok(Self { bytes: bytes.clone(), spans: spans.into(), pruned_to })
     }
 
@@ -116,12 +116,7 @@ impl Spans {
         let start = all.len() - input.remaining();
         let spans = input.envelope("LogEntry", ENTRY_VERSION, |version, input| {
             super::check_version(version)?;
-            // The type is 0 if ceph-mon has stored no name.
-            let kind = match u32::decode(&mut input.clone())? {
-                0 => u32::decode(input).map(|_| EntityType::Client)?,
-                _ => EntityType::decode(input)?,
-            };
-            let name = (kind, span(input.slice()?));
+            let name = (super::decode_author_type(input)?, span(input.slice()?));
             let rank = EntityInstanceName::decode(input)?;
             AddrVec::skip_encoded(input)?;
             let key = LogEntryKey { rank, stamp: UTime::decode(input)?, seq: u64::decode(input)? };
@@ -170,7 +165,7 @@ mod tests {
     }
 
     fn assert_read_alike(bytes: &Bytes) {
-        let (decoded, stored) = (LogIncremental::from_bytes(bytes), StoredLog::new(bytes));
+        let (decoded, stored) = (LogIncremental::from_stored(bytes), StoredLog::new(bytes));
         assert_eq!(decoded.is_ok(), stored.is_ok(), "{bytes:?}");
         let (Ok(decoded), Ok(stored)) = (decoded, stored) else { return };
         assert_eq!([stored.count(), stored.iter().count()], [decoded.entries().len(); 2]);

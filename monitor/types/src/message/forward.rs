@@ -71,7 +71,10 @@ impl Decode for MForward {
             client_caps: Decode::decode(input)?,
             message: Decode::decode(input)?,
             con_features: Decode::decode(input)?,
-            entity_name: EntityName::decode_or(input, EntityType::Mon)?,
+            entity_name: EntityName {
+                kind: EntityType::decode_unchecked(input)?.unwrap_or(EntityType::Mon),
+                id: Decode::decode(input)?,
+            },
         })
     }
 }

@@ -3,10 +3,13 @@
 use super::*;
 
 impl RawMessage {
+    /// Message types from this number on are moncluster's own, used between monitors.
+    pub const FIRST_PRIVATE_KIND: u16 = 0x6d00;
+
     /// Returns whether only moncluster knows the message's type. ceph-mon closes the connection when it gets one.
     #[must_use]
     pub fn is_private(&self) -> bool {
-        self.kind >= 0x6d00
+        self.kind >= Self::FIRST_PRIVATE_KIND
     }
 }
 

@@ -80,7 +80,7 @@ impl MonMap {
     /// Decodes the fields of versions 2 to 5.
     pub(super) fn decode_legacy(version: u8, input: &mut Reader<'_>) -> Result<Self, DecodeError> {
         let mut map = Self { fsid: Decode::decode(input)?, epoch: Decode::decode(input)?, ..Self::default() };
-        let addrs: BTreeMap<String, OldAddr> = Decode::decode(input)?;
+        let addrs: BTreeMap<String, EntityAddr> = Decode::decode(input)?;
         map.changed = Decode::decode(input)?;
         map.created = Decode::decode(input)?;
         if version >= 4 {
@@ -90,7 +90,7 @@ impl MonMap {
         if version >= 5 {
             map.mons = Decode::decode(input)?;
         } else {
-            for (name, OldAddr(addr)) in addrs {
+            for (name, addr) in addrs {
                 map.mons.insert(name.clone(), MonInfo::new(name, AddrVec([addr].into())));
             }
         }
@@ -102,18 +102,6 @@ impl MonMap {
             return Err(DecodeError::Invalid { what: "MonMap ranks", value: map.ranks.len() as u64 });
         }
         Ok(map)
-    }
-}
-
-/// An address that was encoded with or without `MSG_ADDR2`.
-struct OldAddr(EntityAddr);
-
-impl Decode for OldAddr {
-    fn decode(input: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        match input.clone().array::<1>()? {
-            [0] => EntityAddr::decode_legacy(input).map(Self),
-            _ => EntityAddr::decode(input).map(Self),
-        }
     }
 }
 

@@ -74,7 +74,7 @@ fn map(world: &World) -> &MgrMap {
 }
 
 /// Creates a cluster with the active manager x (gid 11) and the standby y (gid 12).
-fn two_managers() -> (World, SessionId, SessionId) {
+pub(super) fn two_managers() -> (World, SessionId, SessionId) {
     let mut world = World::new();
     let (x, y) = (manager(&mut world, 1, "x"), manager(&mut world, 2, "y"));
     world.client_send(x, 0, beacon("x", 11));

@@ -10,7 +10,9 @@ use bytes::Bytes;
 use mon_options::opt;
 use mon_types::encode::{Decode, Encode};
 use mon_types::id::Version;
-use mon_types::key_server::{AuthChange, AuthFull, AuthIncremental, KeyServerData};
+use mon_types::key_server::{
+    AuthChange, AuthFull, AuthIncremental, KeyServerChange, KeyServerData, StoredAuthFull,
+};
 use mon_types::kv::{KvRead, Op, StoreError, Transaction};
 
 use super::checks::Findings;
@@ -27,17 +29,24 @@ const FULL_INTERVAL_MAX: u64 = 25;
 /// Surplus versions are trimmed in one batch once there are more than this.
 const TRIM_MIN: u64 = 25;
 
+const NAMELESS: &str =
+    "dropping a key without an entity name, which ceph-mon has stored; no client can use it";
+const RECOVERED: &str =
+    "the full copy of the auth database was trimmed; recovered the keys from the Paxos log";
+
 impl Committed {
-    /// Advances to the newest of `versions`. Returns whether trimmed data had to be read from the Paxos log.
-    pub(super) fn load(&mut self, store: &dyn KvRead, versions: Versions) -> Result<bool, Halt> {
+    /// Advances to the newest of `versions`. Returns the warnings for the log.
+    pub(super) fn load(&mut self, store: &dyn KvRead, versions: Versions) -> Result<Vec<&'static str>, Halt> {
+        let mut warnings = Vec::new();
         let mut reader = Reader { store, first: versions.first, trimmed: None };
         let full = store.read_version(Auth::NAME, KEY_FULL_LATEST)?;
         let mut from = self.versions.last;
         if from.0 == 0 || from > versions.last || (from.next() < versions.first && from < full) {
-            let state: AuthFull = match full.0 {
-                0 => AuthFull::default(),
+            let StoredAuthFull { full: state, had_nameless } = match full.0 {
+                0 => StoredAuthFull::default(),
                 _ => reader.read(full, &format!("full_{full}"))?,
             };
+            warnings.extend(had_nameless.then_some(NAMELESS));
             self.findings = Findings::of(&state.keys);
             self.keys = state.keys;
             self.max_global_id = state.max_global_id;
@@ -47,6 +56,7 @@ impl Committed {
             for change in &reader.read::<AuthIncremental>(Version(version), &version.to_string())?.0 {
                 match change {
                     AuthChange::MaxGlobalId(id) => self.max_global_id = *id,
+                    AuthChange::Keys(KeyServerChange::Nothing { .. }) => warnings.push(NAMELESS),
                     AuthChange::Keys(change) => {
                         self.keys.apply(change);
                         self.findings.apply(change);
@@ -57,7 +67,8 @@ impl Committed {
         }
         self.full = full;
         self.versions = versions;
-        Ok(reader.trimmed.is_some())
+        warnings.extend(reader.trimmed.map(|_| RECOVERED));
+        Ok(warnings)
     }
 
     fn put_full(&self, keys: KeyServerData, value: &mut Transaction) {
@@ -132,7 +143,7 @@ impl Reader<'_> {
             empty @ None => empty.insert(puts_in_paxos_log(self.store)?),
         };
         let bytes = trimmed.get(key).ok_or_else(|| StoreError::AuthDatabaseLost { key: key.into() })?;
-        Ok(T::from_bytes(bytes).map_err(|error| StoreError::undecodable(Auth::NAME, key, &error))?)
+        Ok(T::from_stored(bytes).map_err(|error| StoreError::undecodable(Auth::NAME, key, &error))?)
     }
 }
 

@@ -10,7 +10,7 @@ use crate::command::format;
 use crate::effect::{CommandReply, Halt};
 use crate::service::command::{Command, Xml, read};
 use crate::service::request::{Call, Errno, Failure};
-use crate::service::versions::read_optional;
+use crate::service::versions::{read_metadata, require_metadata};
 use crate::service::{Read, View};
 
 pub(super) const COMMANDS: &[Command] = &[
@@ -21,7 +21,7 @@ pub(super) const COMMANDS: &[Command] = &[
 ];
 
 fn load_metadata(view: &View<'_>, name: &str) -> Result<Option<Metadata>, Halt> {
-    read_optional(view.store, METADATA_PREFIX, name)
+    read_metadata(view.store, METADATA_PREFIX, name)
 }
 
 /// Counts managers by the value of a property.
@@ -56,10 +56,7 @@ fn metadata(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
         Some(who) if !map.names().any(|name| name == who) => {
             return Err(Failure::refused(Errno::ENOENT, format!("mgr.{who} does not exist")));
         }
-        Some(who) => match load_metadata(read, who)? {
-            Some(metadata) => shown(who, metadata),
-            None => return Err(Failure::refused(Errno::ENOENT, "")),
-        },
+        Some(who) => shown(who, require_metadata(read.store, METADATA_PREFIX, "mgr", who)?),
         None => {
             let all = map.names().map(|name| Ok(shown(name, load_metadata(read, name)?.unwrap_or_default())));
             all.collect::<Result<Vec<_>, Halt>>()?.into()

@@ -19,7 +19,7 @@ use mon_types::kv::{StoreError, Transaction};
 use mon_types::message::{MMonGetPurgedSnaps, MMonGetPurgedSnapsReply, MRemoveSnaps};
 use mon_types::release::ReleaseNumber;
 
-use crate::effect::Halt;
+use crate::effect::{Effects, Halt, Level};
 use crate::service::osd::epoch::pending::request_epoch;
 use crate::service::request::{Answer, Prepared, Requester};
 use crate::service::{Round, View};
@@ -146,9 +146,8 @@ pub(super) fn handle_get_purged_snaps(
     for (key, value) in found {
         let epoch = key.strip_prefix(BY_EPOCH).and_then(|text| u32::from_str_radix(text, 16).ok());
         let Some(epoch) = epoch.map(MapEpoch).filter(|epoch| *epoch <= last) else { break };
-        let pools =
-            Decode::from_bytes(&value).map_err(|error| StoreError::undecodable(PREFIX, &key, &error))?;
-        purged_snaps.insert(epoch, pools);
+        // As in ceph-mon, a record that does not decode is sent empty: see `log_lost_purged_snaps`.
+        purged_snaps.insert(epoch, Decode::from_stored(&value).unwrap_or_default());
     }
     if let Some(last_sent) =
         purged_snaps.keys().next_back().filter(|_| is_cut && purged_snaps.len() == EPOCHS_MAX)
@@ -156,6 +155,15 @@ pub(super) fn handle_get_purged_snaps(
         last = *last_sent;
     }
     Ok(MMonGetPurgedSnapsReply { start: request.start, last, purged_snaps, ..Default::default() })
+}
+
+/// Warns if a reply has an empty record, which no monitor stores.
+pub(crate) fn log_lost_purged_snaps(reply: &MMonGetPurgedSnapsReply, out: &mut Effects) {
+    if let Some((epoch, _)) = reply.purged_snaps.iter().find(|(_, pools)| pools.is_empty()) {
+        let text =
+            format!("the purged snapshots of epoch {epoch} do not decode; an OSD may keep their clones");
+        out.log(Level::Warn, text);
+    }
 }
 
 /// Removes snapshots from the map that the manager reports as purged everywhere.

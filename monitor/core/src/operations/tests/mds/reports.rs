@@ -130,3 +130,14 @@ fn a_subscriber_gets_the_newer_map_of_a_new_default_file_system() {
     });
     assert_eq!(names.collect::<Vec<_>>(), ["f", "g"]);
 }
+
+#[test]
+fn stored_metrics_that_are_empty_or_do_not_decode_stop_no_monitor() {
+    for stored in [vec![], vec![1]] {
+        let (world, ..) = active_and_standby();
+        let mut write = mon_types::kv::Transaction::new();
+        write.put("mds_health", "11", stored);
+        mon_store::KvStore::apply(&world.store, &[write], true).unwrap();
+        assert!(world.restarted().is_ok());
+    }
+}

@@ -1,5 +1,6 @@
 //! Builds `MOSDMap` messages, on the event loop or in a job.
 
+use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
 use bytes::Bytes;
@@ -135,14 +136,14 @@ impl<'a> MapSource<'a> {
         let mut bytes = 0;
         let mut reached = next;
         for version in next.0..=versions.last.0 {
-            let inc = self.incremental(reader, Version(version))?;
-            bytes += inc.len();
-            if !message.incremental_maps.is_empty() && bytes > BYTES_MAX {
+            let (step, maps) = self.step(reader, Version(version), &mut message)?;
+            bytes += step.len();
+            if version > next.0 && bytes > BYTES_MAX {
                 break;
             }
-            message.incremental_maps.insert(version as u32, inc);
+            maps.insert(version as u32, step);
             reached = Version(version);
-            if message.incremental_maps.len() == MAPS_MAX {
+            if version - next.0 + 1 == MAPS_MAX as u64 {
                 break;
             }
         }
@@ -184,9 +185,9 @@ impl<'a> MapSource<'a> {
             }
         }
         for version in within(request.inc_first, request.inc_last) {
-            let inc = self.incremental(reader, Version(version))?;
-            let goes_on = has_room(inc.len());
-            message.incremental_maps.insert(version as u32, inc);
+            let (step, maps) = self.step(reader, Version(version), &mut message)?;
+            let goes_on = has_room(step.len());
+            maps.insert(version as u32, step);
             if !goes_on {
                 break;
             }
@@ -241,21 +242,32 @@ impl<'a> MapSource<'a> {
         }
     }
 
-    fn incremental(&self, reader: Features, epoch: Version) -> Result<Bytes, Halt> {
+    /// Returns the incremental of an epoch, or else its full map, with the list of `message` that it belongs in.
+    /// `ceph-monstore-tool rebuild` leaves out the incrementals of epochs that the OSDs have received in full.
+    fn step<'m>(
+        &self,
+        reader: Features,
+        epoch: Version,
+        message: &'m mut MOSDMap,
+    ) -> Result<(Bytes, &'m mut BTreeMap<u32, Bytes>), Halt> {
+        Ok(match self.incremental(reader, epoch)? {
+            Some(inc) => (inc, &mut message.incremental_maps),
+            None => (self.full_map(reader, epoch)?, &mut message.maps),
+        })
+    }
+
+    fn incremental(&self, reader: Features, epoch: Version) -> Result<Option<Bytes>, Halt> {
         if let Some(step) = self.osd.recent.find(epoch).filter(|_| self.can_send_as_stored(reader)) {
-            return Ok(step);
+            return Ok(Some(step));
         }
         let key = epoch.to_string();
-        let Some(stored) = self.store.read(Osd::NAME, &key)? else {
-            let what = format!("{}/{key}", Osd::NAME);
-            return Err(StoreError::Damaged { what, why: "it is missing".into() }.into());
-        };
+        let Some(stored) = self.store.read(Osd::NAME, &key)? else { return Ok(None) };
         if self.can_send_as_stored(reader) {
-            return Ok(stored);
+            return Ok(Some(stored));
         }
         match Incremental::from_bytes(&stored).and_then(|inc| inc.to_bytes_for(reader)) {
-            Ok(encoded) => Ok(encoded.into()),
-            Err(error) => reject_wrong_crc(&key, &error).map(|()| stored),
+            Ok(encoded) => Ok(Some(encoded.into())),
+            Err(error) => reject_wrong_crc(&key, &error).map(|()| Some(stored)),
         }
     }
 

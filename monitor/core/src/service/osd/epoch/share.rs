@@ -6,14 +6,15 @@ use mon_types::features::Features;
 use mon_types::id::{MapEpoch, Version};
 use mon_types::message::Message;
 
-use super::load;
 use super::messages::{MAPS_MAX, MapSource};
+use super::{load, prune};
 use crate::effect::Halt;
-use crate::service::View;
+use crate::service::osd::Osd;
 use crate::service::request::{Failure, Requester};
 use crate::service::session::Session;
 use crate::service::topic::Topic;
 use crate::service::versions::undecodable_map;
+use crate::service::{Service, View};
 
 pub(crate) const OSDMAP_TOPIC: &str = "osdmap";
 
@@ -81,7 +82,12 @@ pub(in crate::service::osd) fn map_at(view: &View<'_>, epoch: Version) -> Result
     if epoch == versions.last {
         return Ok(Some(view.maps.osd.map.clone()));
     }
-    match versions.first <= epoch && epoch < versions.last {
+    // After `ceph-monstore-tool rebuild` from one OSD, the versions start at 1, but the maps at that OSD's oldest.
+    let is_stored = || -> Result<bool, Halt> {
+        Ok(view.store.read(Osd::NAME, &format!("full_{epoch}"))?.is_some()
+            || prune::pinned_epochs(view)?.first().is_some_and(|pin| *pin < epoch.0))
+    };
+    match versions.first <= epoch && epoch < versions.last && is_stored()? {
         true => load::read_old_full_map(view.store, epoch)?
             .map(Some)
             .map_err(|error| undecodable_map(epoch, &error)),

@@ -13,7 +13,7 @@ use crate::command::columns::{Align, TextTable};
 use crate::command::format::{json as to_json, text_or_json};
 use crate::effect::{CommandReply, Halt};
 use crate::service::command::{Command, Xml, read, scan};
-use crate::service::osd::daemons::metadata::{load, metadata_field};
+use crate::service::osd::daemons::metadata::{load, metadata_field, require};
 use crate::service::request::{Call, Errno, Failure};
 use crate::service::{Read, View};
 
@@ -36,7 +36,7 @@ fn metadata(view: &View<'_>, call: &Call) -> Result<CommandReply, Failure> {
     if call.arguments.int("id").is_some_and(|id| id >= 0)
         && let Some(id) = requested_osd(view, call, Errno::ENOENT)?
     {
-        let fields = load(view, id)?.ok_or_else(|| Failure::refused(Errno::ENOENT, ""))?;
+        let fields = require(view, id)?;
         return Ok(CommandReply::output(to_json(form, &metadata_with_id(id, fields))));
     }
     Ok(CommandReply::output(to_json(form, &all_metadata(view)?)))
