@@ -107,9 +107,13 @@ impl Churn {
         // In stretch mode every OSD has a replica of every PG.
         if !self.stretch {
             let weight = 0.5 + (number % 100) as f64 / 100.0;
-            commands.push(
+            // The first pools have IDs 1 to 3. The monitors remove an upmap that is invalid, or becomes so.
+            let pg = format!("{}.{}", 1 + number % 3, number / 3 % 3);
+            let pair = [osd, (osd + 1) % OSDS].map(|osd| format!("osd.{osd}"));
+            commands.extend([
                 json!({"prefix": "osd crush reweight", "name": format!("osd.{osd}"), "weight": weight}),
-            );
+                json!({"prefix": "osd pg-upmap-items", "pgid": pg, "id": pair}),
+            ]);
         }
         commands
     }

@@ -150,3 +150,37 @@ pub(super) fn longest_gap(times: &[Instant], start: Instant) -> Duration {
     let bounds: Vec<Instant> = [start].into_iter().chain(later).chain([Instant::now()]).collect();
     bounds.windows(2).map(|pair| pair[1] - pair[0]).max().unwrap_or_default()
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Checks a reply of monitor 0 with this health check, 20 s after the start.
+    fn check(write_seconds: &[u64], code: &str, monitors: &[usize]) -> Result<()> {
+        let start = Instant::now();
+        let reply = |seconds, output: Value| {
+            let sent = start + Duration::from_secs(seconds);
+            Reply {
+                monitor: 0,
+                command: Value::Null,
+                sent,
+                received: sent,
+                output: output.to_string().into(),
+            }
+        };
+        let writes = write_seconds.iter().map(|seconds| reply(*seconds, Value::Null)).collect();
+        let health = vec![reply(20, json!({"checks": {code: {}}}))];
+        let [writes, health] = [writes, health].map(|replies| Arc::new(Mutex::new(replies)));
+        Probes { writes, health, _tasks: JoinSet::new() }.check_health(start, monitors)
+    }
+
+    #[test]
+    fn health_must_name_the_monitors_while_writes_stall() {
+        let error = check(&[1, 40], "OSD_DOWN", &[0]).unwrap_err().to_string();
+        assert!(error.starts_with("writes had stalled for 19.0s"), "{error}");
+        check(&[1, 40], "MON_DOWN", &[0]).unwrap();
+        check(&[1, 10, 40], "OSD_DOWN", &[0]).unwrap();
+        check(&[1, 21], "OSD_DOWN", &[0]).unwrap();
+        check(&[1, 40], "OSD_DOWN", &[1]).unwrap();
+    }
+}
