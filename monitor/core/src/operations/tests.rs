@@ -68,3 +68,4 @@ mod stretch_commands;
 mod subscriptions;
 mod tell;
 mod turns;
+mod undo;

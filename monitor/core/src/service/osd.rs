@@ -178,6 +178,7 @@ impl Service for Osd {
         commands::blocklist::COMMANDS,
         commands::temporary::COMMANDS,
         commands::upmap::COMMANDS,
+        commands::undo::COMMANDS,
         crush::PLACES,
         crush::CLASSES,
         crush::RULES,

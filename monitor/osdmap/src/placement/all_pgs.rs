@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use mon_types::osd::{OsdId, PgId, PoolId};
 use rayon::prelude::*;
 
-use super::{Placement, PoolPgs, PoolShape};
+use super::{PgMapping, Placement, PoolPgs, PoolShape};
 use crate::map::OsdMap;
 
 /// The minimum number of PGs that is worth another thread.
@@ -32,6 +32,12 @@ impl Placement<'_> {
             }
         }
         counts
+    }
+
+    /// Maps all PGs of a pool. The result is empty if there is no such pool, or more than four million PGs.
+    #[must_use]
+    pub fn place_pool(&self, id: PoolId) -> Vec<PgMapping> {
+        self.map_pgs(id, self.map.pool(id).map_or(0, |pool| pool.pg_num), |pgs, seed| pgs.place(seed))
     }
 
     /// Runs a query for each of a pool's first `count` PGs, and returns the results in order. The result is empty

@@ -8,6 +8,7 @@ pub(super) mod marks;
 pub(super) mod requirements;
 mod secrets;
 pub(super) mod temporary;
+pub(super) mod undo;
 pub(super) mod upmap;
 
 use mon_osdmap::{OsdId, OsdMap, PgId};

@@ -70,7 +70,17 @@ pub(super) fn set(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failur
             return Err(Failure::refused(Errno::EPERM, text));
         }
     }
-    check_pools(round, &crush)?;
+    check_installable(round, &crush)?;
+    set_crush(round, crush);
+    Ok(changed(round, (version + 1).to_string()))
+}
+
+/// Rejects a whole CRUSH map that does not suit the pending pools, the monitors or the clients.
+pub(in crate::service::osd) fn check_installable(
+    round: &mut Round<'_>,
+    crush: &CrushMap,
+) -> Result<(), Failure> {
+    check_pools(round, crush)?;
     if crush.tries_max() > TRIES_MAX {
         let text = format!(
             "a rule of this CRUSH map allows {} tries per OSD, which would stall monitors and OSDs: \
@@ -79,10 +89,8 @@ pub(super) fn set(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failur
         );
         return Err(Failure::refused(Errno::EINVAL, text));
     }
-    check_new_names(round, &crush)?;
-    check_client_compat(round, &crush)?;
-    set_crush(round, crush);
-    Ok(changed(round, (version + 1).to_string()))
+    check_new_names(round, crush)?;
+    check_client_compat(round, crush)
 }
 
 /// Rejects a map in which a pool's rule is missing or does not suit the pool.

@@ -1,0 +1,209 @@
+//! Reverts the placement changes of one epoch in a later map.
+//!
+//! These are the CRUSH map, the OSDs' override weights and primary affinities, the pools' placement settings, and the
+//! upmaps, including those that the monitor dropped in that epoch. Each is restored only if it still has the value that
+//! the epoch gave it.
+
+use mon_types::osd::{OsdId, PgId, PoolId};
+
+use crate::crush::CrushMap;
+use crate::incremental::Incremental;
+use crate::map::OsdMap;
+use crate::pool::{Pool, PoolFlags};
+use crate::shared::SharedMap;
+
+/// The changes that revert an epoch.
+#[derive(Debug)]
+pub struct Undo {
+    /// All changes but that of the CRUSH map, whose encoding depends on the quorum.
+    pub inc: Incremental,
+    /// The CRUSH map to restore.
+    pub crush: Option<CrushMap>,
+}
+
+/// Why an epoch cannot be reverted.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum UndoError {
+    /// The epoch changed nothing that is reverted.
+    #[error("it changed no CRUSH map, weight, upmap or placement setting of a pool")]
+    NoPlacementChange,
+    /// The epoch, or a later one, did something that cannot be reverted.
+    #[error("{0}")]
+    Irreversible(String),
+    /// The named setting has changed again.
+    #[error("{0} has changed again since; undo the later change first")]
+    Conflict(String),
+}
+
+/// The maps before and after the epoch, and the current one.
+struct Maps<'a> {
+    before: &'a OsdMap,
+    after: &'a OsdMap,
+    now: &'a OsdMap,
+    /// Whether the epoch changed any setting that was compared so far.
+    has_change: bool,
+}
+
+impl OsdMap {
+    /// Returns the changes to this map that revert the step from `before` to `after`, or `None` if it is reverted
+    /// already.
+    ///
+    /// # Errors
+    /// If that is impossible, or would overwrite a later change.
+    pub fn undo(&self, before: &Self, after: &Self) -> Result<Option<Undo>, UndoError> {
+        let mut maps = Maps { before, after, now: self, has_change: false };
+        maps.check_reversible()?;
+        let mut inc = Incremental::after(self);
+        let crush = maps.restored(|| "the CRUSH map".into(), |map| map.crush.clone())?;
+        for (id, _) in after.existing() {
+            maps.revert_osd(id, &mut inc)?;
+        }
+        for id in after.pools.keys() {
+            maps.revert_pool(*id, &mut inc)?;
+        }
+        for pg in before.changed_upmaps(after).into_iter().filter(|pg| self.has_pg(*pg)) {
+            maps.revert_upmaps(pg, &mut inc)?;
+        }
+        if !maps.has_change {
+            return Err(UndoError::NoPlacementChange);
+        }
+        let is_pending = crush.is_some() || inc != Incremental::after(self);
+        Ok(is_pending.then(|| Undo { inc, crush: crush.as_deref().cloned() }))
+    }
+}
+
+fn irreversible<T>(why: impl Into<String>) -> Result<T, UndoError> {
+    Err(UndoError::Irreversible(why.into()))
+}
+
+impl Maps<'_> {
+    fn check_reversible(&self) -> Result<(), UndoError> {
+        let Self { before, after, .. } = *self;
+        if let Some(id) = before.pools.keys().find(|id| after.pool(**id).is_none()) {
+            return irreversible(format!(
+                "it deleted pool '{}' with its data",
+                before.pool_name_or_empty(*id)
+            ));
+        }
+        if let Some(id) = after.pools.keys().find(|id| before.pool(**id).is_none()) {
+            let name = after.pool_name_or_empty(*id);
+            return irreversible(format!("it created pool '{name}', which only `ceph osd pool rm` deletes"));
+        }
+        let ids = (0..before.max_osd().max(after.max_osd())).map(OsdId);
+        if let Some(id) = ids.into_iter().find(|id| before.exists(*id) != after.exists(*id)) {
+            return irreversible(format!(
+                "it {} osd.{id}",
+                if after.exists(id) { "created" } else { "removed" }
+            ));
+        }
+        if before.stretch != after.stretch || after.stretch != self.now.stretch {
+            return irreversible("the state of stretch mode has changed in or after it");
+        }
+        Ok(())
+    }
+
+    /// Returns the value that a setting must get back, if the epoch changed it and it is not restored yet.
+    fn restored<T: PartialEq>(
+        &mut self,
+        name: impl FnOnce() -> String,
+        get: impl Fn(&OsdMap) -> T,
+    ) -> Result<Option<T>, UndoError> {
+        let [before, after, now] = [self.before, self.after, self.now].map(get);
+        self.has_change |= before != after;
+        match (before == after || now == before, now == after) {
+            (true, _) => Ok(None),
+            (false, true) => Ok(Some(before)),
+            (false, false) => Err(UndoError::Conflict(name())),
+        }
+    }
+
+    fn revert_osd(&mut self, id: OsdId, inc: &mut Incremental) -> Result<(), UndoError> {
+        // With the UUID, so that another OSD with the same ID does not get these values.
+        let osd = |map: &OsdMap| map.osd(id).filter(|osd| osd.exists()).cloned();
+        let weight = |map: &OsdMap| osd(map).map(|osd| (osd.fsid, osd.weight));
+        if let Some(Some((_, weight))) = self.restored(|| format!("the weight of osd.{id}"), weight)? {
+            inc.new_weight.insert(id, weight);
+            // `osd in` returns to this weight.
+            if let Some((before, mut now)) = osd(self.before).zip(osd(self.now)) {
+                now.xinfo.old_weight = before.xinfo.old_weight;
+                inc.new_xinfo.insert(id, now.xinfo);
+            }
+        }
+        let affinity = |map: &OsdMap| osd(map).map(|osd| (osd.fsid, osd.primary_affinity));
+        if let Some(Some((_, value))) =
+            self.restored(|| format!("the primary affinity of osd.{id}"), affinity)?
+        {
+            inc.new_primary_affinity.insert(id, value);
+        }
+        Ok(())
+    }
+
+    fn revert_pool(&mut self, id: PoolId, inc: &mut Incremental) -> Result<(), UndoError> {
+        let name = self.after.pool_name_or_empty(id);
+        let Some((before, after)) = self.before.pool(id).zip(self.after.pool(id)) else { return Ok(()) };
+        let counts = |pool: &Pool| (pool.pg_num, pool.pg_num_pending);
+        let now = self.now.pool(id);
+        let sets_target = before.pg_num_target != after.pg_num_target;
+        if counts(before) != counts(after)
+            || sets_target && now.is_some_and(|now| counts(now) != counts(after))
+        {
+            return irreversible(format!(
+                "PGs of pool '{name}' have split or merged; set its pg_num instead"
+            ));
+        }
+        if before.peering_crush != after.peering_crush {
+            return irreversible(format!("it changed the stretch settings of pool '{name}'"));
+        }
+        let mut pool = now.map_or_else(Pool::default, |now| Pool::clone(now));
+        macro_rules! revert {
+            ($($field:ident),*) => {$(
+                let get = |map: &OsdMap| map.pool(id).map(|pool| pool.$field);
+                if let Some(Some(value)) = self.restored(|| format!("{} of pool '{name}'", stringify!($field)), get)? {
+                    pool.$field = value;
+                }
+            )*};
+        }
+        revert!(crush_rule, size, min_size, pg_num_target, pgp_num_target, pgp_num);
+        let flag = PoolFlags::HASHPSPOOL;
+        let has_flag = |map: &OsdMap| map.pool(id).map(|pool| pool.flags.contains(flag));
+        if let Some(Some(is_set)) = self.restored(|| format!("hashpspool of pool '{name}'"), has_flag)? {
+            pool.flags = if is_set { pool.flags.with(flag) } else { pool.flags.without(flag) };
+        }
+        if now.is_some_and(|now| **now != pool) {
+            inc.new_pools.insert(id, Pool { last_change: inc.epoch, ..pool });
+        }
+        Ok(())
+    }
+
+    fn revert_upmaps(&mut self, pg: PgId, inc: &mut Incremental) -> Result<(), UndoError> {
+        match self.restored_upmap(pg, |map| &map.pg_upmap)? {
+            Some(Some(osds)) => drop(inc.new_pg_upmap.insert(pg, osds.to_vec())),
+            Some(None) => drop(inc.old_pg_upmap.insert(pg)),
+            None => {}
+        }
+        match self.restored_upmap(pg, |map| &map.pg_upmap_items)? {
+            Some(Some(items)) => drop(inc.new_pg_upmap_items.insert(pg, items.to_vec())),
+            Some(None) => drop(inc.old_pg_upmap_items.insert(pg)),
+            None => {}
+        }
+        match self.restored_upmap(pg, |map| &map.pg_upmap_primaries)? {
+            Some(Some(primary)) => drop(inc.new_pg_upmap_primary.insert(pg, primary)),
+            Some(None) => drop(inc.old_pg_upmap_primary.insert(pg)),
+            None => {}
+        }
+        Ok(())
+    }
+
+    fn restored_upmap<T: Clone + PartialEq>(
+        &mut self,
+        pg: PgId,
+        entries: fn(&OsdMap) -> &SharedMap<PgId, T>,
+    ) -> Result<Option<Option<T>>, UndoError> {
+        let get = |map: &OsdMap| entries(map).get(&pg).cloned();
+        match self.restored(|| format!("the upmap of PG {pg}"), get) {
+            // The epoch removed a pair of the entry, and the next one dropped the rest.
+            Err(_) if get(self.now).is_none() => Ok(Some(get(self.before))),
+            result => result,
+        }
+    }
+}
