@@ -173,6 +173,25 @@ pub(crate) enum Command {
         mon check-takeover --rehearse /var/lib/ceph/mon/ceph-a    while ceph-mon is stopped\n  \
         mon check-takeover --conf ceph.conf --name client.check --keyring check.keyring")]
     CheckTakeover(crate::takeover::TakeoverArgs),
+    /// Show what a Ceph command would do to the OSD map, PGs, OSDs and clients
+    ///
+    /// Runs the command on a copy of the maps, and changes nothing. Needs mon 'allow r', and works with ceph-mon too. Exits
+    /// with 1 if the monitors would reject the command.
+    #[command(after_help = "Examples:\n  \
+        mon preview -- osd crush reweight osd.3 0\n  \
+        mon preview -o json -- osd setcrushmap -i crush.bin\n  \
+        mon preview --file commands.txt")]
+    Preview(crate::changes::PreviewArgs),
+    /// List the recent changes to CRUSH, pools, weights, upmaps and flags, with their users and commands
+    ///
+    /// Needs mon 'allow r', and works with ceph-mon too.
+    #[command(after_help = "Examples:\n  mon history\n  mon history --epochs 20 -o json")]
+    History(crate::changes::HistoryArgs),
+    /// Revert the placement changes of an OSD map epoch, with the upmaps that it dropped
+    ///
+    /// Shows a preview, and asks before it changes anything. Needs mon 'allow rw'.
+    #[command(after_help = "Examples:\n  mon undo 4711\n  mon undo 4711 --yes -o json")]
+    Undo(crate::changes::UndoArgs),
     #[command(flatten)]
     Ctl(Ctl),
     /// Benchmark a cluster, optionally against ceph-mon or etcd

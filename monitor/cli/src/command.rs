@@ -13,6 +13,7 @@ use mon_types::release::Release;
 
 use crate::args::{Action, Cli, Command, Invocation, ceph_mon};
 use crate::bench::{self, BenchArgs};
+use crate::changes;
 use crate::ctl;
 use crate::ctl::CtlError;
 use crate::dev;
@@ -60,6 +61,9 @@ pub(crate) fn main() -> Result<Exit, Failed> {
             }
         }
         Command::CheckTakeover(args) => crate::takeover::run(args),
+        Command::Preview(args) => changes::preview(&args),
+        Command::History(args) => changes::history(&args),
+        Command::Undo(args) => changes::undo(&args),
         Command::Bench(args) => run_bench(args),
         Command::Dev(arguments) => dev::run(arguments),
         Command::Completions { shell } => {

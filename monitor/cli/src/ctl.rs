@@ -13,6 +13,7 @@ use std::io::Write;
 use clap::{Args, Subcommand, ValueEnum};
 
 pub(crate) use client::{Client, CtlError};
+pub(crate) use show::format_size;
 
 /// Endpoint selection and output format.
 #[derive(Debug, Clone, Args)]

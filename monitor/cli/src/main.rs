@@ -2,6 +2,7 @@
 
 mod args;
 mod bench;
+mod changes;
 mod command;
 mod ctl;
 mod dev;

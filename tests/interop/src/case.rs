@@ -20,6 +20,7 @@ mod osds;
 mod peon;
 mod pools;
 mod power;
+pub(crate) mod preview;
 mod ranks;
 mod refusals;
 mod releases;
@@ -74,6 +75,8 @@ pub(crate) const ALL: &[Case] = &[
     case("managers::stay_active", ALL_RELEASES, managers::stay_active),
     case("osds::down_at_the_first_report", ALL_RELEASES, osds::down_at_the_first_report),
     case("backup::resumes_when_no_osd_is_ahead", ALL_RELEASES, backup::resumes_when_no_osd_is_ahead),
+    case("preview::predicts_mappings", ALL_RELEASES, preview::predicts_mappings),
+    case("preview::undoes_a_wrong_rule", ALL_RELEASES, preview::undoes_a_wrong_rule),
     case("osds::on_bluestore", ALL_RELEASES, osds::on_bluestore),
     case("maps::groups_in_a_queue", &[16, 18], maps::groups_in_a_queue),
     case("maps::pruned_and_trimmed", ALL_RELEASES, maps::pruned_and_trimmed),

@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use anyhow::{Result, ensure};
+use anyhow::{Context, Result, ensure};
 use moncluster_wait as wait;
 use rustix::process::Signal;
 
@@ -55,6 +55,7 @@ pub(crate) fn demo(binary: &Path, roots: &Path, release: u8) -> Result<()> {
     cluster.wait_for_quorum(&["a", "b", "c"])?;
 
     let mut daemons = show_osds(&mut cluster)?;
+    show_undo(&cluster)?;
     show_cephfs(&cluster, &mut daemons)?;
 
     print_heading("A fourth monitor is added");
@@ -136,6 +137,26 @@ fn show_osds(cluster: &mut Cluster) -> Result<Daemons> {
     wait_for(cluster, "clean PGs", is_clean)?;
     show(cluster, &["-s"])?;
     Ok(daemons)
+}
+
+/// Shows the preview of a CRUSH change, and its undo.
+fn show_undo(cluster: &Cluster) -> Result<()> {
+    let show_mon = |command: &str, arguments: &[&str]| {
+        println!("    $ mon {command} {}", arguments.join(" "));
+        let printed = case::preview::mon(cluster, "client.admin", command, arguments)?.ok()?;
+        printed.lines().for_each(|line| println!("    {line}"));
+        anyhow::Ok(printed)
+    };
+    print_heading("A CRUSH change is previewed, applied in spite of the warning, and undone");
+    let change = ["osd", "crush", "reweight", "osd.0", "0"];
+    show_mon("preview", &[&["--"], &change[..]].concat())?;
+    show(cluster, &change)?;
+    let history = case::preview::mon(cluster, "client.admin", "history", &["-o", "json"])?.json()?;
+    let mut epochs = history["epochs"].as_array().into_iter().flatten();
+    let changed =
+        epochs.rfind(|epoch| epoch["changes"][0]["part"] == "crush").context("no change in the history")?;
+    show_mon("undo", &["--yes", &changed["epoch"].to_string()])?;
+    wait_for(cluster, "clean PGs", is_clean)
 }
 
 /// Shows CephFS with Ceph's MDS.

@@ -106,7 +106,7 @@ impl From<&StatusView> for PaxosLine {
 }
 
 /// Formats a byte count in the largest unit that gives a value of at least 1.
-fn format_size(bytes: u64) -> String {
+pub(crate) fn format_size(bytes: u64) -> String {
     let units = ["B", "KiB", "MiB", "GiB", "TiB"];
     let mut value = bytes as f64;
     let mut unit = 0;

@@ -7,6 +7,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
+use bytes::Bytes;
 use mon_core::driver::{Driver, DurabilityQueue};
 use mon_core::effect::{CommandReply, Effect, Halt};
 use mon_core::event::{AdminCommand, Event, RequestId};
@@ -171,9 +172,16 @@ impl<'a> Trial<'a> {
     }
 
     fn run(&mut self, command: &Value) -> Result<CommandReply, String> {
+        match self.command(command, Bytes::new())? {
+            reply if reply.code == 0 => Ok(reply),
+            reply => Err(format!("`ceph {}` failed: {}", words(command), reply.message)),
+        }
+    }
+
+    /// Runs a command until its changes are committed. Returns the reply, which may be a rejection.
+    pub fn command(&mut self, command: &Value, input: Bytes) -> Result<CommandReply, String> {
         self.requests += 1;
-        let admin =
-            AdminCommand::Monitor { command: command.to_string(), input: Default::default(), caller: None };
+        let admin = AdminCommand::Monitor { command: command.to_string(), input, caller: None };
         self.events.push_back(Event::Admin { request: RequestId(self.requests), command: admin });
         let deadline = self.now.mono + COMMAND_TIMEOUT;
         loop {
@@ -182,10 +190,7 @@ impl<'a> Trial<'a> {
             }
             match (&self.halt, self.reply.take(), self.monitor.next_deadline()) {
                 (Some(halt), ..) => return Err(halt.to_string()),
-                (_, Some(reply), _) if reply.code == 0 => return Ok(reply),
-                (_, Some(reply), _) => {
-                    return Err(format!("`ceph {}` failed: {}", words(command), reply.message));
-                }
+                (_, Some(reply), _) => return Ok(reply),
                 (_, _, Some(next)) if self.now.mono < deadline => {
                     self.now.mono = next.max(self.now.mono + Duration::from_millis(1));
                     self.events.push_back(Event::Deadline);

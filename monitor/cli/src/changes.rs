@@ -1,0 +1,180 @@
+//! `mon preview`, `mon history` and `mon undo`: changes to the OSD map, before and after they are made.
+//!
+//! They run in the client, on maps that they read over Ceph's protocol. So the first two also work with ceph-mon.
+
+mod audit;
+mod cluster;
+mod history;
+mod impact;
+mod sandbox;
+mod show;
+mod words;
+
+use std::io::{IsTerminal, Write};
+use std::path::{Path, PathBuf};
+
+use clap::Args;
+use mon_daemon::startup::exit::{Exit, Failed};
+use mon_osdmap::OsdMap;
+use mon_types::entity::EntityName;
+use serde::Serialize;
+use serde_json::json;
+
+use self::cluster::Cluster;
+use self::impact::Impact;
+use self::sandbox::Sandbox;
+use self::show::ChangeView;
+use self::words::Request;
+use crate::ctl::Output;
+
+pub(crate) use self::history::{HistoryArgs, history};
+
+/// The cluster, the user and the output format.
+#[derive(Debug, Args)]
+struct Access {
+    /// ceph.conf of the cluster
+    #[arg(long, short = 'c', env = "CEPH_CONF", value_name = "FILE", default_value = "/etc/ceph/ceph.conf")]
+    conf: PathBuf,
+    /// cephx user to authenticate as
+    #[arg(long, short = 'n', value_name = "TYPE.ID", default_value = "client.admin")]
+    name: EntityName,
+    /// Keyring with the user's key; overrides the keyring in ceph.conf
+    #[arg(long, short = 'k', value_name = "FILE")]
+    keyring: Option<PathBuf>,
+    /// Output format; the table shortens long lists
+    #[arg(long, short, value_enum, default_value_t = Output::Table)]
+    output: Output,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct PreviewArgs {
+    #[command(flatten)]
+    access: Access,
+    /// File with one Ceph command per line, or - for standard input; the preview shows their combined effect
+    #[arg(long, short = 'f', value_name = "FILE", conflicts_with = "command")]
+    file: Option<PathBuf>,
+    /// Write the resulting OSD map to this file, for osdmaptool
+    #[arg(long, value_name = "FILE")]
+    save_map: Option<PathBuf>,
+    /// Ceph command as for the `ceph` CLI, with -i FILE for its input
+    #[arg(last = true, required_unless_present = "file")]
+    command: Vec<String>,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct UndoArgs {
+    #[command(flatten)]
+    access: Access,
+    /// OSD map epoch to revert, as listed by `mon history`
+    #[arg(value_parser = clap::value_parser!(u32).range(2..))]
+    epoch: u32,
+    /// Do not ask for confirmation
+    #[arg(long, short = 'y')]
+    yes: bool,
+}
+
+/// What commands would do to a cluster.
+#[derive(Debug, Serialize)]
+struct Preview {
+    /// The epoch of the map that the commands ran on.
+    epoch: u32,
+    /// The monitor's message for each command.
+    replies: Vec<String>,
+    changes: Vec<ChangeView>,
+    #[serde(flatten)]
+    impact: Impact,
+    /// What could not be read from the cluster.
+    notes: Vec<String>,
+}
+
+pub(crate) fn preview(args: &PreviewArgs) -> Result<Exit, Failed> {
+    let lines = match &args.file {
+        Some(path) => words::split_lines(&read_input(path)?).map_err(usage)?,
+        None => vec![(String::new(), args.command.clone())],
+    };
+    let cluster = Cluster::connect(&args.access)?;
+    let parse = |(place, words): &(String, Vec<String>)| {
+        Request::parse(cluster.release, place, words).map_err(|why| usage(format!("{place}{why}")))
+    };
+    let requests = lines.iter().map(parse).collect::<Result<Vec<_>, _>>()?;
+    let (preview, after) = run_in_sandbox(&cluster, &requests)?;
+    if let Some(path) = &args.save_map {
+        std::fs::write(path, after.to_bytes_for(after.encode_features()))
+            .map_err(|error| failure(format!("cannot write {}: {error}", path.display())))?;
+    }
+    match args.access.output {
+        Output::Json => show::json(&preview)?,
+        Output::Table => show::text(&(show::preview(&preview) + "Nothing was changed.\n"))?,
+    }
+    Ok(Exit::Success)
+}
+
+pub(crate) fn undo(args: &UndoArgs) -> Result<Exit, Failed> {
+    let cluster = Cluster::connect(&args.access)?;
+    let request = Request::new(json!({"prefix": "osd undo", "epoch": args.epoch}));
+    let (preview, _) = run_in_sandbox(&cluster, std::slice::from_ref(&request))?;
+    let (text, is_needed) = (show::preview(&preview), !preview.changes.is_empty());
+    match args.access.output {
+        Output::Table => show::text(&text)?,
+        Output::Json if is_needed && !args.yes => eprint!("{text}"),
+        Output::Json => {}
+    }
+    if is_needed && !args.yes {
+        confirm(args.epoch)?;
+    }
+    // The monitor checks again, because the map may have changed meanwhile.
+    let result = cluster.undo(&request.command)?;
+    match args.access.output {
+        Output::Json => show::json(&json!({"preview": preview, "result": result}))?,
+        Output::Table => show::text(&format!("{result}\n"))?,
+    }
+    Ok(Exit::Success)
+}
+
+fn confirm(epoch: u32) -> Result<(), Failed> {
+    if !std::io::stdin().is_terminal() {
+        return Err(failure("nothing was changed: standard input is no terminal, so confirm with --yes"));
+    }
+    eprint!("Undo epoch {epoch}? [y/N] ");
+    let mut answer = String::new();
+    std::io::stderr().flush().and_then(|()| std::io::stdin().read_line(&mut answer)).map_err(failure)?;
+    match answer.trim().to_lowercase().as_str() {
+        "y" | "yes" => Ok(()),
+        _ => Err(failure("nothing was changed")),
+    }
+}
+
+/// Runs the commands on a copy of the cluster's maps. Returns their effect, and the resulting map.
+fn run_in_sandbox(cluster: &Cluster, requests: &[Request]) -> Result<(Preview, OsdMap), Failed> {
+    let mut notes = Vec::new();
+    let sandbox = Sandbox::copy(cluster, requests, &mut notes)?;
+    let (replies, after) = sandbox.run(requests)?;
+    let facts = cluster.facts(&mut notes)?;
+    let before = &sandbox.before;
+    let preview = Preview {
+        epoch: before.epoch.0,
+        replies,
+        changes: before.changes_to(&after).into_iter().map(ChangeView::from).collect(),
+        impact: Impact::between(before, &after, &facts),
+        notes,
+    };
+    Ok((preview, after))
+}
+
+/// Reads a file, or standard input for `-`.
+fn read_input(path: &Path) -> Result<Vec<u8>, Failed> {
+    match path.as_os_str() == "-" {
+        true => mon_types::input::read(std::io::stdin()),
+        false => std::fs::File::open(path).and_then(mon_types::input::read),
+    }
+    .map(|bytes| bytes.to_vec())
+    .map_err(|error| usage(format!("cannot read {}: {error}", path.display())))
+}
+
+fn failure(why: impl std::fmt::Display) -> Failed {
+    Failed::new(Exit::Failure, why)
+}
+
+fn usage(why: impl std::fmt::Display) -> Failed {
+    Failed::new(Exit::Usage, why)
+}

@@ -1,0 +1,170 @@
+//! Reads maps, usage and client features from a running cluster. All of it needs only `mon 'allow r'`.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use bytes::Bytes;
+use mon_client::{Client, CommandReply, Target};
+use mon_daemon::offline::rehearsal::parse_output;
+use mon_daemon::startup::exit::{Exit, Failed};
+use mon_osdmap::{OsdMap, PoolId};
+use mon_types::encode::{Decode, Encode};
+use mon_types::features::Features;
+use mon_types::id::Version;
+use mon_types::message::{MMonGetOSDMap, Message};
+use mon_types::monmap::MonMap;
+use mon_types::release::Release;
+use serde_json::{Value, json};
+use tokio::runtime::Runtime;
+
+use super::impact::{Facts, OsdUsage, PeerGroup};
+use super::{Access, failure};
+
+/// A session with the monitors.
+pub(super) struct Cluster {
+    client: Client,
+    runtime: Runtime,
+    pub(super) monmap: MonMap,
+    pub(super) release: Release,
+}
+
+/// Monitors without a quorum do not reply.
+const TIMEOUT: Duration = Duration::from_secs(60);
+/// A monitor holds a command for the manager until one is available.
+const MANAGER_TIMEOUT: Duration = Duration::from_secs(10);
+
+impl Cluster {
+    pub(super) fn connect(access: &Access) -> Result<Self, Failed> {
+        let target = Target::from_conf(&access.conf, access.name.clone(), access.keyring.as_deref());
+        let target = target.map_err(|error| Failed::new(Exit::Configuration, error))?;
+        let runtime = Runtime::new().map_err(failure)?;
+        let client = wait(&runtime, TIMEOUT, Client::open(target))?.map_err(failure)?;
+        let monmap = wait(&runtime, TIMEOUT, client.monmap())?.map_err(failure)?;
+        let release = Release::from_number(monmap.min_mon_release).ok_or_else(|| {
+            failure(format!(
+                "the monitors are at release {}, but 16 to 20 are supported",
+                monmap.min_mon_release.0
+            ))
+        })?;
+        Ok(Self { client, runtime, monmap, release })
+    }
+
+    fn send(&self, command: &Value, timeout: Duration) -> Result<CommandReply, Failed> {
+        wait(&self.runtime, timeout, self.client.command(command.to_string(), Bytes::new()))?.map_err(failure)
+    }
+
+    fn run(&self, command: &Value, timeout: Duration) -> Result<Bytes, Failed> {
+        match self.send(command, timeout)? {
+            CommandReply { code: 0, output, .. } => Ok(output),
+            CommandReply { message, .. } => Err(failure(format!(
+                "`ceph {}` failed: {message}",
+                command["prefix"].as_str().unwrap_or_default()
+            ))),
+        }
+    }
+
+    /// Runs a command, and returns its output as JSON.
+    pub(super) fn query(&self, mut command: Value) -> Result<Value, Failed> {
+        command["format"] = "json".into();
+        let timeout = if command["prefix"] == "osd df" { MANAGER_TIMEOUT } else { TIMEOUT };
+        parse_output(&self.run(&command, timeout)?).map_err(failure)
+    }
+
+    /// Sends `osd undo`, and returns the monitor's message.
+    pub(super) fn undo(&self, command: &Value) -> Result<String, Failed> {
+        match self.send(command, TIMEOUT)? {
+            CommandReply { code: 0, message, .. } => Ok(message),
+            CommandReply { message, .. } if message.starts_with("cannot undo") => Err(failure(message)),
+            CommandReply { message, .. } => Err(failure(format!(
+                "nothing was changed: {message}; `mon undo` needs mon 'allow rw', and monitors that run moncluster"
+            ))),
+        }
+    }
+
+    /// Returns the encoded and the decoded map of an epoch, or of the newest.
+    pub(super) fn osdmap(&self, epoch: Option<u32>) -> Result<(Bytes, OsdMap), Failed> {
+        let mut command = json!({"prefix": "osd getmap"});
+        if let Some(epoch) = epoch {
+            command["epoch"] = epoch.into();
+        }
+        let bytes = self.run(&command, TIMEOUT)?;
+        let map = OsdMap::from_bytes(&bytes).map_err(|error| failure(format!("invalid OSD map: {error}")))?;
+        Ok((bytes, map))
+    }
+
+    /// Returns the epoch and the encoding of the FSMap.
+    pub(super) fn fsmap(&self) -> Result<(u32, Bytes), Failed> {
+        let mut messages = self.client.subscribe(&[("fsmap", Version(0))]);
+        let received = wait(&self.runtime, MANAGER_TIMEOUT, async {
+            loop {
+                if let Message::FsMap(message) = messages.recv().await? {
+                    return Some((message.epoch, message.fsmap.to_bytes()));
+                }
+            }
+        });
+        received.ok().flatten().ok_or_else(|| failure("the monitors sent no FSMap; that needs mon 'allow r'"))
+    }
+
+    /// Returns those incremental OSD maps from `first` to `last` that the monitors still have.
+    pub(super) fn incrementals(&self, mut first: u32, last: u32) -> Result<BTreeMap<u32, Bytes>, Failed> {
+        let (mut messages, mut all) = (self.client.subscribe(&[]), BTreeMap::new());
+        while first <= last {
+            self.client.send(MMonGetOSDMap { inc_first: first, inc_last: last, ..Default::default() });
+            let maps = wait(&self.runtime, TIMEOUT, async {
+                loop {
+                    if let Message::OsdMap(message) = messages.recv().await? {
+                        return Some(message.incremental_maps);
+                    }
+                }
+            })?;
+            let maps = maps.ok_or_else(|| failure("the session with the monitors has ended"))?;
+            let Some(newest) = maps.keys().next_back().filter(|newest| **newest >= first) else { break };
+            first = newest + 1;
+            all.extend(maps);
+        }
+        Ok(all)
+    }
+
+    /// Reads the usage and the connected clients. The usage comes from the manager, so it may be missing.
+    pub(super) fn facts(&self, notes: &mut Vec<String>) -> Result<Facts, Failed> {
+        let mut facts = Facts::new(self.release);
+        for (kind, groups) in self.query(json!({"prefix": "features"}))?.as_object().into_iter().flatten() {
+            for group in items(groups).filter(|_| ["client", "mds", "mgr"].contains(&kind.as_str())) {
+                let bits = group["features"].as_str().and_then(|text| text.strip_prefix("0x"));
+                let bits = bits.and_then(|bits| u64::from_str_radix(bits, 16).ok());
+                let (bits, count) = bits
+                    .zip(group["num"].as_u64())
+                    .ok_or_else(|| failure(format!("invalid features: {group}")))?;
+                facts.peers.push(PeerGroup { kind: kind.clone(), features: Features(bits), count });
+            }
+        }
+        if self.query(json!({"prefix": "mgr stat"}))?["available"] != true {
+            notes.push("no manager is available, so bytes and fullness are unknown".into());
+            return Ok(facts);
+        }
+        let pool = |pool: &Value| Some((PoolId(pool["id"].as_i64()?), pool["stats"]["bytes_used"].as_u64()?));
+        facts.pool_bytes =
+            Some(items(&self.query(json!({"prefix": "df"}))?["pools"]).filter_map(pool).collect());
+        let osd = |osd: &Value| {
+            let (total, used) = (osd["kb"].as_u64().filter(|kb| *kb > 0)?, osd["kb_used"].as_u64()?);
+            let usage = OsdUsage { total: total as f64 * 1024.0, used: used as f64 * 1024.0 };
+            Some((i32::try_from(osd["id"].as_i64()?).ok()?, usage))
+        };
+        match self.query(json!({"prefix": "osd df"})) {
+            Ok(df) => facts.osds = items(&df["nodes"]).chain(items(&df["stray"])).filter_map(osd).collect(),
+            Err(error) => notes.push(format!("the fullness of OSDs is unknown: {error}")),
+        }
+        Ok(facts)
+    }
+}
+
+/// Returns the items of a JSON array.
+pub(super) fn items(array: &Value) -> impl Iterator<Item = &Value> {
+    array.as_array().into_iter().flatten()
+}
+
+fn wait<T>(runtime: &Runtime, timeout: Duration, future: impl Future<Output = T>) -> Result<T, Failed> {
+    runtime.block_on(async { tokio::time::timeout(timeout, future).await }).map_err(|_| {
+        failure(format!("no reply within {} s: do the monitors have a quorum?", timeout.as_secs()))
+    })
+}

@@ -1,0 +1,137 @@
+use mon_osdmap::crush::{CrushMap, Location};
+use mon_osdmap::osd::{FixedWeight, Osd, OsdState};
+use mon_osdmap::pool::PoolFlags;
+use mon_types::release::ReleaseNumber;
+
+use super::*;
+
+const POOL: PoolId = PoolId(1);
+const SHARD_BYTES: u64 = 100;
+
+/// Returns a map with one OSD per host, and a pool of 64 PGs with three replicas.
+fn map(osds: i32) -> OsdMap {
+    let (mut map, mut crush) = (OsdMap::default(), CrushMap::of_new_cluster(1, [1, 10]).unwrap());
+    let up = Osd { state: OsdState::EXISTS.with(OsdState::UP), weight: FixedWeight::ONE, ..Osd::default() };
+    map.osds.resize(osds as usize, &up);
+    for id in 0..osds {
+        let place = Location([("host".into(), format!("h{id}")), ("root".into(), "default".into())].into());
+        crush.set_item(id, FixedWeight::ONE.0, &format!("osd.{id}"), &place).unwrap();
+    }
+    map.crush = crush.into();
+    (map.nearfull_ratio, map.backfillfull_ratio, map.full_ratio) = (0.85, 0.9, 0.95);
+    map.pools
+        .insert(POOL, Pool { size: 3, min_size: 2, flags: PoolFlags::HASHPSPOOL, ..Pool::default() }.into());
+    with_pool(&map, |pool| {
+        (pool.pg_num, pool.pgp_num, pool.pg_num_target, pool.pgp_num_target) = (64, 64, 64, 64)
+    })
+}
+
+fn with_pool(map: &OsdMap, change: impl FnOnce(&mut Pool)) -> OsdMap {
+    let mut map = map.clone();
+    change(Arc::make_mut(map.pools.get_mut(&POOL).unwrap()));
+    map
+}
+
+fn with_osds(map: &OsdMap, ids: &[usize], change: fn(&mut Osd)) -> OsdMap {
+    let mut map = map.clone();
+    ids.iter().for_each(|id| change(map.osds.get_mut(*id).unwrap()));
+    map
+}
+
+/// Each OSD has room for 70 replicas.
+fn impact(before: &OsdMap, after: &OsdMap) -> Impact {
+    let mut facts = Facts::new(Release::Tentacle);
+    facts.pool_bytes = Some([(POOL, 64 * 3 * SHARD_BYTES)].into());
+    for osd in before.placement().place_pool(POOL).into_iter().flat_map(|pg| pg.acting) {
+        facts.osds.entry(osd).or_insert(OsdUsage { total: 7000.0, used: 0.0 }).used += SHARD_BYTES as f64;
+    }
+    for (kind, release) in [("client", 10), ("mds", 19)] {
+        let features = Features::of_client_release(ReleaseNumber(release), Release::Tentacle);
+        facts.peers.push(PeerGroup { kind: kind.into(), features, count: 2 });
+    }
+    Impact::between(before, after, &facts)
+}
+
+fn pgs_on(map: &OsdMap, osds: &[i32]) -> usize {
+    map.placement().place_pool(POOL).iter().filter(|pg| osds.iter().all(|osd| pg.up.contains(osd))).count()
+}
+
+#[test]
+fn an_osd_that_is_marked_out_fills_the_others() {
+    let before = map(4);
+    let impact = impact(&before, &with_osds(&before, &[0], |osd| osd.weight = FixedWeight::ZERO));
+    let moved = pgs_on(&before, &[0]);
+    assert_eq!(
+        (impact.pgs, impact.pgs_moved, impact.bytes_moved),
+        (64, moved, Some(moved as u64 * SHARD_BYTES))
+    );
+    let osds: Vec<_> = impact.osds.iter().map(|osd| ((osd.after * 70.0).round(), osd.state)).collect();
+    assert_eq!(osds, [(64.0, Some("backfillfull")); 3].into_iter().chain([(0.0, None)]).collect::<Vec<_>>());
+    assert!(
+        impact.undersized.is_empty() && impact.inactive.is_empty() && impact.clients_locked_out.is_empty()
+    );
+}
+
+#[test]
+fn osds_that_go_down_move_nothing_and_make_pgs_undersized_or_inactive() {
+    let before = map(5);
+    let one_down = with_osds(&before, &[0], |osd| osd.state = OsdState::EXISTS);
+    let first = impact(&before, &one_down);
+    assert_eq!(
+        (first.pgs_moved, first.undersized.len(), first.inactive.len()),
+        (0, pgs_on(&before, &[0]), 0)
+    );
+    let two_down = with_osds(&one_down, &[1], |osd| osd.state = OsdState::EXISTS);
+    let second = impact(&one_down, &two_down);
+    assert_eq!(
+        (second.undersized.len(), second.inactive.len()),
+        (pgs_on(&before, &[1]), pgs_on(&before, &[0, 1]))
+    );
+    // Their replacements have no data yet.
+    let third = impact(&before, &with_osds(&two_down, &[0, 1], |osd| osd.weight = FixedWeight::ZERO));
+    assert_eq!((third.undersized.len(), third.inactive.len()), (0, pgs_on(&before, &[0, 1])));
+}
+
+#[test]
+fn data_that_is_still_on_its_old_osds_does_not_move_back() {
+    let original = map(4);
+    let mut wrong = with_osds(&original, &[0], |osd| osd.weight = FixedWeight::ZERO);
+    for (seed, pg) in (0..).zip(original.placement().place_pool(POOL)) {
+        wrong.pg_temp.insert(PgId::new(POOL, seed), pg.up.into_iter().map(OsdId).collect());
+    }
+    let impact = impact(&wrong, &original);
+    assert_eq!((impact.remapped.len(), impact.bytes_moved), (pgs_on(&original, &[0]), Some(0)));
+}
+
+#[test]
+fn a_new_pg_num_counts_as_reached() {
+    let before = map(8);
+    let impact =
+        impact(&before, &with_pool(&before, |pool| (pool.pg_num_target, pool.pgp_num_target) = (128, 128)));
+    // Only the new PGs move, and a few of them not far.
+    assert!(impact.pgs == 128 && (56..=64).contains(&impact.pgs_moved), "{impact:?}");
+    assert!(impact.bytes_moved < Some(64 * 3 * SHARD_BYTES / 2), "{impact:?}");
+}
+
+#[test]
+fn a_deleted_pool_frees_its_bytes() {
+    let (before, mut after) = (map(4), map(4));
+    after.pools.remove(&POOL);
+    let impact = impact(&before, &after);
+    assert_eq!(
+        (impact.pgs, impact.bytes_deleted, impact.osds[0].after),
+        (0, Some(64 * 3 * SHARD_BYTES), 0.0)
+    );
+}
+
+#[test]
+fn an_upmap_locks_old_clients_out() {
+    let (plain, mut upmapped) = (map(4), map(4));
+    upmapped.pg_upmap_items.insert(PgId::new(POOL, 0), [(OsdId(0), OsdId(1))].into());
+    let added = impact(&plain, &upmapped);
+    let clients: Vec<_> =
+        added.clients_locked_out.iter().map(|it| (&*it.kind, &*it.release, &*it.reason)).collect();
+    assert_eq!(clients, [("client", "jewel", "the map needs features of luminous")]);
+    let removed = impact(&upmapped, &plain);
+    assert_eq!((added.upmaps_dropped, removed.upmaps_dropped, removed.clients_locked_out.len()), (0, 1, 0));
+}

@@ -1,0 +1,129 @@
+//! A monitor in this process, with a copy of the cluster's maps and options in memory. It sends nothing.
+
+use bytes::Bytes;
+use mon_daemon::config::Settings;
+use mon_daemon::offline::rehearsal::Trial;
+use mon_daemon::startup::exit::Failed;
+use mon_daemon::startup::release;
+use mon_options::{MonName, Options, PREFIX, Source, opt};
+use mon_osdmap::OsdMap;
+use mon_store::{KvStore, MemoryStore};
+use mon_types::encode::{Decode, Encode};
+use mon_types::keyring::Keyring;
+use mon_types::kv::{KvRead, Transaction};
+use serde_json::json;
+
+use super::cluster::{Cluster, items};
+use super::failure;
+use super::words::Request;
+
+pub(super) struct Sandbox {
+    store: MemoryStore,
+    settings: Settings,
+    /// The cluster's OSD map.
+    pub(super) before: OsdMap,
+}
+
+const NEVER: &str = "1000000000";
+
+impl Sandbox {
+    /// Copies what the commands may read.
+    pub(super) fn copy(
+        cluster: &Cluster,
+        requests: &[Request],
+        notes: &mut Vec<String>,
+    ) -> Result<Self, Failed> {
+        let (mut write, monmap) = (Transaction::new(), &cluster.monmap);
+        put_versions(&mut write, "monmap", monmap.epoch.0, monmap.epoch.0);
+        write.put("monmap", monmap.epoch.0.to_string(), monmap.to_bytes());
+        let (epoch, fsmap) = cluster.fsmap()?;
+        put_versions(&mut write, "mdsmap", epoch, epoch);
+        write.put("mdsmap", epoch.to_string(), fsmap);
+        let before = copy_osdmaps(cluster, requests, &mut write)?;
+        match cluster.query(json!({"prefix": "config dump"})) {
+            Ok(dump) => {
+                for entry in items(&dump).filter(|entry| entry["mask"].as_str().is_none_or(str::is_empty)) {
+                    let [section, name, value] =
+                        ["section", "name", "value"].map(|field| entry[field].as_str().unwrap_or_default());
+                    write.put(
+                        "mon_config_key",
+                        format!("{PREFIX}{section}/{name}"),
+                        value.as_bytes().to_vec(),
+                    );
+                }
+            }
+            Err(error) => notes.push(format!("the default options were used: {error}")),
+        }
+        let store = MemoryStore::new();
+        store.apply(&[mon_core::mkfs::mkfs(monmap, &Keyring::default()), write], true)?;
+        Ok(Self { store, settings: settings(cluster)?, before })
+    }
+
+    /// Runs the commands, each in its own epoch as when they are typed. Returns their messages, and the resulting map.
+    pub(super) fn run(&self, requests: &[Request]) -> Result<(Vec<String>, OsdMap), Failed> {
+        let mut trial = Trial::start(&self.settings, &self.store).map_err(failure)?;
+        let (mut messages, mut last) = (Vec::new(), u64::from(self.before.epoch.0));
+        for Request { command, input, place } in requests {
+            let reply = trial.command(command, input.clone()).map_err(failure)?;
+            if reply.code != 0 {
+                return Err(failure(format!("{place}the monitors would reject this: {}", reply.message)));
+            }
+            messages.push(reply.message.trim().to_owned());
+            // A file may have thousands of commands, and nothing trims here.
+            let (newest, mut write) =
+                (self.store.read_version("osdmap", "last_committed")?.0, Transaction::new());
+            (last..newest).skip_while(|epoch| *epoch == u64::from(self.before.epoch.0)).for_each(|epoch| {
+                write.erase("osdmap", format!("full_{epoch}"));
+            });
+            self.store.apply(&[write], true)?;
+            last = newest;
+        }
+        let full = self.store.read("osdmap", &format!("full_{last}"))?.unwrap_or_else(Bytes::new);
+        Ok((messages, OsdMap::from_bytes(&full).map_err(failure)?))
+    }
+}
+
+/// Copies the newest OSD map, and the older ones that `osd undo` reads. Returns the newest.
+fn copy_osdmaps(cluster: &Cluster, requests: &[Request], write: &mut Transaction) -> Result<OsdMap, Failed> {
+    let (bytes, map) = cluster.osdmap(None)?;
+    let (mut first, last) = (map.epoch.0, map.epoch.0);
+    write.put("osdmap", format!("full_{last}"), bytes);
+    for request in requests.iter().filter(|request| request.command["prefix"] == "osd undo") {
+        let undone = request.command["epoch"].as_u64().and_then(|epoch| u32::try_from(epoch).ok());
+        let undone = undone.filter(|epoch| (2..=last).contains(epoch)).ok_or_else(|| {
+            failure(format!("cannot undo epoch {}: the newest is {last}", request.command["epoch"]))
+        })?;
+        for epoch in [undone - 1, undone] {
+            let read = cluster.osdmap(Some(epoch));
+            let (bytes, _) = read.map_err(|error| failure(format!("cannot undo epoch {undone}: {error}")))?;
+            write.put("osdmap", format!("full_{epoch}"), bytes);
+            first = first.min(epoch);
+        }
+    }
+    put_versions(write, "osdmap", first, last);
+    Ok(map)
+}
+
+fn put_versions(write: &mut Transaction, service: &str, first: u32, last: u32) {
+    write.put_u64(service, "first_committed", first.into());
+    write.put_u64(service, "last_committed", last.into());
+}
+
+/// Returns the settings of a monitor that changes no map by itself, although no daemon reports to it.
+fn settings(cluster: &Cluster) -> Result<Settings, Failed> {
+    let id = cluster.monmap.ranks.first().cloned().unwrap_or_default();
+    let mut options = Options::new(MonName { id, cluster: "ceph".into() });
+    for (name, value) in [
+        (opt::MON_OSD_DOWN_OUT_INTERVAL.name(), "0"),
+        (opt::MON_OSD_REPORT_TIMEOUT.name(), NEVER),
+        (opt::MDS_BEACON_GRACE.name(), NEVER),
+        (opt::MON_OSDMAP_FULL_PRUNE_ENABLED.name(), "false"),
+        // These only save time and memory.
+        (opt::MON_OSD_PRIME_PG_TEMP.name(), "false"),
+        (opt::PAXOS_MIN.name(), "1"),
+        (opt::PAXOS_TRIM_MIN.name(), "1"),
+    ] {
+        options.set(name, value, Source::Override);
+    }
+    release::resolve(&Settings::from_options(&options, true)?, release::of_monmap(&cluster.monmap))
+}
