@@ -314,9 +314,13 @@ fn core_config(options: &Options) -> Result<CoreConfig, InvalidOption> {
 
 fn limits(options: &Options) -> Result<LimitSettings, InvalidOption> {
     let from = |base: Limits| {
+        let is_set = options.is_set(opt::MON_QUEUE_MESSAGES_MAX);
         Ok(Limits {
             queue_bytes_max: options.integer(opt::MON_QUEUE_BYTES_MAX)?,
-            queue_messages_max: options.integer(opt::MON_QUEUE_MESSAGES_MAX)?,
+            queue_messages_max: match is_set {
+                true => options.integer(opt::MON_QUEUE_MESSAGES_MAX)?,
+                false => base.queue_messages_max,
+            },
             handshake_timeout: options.get(opt::MON_UNAUTHENTICATED_AGE_MAX),
             unauthenticated_max: options.integer(opt::MON_UNAUTHENTICATED_MAX)?,
             sessions_max: options.integer(opt::MON_SESSIONS_MAX)?,

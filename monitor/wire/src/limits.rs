@@ -74,6 +74,8 @@ impl Limits {
             idle_timeout: Some(Duration::from_secs(6)),
             message_bytes_max: 512 << 20,
             queue_bytes_max: 256 << 20,
+            // A peon forwards all its pending operations at once after an election, and a commit answers as many.
+            queue_messages_max: 256 << 10,
             ..Self::client()
         }
     }

@@ -27,6 +27,18 @@ fn option_defaults_match_component_defaults() {
     assert_eq!(settings.warnings, Vec::<String>::new());
 }
 
+/// A full queue resets the session, which causes an election.
+#[test]
+fn the_queue_to_a_monitor_holds_a_message_for_every_pending_operation() {
+    let limits = |given: &[(&str, &str)]| {
+        let LimitSettings { client, peer, .. } = settings(given).unwrap().limits;
+        [client.queue_messages_max, peer.queue_messages_max]
+    };
+    let [client, peer] = limits(&[]);
+    assert!(client == 16_384 && peer >= 4 * CoreConfig::default().services.operations_max, "{client} {peer}");
+    assert_eq!(limits(&[("mon_queue_messages_max", "99")]), [99, 99]);
+}
+
 #[test]
 fn mon_host_duplicates_are_merged() {
     let hosts = |text: &str| -> Vec<String> {

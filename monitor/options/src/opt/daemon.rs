@@ -144,7 +144,7 @@ options! {
     MON_OP_HISTORY_SLOW_OP_THRESHOLD: Duration = ceph("mon_op_history_slow_op_threshold", "Seconds after which the history counts an operation as slow");
     MON_MESSAGE_BYTES_MAX: i64 = own("mon_message_bytes_max", "134217728", "Maximum size of a client message").of(Size).min("65536").restart();
     MON_QUEUE_BYTES_MAX: i64 = own("mon_queue_bytes_max", "268435456", "Maximum bytes in the send queue of one connection").of(Size).min("65536").restart();
-    MON_QUEUE_MESSAGES_MAX: i64 = own("mon_queue_messages_max", "16384", "Maximum messages in the send queue of one connection").min("16").restart();
+    MON_QUEUE_MESSAGES_MAX: i64 = own("mon_queue_messages_max", "16384", "Maximum messages in the send queue of one connection; unless set, it is 262,144 between monitors").min("16").restart();
     MON_CLIENT_BYTES_MAX: i64 = own("mon_client_bytes_max", "268435456",
         "Maximum bytes in the buffers of all client connections; queued requests have a second limit of this size").of(Size).min("65536").restart();
     MON_UNAUTHENTICATED_MAX: i64 = own("mon_unauthenticated_max", "1024", "Maximum connections that have not authenticated yet").min("1").restart();
