@@ -17,7 +17,6 @@
 mod admin;
 mod audit;
 mod batch_delay;
-mod bundle;
 mod client;
 mod command_trace;
 mod daemon_watch;

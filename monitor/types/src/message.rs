@@ -75,8 +75,8 @@ pub use osd::{
 };
 pub use osdmap::{MMonGetOSDMap, MOSDMap};
 pub use own::{
-    Bundle, Bundled, DaemonProbe, DaemonProbeOp, DiskStatus, Follow, Heartbeat, HeartbeatAck, ReadIndex,
-    ReadIndexOp, SessionFeatures, StepDown,
+    DaemonProbe, DaemonProbeOp, DiskStatus, Follow, Heartbeat, HeartbeatAck, ReadIndex, ReadIndexOp,
+    SessionFeatures, StepDown,
 };
 pub use paxos::{MMonPaxos, PaxosOp};
 pub use paxos_service::PaxosServiceMessage;
@@ -394,8 +394,6 @@ messages! {
     Heartbeat(Heartbeat), PRIORITY_MON;
     /// moncluster only: the reply to a heartbeat.
     HeartbeatAck(HeartbeatAck), PRIORITY_MON;
-    /// moncluster only: a batch of replies to forwarded commands.
-    Bundle(Bundle), PRIORITY_MON;
 }
 
 impl Envelope {

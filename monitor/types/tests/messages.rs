@@ -17,9 +17,9 @@ use mon_types::id::{Epoch, Fsid, GlobalId, Rank, Version};
 use mon_types::message::mgr_client::DaemonConfig;
 use mon_types::message::opaque::Rest;
 use mon_types::message::{
-    Bundle, Bundled, Envelope, MAuth, MAuthReply, MGetConfig, MLogAck, MMDSBeacon, MMDSLoadTargets, MMgrMap,
-    MMonGetOSDMap, MMonGetVersion, MMonGetVersionReply, MMonSubscribeAck, Message, PaxosServiceMessage,
-    RawMessage, ReadIndex, ReadIndexOp, StepDown,
+    Envelope, MAuth, MAuthReply, MGetConfig, MLogAck, MMDSBeacon, MMDSLoadTargets, MMgrMap, MMonGetOSDMap,
+    MMonGetVersion, MMonGetVersionReply, MMonSubscribeAck, Message, PaxosServiceMessage, RawMessage,
+    ReadIndex, ReadIndexOp, StepDown,
 };
 use proptest::prelude::*;
 
@@ -249,9 +249,6 @@ fn layouts_of_moncluster_messages() {
     check_layout(read, 0x6d01, (1, 1), &front);
     let step_down = StepDown { epoch: Epoch(6), successor: Rank(2) };
     check_layout(step_down, 0x6d02, (1, 1), &format!("{} 06000000 02000000", envelope("08")));
-    let bundle = Bundle { answers: vec![Bundled { session_mon_tid: 7, code: -2, message: "no".into() }] };
-    let front = format!("{} 01000000 0700000000000000 feffffff 02000000 6e6f", envelope("16"));
-    check_layout(bundle, 0x6d06, (1, 1), &front);
 }
 
 #[test]

@@ -29,7 +29,7 @@ impl Consensus {
         self.liveness.record_message(from, cx.now.mono);
         match envelope.message {
             // Replies for this monitor's own requests need no disk.
-            Message::Route(_) | Message::Bundle(_) => return Ok(Some(envelope)),
+            Message::Route(_) => return Ok(Some(envelope)),
             _ if self.is_disk_hung() => {}
             Message::Probe(m) => self.handle_probe(cx, from, m)?,
             Message::Election(m) => {

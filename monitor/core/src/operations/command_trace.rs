@@ -24,7 +24,7 @@ impl Operations {
     pub(super) fn trace_received(&self, cx: &mut Cx<'_>, operation: &Operation) {
         self.trace_command(cx, operation, || match &operation.origin {
             Origin::Client(_) | Origin::Admin(_) => command_text(operation),
-            Origin::Peer { addrs, tid, .. } => {
+            Origin::Peer { addrs, tid } => {
                 format!("{}, from the monitor at {addrs} with tid {tid}", command_text(operation))
             }
         });

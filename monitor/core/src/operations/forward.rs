@@ -2,7 +2,7 @@
 //!
 //! ```text
 //!   client --> peon --- Forward(tid) ------> leader: prepared, result put into the same value (see `reply_cache`)
-//!                 <---- Route(tid) --------- or with others in a `bundle`
+//!                 <---- Route(tid) ---------
 //! ```
 //! After an election, or when the session with the leader was replaced, the peon resends all unanswered operations.
 //! A leader that finds an operation's result in the store returns it and does nothing else. The upper half of a
@@ -50,9 +50,8 @@ impl Operations {
     fn send_forward(&self, cx: &mut Cx<'_>, operation: &Operation) {
         let Some(quorum) = &self.state.quorum else { return };
         let requester = &operation.requester;
-        let takes_bundles = quorum.all_moncluster && matches!(operation.message, Message::MonCommand(_));
         let message = EmbeddedMessage {
-            seq: if takes_bundles { MForward::TAKES_BUNDLES } else { 0 },
+            seq: 0,
             // ceph-mon takes an OSD's ID from the source. moncluster takes it from the entity name, and needs the
             // global ID to detect duplicates.
             source: if quorum.all_moncluster { requester.global_instance() } else { requester.instance() },
@@ -157,14 +156,13 @@ impl Operations {
             features: forward.con_features,
         };
         let Envelope { tid, message } = envelope;
-        let takes_bundles = forward.message.seq == MForward::TAKES_BUNDLES;
-        let origin = Origin::Peer { addrs: from.clone(), tid: forward.tid, accepts_bundles: takes_bundles };
+        let origin = Origin::Peer { addrs: from.clone(), tid: forward.tid };
         self.begin(cx, Operation::new(origin, Arc::new(requester), tid, message, cx.now.mono), parsed)
     }
 
-    /// On the leader: sends a `Route` or `Bundle` to a peon, with the version that it must apply first.
-    pub(super) fn send_to_peon(&self, cx: &mut Cx<'_>, peon: &AddrVec, replies: impl Into<Message>) {
-        cx.out.send(peon, replies.into().with_tid(self.log_position.committed.0), None);
+    /// On the leader: sends a `Route` to a peon, with the version that it must apply first.
+    pub(super) fn send_to_peon(&self, cx: &mut Cx<'_>, peon: &AddrVec, route: MRoute) {
+        cx.out.send(peon, Message::from(route).with_tid(self.log_position.committed.0), None);
     }
 
     /// On a peon: handles a reply that the leader sent at `version`.
@@ -188,7 +186,7 @@ impl Operations {
     }
 
     /// Removes and returns the operation that a reply of the leader is for; `None` if it was already answered.
-    pub(super) fn take_forwarded(&mut self, forward_tid: u64) -> Option<Box<Operation>> {
+    fn take_forwarded(&mut self, forward_tid: u64) -> Option<Box<Operation>> {
         let forward_tid = match self.forwarded.first_key_value() {
             Some((oldest, _)) if bug::is_on(Bug::RoutedToAnother) => *oldest,
             _ => forward_tid,

@@ -4,7 +4,7 @@
 //! before the reply. The manager relies on that: a late `MKVData` would overwrite a newer value in its cache
 //! (`ActivePyModules::set_store`). Here a commit becomes visible only after the peon's own accept is on disk, and a
 //! peon may lack the value altogether. So a moncluster leader puts its last committed version into the `tid` of each
-//! `Route` and `Bundle`, which ceph-mon leaves 0 and ignores. On any member, a large update takes a job or several turns.
+//! `Route`, which ceph-mon leaves 0 and ignores. On any member, a large update takes a job or several turns.
 
 use mon_types::id::Version;
 
@@ -63,7 +63,7 @@ impl Operations {
         }
     }
 
-    pub(super) fn awaits_update(&self, operation: &Operation) -> bool {
+    fn awaits_update(&self, operation: &Operation) -> bool {
         matches!(operation.origin, Origin::Client(session) if self.is_update_postponed(session))
     }
 

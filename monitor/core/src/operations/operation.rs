@@ -20,7 +20,7 @@ pub(super) enum Origin {
     /// A client of this monitor.
     Client(SessionId),
     /// A client of another monitor, which forwarded the operation with its own tid.
-    Peer { addrs: AddrVec, tid: u64, accepts_bundles: bool },
+    Peer { addrs: AddrVec, tid: u64 },
     /// The admin socket or the HTTP endpoint.
     Admin(RequestId),
 }

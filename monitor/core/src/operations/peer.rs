@@ -35,7 +35,6 @@ impl Operations {
         match message {
             Message::Forward(forward) => self.handle_forward(cx, from, forward, parsed)?,
             Message::Route(route) => self.handle_route(cx, route, Version(tid)),
-            Message::Bundle(bundle) => self.handle_bundle(cx, bundle, Version(tid)),
             Message::DaemonProbe(probe) => {
                 self.handle_daemon_probe(cx, self.monmap().rank_of_addrs(from), probe)
             }
@@ -79,7 +78,7 @@ impl Operations {
             return;
         }
         // tid 0: no client waits for the reply.
-        let origin = Origin::Peer { addrs: from.clone(), tid: 0, accepts_bundles: false };
+        let origin = Origin::Peer { addrs: from.clone(), tid: 0 };
         let requester = Arc::new(Requester { addrs: from.clone(), ..Requester::own() });
         self.submit(cx, Operation::new(origin, requester, tid, message, cx.now.mono));
     }

@@ -298,7 +298,9 @@ impl Operations {
             // Count only commands: a reply does not prompt a daemon to send another message.
             let commands = in_flight.operations().filter(|operation| operation.call.is_some()).count();
             self.batch_delay.committed(cx.now.mono, commands, self.queue.len());
-            self.deliver_all(cx, in_flight.waiters);
+            for (operation, answer) in in_flight.waiters {
+                self.deliver_after_updates(cx, operation, answer);
+            }
         }
     }
 

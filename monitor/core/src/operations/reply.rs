@@ -136,7 +136,7 @@ impl Operations {
                     }
                 }
             }
-            Origin::Peer { addrs, tid, .. } => {
+            Origin::Peer { addrs, tid } => {
                 // The peon has the maps too. Sending copies for thousands of OSDs would delay heartbeats.
                 let send_osdmap_first = if let Answer::OsdMaps(from) = &answer { from.0.max(1) } else { 0 };
                 let message = to_message(operation, answer).map(|message| message.with_tid(operation.tid));

@@ -176,7 +176,7 @@ impl Operations {
             _ if requester.global_id.0 > 0 && operation.tid > 0 => {
                 (format_key!("{}/{:x}", requester.entity, requester.global_id.0), operation.tid)
             }
-            Origin::Peer { addrs, tid, .. } if *tid > 0 => (format_key!("{addrs}"), *tid),
+            Origin::Peer { addrs, tid } if *tid > 0 => (format_key!("{addrs}"), *tid),
             Origin::Client(_) | Origin::Admin(_) if operation.forward_tid > 0 => {
                 (format_key!("{}", self.state.identity.addrs), operation.forward_tid)
             }

@@ -6,7 +6,6 @@ mod audit;
 mod auth;
 mod batched_osd_commands;
 mod batched_writes;
-mod bundles;
 mod caps;
 mod ceph_mon_leader;
 mod cluster_queries;

@@ -42,12 +42,6 @@ pub struct MRoute {
     pub send_osdmap_first: u32,
 }
 
-impl MForward {
-    /// A moncluster extension: the `seq` of an embedded command whose reply may be sent in a
-    /// [`Bundle`](super::Bundle). No session's sequence number reaches this value.
-    pub const TAKES_BUNDLES: u64 = u64::MAX;
-}
-
 impl Payload for MForward {
     const KIND: u16 = 46;
     const VERSION: u16 = 4;

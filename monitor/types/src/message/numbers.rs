@@ -84,7 +84,7 @@ numbers! {
     Follow = 0x6d03, 1/1;
     Heartbeat = 0x6d04, 1/1;
     HeartbeatAck = 0x6d05, 1/1;
-    Bundle = 0x6d06, 1/1;
+    // Released versions use 0x6d06 for replies that a peon has requested in one message.
     SessionFeatures = 0x6d10, 1/1;
     DaemonProbe = 0x6d20, 1/1;
     DiskStatus = 0x6d21, 1/1;

@@ -92,26 +92,6 @@ pub struct HeartbeatAck {
     pub last_committed: Version,
 }
 
-/// A batch of the leader's replies to forwarded commands that have no output. It is used only for commands that
-/// were forwarded with [`MForward::TAKES_BUNDLES`](super::MForward::TAKES_BUNDLES).
-#[derive(Debug, Clone, Default, PartialEq, Eq, Encode, Decode)]
-#[denc(version = 1, compat = 1)]
-pub struct Bundle {
-    /// The replies, in the order in which the commands were executed.
-    pub answers: Vec<Bundled>,
-}
-
-/// One reply in a [`Bundle`].
-#[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
-pub struct Bundled {
-    /// The peon's ID for the command.
-    pub session_mon_tid: u64,
-    /// 0, or a negative errno.
-    pub code: i32,
-    /// The human-readable status line.
-    pub message: String,
-}
-
 /// A peon's sessions, counted by type and features. With a ceph-mon in the quorum, the lease acknowledgement
 /// carries them.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Encode, Decode)]

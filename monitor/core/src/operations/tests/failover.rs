@@ -179,23 +179,15 @@ fn unanswered_forwards_are_resent_to_a_new_leader() {
     assert_eq!(world.text(&json!({"prefix": "config-key get", "key": "k"})), "1");
 }
 
-/// Returns the replies to forwarded commands, whether routed or bundled.
+/// Returns the replies to forwarded commands.
 pub(super) fn routes(world: &mut World, to: u16) -> Vec<MMonCommandAck> {
     let mut acks = Vec::new();
     for message in world.sent_to(&addrs(to)) {
-        match message {
-            Message::Route(MRoute { message: Some(answer), .. }) => {
-                match answer.envelope().unwrap().message {
-                    Message::MonCommandAck(ack) => acks.push(ack),
-                    other => panic!("unexpected {other:?}"),
-                }
+        if let Message::Route(MRoute { message: Some(answer), .. }) = message {
+            match answer.envelope().unwrap().message {
+                Message::MonCommandAck(ack) => acks.push(ack),
+                other => panic!("unexpected {other:?}"),
             }
-            Message::Bundle(bundle) => acks.extend(bundle.answers.into_iter().map(|answer| MMonCommandAck {
-                code: answer.code,
-                message: answer.message,
-                ..Default::default()
-            })),
-            _ => {}
         }
     }
     acks

@@ -1,7 +1,7 @@
 //! A peon relays a reply only after the commits before it.
 
 use mon_types::id::Version;
-use mon_types::message::{Bundle, Bundled, Message};
+use mon_types::message::{EmbeddedMessage, MMonCommandAck, MRoute, Message};
 
 use super::failover::{become_peon, forwards, set};
 use super::harness::{World, addrs, command_message};
@@ -22,9 +22,11 @@ fn a_reply_waits_for_the_leaders_version_and_for_commits_that_arrived_before_it(
         peon.client_send(session, 1, command_message(&set("1")));
         let [forward] = forwards(&mut peon).try_into().unwrap();
         advance(&mut peon, committed, 5);
-        let answers = vec![Bundled { session_mon_tid: forward.tid, code: 0, message: String::new() }];
-        let bundle = Message::from(Bundle { answers }).with_tid(sent_at);
-        peon.with(|services, cx| services.peer_message(cx, &addrs(3301), bundle, None).unwrap());
+        let ack =
+            EmbeddedMessage { raw: Message::from(MMonCommandAck::default()).to_raw(), ..forward.message };
+        let route = MRoute { session_mon_tid: forward.tid, message: Some(ack), send_osdmap_first: 0 };
+        let route = Message::from(route).with_tid(sent_at);
+        peon.with(|services, cx| services.peer_message(cx, &addrs(3301), route, None).unwrap());
         advance(&mut peon, 9, 7);
         assert_eq!(peon.take_replies(session), []);
         assert!(peon.services.has_pending_forwards());
