@@ -75,6 +75,15 @@ fn read(cluster: &Cluster, args: &HistoryArgs) -> Result<History, Failed> {
     for (epoch, bytes) in incrementals {
         let invalid =
             |error: &dyn std::fmt::Display| failure(format!("invalid OSD map epoch {epoch}: {error}"));
+        // A store from `ceph-monstore-tool rebuild` lacks some incrementals.
+        if map.epoch.0 + 1 != epoch {
+            history.notes.push(format!(
+                "the monitors lack the changes of epochs {} to {}",
+                map.epoch.0 + 1,
+                epoch - 1
+            ));
+            map = cluster.osdmap(Some(epoch - 1))?.1;
+        }
         let inc = Incremental::from_bytes(&bytes).map_err(|error| invalid(&error))?;
         let next = map.apply(&inc).map_err(|error| invalid(&error))?;
         let (since, time) = (map.modified.to_duration(), next.modified.to_duration());
