@@ -230,6 +230,14 @@ bugs! {
     FirewallProvesDeath,
     /// `operations/daemon_watch.rs`: one member's refused connection is enough.
     OneRefusalProvesDeath,
+    /// `service/hosts/watch.rs`: a silent host fails although its OSDs may hold a longer read lease.
+    HostFailsWithinLease,
+    /// `service/hosts/watch.rs`: a host that has just come back from a failure fails early again.
+    FlappingHostFails,
+    /// `service/hosts/votes.rs`: a host fails although only one member has lost it.
+    OneVoteFailsHost,
+    /// `service/hosts/verdict.rs`: hosts of several failure domains fail early together.
+    SeveralHostsFail,
     /// `consensus/disks.rs`: timeouts do not grow with disk sync latency.
     SlowDisksTimeOut,
     /// `consensus/hung_disk.rs`: a member whose disk is hung stays in the quorum.
@@ -310,6 +318,10 @@ impl Bug {
                 | Self::TimeoutProvesDeath
                 | Self::FirewallProvesDeath
                 | Self::OneRefusalProvesDeath
+                | Self::HostFailsWithinLease
+                | Self::FlappingHostFails
+                | Self::OneVoteFailsHost
+                | Self::SeveralHostsFail
         )
     }
 

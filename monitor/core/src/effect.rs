@@ -20,6 +20,7 @@ use mon_types::message::{DaemonProbe, Envelope};
 use crate::budget::Budget;
 pub use crate::command::reply::CommandReply;
 pub use crate::halt::Halt;
+use crate::host_probe::HostWatch;
 pub use crate::ids::WriteId;
 use crate::ids::{RequestId, SessionId};
 use crate::job::Job;
@@ -61,6 +62,8 @@ pub enum Effect {
     },
     /// Close the session of a client.
     CloseSession { session: SessionId },
+    /// Make a client reconnect after this time without a keepalive ack. `None` leaves it its own timeout.
+    ClientTimeout { session: SessionId, timeout: Option<Duration> },
     /// The monmap has changed. Keep sessions with exactly these monitors, and close all others.
     Peers {
         /// This monitor's rank; `None` if it is not in the monmap.
@@ -74,6 +77,8 @@ pub enum Effect {
     Mgr(Box<MgrEffect>),
     /// Connect to the address of a manager or MDS, then report `Event::DaemonProbed`.
     ProbeDaemon(DaemonProbe),
+    /// From now on, probe exactly these hosts, and report `Event::HostProbed`.
+    WatchHosts(Arc<HostWatch>),
     /// The reply to `Event::GlobalIdRequested`.
     GlobalId {
         request: RequestId,

@@ -15,6 +15,7 @@ use mon_types::release::Release;
 
 use crate::command::parsed::Parsed;
 use crate::config::Config;
+use crate::host_probe::Silence;
 use crate::ids::WriteId;
 pub use crate::ids::{RequestId, SessionId};
 use crate::job::Computed;
@@ -67,6 +68,9 @@ pub enum Event {
 
     /// The result of an `Effect::ProbeDaemon`.
     DaemonProbed { probe: DaemonProbe, result: ProbeResult },
+    /// A host of `Effect::WatchHosts` has answered (`None`), or is silent. Silence is reported from 1 s on, at least
+    /// twice a second.
+    HostProbed { ip: IpAddr, silence: Option<Silence> },
 
     /// A handshake needs a new global ID. The reply is `Effect::GlobalId`.
     GlobalIdRequested { request: RequestId },

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use mon_osdmap::placement::PgsByOsd;
 use mon_types::encode::DecodeError;
-use mon_types::id::Version;
+use mon_types::id::{MapEpoch, Version};
 use mon_types::kv::{KvRead, Transaction};
 use mon_types::message::Message;
 
@@ -45,6 +45,10 @@ pub enum Computed {
     Reply(CommandReply),
     /// The mapping of all PGs to OSDs.
     PgIndex(Arc<PgsByOsd>),
+    /// Whether every PG has `min_size` OSDs in the map of this epoch.
+    AllPgsMapped(MapEpoch, bool),
+    /// Whether every PG keeps `min_size` OSDs without those of the silent hosts.
+    MinSizeKept(bool),
     /// The remainder of the next Paxos value: the epoch of a large OSD map.
     ValueRemainder(Result<Transaction, Halt>),
     /// The answers to the first queries for old OSD maps, in their order. `None` if the store lacked a map.

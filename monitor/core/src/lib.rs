@@ -7,6 +7,7 @@ pub mod monitor;
 pub mod effect;
 pub mod event;
 mod halt;
+pub mod host_probe;
 mod ids;
 pub mod intake;
 pub mod job;

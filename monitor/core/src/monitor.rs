@@ -162,6 +162,10 @@ fn route(
             operations.daemon_probed(cx, probe, result);
             Ok(())
         }
+        Event::HostProbed { ip, silence } => {
+            operations.host_probed(cx, ip, silence);
+            Ok(())
+        }
         Event::GlobalIdRequested { request } => {
             operations.request_global_id(cx, request);
             Ok(())

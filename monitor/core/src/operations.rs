@@ -18,9 +18,11 @@ mod admin;
 mod audit;
 mod batch_delay;
 mod client;
+mod client_timeouts;
 mod command_trace;
 mod daemon_watch;
 mod digest;
+mod failure_maps;
 mod failure_reports;
 mod forward;
 mod held_replies;
@@ -105,8 +107,10 @@ pub struct Operations {
     batch_delay: batch_delay::BatchDelay,
     pacer: pacing::Pacer,
     peering: peering::Peering,
+    client_timeouts: client_timeouts::ClientTimeouts,
     daemon_watch: daemon_watch::DaemonWatch,
     failure_reports: failure_reports::FailureReports,
+    last_failure: failure_maps::LastFailure,
     /// The time at which lagging subscribers are sent their next OSD maps.
     next_backlog: Option<Duration>,
     /// Set while work is left that did not fit into the budget of its turn.
@@ -187,8 +191,10 @@ impl Operations {
             log_backlog: VecDeque::new(),
             batch_delay: batch_delay::BatchDelay::default(),
             pacer: pacing::Pacer::default(),
+            client_timeouts: client_timeouts::ClientTimeouts::default(),
             daemon_watch: daemon_watch::DaemonWatch::default(),
             failure_reports: failure_reports::FailureReports::default(),
+            last_failure: failure_maps::LastFailure::default(),
             next_backlog: None,
             peering: peering::Peering::default(),
             resume_at: None,
@@ -281,6 +287,7 @@ impl Operations {
         }
         if is_first || changed.contains(&Osd::NAME) {
             cx.out.push(Effect::RequireFeatures(self.osdmap().required_features()));
+            self.queue_failure_maps(cx, is_first);
         }
         // Config masks depend on the CRUSH map.
         let follows_crush = |service: &str| service == ConfigDb::NAME && changed.contains(&Osd::NAME);
@@ -345,6 +352,7 @@ impl Operations {
         self.resubmit_pending(cx);
         self.resend_failure_reports(cx);
         self.restart_daemon_watch(cx);
+        self.restart_client_timeouts(cx);
         self.read_old_maps(cx);
         self.notify_subscribers(cx, |_| true)
     }
@@ -405,6 +413,7 @@ impl Operations {
         }
         self.watch_daemons(cx);
         self.trim_failure_reports();
+        self.update_client_timeouts(cx);
         self.state.tick(cx);
         self.send_digests(cx);
     }

@@ -23,6 +23,7 @@ pub(crate) mod config;
 pub(crate) mod fs;
 mod gone;
 pub(crate) mod health;
+pub(crate) mod hosts;
 pub(crate) mod kv;
 pub(crate) mod log;
 pub(crate) mod mgr;
@@ -63,10 +64,12 @@ use crate::now::Now;
 use crate::quorum::QuorumView;
 
 // Services run upkeep and encode in this order. `health` evaluates the others' changes, and `log` collects entries
-// from all of them. `config` stores options as config keys, so it comes before `kv`.
+// from all of them. `config` stores options as config keys, so it comes before `kv`. `fs` and `mgr` act on
+// what `hosts` finds.
 services! {
     monmap: monmap::Monmap,
     osd: osd::Osd,
+    hosts: hosts::Hosts,
     fs: fs::Fs,
     config: config::ConfigDb,
     kv: kv::Kv,
@@ -249,8 +252,10 @@ mod tests {
     /// Regression test (nemesis): a full sync omitted learners, key revisions and already applied operations.
     #[test]
     fn full_sync_copies_all_replicated_prefixes() {
-        let with_versions =
-            Maps::default().versions().into_keys().filter(|name| *name != cluster::Cluster::NAME);
+        let with_versions = Maps::default()
+            .versions()
+            .into_keys()
+            .filter(|name| ![cluster::Cluster::NAME, hosts::Hosts::NAME].contains(name));
         let all = with_versions.chain([versions::OWN_PREFIX, "mon_config_key", "paxos"]);
         assert_eq!(all.filter(|prefix| !PREFIXES.contains(prefix)).collect::<Vec<_>>(), Vec::<&str>::new());
         assert!(PREFIXES.is_sorted());

@@ -261,10 +261,12 @@ impl Driver for Engine {
                 self.net.reply(session, message);
             }
             Effect::CloseSession { session } => self.net.close(session),
+            Effect::ClientTimeout { session, timeout } => self.net.set_client_timeout(session, timeout),
             Effect::Peers { rank, peers } => self.net.set_peers(rank, &peers),
             Effect::RenewPeer { peer } => self.net.renew_peer(&peer),
             Effect::Mgr(effect) => self.apply_mgr_effect(*effect),
             Effect::ProbeDaemon(probe) => self.net.probe_daemon(probe),
+            Effect::WatchHosts(watch) => self.net.watch_hosts(watch),
             Effect::GlobalId { request, id } => self.requests.complete_global_id(request, id),
             Effect::AdminReply { request, reply } => self.requests.complete_command(request, reply),
             Effect::ProcessCommand { reply_target: asker, command: process::COMPACT, .. } => {

@@ -6,6 +6,7 @@
 //!                                                              reconnects by itself
 //!   msgr1 listener --> login (one task each) --> client task
 //!   mgr task: one per connection to the active manager
+//!   host task: one per probed host
 //!   connection tasks --- events (decoded) ---> the core's inbox (peers and clients have queues of their own)
 //!   NetHandle <--- sends, replies --- the engine; never waits
 //! ```
@@ -18,6 +19,7 @@ mod config;
 mod dial;
 mod dial_msgr1;
 mod handshake;
+mod hosts;
 mod listener;
 mod mgr;
 mod msgr1;
@@ -38,6 +40,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use arc_swap::ArcSwap;
 use mon_cephx::server::AuthView;
 use mon_core::event::SessionId;
+use mon_core::host_probe::HostWatch;
 use mon_core::mgr_client::ConnectionId;
 use mon_types::addr::AddrVec;
 use mon_types::entity::EntityType;
@@ -84,6 +87,7 @@ pub(crate) struct Shared {
     budget: Budget,
     bulk_permits: Arc<tokio::sync::Semaphore>,
     probes: tokio::sync::Semaphore,
+    host_watch: tokio::sync::watch::Sender<Arc<HostWatch>>,
     throttled_log: ThrottledLog,
     /// The addresses that cannot be bound yet, each with its line of the health check.
     unbound: Mutex<BTreeMap<SocketAddr, String>>,
@@ -97,6 +101,12 @@ pub struct NetHandle {
     /// The listeners, and other tasks that stop with them.
     tasks: Arc<Mutex<Vec<JoinHandle<()>>>>,
     mgr: Arc<Mutex<Option<mgr::Outbox>>>,
+}
+
+/// Returns the share of [`RESERVED_FILES`] that probes of hosts may take.
+fn host_sockets_max() -> usize {
+    let limit = getrlimit(Resource::Nofile).current.and_then(|limit| usize::try_from(limit).ok());
+    (RESERVED_FILES * 5 / 8).min(limit.unwrap_or(usize::MAX) / 16)
 }
 
 /// Binds the configured addresses and starts to serve.
@@ -124,6 +134,7 @@ pub(crate) async fn start(
         budget: Budget::new(config.client_bytes_max, sessions_max),
         bulk_permits: tokio::sync::Semaphore::new(bulk::PERMITS).into(),
         probes: tokio::sync::Semaphore::new(probe::PROBES_MAX),
+        host_watch: tokio::sync::watch::Sender::default(),
         map_features: AtomicU64::new(0),
         is_disk_hung: false.into(),
         is_loop_blocked: false.into(),
@@ -139,6 +150,11 @@ pub(crate) async fn start(
     let mut tasks = Vec::from_iter(
         first.map(|first| tokio::spawn(listener::run(first, shared.clone(), listener::serve))),
     );
+    tasks.push(tokio::spawn(hosts::run(
+        shared.host_watch.subscribe(),
+        shared.events.clone(),
+        host_sockets_max(),
+    )));
     for address in shared.config.bind.iter().skip(1) {
         tasks.push(listener::spawn(*address, shared.clone(), listener::serve));
     }
@@ -253,6 +269,16 @@ impl NetHandle {
     /// Connects to a manager or MDS, and reports the result as an event.
     pub fn probe_daemon(&self, probe: DaemonProbe) {
         tokio::spawn(probe::run(self.shared.clone(), probe));
+    }
+
+    /// Makes a client reconnect after this time without a keepalive ack.
+    pub fn set_client_timeout(&self, session: SessionId, timeout: Option<Duration>) {
+        self.shared.registry.set_client_timeout(session, timeout);
+    }
+
+    /// Probes exactly these hosts from now on, and reports the results as events.
+    pub fn watch_hosts(&self, watch: Arc<HostWatch>) {
+        self.shared.host_watch.send_replace(watch);
     }
 
     /// Stops listening. The addresses are free again when this returns.

@@ -170,6 +170,9 @@ pub trait Invariant: fmt::Debug {
     /// Called when a daemon sends a message, which may arrive at any later time.
     fn daemon_sent(&mut self, _daemon: &ClientInfo, _message: &Message) {}
 
+    /// Called when an OSD's host stops answering.
+    fn host_went_silent(&mut self, _osd: mon_osdmap::OsdId) {}
+
     /// Called when a request reaches a process.
     fn requested(&mut self, _at: &Subject<'_>, _id: u64, _request: &Request) {}
 
@@ -335,6 +338,11 @@ impl Invariants {
     /// Records a message sent by a daemon.
     pub fn daemon_sent(&mut self, daemon: &ClientInfo, message: &Message) {
         self.list.iter_mut().for_each(|invariant| invariant.daemon_sent(daemon, message));
+    }
+
+    /// Records that an OSD's host has stopped answering.
+    pub fn host_went_silent(&mut self, osd: mon_osdmap::OsdId) {
+        self.list.iter_mut().for_each(|invariant| invariant.host_went_silent(osd));
     }
 
     /// Runs the checks for a reply to a client.

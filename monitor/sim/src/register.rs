@@ -93,6 +93,7 @@ impl Process for Registers {
                 | Event::Disk(_)
                 | Event::LocalCheck { .. }
                 | Event::DaemonProbed { .. }
+                | Event::HostProbed { .. }
                 | Event::Mgr { .. }
                 | Event::ReadsHung(_)
                 | Event::Settings(_) => {}

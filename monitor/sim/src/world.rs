@@ -11,6 +11,7 @@ mod drill;
 mod driver;
 mod failover;
 mod faults;
+mod hosts;
 mod learner_checks;
 mod lease_cut;
 mod muted_leader;

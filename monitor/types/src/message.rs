@@ -75,8 +75,8 @@ pub use osd::{
 };
 pub use osdmap::{MMonGetOSDMap, MOSDMap};
 pub use own::{
-    DaemonProbe, DaemonProbeOp, DiskStatus, Follow, Heartbeat, HeartbeatAck, ReadIndex, ReadIndexOp,
-    SessionFeatures, StepDown,
+    DaemonProbe, DaemonProbeOp, DiskStatus, Follow, Heartbeat, HeartbeatAck, HostSilence, ReadIndex,
+    ReadIndexOp, SessionFeatures, StepDown,
 };
 pub use paxos::{MMonPaxos, PaxosOp};
 pub use paxos_service::PaxosServiceMessage;
@@ -388,6 +388,8 @@ messages! {
     DaemonProbe(DaemonProbe), PRIORITY_MON;
     /// moncluster only: the sender's disk is slow or full.
     DiskStatus(DiskStatus), PRIORITY_MON;
+    /// moncluster only: a host does not answer the sender.
+    HostSilence(HostSilence), PRIORITY_MON;
     /// moncluster only: a learner's request for commits.
     Follow(Follow), PRIORITY_MON;
     /// moncluster only: the leader's heartbeat.

@@ -106,6 +106,7 @@ pub struct Connection {
     opened_at: Duration,
     received_at: Duration,
     keepalive_sent_at: Option<Duration>,
+    pub(crate) acks: crate::keepalive::Acks,
 }
 
 impl std::fmt::Debug for Connection {
@@ -148,6 +149,7 @@ impl Connection {
             opened_at: now,
             received_at: now,
             keepalive_sent_at: None,
+            acks: Default::default(),
         }
     }
 
@@ -261,7 +263,7 @@ impl Connection {
             }
             _ => None,
         };
-        [handshake, silence, keepalive].into_iter().flatten().min()
+        [handshake, silence, keepalive, self.acks.deadline()].into_iter().flatten().min()
     }
 
     /// Handles expired timers: sends a keepalive to an idle peer, or times the connection out.
@@ -285,6 +287,9 @@ impl Connection {
         {
             self.keepalive_sent_at = Some(now);
             self.write(Tag::Keepalive2, &UTime::from_duration(now))?;
+        }
+        if let Some(stamp) = self.acks.poll_extra(now).filter(|_| self.out.is_empty()) {
+            self.write(Tag::Keepalive2Ack, &stamp)?;
         }
         Ok(())
     }
@@ -405,6 +410,7 @@ impl Connection {
             (Tag::Keepalive2, _) => {
                 let stamp: UTime = decode_body(&frame.segments[0]).map_err(malformed)?;
                 self.check_output_backlog()?;
+                let stamp = self.acks.answer(self.received_at, stamp);
                 self.write(Tag::Keepalive2Ack, &stamp)?;
                 Ok(Some(Event::Alive))
             }

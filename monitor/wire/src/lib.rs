@@ -36,6 +36,7 @@ mod connection;
 mod crypto;
 pub mod frame;
 pub mod ident;
+mod keepalive;
 pub mod limits;
 pub mod msgr1;
 pub mod session;

@@ -26,6 +26,7 @@ use mon_types::addr::{AddrVec, EntityAddr};
 use mon_types::encode::Decode;
 use mon_types::features::Features;
 use mon_types::message::RawMessage;
+use mon_types::time::UTime;
 
 use crate::session::TRANSMIT_BYTES;
 use crate::{ConnectionError, Identity, Limits, OpenedPeer, SessionError, SessionEvent};
@@ -73,6 +74,7 @@ pub struct Session {
     accepted_at: Duration,
     received_at: Duration,
     signer: Option<Box<Signer>>,
+    acks: crate::keepalive::Acks,
 }
 
 impl std::fmt::Debug for Session {
@@ -113,6 +115,7 @@ impl Session {
             accepted_at: now,
             received_at: now,
             signer: None,
+            acks: Default::default(),
         }
     }
 
@@ -203,13 +206,22 @@ impl Session {
     /// Returns the time at which to call [`Self::handle_timeout`].
     #[must_use]
     pub fn poll_timeout(&self) -> Option<Duration> {
-        self.deadline().map(|(at, _)| at)
+        let ack = self.acks.deadline().filter(|_| !self.is_closed());
+        self.deadline().map(|(at, _)| at).into_iter().chain(ack).min()
+    }
+
+    /// Makes the client reconnect after this time without an ack, from its next keepalive on. `None` leaves it its own
+    /// timeout.
+    pub fn set_client_timeout(&mut self, timeout: Option<Duration>) {
+        self.acks.timeout = timeout;
     }
 
     /// Closes the session if the handshake timeout or the idle timeout has expired.
     pub fn handle_timeout(&mut self, now: Duration) {
         if let Some((_, error)) = self.deadline().filter(|(at, _)| now >= *at) {
             self.fail(error);
+        } else if let Some(stamp) = self.acks.poll_extra(now).filter(|_| self.control.is_empty()) {
+            self.queue_ack(stamp);
         }
     }
 
@@ -306,11 +318,18 @@ impl Session {
                 if self.control.len() >= self.limits.control_bytes_max {
                     return Err(ConnectionError::NotReading(self.limits.control_bytes_max));
                 }
-                Frame::Keepalive2Ack(time).encode(self.features, &mut self.control);
+                let stamp = UTime { sec: time as u32, nsec: (time >> 32) as u32 };
+                let stamp = self.acks.answer(self.received_at, stamp);
+                self.queue_ack(stamp);
                 self.events.push_back(SessionEvent::Alive);
             }
         }
         Ok(true)
+    }
+
+    fn queue_ack(&mut self, stamp: UTime) {
+        let time = u64::from(stamp.sec) | u64::from(stamp.nsec) << 32;
+        Frame::Keepalive2Ack(time).encode(self.features, &mut self.control);
     }
 
     fn read_banner(&mut self) -> Result<bool, Msgr1Error> {

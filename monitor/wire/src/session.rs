@@ -21,6 +21,7 @@ mod identity;
 mod incoming;
 mod outgoing;
 mod queue;
+mod timeout;
 
 use std::collections::VecDeque;
 use std::fmt;

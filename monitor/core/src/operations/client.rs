@@ -56,6 +56,7 @@ impl Operations {
         self.daemon_watch.opened(session, &requester);
         self.state.sessions.open(session, requester, cx.now.mono);
         self.count("session_add");
+        self.start_client_timeout(cx, session);
         session_opened(&mut self.state.local_context(cx), kind, features);
     }
 

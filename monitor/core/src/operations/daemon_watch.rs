@@ -26,9 +26,10 @@ use crate::bug::{self, Bug};
 use crate::cx::Cx;
 use crate::effect::{Effect, Level};
 use crate::event::{ProbeResult, SessionId};
+use crate::host_probe::Silence;
 use crate::quorum::QuorumView;
 use crate::service::request::Requester;
-use crate::service::{fs, mgr};
+use crate::service::{fs, hosts, mgr};
 
 /// The probe interval for a running daemon, and the time for which a successful probe stays valid.
 const WATCH_INTERVAL: Duration = Duration::from_secs(20);
@@ -140,6 +141,7 @@ impl Operations {
         let now = cx.now.mono;
         match result {
             ProbeResult::Alive => {
+                hosts::daemon_reached(&mut self.state.local_context(cx), probe.gid, &probe.addrs);
                 self.daemon_watch.reached.insert(probe.gid, (probe.addrs, now));
                 return;
             }
@@ -158,6 +160,11 @@ impl Operations {
             true => self.handle_daemon_probe(cx, Some(quorum.leader), gone),
             false => cx.out.send(&quorum.leader_addrs, gone, None),
         }
+    }
+
+    /// A result of `Effect::WatchHosts`.
+    pub fn host_probed(&mut self, cx: &mut Cx<'_>, ip: IpAddr, silence: Option<Silence>) {
+        hosts::host_probed(&mut self.state.local_context(cx), ip, silence);
     }
 
     fn count_refusals(&mut self, cx: &mut Cx<'_>, gid: GlobalId) {

@@ -6,7 +6,7 @@
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, VecDeque};
 
-use super::Operations;
+use super::{Operations, failure_maps};
 use crate::budget::{MeteredStore, Task};
 use crate::cx::Cx;
 use crate::effect::Halt;
@@ -88,6 +88,9 @@ impl Operations {
         let store = MeteredStore::new(cx.store);
         for name in due {
             self.update_subscriber(&mut Cx { now: cx.now, store: &store, out: cx.out }, id, &name)?;
+        }
+        if changed.contains(&failure_maps::UPDATE) {
+            self.send_failure_map(&mut Cx { now: cx.now, store: &store, out: cx.out }, id)?;
         }
         cx.out.budget.charge(Task::Notify, SESSION_WORK + store.work());
         Ok(())

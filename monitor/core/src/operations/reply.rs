@@ -80,6 +80,12 @@ impl Operations {
     pub fn computed(&mut self, cx: &mut Cx<'_>, result: Computed) -> Result<(), Halt> {
         match result {
             Computed::PgIndex(groups) => osd::install_index(&mut self.state.live, groups),
+            Computed::AllPgsMapped(epoch, has_min_size) => {
+                osd::all_pgs_mapped(&mut self.state.local_context(cx), epoch, has_min_size);
+            }
+            Computed::MinSizeKept(is_kept) => {
+                crate::service::hosts::min_size_checked(&mut self.state.local_context(cx), is_kept)
+            }
             Computed::ValueRemainder(rest) => self.complete_value(rest?),
             Computed::OldMaps(answers) => self.send_old_maps(cx, answers)?,
             Computed::Sessions(reply) => self.send_sessions(cx, reply),

@@ -106,6 +106,9 @@ impl Operations {
                 name => self.update_subscriber(cx, id, name)?,
             }
         }
+        if subscribe.what.contains_key("config") {
+            self.send_recent_failure_map(cx, id)?;
+        }
         if needs_renewal {
             let ack = MMonSubscribeAck { interval: INTERVAL_SECS, fsid: self.state.identity.fsid };
             cx.out.reply(id, ack, None);

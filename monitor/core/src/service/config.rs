@@ -186,6 +186,18 @@ fn database<'a>(view: &View<'a>) -> &'a Database {
     view.maps.config.database(view.identity.release)
 }
 
+/// Returns every value that the administrator has given an option: at this monitor, or in any section of the database.
+pub(crate) fn values_anywhere<'a, T: mon_options::Value + 'a>(
+    view: &View<'a>,
+    key: mon_options::Key<T>,
+) -> impl Iterator<Item = T> + use<'a, T> {
+    let (name, row, release) = (key.name(), key.row(), view.identity.release);
+    let stored = database(view).in_dump_order().filter(move |found| found.setting.name == name);
+    let stored =
+        stored.filter_map(move |found| T::from_normal(&row.normalize(&found.setting.value, release).ok()?));
+    key.find(&view.settings.options).into_iter().chain(stored)
+}
+
 impl From<Code> for Errno {
     fn from(code: Code) -> Self {
         match code {

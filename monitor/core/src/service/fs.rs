@@ -40,7 +40,7 @@ use mon_types::release::Release;
 pub(crate) use self::filter::visible;
 pub(crate) use self::metadata::{by_host, by_name as all_metadata, count as count_metadata};
 pub(crate) use self::pending::{edit, exists};
-pub(crate) use self::upkeep::proven_dead;
+pub(crate) use self::upkeep::{presume_dead, proven_dead, set_unreachable};
 
 use super::command::Command;
 use super::handler::Handler;

@@ -37,7 +37,7 @@ use mon_types::metadata::Metadata;
 use mon_types::mgrmap::MgrMap;
 use mon_types::release::Release;
 
-pub(crate) use self::failover::proven_dead;
+pub(crate) use self::failover::{proven_dead, replace_on_hosts};
 pub(crate) use self::metadata::{by_host, by_name as all_metadata, count as count_metadata};
 pub(crate) use self::modules::options;
 
@@ -81,6 +81,8 @@ pub(crate) struct Changes {
 pub(crate) struct BeaconTracker {
     /// Time of the last beacon, by global id.
     beacons: BTreeMap<u64, Duration>,
+    /// The host that each manager's beacons come from. The map has no address for a standby.
+    hosts: BTreeMap<u64, std::net::IpAddr>,
     /// When beacons were last checked.
     checked: Option<Duration>,
     /// When this monitor loaded the newest map.
@@ -120,7 +122,7 @@ impl Service for Mgr {
         &[query::COMMANDS, metadata::COMMANDS, modules::COMMANDS, change::COMMANDS];
     const MESSAGES: &'static [Handler] = &[handler!(Update, MgrBeacon, |round, requester, beacon| {
         Ok(match beacon::is_allowed(round, requester, beacon) {
-            true => beacon::prepare(round, beacon),
+            true => beacon::prepare(round, requester, beacon),
             false => Prepared::Unchanged(Answer::Nothing),
         })
     })];

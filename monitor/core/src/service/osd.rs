@@ -40,12 +40,14 @@ use mon_types::metadata::Metadata;
 
 use self::daemons::beacon::Beacon;
 use self::daemons::failure::Reports;
-use self::daemons::{beacon, boot, down_out, failure};
+use self::daemons::{beacon, boot, dead, down_out, failure};
 use self::epoch::{finalize, load, recent, share, trim};
 use self::pg::creating::Creating;
 use self::pg::last_epoch_clean::LastEpochClean;
 use self::pg::{creating, pg_temp, prime};
+use self::pool::read_lease;
 use super::command::Command;
+use super::config::ConfigDb;
 use super::handler::Handler;
 use super::topic::Topic;
 use super::versions::Versions;
@@ -54,7 +56,9 @@ use crate::cx::Cx;
 use crate::effect::Halt;
 use crate::quorum::QuorumView;
 
-pub(crate) use self::commands::blocklist::blocklist_addrs;
+pub(crate) use self::commands::blocklist::{blocklist_addrs, unblocklist};
+pub(crate) use self::daemons::dead::{all_pgs_mapped, last_silent_failure};
+pub(crate) use self::daemons::failure::{can_mark_down, mark_failed, reporter_subtree};
 pub(crate) use self::daemons::metadata::metadata_field;
 pub(crate) use self::epoch::conflicts::conflicts_with_pending;
 pub(crate) use self::epoch::messages::MapQuery;
@@ -63,6 +67,7 @@ pub(crate) use self::epoch::prune::pinned_epochs;
 pub(crate) use self::epoch::share::{OSDMAP_TOPIC, is_catching_up, is_old_epoch, last_epoch_in, maps_from};
 pub(crate) use self::epoch::trim::clean_epochs;
 pub(crate) use self::pg::prime::install_index;
+pub(crate) use self::pool::read_lease::{chosen_lease, default_lease, longest_lease};
 pub(crate) use self::query::{all_metadata, count_by_property, osds_by_host, summary, summary_json};
 pub(crate) use self::snaps::log_lost_purged_snaps;
 pub(crate) use self::stretch::osds_in_other_sites;
@@ -150,6 +155,8 @@ pub(crate) struct Live {
     /// The down-to-out timers of OSDs that are down and in. Every member keeps them, so an election does not restart them.
     down_since: BTreeMap<OsdId, down_out::Timer>,
     last_epoch_clean: LastEpochClean,
+    dead_proof: Option<dead::Proof>,
+    leases: read_lease::Leases,
     /// The recovery of a failed site in stretch mode, with its start time.
     recovery: Option<stretch::Recovery>,
     /// Whether the in-memory map has been verified against the store since this monitor became leader.
@@ -257,16 +264,29 @@ impl Service for Osd {
             // Recompute the health checks for the new map.
             here.request_upkeep();
         }
+        if (changed.contains(&Self::NAME) || changed.contains(&ConfigDb::NAME))
+            && here.host_failure_timeout().is_some()
+        {
+            read_lease::track(here);
+        }
         load::correct_full_latest(here)
     }
 
     fn quorum_formed(here: &mut LocalContext<'_>, quorum: &QuorumView) {
-        let Live { index, reports, down_since, last_epoch_clean, beacons, recovery, .. } =
+        let Live { index, reports, down_since, last_epoch_clean, beacons, recovery, leases, .. } =
             std::mem::take(&mut here.live.osd);
         // OSDs do not resend failure reports, and they send cancellations to the current leader.
         let reports = if quorum.is_leader { reports } else { BTreeMap::new() };
-        here.live.osd =
-            Live { index, reports, down_since, last_epoch_clean, beacons, recovery, ..Live::default() };
+        here.live.osd = Live {
+            index,
+            reports,
+            down_since,
+            last_epoch_clean,
+            beacons,
+            recovery,
+            leases,
+            ..Live::default()
+        };
         here.live.osd.is_all_moncluster = quorum.all_moncluster;
         if quorum.is_leader {
             beacon::restart_timeouts(here);
@@ -276,7 +296,10 @@ impl Service for Osd {
 
     fn tick(here: &mut LocalContext<'_>) {
         prime::refresh_index(here);
+        read_lease::track(here);
+        read_lease::remove_through_leader(here);
         if here.is_leader() {
+            dead::tick(here);
             here.request_upkeep();
         }
     }
@@ -285,6 +308,8 @@ impl Service for Osd {
         round.next.osd.has_upkeep = true;
         beacon::upkeep(round);
         failure::upkeep(round);
+        dead::upkeep(round);
+        read_lease::upkeep(round);
         fullness::enforce_quotas(round);
         snaps::prune_purged_snaps(round);
         stretch::upkeep(round);

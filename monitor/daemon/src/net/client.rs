@@ -3,6 +3,8 @@
 use std::error::Error;
 use std::net::SocketAddr;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
 
 use mon_cephx::server::Authenticated;
 use mon_core::event::{ClientInfo, Event, SessionId};
@@ -38,6 +40,7 @@ struct Client<'a, T> {
     con_type: Option<EntityType>,
     remote: SocketAddr,
     opened: bool,
+    timeout_ms: Arc<AtomicU64>,
 }
 
 /// Serves an authenticated msgr2 client until its session ends.
@@ -84,7 +87,8 @@ pub(super) async fn run(
     let replies_max = shared.config.client_limits.queue_messages_max.clamp(1, Semaphore::MAX_PERMITS);
     let (sender, replies) = mpsc::channel(replies_max);
     let max = shared.sessions_max;
-    let entry = ClientEntry { replies: sender, shutdown: socket.shutdown() };
+    let timeout_ms = Arc::new(AtomicU64::new(0));
+    let entry = ClientEntry { replies: sender, shutdown: socket.shutdown(), timeout_ms: timeout_ms.clone() };
     let Some(id) = shared.registry.add_client(max, entry) else {
         let limit = if max < shared.config.client_limits.sessions_max {
             "the open file limit"
@@ -98,7 +102,8 @@ pub(super) async fn run(
         shared.throttled_log.log(remote.ip(), Reason::Full, text);
         return;
     };
-    let mut client = Client { shared, id, session, authenticated, con_type, remote, opened: false };
+    let mut client =
+        Client { shared, id, session, authenticated, con_type, remote, opened: false, timeout_ms };
     if let Err(Stopping) = client.run(&mut socket, Replies::new(replies, shared.bulk_permits.clone())).await
         && let Some(bytes) = client.session.poll_transmit(shared.clock.mono())
     {
@@ -116,6 +121,8 @@ impl<T: Transport> Client<'_, T> {
         let mut share = self.shared.budget.share();
         loop {
             let now = self.shared.clock.mono();
+            let timeout = Duration::from_millis(self.timeout_ms.load(Ordering::Relaxed));
+            self.session.set_client_timeout(Some(timeout).filter(|timeout| !timeout.is_zero()));
             while let Some(event) = self.session.poll_event(now) {
                 self.deliver(event).await?;
             }

@@ -2,7 +2,8 @@
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 
 use mon_core::event::SessionId;
 use mon_types::message::Envelope;
@@ -25,6 +26,8 @@ pub(super) struct ClientEntry {
     /// Dropping the sender closes the session.
     pub(super) replies: mpsc::Sender<Box<Envelope>>,
     pub(super) shutdown: Shutdown,
+    /// The timeout that the client should have, in milliseconds; 0 leaves it its own.
+    pub(super) timeout_ms: Arc<AtomicU64>,
 }
 
 /// Connection counts.
@@ -106,6 +109,12 @@ impl Registry {
         if clients.get(&session).is_some_and(|entry| entry.replies.try_send(message).is_err()) {
             // The client requests more than it reads, or its task has ended.
             clients.remove(&session);
+        }
+    }
+
+    pub(super) fn set_client_timeout(&self, session: SessionId, timeout: Option<Duration>) {
+        if let Some(entry) = lock(&self.clients).get(&session) {
+            entry.timeout_ms.store(timeout.map_or(0, |it| it.as_millis() as u64), Ordering::Relaxed);
         }
     }
 

@@ -17,6 +17,7 @@ pub(crate) trait Transport {
     fn send(&mut self, now: Duration, message: RawMessage) -> Result<(), SessionError>;
     fn close(&mut self);
     fn is_closed(&self) -> bool;
+    fn set_client_timeout(&mut self, timeout: Option<Duration>);
     /// Returns the bytes of unsent output and of incomplete input messages.
     fn buffered_bytes(&self) -> usize;
 }
@@ -56,6 +57,10 @@ impl Transport for Session {
 
     fn is_closed(&self) -> bool {
         !self.is_attached()
+    }
+
+    fn set_client_timeout(&mut self, timeout: Option<Duration>) {
+        self.set_client_timeout(timeout);
     }
 
     fn buffered_bytes(&self) -> usize {
@@ -98,6 +103,10 @@ impl Transport for msgr1::Session {
 
     fn is_closed(&self) -> bool {
         self.is_closed()
+    }
+
+    fn set_client_timeout(&mut self, timeout: Option<Duration>) {
+        self.set_client_timeout(timeout);
     }
 
     fn buffered_bytes(&self) -> usize {

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use crate::row::Kind::Size;
-use crate::row::{Group, Key, Row, ceph};
+use crate::row::{Group, Key, Row, ceph, own};
 
 options! {
     OSD_ROWS;
@@ -13,6 +13,16 @@ options! {
         "Seconds between OSD map epochs under sustained churn; 0 disables pacing. Unless set, 0.35 to 1 by cluster size");
     PAXOS_MIN_WAIT: Duration = ceph("paxos_min_wait", "Seconds that a change of the OSD map waits for others; applies only if set");
     OSD_HEARTBEAT_GRACE: Duration = ceph("osd_heartbeat_grace", "Seconds that an OSD must be reported as failed before it is marked down");
+    MON_HOST_FAILURE_TIMEOUT: Duration = own("mon_host_failure_timeout", "0",
+        "Seconds, at least 2, after which the daemons of a silent host are failed; also shortens read leases and the clients' timeout for a monitor. 0: Ceph's timeouts").min("0");
+    OSD_POOL_DEFAULT_READ_LEASE_RATIO: f64 = ceph("osd_pool_default_read_lease_ratio",
+        "Read lease of OSDs as a fraction of osd_heartbeat_grace; if set, mon_host_failure_timeout does not shorten it");
+    MON_CLIENT_PING_INTERVAL: Duration = ceph("mon_client_ping_interval",
+        "Seconds between a client's pings to its monitor; if set, mon_host_failure_timeout does not shorten it");
+    MON_CLIENT_PING_TIMEOUT: Duration = ceph("mon_client_ping_timeout",
+        "Seconds after which a client leaves a silent monitor; if set, mon_host_failure_timeout does not shorten it");
+    MDS_RECONNECT_TIMEOUT: Duration = ceph("mds_reconnect_timeout",
+        "Seconds that a new MDS waits for clients; unless set, mon_host_failure_timeout adds what it saves of mds_beacon_grace");
     OSD_HEARTBEAT_STALE: Duration = ceph("osd_heartbeat_stale", "Seconds beyond osd_heartbeat_grace after which a failure report is dropped");
     MON_OSD_ADJUST_HEARTBEAT_GRACE: bool = ceph("mon_osd_adjust_heartbeat_grace", "Extend osd_heartbeat_grace for OSDs that were laggy");
     MON_OSD_MIN_DOWN_REPORTERS: i64 = ceph("mon_osd_min_down_reporters",

@@ -25,7 +25,6 @@ const OF_OTHER_DAEMONS: &[&str] = &[
     "mon_warn_on_slow_ping_*",
     "mon_warn_on_too_few_osds",
     "mon_warn_pg_not_*",
-    "osd_pool_default_read_lease_ratio",
     "osd_pool_default_read_ratio",
     "osd_pool_default_cache_max_evict_check_size",
     "osd_tier_promote_*",

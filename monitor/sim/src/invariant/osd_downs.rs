@@ -1,6 +1,6 @@
 //! An OSD is marked down only for a cause: it requested that, another process booted with its ID, or since it last
 //! came up one peer's connection was refused or two peers reported missed heartbeats. No run is long enough for
-//! beacons to be overdue.
+//! beacons to be overdue. The OSDs of silent hosts are checked in `world/hosts.rs`.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -26,6 +26,7 @@ pub struct OsdDowns {
 struct OsdReports {
     booted_at: BTreeSet<AddrVec>,
     stopped_at: BTreeSet<AddrVec>,
+    was_silent: bool,
     /// The newest map epoch in which a peer reported a refused connection.
     refused: MapEpoch,
     /// The newest map epoch in which each peer reported missed heartbeats.
@@ -36,6 +37,7 @@ impl OsdReports {
     fn is_cause(&self, osd: &Osd) -> bool {
         self.stopped_at.contains(&osd.addrs.client)
             || self.booted_at.len() > 1
+            || self.was_silent
             || self.refused >= osd.info.up_from
             || self.missed.values().filter(|epoch| **epoch >= osd.info.up_from).count() >= 2
     }
@@ -68,6 +70,10 @@ impl Invariant for OsdDowns {
             }
             _ => {}
         }
+    }
+
+    fn host_went_silent(&mut self, osd: OsdId) {
+        self.reports.entry(osd).or_default().was_silent = true;
     }
 
     fn chosen(&mut self, committed: &CommittedLog, chosen: &CommittedValue) -> CheckResult {

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use mon_core::event::{ClientInfo, Event, SessionId};
 use mon_types::id::GlobalId;
+use mon_types::osd::OsdId;
 use rand::RngExt;
 
 use super::users::Delivery;
@@ -148,6 +149,22 @@ impl<P: Process> World<P> {
         self.stop_daemon(host);
         self.event_queue.retain(|event| !matches!(event, SimEvent::Daemon { host: other } if *other == host));
         true
+    }
+
+    /// Cuts an OSD off without closing its session, as the loss of its host's link does.
+    pub(super) fn isolate_osd(&mut self, osd: OsdId) {
+        let Some(host) = self.daemons.hosts.iter().position(|it| it.daemon == Daemon::Osd(osd)) else {
+            return;
+        };
+        self.daemons.hosts[host].link = None;
+        self.event_queue.retain(|event| !matches!(event, SimEvent::Daemon { host: other } if *other == host));
+        self.invariants.host_went_silent(osd);
+    }
+
+    pub(super) fn rejoin_osd(&mut self, osd: OsdId) {
+        if let Some(host) = self.daemons.hosts.iter().position(|it| it.daemon == Daemon::Osd(osd)) {
+            self.schedule(self.now, SimEvent::Daemon { host });
+        }
     }
 
     fn disconnect_daemon(&mut self, host: usize) {

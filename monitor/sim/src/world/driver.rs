@@ -105,6 +105,8 @@ impl<P: Process> World<P> {
             Effect::ProcessCommand { .. }
             | Effect::KeepCopy
             | Effect::RequireFeatures(_)
+            | Effect::WatchHosts(_)
+            | Effect::ClientTimeout { .. }
             | Effect::Mgr(_)
             | Effect::PublishAuth(_)
             | Effect::PublishStatus(_)

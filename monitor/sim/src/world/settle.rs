@@ -52,7 +52,14 @@ impl<P: Process> World<P> {
             self.violate("caps", what);
         }
         // Drills need a cluster in which nothing else happens.
-        if self.plan.daemons { self.drill_failover() } else { self.drill() }
+        if self.plan.daemons {
+            self.drill_failover()
+        } else {
+            self.drill()
+        }
+        if self.plan.daemons && self.plan.seed % 4 == 3 && self.violation.is_none() {
+            self.drill_hosts();
+        }
     }
 
     fn end_all_faults(&mut self) {

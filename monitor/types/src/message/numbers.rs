@@ -88,4 +88,5 @@ numbers! {
     SessionFeatures = 0x6d10, 1/1;
     DaemonProbe = 0x6d20, 1/1;
     DiskStatus = 0x6d21, 1/1;
+    HostSilence = 0x6d22, 1/1;
 }

@@ -127,6 +127,22 @@ pub struct DaemonProbe {
     pub addrs: AddrVec,
 }
 
+/// To the leader: a host that the sender reached before does not answer its probes.
+#[derive(Debug, Clone, PartialEq, Eq, Encode, Decode)]
+#[denc(version = 1, compat = 1)]
+pub struct HostSilence {
+    /// The election epoch. Messages from another epoch are dropped.
+    pub epoch: Epoch,
+    /// The host's IP address.
+    pub ip: String,
+    /// The duration of the silence in milliseconds; 0 if the host has answered again.
+    pub silent_ms: u32,
+    /// The number of unanswered connection attempts.
+    pub probes: u32,
+    /// Whether the sender agrees that the daemons of the host are failed now.
+    pub may_fail: bool,
+}
+
 /// The state of the sender's disk. The default value means healthy.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Encode, Decode)]
 #[denc(version = 1, compat = 1)]

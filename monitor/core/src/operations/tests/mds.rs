@@ -6,6 +6,7 @@ mod fast_failover;
 mod reports;
 mod restore;
 mod settings;
+mod silent_host;
 mod standby_replay;
 
 use mon_types::compat_set::CompatSet;

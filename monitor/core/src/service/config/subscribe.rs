@@ -1,7 +1,10 @@
 //! The `config` subscription: clients and daemons get their options at once, and again on every change.
 
-use mon_options::Entity;
-use mon_types::entity::EntityName;
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use mon_options::{Entity, Key, opt};
+use mon_types::entity::{EntityName, EntityType};
 use mon_types::message::{MConfig, MGetConfig};
 
 use super::{EntityLocation, database};
@@ -25,7 +28,34 @@ pub(crate) fn handle_get_config(read: &Read<'_>, asked: &MGetConfig) -> MConfig 
 }
 
 fn config(view: &View<'_>, name: &EntityName, place: &EntityLocation) -> MConfig {
-    MConfig { config: with_entity(view.maps, name, place, |entity| database(view).values(entity)) }
+    let mut config = with_entity(view.maps, name, place, |entity| database(view).values(entity));
+    if let Some(timeout) = view.host_failure_timeout() {
+        add_host_failure_defaults(view, name, timeout, &mut config);
+    }
+    MConfig { config }
+}
+
+/// Adds the values that go with `mon_host_failure_timeout`. They are not stored, so none is left behind.
+fn add_host_failure_defaults(
+    view: &View<'_>,
+    name: &EntityName,
+    timeout: Duration,
+    config: &mut BTreeMap<String, String>,
+) {
+    let release = view.identity.release;
+    let has_own_timeout = config.contains_key(opt::MON_CLIENT_PING_TIMEOUT.name());
+    let mut add = |key: Key<Duration>, value: Duration| {
+        config.entry(key.name().into()).or_insert_with(|| format!("{:.6}", value.as_secs_f64()));
+    };
+    if !has_own_timeout {
+        // A client notices a dead monitor only when it pings.
+        add(opt::MON_CLIENT_PING_INTERVAL, (timeout / 4).min(opt::MON_CLIENT_PING_INTERVAL.default(release)));
+    }
+    if name.kind == EntityType::Mds {
+        // A client on the silent host reads its cache until its caps expire, so it must not be evicted any earlier.
+        let gain = view.option(opt::MDS_BEACON_GRACE).saturating_sub(timeout);
+        add(opt::MDS_RECONNECT_TIMEOUT, opt::MDS_RECONNECT_TIMEOUT.default(release).saturating_add(gain));
+    }
 }
 
 pub(super) fn with_entity<T>(

@@ -27,6 +27,8 @@ pub(crate) struct Live {
     pub(super) confirmed_active: BTreeSet<Gid>,
     /// Daemons proven or reported dead, and when.
     dead: BTreeMap<Gid, Duration>,
+    /// Daemons on hosts that no monitor reaches.
+    unreachable: BTreeSet<Gid>,
     /// Time of this leader's first upkeep.
     first_upkeep: Option<Duration>,
     /// Time of the last upkeep.
@@ -69,6 +71,16 @@ pub(crate) fn proven_dead(here: &mut LocalContext<'_>, gid: Gid) {
     here.request_upkeep();
 }
 
+/// Records the daemons whose beacons cannot be late just because their monitor is down.
+pub(crate) fn set_unreachable(round: &mut Round<'_>, daemons: BTreeSet<Gid>) {
+    round.live.fs.unreachable = daemons;
+}
+
+/// Records a daemon whose host has failed, for this round's upkeep.
+pub(crate) fn presume_dead(round: &mut Round<'_>, gid: Gid) {
+    round.live.fs.dead.insert(gid, round.view.now.mono);
+}
+
 /// Records a daemon that was reported dead, and handles it in this round.
 pub(super) fn reported_dead(round: &mut Round<'_>, gid: Gid) {
     round.live.fs.dead.insert(gid, round.view.now.mono);
@@ -95,7 +107,7 @@ fn default_standby_count(round: &mut Round<'_>) {
 fn check_beacon_timeouts(round: &mut Round<'_>) {
     let now = round.now.mono;
     let all: Vec<MdsInfo> = current(round).daemons().cloned().collect();
-    let mut grace = round.option(opt::MDS_BEACON_GRACE);
+    let grace = round.option(opt::MDS_BEACON_GRACE);
     // Without any beacon in this time, it is more likely that this monitor is cut off than that all daemons have died.
     let recent = round.option(opt::MDS_BEACON_INTERVAL).max(grace / 2);
     let down_grace = mon_down_grace(round);
@@ -108,12 +120,12 @@ fn check_beacon_timeouts(round: &mut Round<'_>) {
     // Daemons whose monitor is down must first reconnect to another.
     let since = live.first_upkeep.map_or(Duration::ZERO, |since| now.saturating_sub(since));
     let is_whole = round.view.quorum.is_some_and(|quorum| quorum.members.len() >= round.view.monmap().size());
-    if !is_whole || since < down_grace {
-        grace = grace.max(down_grace);
-    }
+    let extended = if !is_whole || since < down_grace { grace.max(down_grace) } else { grace };
     // A daemon that has sent this leader no beacon yet gets the full grace period.
-    let mut late =
-        |info: &MdsInfo| now.saturating_sub(*live.last_beacon.entry(info.gid).or_insert(now)) >= grace;
+    let mut late = |info: &MdsInfo| {
+        let grace = if live.unreachable.contains(&info.gid) { grace } else { extended };
+        now.saturating_sub(*live.last_beacon.entry(info.gid).or_insert(now)) >= grace
+    };
     let silent: Vec<MdsInfo> =
         all.into_iter().filter(|info| late(info) || live.dead.contains_key(&info.gid)).collect();
     let has_recent_beacon = live.last_beacon.values().any(|heard| now.saturating_sub(*heard) < recent);

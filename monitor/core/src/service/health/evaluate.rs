@@ -14,7 +14,7 @@ use crate::effect::Halt;
 use crate::service::fs::{self, Fs};
 use crate::service::mgr::{self, Mgr};
 use crate::service::osd::{self, Osd};
-use crate::service::{Round, Service, log};
+use crate::service::{Round, Service, hosts, log};
 
 pub(super) fn evaluate_health(round: &mut Round<'_>) -> Result<(), Halt> {
     let Some(quorum) = round.view.quorum.filter(|quorum| quorum.is_leader) else { return Ok(()) };
@@ -37,6 +37,7 @@ pub(super) fn evaluate_health(round: &mut Round<'_>) -> Result<(), Halt> {
         leader.0.insert(code.clone(), check.clone());
     }
     stretch::check(&round.view, &mut leader);
+    hosts::check(&round.view, &mut leader);
     netsplit::check(round, quorum, &mut leader);
     old_version::check(round, &mut leader)?;
     filestore::check(round, &mut leader)?;

@@ -21,7 +21,7 @@ pub(super) fn is_allowed(round: &Round<'_>, requester: &Requester, beacon: &MMgr
 }
 
 /// Handles a beacon. The manager learns the outcome from the map.
-pub(super) fn prepare(round: &mut Round<'_>, beacon: &MMgrBeacon) -> Prepared {
+pub(super) fn prepare(round: &mut Round<'_>, requester: &Requester, beacon: &MMgrBeacon) -> Prepared {
     if beacon.available && current(round).active_gid != beacon.gid {
         // This manager was dropped and is on the blocklist, so it must not become active again. An empty map with the
         // highest epoch restarts it, as in Ceph.
@@ -35,6 +35,8 @@ pub(super) fn prepare(round: &mut Round<'_>, beacon: &MMgrBeacon) -> Prepared {
     }
     drop_restarted(round, beacon);
     round.live.mgr.beacons.insert(beacon.gid, round.view.now.mono);
+    let host = requester.addrs.0.iter().find_map(|addr| Some(addr.socket?.ip().to_canonical()));
+    round.live.mgr.hosts.extend(host.filter(|ip| !ip.is_unspecified()).map(|ip| (beacon.gid, ip)));
     let map = current(round);
     if map.active_gid == beacon.gid {
         update_active(round, beacon);

@@ -1,5 +1,8 @@
 //! Replaces managers whose beacons stop, or whose death is proven.
 
+use std::collections::BTreeSet;
+use std::net::IpAddr;
+
 use mon_options::opt;
 use mon_types::addr::AddrVec;
 use mon_types::log::{CHANNEL_CLUSTER, Priority};
@@ -17,7 +20,8 @@ pub(super) fn check_beacon_timeouts(round: &mut Round<'_>) {
     let map = round.next.mgr.map.as_ref().unwrap_or(&round.view.maps.mgr.map);
     let (active, known) = (map.active_gid, map.standbys.keys().copied().chain([map.active_gid]));
     let period = round.option(opt::MGR_TICK_PERIOD);
-    let BeaconTracker { beacons, checked, .. } = &mut round.live.mgr;
+    let BeaconTracker { beacons, hosts, checked, .. } = &mut round.live.mgr;
+    hosts.retain(|gid, _| beacons.contains_key(gid));
     // If the last check was too long ago, this monitor may have missed beacons.
     let is_late = checked.is_some_and(|checked| now.saturating_sub(checked) + period > grace);
     *checked = Some(now);
@@ -37,7 +41,7 @@ pub(super) fn check_beacon_timeouts(round: &mut Round<'_>) {
         drop_standby(round, *gid);
     }
     if timed_out.contains(&active) || is_dead_with_standby(round, active) {
-        replace_unresponsive(round);
+        replace_unresponsive(round, None);
     } else {
         promote(round);
     }
@@ -64,10 +68,26 @@ fn is_dead_with_standby(round: &Round<'_>, active: u64) -> bool {
         })
 }
 
-fn replace_unresponsive(round: &mut Round<'_>) {
+/// Drops the standbys on failed hosts. Replaces the active manager there once a standby has sent a beacon from another
+/// host: after an election, a standby that has sent none may be on the failed host too.
+pub(crate) fn replace_on_hosts(round: &mut Round<'_>, failed: &BTreeSet<IpAddr>) {
+    let (map, hosts) = (current(round), &round.live.mgr.hosts);
+    let is_lost = |gid: &u64| hosts.get(gid).map(|ip| failed.contains(ip));
+    let in_map = map.active_addrs.0.iter().find_map(|addr| Some(addr.socket?.ip().to_canonical()));
+    let is_active_lost = in_map.map(|ip| failed.contains(&ip)).or(is_lost(&map.active_gid)) == Some(true);
+    let successor = map.standbys.keys().copied().find(|gid| is_active_lost && is_lost(gid) == Some(false));
+    let lost: Vec<u64> = map.standbys.keys().copied().filter(|gid| is_lost(gid) == Some(true)).collect();
+    lost.into_iter().for_each(|gid| drop_standby(round, gid));
+    if successor.is_some() {
+        replace_unresponsive(round, successor);
+    }
+}
+
+/// Replaces the active manager with `successor`, or with the oldest standby.
+fn replace_unresponsive(round: &mut Round<'_>, successor: Option<u64>) {
     let old = current(round).active_name.clone();
     drop_active(round);
-    let text = match promote(round) {
+    let text = match activate(round, successor) {
         Some(new) => {
             format!("Manager daemon {old} is unresponsive, replacing it with standby daemon {new}")
         }
@@ -110,13 +130,18 @@ pub(super) fn drop_standby(round: &mut Round<'_>, gid: u64) {
 /// Activates the oldest standby and returns its name. Returns `None` if there is none, one is active, or the `down`
 /// flag is set.
 pub(super) fn promote(round: &mut Round<'_>) -> Option<String> {
+    activate(round, None)
+}
+
+fn activate(round: &mut Round<'_>, chosen: Option<u64>) -> Option<String> {
     let now = round.now.wall;
     let map = current(round);
     if map.is_down() || map.active_gid != 0 || map.standbys.is_empty() {
         return None;
     }
     let map = edit(round);
-    let (gid, standby) = map.standbys.pop_first()?;
+    let (gid, standby) =
+        chosen.and_then(|gid| map.standbys.remove_entry(&gid)).or_else(|| map.standbys.pop_first())?;
     map.active_gid = gid;
     map.active_name.clone_from(&standby.name);
     map.active_features = standby.features;

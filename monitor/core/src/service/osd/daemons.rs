@@ -2,6 +2,7 @@
 
 pub(super) mod beacon;
 pub(super) mod boot;
+pub(super) mod dead;
 pub(super) mod down_out;
 pub(super) mod failure;
 pub(super) mod metadata;

@@ -9,6 +9,7 @@ mod permission;
 mod pg_num;
 mod query;
 mod quota;
+pub(super) mod read_lease;
 mod remove;
 mod set;
 mod snapshots;

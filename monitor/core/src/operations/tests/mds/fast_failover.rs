@@ -11,7 +11,7 @@ use crate::effect::Effect;
 use crate::event::{ProbeResult, SessionId};
 
 /// Completes this monitor's pending probes with `result`, and returns them.
-fn complete_probes(world: &mut World, result: ProbeResult) -> Vec<DaemonProbe> {
+pub(super) fn complete_probes(world: &mut World, result: ProbeResult) -> Vec<DaemonProbe> {
     let probes = world.effects.extract_if(.., |effect| matches!(effect, Effect::ProbeDaemon(_)));
     let probes: Vec<_> = probes
         .filter_map(|effect| if let Effect::ProbeDaemon(probe) = effect { Some(probe) } else { None })

@@ -191,3 +191,8 @@ pub(crate) fn blocklist_addrs(
     request_epoch(round);
     epoch
 }
+
+/// Removes an address from the blocklist, like `osd blocklist rm`.
+pub(crate) fn unblocklist(round: &mut Round<'_>, addr: EntityAddr) -> Prepared {
+    remove(round, &BlocklistTarget { addr, is_range: false })
+}

@@ -127,14 +127,8 @@ fn check_failure(round: &mut Round<'_>, target: OsdId) -> bool {
     if failed_for.as_secs_f64() < grace {
         return false;
     }
-    let level = round.option(opt::MON_OSD_REPORTER_SUBTREE_LEVEL);
-    let level = map.crush.type_named(&level);
-    let subtree_of = |reporter: &OsdId| {
-        let is_level = |item: &i32| map.crush.bucket(*item).map(|bucket| i32::from(bucket.type_id)) == level;
-        round.live.config.crush.ancestors(reporter.0).find(is_level).unwrap_or(reporter.0)
-    };
     let reporter_subtrees: BTreeSet<i32> =
-        reports.since.keys().filter(|id| map.exists(**id)).map(subtree_of).collect();
+        reports.since.keys().filter(|id| map.exists(**id)).map(|id| reporter_subtree(round, *id)).collect();
     if round.option(opt::MON_OSD_ADJUST_HEARTBEAT_GRACE) {
         let since_down = |osd: &Osd| {
             Duration::from_secs(round.now.wall.sec.saturating_sub(osd.xinfo.down_stamp.sec).into())
@@ -162,6 +156,21 @@ fn check_failure(round: &mut Round<'_>, target: OsdId) -> bool {
     log::write(round, Priority::INFO, CHANNEL_CLUSTER, text);
     mark_down(round, target);
     true
+}
+
+/// Returns the OSD's ancestor of the type `mon_osd_reporter_subtree_level`, or the OSD if it has none.
+pub(crate) fn reporter_subtree(round: &Round<'_>, id: OsdId) -> i32 {
+    let crush = &round.osdmap().crush;
+    let level = crush.type_named(&round.option(opt::MON_OSD_REPORTER_SUBTREE_LEVEL));
+    let is_level = |item: &i32| crush.bucket(*item).map(|bucket| i32::from(bucket.type_id)) == level;
+    round.live.config.crush.ancestors(id.0).find(is_level).unwrap_or(id.0)
+}
+
+/// Marks an OSD down, and logs the cause.
+pub(crate) fn mark_failed(round: &mut Round<'_>, id: OsdId, cause: &str) {
+    let text = format!("osd.{id} failed ({}) ({cause})", location(round, id));
+    log::write(round, Priority::INFO, CHANNEL_CLUSTER, text);
+    mark_down(round, id);
 }
 
 /// Formats an OSD's CRUSH location for the cluster log, from the root down: `root=default,host=a`.
@@ -216,7 +225,7 @@ pub(in crate::service::osd) fn upkeep(round: &mut Round<'_>) {
 
 /// Whether an OSD is up and may be marked down: `nodown` is not set, and `mon_osd_min_up_ratio` is met. If few OSDs
 /// are left, it is more likely that the monitors are cut off.
-pub(in crate::service::osd) fn can_mark_down(round: &mut Round<'_>, id: OsdId) -> bool {
+pub(crate) fn can_mark_down(round: &mut Round<'_>, id: OsdId) -> bool {
     let min_up_ratio = round.option(opt::MON_OSD_MIN_UP_RATIO);
     let Some(osd) = round.next_osdmap().osd(id).filter(|osd| osd.is_up()) else { return false };
     if has_flag(round, id, &osd, MapFlags::NODOWN, OsdState::NODOWN) {

@@ -1,0 +1,23 @@
+//! What the core asks the daemon to probe, and what the daemon reports. `service/hosts.rs` draws the conclusions.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
+use std::time::Duration;
+
+/// The hosts to probe. A host is one IP address.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct HostWatch {
+    /// The ports of each host's daemons, from the cluster's maps.
+    pub ports: BTreeMap<IpAddr, BTreeSet<u16>>,
+    /// The shortest silence that matters. It sets the rate of probes.
+    pub timeout: Duration,
+}
+
+/// The time for which a host's kernel has answered no probe.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Silence {
+    /// A lower bound: time in which no probe could be sent does not count.
+    pub duration: Duration,
+    /// The number of new connections that were tried in it.
+    pub probes: u32,
+}

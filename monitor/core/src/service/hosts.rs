@@ -1,0 +1,128 @@
+//! Detects hosts that have gone silent, as after a power cut. It stores nothing, and runs only without a ceph-mon.
+//!
+//! ```text
+//!  each member of the quorum                                              leader
+//!  watch.rs: probes the hosts in the maps --- silent, reached before ---> votes.rs: from every member?
+//!                                                                         verdict.rs: guards, then failover
+//! ```
+//! The probes are answered by a host's kernel, so a daemon that is slow or paused is not silent. Silence is no proof of
+//! death either: docs/internals/host-failure.md argues why acting on it is safe.
+
+mod fence;
+mod health;
+mod verdict;
+mod votes;
+mod watch;
+
+use std::collections::BTreeSet;
+use std::net::IpAddr;
+use std::time::Duration;
+
+use mon_options::opt;
+use mon_types::addr::AddrVec;
+use mon_types::log::{CHANNEL_CLUSTER, Priority};
+use mon_types::message::Message;
+
+pub(crate) use self::health::check;
+pub(crate) use self::verdict::min_size_checked;
+pub(crate) use self::watch::{daemon_reached, host_probed};
+
+use super::command::Command;
+use super::{Changed, LocalContext, Round, Service, fs, log, mgr, osd};
+use crate::effect::Halt;
+use crate::quorum::QuorumView;
+
+/// More silent addresses than one host has, even with a pod for each daemon.
+const MANY_HOSTS: usize = 64;
+
+/// The service.
+pub(crate) struct Hosts;
+
+#[derive(Debug, Default)]
+pub(crate) struct Live {
+    watch: watch::Watch,
+    votes: votes::Votes,
+    verdicts: verdict::Verdicts,
+    /// On the leader: the hosts whose silence is in the cluster log.
+    logged: BTreeSet<IpAddr>,
+    /// On the leader: the earliest time at which to count the votes again.
+    next_count: Duration,
+}
+
+impl Service for Hosts {
+    const NAME: &'static str = "hosts";
+    const COMMANDS: &'static [&'static [Command]] = &[fence::COMMANDS];
+    type Map = ();
+    type Next = ();
+    type Live = Live;
+
+    fn after_refresh(here: &mut LocalContext<'_>, changed: &Changed) -> Result<(), Halt> {
+        if changed.iter().any(|name| [osd::Osd::NAME, fs::Fs::NAME, mgr::Mgr::NAME].contains(name)) {
+            watch::maps_changed(here);
+        }
+        Ok(())
+    }
+
+    fn quorum_formed(here: &mut LocalContext<'_>, _: &QuorumView) {
+        here.live.hosts.votes = votes::Votes::default();
+        watch::update(here);
+    }
+
+    fn tick(here: &mut LocalContext<'_>) {
+        here.live.hosts.votes.expire(here.view.now.mono);
+        watch::update(here);
+    }
+
+    fn handle_peer_message(here: &mut LocalContext<'_>, from: &AddrVec, message: &Message) -> bool {
+        let Message::HostSilence(vote) = message else { return false };
+        votes::record(here, here.monmap().rank_of_addrs(from), vote);
+        true
+    }
+
+    fn upkeep(round: &mut Round<'_>) -> Result<(), Halt> {
+        waive_mon_down_grace(round);
+        verdict::upkeep(round);
+        Ok(())
+    }
+}
+
+/// On the leader: requests upkeep, at a limited rate, because each member repeats its votes many times a second.
+fn schedule_count(here: &mut LocalContext<'_>) {
+    let (live, now) = (&mut here.live.hosts, here.view.now.mono);
+    if now >= live.next_count {
+        let hosts = live.votes.hosts().max(live.watch.suspect_count());
+        live.next_count = now + Duration::from_millis(if hosts > MANY_HOSTS { 1000 } else { 40 });
+        verdict::check_min_size(here);
+        if here.live.hosts.votes.hosts() > 0 {
+            here.request_upkeep();
+        }
+    }
+}
+
+/// An MDS gets `mds_beacon_mon_down_grace` because its beacons may go to a monitor that is down. That is not the reason
+/// if no monitor has reached its host for as long as it takes to mark an OSD down.
+fn waive_mon_down_grace(round: &mut Round<'_>) {
+    let grace = round.option(opt::OSD_HEARTBEAT_GRACE);
+    let silent = round.live.hosts.votes.unanimous(&round.view, |vote| vote.silence.duration >= grace);
+    let on_silent = round.maps.fs.map.daemons().filter(|mds| is_on(&mds.addrs, &silent));
+    let on_silent: Vec<_> = on_silent.collect();
+    round.live.hosts.logged.retain(|ip| silent.contains(ip));
+    for mds in on_silent.iter().filter(|mds| !mds.is_laggy()) {
+        if let Some(ip) = ips(&mds.addrs).find(|ip| round.live.hosts.logged.insert(*ip)) {
+            let evidence = round.live.hosts.votes.evidence(&round.view, ip);
+            let text =
+                format!("Host {ip} is silent ({evidence}); mds_beacon_grace applies to its MDS daemons");
+            log::write(round, Priority::WARN, CHANNEL_CLUSTER, text);
+        }
+    }
+    fs::set_unreachable(round, on_silent.iter().map(|mds| mds.gid).collect());
+}
+
+fn ips(addrs: &AddrVec) -> impl Iterator<Item = IpAddr> {
+    addrs.0.iter().filter_map(|addr| Some(addr.socket?.ip().to_canonical()))
+}
+
+/// Whether a daemon has addresses, and all of them are on these hosts.
+fn is_on(addrs: &AddrVec, hosts: &BTreeSet<IpAddr>) -> bool {
+    ips(addrs).next().is_some() && ips(addrs).all(|ip| hosts.contains(&ip))
+}

@@ -1,0 +1,78 @@
+//! `node fence` and `node unfence`: the blocklist entry for all clients of a host.
+//!
+//! Silence never fences a host's clients: after a false alarm they would lose their mounts and their buffered writes.
+
+use std::collections::BTreeSet;
+use std::net::IpAddr;
+use std::time::Duration;
+
+use mon_types::addr::{AddrType, EntityAddr};
+use mon_types::time::UTime;
+
+use super::{ips, is_on};
+use crate::effect::CommandReply;
+use crate::service::command::{Command, write};
+use crate::service::request::{Call, Errno, Failure, Prepared};
+use crate::service::{Round, osd};
+
+pub(super) const COMMANDS: &[Command] = &[
+    write(
+        "node fence",
+        "blocklist all clients of a dead host, to end their RBD locks and CephFS sessions",
+        fence,
+    ),
+    write(
+        "node unfence",
+        "remove the blocklist entry of `node fence`, once the host has been restarted",
+        unfence,
+    ),
+];
+
+/// The entry must not expire while the host may still come back with its old state.
+const TEN_YEARS: Duration = Duration::from_secs(10 * 365 * 86_400);
+/// Clients ping their monitor every 10 s.
+const SIGN_OF_LIFE: Duration = Duration::from_secs(12);
+
+/// Returns the host, and the address that stands for all of its clients.
+fn parse_host(call: &Call) -> Result<(IpAddr, EntityAddr), Failure> {
+    let text = call.arguments.text("ip").unwrap_or_default();
+    let ip = text.parse::<IpAddr>().ok().map(|ip| ip.to_canonical()).filter(|ip| !ip.is_unspecified());
+    let ip = ip.ok_or_else(|| Failure::refused(Errno::EINVAL, format!("invalid IP address '{text}'")))?;
+    Ok((ip, EntityAddr { kind: AddrType::Any, nonce: 0, socket: Some((ip, 0).into()) }))
+}
+
+fn fence(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
+    let (ip, addr) = parse_host(call)?;
+    if let Some(sign) = sign_of_life(round, ip).filter(|_| !call.arguments.switch("yes_i_really_mean_it")) {
+        let text = format!(
+            "host {ip} may be running: {sign}; its clients would lose their buffered writes. Wait, or pass \
+             --yes-i-really-mean-it"
+        );
+        return Err(Failure::refused(Errno::EPERM, text));
+    }
+    let until = UTime::from_duration(round.now.wall.to_duration().saturating_add(TEN_YEARS));
+    osd::blocklist_addrs(round, [addr], until);
+    round.next_osdmap().next.old_blocklist.retain(|old| *old != addr);
+    Ok(Prepared::changed(CommandReply::done(format!(
+        "fenced all clients of {ip} until `ceph node unfence {ip}`"
+    ))))
+}
+
+fn sign_of_life(round: &Round<'_>, ip: IpAddr) -> Option<String> {
+    let (host, monmap) = (BTreeSet::from([ip]), round.monmap());
+    let mut up = round.osdmap().existing().filter(|(_, osd)| osd.is_up());
+    if let Some((id, _)) = up.find(|(_, osd)| is_on(&osd.addrs.client, &host)) {
+        return Some(format!("osd.{id} is up"));
+    }
+    let mut members =
+        monmap.by_rank().filter(|(rank, _)| round.quorum.is_some_and(|it| it.members.contains(rank)));
+    if let Some((_, info)) = members.find(|(_, info)| ips(&info.addrs).any(|own| own == ip)) {
+        return Some(format!("mon.{} is in the quorum", info.name));
+    }
+    let silent_for = super::watch::since_last_message(round.sessions, round.now.mono, ip);
+    (silent_for < SIGN_OF_LIFE).then(|| "one of its clients has just sent a message".into())
+}
+
+fn unfence(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
+    Ok(osd::unblocklist(round, parse_host(call)?.1))
+}
