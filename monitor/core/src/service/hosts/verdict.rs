@@ -65,10 +65,12 @@ impl Verdicts {
 pub(super) fn upkeep(round: &mut Round<'_>) {
     let Some(timeout) = round.host_failure_timeout() else { return };
     let silent = round.live.hosts.votes.unanimous(&round.view, |vote| vote.silence.duration >= timeout);
+    // Votes outlast the probes of a host whose daemons have all been failed.
+    let suspects = round.live.hosts.watch.suspects();
+    let silent = &silent & &suspects;
     if silent.is_empty() {
         return;
     }
-    let suspects = &round.live.hosts.watch.suspects() | &silent;
     let osds = up_osds_on(&round.view, &suspects);
     match check_guards(round, &silent, &suspects, &osds) {
         Ok(true) => fail_daemons(round, &silent, &osds),
