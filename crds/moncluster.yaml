@@ -147,6 +147,14 @@ spec:
                     required:
                     - claimName
                     type: object
+                  restoreFrom:
+                    description: |-
+                      File name of a backup from which a new MonCluster is restored, instead of starting empty. It has no effect
+                      once the MonCluster has monitors or their PVCs. The monitors that took the backup must never run again.
+                    maxLength: 255
+                    minLength: 1
+                    nullable: true
+                    type: string
                   retention:
                     default:
                       keepLast: 6
@@ -195,6 +203,14 @@ spec:
                         description: '`s3://BUCKET/PREFIX`.'
                         maxLength: 256
                         minLength: 6
+                        type: string
+                      webIdentityAudience:
+                        description: |-
+                          Audience of a token of the pods' service account, such as `sts.amazonaws.com`. The token is mounted at
+                          `/secrets/web-identity/token`, for `web_identity_token_file`.
+                        maxLength: 253
+                        minLength: 1
+                        nullable: true
                         type: string
                     required:
                     - configSecretRef
@@ -2587,6 +2603,9 @@ spec:
                   rbdDriver: rbd.csi.ceph.com
                   cephfsDriver: cephfs.csi.ceph.com
                   cephfsMounter: kernel
+                  retainVolumes: false
+                  rbdParameters: {}
+                  cephfsParameters: {}
                 description: The StorageClasses for ceph-csi.
                 properties:
                   cephfsDriver:
@@ -2602,12 +2621,32 @@ spec:
                     - kernel
                     - fuse
                     type: string
+                  cephfsParameters:
+                    additionalProperties:
+                      maxLength: 253
+                      type: string
+                    default: {}
+                    description: Further parameters of the CephFS StorageClass, such as `kernelMountOptions`. They override the defaults.
+                    maxProperties: 32
+                    type: object
                   rbdDriver:
                     default: rbd.csi.ceph.com
                     description: Name of ceph-csi's RBD driver.
                     maxLength: 63
                     minLength: 1
                     type: string
+                  rbdParameters:
+                    additionalProperties:
+                      maxLength: 253
+                      type: string
+                    default: {}
+                    description: Further parameters of the RBD StorageClasses, such as `imageFeatures`. They override the defaults.
+                    maxProperties: 32
+                    type: object
+                  retainVolumes:
+                    default: false
+                    description: Give the StorageClasses the reclaim policy Retain instead of Delete. Existing volumes keep theirs.
+                    type: boolean
                   storageClasses:
                     default: true
                     description: Create a StorageClass for each pool and for the file system.
@@ -2700,8 +2739,80 @@ spec:
                     maximum: 5.0
                     minimum: 2.0
                     type: integer
+                  podTemplate:
+                    description: Additions to the daemons' pods.
+                    nullable: true
+                    properties:
+                      annotations:
+                        additionalProperties:
+                          maxLength: 4096
+                          type: string
+                        default: {}
+                        description: Pod annotations.
+                        maxProperties: 32
+                        type: object
+                      labels:
+                        additionalProperties:
+                          maxLength: 253
+                          type: string
+                        default: {}
+                        description: Pod labels; the operator's own labels take precedence.
+                        maxProperties: 32
+                        type: object
+                      placement:
+                        description: Scheduling constraints of these daemons, instead of `spec.placement`.
+                        nullable: true
+                        properties:
+                          nodeSelector:
+                            additionalProperties:
+                              maxLength: 253
+                              type: string
+                            default: {}
+                            description: Labels that a node must have.
+                            maxProperties: 32
+                            type: object
+                          priorityClassName:
+                            description: PriorityClass of the daemons' pods.
+                            maxLength: 253
+                            minLength: 1
+                            nullable: true
+                            type: string
+                          tolerations:
+                            description: Taints that the daemons tolerate.
+                            items:
+                              description: The pod this Toleration is attached to tolerates any taint that matches the triple <key,value,effect> using the matching operator <operator>.
+                              properties:
+                                effect:
+                                  description: Effect indicates the taint effect to match. Empty means match all taint effects. When specified, allowed values are NoSchedule, PreferNoSchedule and NoExecute.
+                                  type: string
+                                key:
+                                  description: Key is the taint key that the toleration applies to. Empty means match all taint keys. If the key is empty, operator must be Exists; this combination means to match all values and all keys.
+                                  type: string
+                                operator:
+                                  description: Operator represents a key's relationship to the value. Valid operators are Exists and Equal. Defaults to Equal. Exists is equivalent to wildcard for value, so that a pod can tolerate all taints of a particular category.
+                                  type: string
+                                tolerationSeconds:
+                                  description: TolerationSeconds represents the period of time the toleration (which must be of effect NoExecute, otherwise this field is ignored) tolerates the taint. By default, it is not set, which means tolerate the taint forever (do not evict). Zero and negative values will be treated as 0 (evict immediately) by the system.
+                                  format: int64
+                                  type: integer
+                                value:
+                                  description: Value is the taint value the toleration matches to. If the operator is Exists, the value should be empty, otherwise just a regular string.
+                                  type: string
+                              type: object
+                            maxItems: 32
+                            type: array
+                        type: object
+                      serviceAccountName:
+                        description: Service account of the pods, for policies that match on it. The daemons never use its token.
+                        maxLength: 253
+                        minLength: 1
+                        nullable: true
+                        type: string
+                    type: object
                   resources:
-                    description: CPU and memory of each daemon.
+                    description: |-
+                      CPU and memory of each daemon. `mds_cache_memory_limit` defaults to 80 % of the memory request, but at most
+                      50 % of the limit.
                     nullable: true
                     properties:
                       claims:
@@ -2750,8 +2861,80 @@ spec:
                     maximum: 5.0
                     minimum: 2.0
                     type: integer
+                  podTemplate:
+                    description: Additions to the daemons' pods.
+                    nullable: true
+                    properties:
+                      annotations:
+                        additionalProperties:
+                          maxLength: 4096
+                          type: string
+                        default: {}
+                        description: Pod annotations.
+                        maxProperties: 32
+                        type: object
+                      labels:
+                        additionalProperties:
+                          maxLength: 253
+                          type: string
+                        default: {}
+                        description: Pod labels; the operator's own labels take precedence.
+                        maxProperties: 32
+                        type: object
+                      placement:
+                        description: Scheduling constraints of these daemons, instead of `spec.placement`.
+                        nullable: true
+                        properties:
+                          nodeSelector:
+                            additionalProperties:
+                              maxLength: 253
+                              type: string
+                            default: {}
+                            description: Labels that a node must have.
+                            maxProperties: 32
+                            type: object
+                          priorityClassName:
+                            description: PriorityClass of the daemons' pods.
+                            maxLength: 253
+                            minLength: 1
+                            nullable: true
+                            type: string
+                          tolerations:
+                            description: Taints that the daemons tolerate.
+                            items:
+                              description: The pod this Toleration is attached to tolerates any taint that matches the triple <key,value,effect> using the matching operator <operator>.
+                              properties:
+                                effect:
+                                  description: Effect indicates the taint effect to match. Empty means match all taint effects. When specified, allowed values are NoSchedule, PreferNoSchedule and NoExecute.
+                                  type: string
+                                key:
+                                  description: Key is the taint key that the toleration applies to. Empty means match all taint keys. If the key is empty, operator must be Exists; this combination means to match all values and all keys.
+                                  type: string
+                                operator:
+                                  description: Operator represents a key's relationship to the value. Valid operators are Exists and Equal. Defaults to Equal. Exists is equivalent to wildcard for value, so that a pod can tolerate all taints of a particular category.
+                                  type: string
+                                tolerationSeconds:
+                                  description: TolerationSeconds represents the period of time the toleration (which must be of effect NoExecute, otherwise this field is ignored) tolerates the taint. By default, it is not set, which means tolerate the taint forever (do not evict). Zero and negative values will be treated as 0 (evict immediately) by the system.
+                                  format: int64
+                                  type: integer
+                                value:
+                                  description: Value is the taint value the toleration matches to. If the operator is Exists, the value should be empty, otherwise just a regular string.
+                                  type: string
+                              type: object
+                            maxItems: 32
+                            type: array
+                        type: object
+                      serviceAccountName:
+                        description: Service account of the pods, for policies that match on it. The daemons never use its token.
+                        maxLength: 253
+                        minLength: 1
+                        nullable: true
+                        type: string
+                    type: object
                   resources:
-                    description: CPU and memory of each daemon.
+                    description: |-
+                      CPU and memory of each daemon. `mds_cache_memory_limit` defaults to 80 % of the memory request, but at most
+                      50 % of the limit.
                     nullable: true
                     properties:
                       claims:
@@ -2816,8 +2999,80 @@ spec:
                     maximum: 256.0
                     minimum: 2.0
                     type: integer
+                  podTemplate:
+                    description: Additions to the OSDs' pods.
+                    nullable: true
+                    properties:
+                      annotations:
+                        additionalProperties:
+                          maxLength: 4096
+                          type: string
+                        default: {}
+                        description: Pod annotations.
+                        maxProperties: 32
+                        type: object
+                      labels:
+                        additionalProperties:
+                          maxLength: 253
+                          type: string
+                        default: {}
+                        description: Pod labels; the operator's own labels take precedence.
+                        maxProperties: 32
+                        type: object
+                      placement:
+                        description: Scheduling constraints of these daemons, instead of `spec.placement`.
+                        nullable: true
+                        properties:
+                          nodeSelector:
+                            additionalProperties:
+                              maxLength: 253
+                              type: string
+                            default: {}
+                            description: Labels that a node must have.
+                            maxProperties: 32
+                            type: object
+                          priorityClassName:
+                            description: PriorityClass of the daemons' pods.
+                            maxLength: 253
+                            minLength: 1
+                            nullable: true
+                            type: string
+                          tolerations:
+                            description: Taints that the daemons tolerate.
+                            items:
+                              description: The pod this Toleration is attached to tolerates any taint that matches the triple <key,value,effect> using the matching operator <operator>.
+                              properties:
+                                effect:
+                                  description: Effect indicates the taint effect to match. Empty means match all taint effects. When specified, allowed values are NoSchedule, PreferNoSchedule and NoExecute.
+                                  type: string
+                                key:
+                                  description: Key is the taint key that the toleration applies to. Empty means match all taint keys. If the key is empty, operator must be Exists; this combination means to match all values and all keys.
+                                  type: string
+                                operator:
+                                  description: Operator represents a key's relationship to the value. Valid operators are Exists and Equal. Defaults to Equal. Exists is equivalent to wildcard for value, so that a pod can tolerate all taints of a particular category.
+                                  type: string
+                                tolerationSeconds:
+                                  description: TolerationSeconds represents the period of time the toleration (which must be of effect NoExecute, otherwise this field is ignored) tolerates the taint. By default, it is not set, which means tolerate the taint forever (do not evict). Zero and negative values will be treated as 0 (evict immediately) by the system.
+                                  format: int64
+                                  type: integer
+                                value:
+                                  description: Value is the taint value the toleration matches to. If the operator is Exists, the value should be empty, otherwise just a regular string.
+                                  type: string
+                              type: object
+                            maxItems: 32
+                            type: array
+                        type: object
+                      serviceAccountName:
+                        description: Service account of the pods, for policies that match on it. The daemons never use its token.
+                        maxLength: 253
+                        minLength: 1
+                        nullable: true
+                        type: string
+                    type: object
                   resources:
-                    description: CPU and memory of each OSD. With a memory limit, `osd_memory_target` defaults to 80 % of it.
+                    description: |-
+                      CPU and memory of each OSD. `osd_memory_target` defaults to the memory request, but at most 80 % of the
+                      limit and at least 896Mi.
                     nullable: true
                     properties:
                       claims:
@@ -2855,11 +3110,19 @@ spec:
                     type: object
                   size:
                     default: 10Gi
-                    description: Size of new PVCs, at least 5Gi. Existing OSDs keep their size.
+                    description: Size of each PVC, at least 5Gi. Smaller OSDs are expanded, and none shrinks.
                     maxLength: 20
                     minLength: 1
                     pattern: ^[0-9]{1,12}(\.[0-9]{1,3})?(Mi|Gi|Ti|M|G|T)$
                     type: string
+                  stopped:
+                    description: IDs of OSDs to stop for maintenance, once `osd ok-to-stop` agrees. Their PVCs can then be used by other pods.
+                    items:
+                      format: uint32
+                      minimum: 0.0
+                      type: integer
+                    maxItems: 256
+                    type: array
                   storageClassName:
                     description: StorageClass of new PVCs. Defaults to the Kubernetes cluster's default class.
                     maxLength: 253
@@ -2876,7 +3139,7 @@ spec:
                 type: object
               paused:
                 default: false
-                description: Stop all changes except those to the status, the PodDisruptionBudgets and ceph-csi's ConfigMap.
+                description: Stop all changes except those to the status, the deletion guard, the PodDisruptionBudgets and ceph-csi's ConfigMap.
                 type: boolean
               placement:
                 default:
@@ -3115,7 +3378,7 @@ spec:
                 type: object
               conditions:
                 default: []
-                description: Ready, Available, Degraded and UpToDate.
+                description: Ready, Available, Degraded and UpToDate; and Deletable while a deletion waits.
                 items:
                   description: One aspect of the cluster's state; `metav1.Condition`.
                   properties:
@@ -3288,6 +3551,13 @@ spec:
                 - source
                 - version
                 type: object
+              importedOsds:
+                description: 'While the OSD map is paused after a restore: IDs of the OSDs whose maps the operator has imported, or tried to.'
+                items:
+                  format: uint32
+                  minimum: 0.0
+                  type: integer
+                type: array
               lastGood:
                 description: The pod settings with which all daemons last ran.
                 type: object

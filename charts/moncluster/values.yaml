@@ -24,7 +24,7 @@ fullnameOverride: ""
 watchNamespaces: []
 
 crds:
-  # Install and upgrade the CustomResourceDefinition. Uninstalling the chart keeps it and all MonClusters.
+  # Install and upgrade the CustomResourceDefinitions, and the admission policy of the deletion guard. Uninstalling the chart keeps the CRDs and all MonClusters.
   install: true
 
 serviceAccount:

@@ -81,7 +81,7 @@ groups:
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: "the CephStorage {{ $labels.namespace }}/{{ $labels.storage }} has inactive PGs or no active MDS"
+          summary: "the CephStorage {{ $labels.namespace }}/{{ $labels.storage }} blocks I/O: inactive PGs, no active MDS, full or paused"
           action: "kubectl moncluster doctor -c {{ $labels.cluster }} -n {{ $labels.namespace }}"
       - alert: CephStorageDegraded
         expr: max without (reason, condition, status) (moncluster_storage_condition{condition="Degraded", status="True"}) == 1
@@ -103,6 +103,13 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "the CephStorage {{ $labels.namespace }}/{{ $labels.storage }} reports HEALTH_ERR"
+          action: "kubectl moncluster doctor -c {{ $labels.cluster }} -n {{ $labels.namespace }}"
+      - alert: CephStorageHealthWarning
+        expr: moncluster_storage_health == 1
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "the CephStorage {{ $labels.namespace }}/{{ $labels.storage }} reports HEALTH_WARN"
           action: "kubectl moncluster doctor -c {{ $labels.cluster }} -n {{ $labels.namespace }}"
       - alert: CephStorageNearFull
         expr: moncluster_storage_used_percent >= 75

@@ -1,4 +1,5 @@
 # After a restore, imports the newer OSD maps of one stopped OSD: docs/guides/runbook.md, "Every store is lost".
+# The operator does this by itself for the OSDs of a CephStorage.
 # It fits osd.0 of the sample ceph.yaml. Adjust both images, and if they differ, the MonCluster's name (ceph), the user and the PVC.
 apiVersion: v1
 kind: Pod

@@ -96,7 +96,7 @@ seccompProfile:
   verbs: [patch]
 - apiGroups: [moncluster.io]
   resources: [cephstorages]
-  verbs: [get, list, watch]
+  verbs: [get, list, watch, patch]
 - apiGroups: [moncluster.io]
   resources: [cephstorages/status]
   verbs: [update]
@@ -104,10 +104,11 @@ seccompProfile:
 - apiGroups: [moncluster.io]
   resources: [monclusters/finalizers]
   verbs: [update]
-# The only pods that the operator creates itself handle backups, or read the version of a Ceph image.
+# The only pods that the operator creates itself handle backups, or read the version of a Ceph image. It
+# patches only a label of OSD pods.
 - apiGroups: [""]
   resources: [pods]
-  verbs: [get, list, watch, create, delete]
+  verbs: [get, list, watch, create, patch, delete]
 - apiGroups: [""]
   resources: [pods/eviction]
   verbs: [create]

@@ -165,7 +165,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, namespace: a, cluster: ceph, storage: s}
             exp_annotations:
-              summary: "the CephStorage a/s has inactive PGs or no active MDS"
+              summary: "the CephStorage a/s blocks I/O: inactive PGs, no active MDS, full or paused"
               action: "kubectl moncluster doctor -c ceph -n a"
   - name: a CephStorage has a daemon down or PGs that are not clean
     interval: 1m
@@ -205,6 +205,19 @@ tests:
           - exp_labels: {severity: critical, namespace: a, cluster: ceph, storage: s}
             exp_annotations:
               summary: "the CephStorage a/s reports HEALTH_ERR"
+              action: "kubectl moncluster doctor -c ceph -n a"
+  - name: a CephStorage reports HEALTH_WARN
+    interval: 1m
+    input_series:
+      - {series: 'moncluster_storage_health{namespace="a", cluster="ceph", storage="s"}', values: '1x35'}
+    alert_rule_test:
+      - {eval_time: 29m, alertname: CephStorageHealthWarning, exp_alerts: []}
+      - eval_time: 32m
+        alertname: CephStorageHealthWarning
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: a, cluster: ceph, storage: s}
+            exp_annotations:
+              summary: "the CephStorage a/s reports HEALTH_WARN"
               action: "kubectl moncluster doctor -c ceph -n a"
   - name: a CephStorage is at least 75 % full
     interval: 1m

@@ -115,7 +115,7 @@ rules:
     verbs: [patch]
   - apiGroups: [moncluster.io]
     resources: [cephstorages]
-    verbs: [get, list, watch]
+    verbs: [get, list, watch, patch]
   - apiGroups: [moncluster.io]
     resources: [cephstorages/status]
     verbs: [update]
@@ -123,10 +123,11 @@ rules:
   - apiGroups: [moncluster.io]
     resources: [monclusters/finalizers]
     verbs: [update]
-  # The only pods that the operator creates itself handle backups, or read the version of a Ceph image.
+  # The only pods that the operator creates itself handle backups, or read the version of a Ceph image. It
+  # patches only a label of OSD pods.
   - apiGroups: [""]
     resources: [pods]
-    verbs: [get, list, watch, create, delete]
+    verbs: [get, list, watch, create, patch, delete]
   - apiGroups: [""]
     resources: [pods/eviction]
     verbs: [create]
@@ -395,6 +396,48 @@ spec:
                     app.kubernetes.io/name: moncluster
                     app.kubernetes.io/instance: release
                     app.kubernetes.io/component: operator
+---
+# Source: moncluster/templates/deletion-guard.yaml
+# A foreground deletion stops the daemons before any finalizer can hold it.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: release-moncluster-operator-mons-volumes-in-use
+  labels:
+    app.kubernetes.io/name: moncluster
+    app.kubernetes.io/instance: release
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: moncluster-0.1.0
+spec:
+  matchConstraints:
+    resourceRules:
+      - apiGroups: [moncluster.io]
+        apiVersions: ["*"]
+        resources: [monclusters, cephstorages]
+        operations: [DELETE]
+  validations:
+    - expression: >-
+        !has(oldObject.metadata.finalizers) || !('moncluster.io/volumes-in-use' in oldObject.metadata.finalizers)
+        || !has(request.options.propagationPolicy) || request.options.propagationPolicy != 'Foreground'
+      message: "PersistentVolumes use this Ceph cluster: delete them first, or annotate the object with moncluster.io/force-delete=true"
+---
+# Source: moncluster/templates/deletion-guard.yaml
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: release-moncluster-operator-mons-volumes-in-use
+  labels:
+    app.kubernetes.io/name: moncluster
+    app.kubernetes.io/instance: release
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: moncluster-0.1.0
+spec:
+  policyName: release-moncluster-operator-mons-volumes-in-use
+  validationActions: [Deny]
 ---
 # Source: moncluster/templates/tests/ready.yaml
 # helm test: the operator answers, and its view of the API server is complete.

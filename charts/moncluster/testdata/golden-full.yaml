@@ -488,7 +488,7 @@ rules:
     verbs: [patch]
   - apiGroups: [moncluster.io]
     resources: [cephstorages]
-    verbs: [get, list, watch]
+    verbs: [get, list, watch, patch]
   - apiGroups: [moncluster.io]
     resources: [cephstorages/status]
     verbs: [update]
@@ -496,10 +496,11 @@ rules:
   - apiGroups: [moncluster.io]
     resources: [monclusters/finalizers]
     verbs: [update]
-  # The only pods that the operator creates itself handle backups, or read the version of a Ceph image.
+  # The only pods that the operator creates itself handle backups, or read the version of a Ceph image. It
+  # patches only a label of OSD pods.
   - apiGroups: [""]
     resources: [pods]
-    verbs: [get, list, watch, create, delete]
+    verbs: [get, list, watch, create, patch, delete]
   - apiGroups: [""]
     resources: [pods/eviction]
     verbs: [create]
@@ -552,7 +553,7 @@ rules:
     verbs: [patch]
   - apiGroups: [moncluster.io]
     resources: [cephstorages]
-    verbs: [get, list, watch]
+    verbs: [get, list, watch, patch]
   - apiGroups: [moncluster.io]
     resources: [cephstorages/status]
     verbs: [update]
@@ -560,10 +561,11 @@ rules:
   - apiGroups: [moncluster.io]
     resources: [monclusters/finalizers]
     verbs: [update]
-  # The only pods that the operator creates itself handle backups, or read the version of a Ceph image.
+  # The only pods that the operator creates itself handle backups, or read the version of a Ceph image. It
+  # patches only a label of OSD pods.
   - apiGroups: [""]
     resources: [pods]
-    verbs: [get, list, watch, create, delete]
+    verbs: [get, list, watch, create, patch, delete]
   - apiGroups: [""]
     resources: [pods/eviction]
     verbs: [create]
@@ -977,7 +979,7 @@ spec:
           for: 5m
           labels: {severity: critical}
           annotations:
-            summary: "the CephStorage {{ $labels.namespace }}/{{ $labels.storage }} has inactive PGs or no active MDS"
+            summary: "the CephStorage {{ $labels.namespace }}/{{ $labels.storage }} blocks I/O: inactive PGs, no active MDS, full or paused"
             action: "kubectl moncluster doctor -c {{ $labels.cluster }} -n {{ $labels.namespace }}"
         - alert: CephStorageDegraded
           expr: max without (reason, condition, status) (moncluster_storage_condition{condition="Degraded", status="True"}) == 1
@@ -999,6 +1001,13 @@ spec:
           labels: {severity: critical}
           annotations:
             summary: "the CephStorage {{ $labels.namespace }}/{{ $labels.storage }} reports HEALTH_ERR"
+            action: "kubectl moncluster doctor -c {{ $labels.cluster }} -n {{ $labels.namespace }}"
+        - alert: CephStorageHealthWarning
+          expr: moncluster_storage_health == 1
+          for: 30m
+          labels: {severity: warning}
+          annotations:
+            summary: "the CephStorage {{ $labels.namespace }}/{{ $labels.storage }} reports HEALTH_WARN"
             action: "kubectl moncluster doctor -c {{ $labels.cluster }} -n {{ $labels.namespace }}"
         - alert: CephStorageNearFull
           expr: moncluster_storage_used_percent >= 75

@@ -44,3 +44,16 @@ pub const STALE_POD: &str = "moncluster.io/stale-pod";
 /// Prefix of a CephStorage's annotation that requests the removal of an OSD. The OSD's ID follows it. The value is
 /// the OSD's UUID, because IDs are reused.
 pub const REMOVE_OSD: &str = "moncluster.io/remove-osd-";
+/// Label on an OSD's pod: its CRUSH host. OSDs on portable volumes are scheduled by it.
+pub const CRUSH_HOST: &str = "moncluster.io/crush-host";
+/// Label on an OSD's pod: hash of the scheduling constraints that follow from its CRUSH location.
+pub const SPREAD: &str = "moncluster.io/spread";
+/// Annotation with a size in bytes. On an OSD's pod: the size to which it expands the store. On the PVC: the size
+/// that the store and the CRUSH weight were last adjusted to.
+pub const OSD_BYTES: &str = "moncluster.io/osd-bytes";
+/// PVC annotation, `true` on a retained volume: the operator takes the OSD's UUID from the OSD map.
+pub const ADOPT: &str = "moncluster.io/adopt";
+/// Finalizer of a CephStorage and its MonCluster while PersistentVolumes use the storage.
+pub const VOLUMES_FINALIZER: &str = "moncluster.io/volumes-in-use";
+/// Annotation that an administrator sets to `true`: the CephStorage or MonCluster is deleted despite such volumes.
+pub const FORCE_DELETE: &str = "moncluster.io/force-delete";

@@ -286,7 +286,7 @@ pub(crate) mod bounded {
         map(32, 253)
     }
 
-    pub(super) fn annotations(_: &mut SchemaGenerator) -> Schema {
+    pub(crate) fn annotations(_: &mut SchemaGenerator) -> Schema {
         map(32, 4096)
     }
 

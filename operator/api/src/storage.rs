@@ -7,10 +7,11 @@ mod validate;
 
 pub use self::names::StorageNames;
 pub use self::spec::{
-    CephFsMounter, CephStorage, CephStorageSpec, CsiSpec, DaemonPlacement, DaemonsSpec, FailureDomain,
-    OsdsSpec, PoolSpec, VolumeMode,
+    CephFsMounter, CephStorage, CephStorageSpec, CsiSpec, DaemonPlacement, DaemonPod, DaemonsSpec,
+    FailureDomain, OsdsSpec, PoolSpec, VolumeMode,
 };
 pub use self::status::{
     CephStorageStatus, CleanSince, DaemonState, DaemonStatus, FilesystemStatus, ImageStatus, OsdState,
     OsdStatus, PgStatus, PodSettings, RolledBack,
 };
+pub use self::validate::{Memory, OSD_MEMORY_TARGET_MIN};

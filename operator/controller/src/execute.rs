@@ -119,7 +119,7 @@ impl Worker {
 
     async fn set_finalizer(&self, object: &MonCluster, wanted: bool) -> Result<(), Error> {
         let mut finalizers = object.metadata.finalizers.clone().unwrap_or_default();
-        finalizers.retain(|it| it != label::FINALIZER);
+        finalizers.retain(|it| it != label::FINALIZER && (wanted || it != label::VOLUMES_FINALIZER));
         if wanted {
             finalizers.push(label::FINALIZER.into());
         }

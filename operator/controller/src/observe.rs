@@ -130,7 +130,7 @@ impl Worker {
             },
             cluster: ClusterFacts {
                 resource_version: object.metadata.resource_version.clone().unwrap_or_default(),
-                deleting: object.metadata.deletion_timestamp.is_some(),
+                deleting: object.metadata.deletion_timestamp.is_some() && !self.is_guarded(object),
                 finalizer: object.metadata.finalizers.iter().flatten().any(|it| it == label::FINALIZER),
                 request: object
                     .metadata
@@ -162,6 +162,15 @@ impl Worker {
             backup: self.backup_facts(object),
             refusals,
         })
+    }
+
+    /// Returns whether a CephStorage holds the MonCluster's deletion. Until it lets go, the monitors run as usual.
+    fn is_guarded(&self, object: &MonCluster) -> bool {
+        let storages = self.context.watches.storages.filter(|it| {
+            it.metadata.namespace == object.metadata.namespace && it.spec.cluster == self.name()
+        });
+        !storages.is_empty()
+            && object.metadata.finalizers.iter().flatten().any(|it| it == label::VOLUMES_FINALIZER)
     }
 
     pub(crate) fn now(&self) -> Moment {

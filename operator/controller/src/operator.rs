@@ -14,7 +14,7 @@ use crate::lease::Election;
 use crate::metrics::Metrics;
 use crate::monitors::Monitors;
 use crate::object_cache::Key;
-use crate::storage::StorageWorker;
+use crate::storage::{StorageWorker, is_running};
 use crate::watches::{Watches, storage_key};
 use crate::worker::{Worker, WorkerContext};
 
@@ -126,7 +126,7 @@ async fn run_workers(tools: &WorkerContext) {
                     }));
                 }
             }
-            for storage in tools.watches.storages.filter(|it| it.metadata.deletion_timestamp.is_none()) {
+            for storage in tools.watches.storages.filter(is_running) {
                 let key = (storage.namespace().unwrap_or_default(), storage.name_any());
                 if busy.insert(storage_key(&key)) {
                     let worker = StorageWorker::new(tools.clone(), key.clone(), storage.spec.cluster.clone());

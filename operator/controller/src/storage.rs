@@ -7,8 +7,8 @@ mod observe;
 
 use kube::Resource;
 use kube::api::PostParams;
-use moncluster_api::ConditionStatus;
 use moncluster_api::storage::CephStorage;
+use moncluster_api::{ConditionStatus, label};
 use moncluster_storage::{Event, plan};
 use tokio::time::{Duration, sleep};
 
@@ -68,9 +68,7 @@ impl StorageWorker {
     /// Returns the delay until the next reconcile, or `None` if the CephStorage is deleted.
     async fn reconcile(&mut self) -> Result<Option<Duration>, Error> {
         let live = self.objects.get_live::<CephStorage>(&self.key.1).await?;
-        let exists = |it: &CephStorage| {
-            it.metadata.deletion_timestamp.is_none() && it.spec.cluster == self.objects.name()
-        };
+        let exists = |it: &CephStorage| is_running(it) && it.spec.cluster == self.objects.name();
         let Some(storage) = live.filter(exists) else { return Ok(None) };
         let mut seen = self.observe(storage).await?;
         let mut decision = plan(&seen);
@@ -119,6 +117,13 @@ impl StorageWorker {
             tracing::warn!(namespace, storage, %error, "reconcile failed, will retry");
         }
     }
+}
+
+/// Returns whether a CephStorage is not being deleted, or its deletion waits for volumes.
+pub(crate) fn is_running(storage: &CephStorage) -> bool {
+    let meta = &storage.metadata;
+    meta.deletion_timestamp.is_none()
+        || meta.finalizers.iter().flatten().any(|it| it == label::VOLUMES_FINALIZER)
 }
 
 fn message_of(error: &Error) -> String {

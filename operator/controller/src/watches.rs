@@ -117,7 +117,9 @@ impl Watches {
         for (count, scope) in scopes.into_iter().enumerate() {
             all.push(self.watch(usize::MAX - count, api(client, scope), anything(), &self.recoveries));
             let is_relevant = |old: &CephStorage, new: &CephStorage| {
-                old.spec != new.spec || old.metadata.annotations != new.metadata.annotations
+                old.spec != new.spec
+                    || old.metadata.annotations != new.metadata.annotations
+                    || old.metadata.deletion_timestamp != new.metadata.deletion_timestamp
             };
             let (api, cache) = (api(client, scope), &self.storages);
             all.push(self.watch_filtered(usize::MAX - count, api, anything(), cache, is_relevant, |_| {}));

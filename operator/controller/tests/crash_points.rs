@@ -185,7 +185,9 @@ fn repeat(scenario: &Scenario, one: &str) {
 }
 
 /// Permissions that no fault-free run uses, and what needs them.
-const RARELY_USED: [(&str, &str); 12] = [
+const RARELY_USED: [(&str, &str); 14] = [
+    ("patch cephstorages.moncluster.io", "the finalizer of a CephStorage whose volumes are in use"),
+    ("patch pods", "the label with the CRUSH host of a running OSD"),
     ("get cephstorages.moncluster.io", "a CephStorage, which the scenarios on Kubernetes run"),
     ("update cephstorages/status.moncluster.io", "the status of a CephStorage"),
     ("create storageclasses.storage.k8s.io", "the StorageClasses of a CephStorage"),

@@ -106,6 +106,15 @@ pub(crate) enum Command {
         #[command(flatten)]
         ask: RequestOptions,
     },
+    /// Rebuild the PVCs and the Secret of a deleted namespace from its retained PersistentVolumes.
+    ///
+    /// Name the old MonCluster with -c, and apply it and its CephStorage afterwards, under their old names. A pod
+    /// reads the monmap from each monitor's volume. No volume is written to, and the command can be repeated.
+    #[command(after_help = "Examples:\n  \
+        kubectl moncluster adopt -c ceph --dry-run    list the volumes\n  \
+        kubectl moncluster adopt -c ceph --image quay.io/ceph/ceph:v20.2.4\n  \
+        kubectl moncluster adopt -c ceph -n new --from old --pvc mon-backups --no-monitors    before a restore")]
+    Adopt(AdoptOptions),
     /// Take a backup now, into the PVC or S3 bucket of spec.backup, or list the backups.
     #[command(
         args_conflicts_with_subcommands = true,
@@ -135,6 +144,16 @@ pub(crate) enum Command {
         kubectl moncluster ceph auth import -i -    read a keyring from stdin\n  \
         kubectl moncluster ceph --image quay.io/ceph/ceph:v20.2.4 mon dump    without a CephStorage")]
     Ceph(CephOptions),
+    /// Run `rbd` as client.admin, in a temporary pod, like the subcommand `ceph`.
+    #[command(after_help = "Examples:\n  \
+        kubectl moncluster rbd ls --pool rbd\n  \
+        kubectl moncluster rbd export rbd/IMAGE -    write an image to stdout")]
+    Rbd(CephOptions),
+    /// Run `rados` as client.admin, in a temporary pod, like the subcommand `ceph`.
+    #[command(after_help = "Examples:\n  \
+        kubectl moncluster rados df\n  \
+        kubectl moncluster rados ls --pool cephfs-metadata")]
+    Rados(CephOptions),
     /// Remove an OSD of the CephStorage, after moving its data to other OSDs.
     ///
     /// The operator drains the OSD, waits until it is safe to destroy, and purges it. The PVC is kept. A new OSD
@@ -208,7 +227,7 @@ pub(crate) enum Command {
         #[arg(long)]
         to: Option<String>,
     },
-    /// Remove the finalizer, so that a MonCluster can be deleted without a running operator.
+    /// Remove the finalizers, so that a MonCluster and its CephStorage can be deleted without a running operator.
     ///
     /// Volumes, addresses and keys are kept. A running operator removes the finalizer itself on deletion, and
     /// restores it on a MonCluster that is not being deleted.
@@ -261,9 +280,37 @@ pub(crate) struct CephOptions {
     /// Ceph image of the pod; defaults to the image of the CephStorage.
     #[arg(long)]
     pub(crate) image: Option<String>,
-    /// Arguments of `ceph`.
+    /// Arguments of the program.
     #[arg(required = true, trailing_var_arg = true, allow_hyphen_values = true, value_name = "ARGS")]
     pub(crate) arguments: Vec<String>,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct AdoptOptions {
+    /// Namespace in which the volumes were used; defaults to the namespace to adopt them into.
+    #[arg(long, value_name = "NAMESPACE")]
+    pub(crate) from: Option<String>,
+    /// Name of the CephStorage; defaults to the name of the MonCluster.
+    #[arg(long, value_name = "NAME")]
+    pub(crate) storage: Option<String>,
+    /// A further PVC to rebuild, such as that of the backups; repeat for each one.
+    #[arg(long, value_name = "NAME")]
+    pub(crate) pvc: Vec<String>,
+    /// A PersistentVolume to leave out; repeat for each one.
+    #[arg(long, value_name = "PV")]
+    pub(crate) skip: Vec<String>,
+    /// Leave the monitors' volumes out, to restore a backup instead.
+    #[arg(long)]
+    pub(crate) no_monitors: bool,
+    /// Ceph image whose monmaptool prints the monmaps; required for monitors' volumes.
+    #[arg(long)]
+    pub(crate) image: Option<String>,
+    /// Image of the monitors; defaults to the image of the operator.
+    #[arg(long, value_name = "IMAGE")]
+    pub(crate) mon_image: Option<String>,
+    /// List the volumes that would be adopted, and change nothing.
+    #[arg(long)]
+    pub(crate) dry_run: bool,
 }
 
 /// Options of commands that send a request to the operator.

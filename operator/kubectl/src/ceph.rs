@@ -1,9 +1,9 @@
-//! `kubectl moncluster ceph`: runs the Ceph CLI in a temporary pod.
+//! `kubectl moncluster ceph`: runs the Ceph CLI, `rbd` or `rados` in a temporary pod.
 //!
 //! The pod only sleeps, and the CLI runs through `kubectl exec`. As the pod's command, its stdout and stderr would be
 //! mixed in the pod's log, and keys would reach log collectors.
 
-mod pod;
+pub(crate) mod pod;
 
 use std::os::unix::process::ExitStatusExt;
 use std::process::ExitCode;
@@ -14,9 +14,10 @@ use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{ConfigMap, Pod, Secret};
 use kube::api::{DeleteParams, ListParams, PostParams};
 use kube::{Api, ResourceExt};
-use moncluster_api::{Moment, MonCluster, ObjectNames, QuorumState};
+use moncluster_api::{Moment, MonCluster, ObjectNames, QuorumState, label};
 use tokio::signal::unix::{SignalKind, signal};
 
+use crate::Next;
 use crate::args::CephOptions;
 use crate::change::is_status_stale;
 use crate::cluster::ClusterClient;
@@ -26,26 +27,49 @@ use crate::timeout::with_api_timeout;
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// Time after which the plugin prints what it waits for.
 const NOTICE_DELAY: Duration = Duration::from_secs(5);
-/// Ceph's default is 300 s. The same flag among the user's arguments overrides this one.
-const CONNECT_TIMEOUT: &str = "--connect-timeout=10";
 /// Shells report a death by signal N as this plus N.
 const SIGNAL_EXIT_BASE: i32 = 128;
+
+/// One of Ceph's command-line programs.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Program {
+    Ceph,
+    Rbd,
+    Rados,
+}
+
+impl Program {
+    /// Returns its name, and a timeout for the connection. Ceph's default is 300 s. The same flag among the user's
+    /// arguments overrides this one.
+    const fn command(self) -> [&'static str; 2] {
+        match self {
+            Self::Ceph => ["ceph", "--connect-timeout=10"],
+            Self::Rbd => ["rbd", "--client-mount-timeout=10"],
+            Self::Rados => ["rados", "--client-mount-timeout=10"],
+        }
+    }
+}
 
 /// A command, and the pod to create for it.
 pub(crate) struct Invocation {
     pod: Pod,
+    program: Program,
     arguments: Vec<String>,
 }
 
 /// Checks that the command can run, and builds its pod.
-pub(crate) async fn prepare(access: &ClusterClient, options: CephOptions) -> Result<Invocation> {
+pub(crate) async fn prepare(access: &ClusterClient, program: Program, options: CephOptions) -> Result<Next> {
     let cluster = access.cluster().await?;
     check_quorum(&cluster, Timestamp::now().into())?;
     let storage = match access.storage().await {
         Err(_) if options.image.is_some() => None,
         storage => storage.context("cannot list CephStorages: name a Ceph image with --image")?,
     };
-    let pod = pod::build(&cluster, storage.as_ref(), options.image)?;
+    let monitors = ListParams::default()
+        .labels(&format!("{}={},{}", label::CLUSTER, access.name, label::MEMBER))
+        .limit(1);
+    let monitor = access.pods().list(&monitors).await.ok().and_then(|list| list.items.into_iter().next());
+    let pod = pod::build(&cluster, storage.as_ref(), options.image, monitor.as_ref())?;
     // A pod would wait forever for a missing volume. The user does not need the right to read either object.
     let names = ObjectNames { cluster: &access.name };
     let (config, keyring) = (names.client_config(), names.client_keyring());
@@ -57,7 +81,7 @@ pub(crate) async fn prepare(access: &ClusterClient, options: CephOptions) -> Res
         .labels(&format!("{}={}", pod::LABEL, access.name))
         .fields("status.phase!=Pending,status.phase!=Running");
     let _ = access.pods().delete_collection(&DeleteParams::default(), &expired).await;
-    Ok(Invocation { pod, arguments: options.arguments })
+    Ok(Next::RunCeph(Box::new(Invocation { pod, program, arguments: options.arguments })))
 }
 
 /// Fails if the status shows that no monitor would answer. In doubt, the CLI's own timeout applies.
@@ -93,8 +117,9 @@ pub(crate) async fn run(
         let created = Instant::now();
         wait_until_running(&pods, &name).await?;
         let mut command = Kubectl::command("exec", &access.namespace, context);
-        command.args(reads_stdin(&invocation.arguments).then_some("--stdin"));
-        command.args(["--container", pod::CONTAINER, &name, "--", "ceph", CONNECT_TIMEOUT]);
+        let has_dash = invocation.program != Program::Ceph && invocation.arguments.iter().any(|it| it == "-");
+        command.args((has_dash || reads_stdin(&invocation.arguments)).then_some("--stdin"));
+        command.args(["--container", pod::CONTAINER, &name, "--"]).args(invocation.program.command());
         let status = Kubectl::spawn(command.args(&invocation.arguments))?.wait().await?;
         ensure!(
             status.success() || created.elapsed() < pod::LIFETIME,
@@ -143,7 +168,7 @@ async fn wait_until_running(pods: &Api<Pod>, name: &str) -> Result<()> {
     }
 }
 
-async fn delete_pod(pods: &Api<Pod>, name: &str) -> Result<()> {
+pub(crate) async fn delete_pod(pods: &Api<Pod>, name: &str) -> Result<()> {
     match pods.delete(name, &DeleteParams::default()).await {
         Err(kube::Error::Api(status)) if status.code == http::StatusCode::NOT_FOUND => Ok(()),
         result => result.map(drop).context("cannot delete the pod"),

@@ -204,7 +204,7 @@ pub(crate) async fn hibernate(access: &ClusterClient, hibernate: bool, dry_run: 
     Ok(())
 }
 
-/// Removes the operator's finalizer.
+/// Removes the operator's finalizers.
 pub(crate) async fn release(access: &ClusterClient, dry_run: bool) -> Result<()> {
     let cluster = access.cluster().await?;
     let patch = json!({"metadata": {
@@ -212,6 +212,20 @@ pub(crate) async fn release(access: &ClusterClient, dry_run: bool) -> Result<()>
         "finalizers": remaining_finalizers(&cluster)?,
     }});
     let params = PatchParams { dry_run, ..PatchParams::default() };
+    // A user who may not read CephStorages can still release the MonCluster.
+    if let Ok(Some(storage)) = access.storage().await
+        && let Some(finalizers) = storage
+            .metadata
+            .finalizers
+            .as_ref()
+            .filter(|all| all.iter().any(|it| it == label::VOLUMES_FINALIZER))
+    {
+        let left: Vec<_> = finalizers.iter().filter(|it| *it != label::VOLUMES_FINALIZER).collect();
+        let patch =
+            json!({"metadata": {"resourceVersion": storage.metadata.resource_version, "finalizers": left}});
+        let name = storage.metadata.name.as_deref().unwrap_or_default();
+        access.storages().patch(name, &params, &Patch::Merge(&patch)).await?;
+    }
     access.clusters().patch(&access.name, &params, &Patch::Merge(&patch)).await?;
     let would = if dry_run { "would be " } else { "" };
     println!("{}/{} {would}released: its volumes and keys are kept", access.namespace, access.name);
@@ -227,7 +241,7 @@ fn remaining_finalizers(cluster: &MonCluster) -> Result<Vec<String>> {
         );
     }
     let mut left = cluster.metadata.finalizers.clone().unwrap_or_default();
-    left.retain(|finalizer| finalizer != label::FINALIZER);
+    left.retain(|finalizer| finalizer != label::FINALIZER && finalizer != label::VOLUMES_FINALIZER);
     Ok(left)
 }
 
@@ -275,7 +289,8 @@ mod tests {
     #[test]
     fn release_requires_the_retain_policy() {
         let mut cluster = cluster();
-        cluster.metadata.finalizers = Some(vec!["other".into(), label::FINALIZER.into()]);
+        cluster.metadata.finalizers =
+            Some(vec!["other".into(), label::FINALIZER.into(), label::VOLUMES_FINALIZER.into()]);
         assert_eq!(remaining_finalizers(&cluster).unwrap(), ["other"]);
         cluster.spec.deletion_policy = DeletionPolicy::Delete;
         assert!(remaining_finalizers(&cluster).is_err());

@@ -6,19 +6,23 @@ use anyhow::{Context, Result, bail};
 use http::{Request, StatusCode};
 use k8s_openapi::api::core::v1::Pod;
 use k8s_openapi::api::policy::v1::PodDisruptionBudget;
-use kube::api::ListParams;
+use kube::api::{ListParams, LogParams};
 use kube::config::{KubeConfigOptions, Kubeconfig};
 use kube::{Api, Client, Config, ResourceExt};
 use moncluster_api::storage::CephStorage;
 use moncluster_api::{Moment, MonCluster, MonRecovery, ObjectNames, label};
 
 use crate::args::Arguments;
+use crate::doctor::Probe;
 use crate::screen::{PodLine, Screen, Storage, StorageError};
 use crate::timeout::MONITOR_TIMEOUT;
 
+/// Number of a monitor's last log lines that are searched for the reason of a failure.
+const LOG_LINES: i64 = 2000;
+
 /// API client for one MonCluster.
 pub(crate) struct ClusterClient {
-    client: Client,
+    pub(crate) client: Client,
     pub(crate) namespace: String,
     pub(crate) name: String,
 }
@@ -115,24 +119,38 @@ impl ClusterClient {
         })
     }
 
-    /// Returns each monitor's `/readyz` response, through the API server's proxy. This needs neither a quorum nor
-    /// the operator.
-    pub(crate) async fn readiness(&self, screen: &Screen) -> BTreeMap<String, String> {
-        let probe = async |pod: &PodLine| {
+    /// Reaches each monitor in two ways, neither of which needs a quorum or the operator. A NetworkPolicy may close
+    /// the API server's proxy, but not the way to the log.
+    pub(crate) async fn probe(&self, screen: &Screen) -> BTreeMap<String, Probe> {
+        let ask = async |pod: &PodLine| {
+            let port = pod.admin_port.ok_or("its pod has no HTTP port")?;
             let path = format!(
-                "/api/v1/namespaces/{}/pods/https:{}:{}/proxy/readyz?verbose",
-                self.namespace, pod.name, pod.admin_port?
+                "/api/v1/namespaces/{}/pods/https:{}:{port}/proxy/readyz?verbose",
+                self.namespace, pod.name
             );
-            let request = Request::get(path).body(Vec::new()).ok()?;
-            let text = match tokio::time::timeout(MONITOR_TIMEOUT, self.client.request_text(request)).await {
-                Ok(Ok(_)) => "ready".into(),
-                Ok(Err(kube::Error::Api(status))) => status.message.lines().collect::<Vec<_>>().join("; "),
-                Ok(Err(error)) => error.to_string(),
-                Err(_) => format!("no response within {} s", MONITOR_TIMEOUT.as_secs()),
-            };
-            Some((pod.member.clone(), text))
+            let request = Request::get(path).body(Vec::new()).map_err(|error| error.to_string())?;
+            match tokio::time::timeout(MONITOR_TIMEOUT, self.client.request_text(request)).await {
+                Ok(Ok(_)) => Ok(()),
+                Ok(Err(kube::Error::Api(status))) => {
+                    Err(status.message.lines().collect::<Vec<_>>().join("; "))
+                }
+                Ok(Err(error)) => Err(error.to_string()),
+                Err(_) => Err(format!("no response within {} s", MONITOR_TIMEOUT.as_secs())),
+            }
         };
-        futures::future::join_all(screen.pods.iter().map(probe)).await.into_iter().flatten().collect()
+        let read_log = async |pod: &PodLine| {
+            let params = LogParams {
+                container: Some("mon".into()),
+                tail_lines: Some(LOG_LINES),
+                ..LogParams::default()
+            };
+            tokio::time::timeout(MONITOR_TIMEOUT, self.pods().logs(&pod.name, &params)).await.ok()?.ok()
+        };
+        let probe = async |pod: &PodLine| {
+            let (readiness, log) = futures::join!(ask(pod), read_log(pod));
+            (pod.member.clone(), Probe { readiness, log })
+        };
+        futures::future::join_all(screen.pods.iter().map(probe)).await.into_iter().collect()
     }
 }
 

@@ -1,11 +1,13 @@
 //! `kubectl moncluster doctor`: diagnoses problems and suggests fixes.
 
+mod probes;
 mod storage;
 
 use std::collections::BTreeMap;
 
 use moncluster_api::{OutageCause, QuorumState};
 
+pub(crate) use self::probes::Probe;
 use crate::render::alerts;
 use crate::screen::Screen;
 
@@ -25,19 +27,21 @@ pub(crate) enum Severity {
     Critical,
 }
 
-/// Runs all checks. `readiness` holds each monitor's `/readyz` response, by name.
-pub(crate) fn diagnose(screen: &Screen, readiness: &BTreeMap<String, String>) -> Vec<Finding> {
+/// Runs all checks. `probes` are by member name.
+pub(crate) fn diagnose(screen: &Screen, probes: &BTreeMap<String, Probe>) -> Vec<Finding> {
     if let Some(since) = screen.status.hibernated_since {
         let what = format!("hibernated for {}", screen.ago(since));
         let advice = "kubectl moncluster wake starts the monitors".into();
         return vec![Finding { grade: Severity::Warning, what, advice }, operator(screen)];
     }
     let mut findings = vec![quorum(screen), operator(screen)];
+    findings.extend(probes::diagnose(screen, probes));
     findings.extend(screen.status.members.iter().filter_map(|member| {
         let cause = member.out_cause?;
         let name = &member.name;
-        let own =
-            readiness.get(name.as_str()).map_or_else(String::new, |text| format!("; it reports: {text}"));
+        let readiness =
+            probes.get(name.as_str()).map(|it| it.readiness.as_ref().err().map_or("ready", String::as_str));
+        let own = readiness.map_or_else(String::new, |text| format!("; it reports: {text}"));
         Some(Finding {
             grade: Severity::Warning,
             what: format!("mon.{name} is out of quorum: {cause}{own}"),
@@ -56,7 +60,8 @@ pub(crate) fn diagnose(screen: &Screen, readiness: &BTreeMap<String, String>) ->
         findings.push(Finding { grade: Severity::Warning, what: alert, advice: String::new() });
     }
     // The other reasons for Ready=False have their own findings.
-    let unready = ["RolledBack", "InvalidSpec", "KeyLost", "ReferenceUnusable", "ExternalMemberMissing"];
+    let unready =
+        ["RolledBack", "InvalidSpec", "KeyLost", "ReferenceUnusable", "ExternalMemberMissing", "HttpClosed"];
     if let Some(ready) = screen.status.condition("Ready").filter(|it| unready.contains(&it.reason.as_str())) {
         let what = format!("Ready {}: {}, {}", ready.status, ready.reason, ready.message);
         findings.push(Finding { grade: Severity::Warning, what, advice: String::new() });
@@ -178,10 +183,40 @@ mod tests {
         serde_json::from_str(&std::fs::read_to_string(path).unwrap()).unwrap()
     }
 
+    fn all(readiness: &Result<(), String>) -> BTreeMap<String, Probe> {
+        ["a", "b", "c", "d"]
+            .map(|name| (name.into(), Probe { readiness: readiness.clone(), log: None }))
+            .into()
+    }
+
+    #[test]
+    fn a_good_status_does_not_count_if_no_monitor_is_reached() {
+        let (mut screen, mut probes) = (screen("full"), all(&Err("no response".into())));
+        assert_eq!(exit_code(&diagnose(&screen, &probes)), 3);
+        // Kubernetes has not noticed the dead nodes yet.
+        screen.pods.iter_mut().for_each(|pod| pod.is_ready = true);
+        assert_eq!(exit_code(&diagnose(&screen, &probes)), 2);
+        // Only the proxy is closed.
+        probes.values_mut().for_each(|probe| probe.log = Some(String::new()));
+        assert_eq!(exit_code(&diagnose(&screen, &probes)), 0);
+    }
+
+    #[test]
+    fn a_closed_http_endpoint_is_explained_from_the_log() {
+        let mut probes = all(&Ok(()));
+        let log = r#"{"level":"ERROR","fields":{"message":"the http endpoint stays closed: tls.crt has no certificate"}}"#;
+        probes.insert("b".into(), Probe { readiness: Err("refused".into()), log: Some(log.into()) });
+        let findings = diagnose(&screen("full"), &probes);
+        assert!(
+            report(&findings).contains("mon.b runs without its HTTP endpoint: tls.crt has no certificate\n")
+        );
+        assert_eq!(exit_code(&findings), 2);
+    }
+
     #[test]
     fn exit_code_reflects_severity() {
         for (name, code) in [("full", 0), ("replacing", 2), ("lost", 3), ("new", 2)] {
-            let findings = diagnose(&screen(name), &BTreeMap::new());
+            let findings = diagnose(&screen(name), &all(&Ok(())));
             assert_eq!(exit_code(&findings), code, "{name}: {findings:#?}");
         }
     }
@@ -190,14 +225,14 @@ mod tests {
     fn stale_status_is_critical_even_with_full_quorum() {
         let mut screen = screen("full");
         screen.now = screen.now.after(std::time::Duration::from_secs(600));
-        let findings = diagnose(&screen, &BTreeMap::new());
+        let findings = diagnose(&screen, &all(&Ok(())));
         assert_eq!(exit_code(&findings), 3);
         assert!(report(&findings).contains("not updated the status for 10m"));
     }
 
     #[test]
     fn readiness_response_is_reported() {
-        let readiness = BTreeMap::from([("b".to_owned(), "electing, not in quorum".to_owned())]);
+        let readiness = all(&Err("electing, not in quorum".into()));
         assert!(
             report(&diagnose(&screen("replacing"), &readiness))
                 .contains("it reports: electing, not in quorum")

@@ -3,6 +3,7 @@
 //! It reads the MonCluster, its pods and its CephStorage from the API server, so it works without a quorum. Changes are
 //! requests to the operator: the plugin never changes the members itself.
 
+mod adopt;
 mod args;
 mod backup;
 mod ceph;
@@ -24,12 +25,13 @@ use std::io::{IsTerminal, Write};
 use std::process::ExitCode;
 use std::time::Duration;
 
-use anyhow::Result;
+use anyhow::{Result, ensure};
 use clap::Parser;
 use jiff::Timestamp;
 use moncluster_api::Request;
 
 use crate::args::{Arguments, BackupCommand, Command, Output};
+use crate::ceph::Program;
 use crate::cluster::ClusterClient;
 use crate::screen::Screen;
 use crate::timeout::with_api_timeout;
@@ -80,6 +82,7 @@ enum Next {
     FollowRecovery(String),
     FollowBackup,
     FollowRemoval(remove_osd::Removal),
+    Adopt(Box<adopt::Adoption>),
     RunCeph(Box<ceph::Invocation>),
     Serve(Box<ui::Page>),
 }
@@ -87,6 +90,8 @@ enum Next {
 async fn run(arguments: Arguments) -> Result<ExitCode> {
     // Not under the timeout: a credential plugin may wait for the user to log in.
     let (client, namespace) = cluster::connect(&arguments).await?;
+    let is_unnamed = matches!(arguments.command, Command::Adopt(_)) && arguments.cluster.is_none();
+    ensure!(!is_unnamed, "name the deleted MonCluster with -c");
     let (access, next) = with_api_timeout(async {
         let access = ClusterClient::new(client, namespace, arguments.cluster).await?;
         let next = run_command(&access, arguments.command).await?;
@@ -100,6 +105,7 @@ async fn run(arguments: Arguments) -> Result<ExitCode> {
         Next::FollowRecovery(name) => recover::follow(&access, &name).await,
         Next::FollowBackup => backup::follow(&access).await,
         Next::FollowRemoval(removal) => remove_osd::follow(&access, &removal).await,
+        Next::Adopt(adoption) => adopt::run(&access, *adoption).await,
         Next::RunCeph(invocation) => ceph::run(&access, arguments.context.as_deref(), *invocation).await,
         Next::Serve(page) => ui::serve(&access, arguments.context.as_deref(), *page).await,
     }
@@ -124,8 +130,8 @@ async fn run_command(access: &ClusterClient, command: Command) -> Result<Next> {
         }
         Command::Doctor => {
             let screen = access.screen().await?;
-            let readiness = access.readiness(&screen).await;
-            let findings = doctor::diagnose(&screen, &readiness);
+            let probes = access.probe(&screen).await;
+            let findings = doctor::diagnose(&screen, &probes);
             print!("{}", doctor::report(&findings));
             return Ok(Next::Exit(ExitCode::from(doctor::exit_code(&findings))));
         }
@@ -143,7 +149,10 @@ async fn run_command(access: &ClusterClient, command: Command) -> Result<Next> {
         Command::Backup { command: Some(BackupCommand::List { output }), .. } => {
             print!("{}", backup::list(&access.cluster().await?, output)?)
         }
-        Command::Ceph(options) => return Ok(Next::RunCeph(Box::new(ceph::prepare(access, options).await?))),
+        Command::Adopt(options) => return adopt::prepare(access, options).await,
+        Command::Ceph(options) => return ceph::prepare(access, Program::Ceph, options).await,
+        Command::Rbd(options) => return ceph::prepare(access, Program::Rbd, options).await,
+        Command::Rados(options) => return ceph::prepare(access, Program::Rados, options).await,
         Command::RemoveOsd { id, cancel, ask } => return remove_osd::request(access, id, cancel, ask).await,
         Command::Ui(options) => return Ok(Next::Serve(Box::new(ui::prepare(access, options).await?))),
         Command::Pause { dry_run } => change::pause(access, true, dry_run).await?,

@@ -69,6 +69,8 @@ pub(crate) struct PodLine {
     pub(crate) state: String,
     pub(crate) restarts: i32,
     #[serde(skip)]
+    pub(crate) is_ready: bool,
+    #[serde(skip)]
     pub(crate) admin_port: Option<u16>,
 }
 
@@ -85,6 +87,7 @@ impl PodLine {
             name: pod.metadata.name.clone()?,
             member: pod.metadata.labels.as_ref()?.get(label::MEMBER)?.clone(),
             state,
+            is_ready: status.conditions.iter().flatten().any(|it| it.type_ == "Ready" && it.status == "True"),
             restarts: container.map_or(0, |one| one.restart_count),
             admin_port: moncluster_api::admin_port(pod),
         })

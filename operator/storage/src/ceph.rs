@@ -31,6 +31,8 @@ pub struct Ceph {
     /// Managers and MDS daemons, by entity name.
     pub daemons: BTreeMap<String, Registered>,
     pub osds: BTreeMap<u32, MapOsd>,
+    /// The flags of the OSD map, such as `pausewr`.
+    pub flags: BTreeSet<String>,
     /// Names of the CRUSH rules.
     pub rules: BTreeSet<String>,
     pub pools: BTreeMap<String, Pool>,
@@ -54,6 +56,8 @@ pub struct Ciphers {
 pub struct KeyFact {
     pub fingerprint: String,
     pub is_aes256k: bool,
+    /// The caps, by service.
+    pub caps: BTreeMap<String, String>,
 }
 
 /// A manager or MDS in its map.
@@ -110,6 +114,10 @@ pub struct Pool {
     /// Name of its CRUSH rule.
     pub rule: String,
     pub applications: BTreeSet<String>,
+    /// Whether it is full or has reached its quota.
+    pub is_full: bool,
+    /// Whether `fs new` has tagged it as a pool of a file system.
+    pub has_filesystem: bool,
 }
 
 /// A CephFS.

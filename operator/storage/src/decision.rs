@@ -48,6 +48,12 @@ pub enum Action {
     ForceDelete { name: String, uid: String },
     /// Record the OSD's state in its PVC.
     MarkClaim { name: String, resource_version: String, state: ClaimState },
+    /// Send a merge patch to a PVC. It has the resourceVersion as its precondition.
+    PatchClaim { name: String, patch: Value },
+    /// Label a running OSD pod with its CRUSH host.
+    LabelPod { name: String, uid: String, host: String },
+    /// Add or remove the finalizer [`moncluster_api::label::VOLUMES_FINALIZER`].
+    SetGuard { object: Guarded, is_set: bool },
     /// Run a monitor or manager command.
     Command(Value),
 }
@@ -56,6 +62,13 @@ impl Action {
     pub(crate) fn delete(kind: ObjectKind, name: String, uid: &str) -> Self {
         Self::Delete { kind, name, uid: uid.to_owned(), resource_version: String::new() }
     }
+}
+
+/// An object whose deletion waits while volumes use the storage.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Guarded {
+    Storage,
+    Cluster,
 }
 
 /// The kinds of objects that a CephStorage has.

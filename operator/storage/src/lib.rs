@@ -15,8 +15,9 @@ mod plan;
 
 pub use ceph::{Bucket, Ceph, Ciphers, Filesystem, KeyFact, MapOsd, Pool, Registered, Version};
 pub use daemon::{Daemon, DaemonKind};
-pub use decision::{Action, Decision, Event, KeyFormat, ObjectKind, Query, Task};
+pub use decision::{Action, Decision, Event, Guarded, KeyFormat, ObjectKind, Query, Task};
 pub use observation::{
-    ClaimFact, ClaimState, ClusterFacts, NodeFact, Observation, PodFact, SecretFact, SetFact,
+    ClaimFact, ClaimState, ClientVolume, ClusterFacts, Guard, MonitorPod, NodeFact, Observation, PodFact,
+    SecretFact, SetFact, VolumeFact,
 };
 pub use plan::plan;

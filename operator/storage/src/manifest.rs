@@ -1,7 +1,9 @@
 //! Builds the Kubernetes objects of a CephStorage, as JSON for server-side apply.
 
 mod csi;
+mod import;
 mod pod;
+mod spread;
 
 use moncluster_api::label;
 use moncluster_api::storage::{CephStorage, StorageNames};
@@ -10,6 +12,7 @@ use sha2::{Digest, Sha256};
 
 pub(crate) use self::csi::Volumes;
 pub(crate) use self::pod::{EXIT_REFUSED, Template};
+pub(crate) use self::spread::Spread;
 use crate::{ClaimState, Daemon, DaemonKind, Observation};
 
 const COMPONENT: &str = "app.kubernetes.io/component";

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use moncluster_api::Moment;
 use moncluster_api::storage::{CephStorage, VolumeMode};
+use moncluster_api::{Moment, label};
 
 use crate::{Ceph, Daemon, Query};
 
@@ -28,7 +28,11 @@ pub struct Observation {
     pub claims: BTreeMap<u32, ClaimFact>,
     /// The pod that reads the version of a new image.
     pub version_pod: Option<PodFact>,
+    /// The pod that imports an OSD's maps after a restore. Its revision is the OSD's ID.
+    pub import_pod: Option<PodFact>,
     pub nodes: BTreeMap<String, NodeFact>,
+    /// The PersistentVolumes that have a class of `status.storageClasses`, or a ceph-csi `clusterID`.
+    pub client_volumes: Vec<ClientVolume>,
     /// Those of `status.storageClasses` that exist and belong to this CephStorage.
     pub storage_classes: Vec<String>,
     /// Ceph's answers to the queries of this reconcile: yes, or why not.
@@ -47,6 +51,58 @@ pub struct ClusterFacts {
     pub msgr1: bool,
     /// ceph-csi's `config.json`, with the current monitor addresses.
     pub csi_config: Option<String>,
+    pub fsid: Option<String>,
+    /// `None` if the MonCluster does not exist.
+    pub guard: Option<Guard>,
+    /// The pod of a monitor in quorum.
+    pub monitor: Option<MonitorPod>,
+}
+
+/// The state of an object's deletion guard.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct Guard {
+    /// Whether the object has the finalizer.
+    pub is_set: bool,
+    pub deleting: bool,
+    /// Whether an administrator has overridden the guard.
+    pub is_forced: bool,
+}
+
+impl Guard {
+    /// Reads the guard of a CephStorage or MonCluster from its metadata.
+    pub fn of(
+        finalizers: Option<&Vec<String>>,
+        annotations: Option<&BTreeMap<String, String>>,
+        deleting: bool,
+    ) -> Self {
+        Self {
+            is_set: finalizers.is_some_and(|all| all.iter().any(|it| it == label::VOLUMES_FINALIZER)),
+            deleting,
+            is_forced: annotations
+                .and_then(|all| all.get(label::FORCE_DELETE))
+                .is_some_and(|it| it == "true"),
+        }
+    }
+}
+
+/// What another pod needs to run `mon` against the monitors.
+#[derive(Debug, Clone, Default)]
+pub struct MonitorPod {
+    pub image: String,
+    pub pull_policy: Option<String>,
+    pub pull_secrets: Vec<String>,
+    pub admin_port: u16,
+}
+
+/// A PersistentVolume that may be stored in this Ceph cluster.
+#[derive(Debug, Clone, Default)]
+pub struct ClientVolume {
+    pub name: String,
+    /// Namespace and name of its PVC.
+    pub claim: Option<String>,
+    pub class: String,
+    /// ceph-csi's `clusterID`.
+    pub cluster_id: Option<String>,
 }
 
 /// A daemon's StatefulSet.
@@ -55,6 +111,8 @@ pub struct SetFact {
     pub uid: String,
     /// Hash of the pod template.
     pub revision: String,
+    /// The template's label [`label::SPREAD`].
+    pub spread: String,
     pub image: String,
     pub replicas: i32,
 }
@@ -65,12 +123,22 @@ pub struct PodFact {
     pub uid: String,
     /// Hash of the template that the pod was created from.
     pub revision: String,
+    /// The start script, which is that of the operator that wrote the template.
+    pub script: String,
+    /// The label [`label::SPREAD`].
+    pub spread: String,
+    /// The label [`label::CRUSH_HOST`].
+    pub crush_host: String,
+    /// The annotation [`label::OSD_BYTES`], or 0.
+    pub osd_bytes: u64,
     pub created: Option<Moment>,
     /// For a terminating pod, the end of its grace period.
     pub deleted: Option<Moment>,
     pub node: Option<String>,
     pub ips: Vec<String>,
     pub ready: bool,
+    /// Whether its phase is Failed.
+    pub has_failed: bool,
     /// Why the pod cannot be scheduled, or its container cannot be started.
     pub start_error: Option<String>,
     /// Exit code and last line of output of the container's last run.
@@ -113,6 +181,40 @@ pub struct ClaimFact {
     pub mode: VolumeMode,
     pub requested_bytes: u64,
     pub capacity_bytes: u64,
+    pub class: Option<String>,
+    /// Whether its StorageClass allows expansion.
+    pub is_expandable: bool,
+    /// Whether the volume has been expanded, and only the step on the node is left.
+    pub awaits_node_expansion: bool,
+    /// The annotation [`label::OSD_BYTES`].
+    pub adjusted_bytes: Option<u64>,
+    /// Whether it has the annotation [`label::ADOPT`].
+    pub adopt: bool,
+    /// Whether its phase is Lost: its PersistentVolume was deleted.
+    pub is_lost: bool,
+    pub volume: Option<VolumeFact>,
+}
+
+impl ClaimFact {
+    /// Returns the number of bytes that the OSD may use, once its pod has been started.
+    pub(crate) fn usable_bytes(&self) -> u64 {
+        let is_as_requested = self.awaits_node_expansion || self.capacity_bytes == 0;
+        let available = if is_as_requested { self.requested_bytes } else { self.capacity_bytes };
+        match self.mode {
+            VolumeMode::Block => available,
+            // The file system may be shared with other volumes.
+            VolumeMode::Filesystem => available.min(self.requested_bytes),
+        }
+    }
+}
+
+/// The PersistentVolume of an OSD.
+#[derive(Debug, Clone, Default)]
+pub struct VolumeFact {
+    /// Whether it can move between nodes, perhaps only within a zone.
+    pub is_portable: bool,
+    /// The nodes to which it can be attached, also deleted ones; `None` for all.
+    pub nodes: Option<Vec<String>>,
 }
 
 /// The history of a PVC's OSD. It is stored in the PVC, because the OSD map may be restored from a backup.
@@ -147,6 +249,8 @@ impl ClaimState {
 pub struct NodeFact {
     pub ready: bool,
     pub cordoned: bool,
+    /// Whether the OSDs' node selector and tolerations allow the node.
+    pub fits_osds: bool,
     /// The keys of its taints.
     pub taints: Vec<String>,
     pub labels: BTreeMap<String, String>,

@@ -4,14 +4,19 @@ mod budget;
 mod crush;
 mod csi;
 mod daemons;
+mod deletion;
+mod growth;
 mod image;
 mod keys;
+mod maintenance;
 mod osds;
 mod output;
 mod pools;
 mod removal;
 mod report;
+mod restore;
 mod rollout;
+mod spread;
 
 use std::collections::BTreeMap;
 
@@ -33,6 +38,7 @@ pub fn plan(seen: &Observation) -> Decision {
             format!("the CephStorage {older} already uses the MonCluster {}: delete one", spec.cluster);
         return out.finish_without_ceph("Conflict", &message);
     }
+    deletion::plan_guards(seen, &mut out);
     if spec.paused {
         out.freeze("Paused", "spec.paused is set".into());
     }
@@ -85,9 +91,8 @@ struct Planner<'a> {
 
 impl<'a> Planner<'a> {
     fn run(&mut self) {
-        if self.ceph.checks.contains("OSDMAP_RESTORE_PAUSED") {
-            let message = "the OSD map is paused after a restore: see ceph osd restore status";
-            self.out.block("RestorePaused", message.into());
+        if self.is_osd_map_paused() {
+            self.report_paused_osd_map();
         }
         if self.ceph.checks.contains("FS_RESTORE_PAUSED") {
             let message = "a file system is not joinable after a restore: see ceph health detail";
@@ -99,13 +104,19 @@ impl<'a> Planner<'a> {
         self.plan_budgets();
         self.check_image();
         self.plan_removals();
-        if let Some(image) = self.target() {
+        if let Some(image) = self.target()
+            && self.import_maps(&image)
+        {
+            self.plan_maintenance();
             self.check_rollback(&image);
             self.plan_osds();
             self.plan_keys(&image);
             self.plan_daemons(&image);
             self.plan_crush();
-            self.plan_rollout(&image);
+            if !self.plan_spread() {
+                self.plan_rollout(&image);
+            }
+            self.plan_growth();
             self.plan_pools();
             self.plan_csi();
         }

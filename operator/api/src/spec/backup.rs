@@ -22,6 +22,11 @@ pub struct BackupSpec {
     /// Secret whose `key` entry encrypts the backups: at least 32 characters. If unset, they are not encrypted.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub encryption_key_secret_ref: Option<SecretRef>,
+    /// File name of a backup from which a new MonCluster is restored, instead of starting empty. It has no effect
+    /// once the MonCluster has monitors or their PVCs. The monitors that took the backup must never run again.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 255))]
+    pub restore_from: Option<String>,
 }
 
 /// Which backups are kept.
@@ -57,6 +62,11 @@ pub struct BackupS3 {
     pub url: String,
     /// Secret whose `config` entry holds the endpoint and the credentials: see docs/guides/backup.md.
     pub config_secret_ref: SecretRef,
+    /// Audience of a token of the pods' service account, such as `sts.amazonaws.com`. The token is mounted at
+    /// `/secrets/web-identity/token`, for `web_identity_token_file`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 253))]
+    pub web_identity_audience: Option<String>,
 }
 
 impl BackupSpec {
@@ -79,6 +89,7 @@ impl Default for BackupSpec {
             persistent_volume_claim: None,
             s3: None,
             encryption_key_secret_ref: None,
+            restore_from: None,
         }
     }
 }

@@ -24,6 +24,11 @@ impl StorageNames<'_> {
         format!("{}-version", self.storage)
     }
 
+    /// Returns the name of the pod that imports an OSD's maps after a restore.
+    pub fn import_pod(self) -> String {
+        format!("{}-import-maps", self.storage)
+    }
+
     /// Returns the name of ceph-csi's ConfigMap.
     pub fn csi_config(self) -> String {
         format!("{}-csi-config", self.storage)

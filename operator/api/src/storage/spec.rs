@@ -94,7 +94,7 @@ pub struct CephStorageSpec {
     #[serde(default = "default_muted_health_checks")]
     #[schemars(length(max = 32), inner(length(min = 1, max = 64)))]
     pub muted_health_checks: Vec<String>,
-    /// Stop all changes except those to the status, the PodDisruptionBudgets and ceph-csi's ConfigMap.
+    /// Stop all changes except those to the status, the deletion guard, the PodDisruptionBudgets and ceph-csi's ConfigMap.
     #[serde(default)]
     pub paused: bool,
 }
@@ -139,12 +139,39 @@ pub struct OsdsSpec {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 253))]
     pub storage_class_name: Option<String>,
-    /// Size of new PVCs, at least 5Gi. Existing OSDs keep their size.
+    /// Size of each PVC, at least 5Gi. Smaller OSDs are expanded, and none shrinks.
     #[schemars(length(min = 1, max = 20), regex(pattern = r"^[0-9]{1,12}(\.[0-9]{1,3})?(Mi|Gi|Ti|M|G|T)$"))]
     pub size: String,
-    /// CPU and memory of each OSD. With a memory limit, `osd_memory_target` defaults to 80 % of it.
+    /// CPU and memory of each OSD. `osd_memory_target` defaults to the memory request, but at most 80 % of the
+    /// limit and at least 896Mi.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub resources: Option<ResourceRequirements>,
+    /// Additions to the OSDs' pods.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub pod_template: Option<DaemonPod>,
+    /// IDs of OSDs to stop for maintenance, once `osd ok-to-stop` agrees. Their PVCs can then be used by other pods.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 256))]
+    pub stopped: Vec<u32>,
+}
+
+/// Additions to the pods of one kind of daemon.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", default)]
+pub struct DaemonPod {
+    /// Scheduling constraints of these daemons, instead of `spec.placement`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub placement: Option<DaemonPlacement>,
+    /// Pod labels; the operator's own labels take precedence.
+    #[schemars(schema_with = "bounded::labels")]
+    pub labels: BTreeMap<String, String>,
+    /// Pod annotations.
+    #[schemars(schema_with = "bounded::annotations")]
+    pub annotations: BTreeMap<String, String>,
+    /// Service account of the pods, for policies that match on it. The daemons never use its token.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 253))]
+    pub service_account_name: Option<String>,
 }
 
 /// Volume mode of a PVC, as in Kubernetes.
@@ -164,9 +191,13 @@ pub struct DaemonsSpec {
     /// Number of daemons: one is active, and the others are standbys.
     #[schemars(range(min = 2, max = 5))]
     pub count: u32,
-    /// CPU and memory of each daemon.
+    /// CPU and memory of each daemon. `mds_cache_memory_limit` defaults to 80 % of the memory request, but at most
+    /// 50 % of the limit.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub resources: Option<ResourceRequirements>,
+    /// Additions to the daemons' pods.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub pod_template: Option<DaemonPod>,
 }
 
 /// A replicated pool, or a file system with its two pools.
@@ -196,6 +227,14 @@ pub struct CsiSpec {
     pub cephfs_driver: String,
     /// The client with which ceph-csi mounts CephFS.
     pub cephfs_mounter: CephFsMounter,
+    /// Give the StorageClasses the reclaim policy Retain instead of Delete. Existing volumes keep theirs.
+    pub retain_volumes: bool,
+    /// Further parameters of the RBD StorageClasses, such as `imageFeatures`. They override the defaults.
+    #[schemars(schema_with = "bounded::labels")]
+    pub rbd_parameters: BTreeMap<String, String>,
+    /// Further parameters of the CephFS StorageClass, such as `kernelMountOptions`. They override the defaults.
+    #[schemars(schema_with = "bounded::labels")]
+    pub cephfs_parameters: BTreeMap<String, String>,
 }
 
 /// A CephFS client.
@@ -228,14 +267,21 @@ pub struct DaemonPlacement {
 
 impl Default for OsdsSpec {
     fn default() -> Self {
-        let size = "10Gi".into();
-        Self { count: 3, volume_mode: VolumeMode::Block, storage_class_name: None, size, resources: None }
+        Self {
+            count: 3,
+            volume_mode: VolumeMode::Block,
+            storage_class_name: None,
+            size: "10Gi".into(),
+            resources: None,
+            pod_template: None,
+            stopped: Vec::new(),
+        }
     }
 }
 
 impl Default for DaemonsSpec {
     fn default() -> Self {
-        Self { count: 2, resources: None }
+        Self { count: 2, resources: None, pod_template: None }
     }
 }
 
@@ -246,6 +292,9 @@ impl Default for CsiSpec {
             rbd_driver: "rbd.csi.ceph.com".into(),
             cephfs_driver: "cephfs.csi.ceph.com".into(),
             cephfs_mounter: CephFsMounter::Kernel,
+            retain_volumes: false,
+            rbd_parameters: BTreeMap::new(),
+            cephfs_parameters: BTreeMap::new(),
         }
     }
 }

@@ -6,7 +6,7 @@ use k8s_openapi::api::core::v1::{PodSecurityContext, ResourceRequirements};
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Serialize};
 
-use super::{CephStorageSpec, DaemonPlacement, FailureDomain};
+use super::{CephStorageSpec, DaemonPlacement, DaemonPod, FailureDomain};
 use crate::{Condition, ImageSpec, Moment};
 
 /// Observed state of a CephStorage. While `Available` is Unknown, the values from Ceph are the last known ones.
@@ -60,7 +60,10 @@ pub struct CephStorageStatus {
     /// Set while `lastGood` is in effect, because a daemon did not start with the spec's settings.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub rolled_back: Option<RolledBack>,
-    /// Ready, Available, Degraded and UpToDate.
+    /// While the OSD map is paused after a restore: IDs of the OSDs whose maps the operator has imported, or tried to.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub imported_osds: Vec<u32>,
+    /// Ready, Available, Degraded and UpToDate; and Deletable while a deletion waits.
     #[schemars(extend("x-kubernetes-list-type" = "map", "x-kubernetes-list-map-keys" = ["type"]))]
     pub conditions: Vec<Condition>,
 }
@@ -197,6 +200,12 @@ pub struct PodSettings {
     pub manager_resources: Option<ResourceRequirements>,
     pub osd_resources: Option<ResourceRequirements>,
     pub mds_resources: Option<ResourceRequirements>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub manager_pod: Option<DaemonPod>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub osd_pod: Option<DaemonPod>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub mds_pod: Option<DaemonPod>,
 }
 
 impl From<&CephStorageSpec> for PodSettings {
@@ -208,6 +217,9 @@ impl From<&CephStorageSpec> for PodSettings {
             manager_resources: spec.managers.resources.clone(),
             osd_resources: spec.osds.resources.clone(),
             mds_resources: spec.mds.resources.clone(),
+            manager_pod: spec.managers.pod_template.clone(),
+            osd_pod: spec.osds.pod_template.clone(),
+            mds_pod: spec.mds.pod_template.clone(),
         }
     }
 }

@@ -1,6 +1,9 @@
 //! The rules for a CephStorage spec that its schema does not express.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+
+use k8s_openapi::api::core::v1::ResourceRequirements;
+use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 
 use super::{CephStorageSpec, OsdsSpec, PoolSpec};
 use crate::Invalid;
@@ -8,6 +11,8 @@ use crate::validated::parse_quantity;
 
 /// ceph-volume's minimum size of a device.
 const OSD_BYTES_MIN: u64 = 5 << 30;
+/// Ceph's minimum of `osd_memory_target`, in bytes.
+pub const OSD_MEMORY_TARGET_MIN: u64 = 896 << 20;
 /// Options that the operator sets.
 const RESERVED_OPTIONS: [&str; 10] = [
     "admin_socket",
@@ -32,6 +37,13 @@ impl CephStorageSpec {
         if self.osds.size_bytes() < OSD_BYTES_MIN {
             errors.push(format!("osds.size is {}: an OSD needs at least 5Gi", self.osds.size));
         }
+        // An OSD aborts at its start if 80 % of its limit are below that minimum.
+        if Memory::of(self.osds.resources.as_ref())
+            .limit_bytes
+            .is_some_and(|it| it / 5 * 4 < OSD_MEMORY_TARGET_MIN)
+        {
+            errors.push("osds.resources.limits.memory is too low: an OSD needs at least 1120Mi".into());
+        }
         let of_filesystem =
             self.filesystem.iter().flat_map(|it| [it.name.clone(), it.metadata_pool(), it.data_pool()]);
         let mut seen = BTreeSet::new();
@@ -39,6 +51,12 @@ impl CephStorageSpec {
             if !seen.insert(name.clone()) {
                 errors.push(format!("pools and filesystem use the name {name} twice: rename one"));
             }
+        }
+        let parameters = self.csi.rbd_parameters.keys().chain(self.csi.cephfs_parameters.keys());
+        for name in parameters.filter(|name| ["clusterID", "pool", "fsName"].contains(&name.as_str())) {
+            errors.push(format!(
+                "the operator sets the parameter {name} of each StorageClass: remove it from csi"
+            ));
         }
         for name in self.config.keys() {
             let is_word = name.bytes().all(|it| it.is_ascii_lowercase() || it.is_ascii_digit() || it == b'_');
@@ -49,6 +67,24 @@ impl CephStorageSpec {
             }
         }
         if errors.is_empty() { Ok(()) } else { Err(Invalid(errors)) }
+    }
+}
+
+/// The memory of a container.
+#[derive(Debug, Clone, Copy)]
+pub struct Memory {
+    pub request_bytes: Option<u64>,
+    pub limit_bytes: Option<u64>,
+}
+
+impl Memory {
+    /// Reads the request and the limit. A quantity with an exponent or the suffix `m` counts as absent.
+    pub fn of(resources: Option<&ResourceRequirements>) -> Self {
+        let bytes = |all: Option<&BTreeMap<String, Quantity>>| parse_quantity(&all?.get("memory")?.0);
+        Self {
+            request_bytes: resources.and_then(|it| bytes(it.requests.as_ref())),
+            limit_bytes: resources.and_then(|it| bytes(it.limits.as_ref())),
+        }
     }
 }
 

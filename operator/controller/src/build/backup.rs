@@ -132,6 +132,10 @@ fn build(
         mount(&mut pod, volume, &path, source);
         arguments.push(format!("{flag}={path}/{entry}"));
     }
+    if let Some(audience) = spec.s3.as_ref().and_then(|s3| s3.web_identity_audience.as_ref()) {
+        let token = json!({"serviceAccountToken": {"audience": audience, "path": "token"}});
+        mount(&mut pod, "web-identity", "/secrets/web-identity", json!({"projected": {"sources": [token]}}));
+    }
     pod["spec"]["containers"][0]["args"] = arguments.into();
     pod
 }

@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use k8s_openapi::api::core::v1::{
-    Node, NodeSelectorRequirement, NodeSelectorTerm, NodeStatus, PersistentVolume, PersistentVolumeSpec,
-    Taint, Toleration,
+    CSIPersistentVolumeSource, Node, NodeSelectorRequirement, NodeSelectorTerm, NodeStatus, PersistentVolume,
+    PersistentVolumeSpec, Taint, Toleration,
 };
 use kube::api::Api;
 use moncluster_api::{PlacementSpec, ValidatedCluster};
@@ -17,6 +17,8 @@ use crate::worker::Worker;
 use moncluster_api::MemberName;
 
 const HOSTNAME: &str = "kubernetes.io/hostname";
+/// The attribute of a ceph-csi volume that names its Ceph cluster.
+pub(crate) const CLUSTER_ID: &str = "clusterID";
 const OUT_OF_SERVICE: &str = "node.kubernetes.io/out-of-service";
 /// Taints that autoscalers set, instead of cordoning, on a node that they are about to drain.
 const AUTOSCALER_TAINTS: [&str; 3] =
@@ -98,11 +100,16 @@ pub(crate) fn strip_node(node: &mut Node) {
 pub(crate) fn strip_volume(volume: &mut PersistentVolume) {
     volume.metadata.annotations = None;
     if let Some(spec) = &mut volume.spec {
+        let cluster_id = spec.csi.take().and_then(|it| it.volume_attributes?.remove_entry(CLUSTER_ID));
         *spec = PersistentVolumeSpec {
             capacity: spec.capacity.take(),
             claim_ref: spec.claim_ref.take(),
             node_affinity: spec.node_affinity.take(),
             storage_class_name: spec.storage_class_name.take(),
+            csi: cluster_id.map(|entry| CSIPersistentVolumeSource {
+                volume_attributes: Some([entry].into()),
+                ..CSIPersistentVolumeSource::default()
+            }),
             ..PersistentVolumeSpec::default()
         };
     }
@@ -114,7 +121,7 @@ fn is_ready(node: &Node) -> bool {
     ready.is_some_and(|condition| condition.status == "True")
 }
 
-fn fact(node: &Node, placement: &PlacementSpec) -> NodeFact {
+pub(crate) fn fact(node: &Node, placement: &PlacementSpec) -> NodeFact {
     let spec = node.spec.as_ref();
     let taints = spec.and_then(|spec| spec.taints.as_deref()).unwrap_or_default();
     NodeFact {
@@ -200,7 +207,7 @@ fn satisfies_requirement(requirement: &NodeSelectorRequirement, value: Option<&S
 }
 
 /// Returns the nodes that a volume is bound to, whether or not they exist, or `None` if it can attach to any node.
-pub(super) fn nodes_of_volume(volume: &PersistentVolume, nodes: &[Arc<Node>]) -> Option<Vec<String>> {
+pub(crate) fn nodes_of_volume(volume: &PersistentVolume, nodes: &[Arc<Node>]) -> Option<Vec<String>> {
     let terms = &volume.spec.as_ref()?.node_affinity.as_ref()?.required.as_ref()?.node_selector_terms;
     let mut names: BTreeSet<String> = BTreeSet::new();
     let mut by_host = false;
@@ -224,6 +231,24 @@ pub(super) fn nodes_of_volume(volume: &PersistentVolume, nodes: &[Arc<Node>]) ->
         }
     }
     Some(names.into_iter().collect())
+}
+
+/// Returns whether a volume can move between nodes. The matching nodes do not tell, because a zone may have only one.
+/// Drivers of local volumes select a node by a key such as `topology.topolvm.io/node` or `openebs.io/nodename`.
+pub(crate) fn is_portable(volume: &PersistentVolume) -> bool {
+    let required = volume.spec.as_ref().and_then(|spec| spec.node_affinity.as_ref()?.required.as_ref());
+    let names_one_node = |it: &NodeSelectorRequirement| {
+        let name = it.key.rsplit('/').next().unwrap_or_default().to_lowercase();
+        let is_identity =
+            ["hostname", "host", "node", "nodename", "nodeid", "metadata.name"].contains(&name.as_str());
+        is_identity && it.operator == "In" && it.values.as_ref().is_some_and(|values| values.len() == 1)
+    };
+    match required.map(|it| &it.node_selector_terms[..]) {
+        Some([term]) => {
+            !term.match_expressions.iter().chain(&term.match_fields).flatten().any(names_one_node)
+        }
+        Some(_) | None => true,
+    }
 }
 
 #[cfg(test)]
@@ -327,5 +352,13 @@ mod tests {
         assert_eq!(nodes_of_volume(&volume(HOSTNAME, "gone"), &nodes), Some(vec!["gone".into()]));
         assert_eq!(nodes_of_volume(&volume("zone", "x"), &nodes), Some(vec!["one".into()]));
         assert_eq!(nodes_of_volume(&PersistentVolume::default(), &nodes), None);
+        assert!(
+            is_portable(&PersistentVolume::default())
+                && is_portable(&volume("topology.ebs.csi.aws.com/zone", "x"))
+        );
+        assert!(
+            !is_portable(&volume(HOSTNAME, "host1"))
+                && !is_portable(&volume("topology.topolvm.io/node", "one"))
+        );
     }
 }

@@ -85,7 +85,6 @@ impl Worker {
                 }
             },
         );
-        // A user-provided keyring may lack client.admin.
         if let Some(key) = admin_key {
             let state = match (scene.fsid, self.own_secret(&names.client_keyring()).await?) {
                 (None, _) => SupportState::Waiting,
@@ -135,7 +134,9 @@ impl Worker {
                 SupportState::Unusable(format!("Secret {name} has no key of mon. under 'keyring': add it"))
             }
         };
-        Ok((state, keyring.as_ref().and_then(|keyring| keyring::parse_admin_key(keyring))))
+        // A user-provided keyring leaves client.admin out on purpose. The operator's own lacks it after a repair.
+        let of_cluster = self.state.admin_key.key.clone().filter(|_| is_owned);
+        Ok((state, keyring.as_ref().and_then(|keyring| keyring::parse_admin_key(keyring)).or(of_cluster)))
     }
 
     /// Compares a live object with the desired one.

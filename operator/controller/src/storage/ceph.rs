@@ -25,7 +25,7 @@ pub(super) struct CephClient {
     /// The monitor that answered the last observation.
     via: Option<(MemberName, Endpoint)>,
     /// The keys of daemons and of ceph-csi, by entity name.
-    keys: BTreeMap<String, Zeroizing<String>>,
+    keys: BTreeMap<String, (Zeroizing<String>, KeyFact)>,
     keys_read: Option<Instant>,
 }
 
@@ -72,25 +72,24 @@ impl CephClient {
 
     /// Returns a key of the last observation.
     pub(super) fn key(&self, entity: &str) -> Option<&str> {
-        self.keys.get(entity).map(|key| key.as_str())
+        self.keys.get(entity).map(|(key, _)| key.as_str())
     }
 
     async fn read_state(&mut self) -> Result<Ceph, String> {
         if self.keys_read.is_none_or(|at| at.elapsed() >= KEY_POLL_INTERVAL) {
             let output = self.read_json("auth ls").await?;
             let all = output["auth_dump"].as_array().ok_or("the output of auth ls is invalid")?;
-            let all = all.iter().filter_map(|it| Some((it["entity"].as_str()?, it["key"].as_str()?)));
+            let all = all.iter().filter_map(|it| Some((it["entity"].as_str()?, read_key(it)?)));
             let used =
                 all.filter(|(entity, _)| !entity.starts_with("client.") || entity.starts_with("client.csi-"));
-            self.keys = used.map(|(entity, key)| (entity.to_owned(), key.to_owned().into())).collect();
+            self.keys = used.map(|(entity, key)| (entity.to_owned(), key)).collect();
             self.keys_read = Some(Instant::now());
         }
         let outputs = try_join_all(Ceph::COMMANDS.map(|prefix| self.read_json(prefix))).await?;
-        let fact = |key: &str| KeyFact {
-            fingerprint: keyring::fingerprint(key),
-            is_aes256k: keyring::is_aes256k(key),
-        };
-        Ceph::parse(&outputs, self.keys.iter().map(|(entity, key)| (entity.clone(), fact(key))).collect())
+        Ceph::parse(
+            &outputs,
+            self.keys.iter().map(|(entity, (_, fact))| (entity.clone(), fact.clone())).collect(),
+        )
     }
 
     async fn read_json(&self, prefix: &'static str) -> Result<Value, String> {
@@ -118,4 +117,14 @@ impl CephClient {
         };
         Err(Error::MonitorRejected(name.clone(), why))
     }
+}
+
+/// Reads an entry of `auth ls`.
+fn read_key(entry: &Value) -> Option<(Zeroizing<String>, KeyFact)> {
+    let key = entry["key"].as_str()?;
+    let caps = serde_json::from_value(entry["caps"].clone()).unwrap_or_default();
+    Some((
+        key.to_owned().into(),
+        KeyFact { fingerprint: keyring::fingerprint(key), is_aes256k: keyring::is_aes256k(key), caps },
+    ))
 }

@@ -31,7 +31,9 @@ impl StorageWorker {
             if !self.owns_class(&present) {
                 return Err(Error::NameTaken(format!("StorageClass {name}")));
             }
-            if (&present.provisioner, &present.parameters) == (&wanted.provisioner, &wanted.parameters) {
+            if (&present.provisioner, &present.parameters, &present.reclaim_policy)
+                == (&wanted.provisioner, &wanted.parameters, &wanted.reclaim_policy)
+            {
                 return Ok(());
             }
             // An annotation makes a class the default.
@@ -51,7 +53,7 @@ impl StorageWorker {
         deleted.map(drop).map_err(api_error(format!("cannot delete StorageClass {name}")))
     }
 
-    async fn class(&mut self, name: &str) -> Result<Option<StorageClass>, Error> {
+    pub(super) async fn class(&mut self, name: &str) -> Result<Option<StorageClass>, Error> {
         if let Some((_, class)) =
             self.objects.state.classes.get(name).filter(|(at, _)| at.elapsed() < CACHE_TTL)
         {

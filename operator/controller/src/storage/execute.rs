@@ -3,9 +3,10 @@
 use k8s_openapi::ByteString;
 use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod};
 use kube::api::{DeleteParams, Patch, PatchParams, Preconditions};
-use moncluster_api::label;
+use moncluster_api::storage::CephStorage;
+use moncluster_api::{MonCluster, label};
 use moncluster_plan::{SupportState, Target};
-use moncluster_storage::{Action, KeyFormat, ObjectKind};
+use moncluster_storage::{Action, Guarded, KeyFormat, ObjectKind};
 use serde_json::{Value, json};
 
 use super::StorageWorker;
@@ -32,15 +33,48 @@ impl StorageWorker {
                 Action::MarkClaim { name, resource_version, state } => {
                     let annotations = json!({label::OSD_STATE: state.as_str()});
                     let change = json!({"metadata": {"resourceVersion": resource_version, "annotations": annotations}});
-                    let api = self.objects.api::<PersistentVolumeClaim>();
-                    let claim = api.patch(name, &PatchParams::default(), &Patch::Merge(change)).await;
-                    let claim = claim.map_err(api_error(format!("cannot annotate PVC {name}")))?;
-                    self.objects.context.watches.claims.record_write(claim);
+                    self.patch_claim(name, &change).await?;
+                }
+                Action::PatchClaim { name, patch } => self.patch_claim(name, patch).await?,
+                Action::LabelPod { name, uid, host } => {
+                    let change = json!({"metadata": {"uid": uid, "labels": {label::CRUSH_HOST: host}}});
+                    self.objects.context.watches.pods.record_write(self.patch::<Pod>(name, &change).await?);
+                }
+                Action::SetGuard { object: Guarded::Storage, is_set } => {
+                    self.set_guard::<CephStorage>(&self.key.1, *is_set).await?
+                }
+                Action::SetGuard { object: Guarded::Cluster, is_set } => {
+                    self.set_guard::<MonCluster>(self.objects.name(), *is_set).await?
                 }
                 Action::Command(command) => self.ceph.run(command).await?,
             }
         }
         Ok(())
+    }
+
+    async fn patch<K: Object>(&self, name: &str, change: &Value) -> Result<K, Error> {
+        let patched =
+            self.objects.api::<K>().patch(name, &PatchParams::default(), &Patch::Merge(change)).await;
+        patched.map_err(api_error(format!("cannot change {} {name}", K::kind(&()))))
+    }
+
+    async fn patch_claim(&self, name: &str, change: &Value) -> Result<(), Error> {
+        self.objects
+            .context
+            .watches
+            .claims
+            .record_write(self.patch::<PersistentVolumeClaim>(name, change).await?);
+        Ok(())
+    }
+
+    async fn set_guard<K: Object>(&self, name: &str, is_set: bool) -> Result<(), Error> {
+        let Some(live) = self.objects.get_live::<K>(name).await? else { return Ok(()) };
+        let mut finalizers = live.meta().finalizers.clone().unwrap_or_default();
+        finalizers.retain(|it| it != label::VOLUMES_FINALIZER);
+        finalizers.extend(is_set.then(|| label::VOLUMES_FINALIZER.into()));
+        let change =
+            json!({"metadata": {"finalizers": finalizers, "resourceVersion": live.meta().resource_version}});
+        self.patch::<K>(name, &change).await.map(drop)
     }
 
     async fn apply(&mut self, kind: ObjectKind, manifest: &Value) -> Result<(), Error> {

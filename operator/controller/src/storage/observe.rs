@@ -3,14 +3,15 @@
 use std::collections::BTreeMap;
 
 use k8s_openapi::api::apps::v1::StatefulSet;
-use k8s_openapi::api::core::v1::{Node, PersistentVolumeClaim, Pod};
+use k8s_openapi::api::core::v1::{Node, PersistentVolume, PersistentVolumeClaim, Pod};
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use kube::ResourceExt;
 use moncluster_api::storage::{CephStorage, StorageNames, VolumeMode};
-use moncluster_api::{MemberName, Moment, MonClusterStatus, label};
+use moncluster_api::{MemberName, Moment, MonClusterStatus, PlacementSpec, label};
 use moncluster_storage::{
-    Ceph, ClaimFact, ClaimState, ClusterFacts, Daemon, NodeFact, Observation, PodFact, SecretFact, SetFact,
+    Ceph, ClaimFact, ClaimState, ClientVolume, ClusterFacts, Daemon, Guard, MonitorPod, NodeFact,
+    Observation, PodFact, SecretFact, SetFact, VolumeFact,
 };
 
 use super::StorageWorker;
@@ -18,6 +19,7 @@ use crate::error::Error;
 use crate::execute::Object;
 use crate::monitors::Endpoint;
 use crate::object_cache::ObjectCache;
+use crate::observe::node;
 use crate::{keyring, observe};
 
 /// Maximum number of OSDs that one reconcile creates.
@@ -52,14 +54,52 @@ impl StorageWorker {
         for class in storage.status.iter().flat_map(|status| &status.storage_classes) {
             storage_classes.extend(self.own_class(class).await?.map(|_| class.clone()));
         }
-        let ceph = match cluster {
+        let nodes = watches.nodes.filter(|_| true);
+        let mut claims = BTreeMap::new();
+        let volume = |claim: &PersistentVolumeClaim| {
+            let volume = watches.volumes.get("", claim.spec.as_ref()?.volume_name.as_ref()?)?;
+            Some(VolumeFact {
+                is_portable: node::is_portable(&volume),
+                nodes: node::nodes_of_volume(&volume, &nodes),
+            })
+        };
+        for (osd, mut claim) in
+            self.by_daemon(&watches.claims, "", |it| ClaimFact { volume: volume(it), ..claim_fact(it) })
+        {
+            if let Some(class) = &claim.class {
+                claim.is_expandable =
+                    self.class(class).await?.is_some_and(|it| it.allow_volume_expansion == Some(true));
+            }
+            claims.insert(osd.index, claim);
+        }
+        let placement = storage
+            .spec
+            .osds
+            .pod_template
+            .as_ref()
+            .and_then(|it| it.placement.as_ref())
+            .unwrap_or(&storage.spec.placement);
+        let mut placement = PlacementSpec {
+            node_selector: placement.node_selector.clone(),
+            tolerations: placement.tolerations.clone(),
+            ..PlacementSpec::default()
+        };
+        placement.node_selector.entry("kubernetes.io/os".into()).or_insert_with(|| "linux".into());
+        let classes = storage.status.as_ref().map_or(&[][..], |it| &it.storage_classes);
+        let volumes = watches.volumes.filter(|_| true);
+        let client_volumes = volumes.iter().filter_map(|it| client_volume(it, classes)).collect();
+        let ceph = match &cluster {
             Some(_) => self.read_ceph(&status).await?,
             None => Err(format!("the MonCluster {} does not exist", storage.spec.cluster)),
         };
         let config = watches.config_maps.get(&namespace, &self.objects.names().client_config());
-        let version_pod = watches
-            .pods
-            .get(&namespace, &StorageNames { namespace: &namespace, storage: &name }.version_pod());
+        let names = StorageNames { namespace: &namespace, storage: &name };
+        let own_pod = |name: String| {
+            watches.pods.get(&namespace, &name).filter(|pod| self.owns(&**pod)).map(|pod| pod_fact(&pod))
+        };
+        let monitor = |member: &MemberName| {
+            monitor_pod(&*watches.pods.get(&namespace, &self.objects.names().pod(member))?)
+        };
         let storages = watches
             .storages
             .filter(|it| it.namespace() == storage.namespace() && it.spec.cluster == storage.spec.cluster);
@@ -75,23 +115,25 @@ impl StorageWorker {
                 hibernated: status.hibernated_since.is_some(),
                 msgr1: status.endpoints.msgr1,
                 csi_config: config.and_then(|it| it.data.as_ref()?.get("config.json").cloned()),
+                fsid: status.fsid.clone(),
+                guard: cluster.as_ref().map(|it| &it.metadata).map(|it| {
+                    Guard::of(
+                        it.finalizers.as_ref(),
+                        it.annotations.as_ref(),
+                        it.deletion_timestamp.is_some(),
+                    )
+                }),
+                monitor: status.quorum.in_quorum.iter().find_map(monitor),
             },
             ceph,
             sets,
             pods: self.by_daemon(&watches.pods, "-0", pod_fact),
             secrets,
-            claims: self
-                .by_daemon(&watches.claims, "", claim_fact)
-                .into_iter()
-                .map(|(osd, it)| (osd.index, it))
-                .collect(),
-            version_pod: version_pod.filter(|pod| self.owns(&**pod)).map(|pod| pod_fact(&pod)),
-            nodes: watches
-                .nodes
-                .filter(|_| true)
-                .iter()
-                .map(|node| (node.name_any(), node_fact(node)))
-                .collect(),
+            claims,
+            version_pod: own_pod(names.version_pod()),
+            import_pod: own_pod(names.import_pod()),
+            nodes: nodes.iter().map(|node| (node.name_any(), node_fact(node, &placement))).collect(),
+            client_volumes,
             storage_classes,
             answers: BTreeMap::new(),
             errors: self.errors.clone(),
@@ -123,7 +165,7 @@ impl StorageWorker {
         &self,
         cache: &ObjectCache<K>,
         suffix: &str,
-        fact: fn(&K) -> F,
+        fact: impl Fn(&K) -> F,
     ) -> BTreeMap<Daemon, F> {
         let found = cache.filter(|object| self.owns(object));
         let facts = found.iter().filter_map(|object| {
@@ -140,6 +182,7 @@ fn set_fact(set: &StatefulSet) -> SetFact {
     SetFact {
         uid: set.uid().unwrap_or_default(),
         revision: labels.map(|labels| text(labels, label::REVISION)).unwrap_or_default(),
+        spread: labels.map(|labels| text(labels, label::SPREAD)).unwrap_or_default(),
         image: spec
             .and_then(|it| it.template.spec.as_ref()?.containers.first()?.image.clone())
             .unwrap_or_default(),
@@ -153,6 +196,16 @@ fn pod_fact(pod: &Pod) -> PodFact {
     let common = observe::pod_fact_of_container(pod, &name);
     let status = pod.status.as_ref();
     let container = status.and_then(|it| it.container_statuses.as_ref()?.iter().find(|it| it.name == name));
+    let failed_init = status.and_then(|it| {
+        it.init_container_statuses
+            .iter()
+            .flatten()
+            .find_map(|it| it.state.as_ref()?.terminated.as_ref().filter(|it| it.exit_code != 0))
+    });
+    let command = pod
+        .spec
+        .as_ref()
+        .and_then(|spec| spec.containers.iter().find(|it| it.name == name)?.command.as_ref());
     let ended = container.and_then(|it| {
         [&it.state, &it.last_state].into_iter().flatten().find_map(|it| it.terminated.as_ref())
     });
@@ -160,13 +213,18 @@ fn pod_fact(pod: &Pod) -> PodFact {
     PodFact {
         uid: common.uid,
         revision: common.revision,
+        script: command.and_then(|it| it.last().cloned()).unwrap_or_default(),
+        spread: text(pod.labels(), label::SPREAD),
+        crush_host: text(pod.labels(), label::CRUSH_HOST),
+        osd_bytes: text(pod.annotations(), label::OSD_BYTES).parse().unwrap_or(0),
+        has_failed: status.is_some_and(|it| it.phase.as_deref() == Some("Failed")),
         created: pod.metadata.creation_timestamp.as_ref().map(moment),
         deleted: pod.metadata.deletion_timestamp.as_ref().map(moment),
         node: common.node,
         ips: status.iter().flat_map(|it| it.pod_ips.iter().flatten()).map(|it| it.ip.clone()).collect(),
         ready: common.ready,
         start_error: common.unschedulable_why.or(common.start_error).as_deref().map(shorten),
-        exit: ended.map(|it| {
+        exit: ended.or(failed_init).map(|it| {
             let reason = it.reason.as_deref().unwrap_or_default();
             let line = it.message.as_ref().and_then(|it| it.trim().lines().last());
             (it.exit_code, shorten(line.filter(|_| reason != "OOMKilled").unwrap_or(reason)))
@@ -179,6 +237,7 @@ fn claim_fact(claim: &PersistentVolumeClaim) -> ClaimFact {
     let bytes = |sizes: Option<&BTreeMap<String, Quantity>>| {
         sizes.and_then(|it| observe::parse_quantity(&it.get("storage")?.0)).unwrap_or(0)
     };
+    let mut conditions = claim.status.iter().flat_map(|it| it.conditions.iter().flatten());
     ClaimFact {
         uid: claim.uid().unwrap_or_default(),
         resource_version: claim.resource_version().unwrap_or_default(),
@@ -196,14 +255,51 @@ fn claim_fact(claim: &PersistentVolumeClaim) -> ClaimFact {
         },
         requested_bytes: bytes(spec.resources.as_ref().and_then(|it| it.requests.as_ref())),
         capacity_bytes: bytes(claim.status.as_ref().and_then(|it| it.capacity.as_ref())),
+        class: spec.storage_class_name.filter(|name| !name.is_empty()),
+        awaits_node_expansion: conditions
+            .any(|it| it.type_ == "FileSystemResizePending" && it.status == "True"),
+        adjusted_bytes: text(annotations, label::OSD_BYTES).parse().ok(),
+        adopt: text(annotations, label::ADOPT) == "true",
+        is_lost: claim.status.as_ref().is_some_and(|it| it.phase.as_deref() == Some("Lost")),
+        is_expandable: false,
+        volume: None,
     }
 }
 
-fn node_fact(node: &Node) -> NodeFact {
+fn client_volume(volume: &PersistentVolume, classes: &[String]) -> Option<ClientVolume> {
+    let spec = volume.spec.as_ref()?;
+    let class = spec.storage_class_name.clone().unwrap_or_default();
+    let cluster_id =
+        spec.csi.as_ref().and_then(|it| it.volume_attributes.as_ref()?.get(node::CLUSTER_ID).cloned());
+    let claim = spec
+        .claim_ref
+        .as_ref()
+        .and_then(|it| Some(format!("{}/{}", it.namespace.as_ref()?, it.name.as_ref()?)));
+    (cluster_id.is_some() || classes.contains(&class)).then(|| ClientVolume {
+        name: volume.name_any(),
+        claim,
+        class,
+        cluster_id,
+    })
+}
+
+fn monitor_pod(pod: &Pod) -> Option<MonitorPod> {
+    let spec = pod.spec.as_ref()?;
+    let container = spec.containers.iter().find(|it| it.name == "mon")?;
+    Some(MonitorPod {
+        image: container.image.clone()?,
+        pull_policy: container.image_pull_policy.clone(),
+        pull_secrets: spec.image_pull_secrets.iter().flatten().map(|it| it.name.clone()).collect(),
+        admin_port: moncluster_api::admin_port(pod)?,
+    })
+}
+
+fn node_fact(node: &Node, placement: &PlacementSpec) -> NodeFact {
     let mut conditions = node.status.iter().flat_map(|it| it.conditions.iter().flatten());
     NodeFact {
         ready: conditions.any(|it| it.type_ == "Ready" && it.status == "True"),
         cordoned: node.spec.as_ref().is_some_and(|spec| spec.unschedulable == Some(true)),
+        fits_osds: node::fact(node, placement).fits,
         taints: node
             .spec
             .iter()

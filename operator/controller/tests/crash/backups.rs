@@ -7,7 +7,7 @@ use moncluster_memapi::World;
 use serde_json::{Value, json};
 use tokio::time::sleep;
 
-use crate::lab::{CLUSTER, NAMESPACE, Origin};
+use crate::lab::{CLUSTER, NAMESPACE, Origin, cluster};
 use crate::scenario::*;
 use crate::waiting::{wait_for_message, wait_until, wait_until_settled};
 
@@ -137,6 +137,58 @@ pub(crate) const BACKUPS: &[Scenario] = &[
             })
         },
         done: is_restored,
+    },
+    Scenario {
+        name: "a_new_cluster_starts_from_a_backup_after_a_typo",
+        from: Origin::Three,
+        act: |world| {
+            Box::pin(async move {
+                let backup = back_up(&world).await;
+                patch_spec(&world, json!({"deletionPolicy": "Delete"}));
+                world.delete("monclusters", NAMESPACE, CLUSTER);
+                wait_until("only the backups are left", 300, || {
+                    world.list("pods", NAMESPACE).is_empty()
+                        && world.list("monclusters", NAMESPACE).is_empty()
+                })
+                .await;
+                let mut new = cluster(3);
+                new["spec"]["backup"] =
+                    json!({"persistentVolumeClaim": {"claimName": "backups"}, "restoreFrom": "typo"});
+                world.put("monclusters", NAMESPACE, CLUSTER, new);
+                wait_for_message(&world, "Ready", "not the file name of a backup").await;
+                patch_spec(&world, json!({"backup": {"restoreFrom": format!("typo{backup}")}}));
+                wait_for_message(&world, "Ready", "invalid backup").await;
+                assert!(world.list("statefulsets", NAMESPACE).is_empty());
+                patch_spec(&world, json!({"backup": {"restoreFrom": backup}}));
+            })
+        },
+        done: |world| {
+            let cluster = world.get("monclusters", NAMESPACE, CLUSTER).unwrap_or_default();
+            let (backup, fsid) = (&cluster["spec"]["backup"]["restoreFrom"], &cluster["status"]["fsid"]);
+            let is_same =
+                backup.as_str().zip(fsid.as_str()).is_some_and(|(backup, fsid)| backup.contains(fsid));
+            ensure(is_same, || format!("{backup} is not of cluster {fsid}"))?;
+            is_settled(world, 3)
+        },
+    },
+    Scenario {
+        name: "a_backup_pod_gets_a_token_for_web_identity",
+        from: Origin::Three,
+        act: |world| {
+            Box::pin(async move {
+                let s3 = json!({"url": "s3://bucket", "configSecretRef": {"name": "s3"}, "webIdentityAudience": "sts"});
+                patch_spec(&world, json!({"backup": {"s3": s3}}));
+                let token = json!({"serviceAccountToken": {"audience": "sts", "path": "token"}}).to_string();
+                let has_token =
+                    || world.list("pods", NAMESPACE).iter().any(|pod| pod.to_string().contains(&token));
+                while !has_token() {
+                    assert!(condition(&world, "BackedUp")["status"] != "False", "the pod had no token");
+                    sleep(Duration::from_millis(10)).await;
+                }
+                patch_spec(&world, json!({"backup": null}));
+            })
+        },
+        done: |world| is_settled(world, 3),
     },
     Scenario {
         name: "the_secret_follows_the_key_of_mon",

@@ -19,13 +19,14 @@ const KUBELET_TIMEOUT: Duration = Duration::from_secs(20);
 /// Timeout for the start, which includes pulling the image.
 const START_TIMEOUT: Duration = Duration::from_secs(300);
 /// The user `ceph` in Ceph's images.
-const CEPH_UID: i64 = 167;
+pub(crate) const CEPH_UID: i64 = 167;
 
 /// Builds a pod that meets the Pod Security Standard `restricted`. `image` overrides the CephStorage's.
 pub(super) fn build(
     cluster: &MonCluster,
     storage: Option<&CephStorage>,
     image: Option<String>,
+    monitor: Option<&Pod>,
 ) -> Result<Pod> {
     let name = cluster.name_any();
     let names = ObjectNames { cluster: &name };
@@ -44,8 +45,14 @@ pub(super) fn build(
     let pull_secrets = checked.or_else(|| Some(&storage?.spec.image)).map(|image| &image.pull_secrets);
     let rolled_back = status.filter(|it| it.rolled_back.is_some()).and_then(|it| it.last_good.clone());
     let settings = rolled_back.or_else(|| Some(PodSettings::from(&storage?.spec))).unwrap_or_default();
-    let user =
-        settings.security_context.and_then(|it| it.run_as_user).filter(|id| *id != 0).unwrap_or(CEPH_UID);
+    // A namespace that assigns users, as on OpenShift, admits the one that it gave to a monitor.
+    let assigned = monitor.and_then(|pod| {
+        let spec = pod.spec.as_ref()?;
+        let of_container = spec.containers.first().and_then(|it| it.security_context.as_ref()?.run_as_user);
+        of_container.or_else(|| spec.security_context.as_ref()?.run_as_user)
+    });
+    let given = settings.security_context.and_then(|it| it.run_as_user);
+    let user = given.or(assigned).filter(|id| *id != 0).unwrap_or(CEPH_UID);
     let mut owner = cluster.controller_owner_ref(&());
     if let Some(owner) = &mut owner {
         // Setting it can require the right to update the MonCluster's finalizers.

@@ -102,3 +102,13 @@ fn a_placement_that_was_rolled_back_is_not_used() {
     server.check("ceph -s", EXECUTED, "[-s]");
     assert_eq!(server.requests("POST")[0].body["spec"]["nodeSelector"]["role"], "good");
 }
+
+#[test]
+fn rbd_and_rados_run_as_the_user_that_the_namespace_gave_to_the_monitors() {
+    let server = serve(|it| {
+        it.monitors[0]["spec"]["containers"][0]["securityContext"] = json!({"runAsUser": 1_000_680_000})
+    });
+    server.check("rbd ls", EXECUTED, "[--][rbd][--client-mount-timeout=10][ls]");
+    server.check("rados put x -", EXECUTED, "[--stdin]");
+    assert_eq!(server.requests("POST")[0].body["spec"]["securityContext"]["runAsUser"], 1_000_680_000);
+}

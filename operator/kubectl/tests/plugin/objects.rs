@@ -12,6 +12,8 @@ pub(crate) struct Objects {
     /// The CephStorage after a PATCH, if it differs.
     pub(crate) patched_storage: Option<Value>,
     pub(crate) secret: Value,
+    /// The monitors' pods.
+    pub(crate) monitors: Vec<Value>,
     /// State of the container of the CLI's pod.
     pub(crate) container: Value,
 }
@@ -25,6 +27,7 @@ pub(crate) fn serve(change: impl FnOnce(&mut Objects)) -> Server {
         storage: storage(),
         patched_storage: None,
         secret: json!({}),
+        monitors: screen["status"]["members"].as_array().unwrap().iter().map(monitor).collect(),
         container: json!({"running": {}}),
     };
     change(&mut objects);
@@ -42,7 +45,8 @@ pub(crate) fn serve(change: impl FnOnce(&mut Objects)) -> Server {
             "cephstorages" | "cephstorages/data" => storage.clone(),
             "configmaps/sample-client" => json!({}),
             "secrets/sample-admin-keyring" => objects.secret.clone(),
-            "pods" if request.method != "POST" => json!({"metadata": {}, "items": []}),
+            "pods" if request.method != "POST" => json!({"metadata": {}, "items": objects.monitors}),
+            path if path.ends_with("/proxy/readyz") => json!({}),
             "pods" | "pods/sample-cli-x" => json!({
                 "metadata": {"name": "sample-cli-x"},
                 "status": {"containerStatuses": [{"name": "ceph", "state": objects.container}]},
@@ -50,6 +54,13 @@ pub(crate) fn serve(change: impl FnOnce(&mut Objects)) -> Server {
             path if path.starts_with("poddisruptionbudgets/") => json!({"status": {"disruptionsAllowed": 1}}),
             _ => failure(404, "NotFound"),
         })
+    })
+}
+
+fn monitor(member: &Value) -> Value {
+    json!({
+        "metadata": {"name": member["podName"], "labels": {"moncluster.io/member": member["name"]}},
+        "spec": {"containers": [{"name": "mon", "ports": [{"name": "http", "containerPort": 7480}]}]},
     })
 }
 

@@ -82,7 +82,10 @@ fn serve(mut stream: &TcpStream, answer: &impl Fn(&Request) -> Option<Value>) ->
     let body = serde_json::from_reader(reader.by_ref().take(length.unwrap_or(0))).unwrap_or_default();
     let mut words = head.first()?.split(' ').map(String::from);
     if let Some(body) = answer(&Request { method: words.next()?, path: words.next()?, body }) {
-        let (code, body) = (body["code"].as_u64().unwrap_or(200), body.to_string());
+        let (code, body) = (
+            body["code"].as_u64().unwrap_or(200),
+            body.as_str().map_or_else(|| body.to_string(), String::from),
+        );
         let head = format!("HTTP/1.1 {code} -\r\nconnection: close\r\ncontent-length: {}", body.len());
         write!(stream, "{head}\r\n\r\n{body}").ok()?;
     }

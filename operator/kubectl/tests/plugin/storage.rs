@@ -134,3 +134,16 @@ fn the_monitors_are_shown_without_access_to_the_storage() {
         assert!(!server.check("status -o json", 0, "quorum").contains("\"storage"));
     }
 }
+
+#[test]
+fn doctor_does_not_trust_a_status_whose_monitors_are_gone() {
+    serve(|it| it.monitors.clear()).check("doctor", 3, "cannot confirm that: it has no pod");
+}
+
+#[test]
+fn a_release_includes_the_guard_of_the_storage() {
+    let server =
+        serve(|it| it.storage["metadata"]["finalizers"] = json!(["other", "moncluster.io/volumes-in-use"]));
+    server.check("release", 0, "released");
+    assert_eq!(server.requests("PATCH")[0].body["metadata"]["finalizers"], json!(["other"]));
+}

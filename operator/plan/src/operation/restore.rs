@@ -24,6 +24,17 @@ use crate::view::ip_of;
 
 /// The reason of recoveries that restore a backup.
 pub(crate) const STORES_LOST: &str = "StoresLost";
+/// The reason of the recovery with which a new MonCluster restores `spec.backup.restoreFrom`.
+pub(crate) const FROM_BACKUP: &str = "FromBackup";
+
+pub(crate) fn is_restore(operation: &Operation) -> bool {
+    operation.reason == STORES_LOST || operation.reason == FROM_BACKUP
+}
+
+/// Returns the backup from which a new MonCluster starts.
+pub(crate) fn initial_backup(p: &Planner<'_>) -> Option<String> {
+    p.view.cluster.spec().backup.as_ref()?.restore_from.clone()
+}
 
 pub(crate) fn next(p: &mut Planner<'_>, operation: &Operation) -> Choice {
     if p.view.map.is_some() && p.view.voters == operation.survivors {
@@ -44,8 +55,7 @@ pub(crate) fn next(p: &mut Planner<'_>, operation: &Operation) -> Choice {
 /// Returns whether a restore still needs this pod or its result.
 pub(crate) fn uses_pod(p: &Planner<'_>, pod: &str) -> bool {
     let operation = p.status.operation.as_ref();
-    let operation =
-        operation.filter(|it| it.reason == STORES_LOST && it.abort.is_none() && it.step <= Step::Commit);
+    let operation = operation.filter(|it| is_restore(it) && it.abort.is_none() && it.step <= Step::Commit);
     operation.is_some_and(|it| pod_name(p, it) == pod)
 }
 
@@ -56,10 +66,13 @@ fn pod_name(p: &Planner<'_>, operation: &Operation) -> String {
 
 fn create_store(p: &mut Planner<'_>, operation: &Operation) -> ControlFlow<Choice> {
     let seen = p.view.observation;
-    if let Some(why) = recover::reason_to_abort(p, operation) {
+    let backup = if operation.reason == FROM_BACKUP {
+        initial_backup(p)
+    } else if let Some(why) = recover::reason_to_abort(p, operation) {
         return Break(fail(p, &why));
-    }
-    let backup = seen.recoveries.iter().find(|it| it.uid == operation.id).and_then(|it| it.backup.clone());
+    } else {
+        seen.recoveries.iter().find(|it| it.uid == operation.id).and_then(|it| it.backup.clone())
+    };
     let (Some(backup), Some(fsid), true) = (backup, p.status.fsid.clone(), has_target(p)) else {
         return Break(fail(p, "spec.backup of the MonCluster was removed"));
     };
@@ -140,8 +153,8 @@ fn settle(p: &mut Planner<'_>, operation: &Operation) -> Choice {
     p.status.members.retain(|member| member.name == *name);
     p.status.quorum.last_committed = p.view.answer(name).map_or(0, |answer| answer.last_committed);
     let text = format!(
-        "mon.{name} is restored, and new members will join it. The OSD map is paused until you import the OSDs' \
-         newer maps and start the OSDs: see docs/guides/runbook.md, \"Every store is lost\""
+        "mon.{name} is restored, and new members will join it. The OSD map is paused until the OSDs' \
+         newer maps are imported and the OSDs run: see docs/guides/runbook.md, \"Every store is lost\""
     );
     p.finish(OperationResult::Succeeded, Reason::RecoverySucceeded, text)
 }
@@ -162,6 +175,10 @@ fn abort(p: &mut Planner<'_>, operation: &Operation, why: &str) -> Choice {
     }
     p.remove_from_status(name);
     p.status.members.iter_mut().for_each(|member| member.fenced = false);
+    if operation.reason == FROM_BACKUP {
+        // `Row::Bootstrap` tries again, perhaps with the backup of another cluster.
+        (p.status.bootstrapped, p.status.fsid) = (false, None);
+    }
     p.finish(OperationResult::Aborted, Reason::RecoveryAborted, format!("nothing was restored: {why}"))
 }
 

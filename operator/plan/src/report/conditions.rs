@@ -199,6 +199,18 @@ fn ready(view: &View<'_>, status: &MonClusterStatus, blocked: Option<&Blocked>) 
             let (reason, text) = held(status).unwrap_or_default();
             condition(kind, ConditionStatus::False, reason, text)
         }
+        // Such a monitor votes, but its pod is not ready and the operator cannot reach it.
+        QuorumState::Full
+            if let Some(text) =
+                view.quorum_source.and_then(|(_, it)| it.health_checks.get("MON_HTTP_CLOSED")) =>
+        {
+            condition(
+                kind,
+                ConditionStatus::False,
+                "HttpClosed",
+                format!("{text}: kubectl moncluster doctor shows why"),
+            )
+        }
         QuorumState::Full
             if status.replicas == wanted
                 && let Some(name) = view.missing_external() =>

@@ -1,11 +1,12 @@
 //! `Row::Bootstrap`: nothing was ever created and there is no volume, so this is a new cluster. The fsid is written
-//! to the status first.
+//! to the status first. With `spec.backup.restoreFrom`, the first monitor is restored instead.
 
 use std::time::Duration;
 
 use moncluster_api::OperationKind;
 
 use crate::decision::{Reason, Row};
+use crate::operation::restore;
 use crate::planner::{Choice, Planner, Start};
 
 pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
@@ -17,6 +18,9 @@ pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
     let has_volume = p.view.observation.claims.values().any(|claim| claim.retired_until.is_none());
     if fsid.is_empty() || (p.status.fsid.is_none() && has_volume) || !p.can_begin() {
         return Some(p.idle(Row::Bootstrap));
+    }
+    if let Some(backup) = restore::initial_backup(p) {
+        return Some(super::restore::begin_new_cluster(p, &backup));
     }
     p.status.fsid.get_or_insert(fsid);
     let name = p.allocate_member();

@@ -33,7 +33,7 @@ pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
         } else {
             match survivors(p, request) {
                 // A restore first removes its new member.
-                Ok(_) if under_way.is_some_and(|it| it.reason == restore::STORES_LOST) => {
+                Ok(_) if under_way.is_some_and(restore::is_restore) => {
                     if under_way.is_some_and(|it| it.abort.is_none()) {
                         return Some(restore::fail(p, &format!("MonRecovery {} replaces it", request.name)));
                     }
@@ -65,7 +65,7 @@ pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
         }
     }
     let operation = under_way?;
-    let choice = match operation.reason == restore::STORES_LOST {
+    let choice = match restore::is_restore(operation) {
         true => Some(restore::next(p, operation)),
         false => recover::next(p, operation),
     };

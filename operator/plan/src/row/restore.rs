@@ -2,17 +2,19 @@
 
 use std::time::Duration;
 
-use moncluster_api::OperationKind;
+use moncluster_api::{MemberName, OperationKind, OperationResult};
 
 use super::recover::CannotStart::{self, Failed, Waiting};
 use crate::decision::{Reason, Row};
 use crate::observation::RecoveryFact;
-use crate::operation::restore::{STORES_LOST, has_target};
+use crate::operation::restore::{FROM_BACKUP, STORES_LOST, has_target};
 use crate::planner::{Choice, Planner, Start};
 use crate::view::LEADERLESS_TIMEOUT;
 
 /// After this time the restore is reported as late. It is never aborted for being late.
 const RESTORE_TIMEOUT: Duration = Duration::from_secs(1800);
+/// Delay before a new MonCluster tries its backup again.
+const RETRY_DELAY: Duration = Duration::from_secs(60);
 
 /// Validates a MonRecovery of a cluster that has no quorum.
 pub(super) fn check(p: &Planner<'_>, request: &RecoveryFact, backup: &str) -> Result<(), CannotStart> {
@@ -63,17 +65,49 @@ pub(super) fn begin(p: &mut Planner<'_>, request: &RecoveryFact, backup: &str) -
     let name = p.allocate_member();
     let text = format!("restoring mon.{name} from {backup}, by MonRecovery {}", request.name);
     p.emit_event(Reason::RecoveryStarted, Some(&name), text);
+    let choice = start(p, name, STORES_LOST);
+    if let Some(operation) = &mut p.status.operation {
+        operation.id.clone_from(&request.uid);
+    }
+    choice
+}
+
+/// Starts a new MonCluster from a backup. It never starts empty instead.
+pub(super) fn begin_new_cluster(p: &mut Planner<'_>, backup: &str) -> Choice {
+    let is_fsid = |part: &&str| part.split('-').map(str::len).eq([8, 4, 4, 4, 12]);
+    let failed = p
+        .status
+        .history
+        .first()
+        .filter(|it| it.reason == FROM_BACKUP && it.result == OperationResult::Aborted);
+    let failed = failed
+        .filter(|it| p.now().since(it.started_time) < Duration::from_secs(it.duration_seconds) + RETRY_DELAY);
+    let why = match (backup.split('_').find(is_fsid).filter(|_| !backup.contains('/')), failed) {
+        (None, _) => format!("spec.backup.restoreFrom is {backup}, which is not the file name of a backup"),
+        _ if !has_target(p) => "set the PVC or S3 bucket of spec.backup.restoreFrom in spec.backup".into(),
+        (_, Some(failed)) => failed.message.clone(),
+        (Some(fsid), None) => {
+            (p.status.bootstrapped, p.status.fsid) = (true, Some(fsid.into()));
+            let name = p.allocate_member();
+            p.emit_event(Reason::RecoveryStarted, Some(&name), format!("restoring mon.{name} from {backup}"));
+            return start(p, name, FROM_BACKUP);
+        }
+    };
+    p.block(Reason::HealingSuspended, None, why);
+    p.idle(Row::Bootstrap)
+}
+
+fn start(p: &mut Planner<'_>, name: MemberName, reason: &str) -> Choice {
     let start = Start {
         kind: OperationKind::Recover,
         target: name.clone(),
         replacement: None,
-        reason: STORES_LOST,
+        reason,
         timeout: RESTORE_TIMEOUT,
         pod_uid: None,
     };
     let choice = p.begin(Row::Recover, start);
     if let Some(operation) = &mut p.status.operation {
-        operation.id.clone_from(&request.uid);
         operation.survivors = vec![name];
     }
     choice

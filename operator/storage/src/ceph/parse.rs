@@ -65,6 +65,7 @@ impl Ceph {
             daemons,
             osds: each(osdmap, "/osds", |it| parse_osd(it, &tree))?,
             pools: each(osdmap, "/pools", |it| parse_pool(it, &rules))?,
+            flags: get(osdmap, "/flags_set")?,
             rules: rules.into_values().collect(),
             filesystems: each(fsmap, "/filesystems", parse_filesystem)?,
             pgs: parse_pgs(status, osdmap)?,
@@ -96,7 +97,8 @@ fn parse_pgs(status: &Value, osdmap: &Value) -> Parsed<PgStatus> {
         let has = |state: &str| name.split('+').any(|it| it == state);
         if has("active") && !["stale", "laggy", "wait"].into_iter().any(has) {
             pgs.active += count;
-            pgs.clean += if has("clean") { count } else { 0 };
+            // A PG stays `clean+remapped` if CRUSH finds too few failure domains for it.
+            pgs.clean += if has("clean") && !has("remapped") { count } else { 0 };
         }
     }
     Ok(pgs)
@@ -152,6 +154,8 @@ fn parse_pool(pool: &Value, rules: &BTreeMap<i64, String>) -> Parsed<(String, Po
         min_size: get(pool, "/min_size")?,
         rule: rules.get(&get(pool, "/crush_rule")?).cloned().unwrap_or_default(),
         applications: get::<Object>(pool, "/application_metadata")?.into_keys().collect(),
+        is_full: get::<String>(pool, "/flags_names")?.split(',').any(|it| it == "full" || it == "full_quota"),
+        has_filesystem: pool["application_metadata"]["cephfs"].as_object().is_some_and(|it| !it.is_empty()),
     };
     Ok((get(pool, "/pool_name")?, parsed))
 }

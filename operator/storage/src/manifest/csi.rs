@@ -44,6 +44,11 @@ impl Manifests<'_> {
             parameters[format!("csi.storage.k8s.io/{step}-secret-name")] = self.names.csi_secret(name).into();
             parameters[format!("csi.storage.k8s.io/{step}-secret-namespace")] = self.names.namespace.into();
         }
+        let given = match volumes {
+            Volumes::Rbd => &csi.rbd_parameters,
+            Volumes::CephFs => &csi.cephfs_parameters,
+        };
+        given.iter().for_each(|(name, value)| parameters[name] = value.as_str().into());
         let mut labels = self.labels("csi");
         labels[label::NAMESPACE] = self.names.namespace.into();
         json!({
@@ -52,6 +57,7 @@ impl Manifests<'_> {
             "metadata": {"name": self.names.storage_class(name), "labels": labels},
             "provisioner": driver,
             "parameters": parameters,
+            "reclaimPolicy": if csi.retain_volumes { "Retain" } else { "Delete" },
             "allowVolumeExpansion": true,
         })
     }

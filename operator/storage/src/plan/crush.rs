@@ -1,11 +1,12 @@
 //! Places OSDs in the CRUSH hierarchy by the labels of their nodes, and counts failure domains.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use moncluster_api::storage::FailureDomain;
 use serde_json::json;
 
 use super::Planner;
+use super::osds::Osd;
 use crate::{Bucket, MapOsd, NodeFact};
 
 /// CRUSH types above the host, lowest first, and their node labels. They are Rook's too.
@@ -24,7 +25,8 @@ pub(super) const ROOT: &str = "default";
 
 impl Planner<'_> {
     pub(super) fn plan_crush(&mut self) {
-        let mut moved = BTreeSet::new();
+        let (mut moved, mut new_hosts) = (BTreeSet::new(), BTreeMap::new());
+        let stray = self.osds.values().find(|osd| self.is_stray(osd)).map(|osd| osd.id);
         // An OSD gets its weight only once it is up, so that a refused volume never gets PGs.
         for osd in self.osds.clone().values().filter(|osd| !osd.removal_requested) {
             let daemon = osd.daemon();
@@ -32,12 +34,22 @@ impl Planner<'_> {
             let (Some((name, node)), Some(map), Some(weight)) = (node, osd.map, osd.weight()) else {
                 continue;
             };
-            let wanted = location(name, node);
-            if map.location.first() != wanted.first() {
+            let mut wanted = location(name, node);
+            let Some(host) = osd.host().filter(|_| stray != Some(osd.id)) else {
+                let host = new_hosts.entry(name).or_insert_with(|| self.host_for(osd, name, &wanted[0].name));
+                wanted[0].name.clone_from(host);
                 let args = arguments(&wanted);
                 let place = json!({"prefix": "osd crush create-or-move", "id": osd.id, "weight": weight, "args": args});
                 self.command("OsdPlaced", format!("placing osd.{} at {}", osd.id, args.join(" ")), place);
-            } else if let Some((bucket, above)) = misplaced(&wanted, &map.location)
+                continue;
+            };
+            wanted[0].name = host.into();
+            // The labels of a portable OSD's node count only until it has the level that the spec needs.
+            let follows_labels = match osd.is_portable() {
+                true => map.domain(self.spec.failure_domain).is_none(),
+                false => stray.is_none(),
+            };
+            if let Some((bucket, above)) = misplaced(&wanted, &map.location).filter(|_| follows_labels)
                 && moved.insert(bucket.name.clone())
             {
                 let args = arguments(above);
@@ -49,6 +61,51 @@ impl Planner<'_> {
                 );
             }
         }
+    }
+
+    /// Returns the CRUSH host for an OSD that is new on a node: that of the node's other OSDs, or a new one.
+    fn host_for(&self, osd: &Osd<'_>, node: &str, of_node: &str) -> String {
+        let neighbours = self.osds_on(node).filter(|it| it.host() != osd.host());
+        let neighbour = neighbours.max_by_key(|it| (it.is_local(), self.is_up(it.daemon())));
+        match neighbour.and_then(Osd::host) {
+            Some(host) => host.into(),
+            // Earlier operators named the hosts of portable OSDs after their first nodes.
+            None if osd.is_portable() || self.osds.values().any(|it| it.host() == Some(of_node)) => {
+                self.portable_host(osd.uuid)
+            }
+            None => of_node.into(),
+        }
+    }
+
+    /// Returns the name of a new CRUSH host that belongs to no node.
+    pub(super) fn portable_host(&self, uuid: &str) -> String {
+        format!("{}-host-{}", self.name, uuid.split('-').next().unwrap_or_default())
+    }
+
+    /// Returns whether a local volume was moved to another node, so that its OSD needs another CRUSH host. It keeps
+    /// its host if the pools would otherwise lack a failure domain.
+    fn is_stray(&self, osd: &Osd<'_>) -> bool {
+        let Some(node) =
+            self.running_on(osd).filter(|node| osd.is_local() && osd.counts() && osd.host() != Some(node))
+        else {
+            return false;
+        };
+        let mut local = self
+            .osds
+            .values()
+            .filter(|it| it.is_local())
+            .filter_map(|it| Some((it.host(), self.running_on(it)?)));
+        let is_last =
+            self.usable_osds().filter(|it| it.domain(FailureDomain::Host) == osd.host()).count() == 1;
+        let is_needed = self.failure_domain() == FailureDomain::Host
+            && self.count_domains(FailureDomain::Host) <= self.replicas_max();
+        !(is_last && is_needed) && local.any(|(host, other)| (host == osd.host()) != (other == node))
+    }
+
+    /// Returns the highest number of replicas among the pools that have the operator's CRUSH rule.
+    pub(super) fn replicas_max(&self) -> u32 {
+        let rule = self.rule();
+        self.ceph.pools.values().filter(|pool| pool.rule == rule).map(|pool| pool.size).max().unwrap_or(0)
     }
 
     /// Counts the failure domains that can take new PGs.
@@ -81,8 +138,13 @@ impl Planner<'_> {
     }
 }
 
+/// Returns the node label of a failure domain above the host.
+pub(super) fn label_of(kind: FailureDomain) -> Option<&'static str> {
+    LEVELS.into_iter().find(|(level, _)| *level == kind.as_str()).map(|(_, label)| label)
+}
+
 /// Returns the buckets of a node, from the host upwards, without the root.
-fn location(name: &str, node: &NodeFact) -> Vec<Bucket> {
+pub(super) fn location(name: &str, node: &NodeFact) -> Vec<Bucket> {
     let labelled = LEVELS.iter().filter_map(|(kind, label)| Some((*kind, node.labels.get(*label)?.as_str())));
     let mut buckets: Vec<Bucket> = Vec::new();
     for (kind, name) in [("host", name)].into_iter().chain(labelled).filter(|(_, name)| !name.is_empty()) {
@@ -103,6 +165,6 @@ fn misplaced<'a>(wanted: &'a [Bucket], present: &[Bucket]) -> Option<(&'a Bucket
     (!keeps_parent).then_some((below.last()?, above))
 }
 
-fn arguments(buckets: &[Bucket]) -> Vec<String> {
+pub(super) fn arguments(buckets: &[Bucket]) -> Vec<String> {
     buckets.iter().map(|it| format!("{}={}", it.kind, it.name)).chain([format!("root={ROOT}")]).collect()
 }

@@ -1,8 +1,9 @@
 //! Provides a key, a Secret and a StorageClass for each pool and for the file system.
 
-use serde_json::{Value, json};
+use serde_json::json;
 
 use super::Planner;
+use super::keys::Caps;
 use crate::manifest::Volumes;
 use crate::{Action, KeyFormat, ObjectKind, Query};
 
@@ -22,6 +23,7 @@ impl Planner<'_> {
             let (user, caps) = user(volumes, &name);
             let entity = format!("client.{user}");
             if self.ceph.keys.contains_key(&entity) {
+                self.extend_caps(&entity, &caps);
                 let manifest = self.manifests.csi_secret(&name, &user);
                 self.out.act(Action::ApplyKey { manifest, entity, format: KeyFormat::Csi });
             } else {
@@ -66,11 +68,16 @@ impl Planner<'_> {
 }
 
 /// Returns the name and the caps of ceph-csi's user, after its docs/capabilities.md.
-fn user(volumes: Volumes, name: &str) -> (String, Value) {
+fn user(volumes: Volumes, name: &str) -> (String, Caps) {
+    // ceph-csi fences a node that is out of service, and unfences it when it returns.
+    let fencing = ("mon", r#"allow command "osd blocklist""#);
     match volumes {
         Volumes::Rbd => {
             let pool = format!("profile rbd pool={name}");
-            (format!("csi-rbd-{name}"), json!(["mon", "profile rbd", "osd", pool, "mgr", pool]))
+            (
+                format!("csi-rbd-{name}"),
+                Caps::new(&[("mon", "profile rbd"), ("osd", &pool), ("mgr", &pool)], fencing),
+            )
         }
         Volumes::CephFs => {
             let osd = format!("allow rwx tag cephfs metadata={name}, allow rw tag cephfs data={name}");
@@ -78,7 +85,8 @@ fn user(volumes: Volumes, name: &str) -> (String, Value) {
                 format!("allow r fsname={name} path=/volumes, allow rws fsname={name} path=/volumes/csi");
             // `allow rw` would include `osd purge`.
             let mgr = "allow r, allow module volumes rw";
-            let caps = json!(["mon", format!("allow r fsname={name}"), "osd", osd, "mds", mds, "mgr", mgr]);
+            let mon = format!("allow r fsname={name}");
+            let caps = Caps::new(&[("mon", &mon), ("osd", &osd), ("mds", &mds), ("mgr", mgr)], fencing);
             (format!("csi-cephfs-{name}"), caps)
         }
     }

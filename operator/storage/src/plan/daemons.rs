@@ -26,15 +26,28 @@ impl Planner<'_> {
     pub(super) fn apply_set(&self, daemon: Daemon, image: &Target) -> Action {
         let leaving: Vec<_> =
             self.osds.values().filter(|osd| !osd.counts()).map(|osd| osd.daemon()).collect();
-        let manifest = self.manifests.stateful_set(self.template(daemon, image, &self.settings()), &leaving);
+        let manifest = self.manifests.stateful_set(
+            self.template(daemon, image, &self.settings()),
+            &self.spread(daemon),
+            &leaving,
+        );
         Action::Apply { kind: ObjectKind::StatefulSet, manifest }
     }
 
-    /// Returns whether the daemon has a pod with another template or an old key.
+    /// Returns whether the daemon has a pod with another template, an old key, or a smaller store than its volume allows.
     pub(super) fn has_outdated_pod(&self, daemon: Daemon, image: &Target) -> bool {
         self.seen.pods.get(&daemon).is_some_and(|pod| {
-            pod.revision != self.revision(daemon, image, &self.settings())
+            !self.has_template(daemon, image)
+                || self.needs_restart_to_grow(daemon)
                 || self.seen.secrets.get(&daemon).is_some_and(|secret| secret.stale_pod == pod.uid)
+        })
+    }
+
+    /// Returns whether the daemon has a pod with the image and the settings in effect.
+    pub(super) fn has_template(&self, daemon: Daemon, image: &Target) -> bool {
+        let pod = self.seen.pods.get(&daemon);
+        pod.is_some_and(|pod| {
+            self.manifests.has_template(pod, self.template(daemon, image, &self.settings()))
         })
     }
 
@@ -64,15 +77,24 @@ impl Planner<'_> {
         // An earlier task updates the Secret. A pod that is left until the next reconcile may be up by then.
         let keys = self.seen.secrets.get(&daemon).zip(self.key(daemon));
         let has_old_key = keys.is_some_and(|(secret, key)| secret.fingerprint != key.fingerprint);
-        match pod.filter(|_| has_old_key || self.has_outdated_pod(daemon, image)) {
+        let spread = self.spread(daemon).revision();
+        let has_revision = set.revision == self.revision(daemon, image, &self.settings());
+        // The constraints of a pod matter only until it has a node.
+        match pod.filter(|pod| {
+            has_old_key
+                || self.has_outdated_pod(daemon, image)
+                || (pod.node.is_none() && pod.spread != spread)
+        }) {
             // The daemon serves nothing, so a new pod costs no availability.
             Some(pod) if self.registered_ip(daemon).is_none() || pod.node.is_none() => {
                 let delete = Action::delete(ObjectKind::Pod, self.pod_name(daemon), &pod.uid);
                 let message = format!("recreating the outdated pod of {entity}, which is down");
                 self.out.change("PodRecreated", message, vec![self.apply_set(daemon, image), delete]);
             }
-            None if set.revision != self.revision(daemon, image, &self.settings()) => {
-                self.out.act(self.apply_set(daemon, image));
+            // The rollout writes a new template when it is this daemon's turn.
+            Some(_) if !has_revision && !self.has_template(daemon, image) => {}
+            Some(_) | None if !has_revision || set.spread != spread => {
+                self.out.act(self.apply_set(daemon, image))
             }
             Some(_) | None => {}
         }

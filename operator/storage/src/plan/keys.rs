@@ -1,10 +1,37 @@
 //! Creates the daemons' keys, and copies them into Secrets. The monitors hold the original.
 
+use std::collections::BTreeMap;
+
 use serde_json::{Value, json};
 
 use super::Planner;
 use super::image::Target;
 use crate::{Action, Daemon, DaemonKind, KeyFact, KeyFormat};
+
+/// The caps of a key.
+pub(super) struct Caps {
+    /// The caps that earlier operators gave, by service.
+    original: BTreeMap<String, String>,
+    /// A service, and a further grant for it.
+    added: (&'static str, &'static str),
+}
+
+impl Caps {
+    pub(super) fn new(original: &[(&str, &str)], added: (&'static str, &'static str)) -> Self {
+        Self {
+            original: original.iter().map(|(service, it)| ((*service).into(), (*it).into())).collect(),
+            added,
+        }
+    }
+
+    fn arguments(&self) -> Vec<String> {
+        let (mut all, (service, grant)) = (self.original.clone(), self.added);
+        all.entry(service.into())
+            .and_modify(|it| *it = format!("{it}, {grant}"))
+            .or_insert_with(|| grant.into());
+        all.into_iter().flat_map(<[String; 2]>::from).collect()
+    }
+}
 
 impl<'a> Planner<'a> {
     pub(super) fn key(&self, daemon: Daemon) -> Option<&'a KeyFact> {
@@ -18,9 +45,10 @@ impl<'a> Planner<'a> {
             }
             let entity = daemon.entity(self.name);
             let Some(key) = self.key(daemon) else {
-                self.create_key(&entity, &json!(caps(daemon.kind)), self.can_use_aes256k(image));
+                self.create_key(&entity, &caps(daemon.kind), self.can_use_aes256k(image));
                 continue;
             };
+            self.extend_caps(&entity, &caps(daemon.kind));
             let stale_pod = match (self.seen.secrets.get(&daemon), self.seen.pods.get(&daemon)) {
                 (Some(secret), Some(pod)) if secret.fingerprint != key.fingerprint => pod.uid.as_str(),
                 (Some(secret), _) => &secret.stale_pod,
@@ -31,13 +59,26 @@ impl<'a> Planner<'a> {
         }
     }
 
-    pub(super) fn create_key(&mut self, entity: &str, caps: &Value, aes256k: bool) {
+    pub(super) fn create_key(&mut self, entity: &str, caps: &Caps, aes256k: bool) {
+        let caps = caps.arguments();
         let mut command = json!({"prefix": "auth get-or-create-key", "entity": entity, "caps": caps});
         // Older releases have one type, and no such argument.
         if self.ceph.ciphers.allows_aes256k {
             command["key_type"] = if aes256k { "aes256k" } else { "aes" }.into();
         }
         self.command("KeyCreated", format!("creating the key of {entity}"), command);
+    }
+
+    /// Adds the grant that earlier operators did not give. Caps that an administrator has changed are kept.
+    pub(super) fn extend_caps(&mut self, entity: &str, caps: &Caps) {
+        if self.ceph.keys.get(entity).is_some_and(|key| key.caps == caps.original) {
+            let command = json!({"prefix": "auth caps", "entity": entity, "caps": caps.arguments()});
+            self.command(
+                "CapsUpdated",
+                format!("adding '{}' to the caps of {entity}", caps.added.1),
+                command,
+            );
+        }
     }
 
     /// Returns the command that replaces a key of type aes, which Ceph 20 reports as an error.
@@ -60,12 +101,15 @@ impl<'a> Planner<'a> {
 
     /// A session key has the type of its daemon's key, so all peers must support that type first.
     fn can_use_aes256k(&self, image: &Target) -> bool {
-        let is_upgraded = |daemon: &Daemon| {
-            self.seen.sets.get(daemon).is_none_or(|set| {
-                set.image == image.source.reference()
-                    && self.seen.pods.get(daemon).is_none_or(|pod| pod.revision == set.revision)
-            })
-        };
+        let is_upgraded =
+            |daemon: &Daemon| {
+                self.seen.sets.get(daemon).is_none_or(|set| {
+                    set.image == image.source.reference()
+                        && self.seen.pods.get(daemon).is_none_or(|pod| {
+                            pod.revision == set.revision || self.has_template(*daemon, image)
+                        })
+                })
+            };
         let is_supported = self.ceph.ciphers.service_aes256k
             || (self.all_wanted().iter().all(is_upgraded)
                 && self.ceph.osd_versions.iter().all(|it| it.has_aes256k()));
@@ -86,19 +130,17 @@ impl<'a> Planner<'a> {
     }
 }
 
-const fn caps(kind: DaemonKind) -> &'static [&'static str] {
-    match kind {
-        DaemonKind::Mgr => &["mon", "allow profile mgr", "osd", "allow *", "mds", "allow *"],
-        DaemonKind::Osd => &["mon", "allow profile osd", "mgr", "allow profile osd", "osd", "allow *"],
+fn caps(kind: DaemonKind) -> Caps {
+    let original: &[_] = match kind {
+        DaemonKind::Mgr => &[("mon", "allow profile mgr"), ("osd", "allow *"), ("mds", "allow *")],
+        DaemonKind::Osd => &[("mon", "allow profile osd"), ("mgr", "allow profile osd"), ("osd", "allow *")],
         DaemonKind::Mds => &[
-            "mon",
-            "allow profile mds",
-            "mgr",
-            "allow profile mds",
-            "osd",
-            "allow rw tag cephfs *=*",
-            "mds",
-            "allow",
+            ("mon", "allow profile mds"),
+            ("mgr", "allow profile mds"),
+            ("osd", "allow rw tag cephfs *=*"),
+            ("mds", "allow"),
         ],
-    }
+    };
+    // `start.py` posts the daemon's crash reports.
+    Caps::new(original, ("mgr", "allow profile crash"))
 }

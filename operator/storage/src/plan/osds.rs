@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 
 use moncluster_api::label;
-use moncluster_api::storage::{OsdState, OsdStatus, VolumeMode};
+use moncluster_api::storage::{FailureDomain, OsdState, OsdStatus, VolumeMode};
 use serde_json::json;
 
 use super::Planner;
@@ -66,6 +66,14 @@ impl Osd<'_> {
             }
             None if self.is_unused() => (OsdState::Removed, "its PVC is being deleted"),
             None => (OsdState::Lost, "its PVC was deleted: remove the OSD"),
+            Some(claim) if claim.adopt && claim.osd_uuid.is_empty() => match ceph.osds.contains_key(&self.id)
+            {
+                true => (OsdState::Creating, "its volume is being adopted"),
+                false => (
+                    OsdState::Lost,
+                    "the OSD map has no OSD with the ID of this adopted volume: delete the PVC",
+                ),
+            },
             Some(claim) if claim.osd_uuid.is_empty() || claim.fsid.is_empty() => (
                 OsdState::Refused,
                 "its PVC has lost the annotation with the OSD's UUID or the fsid: restore that from ceph osd dump",
@@ -110,10 +118,29 @@ impl Osd<'_> {
     /// Returns the CRUSH weight: the size of its store in TiB.
     pub(super) fn weight(&self) -> Option<f64> {
         let bytes = self.claim.map(|claim| match claim.mode {
-            VolumeMode::Block => claim.capacity_bytes.max(claim.requested_bytes),
-            VolumeMode::Filesystem => claim.requested_bytes / 10 * 9,
+            VolumeMode::Block => claim.usable_bytes(),
+            VolumeMode::Filesystem => claim.usable_bytes() / 10 * 9,
         });
         Some(bytes? as f64 / (1u64 << 40) as f64)
+    }
+
+    /// Returns the name of its CRUSH host.
+    pub(super) fn host(&self) -> Option<&str> {
+        self.map?.domain(FailureDomain::Host)
+    }
+
+    pub(super) fn is_placed(&self) -> bool {
+        self.host().is_some()
+    }
+
+    /// Returns whether its volume is known to move between nodes.
+    pub(super) fn is_portable(&self) -> bool {
+        self.claim.and_then(|it| it.volume.as_ref()).is_some_and(|it| it.is_portable)
+    }
+
+    /// Returns whether its volume is known to be tied to one node.
+    pub(super) fn is_local(&self) -> bool {
+        self.claim.and_then(|it| it.volume.as_ref()).is_some_and(|it| !it.is_portable)
     }
 
     fn is_unused(&self) -> bool {
@@ -133,6 +160,7 @@ impl Planner<'_> {
         let mut count = self.osds.values().filter(|osd| osd.counts()).count();
         self.create_claims(wanted.saturating_sub(count));
         for osd in self.osds.clone().values().rev() {
+            self.adopt(osd);
             let Some(claim) = osd.claim.filter(|_| osd.finding.is_none() && !osd.removal_requested) else {
                 continue;
             };
@@ -153,6 +181,17 @@ impl Planner<'_> {
                 "TooManyOsds",
                 format!("spec.osds.count is {wanted}, and {count} OSDs exist: {advice}"),
             );
+        }
+    }
+
+    /// Records the UUID that the OSD map has for an adopted volume's ID. The pod refuses a volume with another one.
+    fn adopt(&mut self, osd: &Osd<'_>) {
+        let claim = osd.claim.filter(|it| it.adopt && it.osd_uuid.is_empty() && !it.deleting);
+        if let Some((claim, map)) = claim.zip(self.ceph.osds.get(&osd.id)) {
+            let annotations =
+                json!({label::OSD_UUID: map.uuid, label::FSID: self.ceph.fsid, label::ADOPT: null});
+            let patch = self.patch_claim(osd, claim, json!({"metadata": {"annotations": annotations}}));
+            self.out.change("OsdAdopted", format!("adopting the volume of osd.{}", osd.id), vec![patch]);
         }
     }
 

@@ -19,6 +19,8 @@ pub(super) struct Output<'a> {
     pub(super) unavailable: Option<Finding>,
     /// Why redundancy is reduced.
     pub(super) degraded: Option<Finding>,
+    /// What existing OSDs keep although the spec says otherwise for new ones.
+    pub(super) remark: Option<String>,
     /// Parts of the spec that need an administrator.
     blocked: Vec<Finding>,
     /// Parts of the spec that are being applied.
@@ -38,6 +40,7 @@ impl<'a> Output<'a> {
             events: Vec::new(),
             unavailable: None,
             degraded: None,
+            remark: None,
             blocked: Vec::new(),
             pending: Vec::new(),
             tasks: Vec::new(),
@@ -45,7 +48,7 @@ impl<'a> Output<'a> {
         }
     }
 
-    /// Drops all further tasks, except those of [`Self::maintain`].
+    /// Drops all further tasks, except those of [`Self::always`].
     pub(super) fn freeze(&mut self, reason: &'static str, message: String) {
         self.is_frozen = true;
         self.block(reason, message);
@@ -67,7 +70,21 @@ impl<'a> Output<'a> {
 
     /// Keeps an object current on which the safety of the data or of clients depends.
     pub(super) fn maintain(&mut self, kind: ObjectKind, manifest: Value) {
-        self.tasks.push(Task { actions: vec![Action::Apply { kind, manifest }], event: None });
+        self.always(vec![Action::Apply { kind, manifest }]);
+    }
+
+    /// Adds a task that also runs while the storage is paused.
+    pub(super) fn always(&mut self, actions: Vec<Action>) {
+        self.tasks.extend((!actions.is_empty()).then_some(Task { actions, event: None }));
+    }
+
+    /// Sets or removes the condition Deletable.
+    pub(super) fn set_deletion_blocker(&mut self, message: Option<String>) {
+        let (kind, reason) = ("Deletable", "VolumesInUse");
+        let Some(message) = message else { return self.status.conditions.retain(|it| it.kind != kind) };
+        let is_new = self.status.condition(kind).is_none();
+        self.set_condition(kind, ConditionStatus::False, reason, &message);
+        self.events.extend(is_new.then(|| Event { is_warning: true, reason: reason.into(), message }));
     }
 
     /// Adds a task without an event.
@@ -96,12 +113,19 @@ impl<'a> Output<'a> {
         if let Some(finding) = &blocked {
             self.warn_if_new(finding);
         }
+        let applied = self.remark.take().unwrap_or_else(|| "the spec is applied".into());
         let (yes, no) = (ConditionStatus::True, ConditionStatus::False);
         for (kind, finding, good, bad, (reason, message)) in [
             ("Ready", not_ready, yes, no, ("Ready", "the storage matches the spec, and all PGs are clean")),
-            ("Available", unavailable, yes, no, ("Available", "all PGs are active")),
+            (
+                "Available",
+                unavailable,
+                yes,
+                no,
+                ("Available", "all PGs are active, and writes are not blocked"),
+            ),
             ("Degraded", degraded, no, yes, ("Redundant", "all daemons are up, and all PGs are clean")),
-            ("UpToDate", outdated, yes, no, ("UpToDate", "the spec is applied")),
+            ("UpToDate", outdated, yes, no, ("UpToDate", applied.as_str())),
         ] {
             match finding {
                 Some((reason, message)) => self.set_condition(kind, bad, reason, &message),

@@ -21,6 +21,9 @@ impl Planner<'_> {
     pub(super) fn find_pools(&mut self) {
         let (ceph, status) = (self.ceph, &mut self.out.status);
         status.pools.extend(self.spec.pools.iter().map(|pool| pool.name.clone()));
+        // The keys remember what an earlier CephStorage had in its status.
+        let with_key = |prefix: &'static str| ceph.keys.keys().filter_map(move |it| it.strip_prefix(prefix));
+        status.pools.extend(with_key("client.csi-rbd-").map(String::from));
         status.pools.retain(|name| {
             ceph.pools.get(name).is_some_and(|it| it.is_replicated && it.applications.contains("rbd"))
         });
@@ -29,10 +32,12 @@ impl Planner<'_> {
         status
             .filesystem
             .take_if(|known| ceph.filesystems.get(&known.name).is_none_or(|it| it.id != known.id));
-        if let (None, Some(PoolSpec { name, .. })) = (&status.filesystem, &self.spec.filesystem) {
+        let earlier = || with_key("client.csi-cephfs-").find(|name| ceph.filesystems.contains_key(*name));
+        let name = self.spec.filesystem.as_ref().map(|it| it.name.as_str()).or_else(earlier);
+        if let (None, Some(name)) = (&status.filesystem, name) {
             let found = ceph.filesystems.get(name);
             status.filesystem =
-                found.map(|it| FilesystemStatus { name: name.clone(), id: it.id, subvolume_group: false });
+                found.map(|it| FilesystemStatus { name: name.into(), id: it.id, subvolume_group: false });
         }
     }
 
@@ -80,7 +85,15 @@ impl Planner<'_> {
         let has_data = self.ensure_pool(&data, wanted.replicas, DATA_PGS, "cephfs");
         // A file system without an MDS is HEALTH_ERR.
         let has_mds = self.wanted(DaemonKind::Mds).into_iter().any(|daemon| self.is_up(daemon));
-        if has_metadata && has_data && has_mds && !exists {
+        let is_tagged = |pool: &String| self.ceph.pools.get(pool).is_some_and(|it| it.has_filesystem);
+        if !exists && (is_tagged(&metadata) || is_tagged(&data)) {
+            // After a restore, the FSMap may be older than the pools. A new file system would overwrite the root.
+            let message = format!(
+                "the pools of {name} hold a file system that is not in the FSMap: recover it with ceph fs new {name} {metadata} {data} \
+                 --force --recover and then as ceph health detail says, or with ceph fs set {name} joinable true; or choose another name"
+            );
+            self.out.block("FilesystemMissing", message);
+        } else if has_metadata && has_data && has_mds && !exists {
             let new = json!({"prefix": "fs new", "fs_name": name, "metadata": metadata, "data": data});
             self.command("FilesystemCreated", format!("creating the file system {name}"), new);
         }
@@ -146,7 +159,7 @@ impl Planner<'_> {
         count >= replicas
     }
 
-    fn rule(&self) -> String {
+    pub(super) fn rule(&self) -> String {
         format!("{RULE_PREFIX}{}", self.failure_domain().as_str())
     }
 }

@@ -1,5 +1,7 @@
 //! Describes daemons, PGs and health in the status.
 
+use std::collections::BTreeSet;
+
 use moncluster_api::storage::{DaemonState, DaemonStatus, OsdState, OsdStatus, PgStatus};
 
 use super::Planner;
@@ -26,15 +28,34 @@ impl Planner<'_> {
         let percent = ceph.used_bytes.checked_div(ceph.capacity_bytes / 100).unwrap_or(0);
         status.used_percent = u32::try_from(percent).unwrap_or(100);
         (self.out.unavailable, self.out.degraded) = (self.why_unavailable(), self.why_degraded());
+        let mut kept =
+            self.osds.values().filter(|osd| osd.counts() && self.keeps_old_claim(osd)).map(|osd| osd.id);
+        self.out.remark = kept.next().map(|id| {
+            format!("the spec is applied, but osd.{id} and {} more OSDs keep a PVC of another class or mode, or a larger one", kept.count())
+        });
         self.report_retained();
     }
 
     pub(super) fn why_down(&self, daemon: Daemon) -> String {
         let node = self.node_name(daemon).zip(self.node(daemon));
+        if let Some(why) = self.osd(daemon).and_then(|osd| self.why_volume_is_gone(osd)) {
+            return format!(
+                "{why}: if it does not return, run kubectl moncluster remove-osd {}",
+                daemon.index
+            );
+        }
         let Some(pod) = self.seen.pods.get(&daemon) else {
             return format!("it has no pod: see the events of StatefulSet {}", daemon.object_name(self.name));
         };
+        let is_portable = self.osd(daemon).is_some_and(|osd| osd.is_portable() && osd.is_placed());
         match node {
+            _ if is_portable && pod.node.is_none() && pod.start_error.is_some() => format!(
+                "no node of its failure domain is free: add or uncordon one; the scheduler says: {}",
+                pod.problem().unwrap_or_default()
+            ),
+            Some((name, node)) if !node.ready && is_portable => format!(
+                "node {name} is not ready: if it is powered off, delete it or taint it node.kubernetes.io/out-of-service"
+            ),
             Some((name, node)) if !node.ready => format!("node {name} is not ready"),
             Some((name, node)) if node.is_draining() && pod.node.is_none() => {
                 format!("node {name} is cordoned")
@@ -45,20 +66,37 @@ impl Planner<'_> {
         }
     }
 
+    fn why_volume_is_gone(&self, osd: &Osd<'_>) -> Option<String> {
+        let claim = osd.claim?;
+        if claim.is_lost {
+            return Some("its PersistentVolume was deleted".into());
+        }
+        let nodes = claim.volume.as_ref().filter(|_| osd.is_local())?.nodes.as_ref()?;
+        let name = nodes.first().or_else(|| self.node_name(osd.daemon()))?;
+        let is_gone = nodes.iter().all(|name| !self.seen.nodes.contains_key(name));
+        is_gone.then(|| format!("its volume is on node {name}, which was deleted"))
+    }
+
+    /// Returns whether the OSD's PVC differs from a new one in a way that cannot be changed.
+    fn keeps_old_claim(&self, osd: &Osd<'_>) -> bool {
+        let wanted = &self.spec.osds;
+        osd.claim.is_some_and(|it| {
+            it.mode != wanted.volume_mode
+                || it.requested_bytes > wanted.size_bytes()
+                || (wanted.storage_class_name.is_some() && it.class != wanted.storage_class_name)
+        })
+    }
+
     fn osd_status(&self, osd: &Osd<'_>) -> OsdStatus {
         let daemon = osd.daemon();
         let exit = self.seen.pods.get(&daemon).filter(|pod| !pod.ready).and_then(|pod| pod.exit.as_ref());
         let (state, mut message) = match (&osd.finding, exit) {
             (Some(finding), _) => finding.clone(),
             (None, Some((EXIT_REFUSED, why))) => (OsdState::Refused, why.clone()),
-            _ if self.is_up(daemon)
-                && osd.claim.is_some_and(|it| it.revision != self.manifests.claim_revision()) =>
-            {
-                (
-                    OsdState::Up,
-                    "it keeps the size, class and mode of its PVC: remove the OSD to replace it".into(),
-                )
-            }
+            _ if self.is_up(daemon) && self.keeps_old_claim(osd) => (
+                OsdState::Up,
+                "it keeps the size, class and mode of its PVC: remove the OSD to replace it".into(),
+            ),
             _ if self.is_up(daemon) => (OsdState::Up, String::new()),
             _ if osd.has_booted() && osd.previous.is_none_or(|it| it.state != OsdState::Creating) => {
                 (OsdState::Down, self.why_down(daemon))
@@ -102,8 +140,29 @@ impl Planner<'_> {
     fn why_unavailable(&self) -> Option<Finding> {
         let (ceph, PgStatus { total, active, .. }) = (self.ceph, self.ceph.pgs);
         let filesystem = self.out.status.filesystem.as_ref().map(|it| &it.name);
+        let rule = self.rule();
+        let own_pools = || ceph.pools.iter().filter(|(_, pool)| pool.rule == rule);
+        // Ceph lists OSDs as up while too few others are left to report them. Kubernetes notices their nodes.
+        let is_up =
+            |id: &u32| self.osds.get(id).is_none_or(|osd| osd.map.is_none() || self.is_up(osd.daemon()));
+        let up = ceph.osds.iter().filter(|(id, osd)| osd.up && is_up(id));
+        let domains_up =
+            up.filter_map(|(_, osd)| osd.domain(self.failure_domain())).collect::<BTreeSet<_>>().len();
         Some(if !ceph.osds.values().any(|osd| osd.up) {
             ("NoOsds", "no OSD is up".into())
+        } else if self.is_osd_map_paused() {
+            ("RestorePaused", "the OSD map is paused after a restore".into())
+        } else if ceph.flags.contains("pausewr") || ceph.flags.contains("pauserd") {
+            ("OsdsPaused", "the OSD map has the flag pause: run ceph osd unpause".into())
+        } else if ceph.checks.contains("OSD_FULL") {
+            ("Full", "an OSD is full, which blocks writes: raise osds.size".into())
+        } else if let Some((name, _)) = own_pools().find(|(_, pool)| pool.is_full) {
+            ("PoolFull", format!("pool {name} is full or has reached its quota: see ceph df detail"))
+        } else if let Some((name, _)) = own_pools().find(|(_, pool)| domains_up < pool.min_size as usize) {
+            (
+                "TooFewOsds",
+                format!("OSDs run in {domains_up} failure domains, fewer than min_size of pool {name}"),
+            )
         } else if active < total {
             ("PgsInactive", format!("{} of {total} PGs are inactive or unknown", total - active))
         } else {
@@ -118,6 +177,8 @@ impl Planner<'_> {
             ("OsdDown", format!("osd.{}: {}", osd.id, osd.message))
         } else if let Some(daemon) = status.daemons.iter().find(|it| it.state == DaemonState::Down) {
             ("DaemonDown", format!("{}: {}", daemon.name, daemon.message))
+        } else if let Some(finding) = self.why_crowded() {
+            finding
         } else if clean < total {
             ("PgsNotClean", format!("{} of {total} PGs are not clean", total - clean))
         } else if self.ceph.health == "HEALTH_ERR" {

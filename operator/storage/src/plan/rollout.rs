@@ -15,8 +15,8 @@ use crate::{Action, Daemon, DaemonKind, ObjectKind, Query};
 const ROLLBACK_DELAY: Duration = Duration::from_secs(60);
 /// Age at which a pod that is not up counts as failing, even without an error.
 const START_TIMEOUT: Duration = Duration::from_secs(600);
-/// Time for Kubernetes to process the opened PodDisruptionBudget.
-const BUDGET_DELAY: Duration = Duration::from_secs(3);
+/// Time with clean PGs before an OSD is evicted. Kubernetes gets 3 s to process the opened PodDisruptionBudget.
+pub(super) const RESTART_DELAY: Duration = SETTLE_TIME.saturating_add(Duration::from_secs(3));
 
 impl Planner<'_> {
     /// Returns the pod settings in effect.
@@ -70,7 +70,11 @@ impl Planner<'_> {
         let down = all.iter().copied().find(|daemon| !self.is_up(*daemon));
         // Standbys come first, so that there is one failover.
         let Some(next) = outdated.iter().copied().min_by_key(|it| (it.kind, self.is_active(*it))) else {
-            if down.is_none() && all.iter().any(|daemon| daemon.kind == DaemonKind::Osd) {
+            // A stopped OSD has not run the new image or settings yet.
+            if down.is_none()
+                && self.spec.osds.stopped.is_empty()
+                && all.iter().any(|daemon| daemon.kind == DaemonKind::Osd)
+            {
                 self.finish_rollout(image);
             }
             return;
@@ -110,7 +114,7 @@ impl Planner<'_> {
                 Ok(vec![next])
             }
             DaemonKind::Osd => {
-                if !self.has_been_clean_for(SETTLE_TIME + BUDGET_DELAY) {
+                if !self.has_been_clean_for(RESTART_DELAY) && !self.is_rescue(next) {
                     return Err("waiting for clean PGs".into());
                 }
                 let domain = |daemon: Daemon| self.osd(daemon)?.map?.domain(self.failure_domain());
@@ -134,7 +138,8 @@ impl Planner<'_> {
         for (daemon, pod) in self.seen.pods.iter().filter(|(daemon, _)| batch.contains(daemon)) {
             let name = self.pod_name(*daemon);
             // The eviction uses up the budget, so no drain can take another failure domain meanwhile.
-            actions.push(match actions.len() == batch.len() {
+            // In a rescue the budget is closed anyway.
+            actions.push(match actions.len() == batch.len() && !self.is_rescue(*daemon) {
                 true => Action::Evict { name, uid: pod.uid.clone() },
                 false => Action::delete(ObjectKind::Pod, name, &pod.uid),
             });

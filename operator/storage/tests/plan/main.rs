@@ -1,6 +1,9 @@
 //! Runs the planner against a model. `tests/k8s` has the same scenarios with real Ceph daemons.
 #![cfg(test)]
 
+mod day_two;
+mod portable;
+mod scheduler;
 mod world;
 
 use std::collections::BTreeMap;
@@ -85,7 +88,9 @@ fn a_removal_waits_for_enough_failure_domains_and_can_be_cancelled() {
 #[test]
 fn every_typo_keeps_the_daemons_up_and_can_be_taken_back() {
     type Typo = fn(&mut CephStorageSpec);
-    let typos: [(&str, Typo); 11] = [
+    let typos: [(&str, Typo); 13] = [
+        ("InvalidSpec", |spec| spec.osds.resources = serde_yaml::from_str("limits: {memory: 1Gi}").unwrap()),
+        ("UnknownOsd", |spec| spec.osds.stopped = vec![9]),
         ("ImageRefused", |spec| spec.image.tag = Some("typo".into())),
         ("ImageRefused", |spec| spec.image.tag = Some("16.2.15".into())),
         ("RolledBack", |spec| spec.placement.priority_class_name = Some("typo".into())),
@@ -171,13 +176,22 @@ fn only_the_oldest_storage_of_a_cluster_acts() {
 }
 
 #[test]
-fn the_osds_are_started_while_the_osd_map_is_paused_after_a_restore() {
-    let mut world = World::ready();
-    world.ceph.checks = ["OSDMAP_RESTORE_PAUSED".into()].into();
-    world.seen.sets.remove(&Daemon::osd(1));
-    world.objects.remove(&(ObjectKind::StatefulSet, "s-osd-1".into()));
-    world.run_until("RestorePaused");
-    assert_eq!(world.log, ["apply StatefulSet s-osd-1"]);
+fn after_a_restore_the_maps_of_each_osd_are_imported_once_before_the_daemons_start() {
+    let mut start = World::ready();
+    start.ceph.checks = ["OSDMAP_RESTORE_PAUSED".into()].into();
+    for crash_at in (0..24).step_by(3) {
+        let mut world = start.clone();
+        world.crash_at = Some(crash_at);
+        world.run_until("RestorePaused");
+        let imports = |log: &[String]| log.iter().filter(|it| *it == "apply Pod s-import-maps").count();
+        let first_start = world.log.iter().position(|it| it.starts_with("apply StatefulSet")).unwrap();
+        // The import from osd.1 fails.
+        assert_eq!((imports(&world.log[..first_start]), imports(&world.log)), (4, 4));
+        assert!(world.ceph.osds.values().all(|osd| osd.up));
+        world.ceph.checks.clear();
+        world.run_until("Ready");
+        assert!(world.status().imported_osds.is_empty());
+    }
 }
 
 #[test]
@@ -197,6 +211,10 @@ fn recorded_outputs_parse_and_a_missing_one_is_an_error() {
     assert_eq!(ceph.pgs, PgStatus { total: 16, active: 16, clean: 16 });
     assert!(ceph.osds[&1].location.iter().map(|it| &it.name).eq(["n1", "z1", "default"]));
     assert!(ceph.daemons.iter().filter(|(_, it)| it.active).map(|(name, _)| name).eq(["mds.a", "mgr.b"]));
+    assert!(ceph.pools.values().all(|pool| pool.has_filesystem && !pool.is_full));
+    let mut remapped = outputs.clone();
+    remapped[0]["pgmap"]["pgs_by_state"][0]["state_name"] = "active+clean+remapped".into();
+    assert_eq!(Ceph::parse(&remapped, BTreeMap::new()).unwrap().pgs.clean, 0);
     for index in 0..outputs.len() {
         let mut broken = outputs.clone();
         broken[index] = Value::Null;

@@ -19,11 +19,17 @@ pub(crate) struct World {
     /// The last manifest of each object.
     pub(crate) objects: BTreeMap<(ObjectKind, String), Value>,
     /// Ticks until the PGs are clean again.
-    recovery: u32,
+    pub(crate) recovery: u32,
+    /// State of the random choices of the scheduler.
+    pub(crate) seed: u64,
+    /// The volume of each new PVC. `None`: OSD N has a local volume on node N % 3.
+    pub(crate) volume: Option<fn(u32) -> VolumeFact>,
+    /// The affinity of each OSD's pod.
+    pub(crate) affinities: BTreeMap<Daemon, Value>,
     serial: u32,
 }
 
-fn text(value: &Value) -> String {
+pub(crate) fn text(value: &Value) -> String {
     value.as_str().map_or_else(|| value.to_string(), str::to_owned)
 }
 
@@ -32,25 +38,31 @@ fn daemon_of(name: &str) -> Daemon {
 }
 
 impl World {
-    /// Creates monitors of Ceph 18 and a spec with four OSDs. OSD N runs on node N % 3.
+    /// Creates monitors of Ceph 18 and a spec with four OSDs.
     pub(crate) fn new() -> Self {
         let spec = json!({
             "cluster": "ceph", "image": {"repository": "ceph", "tag": "18.2.7"}, "osds": {"count": 4},
             "pools": [{"name": "rbd"}], "filesystem": {"name": "fs"},
         });
-        let node = NodeFact { ready: true, ..NodeFact::default() };
+        let node = NodeFact { ready: true, fits_osds: true, ..NodeFact::default() };
         let seen = Observation {
             now: Moment::from_unix_seconds(0),
             storage: CephStorage::new("s", serde_json::from_value(spec).unwrap()),
             storages: Vec::new(),
             any_user: false,
-            cluster: ClusterFacts::default(),
+            cluster: ClusterFacts {
+                guard: Some(Guard::default()),
+                monitor: Some(MonitorPod::default()),
+                ..ClusterFacts::default()
+            },
             ceph: Err(String::new()),
             sets: BTreeMap::new(),
             pods: BTreeMap::new(),
             secrets: BTreeMap::new(),
             claims: BTreeMap::new(),
             version_pod: None,
+            import_pod: None,
+            client_volumes: Vec::new(),
             nodes: (0..3).map(|number| (format!("n{number}"), node.clone())).collect(),
             storage_classes: Vec::new(),
             answers: BTreeMap::new(),
@@ -59,7 +71,18 @@ impl World {
         };
         let require_osd_release = Some(CephRelease::Reef);
         let ceph = Ceph { fsid: "f".into(), mon_release: 18, require_osd_release, ..Ceph::default() };
-        Self { seen, ceph, crash_at: None, log: Vec::new(), objects: BTreeMap::new(), recovery: 0, serial: 0 }
+        Self {
+            seen,
+            ceph,
+            crash_at: None,
+            log: Vec::new(),
+            objects: BTreeMap::new(),
+            recovery: 0,
+            seed: 0,
+            volume: None,
+            affinities: BTreeMap::new(),
+            serial: 0,
+        }
     }
 
     pub(crate) fn ready() -> Self {
@@ -87,7 +110,7 @@ impl World {
     #[track_caller]
     pub(crate) fn run_until(&mut self, reason: &str) {
         let mut stable = 0;
-        for _ in 0..150 {
+        for _ in 0..300 {
             let before = self.log.len();
             self.step();
             let holds =
@@ -143,24 +166,27 @@ impl World {
     }
 
     fn stop(&mut self, daemon: Daemon) {
+        let is_planned = self.seen.cluster.hibernated || self.ceph.checks.contains("OSDMAP_RESTORE_PAUSED");
         let was_up = self.seen.pods.get(&daemon).is_some_and(|pod| pod.ready);
-        if was_up && daemon.kind == DaemonKind::Osd {
+        if was_up && daemon.kind == DaemonKind::Osd && !is_planned {
             assert!(
-                self.recovery == 0 || !self.hosts_down(&[]).is_empty(),
+                self.recovery == 0
+                    || self.ceph.checks.contains("OSD_FULL")
+                    || !self.hosts_down(&[]).is_empty(),
                 "{daemon:?} stopped during recovery"
             );
         }
         self.kill(daemon);
-        if was_up && !self.seen.cluster.hibernated {
+        if was_up && !is_planned {
             assert!(self.hosts_down(&[]).len() <= 1, "two failure domains are down: {:?}", self.log);
             assert!(self.seen.pods.iter().any(|(it, pod)| it.kind == daemon.kind && pod.ready), "no standby");
         }
     }
 
-    fn hosts_down(&self, more: &[u32]) -> BTreeSet<u32> {
+    fn hosts_down(&self, more: &[u32]) -> BTreeSet<&str> {
         let down =
             self.ceph.osds.iter().filter(|(id, it)| it.crush_weight > 0.0 && (!it.up || more.contains(id)));
-        down.map(|(id, _)| id % 3).collect()
+        down.map(|(_, it)| it.location[0].name.as_str()).collect()
     }
 
     fn answer(&self, query: &Query) -> bool {
@@ -180,22 +206,38 @@ impl World {
     fn tick(&mut self) {
         self.seen.now = self.seen.now.after(Duration::from_secs(10));
         self.recovery = if self.hosts_down(&[]).is_empty() { self.recovery.saturating_sub(1) } else { 3 };
-        for (daemon, set) in self.seen.sets.clone() {
-            let (uid, node) = (self.uid(), format!("n{}", daemon.index % 3));
-            let Some(pod) = self.seen.pods.get_mut(&daemon) else {
-                let manifest = self.objects[&(ObjectKind::StatefulSet, daemon.object_name("s"))].to_string();
-                let start_error = manifest.contains("typo").then(|| "typo".into());
-                self.seen.pods.insert(
-                    daemon,
-                    PodFact { uid, revision: set.revision, start_error, ..PodFact::default() },
-                );
+        let mut sets: Vec<_> = self.seen.sets.clone().into_iter().collect();
+        let first = self.choose(sets.len().max(1));
+        sets.rotate_left(first);
+        for (daemon, set) in sets {
+            let uid = self.uid();
+            let Some(pod) = self.seen.pods.get(&daemon) else {
+                let manifest = &self.objects[&(ObjectKind::StatefulSet, daemon.object_name("s"))];
+                let Value::Object(template) = &manifest["spec"]["template"] else { panic!("{manifest}") };
+                let pod = PodFact {
+                    uid,
+                    revision: set.revision,
+                    spread: set.spread,
+                    crush_host: template["metadata"]["labels"][label::CRUSH_HOST]
+                        .as_str()
+                        .unwrap_or_default()
+                        .into(),
+                    osd_bytes: text(&template["metadata"]["annotations"][label::OSD_BYTES])
+                        .parse()
+                        .unwrap_or(0),
+                    created: Some(self.seen.now),
+                    start_error: manifest.to_string().contains("typo").then(|| "typo".into()),
+                    ..PodFact::default()
+                };
+                self.affinities.insert(daemon, template["spec"]["affinity"].clone());
+                self.seen.pods.insert(daemon, pod);
                 continue;
             };
-            let has_node = daemon.kind != DaemonKind::Osd || !self.seen.nodes[&node].cordoned;
-            if pod.ready || pod.start_error.is_some() || !has_node || !self.seen.secrets.contains_key(&daemon)
-            {
+            if pod.ready || pod.start_error.is_some() || !self.seen.secrets.contains_key(&daemon) {
                 continue;
             }
+            let Some(node) = self.schedule(daemon) else { continue };
+            let pod = self.seen.pods.get_mut(&daemon).unwrap();
             (pod.ready, pod.node, pod.ips) = (true, Some(node), vec![uid.clone()]);
             if daemon.kind == DaemonKind::Osd {
                 let osd = self.ceph.osds.get_mut(&daemon.index).unwrap();
@@ -207,7 +249,12 @@ impl World {
             }
         }
         self.ceph.mgr_available = self.ceph.daemons.keys().any(|name| name.starts_with("mgr"));
-        self.ceph.pgs = PgStatus { total: 1, active: 1, clean: (self.recovery == 0).into() };
+        let hosts: BTreeSet<_> =
+            self.ceph.osds.values().filter_map(|it| Some(&it.location.first()?.name)).collect();
+        let has_room =
+            !self.ceph.checks.contains("OSD_FULL") && (self.ceph.pools.is_empty() || hosts.len() >= 3);
+        self.ceph.pgs = PgStatus { total: 1, active: 1, clean: (self.recovery == 0 && has_room).into() };
+        self.seen.claims.values_mut().for_each(|claim| claim.capacity_bytes = claim.requested_bytes);
     }
 
     fn execute(&mut self, action: Action) {
@@ -235,13 +282,38 @@ impl World {
                 format!("evict {name}")
             }
             Action::ForceDelete { name, .. } => {
-                self.seen.version_pod = None;
+                (self.seen.version_pod, self.seen.import_pod) = (None, None);
                 self.objects.remove(&(ObjectKind::Pod, name.clone()));
                 format!("delete {name}")
             }
             Action::MarkClaim { name, state, .. } => {
                 self.seen.claims.get_mut(&daemon_of(&name).index).unwrap().state = state;
                 format!("mark {name}")
+            }
+            Action::PatchClaim { name, patch } => {
+                let claim = self.seen.claims.get_mut(&daemon_of(&name).index).unwrap();
+                let annotation = |key: &str| patch["metadata"]["annotations"][key].as_str().map(String::from);
+                claim.adjusted_bytes =
+                    annotation(label::OSD_BYTES).map(|it| it.parse().unwrap()).or(claim.adjusted_bytes);
+                if let Some((uuid, fsid)) = annotation(label::OSD_UUID).zip(annotation(label::FSID)) {
+                    (claim.osd_uuid, claim.fsid, claim.adopt) = (uuid, fsid, false);
+                }
+                if patch["spec"].is_object() {
+                    claim.requested_bytes = self.seen.storage.spec.osds.size_bytes();
+                }
+                format!("patch {name}")
+            }
+            Action::LabelPod { name, host, .. } => {
+                self.seen.pods.entry(daemon_of(&name)).and_modify(|pod| pod.crush_host = host);
+                format!("label {name}")
+            }
+            Action::SetGuard { object, is_set } => {
+                let finalizers = is_set.then(|| vec![label::VOLUMES_FINALIZER.into()]);
+                match object {
+                    Guarded::Storage => self.seen.storage.metadata.finalizers = finalizers,
+                    Guarded::Cluster => self.seen.cluster.guard.as_mut().unwrap().is_set = is_set,
+                }
+                format!("guard {object:?} {is_set}")
             }
             Action::Command(command) => {
                 self.command(&command);
@@ -261,12 +333,23 @@ impl World {
         let (revision, image) =
             (text(&pod["metadata"]["labels"][label::REVISION]), text(&pod["spec"]["containers"][0]["image"]));
         if kind == ObjectKind::StatefulSet {
-            self.seen.sets.insert(daemon_of(&name), SetFact { uid, revision, image, replicas: 1 });
+            let spread = pod["metadata"]["labels"][label::SPREAD].as_str().unwrap_or_default().into();
+            self.seen.sets.insert(daemon_of(&name), SetFact { uid, revision, spread, image, replicas: 1 });
+        } else if name == "s-import-maps" {
+            assert!(!self.seen.pods.contains_key(&Daemon::osd(revision.parse().unwrap())), "the OSD runs");
+            let code = if revision == "1" { 1 } else { 0 };
+            self.seen.import_pod =
+                Some(PodFact { uid, revision, exit: Some((code, String::new())), ..PodFact::default() });
         } else if kind == ObjectKind::Pod {
             let exit = Some((0, image.replace("ceph:", "ceph version ")));
             self.seen.version_pod = Some(PodFact { uid, revision, exit, ..PodFact::default() });
         } else if kind == ObjectKind::Claim {
+            let id = daemon_of(&name).index;
+            let local = || VolumeFact { is_portable: false, nodes: Some(vec![format!("n{}", id % 3)]) };
             let claim = ClaimFact {
+                volume: Some(self.volume.map_or_else(local, |volume| volume(id))),
+                is_expandable: true,
+                capacity_bytes: 10 << 30,
                 fsid: annotation(label::FSID),
                 osd_uuid: annotation(label::OSD_UUID),
                 revision: annotation(label::REVISION),
@@ -288,20 +371,31 @@ impl World {
         let (get, fingerprint) = (|key: &str| text(&it[key]), self.uid());
         let id: u32 = get("id").parse().or_else(|_| get("name").replace("osd.", "").parse()).unwrap_or(0);
         let ceph = &mut self.ceph;
+        let caps = it["caps"]
+            .as_array()
+            .map_or(&[][..], |all| all)
+            .chunks(2)
+            .map(|it| (text(&it[0]), text(&it[1])))
+            .collect();
         match get("prefix").as_str() {
             "osd new" => {
                 assert!(ceph.osds.insert(id, MapOsd { uuid: get("uuid"), ..MapOsd::default() }).is_none())
             }
             "auth get-or-create-key" | "auth rotate" => {
-                ceph.keys
-                    .insert(get("entity"), KeyFact { fingerprint, is_aes256k: it["key_type"] == "aes256k" });
+                let key =
+                    ceph.keys.entry(get("entity")).or_insert_with(|| KeyFact { caps, ..KeyFact::default() });
+                (key.fingerprint, key.is_aes256k) = (fingerprint, it["key_type"] == "aes256k");
             }
+            "auth caps" => ceph.keys.get_mut(&get("entity")).unwrap().caps = caps,
             "osd crush create-or-move" | "osd crush reweight" => {
                 let osd = ceph.osds.get_mut(&id).unwrap();
                 let pairs =
                     it["args"].as_array().into_iter().flatten().filter_map(|it| it.as_str()?.split_once('='));
-                osd.location
-                    .extend(pairs.map(|(kind, name)| Bucket { kind: kind.into(), name: name.into() }));
+                let location: Vec<_> =
+                    pairs.map(|(kind, name)| Bucket { kind: kind.into(), name: name.into() }).collect();
+                if !location.is_empty() {
+                    osd.location = location;
+                }
                 (osd.crush_weight, self.recovery) = (it["weight"].as_f64().unwrap(), 3);
             }
             "osd crush rule create-replicated" => assert!(ceph.rules.insert(get("name"))),
