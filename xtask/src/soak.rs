@@ -51,7 +51,7 @@ const THRASH: [(&str, &[&str]); 5] = [
 ];
 
 /// Parts with Kubernetes scenarios, and their filters. `k8s-rest` has all other scenarios.
-const KUBERNETES: [(&str, &str, Lab); 5] = [
+const KUBERNETES: [(&str, &str, Lab); 6] = [
     ("k8s-nodes", "node::,drain::,partition::,killed::", Lab::Local),
     ("k8s-recovery", "lost::,outage::,backup::,mistakes::,identity::", Lab::Local),
     (
@@ -59,6 +59,7 @@ const KUBERNETES: [(&str, &str, Lab); 5] = [
         "storage::node_dies,storage::every_node,storage::files_lost,storage::block_mode",
         Lab::Local,
     ),
+    ("k8s-storage-portable", "storage::portable", Lab::Local),
     ("k8s-storage-changes", "storage::", Lab::Local),
     ("k8s-ipv6", "outside::both_families", Lab::DualStack),
 ];

@@ -10,6 +10,7 @@
 //! ```
 //! No route leaves the namespaces, so nothing in them is reachable from outside. CoreDNS runs beside the control
 //! plane and forwards nothing. Pod disks are directories or loop devices, provided as local volumes.
+//! All nodes share one file system, so a volume without a node of its own moves like a cloud volume.
 
 mod block;
 mod ceph_image;
@@ -36,7 +37,7 @@ use moncluster_wait as wait;
 use rustix::process::Pid;
 use rustix::thread::LinkNameSpaceType;
 
-pub(crate) use block::BLOCK_CLASS;
+pub(crate) use block::{BLOCK_CLASS, PORTABLE_CLASS};
 pub(crate) use disk::empty;
 pub(crate) use network::is_dual_stack;
 

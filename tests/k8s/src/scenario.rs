@@ -123,6 +123,11 @@ pub(crate) const ALL: &[Scenario] = &[
     with_storage("storage::deleted_and_recreated", storage::changes::deleted_and_recreated),
     with_storage("storage::hibernation", storage::changes::hibernation),
     with_storage("storage::restored_on_one_node", storage::restore::on_one_node),
+    with_storage("storage::portable_nodes_replaced", storage::portable::nodes_replaced),
+    with_storage("storage::portable_full_cluster_grows", storage::portable::full_cluster_grows),
+    with_storage("storage::portable_crash_and_maintenance", storage::day_two::crash_and_maintenance),
+    with_storage("storage::portable_deletion_guard", storage::day_two::deletion_guard),
+    with_storage("storage::portable_namespace_deleted", storage::restore::namespace_deleted),
     with_storage("storage::block_mode", storage::volumes::block_mode),
     Scenario {
         needs_ceph_cli: true,

@@ -106,16 +106,15 @@ impl World {
 
     /// Creates the namespaces. Both enforce the `restricted` pod security level.
     pub(crate) fn create_namespaces(&self) -> Result<()> {
-        for name in [OPERATOR_NAMESPACE, MON_NAMESPACE] {
-            let namespace = json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name, "labels": {
-                "pod-security.kubernetes.io/enforce": "restricted",
-            }}});
-            kube::run_with_input(
-                self.kube.kubectl().args(["apply", "-f", "-"]),
-                namespace.to_string().as_bytes(),
-            )?;
-        }
-        Ok(())
+        [OPERATOR_NAMESPACE, MON_NAMESPACE].into_iter().try_for_each(|name| self.create_namespace(name))
+    }
+
+    pub(crate) fn create_namespace(&self, name: &str) -> Result<()> {
+        let namespace = json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name, "labels": {
+            "pod-security.kubernetes.io/enforce": "restricted",
+        }}});
+        kube::run_with_input(self.kube.kubectl().args(["apply", "-f", "-"]), namespace.to_string().as_bytes())
+            .map(drop)
     }
 
     /// Installs the operator, or upgrades it to the tests' values.

@@ -1,7 +1,9 @@
 //! Scenarios with a CephStorage. In each, a pod writes to RBD and CephFS, and another verifies every record.
 
 pub(super) mod changes;
+pub(super) mod day_two;
 pub(super) mod nodes;
+pub(super) mod portable;
 pub(super) mod restore;
 pub(super) mod upgrade;
 pub(super) mod volumes;
@@ -9,7 +11,7 @@ pub(super) mod volumes;
 use std::time::Duration;
 
 use anyhow::Result;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::cluster::condition;
 use crate::storage::{Sample, Storage, TIMEOUT, Writer};
@@ -45,6 +47,18 @@ fn create(storage: &Storage, sample: &Sample) -> Result<()> {
     storage.apply(&[&sample.monitors, &sample.storage])?;
     storage.wait_ready()?;
     storage.cluster.wait_idle(3, TIMEOUT)
+}
+
+/// Returns the running MonCluster and CephStorage as manifests for any namespace.
+fn read_objects(storage: &Storage) -> Result<Sample> {
+    let manifest = |it: Value| {
+        let metadata = json!({"name": it["metadata"]["name"], "labels": it["metadata"]["labels"]});
+        json!({"apiVersion": it["apiVersion"], "kind": it["kind"], "metadata": metadata, "spec": it["spec"]})
+    };
+    Ok(Sample {
+        monitors: manifest(storage.cluster.object()?.unwrap_or_default()),
+        storage: manifest(storage.object()?),
+    })
 }
 
 /// Waits for further writes, and records the longest gaps since the previous call.

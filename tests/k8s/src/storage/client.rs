@@ -87,7 +87,12 @@ impl<'a> Writer<'a> {
 impl Written<'_> {
     /// Compares every acknowledged record, in a new pod on another node.
     pub(crate) fn verify(&self) -> Result<()> {
-        let Pod { storage, name } = &self.writer;
+        self.verify_in(self.writer.storage)
+    }
+
+    /// Like `verify`, after the storage has moved to another namespace.
+    pub(crate) fn verify_in(&self, storage: &Storage) -> Result<()> {
+        let name = &self.writer.name;
         let reader = Pod { storage, name: name.replace("writer", "reader") };
         reader.create(name, &self.counts.map(|count| count.to_string()), Some(&self.node))?;
         let node = reader.wait_phase("Succeeded")?;
