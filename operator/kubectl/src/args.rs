@@ -109,7 +109,7 @@ pub(crate) enum Command {
     /// Rebuild the PVCs and the Secret of a deleted namespace from its retained PersistentVolumes.
     ///
     /// Name the old MonCluster with -c, and apply it and its CephStorage afterwards, under their old names. A pod
-    /// reads the monmap from each monitor's volume. No volume is written to, and the command can be repeated.
+    /// reads the monmap from each monitor's volume. No store is changed, and the command can be repeated.
     #[command(after_help = "Examples:\n  \
         kubectl moncluster adopt -c ceph --dry-run    list the volumes\n  \
         kubectl moncluster adopt -c ceph --image quay.io/ceph/ceph:v20.2.4\n  \

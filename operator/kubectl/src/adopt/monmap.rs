@@ -46,7 +46,8 @@ pub(super) async fn read(
             "resources": {"requests": {"cpu": "50m", "memory": "64Mi"}, "limits": {"memory": "1Gi"}},
             "securityContext": {"allowPrivilegeEscalation": false, "capabilities": {"drop": ["ALL"]}},
             "terminationMessagePolicy": "FallbackToLogsOnError",
-            "volumeMounts": [{"name": "data", "mountPath": "/data", "readOnly": true}, {"name": "tmp", "mountPath": "/tmp"}],
+            // The store is opened read-only, but its lock file needs a writable mount.
+            "volumeMounts": [{"name": "data", "mountPath": "/data"}, {"name": "tmp", "mountPath": "/tmp"}],
         })
     };
     let extract = ["mon", "extract-monmap", &format!("--name={member}"), "--data=/data/mon", "/tmp/monmap"];
