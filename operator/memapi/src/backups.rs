@@ -22,6 +22,11 @@ impl World {
         self.change(|state| state.quorum.backups.get_mut(name).unwrap().is_intact = false);
     }
 
+    /// Allows a new MonCluster to use the member names of a deleted one.
+    pub fn forget_member_names(&self) {
+        self.change(|state| state.quorum.ever_voted.clear());
+    }
+
     /// Sets the key that the monitors report for `mon.`, as `ceph auth rotate mon.` does.
     pub fn rotate_mon_key(&self, key: &str) {
         self.change(|state| state.quorum.mon_key = Some(key.into()));

@@ -151,6 +151,7 @@ pub(crate) const BACKUPS: &[Scenario] = &[
                         && world.list("monclusters", NAMESPACE).is_empty()
                 })
                 .await;
+                world.forget_member_names();
                 let mut new = cluster(3);
                 new["spec"]["backup"] =
                     json!({"persistentVolumeClaim": {"claimName": "backups"}, "restoreFrom": "typo"});
