@@ -22,7 +22,7 @@ use ureq::unversioned::transport::{
     Buffers, ConnectProxyConnector, ConnectionDetails, Connector, Either, LazyBuffers, NextTimeout,
     TcpConnector, Transport, TransportAdapter,
 };
-use ureq::{Agent, Proxy};
+use ureq::{Agent, Proxy, ProxyProtocol};
 
 /// Where Debian, EL and SUSE keep the system's CAs.
 const SYSTEM_CA_BUNDLES: [&str; 3] =
@@ -39,8 +39,11 @@ pub fn create(config: Config, trusted: Vec<CertificateDer<'static>>) -> Agent {
 /// Returns the file with the CAs that the system trusts.
 #[must_use]
 pub fn system_ca_bundle() -> Option<PathBuf> {
-    let named = std::env::var_os("SSL_CERT_FILE").map(PathBuf::from);
-    named.into_iter().chain(SYSTEM_CA_BUNDLES.map(PathBuf::from)).find(|file| file.exists())
+    let named = std::env::var_os("SSL_CERT_FILE").filter(|file| !file.is_empty()).map(PathBuf::from);
+    // A file that cannot be looked up is returned, so that reading it gives the reason.
+    let usual =
+        || SYSTEM_CA_BUNDLES.map(PathBuf::from).into_iter().find(|file| file.try_exists().unwrap_or(true));
+    named.or_else(usual)
 }
 
 /// Parses a PEM file.
@@ -55,22 +58,36 @@ pub fn parse_certificates(pem: &str) -> Result<Vec<CertificateDer<'static>>, Str
 }
 
 /// Returns the proxy that the environment sets for the URL's scheme. Loopback has none.
-pub fn proxy_for(url: &str, variable: impl Fn(&str) -> Option<String>) -> Option<Proxy> {
-    let uri: Uri = url.parse().ok()?;
+///
+/// # Errors
+/// When the URL or its proxy is invalid. The error does not quote the proxy, which may have a password.
+pub fn proxy_for(url: &str, variable: impl Fn(&str) -> Option<String>) -> Result<Option<Proxy>, String> {
+    let uri: Uri = url.parse().map_err(|error| format!("{url} is not a valid URL: {error}"))?;
     let host = bare_host(&uri);
     if host == "localhost" || host.parse().is_ok_and(|ip: IpAddr| ip.is_loopback()) {
-        return None;
+        return Ok(None);
     }
-    let either_case = |name: &str| variable(name).or_else(|| variable(&name.to_uppercase()));
+    let either_case = |name: &str| {
+        let set = |name: String| variable(&name).filter(|value| !value.is_empty()).map(|value| (name, value));
+        set(name.into()).or_else(|| set(name.to_uppercase()))
+    };
     let is_exempt = |entry: &str| match entry.trim().trim_start_matches("*.").trim_start_matches('.') {
         prefix if prefix.ends_with('*') => host.starts_with(prefix.trim_end_matches('*')),
         domain => host == domain || host.strip_suffix(domain).is_some_and(|rest| rest.ends_with('.')),
     };
-    if either_case("no_proxy").is_some_and(|list| list.split(',').any(is_exempt)) {
-        return None;
+    if either_case("no_proxy").is_some_and(|(_, list)| list.split(',').any(is_exempt)) {
+        return Ok(None);
     }
-    let proxy = either_case(&format!("{}_proxy", uri.scheme_str()?)).or_else(|| either_case("all_proxy"))?;
-    Proxy::new(&proxy).ok()
+    let of_scheme = either_case(&format!("{}_proxy", uri.scheme_str().unwrap_or("http")));
+    let Some((name, value)) = of_scheme.or_else(|| either_case("all_proxy")) else { return Ok(None) };
+    match Proxy::new(&value) {
+        Ok(proxy) if matches!(proxy.protocol(), ProxyProtocol::Http | ProxyProtocol::Https) => {
+            Ok(Some(proxy))
+        }
+        Ok(_) | Err(_) => Err(format!(
+            "the variable {name} is not the URL of an HTTP proxy: set it to http://HOST:PORT, or add {host} to no_proxy"
+        )),
+    }
 }
 
 fn bare_host(uri: &Uri) -> &str {
@@ -264,12 +281,23 @@ mod tests {
                 "no_proxy" => Some("10.0.0.1, .lab.test".to_owned()),
                 _ => None,
             };
-            proxy_for(url, variable).map(|proxy| proxy.port())
+            proxy_for(url, variable).unwrap().map(|proxy| proxy.port())
         };
         assert_eq!(proxy("https://mon.otherlab.test:7480"), Some(3128));
         for host in ["127.0.0.1", "[::1]", "localhost", "10.0.0.1", "mon.lab.test"] {
             assert_eq!(proxy(&format!("https://{host}:7480")), None, "{host}");
         }
         assert_eq!(proxy("http://mon.otherlab.test:7480"), None);
+    }
+
+    #[test]
+    fn an_invalid_proxy_is_an_error_and_an_empty_one_is_none() {
+        let proxy =
+            |value: &str| proxy_for("https://s3.test", |name| (name == "ALL_PROXY").then(|| value.into()));
+        for value in ["http://user:hidden@a b", "socks5://user:hidden@proxy.test", "ftp://proxy.test"] {
+            let error = proxy(value).unwrap_err();
+            assert!(error.contains("ALL_PROXY") && !error.contains("hidden"), "{error}");
+        }
+        assert!(proxy("").unwrap().is_none() && proxy("proxy.test:3128").unwrap().is_some());
     }
 }

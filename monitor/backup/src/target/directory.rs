@@ -53,7 +53,7 @@ pub(super) fn warning(directory: &Path) -> Option<String> {
     let device = |path: &Path| path.metadata().ok().map(|metadata| metadata.dev());
     let place = match kind {
         TMPFS_MAGIC => "in memory (tmpfs), and is lost at the next reboot: use a disk or S3",
-        _ if kind == OVERLAYFS_MAGIC || is_container && device(directory) == device(Path::new("/")) => {
+        _ if (kind == OVERLAYFS_MAGIC || is_container) && device(directory) == device(Path::new("/")) => {
             "in the container's own file system, and is lost with the container: mount a directory of the host there"
         }
         _ => return None,

@@ -1,7 +1,7 @@
 //! Backups in an S3 bucket. `rusty-s3` signs the requests and `ureq` sends them. Signed URLs never appear in errors.
 
 use std::io::{self, Read, Write};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
@@ -21,6 +21,8 @@ use crate::Error;
 
 pub(super) struct S3 {
     agent: Agent,
+    /// The agent for the STS endpoint of a web identity, which may need another proxy.
+    sts_agent: Agent,
     bucket: Bucket,
     identity: Identity,
     /// The credentials of a web identity, and when they were issued.
@@ -77,8 +79,17 @@ impl S3 {
         let S3Config { bucket, identity, ca_bundle } = S3Config::parse(&text, bucket).map_err(invalid)?;
         let prefix =
             prefix.split('/').filter(|part| !part.is_empty()).map(|part| format!("{part}/")).collect();
+        let agent_for = |url: &str| {
+            let ca_bundle = ca_bundle.as_deref().map(PathBuf::from).or_else(crate::agent::system_ca_bundle);
+            create_agent(url, ca_bundle.as_deref(), |name| std::env::var(name).ok()).map_err(invalid)
+        };
+        let agent = agent_for(bucket.base_url().as_str())?;
         Ok(Self {
-            agent: agent(ca_bundle.as_deref(), bucket.base_url().host_str()).map_err(invalid)?,
+            sts_agent: match &identity {
+                Identity::Web(identity) => agent_for(&identity.endpoint)?,
+                Identity::Keys(_) => agent.clone(),
+            },
+            agent,
             bucket,
             identity,
             assumed: Mutex::default(),
@@ -140,7 +151,7 @@ impl S3 {
         let mut assumed = self.assumed.lock().unwrap_or_else(PoisonError::into_inner);
         let current = match assumed.take().filter(|(_, issued)| issued.elapsed() < RENEWAL_INTERVAL) {
             Some(current) => current,
-            None => (identity.assume_role(&self.agent).map_err(Error::Target)?, Instant::now()),
+            None => (identity.assume_role(&self.sts_agent).map_err(Error::Target)?, Instant::now()),
         };
         Ok(assumed.insert(current).0.clone())
     }
@@ -175,21 +186,26 @@ impl S3 {
     }
 }
 
-fn agent(ca_bundle: Option<&str>, host: Option<&str>) -> Result<Agent, String> {
-    let read = |file: std::path::PathBuf| {
+fn create_agent(
+    url: &str,
+    ca_bundle: Option<&Path>,
+    variable: impl Fn(&str) -> Option<String>,
+) -> Result<Agent, String> {
+    let read = |file: &Path| {
         let pem =
-            std::fs::File::open(&file).and_then(mon_types::input::read).map_err(|error| error.to_string());
+            std::fs::File::open(file).and_then(mon_types::input::read).map_err(|error| error.to_string());
         let parsed = pem.and_then(|pem| crate::agent::parse_certificates(&String::from_utf8_lossy(&pem)));
-        parsed.map_err(|why| format!("{}: {why}", file.display()))
+        parsed.map_err(|why| format!("the CA bundle {}: {why}", file.display()))
     };
-    let trusted = match ca_bundle {
-        Some(file) => read(file.into())?,
-        // An endpoint without TLS needs none.
-        None => crate::agent::system_ca_bundle().and_then(|file| read(file).ok()).unwrap_or_default(),
+    let proxy = crate::agent::proxy_for(url, variable)?;
+    let needs_tls = url.to_ascii_lowercase().starts_with("https:")
+        || proxy.as_ref().is_some_and(|proxy| proxy.protocol() == ureq::ProxyProtocol::Https);
+    let trusted = match needs_tls {
+        true => read(ca_bundle.ok_or("this system has no CA certificates for HTTPS: set ca_bundle")?)?,
+        false => Vec::new(),
     };
-    let is_loopback = matches!(host, Some("localhost" | "127.0.0.1" | "[::1]"));
     let config = Agent::config_builder()
-        .proxy(ureq::Proxy::try_from_env().filter(|_| !is_loopback))
+        .proxy(proxy)
         .http_status_as_error(false)
         .max_redirects(0)
         .timeout_connect(Some(CONNECT_TIMEOUT))
@@ -283,5 +299,25 @@ impl Drop for Multipart<'_> {
             // The caller reports the error that ended the upload.
             let _ = self.s3.send("abort an upload", &action, None, &[]);
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_endpoint_gets_the_proxy_of_its_scheme_and_needs_cas_only_for_https() {
+        let variable = |name: &str| (name == "http_proxy").then(|| "http://proxy.test:3128".to_owned());
+        let has_proxy = |url, ca_bundle: Option<&str>| {
+            create_agent(url, ca_bundle.map(Path::new), variable)
+                .map(|agent| agent.config().proxy().is_some())
+        };
+        assert_eq!(has_proxy("http://s3.test/b/", Some("/missing")), Ok(true));
+        assert_eq!(has_proxy("http://127.0.0.2/b/", None), Ok(false));
+        assert!(
+            has_proxy("https://s3.test/b/", Some("/missing")).unwrap_err().contains("CA bundle /missing")
+        );
+        assert!(has_proxy("https://s3.test/b/", None).unwrap_err().contains("set ca_bundle"));
     }
 }

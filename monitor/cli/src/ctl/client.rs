@@ -60,6 +60,9 @@ pub(crate) enum CtlError {
     /// The URL is invalid.
     #[error("--url {0} is not a valid endpoint URL: use http://IP:PORT or https://HOST:PORT")]
     Url(String),
+    /// The proxy for the URL cannot be determined.
+    #[error("{0}")]
+    Proxy(String),
     /// The endpoint requires a valid token.
     #[error("{url} {}: pass the monitor's token file with --token-file", token_trouble(.shown))]
     Token {
@@ -122,8 +125,11 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_secs(40);
 impl Client {
     /// Creates a client from the command-line flags.
     pub(crate) fn new(endpoint: &Endpoint) -> Result<Self, CtlError> {
+        let is_valid = |url: &str| {
+            url.parse::<http::Uri>().is_ok() && (url.starts_with("http://") || url.starts_with("https://"))
+        };
         let url = match &endpoint.url {
-            Some(url) if url.starts_with("http://") || url.starts_with("https://") => url.clone(),
+            Some(url) if is_valid(url) => url.clone(),
             Some(url) => return Err(CtlError::Url(url.clone())),
             None => local::find(&endpoint.run_dir, endpoint.mon.as_deref())?,
         };
@@ -131,8 +137,8 @@ impl Client {
         let ca_file = endpoint.ca_file.as_deref().or(of_system.as_deref());
         let trusted = ca_file.map(|file| read_file(file, agent::parse_certificates)).transpose()?;
         // A token for a local monitor must not pass through a proxy.
-        let proxy =
-            endpoint.url.as_ref().and_then(|url| agent::proxy_for(url, |name| std::env::var(name).ok()));
+        let proxy = endpoint.url.as_ref().map(|url| agent::proxy_for(url, |name| std::env::var(name).ok()));
+        let proxy = proxy.transpose().map_err(CtlError::Proxy)?.flatten();
         let config = Agent::config_builder()
             .proxy(proxy)
             .http_status_as_error(false)
