@@ -32,6 +32,8 @@ pub(crate) enum Invocation {
     },
     Help,
     Version,
+    /// `--report-crash` after an exit that needs no report.
+    Nothing,
 }
 
 /// An operation on a monitor's data directory.
@@ -49,6 +51,8 @@ pub(crate) enum Action {
     Restore { backup: String, members: Vec<(String, AddrVec)> },
     /// Replace a damaged store by its readable part.
     Salvage,
+    /// Write a crash report for the signal that has ended the monitor.
+    ReportCrash(String),
     /// Keep only these members in the store's newest monmap, optionally at new addresses.
     ShrinkMonmap { keep: Vec<String>, moved: Vec<(String, SocketAddr)> },
 }

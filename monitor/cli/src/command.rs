@@ -102,8 +102,12 @@ fn ceph_mon(arguments: impl IntoIterator<Item = String>) -> Result<Exit, Failed>
     // First, so that every other source of the option overrides it.
     let default = release.map(|release| format!("--default-mon-release={release}"));
     match ceph_mon::parse(default.into_iter().chain(arguments), |name| std::env::var(name).ok())? {
+        Invocation::Perform { action: action @ Action::Mkfs { .. }, options } => {
+            ceph_mon_mkfs(action, &options)
+        }
         Invocation::Perform { action, options } => perform(action, &options),
         Invocation::ShowConfig { name, options } => show_config(name.as_deref(), &options),
+        Invocation::Nothing => Ok(Exit::Success),
         Invocation::Help => {
             println!("{}", ceph_mon::HELP);
             Ok(Exit::Success)
@@ -112,6 +116,20 @@ fn ceph_mon(arguments: impl IntoIterator<Item = String>) -> Result<Exit, Failed>
             println!("{}", host::version_text(release.unwrap_or(Release::Tentacle)));
             Ok(Exit::Success)
         }
+    }
+}
+
+/// As with ceph-mon, an existing store is no error even if it is damaged. Rook runs mkfs in an init container, also in the pod
+/// in which the store is to be salvaged or replaced.
+fn ceph_mon_mkfs(action: Action, options: &Options) -> Result<Exit, Failed> {
+    let exists =
+        options.path(mon_options::opt::MON_DATA).is_some_and(|data| mon_rocksdb::store_exists(&data));
+    match perform(action, options) {
+        Err(failed) if exists && failed.exit == Exit::StoreDamaged => {
+            eprintln!("mon: warning: the store is left unchanged: {failed}");
+            Ok(Exit::Success)
+        }
+        result => result,
     }
 }
 
@@ -166,6 +184,7 @@ fn perform(action: Action, options: &Options) -> Result<Exit, Failed> {
                 "the OSD map is paused at epoch {epoch}: start the monitors, then see `ceph health detail`"
             );
         }
+        Action::ReportCrash(signal) => mon_daemon::startup::crash::report_exit(&settings, &signal)?,
         Action::Salvage => salvage(&settings)?,
         Action::ExtractMonmap(path) => extract_monmap(&settings, &path)?,
         Action::InjectMonmap(path) => inject_monmap(&settings, &path)?,

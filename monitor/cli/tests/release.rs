@@ -4,21 +4,11 @@
 mod support;
 
 use std::os::unix::fs::PermissionsExt;
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use serde_json::{Value, json};
-use support::Dev;
-
-/// A monitor outside `mon dev`, killed on drop.
-struct Monitor(Child);
-
-impl Drop for Monitor {
-    fn drop(&mut self) {
-        let _ = self.0.kill();
-        let _ = self.0.wait();
-    }
-}
+use support::{Dev, Monitor};
 
 /// Starts `ceph-mon` with the cluster's ceph.conf, in which `mon_release` is replaced.
 fn start(dev: &Dev, name: &str, release: &str, more: &[&str]) -> Monitor {

@@ -4,7 +4,7 @@
 mod support;
 
 use std::net::{TcpListener, TcpStream};
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use mon_store::KvStore;
@@ -12,17 +12,7 @@ use mon_types::encode::{Decode, Encode};
 use mon_types::kv::{KvRead, Transaction};
 use mon_types::monmap::MonMap;
 use serde_json::{Value, json};
-use support::Dev;
-
-/// A monitor outside `mon dev`, killed on drop.
-struct Monitor(Child);
-
-impl Drop for Monitor {
-    fn drop(&mut self) {
-        let _ = self.0.kill();
-        let _ = self.0.wait();
-    }
-}
+use support::{Dev, Monitor};
 
 /// Returns a Reef cluster that has run, with a ceph.conf that has no `mon_release`, like that of a packaged monitor.
 fn stopped(mons: &str) -> Dev {
@@ -82,9 +72,16 @@ fn has_check(dev: &Dev, code: &str) -> bool {
 #[test]
 fn settings_that_the_quorum_does_not_need_keep_no_monitor_down() {
     let dev = stopped("1");
-    let invalid = "--cluster= --mon-host=1.2.3.4:x --public-network=eth0 --mon-http-token-file=token";
+    let invalid = "--cluster= --mon-host=1.2.3.4:x --public-network=eth0 --mon-http-token-file=token \
+        --fsid=x --key=x --mon-backup-interval=soon";
     let _monitor = start(&dev, "a", invalid);
-    wait(&dev, "the health check", || has_check(&dev, "MON_HTTP_CLOSED"));
+    wait(&dev, "the health checks", || {
+        has_check(&dev, "MON_HTTP_CLOSED") && has_check(&dev, "MON_BACKUP_FAILED")
+    });
+    for name in ["fsid", "key"] {
+        let mkfs = format!("ceph-mon -i a --mkfs --mon-data new --{name}=x");
+        assert!(output(&mut mon(&dev, &mkfs), 10).contains(&format!("mon: {name} = ")));
+    }
     assert!(TcpStream::connect(("127.0.0.1", dev.port + 100)).is_err());
 
     std::fs::write(dev.path("token"), "# Ansible managed\n0123456789abcdef\n").unwrap();
@@ -100,6 +97,31 @@ fn settings_that_the_quorum_does_not_need_keep_no_monitor_down() {
         .env_remove("no_proxy")
         .env_remove("NO_PROXY");
     wait(&dev, "the mute", || output(&mut status, 0).contains("OSDMAP_FLAGS (muted): "));
+}
+
+#[test]
+fn only_a_signal_that_the_monitor_cannot_handle_is_reported_by_its_unit() {
+    let dev = stopped("1");
+    std::fs::create_dir(dev.path("crashes")).unwrap();
+    for status in ["0", "41", "TERM", "KILL", "ABRT", "SEGV"] {
+        output(mon(&dev, "ceph-mon -i a --report-crash --crash-dir crashes").env("EXIT_STATUS", status), 0);
+    }
+    let reports = std::fs::read_dir(dev.path("crashes")).unwrap();
+    let reports: Vec<_> = reports.map(|it| std::fs::read(it.unwrap().path().join("meta")).unwrap()).collect();
+    let meta: Value = serde_json::from_slice(&reports[0]).unwrap();
+    assert_eq!((reports.len(), &meta["assert_condition"]), (1, &json!("caught signal SIGSEGV")));
+    assert!(meta["ceph_version"].as_str().unwrap().starts_with("18."), "{meta}");
+}
+
+/// Rook runs it before every container of a monitor's pod.
+#[test]
+fn mkfs_accepts_a_damaged_store_and_leaves_it_unchanged() {
+    let dev = stopped("1");
+    let current = dev.path("mon.a/store.db/CURRENT");
+    std::fs::write(&current, "damaged").unwrap();
+    assert!(output(&mut mon(&dev, "ceph-mon -i a --mkfs"), 0).contains("left unchanged"));
+    assert_eq!(std::fs::read(&current).unwrap(), b"damaged");
+    output(&mut mon(&dev, "ceph-mon -f -i a"), 22);
 }
 
 #[test]

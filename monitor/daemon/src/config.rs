@@ -47,6 +47,8 @@ pub struct Settings {
     pub keyring: PathBuf,
     /// The key of `mon.` itself, for mkfs without a keyring.
     pub key: Option<CryptoKey>,
+    /// An `fsid` or `key` that is ignored. An existing store has both, but a new one must not be created without them.
+    pub invalid_identity: Option<InvalidOption>,
     /// Names of the monitors in the initial quorum.
     pub mon_initial_members: Vec<String>,
     /// Whether startup runs mkfs if there is no data directory.
@@ -157,6 +159,8 @@ impl Settings {
         let mut settings = Self::read_leniently(options, self.process.foreground)?;
         settings.core.release_floor = self.core.release_floor;
         settings.http.invalid.clone_from(&self.http.invalid);
+        settings.backup.invalid.clone_from(&self.backup.invalid);
+        settings.invalid_identity.clone_from(&self.invalid_identity);
         Ok(settings)
     }
 
@@ -168,20 +172,29 @@ impl Settings {
 
     fn read_leniently(options: &Options, foreground: bool) -> Result<Self, InvalidOption> {
         let mut options = options.clone();
-        let (mut ignored, mut of_http) = (Vec::new(), None);
-        let is_of_http = |name: &str| opt::row(name).is_some_and(|row| row.group == Group::Http);
+        let (mut ignored, mut of_identity, mut of_http, mut of_backup) = (Vec::new(), None, None, None);
+        let is_in = |bad: &InvalidOption, group| opt::row(&bad.option).is_some_and(|row| row.group == group);
         loop {
             match Self::read(&options, foreground) {
                 Ok(mut settings) => {
                     settings.warnings.append(&mut ignored);
+                    settings.invalid_identity = of_identity;
                     settings.http.invalid = of_http.or(settings.http.invalid);
+                    settings.backup.invalid = of_backup;
                     return Ok(settings);
                 }
                 Err(bad) if options.ignore(&bad.option) => {
                     ignored.push(format!("{bad}; it is ignored, as Ceph does"));
+                    if [opt::FSID.name(), opt::KEY.name()].contains(&bad.option.as_str()) {
+                        of_identity = Some(bad);
+                    }
                 }
-                Err(bad) if is_of_http(&bad.option) && options.unset_highest(&bad.option) => {
+                Err(bad) if is_in(&bad, Group::Http) && options.unset_highest(&bad.option) => {
                     of_http = Some(bad)
+                }
+                Err(bad) if is_in(&bad, Group::Backup) && options.unset_highest(&bad.option) => {
+                    ignored.push(format!("{bad}; the monitor stores no backups"));
+                    of_backup = Some(bad)
                 }
                 Err(bad) => return Err(bad),
             }
@@ -200,19 +213,21 @@ impl Settings {
         let release =
             options.parse_optional(opt::MON_RELEASE, str::parse)?.unwrap_or_else(|| options.release());
         let auth = AuthSettings::from_options(options, &mut warnings)?;
+        let fsid = options.parse_optional(opt::FSID, |text| {
+            text.parse()
+                .map_err(|_| "not a UUID: use that of the cluster (`ceph fsid`), or a new one (`uuidgen`)")
+        })?;
         Ok(Self {
             name: who.id.clone(),
-            fsid: options.parse_optional(opt::FSID, |text| {
-                text.parse().map_err(
-                    |_| "not a UUID: use that of the cluster (`ceph fsid`), or a new one (`uuidgen`)",
-                )
-            })?,
+            // All zeros is Ceph's default, and means unset.
+            fsid: fsid.filter(|fsid| *fsid != Fsid::default()),
             data: options
                 .path(opt::MON_DATA)
                 .ok_or_else(|| options.invalid(opt::MON_DATA, "must not be empty"))?,
             keyring: keyring(options)
                 .unwrap_or_else(|| Path::new(&options.get(opt::MON_DATA)).join("keyring")),
             key: options.parse_optional(opt::KEY, str::parse)?,
+            invalid_identity: None,
             mon_initial_members: split_list(options.text(opt::MON_INITIAL_MEMBERS)),
             mkfs_if_empty: options.get(opt::MON_MKFS_IF_EMPTY),
             wal: match options.get(opt::MON_STORE_ROCKSDB_WAL) {

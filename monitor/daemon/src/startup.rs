@@ -1,7 +1,7 @@
 //! Startup and shutdown of the process: checks of the store, addresses, user, logging, exit codes. [`run`] is the entry point.
 
 pub mod check;
-pub(crate) mod crash;
+pub mod crash;
 pub mod detach;
 pub mod exit;
 pub mod host;

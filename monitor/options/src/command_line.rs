@@ -18,6 +18,7 @@ pub struct CommandLine {
     pub extract: Option<PathBuf>,
     pub inject: Option<PathBuf>,
     pub force_sync: bool,
+    pub report_crash: bool,
     /// Whether `--yes-i-really-mean-it` was given.
     pub is_confirmed: bool,
     pub no_config_file: bool,
@@ -115,6 +116,7 @@ impl CommandLine {
             "help" => self.help = true,
             "version" => self.version = true,
             "force_sync" => self.force_sync = true,
+            "report_crash" => self.report_crash = true,
             "yes_i_really_mean_it" => self.is_confirmed = true,
             "no_config_file" => self.no_config_file = true,
             "show_config" => self.show_config = true,

@@ -215,10 +215,12 @@ impl Options {
     }
 
     /// Drops an invalid value so that the next source applies, if ceph-mon would start with that value too. Returns
-    /// whether it did. No default can replace a monitor's identity, and moncluster's own options and files are strict.
+    /// whether it did. The store has the fsid and the key, but no default can replace the rest of a monitor's identity.
+    /// moncluster's own options and files are strict.
     pub fn ignore(&mut self, name: &str) -> bool {
         let Some((row, (source, _))) = opt::row(name).zip(self.highest(name)) else { return false };
-        let is_lenient = row.is_cephs && row.group != Group::Identity;
+        let is_lenient =
+            row.is_cephs && (row.group != Group::Identity || ["fsid", "key"].contains(&row.name));
         let ignore = match source {
             Source::Database => true,
             Source::DefaultFlag | Source::CephConf { .. } | Source::CephArgs => is_lenient,

@@ -2,6 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
+use mon_daemon::startup::crash;
 use mon_daemon::startup::exit::{Exit, Failed};
 use mon_options::{CommandLine, Options, opt};
 
@@ -25,6 +26,7 @@ usage: ceph-mon --id NAME [--mkfs | --extract-monmap FILE | --inject-monmap FILE
       --inject-monmap FILE  store the monmap from a file as the newest one
       --force-sync          replace the store with a copy from another monitor; needs --yes-i-really-mean-it
       --use-mon-keyring     use the mon. key of the keyring file, even after 'auth rotate mon.'
+      --report-crash        for a unit's ExecStopPost: write a crash report if $EXIT_STATUS is a signal such as SEGV
       --no-config-file      do not search the default locations for a ceph.conf
       --show-config         print all options, without those of the config database, and exit
       --show-config-value OPTION
@@ -63,6 +65,10 @@ pub(crate) fn parse(
         (true, None, None) => Action::Mkfs { monmap: given.monmap },
         (false, Some(path), None) => Action::ExtractMonmap(path),
         (false, None, Some(path)) => Action::InjectMonmap(path),
+        (false, None, None) if given.report_crash => match variable("EXIT_STATUS") {
+            Some(signal) if crash::is_unreported(&signal) => Action::ReportCrash(signal),
+            Some(_) | None => return Ok(Invocation::Nothing),
+        },
         (false, None, None) => Action::Run { foreground: given.foreground, force_sync: given.force_sync },
         _ => return Err(usage_error("only one of --mkfs, --extract-monmap and --inject-monmap at a time")),
     };

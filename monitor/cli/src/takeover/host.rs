@@ -26,7 +26,7 @@ fn parse(
 ) -> Result<Options, Failed> {
     match ceph_mon::parse(arguments, variable)? {
         Invocation::Perform { options, .. } => Ok(*options),
-        Invocation::ShowConfig { .. } | Invocation::Help | Invocation::Version => {
+        Invocation::ShowConfig { .. } | Invocation::Help | Invocation::Version | Invocation::Nothing => {
             Err(Failed::new(Exit::Usage, "the command line starts no monitor"))
         }
     }
@@ -38,7 +38,9 @@ pub(super) fn unit_options(
     is_meant: impl Fn(&Options) -> bool,
     report: &mut Report,
 ) -> Option<Options> {
-    let (before, after) = Service::load(&unit::FOLDERS.map(PathBuf::from), name)?;
+    let loaded = Service::load(&unit::FOLDERS.map(PathBuf::from), name);
+    let (before, after) =
+        loaded.map_err(|why| report.problem(format!("cannot check ceph-mon@.service: {why}"))).ok()??;
     compare_units(name, &before, &after, is_meant, report)
 }
 
@@ -50,19 +52,29 @@ fn compare_units(
     report: &mut Report,
 ) -> Option<Options> {
     let options = |service: &Service| {
-        parse(service.arguments()?.iter().cloned(), |name| service.environment.get(name).cloned()).ok()
+        let Some(program) = service.command.first() else {
+            return Err("is masked, or has no ExecStart".into());
+        };
+        let arguments = service.arguments().ok_or_else(|| format!("runs `{program}`"))?;
+        parse(arguments.iter().cloned(), |name| service.environment.get(name).cloned())
+            .map_err(|why| format!("has a command line that moncluster rejects ({why})"))
     };
     let (old, new, unit) = (options(before), options(after), format!("ceph-mon@{name}.service"));
-    if !old.iter().chain(&new).any(is_meant) {
+    // A unit whose options are unknown may run this monitor.
+    if (old.is_ok() || new.is_ok()) && !old.iter().chain(&new).any(is_meant) {
         return None;
     }
     let remedy = "write `/usr/bin/mon ceph-mon` for `/usr/bin/ceph-mon` in the unit's own ExecStart, instead of linking the drop-in";
-    let (Some(old), Some(new)) = (old, new) else {
-        report.problem(format!(
-            "{unit} runs `{}`, which the drop-in cannot replace: {remedy}",
-            before.command.first()?
-        ));
-        return None;
+    let (old, new) = match (old, new) {
+        (Ok(old), Ok(new)) => (old, new),
+        (Err(why), _) => {
+            report.problem(format!("{unit} {why}, so the drop-in cannot replace it: {remedy}"));
+            return None;
+        }
+        (_, Err(why)) => {
+            report.problem(format!("with the drop-in, {unit} {why}: {remedy}"));
+            return None;
+        }
     };
     let names: BTreeSet<&str> = old.names_set().chain(new.names_set()).collect();
     let lost = names.into_iter().filter(|name| *name != "host" && !old.has_same_value(&new, name));
@@ -88,6 +100,9 @@ pub(super) fn check(settings: &Settings, data: &Path, monmap: &MonMap, report: &
     let name = &settings.name;
     if let Some(bad) = &settings.http.invalid {
         report.problem(format!("the HTTP endpoint of mon.{name} would stay closed: {bad}"));
+    }
+    if let Some(bad) = &settings.backup.invalid {
+        report.problem(format!("mon.{name} would store no backups: {bad}"));
     }
     if settings.fsid.is_some_and(|fsid| fsid != monmap.fsid) {
         report.problem(format!("mon.{name} would not start: set fsid to {} in its ceph.conf", monmap.fsid));
@@ -136,7 +151,7 @@ mod tests {
 
     fn problems(before: &str, after: &str) -> String {
         let service = |line: &str| Service {
-            command: line.split(' ').map(str::to_owned).collect(),
+            command: line.split_whitespace().map(str::to_owned).collect(),
             environment: [("CEPH_CONF".into(), "/dev/null".into())].into(),
         };
         let mut report = Report::default();
@@ -153,5 +168,8 @@ mod tests {
         assert!(problems(&format!("{stock} --cluster backup"), ours).contains("would change the name"));
         assert!(problems(stock, stock).contains("another drop-in"));
         assert!(problems("/usr/bin/docker run ceph", ours).contains("runs `/usr/bin/docker`"));
+        assert!(problems("/opt/wrapper", "/opt/wrapper").contains("runs `/opt/wrapper`"));
+        assert!(problems("/usr/bin/ceph-mon -f", "/usr/bin/ceph-mon -f").contains("moncluster rejects"));
+        assert!(problems("", ours).contains("is masked"));
     }
 }

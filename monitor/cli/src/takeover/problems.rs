@@ -18,11 +18,44 @@ pub(super) struct Facts {
     pub(super) status: Value,
     /// `ceph mon versions`.
     pub(super) versions: Value,
-    /// `ceph features`.
-    pub(super) features: Value,
+    pub(super) sessions: Vec<Sessions>,
     /// `require_osd_release` in `ceph osd dump`; empty if it is missing.
     pub(super) require_osd_release: String,
     pub(super) options: Vec<SetOption>,
+}
+
+/// Connected daemons or clients of one type and with the same features.
+#[derive(Debug)]
+pub(super) struct Sessions {
+    kind: String,
+    features: Features,
+    count: u64,
+}
+
+impl Sessions {
+    /// Returns the groups in the output of `ceph features`.
+    pub(super) fn of_features(output: &Value) -> Result<Vec<Self>, String> {
+        let parse = || {
+            let mut all = Vec::new();
+            for (kind, groups) in output.as_object()? {
+                for group in groups.as_array()? {
+                    let bits =
+                        u64::from_str_radix(group["features"].as_str()?.strip_prefix("0x")?, 16).ok()?;
+                    all.push(Self {
+                        kind: kind.clone(),
+                        features: Features(bits),
+                        count: group["num"].as_u64()?,
+                    });
+                }
+            }
+            Some(all)
+        };
+        parse().ok_or_else(|| unknown_output("features"))
+    }
+}
+
+fn unknown_output(command: &str) -> String {
+    format!("the output of `ceph {command}` has an unknown format")
 }
 
 /// An option that is set for some daemon or client.
@@ -36,15 +69,18 @@ pub(super) struct SetOption {
 
 impl SetOption {
     /// Returns the options in the output of `ceph config dump`.
-    pub(super) fn of_database(dump: &Value) -> Vec<Self> {
-        let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
-        let stored = |entry: &Value| Self {
-            source: DATABASE.into(),
-            section: text(&entry["section"]),
-            name: text(&entry["name"]),
-            value: text(&entry["value"]),
+    pub(super) fn of_database(dump: &Value) -> Result<Vec<Self>, String> {
+        let stored = |entry: &Value| {
+            let text = |field: &str| entry[field].as_str().map(str::to_owned);
+            Some(Self {
+                source: DATABASE.into(),
+                section: text("section")?,
+                name: text("name")?,
+                value: text("value")?,
+            })
         };
-        dump.as_array().into_iter().flatten().map(stored).collect()
+        let options = dump.as_array().and_then(|entries| entries.iter().map(stored).collect());
+        options.ok_or_else(|| unknown_output("config dump"))
     }
 
     fn is_for_monitors(&self) -> bool {
@@ -96,7 +132,7 @@ fn check_release(facts: &Facts) -> Vec<String> {
     }
     for version in facts.versions.as_object().into_iter().flat_map(|versions| versions.keys()) {
         let major = version.strip_prefix("ceph version ").and_then(|rest| rest.split('.').next());
-        if major.is_some_and(|major| major != map.min_mon_release.0.to_string()) {
+        if major.is_none_or(|major| major != map.min_mon_release.0.to_string()) {
             problems.push(format!(
                 "the cluster is at {release}, but a monitor runs {version}: finish the upgrade first"
             ));
@@ -154,31 +190,19 @@ fn check_monitors(facts: &Facts) -> Vec<String> {
 
 fn check_clients(facts: &Facts) -> Vec<String> {
     let required = Features::REQUIRED_OF_MSGR1_CLIENTS | Features::CEPHX_V2;
-    let mut problems = Vec::new();
-    for (kind, groups) in facts.features.as_object().into_iter().flatten() {
-        for group in groups.as_array().into_iter().flatten() {
-            let shown = group["features"].as_str().unwrap_or_default();
-            if !features_of(group).contains(required) {
-                problems.push(format!(
-                    "{} {kind} session(s) with features {shown} would be rejected: upgrade them to Linux 4.19 or Ceph 14, \
-                     or later; `ceph tell mon.* sessions` lists their addresses",
-                    group["num"]
-                ));
-            }
-        }
-    }
-    problems
-}
-
-fn features_of(group: &Value) -> Features {
-    let shown = group["features"].as_str().unwrap_or_default();
-    Features(u64::from_str_radix(shown.trim_start_matches("0x"), 16).unwrap_or_default())
+    let problem = |Sessions { kind, features, count }: &Sessions| {
+        format!(
+            "{count} {kind} session(s) with features {:#x} would be rejected: upgrade them to Linux 4.19 or Ceph 14, or \
+             later; `ceph tell mon.* sessions` lists their addresses",
+            features.0
+        )
+    };
+    facts.sessions.iter().filter(|group| !group.features.contains(required)).map(problem).collect()
 }
 
 /// ceph-mon serves msgr1 at its address in the monmap, whatever the options are. Kernel clients use it unless they have `ms_mode`.
 fn check_msgr1(facts: &Facts) -> Vec<String> {
-    let has_kernel =
-        facts.features["client"].as_array().into_iter().flatten().any(|group| features_of(group).is_kernel());
+    let has_kernel = facts.sessions.iter().any(|group| group.kind == "client" && group.features.is_kernel());
     let has_msgr1 = facts.monmap.mons.values().any(|info| info.addrs.legacy().is_some());
     let closes_msgr1 = |option: &&SetOption| match option.name.as_str() {
         "ms_mon_service_mode" => !option.value.contains("crc"),
@@ -234,6 +258,10 @@ mod tests {
         }
     }
 
+    fn sessions(features: &str) -> Result<Vec<Sessions>, String> {
+        Sessions::of_features(&json!({"client": [{"features": features, "num": 2}]}))
+    }
+
     /// Returns the problems of a healthy Reef cluster after `change` is applied.
     fn problems_after(change: impl FnOnce(&mut Facts)) -> String {
         let mut monmap = MonMap {
@@ -247,7 +275,7 @@ mod tests {
             status: json!({"quorum_names": ["a"], "servicemap": {"services": {"rgw": {}}}}),
             versions: json!({"ceph version 18.2.7 (6b0e9880) reef (stable)": 1}),
             // Linux 6.1.
-            features: json!({"client": [{"features": "0x2f018fb87aa4aafe", "num": 4}]}),
+            sessions: sessions("0x2f018fb87aa4aafe").unwrap(),
             require_osd_release: "reef".into(),
             options: vec![
                 option("mon", "mon_lease=3"),
@@ -262,6 +290,15 @@ mod tests {
     #[test]
     fn a_healthy_cluster_has_no_problem() {
         assert_eq!(problems_after(|_| ()), "");
+    }
+
+    #[test]
+    fn output_in_an_unknown_format_is_not_taken_for_none() {
+        assert!(sessions("all").is_err());
+        for output in [json!(null), json!({"client": {"group": {}}}), json!([{"name": "mon_lease"}])] {
+            assert!(Sessions::of_features(&output).is_err() && SetOption::of_database(&output).is_err());
+        }
+        assert!(problems_after(|facts| facts.versions["20.2.4"] = 1.into()).contains("runs 20.2.4"));
     }
 
     #[test]
@@ -292,7 +329,7 @@ mod tests {
     #[test]
     fn each_problem_is_named() {
         let v1_only = MonInfo::new("b", "v1:10.0.0.2:6789".parse().unwrap());
-        let old_kernel = json!({"client": [{"features": "0x107b84a842aca", "num": 2}]});
+        let old_kernel = sessions("0x107b84a842aca").unwrap();
         for (found, expected) in [
             (problems_after(|facts| facts.monmap.min_mon_release = ReleaseNumber(15)), "at release 15"),
             (problems_after(|facts| facts.monmap.min_mon_release = ReleaseNumber(21)), "at release 21"),
@@ -329,7 +366,7 @@ mod tests {
                 problems_after(|facts| facts.status["health"]["checks"]["NVMEOF_GATEWAY_DOWN"] = json!({})),
                 "NVMe-oF",
             ),
-            (problems_after(|facts| facts.features = old_kernel), "2 client session(s)"),
+            (problems_after(|facts| facts.sessions = old_kernel), "2 client session(s)"),
             (problems_after(|facts| facts.status["servicemap"]["services"]["nvmeof"] = json!({})), "NVMe-oF"),
             (
                 problems_after(|facts| facts.options.push(option("mon.a", "mon_memory_target=4G"))),

@@ -90,7 +90,7 @@ fn rehearse(args: &TakeoverArgs, data: &Path, copy: &Path, report: &mut Report) 
         facts.status = query("status")?;
         facts.require_osd_release =
             query("osd dump")?["require_osd_release"].as_str().unwrap_or_default().into();
-        facts.options = SetOption::of_database(&query("config dump")?);
+        facts.options = SetOption::of_database(&query("config dump")?)?;
         Ok(())
     };
     if commit_changes(&settings, &*store, read, report) {

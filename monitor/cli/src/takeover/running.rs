@@ -12,14 +12,14 @@ use mon_daemon::startup::{keyring_file, release};
 use mon_options::{MonName, Options, opt};
 use mon_store::{KvStore, MemoryStore};
 use mon_types::encode::Encode;
-use mon_types::id::Version;
+use mon_types::id::{Fsid, Version};
 use mon_types::keyring::Keyring;
 use mon_types::kv::Transaction;
 use mon_types::message::{MMonGetOSDMap, Message};
 use mon_types::monmap::MonMap;
 use serde_json::{Value, json};
 
-use super::problems::{Facts, SetOption};
+use super::problems::{Facts, Sessions, SetOption};
 use super::{Report, TakeoverArgs, host, maps, rehearse};
 
 /// Timeout for connecting and reading. Monitors without a quorum do not reply.
@@ -43,10 +43,17 @@ pub(super) fn run(args: &TakeoverArgs, report: &mut Report) -> Result<(), Failed
         read.map_err(|why| Failed::new(Exit::Failure, format!("cannot check the cluster: {why}")))?;
     let monmap = facts.monmap.clone();
     super::check_facts(facts, Some(conf), args, report)?;
+    let mut has_monitor = false;
     for name in &monmap.ranks {
-        if let Err(why) = check_local_monitor(name, conf, &monmap, report) {
+        has_monitor |= check_local_monitor(name, conf, &monmap, report).unwrap_or_else(|why| {
             report.problem(format!("mon.{name} would not start: {why}"));
-        }
+            true
+        });
+    }
+    if !has_monitor {
+        println!(
+            "not checked: a monitor's unit, files and addresses, because this user sees no store on this host"
+        );
     }
 
     let store = MemoryStore::new();
@@ -65,19 +72,26 @@ pub(super) fn run(args: &TakeoverArgs, report: &mut Report) -> Result<(), Failed
     Ok(())
 }
 
-/// Checks a member if its store is on this host.
-fn check_local_monitor(name: &str, conf: &Path, monmap: &MonMap, report: &mut Report) -> Result<(), Failed> {
+/// Checks a member if its store is on this host, and returns whether it is.
+fn check_local_monitor(
+    name: &str,
+    conf: &Path,
+    monmap: &MonMap,
+    report: &mut Report,
+) -> Result<bool, Failed> {
     let has_store =
         |options: &Options| options.path(opt::MON_DATA).is_some_and(|data| mon_rocksdb::store_exists(&data));
-    let is_of_cluster =
-        |options: &Options| options.text(opt::FSID).is_none_or(|fsid| fsid.parse() == Ok(monmap.fsid));
+    let is_of_cluster = |options: &Options| {
+        let fsid = options.text(opt::FSID).and_then(|fsid| fsid.parse().ok());
+        fsid.is_none_or(|fsid: Fsid| [monmap.fsid, Fsid::default()].contains(&fsid))
+    };
     let options =
         match host::unit_options(name, |options| has_store(options) && is_of_cluster(options), report) {
             Some(options) => options,
             None => host::plain_options(name, Some(conf))?,
         };
     if !has_store(&options) {
-        return Ok(());
+        return Ok(false);
     }
     let settings = Settings::from_options(&options, true)?;
     host::check(&settings, &settings.data, monmap, report);
@@ -86,7 +100,7 @@ fn check_local_monitor(name: &str, conf: &Path, monmap: &MonMap, report: &mut Re
     if is_readable && settings.auth.needs_keyring() {
         keyring_file::mon_key(&settings.keyring, &settings.data)?;
     }
-    Ok(())
+    Ok(true)
 }
 
 async fn read_cluster(target: Target) -> Result<(Facts, Transaction), String> {
@@ -104,9 +118,9 @@ async fn read_cluster(target: Target) -> Result<(Facts, Transaction), String> {
     let facts = Facts {
         status: query("status").await?,
         versions: query("mon versions").await?,
-        features: query("features").await?,
+        sessions: Sessions::of_features(&query("features").await?)?,
         require_osd_release: osdmap["require_osd_release"].as_str().unwrap_or_default().into(),
-        options: SetOption::of_database(&query("config dump").await?),
+        options: SetOption::of_database(&query("config dump").await?)?,
         monmap: client.monmap().await.map_err(|error| error.to_string())?,
     };
     let mut maps = Transaction::new();

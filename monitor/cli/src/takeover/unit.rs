@@ -2,6 +2,7 @@
 //! read as systemd.unit(5) describes, so that this works without a running systemd.
 
 use std::collections::BTreeMap;
+use std::io;
 use std::path::{Path, PathBuf};
 
 /// systemd's search path, from the highest precedence.
@@ -24,33 +25,33 @@ pub(super) struct Service {
 }
 
 impl Service {
-    /// Returns the service before and after the takeover, or `None` without such a unit.
-    pub(super) fn load(folders: &[PathBuf], name: &str) -> Option<(Self, Self)> {
+    /// Returns the service before and after the takeover, or `None` without such a unit. A file or line that cannot be read
+    /// is an error, because it may change the command.
+    pub(super) fn load(folders: &[PathBuf], name: &str) -> Result<Option<(Self, Self)>, String> {
         let units = [format!("ceph-mon@{name}.service"), "ceph-mon@.service".into()];
-        let unit = units
-            .iter()
-            .flat_map(|unit| folders.iter().map(move |folder| folder.join(unit)))
-            .find_map(|file| read(&file))?;
+        let mut files = units.iter().flat_map(|unit| folders.iter().map(move |folder| folder.join(unit)));
+        let Some(unit) = files.find_map(|file| read(&file).transpose()).transpose()? else { return Ok(None) };
         let mut drop_ins = BTreeMap::new();
-        for folder in
-            folders.iter().flat_map(|folder| units.iter().map(move |unit| folder.join(format!("{unit}.d"))))
+        let applying = [&units[0], &units[1], "ceph-.service", "service"];
+        for folder in folders.iter().flat_map(|folder| applying.map(|unit| folder.join(format!("{unit}.d"))))
         {
-            for entry in std::fs::read_dir(folder).into_iter().flatten().flatten() {
+            let entries = std::fs::read_dir(&folder).and_then(Iterator::collect::<io::Result<Vec<_>>>);
+            for entry in unless_missing(&folder, entries)?.unwrap_or_default() {
                 let file = entry.file_name().to_string_lossy().into_owned();
-                if file.ends_with(".conf") {
-                    drop_ins.entry(file).or_insert_with(|| read(&entry.path()).unwrap_or_default());
+                if file.ends_with(".conf") && !drop_ins.contains_key(&file) {
+                    drop_ins.insert(file, read(&entry.path())?.unwrap_or_default());
                 }
             }
         }
         let parse = |drop_ins: &BTreeMap<String, String>| {
             Self::parse([&unit].into_iter().chain(drop_ins.values()), name)
         };
-        let before = parse(&drop_ins);
+        let before = parse(&drop_ins)?;
         drop_ins.insert(DROP_IN.0.into(), DROP_IN.1.into());
-        Some((before, parse(&drop_ins)))
+        Ok(Some((before, parse(&drop_ins)?)))
     }
 
-    fn parse<'a>(files: impl Iterator<Item = &'a String>, name: &str) -> Self {
+    fn parse<'a>(files: impl Iterator<Item = &'a String>, name: &str) -> Result<Self, String> {
         let (mut start, mut files_of_environment, mut environment) =
             (String::new(), Vec::new(), BTreeMap::new());
         for file in files {
@@ -59,7 +60,7 @@ impl Service {
                     ("ExecStart", _) => start = value,
                     ("Environment", true) => environment.clear(),
                     ("Environment", false) => {
-                        environment.extend(words(&value).iter().flat_map(|word| assignments(word)))
+                        environment.extend(words(&key, &value)?.iter().flat_map(|word| assignments(word)))
                     }
                     ("EnvironmentFile", true) => files_of_environment.clear(),
                     ("EnvironmentFile", false) => files_of_environment.push(value),
@@ -67,17 +68,24 @@ impl Service {
                 }
             }
         }
-        for text in files_of_environment.iter().filter_map(|file| read(file.trim_start_matches('-').as_ref()))
-        {
-            environment
-                .extend(assignments(&text).into_iter().map(|(name, value)| (name, words(&value).join(" "))));
+        for file in &files_of_environment {
+            for (name, value) in
+                assignments(&read(file.trim_start_matches('-').as_ref())?.unwrap_or_default())
+            {
+                // In such a file, systemd keeps a quote in the middle of a value.
+                let unquoted =
+                    if value.starts_with(['"', '\'']) { words(&name, &value)?.join(" ") } else { value };
+                environment.insert(name, unquoted);
+            }
         }
-        let expand = |word: String| match word.strip_prefix('$').filter(|name| !name.starts_with('{')) {
-            Some(name) => environment.get(name).map(|value| words(value)).unwrap_or_default(),
-            None => vec![substitute(&word, &environment)],
-        };
-        let command = words(start.trim_start_matches(['-', '+', '!'])).into_iter().flat_map(expand).collect();
-        Self { command, environment }
+        let mut command = Vec::new();
+        for word in words("ExecStart", start.trim_start_matches(['-', '+', '!']))? {
+            match word.strip_prefix('$').filter(|name| !name.starts_with('{')) {
+                Some(name) => command.extend(words(name, environment.get(name).map_or("", String::as_str))?),
+                None => command.push(substitute(&word, &environment)),
+            }
+        }
+        Ok(Self { command, environment })
     }
 
     /// Whether the program is moncluster's.
@@ -99,8 +107,17 @@ impl Service {
     }
 }
 
-fn read(file: &Path) -> Option<String> {
-    std::fs::read_to_string(file).ok()
+fn read(file: &Path) -> Result<Option<String>, String> {
+    unless_missing(file, std::fs::read(file).map(|bytes| String::from_utf8_lossy(&bytes).into_owned()))
+}
+
+fn unless_missing<T>(path: &Path, result: io::Result<T>) -> Result<Option<T>, String> {
+    match result {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+        result => {
+            result.map(Some).map_err(|error| format!("{}: {error}; run the check as root", path.display()))
+        }
+    }
 }
 
 fn assignments(text: &str) -> Vec<(String, String)> {
@@ -112,8 +129,9 @@ fn assignments(text: &str) -> Vec<(String, String)> {
         .collect()
 }
 
-fn words(text: &str) -> Vec<String> {
-    shlex::split(text).unwrap_or_default()
+/// Splits the value of a setting or variable. The error does not quote it, because it may have a key.
+fn words(name: &str, value: &str) -> Result<Vec<String>, String> {
+    shlex::split(value).ok_or_else(|| format!("{name} has unbalanced quotes; correct it"))
 }
 
 /// Replaces each `${NAME}`, by nothing if the variable is not set.
@@ -135,14 +153,37 @@ mod tests {
     use super::*;
 
     fn commands(files: &[(&str, &str)]) -> [String; 2] {
+        load(files).unwrap()
+    }
+
+    fn load(files: &[(&str, &str)]) -> Result<[String; 2], String> {
         let root = tempfile::tempdir().unwrap();
         for (name, text) in files {
             let path = root.path().join(name);
             std::fs::create_dir_all(path.parent().unwrap()).unwrap();
             std::fs::write(path, text.replace("ROOT", root.path().to_str().unwrap())).unwrap();
         }
-        let (before, after) = Service::load(&["etc", "lib"].map(|name| root.path().join(name)), "a").unwrap();
-        [before, after].map(|service| service.command.join(" "))
+        let (before, after) =
+            Service::load(&["etc", "lib"].map(|name| root.path().join(name)), "a")?.unwrap();
+        Ok([before, after].map(|service| service.command.join(" ")))
+    }
+
+    #[test]
+    fn what_cannot_be_read_is_an_error() {
+        let unit =
+            ("lib/ceph-mon@.service", "EnvironmentFile=-ROOT/default\nExecStart=/usr/bin/ceph-mon $MORE\n");
+        // Root can read any file, but no directory in its place.
+        for (file, text, cause) in [
+            ("etc/ceph-mon@a.service/x", "", "ceph-mon@a.service: "),
+            ("etc/ceph-mon@a.service.d", "", "ceph-mon@a.service.d: "),
+            ("etc/ceph-mon@a.service.d/own.conf/x", "", "own.conf: "),
+            ("default/x", "", "default: "),
+            ("etc/service.d/own.conf", "ExecStart=/usr/bin/ceph-mon -c '/x", "ExecStart has"),
+            ("etc/ceph-.service.d/own.conf", "Environment=\"A=b", "Environment has"),
+            ("default", "MORE=-c '/x", "MORE has"),
+        ] {
+            assert!(load(&[unit, (file, text)]).unwrap_err().contains(cause), "{file}");
+        }
     }
 
     /// The unit of Ceph 20 sets no `CLUSTER`.

@@ -9,7 +9,7 @@
 pub mod http;
 
 use std::path::PathBuf;
-use std::process::Command;
+use std::process::{Child, Command};
 use std::time::Duration;
 
 use mon_client::{Client, Target};
@@ -134,6 +134,16 @@ impl Dev {
 impl Drop for Dev {
     fn drop(&mut self) {
         let _ = self.try_run(&["down", "--delete"]);
+    }
+}
+
+/// A monitor outside `mon dev`, killed on drop.
+pub struct Monitor(pub Child);
+
+impl Drop for Monitor {
+    fn drop(&mut self) {
+        let _ = self.0.kill();
+        let _ = self.0.wait();
     }
 }
 

@@ -65,10 +65,14 @@ impl Record {
         view.failures += 1;
         // Without a schedule no later backup would clear the check. A lost quorum has checks of its own.
         if view.interval_seconds > 0.0 && !matches!(error, BackupError::Unavailable(_)) {
-            let summary = "backups of mon%plurals% %names% are failing";
-            let check = LocalCheck { severity: Severity::Warning, summary, detail: error.to_string() };
-            self.1.set_local_check(CHECK, Some(check));
+            self.raise_check(error);
         }
+    }
+
+    pub(super) fn raise_check(&self, error: &BackupError) {
+        let summary = "backups of mon%plurals% %names% are failing";
+        let check = LocalCheck { severity: Severity::Warning, summary, detail: error.to_string() };
+        self.1.set_local_check(CHECK, Some(check));
     }
 
     fn lock(&self) -> MutexGuard<'_, RecordView> {

@@ -15,6 +15,11 @@ const CHANGE_DELAY: Duration = Duration::from_secs(5);
 const CHANGE_INTERVAL: Duration = Duration::from_secs(60);
 
 pub(super) async fn run(backups: Arc<Backups>, core: CoreHandle) {
+    if backups.settings.invalid.is_some()
+        && let Err(error) = backups.settings.target()
+    {
+        return backups.record.raise_check(&error.into());
+    }
     let interval = backups.settings.interval;
     if interval.is_zero() {
         return;

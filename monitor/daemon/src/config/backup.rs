@@ -8,6 +8,8 @@ use mon_options::{InvalidOption, Options, opt};
 
 #[derive(Debug, Clone)]
 pub struct BackupSettings {
+    /// A value that stops all backups into `path`. Its default could put them elsewhere, or delete too many.
+    pub invalid: Option<InvalidOption>,
     /// A directory or `s3://BUCKET/PREFIX`.
     pub path: String,
     /// Interval of scheduled backups; zero disables them.
@@ -22,6 +24,7 @@ impl BackupSettings {
     pub(super) fn from_options(options: &Options) -> Result<Self, InvalidOption> {
         let path = options.text(opt::MON_BACKUP_PATH);
         Ok(Self {
+            invalid: None,
             path: path.ok_or_else(|| options.invalid(opt::MON_BACKUP_PATH, "must not be empty"))?,
             interval: options.get(opt::MON_BACKUP_INTERVAL),
             retention: Retention {
@@ -37,7 +40,10 @@ impl BackupSettings {
 
     /// This and [`Self::secret`] read their file each time, so it can be replaced while the monitor runs.
     pub fn target(&self) -> Result<Target, Error> {
-        Target::new(&self.path, self.s3_config_file.as_deref())
+        match &self.invalid {
+            Some(bad) => Err(Error::Target(format!("{bad}; correct it and restart the monitor"))),
+            None => Target::new(&self.path, self.s3_config_file.as_deref()),
+        }
     }
 
     pub fn secret(&self) -> Result<Option<Secret>, Error> {

@@ -100,6 +100,17 @@ fn invalid_http_values_only_close_the_endpoint() {
 }
 
 #[test]
+fn invalid_backup_values_only_stop_backups() {
+    for (name, value) in
+        [("mon_backup_path", ""), ("mon_backup_interval", "soon"), ("mon_backup_keep_last", "-1")]
+    {
+        let settings = settings(&[(name, value)]).unwrap();
+        let error = settings.reload(&settings.options).unwrap().backup.target().err().unwrap();
+        assert!(error.to_string().contains(name), "{error}");
+    }
+}
+
+#[test]
 fn invalid_addresses_are_kept_apart_from_the_valid_ones() {
     let given = [("mon_host", "retired.test,10.0.0.1,1.2.3.4:x"), ("public_addr", "1.2.3.4:port")];
     let read = addresses(&given);
@@ -132,9 +143,13 @@ fn invalid_values_that_ceph_ignores_are_not_fatal() {
     assert_eq!(settings.warnings.len(), 5, "{:?}", settings.warnings);
     assert!(settings.warnings[0].contains("line "), "{:?}", settings.warnings);
     // Values without a usable default are still fatal, and moncluster's own options are strict.
-    for wanted in ["fsid = x", "mon heartbeat interval = x"] {
+    for wanted in ["mon data =", "mon heartbeat interval = x"] {
         assert!(read(&format!("[global]\n{wanted}\n")).is_err(), "{wanted}");
     }
+    for name in ["fsid", "key"] {
+        assert_eq!(read(&format!("[global]\n{name} = x\n")).unwrap().invalid_identity.unwrap().option, name);
+    }
+    assert_eq!(read(&format!("[global]\nfsid = {}\n", Fsid::default())).unwrap().fsid, None);
 }
 
 #[test]

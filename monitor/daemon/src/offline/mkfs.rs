@@ -45,6 +45,9 @@ pub fn mkfs(settings: &Settings, monmap: Option<&Path>) -> Result<MkfsOutcome, F
     if let Some(found) = existing_fsid(settings)? {
         return Ok(MkfsOutcome::AlreadyExists(found));
     }
+    if let Some(bad) = &settings.invalid_identity {
+        return Err(bad.clone().into());
+    }
     let monmap = match monmap {
         Some(path) => with_own_fsid(read_monmap(path)?, settings)?,
         None => initial_monmap(settings)?,

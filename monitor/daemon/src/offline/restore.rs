@@ -45,6 +45,9 @@ pub fn restore(
         );
         return Err(Failed::new(Exit::Failure, message));
     }
+    if let Some(bad) = &settings.invalid_identity {
+        return Err(bad.clone().into());
+    }
     let (target, file) = Target::of_file(backup, settings.backup.s3_config_file.as_deref())?;
     let secret = settings.backup.secret()?;
     let open = || Reader::new(target.open(file)?, secret.as_ref());

@@ -2,6 +2,7 @@
 //!
 //! A signal handler can do no more than write a byte. So SIGABRT marks a file in the data directory, and wakes a thread
 //! that writes the report. After `abort()` the process may die before that, and the next start finds the mark.
+//! Safe Rust cannot handle SIGSEGV, and the next start could not tell it from SIGKILL. systemd can: see [`report_exit`].
 
 use std::fs::{DirBuilder, File};
 use std::io;
@@ -17,10 +18,14 @@ use signal_hook::low_level::{emulate_default_handler, pipe};
 use tracing::warn;
 
 use crate::config::Settings;
-use crate::startup::host;
+use crate::startup::exit::{Exit, Failed};
+use crate::startup::{host, release};
 
 /// The file that is not empty after SIGABRT.
 const MARK: &str = "aborted";
+
+/// Ceph's other fatal signals (`install_standard_sighandlers`), as systemd names them.
+const UNHANDLED: [&str; 7] = ["SEGV", "BUS", "ILL", "FPE", "XCPU", "XFSZ", "SYS"];
 
 struct Reporter {
     directory: PathBuf,
@@ -32,12 +37,25 @@ static REPORTER: OnceLock<Reporter> = OnceLock::new();
 
 /// Enables reports, unless `crash_dir` is empty.
 pub(super) fn enable(settings: &Settings) {
-    let Some(directory) = settings.options.path(mon_options::opt::CRASH_DIR) else { return };
-    let (entity, version) = (format!("mon.{}", settings.name), host::version_number(settings.release));
-    let _ = REPORTER.set(Reporter { directory, entity, version });
+    let Some(reporter) = Reporter::new(settings) else { return };
+    let _ = REPORTER.set(reporter);
     if let Err(error) = watch_abort(settings.data.join(MARK)) {
         warn!("SIGABRT will leave no crash report: {error}");
     }
+}
+
+/// Whether `$EXIT_STATUS` of a unit's `ExecStopPost` is a crash that the monitor could not report itself.
+#[must_use]
+pub fn is_unreported(exit_status: &str) -> bool {
+    UNHANDLED.contains(&exit_status)
+}
+
+/// Reports that a signal has ended the monitor's process.
+pub fn report_exit(settings: &Settings, signal: &str) -> Result<(), Failed> {
+    let settings = &release::resolve(settings, release::read_file(&settings.data))?;
+    let Some(reporter) = Reporter::new(settings) else { return Ok(()) };
+    let written = reporter.write(Timestamp::now(), &format!("caught signal SIG{signal}"), Vec::new());
+    written.map_err(|why| Failed::new(Exit::Failure, why))
 }
 
 fn watch_abort(mark: PathBuf) -> io::Result<()> {
@@ -67,13 +85,25 @@ pub(crate) fn report(reason: &str) {
 
 fn report_at(time: Timestamp, reason: &str, backtrace: Vec<String>) {
     let Some(reporter) = REPORTER.get() else { return };
-    if let Err(error) = reporter.write(time, reason, backtrace) {
-        warn!("cannot write a crash report to {}: {error}; check crash_dir", reporter.directory.display());
+    if let Err(why) = reporter.write(time, reason, backtrace) {
+        warn!("{why}");
     }
 }
 
 impl Reporter {
-    fn write(&self, time: Timestamp, reason: &str, backtrace: Vec<String>) -> io::Result<()> {
+    fn new(settings: &Settings) -> Option<Self> {
+        let directory = settings.options.path(mon_options::opt::CRASH_DIR)?;
+        let (entity, version) = (format!("mon.{}", settings.name), host::version_number(settings.release));
+        Some(Self { directory, entity, version })
+    }
+
+    fn write(&self, time: Timestamp, reason: &str, backtrace: Vec<String>) -> Result<(), String> {
+        self.write_files(time, reason, backtrace).map_err(|error| {
+            format!("cannot write a crash report to {}: {error}; check crash_dir", self.directory.display())
+        })
+    }
+
+    fn write_files(&self, time: Timestamp, reason: &str, backtrace: Vec<String>) -> io::Result<()> {
         let timestamp = format!("{time:.6}");
         let id = format!("{timestamp}_{}", uuid::Uuid::new_v4());
         let host = rustix::system::uname();
