@@ -137,7 +137,6 @@ impl Cluster {
              [client]\n\
              keyring = {folder}/admin.keyring\n\
              [mon]\n\
-             mon release = tentacle\n\
              mon data = {folder}/disk/$id/data\n\
              log file = {folder}/log/$name.log\n\
              mon cluster log file = {folder}/log/cluster.$id.log\n\
