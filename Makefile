@@ -15,8 +15,8 @@ test: rust ## the tests that need no root: unit, store and daemon tests, samples
 test-system: rust ## as root: a fixed list of tests with Ceph 16, 18 and 20, the nemesis, the thrash, and Kubernetes
 	$(CARGO) xtask test-system
 
-soak: rust ## suites in full, with fresh seeds: PART="store sim" (default: all, for many hours), SEED=7
-	$(CARGO) xtask soak $(if $(SEED),--seed $(SEED)) $(PART)
+soak: rust ## suites in full, with fresh seeds: PART="store sim" (default: all, for many hours), SEED=7, PROFILE=dev
+	$(CARGO) xtask soak $(if $(SEED),--seed $(SEED)) $(if $(PROFILE),--profile $(PROFILE)) $(PART)
 
 check: rust ## format, tidy, clippy and the dependency policy
 	$(CARGO) xtask check

@@ -12,8 +12,8 @@ use anyhow::{Context, Result, ensure};
 
 use crate::gate::{Build, cargo};
 use crate::output::output;
-use crate::report::{Report, Track};
-use crate::{native, paths, stock};
+use crate::report::Report;
+use crate::{native, paths};
 
 const VERSION: &str = env!("CARGO_PKG_VERSION");
 const PACKAGING: &str = "monitor/cli/packaging";
@@ -34,9 +34,15 @@ const COMPLETIONS: [(&str, &str); 3] = [
 
 /// A built `.deb`.
 pub(crate) struct Deb {
-    path: PathBuf,
+    pub(crate) path: PathBuf,
     /// The minor version of the oldest glibc with which it installs.
     glibc: u32,
+}
+
+impl Deb {
+    pub(crate) fn installs_on_debian_12(&self) -> bool {
+        self.glibc <= portable::GLIBC_DEBIAN_12
+    }
 }
 
 /// Builds `mon` in a profile and writes the release files. Returns the `.deb`, unless the build failed.
@@ -83,48 +89,6 @@ pub(crate) fn dist(profile: &str, build: Build<'_>, report: &mut Report) -> Resu
     files.iter().for_each(|file| report.line(&format!("    {}", out.join(file).display())));
     report.pass();
     Ok(Some(Deb { path: deb, glibc }))
-}
-
-/// Installs the `.deb` in Debian 12 and 13, and runs the commands of the host guides there.
-pub(crate) fn test(profile: &str, build: Build<'_>, report: &mut Report) -> Result<()> {
-    stock::provide(&[16, 18], report)?;
-    let Some(deb) = dist(profile, build, report)? else { return Ok(()) };
-    // The profile `dev` is for a quick test, and a backup with an OSD takes long.
-    let backup = if profile == "dev" { "backup" } else { "osd" };
-    let mut tracks: Vec<Track<'_>> = Vec::new();
-    for (release, debian, glibc, guides) in [
-        // `upgrade` rotates the key of `mon.`, which the restore must keep for `add`.
-        (
-            16,
-            "Debian 12",
-            portable::GLIBC_DEBIAN_12,
-            ["shrink", "takeover", "upgrade", "backup", "restore", "add"].as_slice(),
-        ),
-        (18, "Debian 13", portable::GLIBC_DEBIAN_13, &["readme", "status", backup, "restore"]),
-    ] {
-        let root = stock::root(release);
-        if !root.exists() {
-            report.skip(format!("the package on {debian}: its root is missing"));
-            continue;
-        }
-        if deb.glibc > glibc {
-            report.skip(format!(
-                "the package on {debian}: built on this system, it needs glibc 2.{}",
-                deb.glibc
-            ));
-            continue;
-        }
-        let mut test = Command::new("unshare");
-        test.args(["--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc"]);
-        test.args(["bash", "xtask/src/dist/install-test.sh"]).arg(root).arg(&deb.path).args(guides);
-        let run = move |report: &mut Report| {
-            report.step(&format!("follow the guides on {debian}"), &mut test);
-            Ok(())
-        };
-        tracks.push((debian, Box::new(run)));
-    }
-    report.in_parallel(tracks);
-    Ok(())
 }
 
 /// Writes everything that a package installs.

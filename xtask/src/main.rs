@@ -9,6 +9,7 @@ mod disk_space;
 mod dist;
 mod fix;
 mod gate;
+mod hosts;
 mod image;
 mod interop;
 mod k8s;
@@ -91,6 +92,9 @@ enum Command {
         /// The first seed. Default: a fresh one.
         #[arg(long)]
         seed: Option<u32>,
+        /// Cargo profile of the package in the parts `packages` and `hosts`: dist, release or dev.
+        #[arg(long, default_value = "dist")]
+        profile: String,
     },
     /// Run the static checks: format, tidy, clippy, dependency policy.
     #[command(after_help = "Examples:\n  \
@@ -281,7 +285,7 @@ fn run(command: Command, report: &mut Report) -> Result<()> {
         Command::Test { .. } => gate::test(report)?,
         Command::TestSystem { suites } => system::test(&suites, report)?,
         Command::Soak { parts, list: true, .. } => soak::list(&parts)?,
-        Command::Soak { parts, list: false, seed } => soak::soak(&parts, seed, report)?,
+        Command::Soak { parts, list: false, seed, profile } => soak::soak(&parts, seed, &profile, report)?,
         Command::Check => gate::check(report)?,
         Command::Fix => fix::fix(report),
         Command::Interop { filters } => interop::run(&filters, &gate::build_now, report)?,
@@ -296,7 +300,7 @@ fn run(command: Command, report: &mut Report) -> Result<()> {
             native::build(report);
             image::image(&profile, out, &gate::build_now, report)?;
         }
-        Command::Dist { profile, test: true } => dist::test(&profile, &gate::build_now, report)?,
+        Command::Dist { profile, test: true } => hosts::run(&hosts::SCENARIOS[..2], &profile, report)?,
         Command::Dist { profile, test: false } => drop(dist::dist(&profile, &gate::build_now, report)?),
         Command::K8s { arguments } => k8s::k8s(&arguments, report)?,
         Command::Demo => demo::demo(report)?,

@@ -101,14 +101,20 @@ const KUBERNETES: [Package; 7] = [
 ];
 
 /// Packages that `cargo xtask dist` needs, besides dpkg-deb.
-const DIST: [Package; 2] = [
-    Package { name: "rpm", present: || on_path("rpmbuild"), purpose: "builds the .rpm" },
-    Package {
-        name: "iproute2",
-        present: || on_path("ip"),
-        purpose: "sets up the network of the package test",
-    },
-];
+const DIST: [Package; 1] =
+    [Package { name: "rpm", present: || on_path("rpmbuild"), purpose: "builds the .rpm" }];
+
+/// Packages for the hosts of `tests/hosts`.
+const HOSTS: [Package; 1] = [Package {
+    name: "iproute2",
+    present: || on_path("ip"),
+    purpose: "connects the hosts' network namespaces",
+}];
+
+/// Installs the packages for the hosts of `tests/hosts`.
+pub(crate) fn hosts(report: &mut Report) {
+    install_missing(&HOSTS.iter().collect::<Vec<_>>(), report);
+}
 
 /// Installs the packages for `cargo xtask dist`.
 pub(crate) fn dist(report: &mut Report) {

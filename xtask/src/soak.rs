@@ -8,7 +8,7 @@ use anyhow::{Result, ensure};
 use crate::gate::{self, SYSTEM_TIER, build_now, cargo};
 use crate::k8s::Lab;
 use crate::report::Report;
-use crate::{ceph_test, disk_space, dist, interop, k8s, native, nemesis, paths, sim, stock};
+use crate::{ceph_test, disk_space, dist, hosts, interop, k8s, native, nemesis, paths, sim, stock};
 
 /// A part: its name, and the function that runs it with a seed.
 struct Part {
@@ -65,13 +65,14 @@ const KUBERNETES: [(&str, &str, Lab); 6] = [
 ];
 
 /// Runs the parts that `names` select, or all, one after the other, because some of them measure times.
-pub(crate) fn soak(names: &[String], seed: Option<u32>, report: &mut Report) -> Result<()> {
-    let parts = select(names)?;
+pub(crate) fn soak(names: &[String], seed: Option<u32>, profile: &str, report: &mut Report) -> Result<()> {
+    let parts = select(names, profile)?;
     report.forbid_skips();
     disk_space::ensure()?;
     native::require_for_tests(report)?;
     let seed = seed.unwrap_or_else(fresh_seed);
-    report.note(format!("seed {seed}; the same again: cargo xtask soak --seed {seed} {}", names.join(" ")));
+    let again = format!("cargo xtask soak --seed {seed} --profile {profile} {}", names.join(" "));
+    report.note(format!("seed {seed}; the same again: {again}"));
     for Part { name, run } in parts {
         report.heading(&format!("part {name}"));
         if let Err(error) = run(seed, report) {
@@ -83,7 +84,7 @@ pub(crate) fn soak(names: &[String], seed: Option<u32>, report: &mut Report) -> 
 
 /// Prints the names of the parts that `names` select, or of all.
 pub(crate) fn list(names: &[String]) -> Result<()> {
-    select(names)?.iter().for_each(|part| println!("{}", part.name));
+    select(names, "dist")?.iter().for_each(|part| println!("{}", part.name));
     Ok(())
 }
 
@@ -94,8 +95,8 @@ pub(crate) fn fresh_seed() -> u32 {
 }
 
 /// A name selects the part of that name, and all whose name continues it after a hyphen.
-fn select(names: &[String]) -> Result<Vec<Part>> {
-    let mut parts = parts();
+fn select(names: &[String], profile: &str) -> Result<Vec<Part>> {
+    let mut parts = parts(profile);
     let all: Vec<String> = parts.iter().map(|part| part.name.clone()).collect();
     let selects = |name: &str, part: &str| format!("{part}-").starts_with(&format!("{name}-"));
     for name in names {
@@ -109,7 +110,8 @@ fn part(name: impl Into<String>, run: impl Fn(u32, &mut Report) -> Result<()> + 
     Part { name: name.into(), run: Box::new(run) }
 }
 
-fn parts() -> Vec<Part> {
+/// `profile` is that of the package.
+fn parts(profile: &str) -> Vec<Part> {
     let mut parts = vec![
         cargo_test("unit", &["--", "--skip", SYSTEM_TIER], &[("MON_FUZZ_INPUTS", "60000")]),
         cargo_test(
@@ -176,7 +178,12 @@ fn parts() -> Vec<Part> {
         DIFFER.iter().flat_map(|(name, runs)| stock::RELEASES.map(|release| differ(name, release, runs))),
     );
     parts.push(part("ceph-test", |_, report| ceph_test::run(report)));
-    parts.push(part("packages", |_, report| dist::test("dist", &build_now, report)));
+    let of_packages = profile.to_owned();
+    parts.push(part("packages", move |_, report| dist::dist(&of_packages, &build_now, report).map(drop)));
+    parts.extend(hosts::SCENARIOS.map(|scenario| {
+        let profile = profile.to_owned();
+        part(scenario.part, move |_, report| hosts::run(&[scenario], &profile, report))
+    }));
     parts.extend(kubernetes());
     parts
 }
@@ -216,7 +223,7 @@ mod tests {
 
     fn selected(names: &[&str]) -> Result<Vec<String>> {
         let names: Vec<_> = names.iter().map(ToString::to_string).collect();
-        Ok(select(&names)?.into_iter().map(|part| part.name).collect())
+        Ok(select(&names, "dist")?.into_iter().map(|part| part.name).collect())
     }
 
     #[test]
@@ -225,7 +232,7 @@ mod tests {
             selected(&["interop", "store"]).unwrap(),
             ["store", "interop-16", "interop-18", "interop-20"]
         );
-        assert_eq!(selected(&[]).unwrap().len(), parts().len());
+        assert_eq!(selected(&[]).unwrap().len(), parts("dist").len());
         assert!(selected(&["store", "inter"]).unwrap_err().to_string().starts_with("no part inter: choose"));
     }
 

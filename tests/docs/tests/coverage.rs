@@ -6,25 +6,25 @@ use std::fs;
 use anyhow::{Result, ensure};
 use moncluster_docs::{Block, check_commands, pages, root};
 
-const SCRIPT: &str = "xtask/src/dist/install-test.sh";
+const SCRIPTS: &str = "tests/hosts";
 /// The programs whose commands a test parses.
 const PARSED: [&str; 6] = ["mon", "ceph", "kubectl moncluster", "moncluster-operator", "cargo", "make"];
-/// The guides that need Kubernetes, Rook, cephadm or a registry. Every other guide is a host guide.
-const ORCHESTRATED: [&str; 4] = ["runbook.md", "rook.md", "cephadm.md", "ceph-image.md"];
+/// The guides that need Kubernetes, Rook or a public registry. Every other guide is a host guide.
+const ORCHESTRATED: [&str; 3] = ["runbook.md", "rook.md", "ceph-image.md"];
 
 fn check_block(page: &str, block: &Block, script: &str) -> Result<()> {
     ensure!(!block.language.is_empty(), "name the block's language");
     if let Some(name) = block.marker.strip_prefix("run=") {
         let code = script.lines().filter(|line| !line.starts_with('#'));
-        let words: Vec<&str> = code.flat_map(|line| line.split([' ', ';'])).collect();
+        let words: Vec<&str> = code.flat_map(|line| line.split([' ', ';', '('])).collect();
         let is_used = words.windows(2).any(|pair| pair == ["run", name] || pair == ["block", name]);
-        ensure!(is_used, "{SCRIPT} does not run the block {name}");
+        ensure!(is_used, "no script in {SCRIPTS} runs the block {name}");
     } else if block.is_shell() && block.marker != "norun" {
         let uses =
             |program: &str| block.commands.iter().any(|command| command.arguments_of(program).is_some());
         let is_host_guide =
             page.strip_prefix("docs/guides/").is_some_and(|name| !ORCHESTRATED.contains(&name));
-        ensure!(!is_host_guide || uses("kubectl"), "mark the block `run=NAME` and run it in {SCRIPT}");
+        ensure!(!is_host_guide || uses("kubectl"), "mark the block `run=NAME` and run it in {SCRIPTS}");
         ensure!(PARSED.into_iter().any(uses), "no test can parse these commands: mark the block `norun`");
     }
     Ok(())
@@ -32,7 +32,8 @@ fn check_block(page: &str, block: &Block, script: &str) -> Result<()> {
 
 #[test]
 fn every_shell_block_is_covered() -> Result<()> {
-    let script = fs::read_to_string(root().join(SCRIPT))?;
+    let files = fs::read_dir(root().join(SCRIPTS))?;
+    let script = files.map(|file| fs::read_to_string(file?.path())).collect::<Result<String, _>>()?;
     let (mut errors, mut markers) = (Vec::new(), Vec::new());
     for page in pages()? {
         for block in &page.blocks {

@@ -9,7 +9,6 @@ use anyhow::{Context, Result, ensure};
 pub(super) const GLIBC_MAX: u32 = 34;
 /// The minor version of the glibc on which releases are built.
 pub(super) const GLIBC_DEBIAN_12: u32 = 36;
-pub(super) const GLIBC_DEBIAN_13: u32 = 41;
 /// glibc, and libgcc_s, which glibc itself depends on.
 const ALLOWED: [&str; 4] = ["libc.so.", "libm.so.", "ld-linux", "libgcc_s.so."];
 
