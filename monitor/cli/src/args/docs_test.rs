@@ -123,7 +123,7 @@ fn check_parameters(signature: &Signature, words: &[&str], is_inline: bool) -> R
         let Some(param) = open.first().filter(|param| param.kind != Kind::Bool) else {
             bail!("unexpected argument {word}")
         };
-        let is_placeholder = is_inline && word.starts_with(char::is_uppercase);
+        let is_placeholder = word.starts_with('$') || is_inline && word.starts_with(char::is_uppercase);
         let is_valid = match param.kind {
             Kind::Choices => param.choices.iter().any(|choice| choice == word),
             Kind::Int | Kind::Float => word.parse::<f64>().is_ok(),
