@@ -8,6 +8,7 @@ mod cluster;
 mod compare;
 mod daemon_fault;
 mod daemons;
+mod host;
 mod mixed;
 mod monitor_fault;
 mod probe;
@@ -31,6 +32,7 @@ use crate::cluster::Tools;
     cargo xtask thrash                                 both parts on Ceph 20, 25 minutes\n  \
     cargo xtask thrash --part mixed --release 16       only the random faults\n  \
     cargo xtask thrash --part compare --fault disk-hung\n  \
+    cargo xtask thrash --part host --runs 1            the stalls when a host dies, 12 minutes\n  \
     cargo xtask thrash --stretch --seed 17 --keep")]
 pub(crate) struct Arguments {
     /// Directory with the Ceph roots.
@@ -39,7 +41,7 @@ pub(crate) struct Arguments {
     /// Ceph release: 16, 18 or 20.
     #[arg(long, default_value_t = 20)]
     release: u8,
-    /// Run only this part. Default: both.
+    /// Run only this part. Default: mixed and compare.
     #[arg(long)]
     part: Option<Part>,
     /// Seed that selects faults, victims and programs. Default: a random one.
@@ -51,6 +53,9 @@ pub(crate) struct Arguments {
     /// Number of rounds of the mixed part, instead of a duration.
     #[arg(long, conflicts_with = "seconds")]
     rounds: Option<usize>,
+    /// Number of runs of the host part for each configuration.
+    #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u8).range(1..=20))]
+    runs: u8,
     /// Run five monitors in stretch mode, instead of three.
     #[arg(long)]
     stretch: bool,
@@ -68,6 +73,8 @@ enum Part {
     Mixed,
     /// Each fault once in a moncluster quorum and in a ceph-mon quorum, with the times until service resumes.
     Compare,
+    /// The stalls when a host dies, with and without `mon_host_failure_timeout`, and with default and tuned ceph-mon.
+    Host,
 }
 
 /// `ceph_test_rados` is not in Debian's packages of earlier releases. That of this release also tests them.
@@ -86,8 +93,8 @@ pub(crate) fn run(arguments: &Arguments, out: &Path, tools: &Tools) -> Result<bo
         false => ceph_root.clone(),
     };
     let mut passed = true;
-    for (part, name) in [(Part::Mixed, "mixed"), (Part::Compare, "compare")] {
-        if arguments.part.is_some_and(|only| only != part) {
+    for (part, name) in [(Part::Mixed, "mixed"), (Part::Compare, "compare"), (Part::Host, "host")] {
+        if arguments.part.map_or(part == Part::Host, |only| only != part) {
             continue;
         }
         let name = format!("{name}{}::{release}", if stretch { "_stretch" } else { "" });
@@ -100,6 +107,7 @@ pub(crate) fn run(arguments: &Arguments, out: &Path, tools: &Tools) -> Result<bo
         let result = match part {
             Part::Mixed => mixed::run(plan, &checker_root, &faults, arguments, seed),
             Part::Compare => compare::run(plan, &faults, seed),
+            Part::Host => host::run(plan, arguments.runs),
         };
         match &result {
             Ok(()) => println!("test thrash::{name} ... ok"),

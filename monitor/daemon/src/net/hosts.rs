@@ -164,3 +164,56 @@ fn is_unanswered(error: &io::Error) -> bool {
 fn is_refused(error: &io::Error) -> bool {
     matches!(error.kind(), ErrorKind::ConnectionRefused | ErrorKind::ConnectionReset)
 }
+
+#[cfg(test)]
+mod tests {
+    use tokio::net::{TcpListener, TcpSocket};
+
+    use super::*;
+    use crate::engine::queue::{EventReceiver, channel};
+
+    /// Returns a listener whose accept queue holds one connection. Once that is taken, it drops packets like a dead host.
+    fn listen() -> (TcpListener, SocketAddr) {
+        let socket = TcpSocket::new_v4().unwrap();
+        socket.bind("127.0.0.1:0".parse().unwrap()).unwrap();
+        let address = socket.local_addr().unwrap();
+        (socket.listen(0).unwrap(), address)
+    }
+
+    fn probe(address: SocketAddr) -> (watch::Sender<Arc<HostWatch>>, EventReceiver) {
+        let (wanted, (sender, events)) = (watch::Sender::default(), channel(8, 8));
+        tokio::spawn(run(wanted.subscribe(), sender, 100));
+        let ports = [(address.ip(), [address.port()].into())].into();
+        wanted.send_replace(Arc::new(HostWatch { ports, timeout: Duration::from_secs(2) }));
+        (wanted, events)
+    }
+
+    async fn next_report(events: &mut EventReceiver) -> Option<Silence> {
+        match timeout(Duration::from_secs(60), events.next(None)).await.unwrap() {
+            Some(Event::HostProbed { silence, .. }) => silence,
+            other => panic!("unexpected {other:?}"),
+        }
+    }
+
+    #[tokio::test]
+    async fn a_paused_daemon_gets_one_connection_which_ends_with_the_watch() {
+        let (listener, address) = listen();
+        let (wanted, mut events) = probe(address);
+        assert_eq!(next_report(&mut events).await, None);
+        assert!(timeout(KEEPALIVE * 5 / 2, events.next(None)).await.is_err(), "nothing more is reported");
+        wanted.send_replace(Arc::default());
+        assert_eq!(listener.accept().await.unwrap().0.read(&mut [0]).await.unwrap(), 0);
+    }
+
+    #[tokio::test]
+    async fn dropped_probes_are_silence_and_a_refusal_is_an_answer() {
+        let (listener, address) = listen();
+        let _queued = TcpStream::connect(address).await.unwrap();
+        let started = Instant::now();
+        let (_wanted, mut events) = probe(address);
+        assert_eq!(next_report(&mut events).await, Some(Silence { duration: KEEPALIVE, probes: 20 }));
+        assert!(started.elapsed() >= KEEPALIVE);
+        drop(listener);
+        while next_report(&mut events).await.is_some() {}
+    }
+}

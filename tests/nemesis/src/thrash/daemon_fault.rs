@@ -100,13 +100,13 @@ impl fmt::Display for DaemonFault {
     }
 }
 
-fn active_manager(cluster: &Cluster) -> Result<String> {
+pub(super) fn active_manager(cluster: &Cluster) -> Result<String> {
     let stat = cluster.admin.json("mgr stat")?;
     let name = stat["active_name"].as_str().filter(|name| !name.is_empty());
     Ok(format!("mgr.{}", name.context("no manager is active")?))
 }
 
-fn active_mds(cluster: &Cluster) -> Result<String> {
+pub(super) fn active_mds(cluster: &Cluster) -> Result<String> {
     let status = cluster.admin.json("status")?;
     Ok(format!("mds.{}", status["fsmap"]["by_rank"][0]["name"].as_str().context("no MDS has rank 0")?))
 }

@@ -35,20 +35,25 @@ pub(super) fn site_of(index: usize) -> usize {
 impl Cluster {
     /// Starts BlueStore OSDs, two managers and two MDS daemons, and waits until they serve.
     pub(super) fn add_daemons(&mut self) -> Result<()> {
-        for id in 0..OSDS {
+        self.add_daemons_at(std::array::from_fn(|id| self.osd_slot(site_of(id))), [self.client_slot(); 2])
+    }
+
+    /// Like [`Self::add_daemons`], with the slot of each OSD, and those of the managers and MDS daemons x and y.
+    pub(super) fn add_daemons_at(&mut self, osds: [usize; OSDS], [x, y]: [usize; 2]) -> Result<()> {
+        for (id, slot) in osds.into_iter().enumerate() {
             let (name, uuid) = (format!("osd.{id}"), uuid::Uuid::new_v4().to_string());
             self.admin.run(&json!({"prefix": "osd new", "uuid": uuid, "id": id}))?;
             let caps = ["mon", "allow profile osd", "mgr", "allow profile osd", "osd", "allow *"];
-            self.add_daemon(&name, self.osd_slot(site_of(id)), &caps)?;
+            self.add_daemon(&name, slot, &caps)?;
             let mut mkfs = self.ceph_command(&self.ceph_root, "ceph-osd");
             mkfs.args(["--mkfs", "--no-mon-config", "-n", &name, "--osd-uuid", &uuid]);
             RunOutcome::run(&mut mkfs, "")?.ok()?;
             self.start_daemon(&name)?;
         }
-        for name in ["mgr.x", "mgr.y", "mds.x", "mds.y"] {
+        for (name, slot) in [("mgr.x", x), ("mgr.y", y), ("mds.x", x), ("mds.y", y)] {
             let profile = format!("allow profile {}", &name[..3]);
             let caps = ["mon", &profile, "mgr", "allow profile mds", "osd", "allow *", "mds", "allow *"];
-            self.add_daemon(name, self.client_slot(), &caps)?;
+            self.add_daemon(name, slot, &caps)?;
             self.start_daemon(name)?;
         }
         self.wait_for("the OSDs to boot", |cluster| ensure_osds_up(&cluster.admin.json("status")?))?;

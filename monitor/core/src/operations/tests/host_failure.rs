@@ -92,6 +92,21 @@ fn lease(world: &mut World) -> Option<f64> {
 }
 
 #[test]
+fn a_host_fails_when_every_member_finds_it_silent_but_is_not_dead() {
+    let mut world = enabled();
+    silence(&mut world, &[3], 1, BOTH);
+    silence(&mut world, &[3], 2, &[3301]);
+    world.now.mono += Duration::from_secs(2);
+    silence(&mut world, &[3], 4, &[3302]);
+    assert_eq!(down(&world), [0; 0], "the first vote has expired");
+    silence(&mut world, &[3], 4, BOTH);
+    assert_eq!(down(&world), [3]);
+    assert_eq!(world.services.osdmap().osd(OsdId(3)).unwrap().xinfo.dead_epoch.0, 0);
+    let [line] = logged(&mut world, "Host 192.0.2.13 is silent").try_into().unwrap();
+    assert!(line.contains("mon.c: 20 probes unanswered, 4.0 s); its daemons are failed"), "{line}");
+}
+
+#[test]
 fn guards_leave_a_silent_host_to_the_timeouts_of_ceph() {
     for (command, hosts, reason) in [
         (json!({"prefix": "osd set", "key": "nodown"}), &[3][..], "nodown"),
