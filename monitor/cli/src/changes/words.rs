@@ -84,7 +84,9 @@ fn match_command<'a>(
     for desc in candidates {
         match match_arguments(&desc.signature.params, &words[desc.signature.words.len()..]) {
             Ok(arguments) => return Ok((desc, arguments)),
-            Err(why) => drop(first_error.get_or_insert(format!("`ceph {}`: {why}", desc.signature.prefix()))),
+            Err(why) => {
+                drop(first_error.get_or_insert_with(|| format!("`ceph {}`: {why}", desc.signature.prefix())))
+            }
         }
     }
     Err(first_error.unwrap_or_else(|| format!("`ceph {}` is no command of the monitors", words.join(" "))))

@@ -24,7 +24,7 @@ fn a_reply_waits_for_the_leaders_version_and_for_commits_that_arrived_before_it(
         advance(&mut peon, committed, 5);
         let ack =
             EmbeddedMessage { raw: Message::from(MMonCommandAck::default()).to_raw(), ..forward.message };
-        let route = MRoute { session_mon_tid: forward.tid, message: Some(ack), send_osdmap_first: 0 };
+        let route = MRoute { session_mon_tid: forward.tid, message: Some(ack), ..MRoute::default() };
         let route = Message::from(route).with_tid(sent_at);
         peon.with(|services, cx| services.peer_message(cx, &addrs(3301), route, None).unwrap());
         advance(&mut peon, 9, 7);

@@ -74,7 +74,8 @@ pub(crate) fn replace_on_hosts(round: &mut Round<'_>, failed: &BTreeSet<IpAddr>)
     let (map, hosts) = (current(round), &round.live.mgr.hosts);
     let is_lost = |gid: &u64| hosts.get(gid).map(|ip| failed.contains(ip));
     let in_map = map.active_addrs.0.iter().find_map(|addr| Some(addr.socket?.ip().to_canonical()));
-    let is_active_lost = in_map.map(|ip| failed.contains(&ip)).or(is_lost(&map.active_gid)) == Some(true);
+    let is_active_lost =
+        in_map.map(|ip| failed.contains(&ip)).or_else(|| is_lost(&map.active_gid)) == Some(true);
     let successor = map.standbys.keys().copied().find(|gid| is_active_lost && is_lost(gid) == Some(false));
     let lost: Vec<u64> = map.standbys.keys().copied().filter(|gid| is_lost(gid) == Some(true)).collect();
     lost.into_iter().for_each(|gid| drop_standby(round, gid));

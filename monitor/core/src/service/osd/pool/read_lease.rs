@@ -117,7 +117,8 @@ pub(in crate::service::osd) fn track(here: &mut LocalContext<'_>) {
     let longest = leases.max().unwrap_or_default();
     let Leases { current, earlier: (lease, until) } = &mut here.live.osd.leases;
     // The pools may have got their leases just before this process started.
-    let previous = current.replace(longest).unwrap_or(if longest.is_zero() { longest } else { default });
+    let at_startup = if longest.is_zero() { longest } else { default };
+    let previous = current.replace(longest).unwrap_or(at_startup);
     if view.now.mono >= *until {
         *lease = Duration::ZERO;
     }
