@@ -85,7 +85,7 @@ fn match_command<'a>(
         match match_arguments(&desc.signature.params, &words[desc.signature.words.len()..]) {
             Ok(arguments) => return Ok((desc, arguments)),
             Err(why) => {
-                drop(first_error.get_or_insert_with(|| format!("`ceph {}`: {why}", desc.signature.prefix())))
+                first_error.get_or_insert_with(|| format!("`ceph {}`: {why}", desc.signature.prefix()));
             }
         }
     }

@@ -101,6 +101,8 @@ impl Cluster {
             cluster.start_with(index, &options)?;
         }
         cluster.wait_for_quorum()?;
+        // Before its first commit a store has no release, and moncluster would start a new cluster on it.
+        cluster.admin.run(&serde_json::json!({"prefix": "config-key set", "key": "created", "val": "1"}))?;
         Ok(cluster)
     }
 
