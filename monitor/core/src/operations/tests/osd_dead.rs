@@ -43,7 +43,8 @@ fn report_for_a_while(world: &mut World, change: impl Fn(&mut PgMapDigest)) {
 fn an_osd_is_dead_only_when_all_pgs_are_known_to_serve_without_it() {
     let one_pg_is =
         |state: u64| move |it: &mut PgMapDigest| it.num_pg_by_state = vec![(ACTIVE, 7), (state, 1)];
-    let doubts: [(&str, &dyn Fn(&mut PgMapDigest)); 6] = [
+    type Doubt<'a> = &'a dyn Fn(&mut PgMapDigest);
+    let doubts: [(&str, Doubt<'_>); 6] = [
         ("a PG waits for a lease, however long", &one_pg_is(ACTIVE | 1 << 34)),
         ("a PG is stale", &one_pg_is(ACTIVE | 1 << 17)),
         ("a PG is down", &one_pg_is(1 << 4)),
