@@ -172,6 +172,11 @@ pub(crate) fn predicts_mappings(world: &World) -> Result<()> {
     Ok(())
 }
 
+/// Returns the up sets of the pool `data`. The manager creates a pool of its own at any time.
+fn data_up_sets(cluster: &Cluster) -> Result<UpSets> {
+    Ok(real_up_sets(cluster)?.into_iter().filter(|(pg, _)| pg.starts_with("1.")).collect())
+}
+
 /// A wrong rule is previewed with its bytes, applied, found in the history and undone.
 pub(crate) fn undoes_a_wrong_rule(world: &World) -> Result<()> {
     const OBJECTS: u64 = 64;
@@ -184,7 +189,7 @@ pub(crate) fn undoes_a_wrong_rule(world: &World) -> Result<()> {
             &["bench", "60", "write", "-b", "65536", "--max-objects", &OBJECTS.to_string(), "--no-cleanup"],
             "",
         )?;
-        let before = real_up_sets(&cluster)?;
+        let before = data_up_sets(&cluster)?;
         let wrong = ["osd", "pool", "set", "data", "crush_rule", "small"];
         // The OSDs report their usage every few seconds.
         wait::until("the bytes and OSDs in the preview", DAEMON_TIMEOUT, || {
@@ -197,7 +202,7 @@ pub(crate) fn undoes_a_wrong_rule(world: &World) -> Result<()> {
             .prints("~ pool data crush_rule: replicated_rule -> small")?
             .prints("- pg 1.")?
             .ok()?;
-        ensure!(real_up_sets(&cluster)? == before, "the preview changed the cluster");
+        ensure!(data_up_sets(&cluster)? == before, "the preview changed the cluster");
 
         cluster.ceph(&wrong)?.ok()?;
         let epoch = wait::until("the command in the history", DAEMON_TIMEOUT, || {
@@ -210,14 +215,14 @@ pub(crate) fn undoes_a_wrong_rule(world: &World) -> Result<()> {
         let epoch = epoch["epoch"].as_u64().context("no epoch")?.to_string();
         mon(&cluster, "client.admin", "undo", &[&epoch])?.prints("confirm with --yes")?.fails_with(1)?;
         read(&cluster, "undo", &[&epoch, "--yes"])?.prints("nothing was changed")?.fails_with(1)?;
-        ensure!(real_up_sets(&cluster)? != before, "the rule was changed back without confirmation or caps");
+        ensure!(data_up_sets(&cluster)? != before, "the rule was changed back without confirmation or caps");
         let undone = mon(&cluster, "client.admin", "undo", &[&epoch, "--yes"])?;
         if kind == Kind::CephMon {
             undone.prints("monitors that run moncluster")?.fails_with(1)?;
             continue;
         }
         undone.prints("+ pg 1.")?.prints(&format!("undid epoch {epoch}"))?.ok()?;
-        ensure!(real_up_sets(&cluster)? == before, "the PGs map differently after the undo");
+        ensure!(data_up_sets(&cluster)? == before, "the PGs map differently after the undo");
         wait_for(&cluster, "clean PGs", is_clean)?;
         rados(&cluster, &["bench", "60", "seq"], "")?;
     }
