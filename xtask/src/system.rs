@@ -26,6 +26,7 @@ const INTEROP: &[&str] = &[
     "migration::there_and_back",
     "store::ceph_mon_takes_over",
     "takeover::is_checked::18",
+    "gateways::survive_takeover_and_rollback",
     // Steps that once showed a difference from ceph-mon.
     "differ::regressions",
     "differ::live_regressions::20",

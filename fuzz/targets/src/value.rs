@@ -21,6 +21,7 @@ use mon_types::metadata::LastMetadata;
 use mon_types::mgrmap::MgrMap;
 use mon_types::mgrstat::MgrStat;
 use mon_types::monmap::MonMap;
+use mon_types::nvmeof::GatewayMap;
 use mon_wire::auth::{AuthBadMethod, AuthDone, AuthRequest, Hello};
 use mon_wire::ident::{ClientIdent, Reconnect, ServerIdent};
 
@@ -64,6 +65,7 @@ pub(crate) fn store_value(input: &[u8]) {
         check_round_trip::<MonCap>,
         check_round_trip::<MgrMap>,
         check_round_trip::<MgrStat>,
+        check_round_trip::<GatewayMap>,
     ];
     run_selected_decoder(&decoders, input);
 }

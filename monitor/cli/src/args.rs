@@ -196,6 +196,14 @@ pub(crate) enum Command {
     /// Shows a preview, and asks before it changes anything. Needs mon 'allow rw'.
     #[command(after_help = "Examples:\n  mon undo 4711\n  mon undo 4711 --yes -o json")]
     Undo(crate::changes::UndoArgs),
+    /// List the sessions of all monitors, with each client's release, protocol, key type and the monitor address in use
+    ///
+    /// Needs mon 'allow rwx', and works with ceph-mon too. Exits with 1 if a monitor in the quorum cannot be asked.
+    #[command(after_help = "Examples:\n  \
+        mon clients --older-than reef    who breaks at this require-min-compat-client\n  \
+        mon clients --protocol v1        who breaks without msgr1\n  \
+        mon clients --address 10.0.0.1 -o json")]
+    Clients(crate::changes::ClientsArgs),
     #[command(flatten)]
     Ctl(Ctl),
     /// Benchmark a cluster, optionally against ceph-mon or etcd

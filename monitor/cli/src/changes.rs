@@ -1,8 +1,10 @@
-//! `mon preview`, `mon history` and `mon undo`: changes to the OSD map, before and after they are made.
+//! `mon preview`, `mon history` and `mon undo`: changes to the OSD map, before and after they are made. `mon clients`: whom a
+//! change would lock out.
 //!
-//! They run in the client, on maps that they read over Ceph's protocol. So the first two also work with ceph-mon.
+//! They run in the client, on what they read over Ceph's protocol. So all but `mon undo` also work with ceph-mon.
 
 mod audit;
+mod clients;
 mod cluster;
 mod history;
 mod impact;
@@ -27,6 +29,7 @@ use self::show::ChangeView;
 use self::words::Request;
 use crate::ctl::Output;
 
+pub(crate) use self::clients::{ClientsArgs, clients};
 pub(crate) use self::history::{HistoryArgs, history};
 
 /// The cluster, the user and the output format.

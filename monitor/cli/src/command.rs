@@ -64,6 +64,7 @@ pub(crate) fn main() -> Result<Exit, Failed> {
         Command::Preview(args) => changes::preview(&args),
         Command::History(args) => changes::history(&args),
         Command::Undo(args) => changes::undo(&args),
+        Command::Clients(args) => changes::clients(&args),
         Command::Bench(args) => run_bench(args),
         Command::Dev(arguments) => dev::run(arguments),
         Command::Completions { shell } => {

@@ -3,6 +3,7 @@
 
 mod backup;
 mod client;
+mod doctor;
 mod kv;
 mod local;
 mod members;
@@ -13,7 +14,7 @@ use std::io::Write;
 use clap::{Args, Subcommand, ValueEnum};
 
 pub(crate) use client::{Client, CtlError};
-pub(crate) use show::format_size;
+pub(crate) use show::{format_size, table};
 
 /// Endpoint selection and output format.
 #[derive(Debug, Clone, Args)]
@@ -55,6 +56,15 @@ pub(crate) enum Ctl {
         mon status\n  \
         mon status --url https://10.0.0.1:3380 --token-file token --ca-file ca.pem -o json")]
     Status {
+        #[command(flatten)]
+        endpoint: Endpoint,
+    },
+    /// Show why monitors are out of quorum or in trouble, and what to do
+    ///
+    /// A running monitor examines itself and each peer, and reads the size of its store. Needs no quorum. Exits with 1 if
+    /// there is a finding.
+    #[command(after_help = "Examples:\n  mon doctor\n  mon doctor --mon a -o json")]
+    Doctor {
         #[command(flatten)]
         endpoint: Endpoint,
     },
@@ -266,6 +276,7 @@ pub(crate) struct Guards {
 pub(crate) fn run(ctl: Ctl, out: &mut impl Write) -> Result<(), CtlError> {
     match ctl {
         Ctl::Status { endpoint } => show::status(&Client::new(&endpoint)?, out),
+        Ctl::Doctor { endpoint } => doctor::run(&endpoint, out),
         Ctl::Quorum { endpoint, action: None } => show::quorum(&Client::new(&endpoint)?, out),
         Ctl::Quorum { endpoint, action: Some(QuorumAction::StepDown) } => {
             members::step_down(&Client::new(&endpoint)?, out)

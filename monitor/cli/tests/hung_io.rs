@@ -105,6 +105,10 @@ fn a_leader_whose_sync_hangs_leaves_with_its_clients_and_returns() {
     cluster.run(&client, &set(1));
     assert!(!cluster.is_at(&client, leader));
     cluster.assert_reports_hung_disk(leader);
+    let [hung, other] = [leader, (leader + 1) % 3].map(|index| ["a", "b", "c"][index]);
+    for name in [hung, other] {
+        cluster.dev.wait_for_findings(name, &[(hung, "disk_hung")]);
+    }
     drop(hang);
     cluster.dev.wait_for_quorum(&["a", "b", "c"]);
     cluster.run(&cluster.client(leader), &set(2));

@@ -3,10 +3,16 @@
 
 mod support;
 
+use std::collections::BTreeMap;
 use std::os::unix::fs::PermissionsExt;
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
+use mon_store::KvStore;
+use mon_types::encode::{Decode, Encode};
+use mon_types::kv::{KvRead, Transaction};
+use mon_types::monmap::MonMap;
+use mon_types::release::ReleaseNumber;
 use serde_json::{Value, json};
 use support::{Dev, Monitor};
 
@@ -105,4 +111,37 @@ fn dev_up_takes_the_release_of_the_ceph_on_the_path() {
     assert_eq!(up(), "tentacle");
     std::fs::rename(&ceph, programs.path().join("ceph")).unwrap();
     assert_eq!(up(), "reef");
+}
+
+#[test]
+fn a_store_of_a_later_release_is_rejected_and_left_unchanged() {
+    let dev = Dev::up("1", &[]);
+    dev.put(0..2);
+    dev.run(&["down"]);
+    let data = dev.path("mon.a");
+    let store = mon_rocksdb::open(&data, mon_rocksdb::TableFormat::for_release(20)).unwrap();
+    let epoch = store.read_version("monmap", "last_committed").unwrap();
+    let mut monmap = MonMap::from_bytes(&store.read("monmap", &epoch.to_string()).unwrap().unwrap()).unwrap();
+    monmap.min_mon_release = ReleaseNumber(21);
+    let mut write = Transaction::new();
+    write.put_version("monmap", epoch, monmap.to_bytes());
+    store.apply(&[write], true).unwrap();
+    drop(store);
+    let files = || {
+        let entries = std::fs::read_dir(data.join("store.db")).unwrap().map(|entry| entry.unwrap().path());
+        entries.map(|path| (path.clone(), std::fs::read(path).ok())).collect::<BTreeMap<_, _>>()
+    };
+    let before = files();
+    for release in ["--mon-release=", "--mon-release=tentacle"] {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_mon"));
+        let output = command
+            .args(["ceph-mon", "-f", "-i", "a", release, "-c"])
+            .arg(dev.path("ceph.conf"))
+            .output()
+            .unwrap();
+        let errors = String::from_utf8_lossy(&output.stderr);
+        assert_eq!(output.status.code(), Some(24), "{errors}");
+        assert!(errors.contains("at release 21") && errors.contains("run its ceph-mon"), "{errors}");
+    }
+    assert!(files() == before);
 }

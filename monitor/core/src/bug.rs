@@ -213,6 +213,12 @@ bugs! {
     CreatingGroupsLost,
     /// `service/mgr/failover.rs`: a replaced manager is not blocklisted and can keep writing.
     ManagerNotBlocklisted,
+    /// `service/nvmeof/failover.rs`: a failed NVMe-oF gateway is not blocklisted and can keep writing.
+    GatewayNotBlocklisted,
+    /// `service/nvmeof/failover.rs`: a gateway gets its ANA group back while another still serves it.
+    FailbackWithoutRelease,
+    /// `service/clock.rs`: the services follow a jump of the host's clock.
+    ClockJumpTrusted,
     /// `service/fs/blocklist.rs`: an MDS that loses its rank before it is active is not blocklisted and can keep
     /// writing.
     RecoveringMdsNotBlocklisted,
@@ -310,6 +316,9 @@ impl Bug {
                 | Self::PendingPoolUnseen
                 | Self::CreatingGroupsLost
                 | Self::ManagerNotBlocklisted
+                | Self::GatewayNotBlocklisted
+                | Self::FailbackWithoutRelease
+                | Self::ClockJumpTrusted
                 | Self::RecoveringMdsNotBlocklisted
                 | Self::RankStaysFailed
                 | Self::MdsNotTold

@@ -1,7 +1,7 @@
 //! Reasons for the process to exit.
 
 use mon_types::addr::AddrVec;
-use mon_types::release::ReleaseNumber;
+use mon_types::release::{NEWER_RELEASE_ADVICE, ReleaseNumber};
 
 /// The reason for the process to exit. Each reason has an exit code (docs/reference/exit-codes.md).
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -16,7 +16,9 @@ pub enum Halt {
     #[error("{0}")]
     StoreDamaged(#[from] mon_types::kv::StoreError),
     /// The cluster was upgraded to a release that needs features which this one lacks.
-    #[error("the cluster requires features that this release lacks: {0}; run a newer release")]
+    #[error(
+        "the cluster requires features that this release lacks: {0}; raise or unset mon_release. {NEWER_RELEASE_ADVICE}"
+    )]
     FeaturesMissing(String),
     /// The cluster's release is now known, and is incompatible with the one that this monitor advertises.
     #[error(

@@ -74,6 +74,7 @@ impl Monitor {
         }
         let Self { consensus, operations, effects, proposed, .. } = self;
         let cx = &mut Cx { now, store, out: effects };
+        operations.observe_clock(cx);
         let result = route(cx, consensus, operations, event)
             .and_then(|()| run_until_idle(cx, consensus, operations, proposed));
         if let Err(halt) = result {
@@ -198,6 +199,7 @@ fn route_peer(
     parsed: Option<Box<Parsed>>,
 ) -> Result<(), Halt> {
     operations.record_lease_ack_features(cx, peer, &message.message);
+    operations.record_peer_clock(cx, peer, &message.message);
     let Some(message) = consensus.handle_peer(cx, peer, message)? else { return Ok(()) };
     if let Some(message) = operations.peer_message(cx, peer, message, parsed)? {
         cx.out.log(

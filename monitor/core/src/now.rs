@@ -13,3 +13,12 @@ pub struct Now {
     /// check.
     pub wall: UTime,
 }
+
+impl Now {
+    /// Returns the clocks with the wall-clock time `offset_ms` after the monotonic one.
+    #[must_use]
+    pub fn with_wall_offset(self, offset_ms: i64) -> Self {
+        let wall_ms = (self.mono.as_millis() as u64).saturating_add_signed(offset_ms);
+        Self { wall: UTime::from_duration(Duration::from_millis(wall_ms)), ..self }
+    }
+}

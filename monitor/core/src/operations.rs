@@ -19,6 +19,7 @@ mod audit;
 mod batch_delay;
 mod client;
 mod client_timeouts;
+mod clock;
 mod command_trace;
 mod daemon_watch;
 mod digest;
@@ -100,7 +101,7 @@ const COUNTERS: [&str; 7] = [
 pub struct Operations {
     state: State,
     table: &'static Table,
-    /// On the leader: writes that wait for the next value, in order. MDS and manager beacons precede all others.
+    /// On the leader: writes that wait for the next value, in order. MDS, manager and gateway beacons precede all others.
     queue: VecDeque<Operation>,
     /// On the leader: messages with log entries that are not in the queue yet, so that a burst delays no other write.
     log_backlog: VecDeque<Operation>,

@@ -16,7 +16,7 @@ pub use self::salvage::{replay_log, trim_to_gaps};
 use crate::consensus::{request_fence, sync};
 use crate::effect::Halt;
 use crate::service::versions::{FIRST_COMMITTED, LAST_COMMITTED, OWN_PREFIX, Versions, read_required};
-use crate::service::{Maps, Service, auth, fs, osd};
+use crate::service::{Maps, Service, auth, fs, nvmeof, osd};
 use crate::status::BackupDigest;
 
 /// An OSD acknowledges a write without applying it if its PG log has the same client ID and transaction ID. A
@@ -58,9 +58,10 @@ pub fn complete(store: &dyn KvRead, mut value: Transaction) -> Result<Transactio
 }
 
 /// Returns the checksum of what a restore needs but cannot take from the OSD map: the file systems with their ranks and
-/// pools, and the keys of the OSDs and monitors. `known` is the last result.
+/// pools, the NVMe-oF gateways, and the keys of the OSDs and monitors. `known` is the last result.
 pub(crate) fn backup_digest(maps: &Maps, known: BackupDigest) -> BackupDigest {
-    let versions = [auth::Auth::version(&maps.auth), fs::Fs::version(&maps.fs)];
+    let versions =
+        [auth::Auth::version(&maps.auth), fs::Fs::version(&maps.fs), nvmeof::Nvmeof::version(&maps.nvmeof)];
     if versions == known.versions {
         return known;
     }
@@ -70,6 +71,11 @@ pub(crate) fn backup_digest(maps: &Maps, known: BackupDigest) -> BackupDigest {
         bytes.extend(
             format!("{:?}", (&fs.fs_name, fs.metadata_pool, &fs.data_pools, fs.max_mds, ranks)).bytes(),
         );
+    }
+    for (key, group) in &maps.nvmeof.map.groups {
+        for (id, gateway) in &group.gateways {
+            bytes.extend(format!("{:?}", (key, id, gateway.own)).bytes());
+        }
     }
     for (name, auth) in maps.auth.keys.secrets.iter() {
         // The digest is public, so it covers the creation time of a key and not the secret.

@@ -17,6 +17,7 @@ mod registry;
 pub(crate) mod handler;
 
 pub(crate) mod auth;
+mod clock;
 pub(crate) mod cluster;
 pub(crate) mod command;
 pub(crate) mod config;
@@ -29,6 +30,7 @@ pub(crate) mod log;
 pub(crate) mod mgr;
 pub(crate) mod mgrstat;
 pub(crate) mod monmap;
+pub(crate) mod nvmeof;
 pub(crate) mod osd;
 pub(crate) mod owned_view;
 pub(crate) mod request;
@@ -76,6 +78,7 @@ services! {
     auth: auth::Auth,
     mgr: mgr::Mgr,
     mgrstat: mgrstat::Mgrstat,
+    nvmeof: nvmeof::Nvmeof,
     cluster: cluster::Cluster,
     health: health::Health,
     log: log::Log,

@@ -24,6 +24,10 @@ pub struct Status {
     pub ready: bool,
     /// Whether the monitor serves nobody because its disk is hung.
     pub is_disk_hung: bool,
+    /// Whether the monitor would reject writes as the leader, because its disk is nearly full.
+    pub is_disk_full: bool,
+    /// While the host's clock is not trusted: the trusted time minus the monotonic time, in milliseconds.
+    pub wall_offset_ms: Option<i64>,
     /// The monitor's rank; `None` while it is not in the monmap.
     pub rank: Option<Rank>,
     pub leader: Option<String>,
@@ -56,8 +60,8 @@ pub struct Status {
 /// A checksum that changes when a new backup is due: with the file systems, their ranks, or the keys of OSDs.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize)]
 pub struct BackupDigest {
-    /// The versions of the auth database and the FSMap that it was computed from.
-    pub(crate) versions: [Version; 2],
+    /// The versions of the auth database, the FSMap and the gateway map that it was computed from.
+    pub(crate) versions: [Version; 3],
     pub value: u32,
 }
 
@@ -69,6 +73,8 @@ pub struct Overview {
     /// The monitors of the monmap, by name.
     pub peers: BTreeMap<String, PeerOverview>,
     pub osdmap_epoch: MapEpoch,
+    /// While far more OSD maps are stored than configured: their number, and what holds up trimming as far as known.
+    pub untrimmed: Option<String>,
     pub osds: OsdCounts,
     /// PG counts, as the manager last reported them.
     pub pgs_by_state: BTreeMap<String, i32>,

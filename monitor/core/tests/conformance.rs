@@ -24,7 +24,7 @@ const KINDS: [(&str, &str); 4] = [
 /// Ceph's messages that a monitor sends and never acts on.
 const SENT_ONLY: &str = "MAuthReply MCommandReply MConfig MFSMap MFSMapUser MGetPoolStatsReply MKVData MMDSMap MMgrCommand \
     MMgrDigest MMgrMap MMgrOpen MMgrReport MMgrUpdate MMonCommandAck MMonGetPurgedSnapsReply MMonGetVersionReply MMonMap \
-    MMonSubscribeAck MOSDMap MOSDPGCreate2 MPoolOpReply MServiceMap MStatfsReply";
+    MMonSubscribeAck MNVMeofGwMap MOSDMap MOSDPGCreate2 MPoolOpReply MServiceMap MStatfsReply";
 
 /// The releases that the table describes.
 const RELEASES: [Release; 3] = [Release::Pacific, Release::Reef, Release::Tentacle];
@@ -197,7 +197,7 @@ fn releases_of_health_checks() {
     }
 }
 
-/// A check's code is a string literal in capitals with an underscore. The services have no other such literals.
+/// A check's code is a string literal in capitals with an underscore. The services' only other such literals are states of gateways.
 #[test]
 fn health_checks() {
     let code = source(&path("src/service"));
@@ -206,6 +206,7 @@ fn health_checks() {
             && text.starts_with(|first: char| first.is_ascii_uppercase())
             && text.chars().all(|letter| matches!(letter, 'A'..='Z' | '0'..='9' | '_' | '{' | '}'))
             && !text.starts_with("HEALTH_")
+            && !["OWNER_FAILBACK_PREPARED", "WAIT_BLOCKLIST_CMPL", "WAIT_FAILBACK_PREPARED"].contains(text)
     };
     // The daemon raises checks too, but also names environment variables that way.
     let (daemon, rows) = (source(&path("../daemon/src")), table());

@@ -285,7 +285,7 @@ impl Driver for Engine {
             Effect::PublishAuth(view) => self.publishers.auth.store(view),
             Effect::RequireFeatures(features) => self.net.require_features(features),
             Effect::PublishStatus(status) => {
-                self.net.set_disk_hung(status.is_disk_hung);
+                self.net.set_status(status.clone());
                 self.publishers.status.send_replace(status);
             }
             Effect::PublishOptions(options) => {

@@ -106,12 +106,13 @@ pub struct AppState {
     pub metrics: Arc<Metrics>,
     pub history: Arc<history::History>,
     pub backups: Option<Arc<crate::backup::Backups>>,
+    pub doctor: Option<Arc<crate::doctor::Doctor>>,
 }
 
 impl AppState {
     /// Creates the state of an endpoint without a store.
     pub fn new(core: CoreHandle, metrics: Arc<Metrics>) -> Self {
-        Self { core, metrics, history: Arc::default(), backups: None }
+        Self { core, metrics, history: Arc::default(), backups: None, doctor: None }
     }
 }
 

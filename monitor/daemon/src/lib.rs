@@ -8,6 +8,7 @@ pub mod backup;
 pub mod config;
 #[cfg(any(test, feature = "testing"))]
 pub mod docs;
+pub mod doctor;
 pub mod engine;
 pub mod http;
 mod net;

@@ -16,6 +16,7 @@ mod budget;
 mod bulk;
 mod client;
 mod config;
+mod diagnose;
 mod dial;
 mod dial_msgr1;
 mod handshake;
@@ -42,11 +43,13 @@ use mon_cephx::server::AuthView;
 use mon_core::event::SessionId;
 use mon_core::host_probe::HostWatch;
 use mon_core::mgr_client::ConnectionId;
+use mon_core::status::Status;
 use mon_types::addr::AddrVec;
 use mon_types::entity::EntityType;
 use mon_types::features::Features;
 use mon_types::id::Rank;
 use mon_types::message::{DaemonProbe, Envelope};
+use mon_types::time::UTime;
 use mon_wire::{GlobalSeq, Identity};
 use rustix::process::{Resource, getrlimit};
 use tokio::task::JoinHandle;
@@ -56,6 +59,7 @@ use crate::engine::queue::EventSender;
 use crate::engine::requests::Requests;
 use budget::Budget;
 pub(crate) use config::NetConfig;
+pub(crate) use diagnose::{Answer, Contact};
 pub(crate) use registry::Counts;
 use registry::Registry;
 use throttled_log::ThrottledLog;
@@ -78,8 +82,8 @@ pub(crate) struct Shared {
     identity: ArcSwap<Identity>,
     /// The features that the OSD map requires of clients.
     map_features: AtomicU64,
-    /// Whether the core has left the quorum with a hung disk, and whether the event loop is blocked.
-    is_disk_hung: AtomicBool,
+    /// The status that the core has published.
+    status: ArcSwap<Status>,
     is_loop_blocked: AtomicBool,
     registry: Registry,
     /// The maximum of client sessions: `mon_sessions_max`, or what the open file limit allows.
@@ -136,7 +140,7 @@ pub(crate) async fn start(
         probes: tokio::sync::Semaphore::new(probe::PROBES_MAX),
         host_watch: tokio::sync::watch::Sender::default(),
         map_features: AtomicU64::new(0),
-        is_disk_hung: false.into(),
+        status: ArcSwap::default(),
         is_loop_blocked: false.into(),
         throttled_log: ThrottledLog::default(),
         unbound: Mutex::default(),
@@ -198,9 +202,17 @@ impl Shared {
     /// Fails if this monitor cannot serve clients. A client uses the first monitor that authenticates it, so it must
     /// be refused before that.
     fn admit_client(&self) -> Result<(), handshake::HandshakeError> {
-        let is_hung =
-            self.is_disk_hung.load(Ordering::Relaxed) || self.is_loop_blocked.load(Ordering::Relaxed);
-        if is_hung { Err(handshake::HandshakeError::DiskHung) } else { Ok(()) }
+        if self.is_disk_hung() { Err(handshake::HandshakeError::DiskHung) } else { Ok(()) }
+    }
+
+    fn is_disk_hung(&self) -> bool {
+        self.status.load().is_disk_hung || self.is_loop_blocked.load(Ordering::Relaxed)
+    }
+
+    /// Returns the wall-clock time that the core trusts, for tickets.
+    fn wall(&self) -> UTime {
+        let now = self.clock.now();
+        self.status.load().wall_offset_ms.map_or(now, |offset_ms| now.with_wall_offset(offset_ms)).wall
     }
 
     /// Returns this monitor's identity towards a client whose protocol requires the features `least`.
@@ -235,9 +247,14 @@ impl NetHandle {
         self.shared.map_features.store(features.0, Ordering::Relaxed);
     }
 
-    /// Sets whether clients are refused because the disk is hung.
-    pub fn set_disk_hung(&self, is_hung: bool) {
-        self.shared.is_disk_hung.store(is_hung, Ordering::Relaxed);
+    /// Sets the core's status. With a hung disk, clients are refused.
+    pub fn set_status(&self, status: Arc<Status>) {
+        self.shared.status.store(status);
+    }
+
+    /// Tries to reach another monitor, and asks for its state.
+    pub(crate) async fn examine(&self, peer: &AddrVec) -> Contact {
+        diagnose::examine(&self.shared, peer).await
     }
 
     /// Sets whether clients are refused because the event loop is blocked. That also shuts their sockets down, because

@@ -1,10 +1,11 @@
-//! Simulated OSDs, managers, MDS daemons and their administrator, as the monitors see them.
+//! Simulated OSDs, managers, MDS daemons, NVMe-oF gateways and their administrator, as the monitors see them.
 //!
 //! Each is a [`Program`] that sends its monitor what the Ceph daemon would send. The world starts, freezes and
 //! kills them, and delivers their messages (`world/daemons.rs`). The monitors' behavior is checked in
 //! [`crate::invariant`].
 
 mod administrator;
+mod gateway;
 mod manager;
 mod mds;
 mod osd;
@@ -28,6 +29,7 @@ use crate::invariant::daemon_maps::DaemonMaps;
 const OSDS: i32 = 5;
 const MANAGERS: u8 = 2;
 const MDS_COUNT: u8 = 4;
+const GATEWAYS: u8 = 3;
 
 /// A daemon's identity, independent of the process that currently runs it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -36,6 +38,7 @@ pub(crate) enum Daemon {
     Osd(OsdId),
     Manager(u8),
     MetadataServer(u8),
+    Gateway(u8),
 }
 
 /// The behavior of one daemon process, from start to exit.
@@ -84,6 +87,7 @@ impl Daemon {
             .chain((0..OSDS).map(OsdId).map(Self::Osd))
             .chain((0..MANAGERS).map(Self::Manager))
             .chain((0..MDS_COUNT).map(Self::MetadataServer))
+            .chain((0..GATEWAYS).map(Self::Gateway))
     }
 
     /// Whether the daemon's process may be killed. A late boot message of an earlier process can mark an OSD down
@@ -93,7 +97,7 @@ impl Daemon {
         match self {
             Self::Administrator => false,
             Self::Osd(id) => id.0 % 2 == 1,
-            Self::Manager(_) | Self::MetadataServer(_) => true,
+            Self::Manager(_) | Self::MetadataServer(_) | Self::Gateway(_) => true,
         }
     }
 
@@ -113,6 +117,12 @@ impl Daemon {
                 let program = Box::new(mds::MetadataServer::new());
                 (EntityType::Mds, format!("m{id}"), "allow profile mds", program)
             }
+            Self::Gateway(id) => (
+                EntityType::Client,
+                gateway_id(id),
+                "profile rbd",
+                Box::new(gateway::Process::new(id, number)),
+            ),
         };
         let [_, high, middle, low] = number.to_be_bytes();
         let socket = SocketAddr::from(([10, 128 + high, middle, low], 6800));
@@ -135,6 +145,10 @@ impl Daemon {
 
 /// First global ID of the daemons, above those that monitors assign to users.
 const GLOBAL_IDS: u64 = 1 << 40;
+
+fn gateway_id(gateway: u8) -> String {
+    format!("gw{gateway}")
+}
 
 /// Returns the UUID of an OSD's disk.
 fn osd_uuid(osd: OsdId) -> Fsid {

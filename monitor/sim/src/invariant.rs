@@ -30,13 +30,15 @@
 //! | a pool is created once, with all of its PGs | `osd_pg_creating` | [`pools`] |
 //! | a manager or MDS is blocklisted by the time that it is replaced | `last_failure_osd_epoch` | [`fencing`] |
 //! | a rank has one daemon | FSMap: `sanity` | [`ranks`] |
+//! | an ANA group has one NVMe-oF gateway, and a failed one is blocklisted | NVMeofGwMap: `validate_gw_map` | [`ana_groups`] |
 //!
-//! The last eleven apply only to the whole monitor, as do the checks of what each user receives ([`crate::users`]).
+//! The last twelve apply only to the whole monitor, as do the checks of what each user receives ([`crate::users`]).
 //!
 //! [`crate::history`] checks the replies to clients, and [`crate::World::heal_and_check`] checks that a cluster
 //! recovers.
 
 pub mod agreement;
+pub mod ana_groups;
 pub mod applied_once;
 pub mod ballots;
 pub mod committed_log;
@@ -244,6 +246,7 @@ impl Invariants {
                 Box::<pools::Pools>::default(),
                 Box::<fencing::Fencing>::default(),
                 Box::<ranks::Ranks>::default(),
+                Box::<ana_groups::AnaGroups>::default(),
             ]);
         }
         if !services {

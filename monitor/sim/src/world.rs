@@ -4,6 +4,7 @@
 //! violation ends the run.
 
 mod ambush;
+mod clocks;
 mod command_checks;
 mod daemons;
 mod disk;

@@ -66,6 +66,10 @@ impl Features {
     pub const SERVER_SQUID: Self = Self(INCARNATION_3 | 1 << 49);
     /// Release 20.
     pub const SERVER_TENTACLE: Self = Self(INCARNATION_3 | 1 << 50);
+    /// Lists by ANA group of NVMe-oF have a variable length.
+    pub const NVMEOFHA: Self = Self(1 << 57 | 1 << 44);
+    /// Each NVMe-oF gateway group has an epoch of its own.
+    pub const NVMEOFHAMAP: Self = Self(1 << 57 | 1 << 45);
 
     /// Returns all features that a release advertises. Those of Quincy and Squid are `CEPH_FEATURES_ALL` of their
     /// source.

@@ -32,6 +32,7 @@ pub mod metadata;
 pub mod mgrmap;
 pub mod mgrstat;
 pub mod monmap;
+pub mod nvmeof;
 pub mod osd;
 pub mod pgmap;
 pub mod release;

@@ -29,7 +29,8 @@ pub mod mgrmap;
 pub mod mon_ping;
 pub mod monmap;
 mod numbers;
-mod op;
+pub mod nvmeof;
+pub(crate) mod op;
 pub mod opaque;
 pub mod osd;
 pub mod osdmap;
@@ -69,6 +70,7 @@ pub use mgr_report::{MMgrDigest, MMonMgrReport};
 pub use mgrmap::{MMgrMap, MServiceMap};
 pub use mon_ping::{MMonPing, MonPingOp};
 pub use monmap::{MMonGetMap, MMonMap};
+pub use nvmeof::{MNVMeofGwBeacon, MNVMeofGwMap};
 pub use osd::{
     MMonGetPurgedSnaps, MMonGetPurgedSnapsReply, MOSDAlive, MOSDBeacon, MOSDBoot, MOSDFailure, MOSDFull,
     MOSDMarkMeDead, MOSDMarkMeDown, MOSDPGCreate2, MOSDPGCreated, MOSDPGReadyToMerge, MOSDPGTemp,
@@ -147,6 +149,11 @@ pub trait Payload: Encode + Decode {
     /// Fails if the segment is invalid for its version.
     fn decode_version(_version: u16, input: &mut Reader<'_>) -> Result<Self, DecodeError> {
         Self::decode(input)
+    }
+
+    /// Returns the header's version and compat version, which few types vary between messages.
+    fn versions(&self) -> (u16, u16) {
+        (Self::VERSION, Self::COMPAT)
     }
 
     /// Returns the priority, if it varies between messages of this type.
@@ -378,6 +385,10 @@ messages! {
     MgrCommand(MMgrCommand), PRIORITY_DEFAULT;
     /// The reply to a command to the manager.
     MgrCommandReply(MMgrCommandReply), PRIORITY_DEFAULT;
+    /// An NVMe-oF gateway's beacon.
+    GatewayBeacon(MNVMeofGwBeacon), PRIORITY_MON;
+    /// An NVMe-oF gateway's entry in the gateway map.
+    GatewayMap(MNVMeofGwMap), PRIORITY_MON;
     /// moncluster only: reads without leases.
     ReadIndex(ReadIndex), PRIORITY_MON;
     /// moncluster only: the leader steps down.
@@ -444,12 +455,13 @@ fn encode_body<B: Payload>(body: &B, priority: u16) -> RawMessage {
     // Room for a command, also one that is forwarded.
     let mut front = Vec::with_capacity(448);
     body.encode(&mut front);
+    let (version, compat) = body.versions();
     RawMessage {
         tid: 0,
         kind: B::KIND,
         priority: body.priority().unwrap_or(priority),
-        version: B::VERSION,
-        compat: B::COMPAT,
+        version,
+        compat,
         front: front.into(),
         middle: Bytes::new(),
         data: body.data(),

@@ -31,6 +31,9 @@ pub enum Release {
 #[serde(transparent)]
 pub struct ReleaseNumber(pub u8);
 
+/// The way forward with a cluster of a later release.
+pub const NEWER_RELEASE_ADVICE: &str = "moncluster supports Ceph up to 20 (tentacle); for a later release, run its ceph-mon on this data directory";
+
 /// Release names, indexed by number.
 const NAMES: [&str; 21] = [
     "unknown",
@@ -112,7 +115,7 @@ impl fmt::Display for ReleaseNumber {
 
 /// The error for an unsupported release name.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("'{0}' is not a release: use pacific, quincy, reef, squid or tentacle, or its number")]
+#[error("'{0}' is not a supported release: use pacific, quincy, reef, squid or tentacle, or its number")]
 pub struct BadRelease(pub String);
 
 impl FromStr for Release {

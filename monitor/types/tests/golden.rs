@@ -31,6 +31,7 @@ use mon_types::metadata::{LastMetadata, Metadata};
 use mon_types::mgrmap::MgrMap;
 use mon_types::mgrstat::MgrStat;
 use mon_types::monmap::{CipherPolicy, ElectionStrategy, MonMap};
+use mon_types::nvmeof::GatewayMap;
 use mon_types::pgmap::PgMapDigest;
 use mon_types::release::Release;
 
@@ -95,6 +96,7 @@ fn check_value(what: &str, prefix: &str, key: &str, bytes: &[u8]) -> bool {
         }
         ("mgr", number) if is_number(number) => assert_round_trip::<MgrMap>(what, bytes),
         ("mgrstat", number) if is_number(number) => assert_round_trip::<MgrStat>(what, bytes),
+        ("nvmeofgw", number) if is_number(number) => assert_round_trip::<GatewayMap>(what, bytes),
         ("paxos", number) if is_number(number) => assert_round_trip::<Transaction>(what, bytes),
         _ => return false,
     }

@@ -4,7 +4,10 @@ mod access;
 mod backup;
 mod cephadm;
 mod cli;
+mod clocks;
+mod doctor;
 mod filesystems;
+mod gateways;
 mod hostile;
 mod join;
 mod kernel;
@@ -54,6 +57,11 @@ pub(crate) const ALL: &[Case] = &[
     alone("ui::follows_the_leader", ONE_RELEASE, ui::follows_the_leader),
     case("upgrade::across_releases", &[16], upgrade::across_releases),
     case("upgrade::from_previous_version", ALL_RELEASES, upgrade::from_previous_version),
+    case("differ::gateways", &[20], differ::gateways),
+    case("gateways::survive_takeover_and_rollback", &[20], gateways::survive_takeover_and_rollback),
+    case("clocks::jump_does_no_harm", ONE_RELEASE, clocks::jump_does_no_harm),
+    case("doctor::examines_ceph_mon_peers", ALL_RELEASES, doctor::examines_ceph_mon_peers),
+    case("doctor::lists_clients", ALL_RELEASES, doctor::lists_clients),
     case("cli::exit_codes", ALL_RELEASES, cli::exit_codes),
     case("leader::changes_membership", ALL_RELEASES, leader::changes_membership),
     case("leader::dies_and_returns", ALL_RELEASES, leader::dies_and_returns),

@@ -138,6 +138,11 @@ impl Cluster {
         self.ceph_root.chroot_path(&self.path(name))
     }
 
+    /// Returns the target for a session of client.admin with moncluster's client.
+    pub(crate) fn target(&self) -> Result<mon_client::Target> {
+        Ok(mon_client::Target::from_conf(&self.path("moncluster.conf"), "client.admin".parse()?, None)?)
+    }
+
     /// Returns the program under test.
     pub(crate) fn binary(&self) -> &Path {
         &self.binary
@@ -283,10 +288,18 @@ impl Cluster {
 
     /// Like `start`, with additional options.
     pub(crate) fn start_with(&mut self, name: &str, options: &[&str]) -> Result<()> {
-        let mon = self.mon(name)?;
-        let mut command = self.program(mon, true);
+        self.start_changed(name, |command| command.args(options))
+    }
+
+    /// Like `start`, after a change of the command.
+    pub(crate) fn start_changed(
+        &mut self,
+        name: &str,
+        change: impl FnOnce(&mut Command) -> &mut Command,
+    ) -> Result<()> {
+        let mut command = self.program(self.mon(name)?, true);
         let output = File::options().create(true).append(true).open(self.path(&format!("{name}.out")))?;
-        command.arg("-f").args(options).stdin(Stdio::null()).stdout(output.try_clone()?).stderr(output);
+        change(command.arg("-f")).stdin(Stdio::null()).stdout(output.try_clone()?).stderr(output);
         let child = command.spawn().with_context(|| format!("cannot start mon.{name}"))?;
         self.mon_mut(name)?.child = Some(child);
         Ok(())

@@ -9,6 +9,7 @@ mod coverage;
 mod episodes;
 mod epochs;
 mod explained;
+mod gateways;
 mod generator;
 mod live;
 mod masked;
@@ -26,6 +27,8 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, anyhow, bail, ensure};
+
+pub(crate) use self::gateways::gateways;
 
 use self::coverage::Coverage;
 use self::generator::Generator;

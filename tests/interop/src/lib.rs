@@ -1,4 +1,5 @@
-//! Runs the programs of unmodified Ceph. The interop tests and the thrash share this.
+//! Runs the programs of unmodified Ceph, and simulated NVMe-oF gateways. The interop tests and the thrash share this.
 
 pub mod ceph_root;
+pub mod gateways;
 pub mod outcome;

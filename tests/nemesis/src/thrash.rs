@@ -8,6 +8,7 @@ mod cluster;
 mod compare;
 mod daemon_fault;
 mod daemons;
+mod gateways;
 mod host;
 mod mixed;
 mod monitor_fault;

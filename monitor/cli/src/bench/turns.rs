@@ -33,7 +33,14 @@ pub(super) fn run(args: &TurnsArgs) -> Result<()> {
         bench.cluster.open(id, &format!("osd.{id}"))?;
         bench.cluster.open(args.osds + id, &format!("client.{id}"))?;
     }
-    let parts = [daemons::osds, daemons::managers, daemons::file_systems, clients::log, clients::stores];
+    let parts = [
+        daemons::osds,
+        daemons::managers,
+        daemons::file_systems,
+        daemons::gateways,
+        clients::log,
+        clients::stores,
+    ];
     let result = parts
         .into_iter()
         .chain([clients::queries, daemons::failures, replication])

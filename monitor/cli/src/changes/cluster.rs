@@ -1,6 +1,7 @@
-//! Reads maps, usage and client features from a running cluster. All of it needs only `mon 'allow r'`.
+//! Reads maps, usage and client features from a running cluster. All but the sessions need only `mon 'allow r'`.
 
 use std::collections::BTreeMap;
+use std::net::SocketAddr;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -23,6 +24,7 @@ use super::{Access, failure};
 /// A session with the monitors.
 pub(super) struct Cluster {
     client: Client,
+    target: Target,
     runtime: Runtime,
     pub(super) monmap: MonMap,
     pub(super) release: Release,
@@ -38,7 +40,7 @@ impl Cluster {
         let target = Target::from_conf(&access.conf, access.name.clone(), access.keyring.as_deref());
         let target = target.map_err(|error| Failed::new(Exit::Configuration, error))?;
         let runtime = Runtime::new().map_err(failure)?;
-        let client = wait(&runtime, TIMEOUT, Client::open(target))?.map_err(failure)?;
+        let client = wait(&runtime, TIMEOUT, Client::open(target.clone()))?.map_err(failure)?;
         let monmap = wait(&runtime, TIMEOUT, client.monmap())?.map_err(failure)?;
         let release = Release::from_number(monmap.min_mon_release).ok_or_else(|| {
             failure(format!(
@@ -46,7 +48,7 @@ impl Cluster {
                 monmap.min_mon_release.0
             ))
         })?;
-        Ok(Self { client, runtime, monmap, release })
+        Ok(Self { client, target, runtime, monmap, release })
     }
 
     fn send(&self, command: &Value, timeout: Duration) -> Result<CommandReply, Failed> {
@@ -68,6 +70,26 @@ impl Cluster {
         command["format"] = "json".into();
         let timeout = if command["prefix"] == "osd df" { MANAGER_TIMEOUT } else { TIMEOUT };
         parse_output(&self.run(&command, timeout)?).map_err(failure)
+    }
+
+    /// Runs `sessions` on the monitor with this address.
+    pub(super) fn sessions(&self, monitor: SocketAddr) -> Result<Vec<Value>, Failed> {
+        let target = Target {
+            monitors: vec![monitor],
+            resend: false,
+            open_timeout: MANAGER_TIMEOUT,
+            ..self.target.clone()
+        };
+        let ask = async {
+            let client = Client::open(target).await?;
+            client.tell(json!({"prefix": "sessions", "format": "json"}).to_string(), Bytes::new()).await
+        };
+        match wait(&self.runtime, TIMEOUT, ask)?.map_err(failure)? {
+            CommandReply { code: 0, output, .. } => {
+                Ok(items(&parse_output(&output).map_err(failure)?).cloned().collect())
+            }
+            CommandReply { message, .. } => Err(failure(message)),
+        }
     }
 
     /// Sends `osd undo`, and returns the monitor's message.

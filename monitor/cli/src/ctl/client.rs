@@ -98,6 +98,9 @@ pub(crate) enum CtlError {
     },
     #[error(transparent)]
     Backup(#[from] mon_backup::Error),
+    /// `mon doctor` has found problems, or cannot ask the monitor.
+    #[error("{0}")]
+    Diagnosis(String),
     /// The flags conflict.
     #[error("{0}")]
     Usage(&'static str),
@@ -153,6 +156,11 @@ impl Client {
     /// Disables the response timeout, for requests whose duration depends on the store size.
     pub(super) fn without_timeout(self) -> Self {
         Self { timeout: None, ..self }
+    }
+
+    /// Sets the response timeout.
+    pub(super) fn with_timeout(self, timeout: Duration) -> Self {
+        Self { timeout: Some(timeout), ..self }
     }
 
     /// Sends a request. Any status other than success is an error.

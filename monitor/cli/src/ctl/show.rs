@@ -84,7 +84,7 @@ pub(super) fn members(out: &mut impl Write, quorum: &QuorumView) -> Result<(), C
 }
 
 /// Creates a table in the CLI's style.
-pub(super) fn table<const N: usize>(head: [&str; N]) -> Table {
+pub(crate) fn table<const N: usize>(head: [&str; N]) -> Table {
     let mut table = Table::new();
     table.load_style(NOTHING).set_content_arrangement(ContentArrangement::Dynamic).set_header(head);
     table

@@ -106,15 +106,8 @@ impl SetOption {
 
 /// Returns one line for each problem, with the remedy.
 pub(super) fn find(facts: &Facts) -> Vec<String> {
-    let checks = [
-        check_release,
-        check_osd_release,
-        check_monitors,
-        check_clients,
-        check_msgr1,
-        check_gateways,
-        check_options,
-    ];
+    let checks =
+        [check_release, check_osd_release, check_monitors, check_clients, check_msgr1, check_options];
     checks.into_iter().flat_map(|check| check(facts)).collect()
 }
 
@@ -218,16 +211,6 @@ fn check_msgr1(facts: &Facts) -> Vec<String> {
     };
     let options = facts.options.iter().filter(|option| has_kernel && has_msgr1 && option.is_for_monitors());
     options.filter(closes_msgr1).map(problem).collect()
-}
-
-/// Running gateways register in the service map, and stopped ones raise health checks. `nvme-gw show` would need the
-/// names of their pool and group.
-fn check_gateways(facts: &Facts) -> Vec<String> {
-    let checks = facts.status["health"]["checks"].as_object();
-    let exist = facts.status.pointer("/servicemap/services/nvmeof").is_some()
-        || checks.is_some_and(|checks| checks.keys().any(|code| code.starts_with("NVMEOF_")));
-    let problem = "NVMe-oF gateways are in use, which moncluster does not support: keep ceph-mon";
-    exist.then(|| problem.to_owned()).into_iter().collect()
 }
 
 fn check_options(facts: &Facts) -> Vec<String> {
@@ -362,12 +345,7 @@ mod tests {
                 problems_after(|facts| facts.options.push(option("global", "log_to_syslog=True"))),
                 "log_to_syslog has no",
             ),
-            (
-                problems_after(|facts| facts.status["health"]["checks"]["NVMEOF_GATEWAY_DOWN"] = json!({})),
-                "NVMe-oF",
-            ),
             (problems_after(|facts| facts.sessions = old_kernel), "2 client session(s)"),
-            (problems_after(|facts| facts.status["servicemap"]["services"]["nvmeof"] = json!({})), "NVMe-oF"),
             (
                 problems_after(|facts| facts.options.push(option("mon.a", "mon_memory_target=4G"))),
                 "mon_memory_target has no effect",

@@ -98,6 +98,30 @@ impl Dev {
         }
     }
 
+    /// Waits until `mon doctor` on a monitor has exactly these findings, by monitor and cause. Returns its report.
+    #[track_caller]
+    pub fn wait_for_findings(&self, name: &str, wanted: &[(&str, &str)]) -> Value {
+        let mut last = String::new();
+        let report = moncluster_wait::until("the findings", Duration::from_secs(60), || {
+            let mut doctor = Command::new(env!("CARGO_BIN_EXE_mon"));
+            let output = doctor
+                .args(["doctor", "-o", "json", "--mon", name, "--run-dir"])
+                .arg(self.path("run"))
+                .output()?;
+            last = format!("{output:?}");
+            let report: Value = serde_json::from_slice(&output.stdout).unwrap_or_default();
+            let has_all = report["findings"].as_array().is_some_and(|found| {
+                found.len() == wanted.len()
+                    && found
+                        .iter()
+                        .zip(wanted)
+                        .all(|(it, (name, cause))| it["monitor"] == *name && it["cause"] == *cause)
+            });
+            Ok((has_all && output.status.success() == wanted.is_empty()).then_some(report))
+        });
+        report.unwrap_or_else(|error| panic!("{error}: wanted {wanted:?}, got {last}\n{}", self.logs()))
+    }
+
     /// Runs CLI commands as client.admin in one session, and returns their outputs.
     #[track_caller]
     pub fn commands(&self, commands: &[String]) -> Vec<String> {

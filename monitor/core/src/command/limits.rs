@@ -88,8 +88,16 @@ pub(crate) fn check_utf8(what: &'static str, text: &str) -> Result<(), NotUtf8> 
 /// object are checked by their services.
 pub(crate) fn check_map_strings(command: &str, arguments: &Arguments) -> Result<(), NotUtf8> {
     let added: &[&'static str] = match command {
-        "fs compat" | "fs mirror peer_add" | "fs rename" | "fs set" | "mgr module enable" | "mon add"
-        | "mon learner add" | "mon set_location" => stored_names(command),
+        "fs compat"
+        | "fs mirror peer_add"
+        | "fs rename"
+        | "fs set"
+        | "mgr module enable"
+        | "mon add"
+        | "mon learner add"
+        | "mon set_location"
+        | "nvme-gw create"
+        | "nvme-gw set-location" => stored_names(command),
         "fs new" => &["set"],
         "osd pool application set" => &["value"],
         _ => &[],
@@ -136,6 +144,8 @@ fn stored_names(command: &str) -> &'static [&'static str] {
         | "osd crush link"
         | "osd crush move"
         | "osd crush set" => &["args"],
+        "nvme-gw create" => &["id", "pool", "group"],
+        "nvme-gw set-location" => &["location"],
         "osd crush add-bucket" => &["name", "args"],
         "osd crush class create" | "osd crush set-device-class" => &["class"],
         "osd crush class rename" | "osd crush rename-bucket" | "osd crush rule rename" => &["dstname"],

@@ -59,7 +59,7 @@ fn decode(prefix: &str, key: &str, bytes: &[u8]) -> Result<MonMap, StoreError> {
 /// Checks that this monitor has the release and features that the monmap requires.
 pub(super) fn check_release(identity: &Identity, map: &MonMap) -> Result<(), Halt> {
     if map.min_mon_release > identity.release.number() {
-        return Err(Halt::FeaturesMissing(format!("release {} or newer", map.min_mon_release)));
+        return Err(Halt::FeaturesMissing(format!("release {} or newer", map.min_mon_release.0)));
     }
     let lacking = map.required_features().without(identity.mon_features);
     if !lacking.is_empty() {

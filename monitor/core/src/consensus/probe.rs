@@ -8,6 +8,7 @@ use mon_types::id::{MapEpoch, Rank, Version};
 use mon_types::kv::StoreError;
 use mon_types::message::{MMonElection, MMonProbe, ProbeOp};
 use mon_types::monmap::MonMap;
+use mon_types::release::NEWER_RELEASE_ADVICE;
 
 use crate::bug::{self, Bug};
 use crate::consensus::election::PeerInfo;
@@ -216,7 +217,8 @@ impl Consensus {
                 cx.out.log(
                     Level::Error,
                     format!(
-                        "mon.{} rejects this monitor: its cluster requires release {} and features {}",
+                        "mon.{} rejects this monitor: its cluster requires release {} and features {}; raise or unset \
+                         mon_release. {NEWER_RELEASE_ADVICE}",
                         m.name,
                         m.mon_release,
                         features.without(self.identity.features)

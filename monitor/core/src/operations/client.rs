@@ -175,8 +175,9 @@ impl Operations {
                 );
             }
             Message::Auth(auth) => {
+                let now = self.state.clock.correct(cx.now);
                 let (reply, pending_key) =
-                    auth::renew(&self.state.live, &mut self.state.rng, cx.now, &requester, &auth);
+                    auth::renew(&self.state.live, &mut self.state.rng, now, &requester, &auth);
                 if let Some(key) = pending_key {
                     auth::used_pending_key(&mut self.state.local_context(cx), requester.entity.clone(), key);
                 }

@@ -4,11 +4,12 @@ use mon_types::id::Rank;
 
 use super::Operations;
 use crate::consensus::Consensus;
-use crate::service::mgrstat;
+use crate::cx::Cx;
+use crate::service::{mgrstat, osd};
 use crate::status::{OsdCounts, Overview, PeerOverview};
 
 impl Operations {
-    pub(super) fn overview(&self, consensus: &Consensus) -> Overview {
+    pub(super) fn overview(&self, cx: &Cx<'_>, consensus: &Consensus) -> Overview {
         let (maps, clocks, scores) =
             (&self.state.maps, consensus.clock_report(), consensus.connection_scores());
         let (monmap, lags) = (self.monmap(), consensus.peon_lags());
@@ -32,6 +33,7 @@ impl Operations {
             election_cause: consensus.election_cause().into(),
             peers: monmap.by_rank().map(|(rank, info)| (info.name.clone(), peer(rank))).collect(),
             osdmap_epoch: maps.osd.map.epoch,
+            untrimmed: osd::untrimmed(&self.state.read(cx)),
             osds,
             pgs_by_state: mgrstat::summary::pgs_by_state(&maps.mgrstat.stat.digest),
         }

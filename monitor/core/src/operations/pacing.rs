@@ -146,7 +146,7 @@ impl Operations {
 }
 
 fn is_beacon(operation: &Operation) -> bool {
-    matches!(operation.message, Message::MdsBeacon(_) | Message::MgrBeacon(_))
+    matches!(operation.message, Message::MdsBeacon(_) | Message::MgrBeacon(_) | Message::GatewayBeacon(_))
 }
 
 fn is_paced(operation: &Operation) -> bool {

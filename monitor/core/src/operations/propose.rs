@@ -236,6 +236,11 @@ impl Operations {
             (None, Message::OsdFailure(_) | Message::OsdMarkMeDown(_)) => 8 * ITEM_WORK + bytes,
             // It copies the service map, even if it has none.
             (None, Message::MonMgrReport(_)) => TURN_WORK / 4 + 2 * bytes,
+            // It copies the gateway's subsystems.
+            (None, Message::GatewayBeacon(beacon)) if !beacon.subsystems.is_empty() => {
+                TURN_WORK / 16 + 8 * bytes
+            }
+            (None, Message::GatewayBeacon(_)) => 16 * ITEM_WORK,
             // It copies the pool.
             (None, Message::PoolOp(request)) => {
                 let snaps = map.pool(PoolId(request.pool.into())).map_or(0, |pool| pool.snaps.len());

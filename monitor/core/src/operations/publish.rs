@@ -39,6 +39,7 @@ impl Operations {
             || consensus.epoch() != self.published.election_epoch
             || self.state.quorum.is_some() != self.published.ready
             || self.is_disk_hung != self.published.is_disk_hung
+            || self.state.clock.replacement_ms() != self.published.wall_offset_ms
             || self.monmap().epoch != self.published.monmap_epoch
             || self.monmap().size() + self.learners().len() != self.published.members.len();
         if !urgent && cx.now.mono < self.published_at + PUBLISH_INTERVAL {
@@ -61,7 +62,7 @@ impl Operations {
             status.members.push(Member { name: name.into(), behind, ..Member::default() });
         }
         self.fill_status(cx, &mut status);
-        status.overview = self.overview(consensus);
+        status.overview = self.overview(cx, consensus);
         let scores = consensus.connection_scores();
         if *scores != self.connection_scores {
             self.connection_scores.clone_from(scores);
@@ -89,6 +90,8 @@ impl Operations {
         status.min_mon_release = if map.epoch.0 > 0 { map.min_mon_release.0 } else { 0 };
         status.ready = quorum.is_some();
         status.is_disk_hung = self.is_disk_hung;
+        status.is_disk_full = self.is_disk_full();
+        status.wall_offset_ms = self.state.clock.replacement_ms();
         status.rank = map.rank_of(&self.state.identity.name);
         status.leader = quorum.and_then(|quorum| name_of(quorum.leader));
         status.quorum =

@@ -12,8 +12,8 @@ use crate::cx::Cx;
 use crate::effect::{CommandReply, Effect, Halt, Level};
 use crate::job::Computed;
 use crate::service::command::Run;
-use crate::service::osd;
 use crate::service::request::{Answer, Errno, rejection_to_reply};
+use crate::service::{nvmeof, osd};
 
 /// The largest message that the wire sends.
 const MESSAGE_BYTES_MAX: usize = 1 << 30;
@@ -122,6 +122,12 @@ impl Operations {
             (Answer::Command(reply), Some(call)) => Answer::Command(call.formatted(reply)),
             (Answer::OsdMaps(from), _) if !matches!(operation.origin, Origin::Peer { .. }) => {
                 self.osd_maps(cx, operation, from)
+            }
+            (Answer::Message(mut message), _) => {
+                if let Message::GatewayMap(reply) = &mut *message {
+                    nvmeof::update_reply(&self.state.maps.nvmeof.map, reply);
+                }
+                Answer::Message(message)
             }
             (answer, _) => answer,
         };

@@ -38,6 +38,7 @@ mod mgr_client;
 mod mon_key;
 mod monmap_guards;
 mod not_utf8;
+mod nvmeof;
 mod old_clients;
 mod options;
 mod osd_daemons;

@@ -37,7 +37,7 @@ pub fn replay_log(store: &dyn KvRead) -> Result<Transaction, StoreError> {
 /// When the store cannot be read.
 pub fn trim_to_gaps(store: &dyn KvRead) -> Result<Transaction, StoreError> {
     let mut write = Transaction::new();
-    for service in ["kv", "logm", "mdsmap", "mgr", "mgrstat", "monmap", "osdmap"] {
+    for service in ["kv", "logm", "mdsmap", "mgr", "mgrstat", "monmap", "nvmeofgw", "osdmap"] {
         let versions = stored_versions(store, service, "")?;
         let full = if service == "osdmap" { stored_versions(store, service, "full_")? } else { Vec::new() };
         let has = |all: &[u64], version| all.binary_search(&version).is_ok();

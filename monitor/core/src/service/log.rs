@@ -272,6 +272,12 @@ pub(crate) fn report_election(here: &mut LocalContext<'_>, text: String) {
     report(here, Priority::INFO, CHANNEL_CLUSTER, text);
 }
 
+/// Adds a warning about this monitor's clock.
+pub(crate) fn report_clock(here: &mut LocalContext<'_>, text: String) {
+    here.out.log(Level::Warn, text.clone());
+    report(here, Priority::WARN, CHANNEL_CLUSTER, text);
+}
+
 /// Adds an audit entry for a `ceph tell` or admin socket command. It is deferred like election entries.
 pub(crate) fn report_tell_command(here: &mut LocalContext<'_>, text: String) {
     report(here, Priority::INFO, CHANNEL_AUDIT, text);

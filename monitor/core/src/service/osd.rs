@@ -56,7 +56,7 @@ use crate::cx::Cx;
 use crate::effect::Halt;
 use crate::quorum::QuorumView;
 
-pub(crate) use self::commands::blocklist::{blocklist_addrs, unblocklist};
+pub(crate) use self::commands::blocklist::{add_secs, blocklist_addrs, unblocklist};
 pub(crate) use self::daemons::dead::{all_pgs_mapped, last_silent_failure};
 pub(crate) use self::daemons::failure::{can_mark_down, mark_failed, reporter_subtree};
 pub(crate) use self::daemons::metadata::metadata_field;
@@ -65,7 +65,7 @@ pub(crate) use self::epoch::messages::MapQuery;
 pub(crate) use self::epoch::pending::request_epoch;
 pub(crate) use self::epoch::prune::pinned_epochs;
 pub(crate) use self::epoch::share::{OSDMAP_TOPIC, is_catching_up, is_old_epoch, last_epoch_in, maps_from};
-pub(crate) use self::epoch::trim::clean_epochs;
+pub(crate) use self::epoch::trim::{clean_epochs, untrimmed};
 pub(crate) use self::pg::prime::install_index;
 pub(crate) use self::pool::read_lease::{chosen_lease, default_lease, longest_lease};
 pub(crate) use self::query::{all_metadata, count_by_property, osds_by_host, summary, summary_json};

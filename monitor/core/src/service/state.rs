@@ -3,20 +3,21 @@
 use std::time::Duration;
 
 use mon_options::Stored;
-use mon_options::{Key, Value};
+use mon_options::{Key, Value, opt};
 use mon_types::addr::AddrVec;
 use mon_types::kv::Transaction;
 use mon_types::message::Message;
 use rand_chacha::ChaCha20Rng;
 use rand_chacha::rand_core::SeedableRng;
 
+use super::clock::TrustedClock;
 use super::config::{self, ConfigDb, Origin};
 use super::handler::{Handle, find_handler};
 use super::monmap::{self, Monmap};
 use super::osd::{conflicts_with_pending, restore};
 use super::request::{Answer, Call, Failure, Prepared, Requester, rejection_to_reply};
 use super::session::Sessions;
-use super::{Changed, Live, LocalContext, Maps, Next, Read, Round, Service, View, auth};
+use super::{Changed, Live, LocalContext, Maps, Next, Read, Round, Service, View, auth, log};
 use crate::bug::{self, Bug};
 use crate::config::{Identity, Settings};
 use crate::consensus::sync::SyncMarks;
@@ -35,6 +36,7 @@ pub(crate) struct State {
     pub(crate) stored: Stored,
     pub(crate) origin: Origin,
     pub(crate) rng: ChaCha20Rng,
+    pub(crate) clock: TrustedClock,
     pub(crate) quorum: Option<QuorumView>,
     /// When the quorum was formed or lost.
     pub(crate) quorum_changed: Duration,
@@ -50,7 +52,7 @@ pub(crate) struct State {
 macro_rules! view {
     ($state:ident, $cx:ident) => {
         View {
-            now: $cx.now,
+            now: $state.clock.correct($cx.now),
             store: $cx.store,
             identity: &$state.identity,
             settings: &$state.settings,
@@ -69,6 +71,7 @@ impl State {
             origin: Origin::default(),
             identity,
             rng: ChaCha20Rng::from_seed(seed),
+            clock: TrustedClock::default(),
             quorum: None,
             quorum_changed: Duration::ZERO,
             maps: Maps::default(),
@@ -92,6 +95,17 @@ impl State {
     /// Returns this monitor's value of an option, like [`View::option`].
     pub(crate) fn option<T: Value>(&self, key: Key<T>) -> T {
         key.find(&self.settings.options).unwrap_or_else(|| key.default(self.identity.release))
+    }
+
+    /// Records the host's clock, before any other use of it in a turn.
+    pub(crate) fn observe_clock(&mut self, cx: &mut Cx<'_>) {
+        let Self { clock, settings, identity, maps, .. } = self;
+        let key = opt::MON_CLOCK_JUMP_HOLD;
+        let hold = || key.find(&settings.options).unwrap_or_else(|| key.default(identity.release));
+        if let Some(change) = clock.observe(cx.now, &maps.monmap.map, hold) {
+            let text = format!("mon.{} {change}", identity.name);
+            log::report_clock(&mut self.local_context(cx), text);
+        }
     }
 
     /// Whether this round creates an OSD map epoch so far.

@@ -4,8 +4,7 @@ use super::request::Errno;
 use crate::effect::CommandReply;
 
 /// First words of the command, and the reason.
-const UNSUPPORTED: &[(&str, &str)] =
-    &[("nvme-gw", "NVMe-oF gateways are not implemented"), ("tell", "the ceph command does this itself")];
+const UNSUPPORTED: &[(&str, &str)] = &[("tell", "the ceph command does this itself")];
 
 /// Returns the error reply for an unsupported command.
 pub(crate) fn unsupported_reply(name: &str) -> CommandReply {

@@ -50,8 +50,10 @@ pub struct TokenFile {
 type FileVersion = (SystemTime, u64);
 
 /// The paths that the read-only token may GET. Keys, backups and the audit log contain secrets.
-const READABLE: [&str; 9] = [
+const READABLE: [&str; 11] = [
     "/v1/overview",
+    "/v1/doctor",
+    "/v1/store",
     "/v1/status",
     "/v1/quorum",
     "/v1/monmap",

@@ -7,6 +7,7 @@ mod backup;
 mod cluster;
 mod command;
 mod daemons;
+mod doctor;
 pub(super) mod events;
 mod kv;
 mod members;
@@ -73,6 +74,8 @@ fn routes() -> OpenApiRouter<AppState> {
         .routes(routes!(cluster::status))
         .routes(routes!(cluster::quorum))
         .routes(routes!(cluster::overview))
+        .routes(routes!(doctor::findings))
+        .routes(routes!(doctor::store))
         .routes(routes!(cluster::monmap))
         .routes(routes!(cluster::log))
         .routes(routes!(command::command))

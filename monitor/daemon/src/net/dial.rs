@@ -18,7 +18,7 @@ use super::socket::Socket;
 
 /// Timeout for connecting and authenticating. Monitors are close to each other, so a longer wait would only hide
 /// that one is down.
-const DIAL_TIMEOUT: Duration = Duration::from_secs(2);
+pub(super) const DIAL_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Connects and authenticates.
 pub(super) async fn dial(
@@ -52,7 +52,7 @@ pub(super) async fn dial_mgr(
 
 /// Returns the authorizer for the manager, or `None` without cephx.
 pub(super) fn mgr_authorizer(shared: &Shared) -> Result<Option<Authorizer>, HandshakeError> {
-    let create = || Authorizer::for_manager(&shared.auth.load(), shared.clock.now().wall, &mut rand::rng());
+    let create = || Authorizer::for_manager(&shared.auth.load(), shared.wall(), &mut rand::rng());
     shared.config.auth_none_name.is_none().then(create).transpose().map_err(HandshakeError::Unavailable)
 }
 
@@ -64,7 +64,7 @@ async fn connect(
 ) -> Result<(Connection, Socket), HandshakeError> {
     let proof = match &shared.config.auth_none_name {
         Some(_) => None,
-        None => Some(Authorizer::for_monitor(key, ttl, shared.clock.now().wall, &mut rand::rng())?),
+        None => Some(Authorizer::for_monitor(key, ttl, shared.wall(), &mut rand::rng())?),
     };
     authenticate(shared, to, shared.config.peer_limits.clone(), proof).await
 }

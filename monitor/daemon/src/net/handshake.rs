@@ -232,7 +232,7 @@ impl Authenticator<'_> {
         let view = self.shared.auth.load();
         let mut context = Context {
             view: &view,
-            wall: self.shared.clock.now().wall,
+            wall: self.shared.wall(),
             secure: mode == Mode::Secure,
             allow_keyless_daemons: self.shared.config.allow_keyless_daemons
                 || self.shared.config.auth_none_name.is_some(),

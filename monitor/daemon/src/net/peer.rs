@@ -9,12 +9,13 @@ use std::time::Duration;
 use mon_core::event::Event;
 use mon_types::addr::AddrVec;
 use mon_types::features::Features;
-use mon_types::message::{Envelope, RawMessage};
+use mon_types::message::{Envelope, MMonPing, MPing, Message, MonPingOp, RawMessage};
 use mon_wire::{Connection, Identity, Incoming, Policy, Session, SessionEvent, SessionFrame, SessionKey};
 use tokio::sync::{mpsc, oneshot};
 use tracing::{debug, error, warn};
 
 use super::Shared;
+use super::diagnose::{self, Answer};
 use super::dial::dial;
 use super::handshake::{self, HandshakeError};
 use super::registry::PeerEntry;
@@ -32,6 +33,8 @@ pub(super) enum PeerCommand {
     Keep,
     /// The monitor has opened a connection to this one.
     Incoming(Box<IncomingConnection>),
+    /// Send an `MPing`, and pass on the answer.
+    Ping(oneshot::Sender<Answer>),
 }
 
 /// An authenticated incoming connection and its ident frame.
@@ -67,6 +70,13 @@ pub(super) fn send(shared: &Arc<Shared>, to: &AddrVec, message: Box<Envelope>, l
         return;
     }
     command(shared, key, to, PeerCommand::Send(message, linger));
+}
+
+/// Asks a monitor for its state.
+pub(super) async fn ping(shared: &Arc<Shared>, to: &AddrVec) -> Option<Answer> {
+    let (sender, answer) = oneshot::channel();
+    command(shared, SessionKey::of(to)?, to, PeerCommand::Ping(sender));
+    answer.await.ok()
 }
 
 pub(super) fn set(shared: &Arc<Shared>, peers: &[AddrVec]) {
@@ -145,6 +155,8 @@ fn spawn(shared: &Arc<Shared>, key: SessionKey, addrs: &AddrVec) -> PeerEntry {
         failures: 0,
         held_until: None,
         is_moncluster: None,
+        pinged: None,
+        clock_offset: None,
     };
     tokio::spawn(peer.run_to_end(receiver, generation));
     PeerEntry { generation, commands }
@@ -176,6 +188,10 @@ struct Peer {
     held_until: Option<Duration>,
     /// Whether the peer has sent a private message in this session. `None` until the first session opens.
     is_moncluster: Option<bool>,
+    /// Who waits for the answer to the last `MPing`, and since when.
+    pinged: Option<(oneshot::Sender<Answer>, Duration)>,
+    /// The peer's clock minus the monotonic one, in seconds, by its last `MMonPing` of this connection.
+    clock_offset: Option<f64>,
 }
 
 impl Peer {
@@ -265,8 +281,29 @@ impl Peer {
                 self.session.set_persistent(now, true);
             }
             PeerCommand::Incoming(call) => self.handle_incoming(*call),
+            PeerCommand::Ping(sender) => {
+                self.pinged = Some((sender, now));
+                self.send_ping(None);
+            }
         }
         Ok(())
+    }
+
+    fn send_ping(&mut self, report: Option<String>) {
+        // A full queue is the next message's concern.
+        let _full = self.session.send(self.shared.clock.mono(), Message::from(MPing { report }).to_raw());
+    }
+
+    fn handle_ping(&mut self, ping: MPing) {
+        let Some(report) = ping.report else { return self.send_ping(Some(diagnose::report(&self.shared))) };
+        let Some((sender, sent)) = self.pinged.take() else { return };
+        let now = self.shared.clock.now();
+        let own_offset = now.wall.to_duration().as_secs_f64() - now.mono.as_secs_f64();
+        let _gone = sender.send(Answer {
+            report: serde_json::from_str(&report).unwrap_or_default(),
+            clock_offset: self.clock_offset.map(|offset| offset - own_offset),
+            round_trip: now.mono - sent,
+        });
     }
 
     fn handle_incoming(&mut self, call: IncomingConnection) {
@@ -315,13 +352,21 @@ impl Peer {
     async fn deliver(&mut self, event: SessionEvent) -> Result<(), Stopping> {
         match event {
             SessionEvent::Opened(opened) => {
-                self.failures = 0;
+                (self.failures, self.clock_offset) = (0, None);
                 self.discard_private_messages(opened.resumed);
                 let event = Event::PeerConnected { peer: opened.addrs, features: opened.features };
                 self.shared.events.peer(event).await
             }
             SessionEvent::Message(raw) => match Envelope::decode(&raw) {
+                Ok(Envelope { message: Message::Ping(ping), .. }) => {
+                    self.handle_ping(ping);
+                    Ok(())
+                }
                 Ok(message) => {
+                    if let Message::MonPing(MMonPing { op: MonPingOp::Ping, stamp, .. }) = &message.message {
+                        let mono = self.shared.clock.mono();
+                        self.clock_offset = Some(stamp.to_duration().as_secs_f64() - mono.as_secs_f64());
+                    }
                     if raw.is_private() {
                         self.is_moncluster = Some(true);
                     }

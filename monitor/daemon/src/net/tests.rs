@@ -19,7 +19,7 @@ use mon_types::encode::Encode;
 use mon_types::entity::EntityName;
 use mon_types::features::Features;
 use mon_types::id::GlobalId;
-use mon_types::message::{MMonGetMap, MMonMap, MPing, Message, StepDown};
+use mon_types::message::{MMonGetMap, MMonGetVersion, MMonMap, Message, StepDown};
 use mon_types::release::Release;
 use mon_types::time::UTime;
 use mon_wire::auth::{AuthMethod, Mode};
@@ -132,7 +132,7 @@ impl Mon {
     async fn peer_message(&mut self) -> (AddrVec, String) {
         self.until(|event| match event {
             Event::PeerMessage { peer, message } => match message.message {
-                Message::Ping(ping) => Some((peer, ping.report.unwrap_or_default())),
+                Message::MonGetVersion(request) => Some((peer, request.what)),
                 _ => None,
             },
             _ => None,
@@ -158,7 +158,7 @@ impl Mon {
 }
 
 fn ping(text: &str) -> Envelope {
-    MPing { report: Some(text.into()) }.into()
+    MMonGetVersion { handle: 0, what: text.into() }.into()
 }
 
 fn private_message() -> Envelope {

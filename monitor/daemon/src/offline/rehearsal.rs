@@ -1,5 +1,5 @@
-//! A monitor's start and its first commits, on a store that is thrown away. Nothing is sent or received: the core runs
-//! as the only member of its monmap, on a clock that jumps to each deadline.
+//! A monitor's start and its first commits, on a store that is thrown away. Nothing is sent or received: the cores of
+//! all members run in this thread, on a clock that jumps to each deadline.
 
 use std::collections::VecDeque;
 use std::net::SocketAddr;
@@ -15,11 +15,13 @@ use mon_core::monitor::Monitor;
 use mon_core::now::Now;
 use mon_options::{Source, opt};
 use mon_rocksdb::RocksStore;
-use mon_store::KvStore;
+use mon_store::{KvStore, MemoryStore};
 use mon_types::addr::AddrVec;
 use mon_types::crypto_key::CryptoKey;
 use mon_types::encode::Encode;
+use mon_types::features::Features;
 use mon_types::kv::Transaction;
+use mon_types::message::Envelope;
 use mon_types::monmap::{MonInfo, MonMap};
 use serde_json::{Value, json};
 
@@ -64,8 +66,12 @@ pub fn foreign_addresses(settings: &Settings, addrs: &AddrVec) -> Vec<SocketAddr
     foreign
 }
 
-/// A monitor that leads a quorum of one.
+/// A monitor, with the other members of its quorum.
 pub struct Trial<'a> {
+    peers: Vec<Self>,
+    addrs: AddrVec,
+    /// Messages for other members.
+    outbox: Vec<(AddrVec, Box<Envelope>)>,
     monitor: Monitor,
     store: &'a dyn KvStore,
     name: String,
@@ -102,15 +108,38 @@ impl<'a> Trial<'a> {
         write.put_u64("monmap", "last_committed", alone.epoch.0.into());
         write.erase("mon_sync", "latest_monmap");
         store.apply(&[write], false).map_err(|error| error.to_string())?;
+        Self::load(settings, store, &alone)
+    }
+
+    /// Starts every member of the monmap, each with its settings and its copy of the store.
+    pub fn start_quorum(members: &'a [(Settings, MemoryStore)], monmap: &MonMap) -> Result<Self, String> {
+        let load = |(settings, store): &'a (Settings, MemoryStore)| Self::load(settings, store, monmap);
+        let mut peers = members.iter().map(load).collect::<Result<Vec<_>, _>>()?;
+        if peers.is_empty() {
+            return Err("the monmap has no monitor".into());
+        }
+        let first = peers.remove(0);
+        peers.iter_mut().for_each(|peer| peer.now = first.now);
+        Ok(Self { peers, ..first })
+    }
+
+    fn load(settings: &Settings, store: &'a dyn KvStore, monmap: &MonMap) -> Result<Self, String> {
+        let addrs = monmap.mons.get(&settings.name).map(|info| info.addrs.clone()).unwrap_or_default();
         let (identity, config) =
-            (run::identity(settings, alone.fsid, &addrs), run::core_config(settings, &CryptoKey::default()));
+            (run::identity(settings, monmap.fsid, &addrs), run::core_config(settings, &CryptoKey::default()));
+        let features = Features::all(identity.release).0;
+        let others = monmap.mons.values().filter(|info| info.addrs != addrs);
+        let connected = others.map(|info| Event::PeerConnected { peer: info.addrs.clone(), features });
         Ok(Self {
+            peers: Vec::new(),
+            outbox: Vec::new(),
+            events: [Event::Started].into_iter().chain(connected).collect(),
+            addrs,
             monitor: Monitor::new(identity, config, rand::random(), store)
                 .map_err(|halt| halt.to_string())?,
             store,
             name: settings.name.clone(),
             now: Clock::new().now(),
-            events: [Event::Started].into(),
             durability: DurabilityQueue::default(),
             requests: 0,
             reply: None,
@@ -148,8 +177,11 @@ impl<'a> Trial<'a> {
             ("health", json!({"prefix": "health mute", "code": NAME, "sticky": true})),
             ("logm", json!({"prefix": "log", "logtext": [NAME]})),
         ];
+        let has_gateways = self.store.read_version("nvmeofgw", "last_committed").is_ok_and(|last| last.0 > 0);
+        let gateway =
+            ("nvmeofgw", json!({"prefix": "nvme-gw create", "id": NAME, "pool": NAME, "group": NAME}));
         let mut changed = Vec::new();
-        for (service, command) in changes {
+        for (service, command) in changes.into_iter().chain(has_gateways.then_some(gateway)) {
             let store = self.store;
             let version = || store.read_version(service, "last_committed").map_err(|error| error.to_string());
             let before = version()?;
@@ -185,19 +217,46 @@ impl<'a> Trial<'a> {
         self.events.push_back(Event::Admin { request: RequestId(self.requests), command: admin });
         let deadline = self.now.mono + COMMAND_TIMEOUT;
         loop {
-            while let Some(event) = self.events.pop_front() {
-                self.feed(event);
-            }
-            match (&self.halt, self.reply.take(), self.monitor.next_deadline()) {
+            self.settle();
+            let next = self.peers.iter().chain([&*self]).filter_map(|it| it.monitor.next_deadline()).min();
+            match (&self.halt, self.reply.take(), next) {
                 (Some(halt), ..) => return Err(halt.to_string()),
                 (_, Some(reply), _) => return Ok(reply),
                 (_, _, Some(next)) if self.now.mono < deadline => {
-                    self.now.mono = next.max(self.now.mono + Duration::from_millis(1));
-                    self.events.push_back(Event::Deadline);
+                    let mono = next.max(self.now.mono + Duration::from_millis(1));
+                    self.for_each_member(|member| {
+                        member.now.mono = mono;
+                        member.events.push_back(Event::Deadline);
+                    });
                 }
                 _ => return Err(format!("`ceph {}` got no reply", words(command))),
             }
         }
+    }
+
+    /// Handles all events, and delivers the messages that they cause.
+    fn settle(&mut self) {
+        loop {
+            let mut sent = Vec::new();
+            self.for_each_member(|member| {
+                while let Some(event) = member.events.pop_front() {
+                    member.feed(event);
+                }
+                sent.extend(member.outbox.drain(..).map(|(to, message)| (member.addrs.clone(), to, message)));
+            });
+            if sent.is_empty() {
+                return;
+            }
+            self.for_each_member(|member| {
+                let received = sent.extract_if(.., |(_, to, _)| *to == member.addrs);
+                member.events.extend(received.map(|(peer, _, message)| Event::PeerMessage { peer, message }));
+            });
+        }
+    }
+
+    fn for_each_member(&mut self, mut action: impl FnMut(&mut Self)) {
+        action(self);
+        self.peers.iter_mut().for_each(action);
     }
 }
 
@@ -227,6 +286,7 @@ impl Driver for Trial<'_> {
                 Err(error) => self.halt = Some(error.into()),
             },
             Effect::Compute(job) => self.events.push_back(Event::Computed(job.run(self.store))),
+            Effect::Send { to, message, .. } => self.outbox.push((to, message)),
             Effect::AdminReply { reply, .. } => self.reply = Some(reply),
             Effect::Halt(halt) => self.halt = Some(halt),
             // All others leave the process.

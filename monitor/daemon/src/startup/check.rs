@@ -6,7 +6,7 @@ use mon_types::compat_set::CompatSet;
 use mon_types::encode::Decode;
 use mon_types::id::Fsid;
 use mon_types::kv::{KvRead, StoreError};
-use mon_types::release::Release;
+use mon_types::release::{NEWER_RELEASE_ADVICE, Release};
 
 use crate::offline::monmap_store;
 use crate::startup::exit::{Exit, Failed};
@@ -22,12 +22,14 @@ pub enum StoreCheckError {
         "the store belongs to cluster {found}, but the configured fsid is {wanted}: correct fsid or the data path"
     )]
     WrongFsid { found: Fsid, wanted: Fsid },
-    #[error("the store needs features that this version lacks ({}): run a newer one", .0.join(", "))]
+    #[error("the store needs features that this version lacks ({}): {NEWER_RELEASE_ADVICE}", .0.join(", "))]
     Features(Vec<String>),
     #[error(
         "the cluster requires {required} or newer, but this monitor presents {shown}: set mon_release to {required}"
     )]
     Release { required: &'static str, shown: Release },
+    #[error("the cluster is at release {0}: {NEWER_RELEASE_ADVICE}")]
+    NewerRelease(u8),
     #[error(transparent)]
     Store(#[from] StoreError),
 }
@@ -55,7 +57,10 @@ pub fn check(store: &dyn KvRead, wanted: Option<Fsid>, shown: Release) -> Result
     if let Some(monmap) = monmap_store::newest(store)?
         && monmap.min_mon_release > shown.number()
     {
-        return Err(StoreCheckError::Release { required: monmap.min_mon_release.name(), shown });
+        return Err(match Release::from_number(monmap.min_mon_release) {
+            Some(required) => StoreCheckError::Release { required: required.name(), shown },
+            None => StoreCheckError::NewerRelease(monmap.min_mon_release.0),
+        });
     }
     Ok(found)
 }
@@ -73,7 +78,9 @@ impl From<StoreCheckError> for Failed {
             StoreCheckError::Empty => Exit::StoreMissing,
             StoreCheckError::NotAMonitor(_) => Exit::StoreDamaged,
             StoreCheckError::WrongFsid { .. } => Exit::WrongFsid,
-            StoreCheckError::Features(_) | StoreCheckError::Release { .. } => Exit::FeaturesMissing,
+            StoreCheckError::Features(_)
+            | StoreCheckError::Release { .. }
+            | StoreCheckError::NewerRelease(_) => Exit::FeaturesMissing,
             StoreCheckError::Store(error) => Exit::of_store(error),
         };
         Self::new(exit, unfit)

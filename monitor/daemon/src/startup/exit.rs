@@ -73,7 +73,7 @@ impl Exit {
         (
             Self::FeaturesMissing,
             "the store or the cluster needs a newer release than the one presented, or is more than two releases older",
-            "correct or unset `mon_release`, or run a newer version",
+            "correct or unset `mon_release`; after Ceph 20, run ceph-mon",
         ),
         (Self::NoSpace, "the disk is full", "free space, then restart"),
         (Self::ReadOnly, "the data directory cannot be written", "check owner, mode and mount"),

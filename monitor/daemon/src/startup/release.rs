@@ -17,6 +17,7 @@ use tokio::sync::watch;
 
 use crate::config::Settings;
 use crate::offline::monmap_store;
+use crate::startup::check::StoreCheckError;
 use crate::startup::exit::{Exit, Failed};
 
 /// ceph-mon does not start if this file names a release more than two before its own.
@@ -56,6 +57,9 @@ pub fn of_monmap(monmap: &MonMap) -> Option<ReleaseNumber> {
 pub fn resolve(settings: &Settings, cluster: Option<ReleaseNumber>) -> Result<Settings, Failed> {
     let release = match (cluster, settings.core.follows_release) {
         (None, _) => settings.release,
+        (Some(cluster), _) if cluster > Release::Tentacle.number() => {
+            return Err(StoreCheckError::NewerRelease(cluster.0).into());
+        }
         (Some(cluster), true) => Release::from_number(cluster).ok_or_else(|| {
             let message = format!(
                 "the cluster is at release {} ({cluster}), which this monitor cannot present: upgrade the cluster to \
@@ -161,6 +165,7 @@ mod tests {
         assert_eq!(presented("", 0, 0), Some((20, true)));
         assert_eq!(presented("", 0, 15), Some((20, true)), "monmaptool's default");
         assert_eq!(presented("", 3, 15), None);
+        assert_eq!((presented("", 3, 21), presented("tentacle", 3, 21)), (None, None));
     }
 
     #[test]

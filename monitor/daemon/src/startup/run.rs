@@ -43,6 +43,7 @@ use crate::admin::option_commands::OptionCommands;
 use crate::admin::process::Process;
 use crate::backup::Backups;
 use crate::config::Settings;
+use crate::doctor::Doctor;
 use crate::engine::clock::Clock;
 use crate::engine::cluster_log::ClusterLogQueue;
 use crate::engine::damage;
@@ -218,8 +219,11 @@ async fn serve(settings: &Settings, prepared: Prepared, logs: Logs) -> Result<Ha
     tokio::spawn(measure_disk(settings.data.clone(), events.clone()));
     tokio::spawn(damage::watch(Arc::downgrade(&prepared.store), handle.clone()));
     let backups = Backups::start(settings, &prepared.store, &prepared.mon_key, &handle);
-    let state =
-        AppState { backups: Some(backups.0.clone()), ..AppState::new(handle.clone(), metrics.clone()) };
+    let state = AppState {
+        backups: Some(backups.0.clone()),
+        doctor: Some(Doctor::new(net.clone(), &prepared.store).into()),
+        ..AppState::new(handle.clone(), metrics.clone())
+    };
     let history = state.history.clone();
     tokio::spawn(history.clone().record(handle.published().status.clone(), metrics.clone()));
     let _endpoints = endpoints::open(settings, state).await;

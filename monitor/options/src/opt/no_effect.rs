@@ -119,7 +119,7 @@ pub(crate) const NO_EFFECT: &[(&str, &[&str])] = &[
     ("a monitor that was removed from the monmap must be recreated to rejoin", &["mon_force_quorum_join"]),
     ("pass --monmap and --keyring to mkfs instead", &["monmap", "keyfile"]),
     ("pass --foreground, or `mon run --background`, instead", &["daemonize"]),
-    ("NVMe-oF gateways are not supported", &["mon_nvmeofgw_*", "mon_max_nvmeof_epochs"]),
+    ("only gateways read it", &["mon_nvmeofgw_set_group_id_retry", "mon_nvmeofgw_wrong_map_ignore_sec"]),
     ("the monitor does not run smartctl", &["mon_smart_report_timeout"]),
     ("only cephx and none are supported", &["gss_*"]),
     (

@@ -73,4 +73,13 @@ options! {
     MON_MAX_MDSMAP_EPOCHS: i64 = ceph("mon_max_mdsmap_epochs", "FSMap epochs to keep").min("1");
     MON_MDS_BLOCKLIST_INTERVAL: Duration = ceph("mon_mds_blocklist_interval", "Seconds that a failed MDS stays blocklisted");
     MON_MDS_FORCE_TRIM_TO: i64 = ceph("mon_mds_force_trim_to", "Trim FSMaps up to this epoch even if fewer than mon_max_mdsmap_epochs remain; 0: off");
+
+    [Nvmeof]
+    MON_NVMEOFGW_BEACON_GRACE: Duration = ceph("mon_nvmeofgw_beacon_grace", "Seconds without a beacon after which a gateway is failed");
+    MON_NVMEOFGW_BEACONS_TILL_ACK: i64 = ceph("mon_nvmeofgw_beacons_till_ack", "Beacons of an available gateway for each reply").min("1");
+    MON_NVMEOFGW_SKIP_FAILOVERS_INTERVAL: Duration = ceph("mon_nvmeofgw_skip_failovers_interval",
+        "Seconds for which a group's failovers pause after one of its gateways has restarted quickly");
+    MON_NVMEOFGW_FAILBACK_DELAY: Duration = ceph("mon_nvmeofgw_failback_delay", "Seconds until a returned gateway gets its ANA group back");
+    MON_NVMEOFGW_DELETE_GRACE: Duration = ceph("mon_nvmeofgw_delete_grace", "Seconds after which a deleted gateway that remains raises NVMEOF_GATEWAY_DELETING");
+    MON_MAX_NVMEOF_EPOCHS: i64 = ceph("mon_max_nvmeof_epochs", "Gateway map epochs to keep").min("1");
 }

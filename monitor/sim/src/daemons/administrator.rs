@@ -11,7 +11,7 @@ use mon_types::message::{Envelope, MMonCommand, Message};
 use rand::RngExt;
 use serde_json::{Value, json};
 
-use super::{OSDS, Program, Turn, osd_uuid};
+use super::{GATEWAYS, OSDS, Program, Turn, gateway_id, osd_uuid};
 use crate::invariant::CheckResult;
 use crate::invariant::daemon_maps::DaemonMaps;
 use crate::node::fsid;
@@ -99,7 +99,7 @@ impl Administrator {
             json!({"prefix": "fs new", "fs_name": fs, "metadata": metadata, "data": data})
         };
         let setup = [
-            (0..OSDS).map(new).collect(),
+            (0..OSDS).map(new).chain((0..GATEWAYS).map(|id| on_gateway("create", &gateway_id(id)))).collect(),
             (0..OSDS).map(place).chain(pools.map(|name| create_pool(&name))).collect(),
             FILE_SYSTEMS.map(file_system).into(),
         ];
@@ -123,6 +123,7 @@ impl Administrator {
             12 => json!({"prefix": "fs fail", "fs_name": fs}),
             13 => json!({"prefix": "mgr fail"}),
             14 => json!({"prefix": "osd out", "ids": [osd.to_string()]}),
+            15 => on_gateway("disable", &gateway_id(turn.rng.random_range(0..GATEWAYS))),
             _ => return repairs(turn.maps),
         };
         vec![command]
@@ -143,7 +144,14 @@ fn repairs(maps: &DaemonMaps) -> Vec<Value> {
         let is_followed = fs.up.keys().any(|rank| fs.follower(*rank).is_some());
         commands.extend(is_followed.then(|| set(name, "allow_standby_replay", false)));
     }
+    let gateways = maps.gateways.iter().flat_map(|map| map.groups.values()).flat_map(|group| &group.gateways);
+    commands.extend(gateways.filter(|(_, it)| it.is_disabled).map(|(id, _)| on_gateway("enable", id)));
     commands
+}
+
+fn on_gateway(verb: &str, id: &str) -> Value {
+    let group = moncluster_gateway::group();
+    json!({"prefix": format!("nvme-gw {verb}"), "id": id, "pool": group.pool, "group": group.name})
 }
 
 fn create_pool(name: &str) -> Value {

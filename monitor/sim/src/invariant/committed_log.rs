@@ -69,7 +69,8 @@ pub struct CommittedValue {
 }
 
 /// Services with versions of their own.
-pub const SERVICES: [&str; 8] = ["auth", "health", "kv", "logm", "mdsmap", "mgr", "monmap", "osdmap"];
+pub const SERVICES: [&str; 9] =
+    ["auth", "health", "kv", "logm", "mdsmap", "mgr", "monmap", "nvmeofgw", "osdmap"];
 
 impl CommittedLog {
     /// Reads the values up to a version that no store has shown before.

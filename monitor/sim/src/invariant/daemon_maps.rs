@@ -1,4 +1,4 @@
-//! The OSD maps, mgrmaps and FS maps in committed values, decoded from their bytes.
+//! The OSD maps, mgrmaps, FS maps and gateway maps in committed values, decoded from their bytes.
 
 use std::collections::BTreeMap;
 
@@ -8,6 +8,7 @@ use mon_types::encode::{Decode, DecodeError};
 use mon_types::fsmap::FsMap;
 use mon_types::id::MapEpoch;
 use mon_types::mgrmap::MgrMap;
+use mon_types::nvmeof::GatewayMap;
 
 /// The maps of one value, or of all values so far, keyed by the epoch under which they are stored.
 #[derive(Debug, Default)]
@@ -16,6 +17,8 @@ pub struct DaemonMaps {
     pub fs: BTreeMap<MapEpoch, FsMap>,
     /// The newest mgrmap.
     pub mgr: Option<MgrMap>,
+    /// The newest map of the NVMe-oF gateways.
+    pub gateways: Option<GatewayMap>,
 }
 
 /// One epoch of the OSD map.
@@ -56,6 +59,7 @@ impl DaemonMaps {
             }
             ("mdsmap", None) => _ = self.fs.insert(epoch, FsMap::from_bytes(value)?),
             ("mgr", None) => self.mgr = Some(MgrMap::from_bytes(value)?),
+            ("nvmeofgw", None) => self.gateways = Some(GatewayMap::from_bytes(value)?),
             _ => {}
         }
         Ok(())
@@ -65,5 +69,6 @@ impl DaemonMaps {
         self.osd.extend(newer.osd);
         self.fs.extend(newer.fs);
         self.mgr = newer.mgr.or_else(|| self.mgr.take());
+        self.gateways = newer.gateways.or_else(|| self.gateways.take());
     }
 }

@@ -8,7 +8,7 @@ use mon_types::id::Version;
 use super::{CheckResult, Disk, Invariant, Subject};
 
 /// Replicated prefixes that are small enough to compare after each commit.
-const PREFIXES: [&str; 11] = [
+const PREFIXES: [&str; 12] = [
     "auth",
     "config",
     "health",
@@ -19,6 +19,7 @@ const PREFIXES: [&str; 11] = [
     "monitor_store",
     "monmap",
     "mgr",
+    "nvmeofgw",
     "osdmap",
 ];
 

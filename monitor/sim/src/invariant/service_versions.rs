@@ -28,6 +28,7 @@ impl Invariant for ServiceVersions {
                 "osdmap" => chosen.daemon_maps.osd.values().map(|stored| stored.map.epoch.0.into()).collect(),
                 "mdsmap" => chosen.daemon_maps.fs.values().map(|map| map.epoch.0.into()).collect(),
                 "mgr" => chosen.daemon_maps.mgr.iter().map(|map| map.epoch.0.into()).collect(),
+                "nvmeofgw" => chosen.daemon_maps.gateways.iter().map(|map| map.epoch.0.into()).collect(),
                 _ => continue,
             };
             let due: Vec<u64> = if after == before { Vec::new() } else { vec![after] };

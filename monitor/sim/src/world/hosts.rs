@@ -83,7 +83,7 @@ impl<P: Process> World<P> {
         }
     }
 
-    fn osdmap(&self) -> Option<&OsdMap> {
+    pub(super) fn osdmap(&self) -> Option<&OsdMap> {
         self.invariants.committed().daemon_maps.osdmap()
     }
 

@@ -60,6 +60,9 @@ impl<P: Process> World<P> {
         if self.plan.daemons && self.plan.seed % 4 == 3 && self.violation.is_none() {
             self.drill_hosts();
         }
+        if self.plan.daemons && self.plan.seed % 4 == 1 && self.violation.is_none() {
+            self.drill_clocks();
+        }
     }
 
     fn end_all_faults(&mut self) {

@@ -72,6 +72,7 @@ pub(crate) fn follows_the_leader(world: &World) -> Result<()> {
     shows(&mut browser, "elections", "leader lost")?;
     shows(&mut browser, "checks", "MON_DOWN")?;
     shows(&mut browser, "links", "no")?;
+    shows(&mut browser, "findings", "is refused")?;
     screenshot(&mut browser, &cluster, "light", 1200)?;
 
     cluster.ceph(&["log", MARKUP])?.ok()?;

@@ -36,7 +36,7 @@ struct Write {
 impl Batched {
     pub(super) fn start(setup: Setup<'_>) -> Result<Self> {
         let side = Side::start_unpaced(setup)?;
-        let target = Target::from_conf(&side.cluster.path("moncluster.conf"), "client.admin".parse()?, None)?;
+        let target = side.cluster.target()?;
         Ok(Self { target: Target { resend: false, ..target }, side, queue: Vec::new() })
     }
 

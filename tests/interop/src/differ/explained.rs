@@ -15,7 +15,7 @@ const NOT_GENERATED: &[(&[&str], &str)] = &[
         "they change the members or their addresses, which the cases `leader` and `cli` cover",
     ),
     (&["mon set"], "it can lock the client out"),
-    (&["nvme-gw"], "NVMe-oF gateways are not served"),
+    (&["nvme-gw"], "they need gateways, which `gateways.rs` plays"),
     (&["tell"], "the CLI sends it to the daemon, as the call `tell` does"),
     (&["config reset"], "the two clusters number the versions of their config databases differently"),
 ];

@@ -28,7 +28,6 @@ const ONE_SIDED: &[&str] = &[
     "logm/",
     // Without this key, ceph-mon uses its built-in list of manager commands.
     "mgr_command_descs/",
-    "nvmeofgw/",
 ];
 
 /// The services with full copies, and how many versions a ceph-mon leader keeps of them.
@@ -85,7 +84,7 @@ impl Store {
                 return Some(found(kind, &|store| store.state_of(kind).into()));
             }
         }
-        let services = ["auth", "kv", "logm", "mdsmap", "mgr", "mgrstat", "monmap", "osdmap"];
+        let services = ["auth", "kv", "logm", "mdsmap", "mgr", "mgrstat", "monmap", "nvmeofgw", "osdmap"];
         let broken = services.into_iter().find(|service| !self.is_loadable(service))?;
         let describe = |store: &Self| {
             format!("full copies {:?} of {:?}", store.numbers(broken, "full_"), store.numbers(broken, ""))

@@ -39,6 +39,10 @@ impl DaemonFault {
     pub(super) const ALL: [Self; 5] =
         [Self::OsdKill, Self::OsdPause, Self::OsdOut, Self::MgrKill, Self::MdsKill];
 
+    pub(super) fn hits_an_osd(self) -> bool {
+        matches!(self, Self::OsdKill | Self::OsdPause | Self::OsdOut)
+    }
+
     /// Selects the victim, while the monitors still answer.
     pub(super) fn aim(self, cluster: &Cluster, rng: &mut ChaCha12Rng) -> Result<Aimed> {
         let name = match self {
@@ -47,6 +51,7 @@ impl DaemonFault {
             Self::MdsKill => active_mds(cluster)?,
         };
         if self == Self::OsdOut {
+            hold_pg_num(cluster, true)?;
             cluster.admin.run(&json!({"prefix": "osd out", "ids": [name]}))?;
         }
         Ok(Aimed { fault: self, name })
@@ -83,9 +88,21 @@ impl Aimed {
         }
         if self.fault == DaemonFault::OsdOut {
             cluster.admin.run(&json!({"prefix": "osd in", "ids": [self.name]}))?;
+            hold_pg_num(cluster, false)?;
         }
         cluster.start_daemon(&self.name)
     }
+}
+
+/// Stops or resumes PG splits and merges for OSDs before 20. They miss one that lies in trimmed maps (`OSD::handle_osd_map`),
+/// and then abort.
+fn hold_pg_num(cluster: &Cluster, is_held: bool) -> Result<()> {
+    for pool in cluster.rados_pools().iter().filter(|_| cluster.ceph_root.release < 20) {
+        let set =
+            json!({"prefix": "osd pool set", "pool": pool, "var": "nopgchange", "val": is_held.to_string()});
+        cluster.admin.run(&set)?;
+    }
+    Ok(())
 }
 
 impl fmt::Display for DaemonFault {

@@ -173,6 +173,16 @@ impl Cluster {
             Ok(())
         })
     }
+
+    /// Waits until every object has all its copies. Otherwise the loss of an OSD may leave one unfound.
+    pub(super) fn wait_until_recovered(&mut self) -> Result<()> {
+        self.wait_for("recovery to end", |cluster| {
+            let states = &cluster.admin.json("status")?["pgmap"]["pgs_by_state"];
+            let is_whole = |name: &str| name.starts_with("active") && !name.contains("degraded");
+            ensure!(items(states).filter_map(|state| state["state_name"].as_str()).all(is_whole), "{states}");
+            Ok(())
+        })
+    }
 }
 
 fn ensure_osds_up(status: &Value) -> Result<()> {

@@ -18,6 +18,7 @@ use super::churn::{self, Churn};
 use super::clients::Checkers;
 use super::cluster::{Cluster, Plan, Program};
 use super::daemon_fault::DaemonFault;
+use super::gateways::Group;
 use super::monitor_fault::MonitorFault;
 use super::round::{Lab, Round};
 use super::{Arguments, verify};
@@ -124,6 +125,7 @@ fn run_rounds(
     daemon_faults.extend([None; 3]);
     let (mut monitor_deck, mut daemon_deck) = (Vec::new(), Vec::new());
     let mut switcher = Switcher { rng: ChaCha12Rng::seed_from_u64(rng.random()), switches: 0 };
+    let mut gateways = Group::start(&lab.cluster)?;
     let mut rounds = 0;
     while arguments
         .rounds
@@ -137,7 +139,10 @@ fn run_rounds(
         let daemon = draw(&mut daemon_deck, &daemon_faults, rng).flatten().filter(|_| !hits_a_site);
         if hits_a_site {
             lab.cluster.wait_until_clean()?;
+        } else if daemon.is_some_and(DaemonFault::hits_an_osd) {
+            lab.cluster.wait_until_recovered()?;
         }
+        gateways.iter_mut().try_for_each(|group| group.shake(&lab.cluster, rng))?;
         // A ceph-mon leader crashes if it commits a monmap during a scrub (`Monitor::scrub`).
         if !hits_a_site && monitor != Some(MonitorFault::Strategy) {
             lab.cluster.wait_for_quorum()?;
@@ -165,6 +170,10 @@ fn run_rounds(
             lab.cluster.monitors[index].process.stop(signal)?;
             switcher.start(&mut lab.cluster, index, 1.0)?;
         }
+    }
+    if let Some(group) = &mut gateways {
+        group.verify(&lab.cluster)?;
+        println!("    the NVMe-oF gateways serve their ANA groups, after {} restarts", group.restarts);
     }
     Ok((rounds, switcher.switches))
 }

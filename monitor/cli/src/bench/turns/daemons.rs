@@ -10,12 +10,13 @@ use mon_types::health::Severity;
 use mon_types::id::Version;
 use mon_types::message::osd::{FailureFlags, Superblock};
 use mon_types::message::{
-    MMDSBeacon, MMDSLoadTargets, MMgrBeacon, MMonMgrReport, MOSDAlive, MOSDBeacon, MOSDBoot, MOSDFailure,
-    MOSDFull, MOSDMarkMeDead, MOSDMarkMeDown, MOSDPGCreated, MOSDPGReadyToMerge, MOSDPGTemp, MPoolOp,
-    MRemoveSnaps, PaxosServiceMessage,
+    MMDSBeacon, MMDSLoadTargets, MMgrBeacon, MMonMgrReport, MNVMeofGwBeacon, MOSDAlive, MOSDBeacon, MOSDBoot,
+    MOSDFailure, MOSDFull, MOSDMarkMeDead, MOSDMarkMeDown, MOSDPGCreated, MOSDPGReadyToMerge, MOSDPGTemp,
+    MPoolOp, MRemoveSnaps, PaxosServiceMessage,
 };
 use mon_types::metadata::Metadata;
 use mon_types::mgrmap::ModuleInfo;
+use mon_types::nvmeof::{Availability, GroupKey, Listener, Namespace, Subsystem};
 use mon_types::pgmap::PgMapDigest;
 use mon_types::service_map::{ServiceDaemon, ServiceMap};
 use serde_json::json;
@@ -185,6 +186,27 @@ pub(super) fn managers(bench: &mut Bench) -> Result<()> {
             vec!["d".repeat(60); 10];
     }
     bench.messages("MMonMgrReport", clients, 10, |_| report.clone())
+}
+
+/// Each gateway has 128 subsystems of 32 namespaces, and every beacon changes them.
+pub(super) fn gateways(bench: &mut Bench) -> Result<()> {
+    let create =
+        |n: u32| json!({"prefix": "nvme-gw create", "id": (n % 16).to_string(), "pool": "p", "group": "g"});
+    bench.commands("nvme-gw create", 1000, create)?;
+    let subsystem = |n: u32, nqn: u32| Subsystem {
+        nqn: format!("nqn.2016-06.io.spdk:cnode{nqn}"),
+        listeners: vec![Listener::default()],
+        namespaces: vec![Namespace { ana_number: 1 + nqn % 16, client: format!("192.0.2.1:0/{n}") }; 32],
+        ..Default::default()
+    };
+    let beacon = |n: u32| MNVMeofGwBeacon {
+        id: (n % 16).to_string(),
+        group: GroupKey { pool: "p".into(), name: "g".into() },
+        subsystems: (0..128).map(|nqn| subsystem(n, nqn)).collect(),
+        availability: Availability::Available,
+        ..Default::default()
+    };
+    bench.messages("MNVMeofGwBeacon", bench.clients(), 100, beacon)
 }
 
 pub(super) fn file_systems(bench: &mut Bench) -> Result<()> {

@@ -206,8 +206,8 @@ fn invalid_commands_are_rejected_immediately() {
     let session = world.open_session(1, "client.admin", "allow *");
     assert_eq!(world.run_as(session, &json!({"prefix": "bogus"})).code, -22);
     assert_eq!(world.run_as(session, &json!({"prefix": "osd pool create", "pool": ""})).code, -22);
-    let reply = world.run_as(session, &json!({"prefix": "nvme-gw show", "pool": "p", "group": "g"}));
-    let text = "'nvme-gw show' is not supported: NVMe-oF gateways are not implemented";
+    let reply = world.run_as(session, &json!({"prefix": "tell", "target": "mon.a", "args": ["version"]}));
+    let text = "'tell' is not supported: the ceph command does this itself";
     assert_eq!((reply.code, reply.message.as_str()), (-95, text));
     assert_eq!(world.run_as(session, &json!({"prefix": "config-key get"})).code, -2, "as in ceph-mon");
     assert_eq!(world.run_as(session, &json!({"prefix": "config-key set"})).code, -22);

@@ -120,7 +120,7 @@ pub(super) fn forwards(world: &mut World) -> Vec<MForward> {
         .collect()
 }
 
-/// A ceph-mon peon forwards types that moncluster does not know, such as the beacons of NVMe-oF gateways.
+/// A ceph-mon peon forwards types that moncluster does not know, such as those of a newer release.
 #[test]
 fn unknown_types_from_another_monitor_are_counted_and_logged() {
     let mut peon = World::new();

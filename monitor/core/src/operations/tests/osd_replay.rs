@@ -72,7 +72,9 @@ const KNOWN_DIFFERENCES: &[(&[u64], &str)] = &[
     ),
     (&[715, 716, 717], "`force-remove-snap` would delete the data of snapshots that still exist"),
     (&[1021, 1073, 1076], "16 has three wordings for a missing PG"),
-    (&[1176, 1194, 1195, 1197], "moncluster words the error or warning differently"),
+    (&[1202], "a repeated `nvme-gw create` makes no new epoch"),
+    (&[1206], "`nvme-gw set` with an invalid value fails; ceph-mon returns 0"),
+    (&[1176, 1194, 1195, 1197, 1205, 1208, 1209], "moncluster words the error or warning differently"),
 ];
 
 /// Patterns that vary between runs, with the placeholders that the recordings use.

@@ -29,9 +29,13 @@ fn health(world: &mut World) -> Value {
 }
 
 fn boots(world: &mut World, release: Release) -> bool {
+    boots_with(world, Features::all(release))
+}
+
+fn boots_with(world: &mut World, features: Features) -> bool {
     run_all(world, &[json!({"prefix": "osd new", "uuid": UUID})]);
     let session = world.open_session(1, "osd.0", "allow profile osd");
-    let mut boot = MOSDBoot { osd_features: Features::all(release).0, ..Default::default() };
+    let mut boot = MOSDBoot { osd_features: features.0, ..Default::default() };
     boot.superblock.cluster = fsid();
     boot.superblock.osd = UUID.parse().unwrap();
     world.client_send(session, 1, boot);
@@ -185,4 +189,20 @@ fn a_check_of_a_service_is_stored_once() {
         let stored = read_optional::<HealthCheckMap>(&world.store, "health", key).unwrap().unwrap();
         assert_eq!(stored.0.contains_key("AUTH_INSECURE_KEYS_ALLOWED"), is_there, "{key}");
     }
+}
+
+/// As under ceph-mon 20, peers and OSDs of a later release take part, and the maps stay at 20.
+#[test]
+fn a_later_release_raises_nothing() {
+    let mut world = World::new();
+    let before = world.json(json!({"prefix": "mon dump"}));
+    world.view.release_min = 21;
+    world.form_quorum();
+    assert!(boots_with(&mut world, Features(u64::MAX)));
+    let require =
+        json!({"prefix": "osd require-osd-release", "release": "umbrella", "yes_i_really_mean_it": true});
+    assert_eq!(world.run(&require).code, -22);
+    assert_eq!(world.json(json!({"prefix": "mon dump"})), before);
+    let map = world.services.osdmap();
+    assert_eq!(map.encode_features(), World::new().services.osdmap().encode_features());
 }

@@ -6,9 +6,12 @@ use mon_types::release::Release;
 
 const NEWEST: Release = Release::ALL[Release::ALL.len() - 1];
 
-const LIMITED: [(&str, RangeInclusive<Release>); 6] = [
+const LIMITED: [(&str, RangeInclusive<Release>); 9] = [
     ("MON_NETSPLIT", Release::Squid..=NEWEST),
     ("NONEXISTENT_MON_CRUSH_LOC_STRETCH_MODE", Release::Squid..=NEWEST),
+    ("NVMEOF_GATEWAY_DELETING", Release::Tentacle..=NEWEST),
+    ("NVMEOF_GATEWAY_DOWN", Release::Tentacle..=NEWEST),
+    ("NVMEOF_SINGLE_GATEWAY", Release::Tentacle..=NEWEST),
     ("OSD_FILESTORE", Release::Quincy..=Release::Reef),
     ("OSD_UNREACHABLE", Release::Reef..=NEWEST),
     ("STRETCH_MODE_BUCKET_WEIGHT_IMBALANCE", Release::Tentacle..=NEWEST),

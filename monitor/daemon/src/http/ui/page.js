@@ -3,6 +3,8 @@
 
 const POLL_MS = 500;
 const TIMEOUT_MS = 3000;
+const FINDINGS_POLL_MS = 5000;
+const FINDINGS_TIMEOUT_MS = 10000;
 const UNKNOWN = "–";
 const SEVERITY = { HEALTH_OK: "ok", HEALTH_WARN: "warn", HEALTH_ERR: "bad", warn: "warn", error: "bad" };
 
@@ -149,6 +151,19 @@ function banner(text) {
   byId("main").classList.toggle("stale", Boolean(text));
 }
 
+let nextFindings = 0;
+// The monitor connects to its peers for this, which can take seconds.
+async function refreshFindings(headers) {
+  if (performance.now() < nextFindings) return;
+  nextFindings = Infinity;
+  const request = fetch("v1/doctor", { headers, cache: "no-store", signal: AbortSignal.timeout(FINDINGS_TIMEOUT_MS) });
+  const findings = await request.then((response) => (response.ok ? response.json() : [])).catch(() => []);
+  const row = (it) => [[`mon.${it.monitor}`, "bad"], [element("div", "", it.detail, element("p", "dim", it.remedy)), "wrap"]];
+  show("findings", table(null, findings.map(row), ""));
+  byId("doctor").hidden = findings.length === 0;
+  nextFindings = performance.now() + FINDINGS_POLL_MS;
+}
+
 // Returns false when a token is needed.
 async function refresh() {
   const token = sessionStorage.getItem("token");
@@ -167,6 +182,7 @@ async function refresh() {
   document.title = `mon.${status.name} · moncluster`;
   show("identity", document.createTextNode(`as seen by mon.${status.name} · cluster ${status.fsid} · version ${status.version}`));
   [showTiles, showMembers, showLinks, showHistory, showChecks].forEach((part) => part(data));
+  refreshFindings(headers);
   byId("main").hidden = false;
   banner("");
   return true;

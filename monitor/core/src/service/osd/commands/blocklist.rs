@@ -108,7 +108,7 @@ fn add(round: &mut Round<'_>, call: &Call, target: &BlocklistTarget) -> Result<P
     Ok(changed(round, format!("blocklisting {target} until {} ({secs} sec)", timestamp::text(until))))
 }
 
-fn add_secs(now: UTime, secs: f64) -> UTime {
+pub(crate) fn add_secs(now: UTime, secs: f64) -> UTime {
     let at = (f64::from(now.sec) + secs).clamp(0.0, f64::from(u32::MAX));
     UTime { sec: at as u32, nsec: now.nsec }
 }

@@ -74,3 +74,44 @@ pub(crate) fn clean_epochs(read: &Read<'_>) -> Value {
         "osd_epochs": epochs,
     })
 }
+
+/// Describes a backlog of maps that are not trimmed. Only the leader knows what holds them.
+pub(crate) fn untrimmed(read: &Read<'_>) -> Option<String> {
+    const NAMED_MAX: usize = 5;
+    let (osdmap, versions) = (&read.maps.osd, read.maps.osd.versions);
+    let [kept, batch] =
+        [opt::MON_MIN_OSDMAP_EPOCHS, opt::PAXOS_SERVICE_TRIM_MIN].map(|key| read.option(key).unsigned_abs());
+    let count = (versions.last.0 + 1).saturating_sub(versions.first.0);
+    if count <= kept.saturating_add(batch.saturating_mul(2)) {
+        return None;
+    }
+    let stored = format!("{count} OSD maps are stored, from epoch {}", versions.first);
+    if !read.is_leader() {
+        return Some(stored);
+    }
+    let holds = |epoch: MapEpoch| u64::from(epoch.0) < versions.first.0.saturating_add(batch.max(1));
+    let pools = read.live.osd.last_epoch_clean.floors(&osdmap.map).filter(|(_, floor)| holds(*floor));
+    let pools = pools.map(|(id, floor)| {
+        let name = osdmap.map.pool_name(id).map(ToString::to_string).unwrap_or_default();
+        match floor.0 {
+            0 => format!("pool '{name}' has a PG that no OSD has reported to this leader"),
+            _ => format!("pool '{name}' has a PG that was last clean in epoch {floor}"),
+        }
+    });
+    let osds = read
+        .live
+        .osd
+        .beacons
+        .iter()
+        .filter_map(|(id, beacon)| Some((id, beacon.epoch.filter(|it| holds(*it))?)));
+    let creating = osdmap.creating.oldest_create_epoch().filter(|epoch| holds(*epoch));
+    let is_blocked = read.option(opt::MON_DEBUG_BLOCK_OSDMAP_TRIM);
+    let causes: Vec<String> =
+        (is_blocked.then(|| "mon_debug_block_osdmap_trim is set".to_owned()).into_iter())
+            .chain(creating.map(|epoch| format!("a PG of epoch {epoch} is still being created")))
+            .chain(pools)
+            .chain(osds.map(|(id, epoch)| format!("osd.{id} is at epoch {epoch}")))
+            .take(NAMED_MAX)
+            .collect();
+    (!causes.is_empty()).then(|| format!("{stored}: {}", causes.join("; ")))
+}
