@@ -77,6 +77,27 @@ pub(crate) fn diagnose(screen: &Screen, probes: &BTreeMap<String, Probe>) -> Vec
     findings
 }
 
+/// Converts the findings of `mon doctor`. If the monitor cannot be asked, the other checks say whether that matters.
+pub(crate) fn of_monitor(answer: anyhow::Result<(String, serde_json::Value)>) -> Vec<Finding> {
+    let (asked, findings) = match answer {
+        Ok(answer) => answer,
+        Err(error) => {
+            let what = format!("no monitor was asked for its findings: {error:#}");
+            return vec![Finding { grade: Severity::Ok, what, advice: String::new() }];
+        }
+    };
+    let convert = |finding: &serde_json::Value| {
+        let [monitor, detail, remedy] =
+            ["monitor", "detail", "remedy"].map(|it| finding[it].as_str().unwrap_or_default());
+        Finding {
+            grade: Severity::Warning,
+            what: format!("mon.{monitor}, as mon.{asked} sees it: {detail}"),
+            advice: remedy.into(),
+        }
+    };
+    findings.as_array().into_iter().flatten().map(convert).collect()
+}
+
 fn quorum(screen: &Screen) -> Finding {
     let quorum = &screen.status.quorum;
     let what = format!("quorum {}: {}", quorum.state, quorum.summary);

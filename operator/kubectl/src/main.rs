@@ -77,6 +77,8 @@ fn describe(error: &anyhow::Error) -> String {
 enum Next {
     Exit(ExitCode),
     Watch(Output),
+    /// The findings of `doctor` so far.
+    AskMonitor(Vec<doctor::Finding>),
     FollowRequest(Request),
     /// A MonRecovery, by name.
     FollowRecovery(String),
@@ -101,6 +103,13 @@ async fn run(arguments: Arguments) -> Result<ExitCode> {
     match next {
         Next::Exit(code) => Ok(code),
         Next::Watch(output) => watch(&access, output).await,
+        Next::AskMonitor(mut findings) => {
+            let answer =
+                timeout::with_doctor_timeout(ui::findings(&access, arguments.context.as_deref())).await;
+            findings.extend(doctor::of_monitor(answer));
+            print!("{}", doctor::report(&findings));
+            Ok(ExitCode::from(doctor::exit_code(&findings)))
+        }
         Next::FollowRequest(request) => change::follow(&access, &request).await,
         Next::FollowRecovery(name) => recover::follow(&access, &name).await,
         Next::FollowBackup => backup::follow(&access).await,
@@ -131,9 +140,7 @@ async fn run_command(access: &ClusterClient, command: Command) -> Result<Next> {
         Command::Doctor => {
             let screen = access.screen().await?;
             let probes = access.probe(&screen).await;
-            let findings = doctor::diagnose(&screen, &probes);
-            print!("{}", doctor::report(&findings));
-            return Ok(Next::Exit(ExitCode::from(doctor::exit_code(&findings))));
+            return Ok(Next::AskMonitor(doctor::diagnose(&screen, &probes)));
         }
         Command::Replace { member, ask } => {
             return change::send_request(access, change::RequestKind::Replace(member), ask).await;

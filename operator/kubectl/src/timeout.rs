@@ -8,6 +8,14 @@ use anyhow::{Context, Result};
 const API_TIMEOUT: Duration = Duration::from_secs(8);
 /// Timeout for a request to a monitor through the API server's proxy.
 pub(crate) const MONITOR_TIMEOUT: Duration = Duration::from_secs(3);
+/// Timeout for a monitor to examine its peers, with the port forward.
+const DOCTOR_TIMEOUT: Duration = Duration::from_secs(12);
+
+/// Runs the request for a monitor's findings under `DOCTOR_TIMEOUT`.
+pub(crate) async fn with_doctor_timeout<T>(request: impl Future<Output = Result<T>>) -> Result<T> {
+    let answer = tokio::time::timeout(DOCTOR_TIMEOUT, request).await;
+    answer.ok().with_context(|| format!("no response within {} s", DOCTOR_TIMEOUT.as_secs()))?
+}
 
 /// Runs requests to the API server under `API_TIMEOUT`.
 pub(crate) async fn with_api_timeout<T>(requests: impl Future<Output = Result<T>>) -> Result<T> {

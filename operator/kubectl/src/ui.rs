@@ -11,16 +11,18 @@ use std::process::{Command, ExitCode, Stdio};
 use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result, bail, ensure};
 use k8s_openapi::api::core::v1::Secret;
 use moncluster_api::ObjectNames;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, ServerName};
 use rustls::{ClientConfig, RootCertStore};
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::mpsc;
 use tokio_rustls::TlsConnector;
+use tokio_rustls::client::TlsStream;
 
 use crate::args::UiOptions;
 use crate::cluster::ClusterClient;
@@ -85,25 +87,7 @@ pub(crate) async fn serve(access: &ClusterClient, context: Option<&str>, page: P
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, options.port)).await;
     let listener =
         listener.with_context(|| format!("cannot listen on port {}: choose another --port", options.port))?;
-    let mut kubectl = Kubectl::command("port-forward", &access.namespace, context);
-    kubectl
-        .arg("--address=127.0.0.1")
-        .arg(format!("pod/{}", pod.name))
-        .arg(format!(":{}", pod.admin_port.context("the pod has no HTTP port")?));
-    let mut forward = Kubectl::spawn(kubectl.stdout(Stdio::piped()))?;
-    let output = BufReader::new(forward.0.stdout.take().context("kubectl has no output")?);
-    // The channel closes when kubectl exits. Its output must be read until then.
-    let (sender, mut ports) = mpsc::unbounded_channel();
-    std::thread::spawn(move || {
-        output
-            .lines()
-            .map_while(Result::ok)
-            .filter_map(|line| parse_port(&line))
-            .try_for_each(|port| sender.send(port))
-    });
-    let port = tokio::time::timeout(FORWARD_TIMEOUT, ports.recv()).await.ok().flatten();
-    let port =
-        port.with_context(|| format!("cannot forward a port to pod {}: try another --member", pod.name))?;
+    let (_forward, port, mut ports) = forward(access, context, &pod).await?;
 
     let url = format!("http://{}/ui#token={token}", listener.local_addr()?);
     println!("mon.{}, read-only, until you press Ctrl-C:\n{url}", pod.member);
@@ -124,12 +108,65 @@ pub(crate) async fn serve(access: &ClusterClient, context: Option<&str>, page: P
     }
 }
 
+/// Forwards a local port to a pod's HTTP endpoint. Returns the process, the port, and a channel that closes when it exits.
+async fn forward(
+    access: &ClusterClient,
+    context: Option<&str>,
+    pod: &PodLine,
+) -> Result<(Kubectl, u16, mpsc::UnboundedReceiver<u16>)> {
+    let mut kubectl = Kubectl::command("port-forward", &access.namespace, context);
+    kubectl
+        .arg("--address=127.0.0.1")
+        .arg(format!("pod/{}", pod.name))
+        .arg(format!(":{}", pod.admin_port.context("the pod has no HTTP port")?));
+    let mut forward = Kubectl::spawn(kubectl.stdout(Stdio::piped()))?;
+    let output = BufReader::new(forward.0.stdout.take().context("kubectl has no output")?);
+    // Its output must be read until it exits.
+    let (sender, mut ports) = mpsc::unbounded_channel();
+    std::thread::spawn(move || {
+        output
+            .lines()
+            .map_while(Result::ok)
+            .filter_map(|line| parse_port(&line))
+            .try_for_each(|port| sender.send(port))
+    });
+    let port = tokio::time::timeout(FORWARD_TIMEOUT, ports.recv()).await.ok().flatten();
+    let port =
+        port.with_context(|| format!("cannot forward a port to pod {}: try another --member", pod.name))?;
+    Ok((forward, port, ports))
+}
+
+/// Returns the findings of `mon doctor` as JSON, with the name of the monitor that was asked. The API server's proxy
+/// would drop the token.
+pub(crate) async fn findings(
+    access: &ClusterClient,
+    context: Option<&str>,
+) -> Result<(String, serde_json::Value)> {
+    let Page { pod, token, tls, .. } =
+        prepare(access, UiOptions { member: None, port: 0, no_browser: true }).await?;
+    let (_forward, port, _ports) = forward(access, context, &pod).await?;
+    let mut monitor = connect(port, &tls).await?;
+    let request = format!(
+        "GET /v1/doctor HTTP/1.0\r\nHost: localhost\r\nAuthorization: Bearer {}\r\n\r\n",
+        token.trim()
+    );
+    monitor.write_all(request.as_bytes()).await?;
+    let mut response = Vec::new();
+    // The monitor may close the connection without a TLS shutdown. A truncated body does not parse.
+    let _closed = monitor.take(1 << 20).read_to_end(&mut response).await;
+    let response = String::from_utf8_lossy(&response);
+    let (head, body) = response.split_once("\r\n\r\n").context("no response")?;
+    ensure!(head.split(' ').nth(1) == Some("200"), "{}", head.lines().next().unwrap_or_default());
+    Ok((pod.member, serde_json::from_str(body)?))
+}
+
+async fn connect(port: u16, tls: &TlsConnector) -> Result<TlsStream<TcpStream>> {
+    let stream = TcpStream::connect((Ipv4Addr::LOCALHOST, port)).await?;
+    Ok(tls.connect(ServerName::try_from("localhost")?, stream).await?)
+}
+
 async fn relay(mut browser: TcpStream, port: u16, tls: TlsConnector) {
-    let connect = async {
-        let stream = TcpStream::connect((Ipv4Addr::LOCALHOST, port)).await?;
-        anyhow::Ok(tls.connect(ServerName::try_from("localhost")?, stream).await?)
-    };
-    match connect.await {
+    match connect(port, &tls).await {
         // Either side may close an idle connection without a TLS shutdown.
         Ok(mut monitor) => drop(tokio::io::copy_bidirectional(&mut browser, &mut monitor).await),
         Err(error) => eprintln!("cannot connect to the monitor: {error:#}"),
