@@ -15,9 +15,10 @@ main() {
     upgrade
     back_up_and_restore
     recover
+    move
 
     for host in "${HOSTS[@]}"; do shell $host 'dpkg --purge moncluster; [ ! -e /usr/bin/mon ]; ls -d /var/lib/ceph/mon/*/store.db'; done
-    await_quorum a,b,c
+    await_quorum a2,b2,c2
     [ "$(ceph config-key get installed)" = yes ]
 }
 
@@ -135,4 +136,26 @@ recover() {
     await_quorum a,b
     run add c UNIT=moncluster
     await_quorum a,b,c
+}
+
+# All monitors move to 10.0.0.1x, while a client keeps its session.
+move() {
+    local host names=a,b,c
+    on a systemd-run --unit watch ceph -w
+    await 60 shell a 'journalctl --unit watch | grep health:'
+    for host in "${HOSTS[@]}"; do
+        on $host ip address add ${IP[$host]/.0.0./.0.0.1}/24 dev eth0
+        on $host sed -i '/^mon host/s/$/, 10.0.0.11, 10.0.0.12, 10.0.0.13/' /etc/ceph/ceph.conf
+    done
+    for host in "${HOSTS[@]}"; do
+        run move $host NEW=${host}2 IP=${IP[$host]/.0.0./.0.0.1} UNIT=moncluster
+        names=${names/$host/${host}2}
+        await_quorum $names
+    done
+    for host in "${HOSTS[@]}"; do on $host sed -i 's/^mon host.*/mon host = 10.0.0.11, 10.0.0.12, 10.0.0.13/' /etc/ceph/ceph.conf; done
+    run retire a | grep '^0 session'
+    ceph log moved
+    await 60 shell a 'journalctl --unit watch | grep moved'
+    run doctor b
+    on a systemctl stop watch
 }
