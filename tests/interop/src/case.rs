@@ -84,6 +84,7 @@ pub(crate) const ALL: &[Case] = &[
     case("osds::down_at_the_first_report", ALL_RELEASES, osds::down_at_the_first_report),
     case("backup::resumes_when_no_osd_is_ahead", ALL_RELEASES, backup::resumes_when_no_osd_is_ahead),
     case("preview::predicts_mappings", ALL_RELEASES, preview::predicts_mappings),
+    case("preview::predicts_stretch_mode", ALL_RELEASES, preview::predicts_stretch_mode),
     case("preview::undoes_a_wrong_rule", ALL_RELEASES, preview::undoes_a_wrong_rule),
     case("osds::on_bluestore", ALL_RELEASES, osds::on_bluestore),
     case("maps::groups_in_a_queue", &[16, 18], maps::groups_in_a_queue),

@@ -1,4 +1,4 @@
-//! A monitor in this process, with a copy of the cluster's maps and options in memory. It sends nothing.
+//! Monitors in this process, with a copy of the cluster's maps and options in memory. They send nothing.
 
 use bytes::Bytes;
 use mon_daemon::config::Settings;
@@ -11,6 +11,7 @@ use mon_store::{KvStore, MemoryStore};
 use mon_types::encode::{Decode, Encode};
 use mon_types::keyring::Keyring;
 use mon_types::kv::{KvRead, Transaction};
+use mon_types::monmap::MonMap;
 use serde_json::json;
 
 use super::cluster::{Cluster, items};
@@ -18,8 +19,9 @@ use super::failure;
 use super::words::Request;
 
 pub(super) struct Sandbox {
-    store: MemoryStore,
-    settings: Settings,
+    /// One monitor, or all if a command depends on the monmap.
+    members: Vec<(Settings, MemoryStore)>,
+    monmap: MonMap,
     /// The cluster's OSD map.
     pub(super) before: OsdMap,
 }
@@ -54,14 +56,25 @@ impl Sandbox {
             }
             Err(error) => notes.push(format!("the default options were used: {error}")),
         }
-        let store = MemoryStore::new();
-        store.apply(&[mon_core::mkfs::mkfs(monmap, &Keyring::default()), write], true)?;
-        Ok(Self { store, settings: settings(cluster)?, before })
+        let writes = [mon_core::mkfs::mkfs(monmap, &Keyring::default()), write];
+        let create = |name: &String| {
+            let store = MemoryStore::new();
+            store.apply(&writes, true)?;
+            Ok((settings(monmap, name)?, store))
+        };
+        let count = if requests.iter().any(Request::needs_monmap) { monmap.ranks.len() } else { 1 };
+        let members = monmap.ranks.iter().take(count).map(create).collect::<Result<_, Failed>>()?;
+        Ok(Self { members, monmap: monmap.clone(), before })
     }
 
     /// Runs the commands, each in its own epoch as when they are typed. Returns their messages, and the resulting map.
     pub(super) fn run(&self, requests: &[Request]) -> Result<(Vec<String>, OsdMap), Failed> {
-        let mut trial = Trial::start(&self.settings, &self.store).map_err(failure)?;
+        let (settings, store) = self.members.first().ok_or_else(|| failure("the monmap has no monitor"))?;
+        let mut trial = match requests.iter().any(Request::needs_monmap) {
+            true => Trial::start_quorum(&self.members, &self.monmap),
+            false => Trial::start(settings, store),
+        }
+        .map_err(failure)?;
         let (mut messages, mut last) = (Vec::new(), u64::from(self.before.epoch.0));
         for Request { command, input, place } in requests {
             let reply = trial.command(command, input.clone()).map_err(failure)?;
@@ -70,15 +83,14 @@ impl Sandbox {
             }
             messages.push(reply.message.trim().to_owned());
             // A file may have thousands of commands, and nothing trims here.
-            let (newest, mut write) =
-                (self.store.read_version("osdmap", "last_committed")?.0, Transaction::new());
+            let (newest, mut write) = (store.read_version("osdmap", "last_committed")?.0, Transaction::new());
             (last..newest).skip_while(|epoch| *epoch == u64::from(self.before.epoch.0)).for_each(|epoch| {
                 write.erase("osdmap", format!("full_{epoch}"));
             });
-            self.store.apply(&[write], true)?;
+            store.apply(&[write], true)?;
             last = newest;
         }
-        let full = self.store.read("osdmap", &format!("full_{last}"))?.unwrap_or_else(Bytes::new);
+        let full = trial.command(&json!({"prefix": "osd getmap"}), Bytes::new()).map_err(failure)?.output;
         Ok((messages, OsdMap::from_bytes(&full).map_err(failure)?))
     }
 }
@@ -110,9 +122,8 @@ fn put_versions(write: &mut Transaction, service: &str, first: u32, last: u32) {
 }
 
 /// Returns the settings of a monitor that changes no map by itself, although no daemon reports to it.
-fn settings(cluster: &Cluster) -> Result<Settings, Failed> {
-    let id = cluster.monmap.ranks.first().cloned().unwrap_or_default();
-    let mut options = Options::new(MonName { id, cluster: "ceph".into() });
+fn settings(monmap: &MonMap, name: &str) -> Result<Settings, Failed> {
+    let mut options = Options::new(MonName { id: name.into(), cluster: "ceph".into() });
     for (name, value) in [
         (opt::MON_OSD_DOWN_OUT_INTERVAL.name(), "0"),
         (opt::MON_OSD_REPORT_TIMEOUT.name(), NEVER),
@@ -125,5 +136,5 @@ fn settings(cluster: &Cluster) -> Result<Settings, Failed> {
     ] {
         options.set(name, value, Source::Override);
     }
-    release::resolve(&Settings::from_options(&options, true)?, release::of_monmap(&cluster.monmap))
+    release::resolve(&Settings::from_options(&options, true)?, release::of_monmap(monmap))
 }

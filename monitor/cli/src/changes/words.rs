@@ -21,6 +21,9 @@ pub(super) struct Request {
 const VIA_MANAGER: [&str; 2] = ["osd purge", "osd destroy"];
 /// The first words of the commands that can change the OSD map, or an option that such a command reads.
 const PREVIEWED: [&str; 6] = ["osd ", "pg ", "fs ", "mds ", "config set", "config rm"];
+/// The commands for stretch mode. They need every member of the monmap.
+const STRETCH: [&str; 4] =
+    ["mon enable_stretch_mode", "mon disable_stretch_mode", "mon set_location", "mon set election_strategy"];
 
 /// Splits a file into the words of its commands, each with its place.
 pub(super) fn split_lines(bytes: &[u8]) -> Result<Vec<(String, Vec<String>)>, String> {
@@ -37,6 +40,10 @@ pub(super) fn split_lines(bytes: &[u8]) -> Result<Vec<(String, Vec<String>)>, St
 impl Request {
     pub(super) fn new(command: Value) -> Self {
         Self { command, input: Bytes::new(), place: String::new() }
+    }
+
+    pub(super) fn needs_monmap(&self) -> bool {
+        STRETCH.iter().any(|prefix| self.command["prefix"] == *prefix)
     }
 
     /// Parses the words of a command, which may start with `ceph`.
@@ -60,8 +67,8 @@ impl Request {
             return Err(format!("`ceph {prefix}` changes nothing"));
         } else if desc.flags.contains(Flags::MGR) {
             return Err(format!("`ceph {prefix}` runs in the manager, and cannot be previewed"));
-        } else if !PREVIEWED.iter().any(|start| prefix.starts_with(start)) {
-            return Err(format!("`ceph {prefix}` cannot be previewed: it is no osd, pg, fs or mds command"));
+        } else if !PREVIEWED.iter().chain(&STRETCH).any(|start| prefix.starts_with(start)) {
+            return Err(format!("`ceph {prefix}` cannot be previewed: it does not change the OSD map"));
         }
         command.insert("prefix".into(), prefix.into());
         Ok(Self { command: command.into(), input, place: place.into() })

@@ -172,6 +172,46 @@ pub(crate) fn predicts_mappings(world: &World) -> Result<()> {
     Ok(())
 }
 
+/// The commands for stretch mode read and change the monmap too, and cause elections.
+pub(crate) fn predicts_stretch_mode(world: &World) -> Result<()> {
+    let mons = ["a", "b", "c"].map(|name| (name, Kind::Moncluster));
+    let cluster = Cluster::up(&world.binary, &world.ceph_root, world.keep, plan(&mons, &world.ceph_root))?;
+    let enable = "osd crush add-bucket east datacenter root=default
+        osd crush add-bucket west datacenter root=default
+        osd crush rule create-replicated sites default datacenter
+        osd pool create data 8
+        mon set election_strategy connectivity
+        mon set_location a datacenter=east
+        mon set_location b datacenter=west
+        mon set_location c datacenter=north
+        mon enable_stretch_mode c sites datacenter";
+    let disable = "mon disable_stretch_mode --yes-i-really-mean-it";
+    let [file, saved] = ["commands", "preview.map"].map(|name| cluster.path(name).display().to_string());
+    cluster.ceph(&["auth", "add", "client.reader", "mon", "allow r"])?.ok()?;
+    read(&cluster, "preview", &["--", "mon", "enable_stretch_mode", "c", "replicated_rule", "host"])?
+        .prints("must use the connectivity strategy")?
+        .fails_with(1)?;
+    // Ceph 16 and 18 cannot disable it.
+    for lines in [enable, disable].into_iter().take(if world.ceph_root.release >= 20 { 2 } else { 1 }) {
+        fs::write(&file, lines)?;
+        read(&cluster, "preview", &["--file", &file, "--save-map", &saved])?.ok()?;
+        for line in lines.lines() {
+            cluster.ceph(&line.split_whitespace().collect::<Vec<_>>())?.ok()?;
+        }
+        let mut dump = cluster.ceph_root.tool("osdmaptool");
+        dump.arg(cluster.chroot_path("preview.map")).args(["--dump", "json"]);
+        let maps =
+            [RunOutcome::run(&mut dump, "")?.json()?, cluster.ceph(&["osd", "dump", "-f", "json"])?.json()?];
+        let [predicted, real] = maps.map(|map| {
+            let pool = ["size", "min_size", "crush_rule"].map(|field| map["pools"][0][field].clone());
+            (map["stretch_mode"].clone(), pool)
+        });
+        let is_expected = real.0["stretch_mode_enabled"] == (lines == enable);
+        ensure!(predicted == real && is_expected, "{predicted:?}, but {real:?}");
+    }
+    Ok(())
+}
+
 /// Returns the up sets of the pool `data`. The manager creates a pool of its own at any time.
 fn data_up_sets(cluster: &Cluster) -> Result<UpSets> {
     Ok(real_up_sets(cluster)?.into_iter().filter(|(pg, _)| pg.starts_with("1.")).collect())
