@@ -1,7 +1,7 @@
 # One-liners over `cargo xtask`; the logic is in xtask/.
 CARGO ?= cargo
 
-.PHONY: demo demo-k8s test test-system soak check fix interop setup
+.PHONY: demo demo-k8s test test-system soak check advisories docs dist fix interop setup
 
 demo: rust ## step-by-step demo from scratch: three monitors, the ceph CLI, a leader failure
 	$(CARGO) run --quiet --profile demo --package xtask -- demo
@@ -20,6 +20,15 @@ soak: rust ## suites in full, with fresh seeds: PART="store sim" (default: all, 
 
 check: rust ## format, tidy, clippy and the dependency policy
 	$(CARGO) xtask check
+
+advisories: rust ## check the dependencies against the RustSec database, which needs the internet
+	$(CARGO) xtask advisories
+
+docs: rust ## build the docs as a site in target/site/book
+	$(CARGO) xtask site
+
+dist: rust ## build the packages in target/dist/packages
+	$(CARGO) xtask dist
 
 fix: rust ## format, and apply automatic lint fixes
 	$(CARGO) xtask fix

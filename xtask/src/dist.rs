@@ -18,12 +18,14 @@ use crate::{native, paths};
 const VERSION: &str = env!("CARGO_PKG_VERSION");
 const PACKAGING: &str = "monitor/cli/packaging";
 /// Files of the repository, and where the packages install them under `/usr`.
-const COPIED: [(&str, &str); 6] = [
+const COPIED: [(&str, &str); 8] = [
     ("monitor/cli/packaging/alerts.yaml", "share/moncluster/alerts.yaml"),
     ("monitor/cli/packaging/moncluster@.service", "lib/systemd/system/moncluster@.service"),
     ("monitor/cli/packaging/ceph-mon.conf", "share/moncluster/ceph-mon.conf"),
     ("monitor/cli/packaging/tmpfiles.conf", "lib/tmpfiles.d/moncluster.conf"),
     ("docs/guides/install.md", "share/doc/moncluster/install.md"),
+    ("CHANGELOG.md", "share/doc/moncluster/CHANGELOG.md"),
+    ("NOTICE", "share/doc/moncluster/NOTICE"),
     ("LICENSE", "share/doc/moncluster/copyright"),
 ];
 const COMPLETIONS: [(&str, &str); 3] = [

@@ -42,6 +42,13 @@ pub(crate) fn test(report: &mut Report) -> Result<()> {
     Ok(())
 }
 
+/// Checks the dependencies against the RustSec database. It is not part of `check`, which works offline.
+pub(crate) fn advisories(report: &mut Report) -> Result<()> {
+    let program = cargo_deny(report)?;
+    report.step("advisories", Command::new(program).args(["check", "advisories"]));
+    Ok(())
+}
+
 /// Runs the static checks.
 pub(crate) fn check(report: &mut Report) -> Result<()> {
     native::require_for_build(report)?;

@@ -21,6 +21,7 @@ mod paths;
 mod previous;
 mod report;
 mod sim;
+mod site;
 mod soak;
 mod stock;
 mod system;
@@ -100,6 +101,14 @@ enum Command {
     #[command(after_help = "Examples:\n  \
         cargo xtask check")]
     Check,
+    /// Check the dependencies against the RustSec database, which is downloaded.
+    #[command(after_help = "Examples:\n  \
+        cargo xtask advisories")]
+    Advisories,
+    /// Build the docs as a site with a search, in target/site/book.
+    #[command(after_help = "Examples:\n  \
+        cargo xtask site")]
+    Site,
     /// Format the code and apply automatic lint fixes.
     #[command(after_help = "Examples:\n  \
         cargo xtask fix")]
@@ -287,6 +296,8 @@ fn run(command: Command, report: &mut Report) -> Result<()> {
         Command::Soak { parts, list: true, .. } => soak::list(&parts)?,
         Command::Soak { parts, list: false, seed, profile } => soak::soak(&parts, seed, &profile, report)?,
         Command::Check => gate::check(report)?,
+        Command::Advisories => gate::advisories(report)?,
+        Command::Site => site::site(report)?,
         Command::Fix => fix::fix(report),
         Command::Interop { filters } => interop::run(&filters, &gate::build_now, report)?,
         Command::Differ { arguments } => interop::differ(&arguments, report)?,
