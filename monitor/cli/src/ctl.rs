@@ -128,7 +128,7 @@ pub(crate) enum QuorumAction {
     /// Make the leader hand over to another monitor
     #[command(after_help = "Examples:\n  \
         mon quorum step-down\n  \
-        mon quorum step-down --url http://10.0.0.1:3380 --token-file token")]
+        mon quorum step-down --url https://10.0.0.1:7480 --token-file token")]
     StepDown,
 }
 

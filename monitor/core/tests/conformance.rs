@@ -9,7 +9,6 @@ use std::path::{Path, PathBuf};
 
 use mon_core::command::table::{Flags, Table};
 use mon_core::inventory;
-use mon_options::opt;
 use mon_types::features::MonFeatures;
 use mon_types::message::Message;
 use mon_types::release::Release;
@@ -246,16 +245,6 @@ fn differences() -> String {
         }
         write_section(&mut out, title, &section);
     }
-    let mut options = Section::new();
-    for row in opt::rows() {
-        if let Some(reason) = row.default_reason {
-            options.entry(("other default", reason)).or_default().insert(row.name);
-        }
-    }
-    for (name, reason) in RELEASES.into_iter().flat_map(opt::without_effect) {
-        options.entry(("no effect", reason)).or_default().insert(name);
-    }
-    write_section(&mut out, "Options", &options);
     out
 }
 
