@@ -2600,6 +2600,7 @@ spec:
               csi:
                 default:
                   storageClasses: true
+                  snapshotClasses: false
                   rbdDriver: rbd.csi.ceph.com
                   cephfsDriver: cephfs.csi.ceph.com
                   cephfsMounter: kernel
@@ -2645,7 +2646,11 @@ spec:
                     type: object
                   retainVolumes:
                     default: false
-                    description: Give the StorageClasses the reclaim policy Retain instead of Delete. Existing volumes keep theirs.
+                    description: Give the classes the policy Retain instead of Delete. Existing volumes and snapshots keep theirs.
+                    type: boolean
+                  snapshotClasses:
+                    default: false
+                    description: Create a VolumeSnapshotClass for each pool and for the file system. This needs the snapshot CRDs.
                     type: boolean
                   storageClasses:
                     default: true
@@ -2971,6 +2976,10 @@ spec:
                         type: object
                     type: object
                 type: object
+              metrics:
+                default: false
+                description: Enable the managers' Prometheus module, on the pods' port `metrics` (9283). A change restarts the managers.
+                type: boolean
               mutedHealthChecks:
                 default:
                 - AUTH_INSECURE_CLIENT_KEY_TYPE
@@ -2985,6 +2994,25 @@ spec:
                   type: string
                 maxItems: 32
                 type: array
+              network:
+                default:
+                  hostNetwork: false
+                  policies: false
+                description: The daemons' network.
+                properties:
+                  hostNetwork:
+                    default: false
+                    description: |-
+                      Run the daemons in their nodes' network, for clients outside the Kubernetes cluster. The namespace's pod
+                      security level must allow that. A change restarts the daemons.
+                    type: boolean
+                  policies:
+                    default: false
+                    description: |-
+                      Create NetworkPolicies that allow Ceph's traffic, and no other, for the daemons, the monitors and the pods of
+                      `kubectl moncluster ceph`.
+                    type: boolean
+                type: object
               osds:
                 default:
                   count: 3
@@ -3663,6 +3691,11 @@ spec:
                 - generation
                 - message
                 type: object
+              snapshotClasses:
+                description: Names of the VolumeSnapshotClasses for ceph-csi.
+                items:
+                  type: string
+                type: array
               storageClasses:
                 default: []
                 description: Names of the StorageClasses for ceph-csi.

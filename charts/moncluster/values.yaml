@@ -40,7 +40,7 @@ rbac:
   create: true
   # Let the cluster's view, edit and admin roles see and change MonClusters.
   aggregateRoles: true
-  # Let the operator create and delete StorageClasses. Without it, set csi.storageClasses to false in each CephStorage.
+  # Let the operator create and delete StorageClasses and VolumeSnapshotClasses. Without it, set csi.storageClasses to false in each CephStorage.
   storageClasses: true
 
 priorityClass:
@@ -77,7 +77,7 @@ metrics:
   # Port of metrics and probes.
   port: 8080
   podMonitor:
-    # PodMonitors for the operator and for monitors (needs the Prometheus operator).
+    # PodMonitors for the operator, monitors and managers (needs the Prometheus operator).
     enabled: false
     # Scrape interval.
     interval: 30s

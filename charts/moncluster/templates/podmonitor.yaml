@@ -48,4 +48,34 @@ spec:
       # Each cluster has its own CA; metrics contain no secrets.
       tlsConfig:
         insecureSkipVerify: true
+---
+apiVersion: monitoring.coreos.com/v1
+kind: PodMonitor
+metadata:
+  name: {{ include "moncluster.fullname" . }}-managers
+  namespace: {{ .Release.Namespace }}
+  labels:
+    {{- include "moncluster.labels" . | nindent 4 }}
+    {{- with .Values.metrics.podMonitor.labels }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
+spec:
+  namespaceSelector:
+    {{- if .Values.watchNamespaces }}
+    matchNames:
+      {{- toYaml .Values.watchNamespaces | nindent 6 }}
+    {{- else }}
+    any: true
+    {{- end }}
+  selector:
+    matchLabels:
+      app.kubernetes.io/component: mgr
+    matchExpressions:
+      - {key: moncluster.io/storage, operator: Exists}
+  podTargetLabels: [moncluster.io/cluster]
+  podMetricsEndpoints:
+    # The pods have this port if their CephStorage sets `metrics`.
+    - port: metrics
+      interval: {{ .Values.metrics.podMonitor.interval }}
+      honorLabels: true
 {{- end }}

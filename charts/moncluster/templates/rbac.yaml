@@ -14,6 +14,11 @@ rules:
   - apiGroups: [storage.k8s.io]
     resources: [storageclasses]
     verbs: [get{{ if .Values.rbac.storageClasses }}, create, delete{{ end }}]
+  {{- if .Values.rbac.storageClasses }}
+  - apiGroups: [snapshot.storage.k8s.io]
+    resources: [volumesnapshotclasses]
+    verbs: [get, create, patch, delete]
+  {{- end }}
   {{- if not .Values.watchNamespaces }}
   {{- include "moncluster.rules" . | nindent 2 }}
   {{- end }}

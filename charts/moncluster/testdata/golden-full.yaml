@@ -438,6 +438,9 @@ rules:
   - apiGroups: [storage.k8s.io]
     resources: [storageclasses]
     verbs: [get, create, delete]
+  - apiGroups: [snapshot.storage.k8s.io]
+    resources: [volumesnapshotclasses]
+    verbs: [get, create, patch, delete]
 ---
 # Source: moncluster/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -880,6 +883,37 @@ spec:
       # Each cluster has its own CA; metrics contain no secrets.
       tlsConfig:
         insecureSkipVerify: true
+---
+# Source: moncluster/templates/podmonitor.yaml
+apiVersion: monitoring.coreos.com/v1
+kind: PodMonitor
+metadata:
+  name: mons-managers
+  namespace: mons
+  labels:
+    app.kubernetes.io/name: moncluster
+    app.kubernetes.io/instance: release
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: moncluster-0.1.0
+    release: prometheus
+spec:
+  namespaceSelector:
+    matchNames:
+      - rook-ceph
+      - other
+  selector:
+    matchLabels:
+      app.kubernetes.io/component: mgr
+    matchExpressions:
+      - {key: moncluster.io/storage, operator: Exists}
+  podTargetLabels: [moncluster.io/cluster]
+  podMetricsEndpoints:
+    # The pods have this port if their CephStorage sets `metrics`.
+    - port: metrics
+      interval: 15s
+      honorLabels: true
 ---
 # Source: moncluster/templates/prometheusrule.yaml
 apiVersion: monitoring.coreos.com/v1

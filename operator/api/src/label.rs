@@ -57,3 +57,5 @@ pub const ADOPT: &str = "moncluster.io/adopt";
 pub const VOLUMES_FINALIZER: &str = "moncluster.io/volumes-in-use";
 /// Annotation that an administrator sets to `true`: the CephStorage or MonCluster is deleted despite such volumes.
 pub const FORCE_DELETE: &str = "moncluster.io/force-delete";
+/// Label of the pods of `kubectl moncluster ceph`. Its value is the MonCluster's name.
+pub const CLI: &str = "moncluster.io/cli";

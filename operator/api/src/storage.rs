@@ -7,8 +7,8 @@ mod validate;
 
 pub use self::names::StorageNames;
 pub use self::spec::{
-    CephFsMounter, CephStorage, CephStorageSpec, CsiSpec, DaemonPlacement, DaemonPod, DaemonsSpec,
-    FailureDomain, OsdsSpec, PoolSpec, VolumeMode,
+    CephFsMounter, CephStorage, CephStorageSpec, CsiSpec, DaemonNetwork, DaemonPlacement, DaemonPod,
+    DaemonsSpec, FailureDomain, OsdsSpec, PoolSpec, VolumeMode,
 };
 pub use self::status::{
     CephStorageStatus, CleanSince, DaemonState, DaemonStatus, FilesystemStatus, ImageStatus, OsdState,

@@ -4,13 +4,17 @@ mod ceph;
 mod classes;
 mod execute;
 mod observe;
+mod snapshot_classes;
+
+use std::collections::BTreeMap;
 
 use kube::Resource;
 use kube::api::PostParams;
 use moncluster_api::storage::CephStorage;
 use moncluster_api::{ConditionStatus, label};
 use moncluster_storage::{Event, plan};
-use tokio::time::{Duration, sleep};
+use serde_json::Value;
+use tokio::time::{Duration, Instant, sleep};
 
 use self::ceph::CephClient;
 use crate::error::{Error, api_error};
@@ -32,12 +36,20 @@ pub(crate) struct StorageWorker {
     ceph: CephClient,
     /// The errors of the last reconcile's tasks.
     errors: Vec<String>,
+    /// VolumeSnapshotClasses by name, and when they were read. A missing one is null.
+    snapshot_classes: BTreeMap<String, (Instant, Value)>,
 }
 
 impl StorageWorker {
     pub(crate) fn new(context: WorkerContext, key: Key, cluster: String) -> Self {
         let ceph = CephClient::new(context.monitors.clone());
-        Self { objects: Worker::new(context, (key.0.clone(), cluster)), key, ceph, errors: Vec::new() }
+        Self {
+            objects: Worker::new(context, (key.0.clone(), cluster)),
+            key,
+            ceph,
+            errors: Vec::new(),
+            snapshot_classes: BTreeMap::new(),
+        }
     }
 
     /// Reconciles until the CephStorage is deleted.

@@ -224,7 +224,7 @@ impl Reason {
     }
 }
 
-/// Rows of the decision table in docs/reference/operator.md.
+/// Rows of the decision table in docs/internals/operator.md.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Row {
     /// The MonCluster is being deleted.

@@ -4,7 +4,7 @@
 //!   controller: observe --> Observation --> plan --> Decision --> controller: publish, then act
 //! ```
 //! [`plan`] uses no clock, randomness, hash order or IO, so the same observation yields the same decision.
-//! docs/reference/operator.md has the decision table. Each row is a file in `row/`, and each operation a file in
+//! docs/internals/operator.md has the decision table. Each row is a file in `row/`, and each operation a file in
 //! `operation/`.
 //!
 //! The controller handles a [`Decision`] in this order, and stops at the first error:

@@ -1,4 +1,4 @@
-//! The decision table of docs/reference/operator.md. Each row is a file, and rows are tried in the order below.
+//! The decision table of docs/internals/operator.md. Each row is a file, and rows are tried in the order below.
 
 pub(crate) mod backoff;
 pub(crate) mod backup;

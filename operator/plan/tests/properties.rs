@@ -1,4 +1,4 @@
-//! Checks the invariants of docs/reference/operator.md on random observations: healthy clusters with any number of
+//! Checks the invariants of docs/internals/operator.md on random observations: healthy clusters with any number of
 //! faults, most of which never occur together.
 
 #![allow(

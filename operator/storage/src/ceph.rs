@@ -28,6 +28,8 @@ pub struct Ceph {
     pub keys: BTreeMap<String, KeyFact>,
     /// Whether a manager is available. Without one, `pgs` is outdated.
     pub mgr_available: bool,
+    /// The manager modules that were enabled.
+    pub modules: BTreeSet<String>,
     /// Managers and MDS daemons, by entity name.
     pub daemons: BTreeMap<String, Registered>,
     pub osds: BTreeMap<u32, MapOsd>,

@@ -80,7 +80,9 @@ pub enum ObjectKind {
     Secret,
     ConfigMap,
     Budget,
+    NetworkPolicy,
     StorageClass,
+    SnapshotClass,
 }
 
 /// How a Secret holds a key.

@@ -2,6 +2,7 @@
 
 mod csi;
 mod import;
+mod network;
 mod pod;
 mod spread;
 

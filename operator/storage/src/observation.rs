@@ -35,6 +35,10 @@ pub struct Observation {
     pub client_volumes: Vec<ClientVolume>,
     /// Those of `status.storageClasses` that exist and belong to this CephStorage.
     pub storage_classes: Vec<String>,
+    /// Those of `status.snapshotClasses` that exist and belong to this CephStorage.
+    pub snapshot_classes: Vec<String>,
+    /// Names of the existing NetworkPolicies.
+    pub policies: Vec<String>,
     /// Ceph's answers to the queries of this reconcile: yes, or why not.
     pub answers: BTreeMap<Query, Result<(), String>>,
     /// The errors of the previous reconcile's tasks.
@@ -49,6 +53,8 @@ pub struct ClusterFacts {
     pub hibernated: bool,
     /// Whether clients are given msgr1 addresses.
     pub msgr1: bool,
+    /// The monitors' msgr2 port and HTTP port.
+    pub ports: Vec<u16>,
     /// ceph-csi's `config.json`, with the current monitor addresses.
     pub csi_config: Option<String>,
     pub fsid: Option<String>,

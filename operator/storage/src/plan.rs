@@ -102,6 +102,7 @@ impl<'a> Planner<'a> {
         self.choose_failure_domain();
         self.find_pools();
         self.plan_budgets();
+        self.plan_policies();
         self.check_image();
         self.plan_removals();
         if let Some(image) = self.target()
@@ -112,6 +113,7 @@ impl<'a> Planner<'a> {
             self.plan_osds();
             self.plan_keys(&image);
             self.plan_daemons(&image);
+            self.plan_metrics();
             self.plan_crush();
             if !self.plan_spread() {
                 self.plan_rollout(&image);
@@ -192,6 +194,25 @@ impl<'a> Planner<'a> {
     /// Adds a task of one command.
     fn command(&mut self, reason: &str, message: String, command: Value) {
         self.out.change(reason, message, vec![Action::Command(command)]);
+    }
+
+    fn plan_policies(&mut self) {
+        let all = self.manifests.network_policies(&self.seen.cluster.ports);
+        let wanted = if self.spec.network.policies { all.into() } else { Vec::new() };
+        self.keep_exactly(ObjectKind::NetworkPolicy, wanted, &self.seen.policies);
+    }
+
+    /// Enables the managers' Prometheus module. One that an administrator has enabled is not disabled.
+    fn plan_metrics(&mut self) {
+        let was_wanted = self.out.status.last_good.as_ref().is_some_and(|it| it.metrics);
+        let verb = match (self.settings().metrics, self.ceph.modules.contains("prometheus")) {
+            // Until then the monitors do not know the module.
+            (true, false) if self.ceph.mgr_available => "enable",
+            (false, true) if was_wanted => "disable",
+            _ => return,
+        };
+        let command = json!({"prefix": format!("mgr module {verb}"), "module": "prometheus"});
+        self.command("ModuleChanged", format!("running ceph mgr module {verb} prometheus"), command);
     }
 
     /// Mutes the listed health checks, and unmutes those that were removed from the list.

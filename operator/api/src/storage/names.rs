@@ -19,6 +19,11 @@ impl StorageNames<'_> {
         format!("{}-{kind}", self.storage)
     }
 
+    /// Returns the names of the NetworkPolicies of the daemons, and of the plugin's pods.
+    pub fn network_policies(self) -> [String; 2] {
+        ["daemons", "cli"].map(|pods| format!("{}-{pods}", self.storage))
+    }
+
     /// Returns the name of the pod that reads the version of a new image.
     pub fn version_pod(self) -> String {
         format!("{}-version", self.storage)
@@ -39,7 +44,7 @@ impl StorageNames<'_> {
         format!("{}-csi-{pool}", self.storage)
     }
 
-    /// Returns the name of the StorageClass of a pool or file system.
+    /// Returns the name of the StorageClass and VolumeSnapshotClass of a pool or file system.
     pub fn storage_class(self, pool: &str) -> String {
         format!("{}-{}-{pool}", self.namespace, self.storage)
     }

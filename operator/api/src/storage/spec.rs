@@ -77,6 +77,12 @@ pub struct CephStorageSpec {
     /// The StorageClasses for ceph-csi.
     #[serde(default)]
     pub csi: CsiSpec,
+    /// The daemons' network.
+    #[serde(default)]
+    pub network: DaemonNetwork,
+    /// Enable the managers' Prometheus module, on the pods' port `metrics` (9283). A change restarts the managers.
+    #[serde(default)]
+    pub metrics: bool,
     /// Scheduling constraints of all daemons.
     #[serde(default)]
     pub placement: DaemonPlacement,
@@ -97,6 +103,18 @@ pub struct CephStorageSpec {
     /// Stop all changes except those to the status, the deletion guard, the PodDisruptionBudgets and ceph-csi's ConfigMap.
     #[serde(default)]
     pub paused: bool,
+}
+
+/// The network of managers, OSDs and MDS daemons.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", default)]
+pub struct DaemonNetwork {
+    /// Run the daemons in their nodes' network, for clients outside the Kubernetes cluster. The namespace's pod
+    /// security level must allow that. A change restarts the daemons.
+    pub host_network: bool,
+    /// Create NetworkPolicies that allow Ceph's traffic, and no other, for the daemons, the monitors and the pods of
+    /// `kubectl moncluster ceph`.
+    pub policies: bool,
 }
 
 /// A CRUSH bucket type.
@@ -219,6 +237,8 @@ pub struct PoolSpec {
 pub struct CsiSpec {
     /// Create a StorageClass for each pool and for the file system.
     pub storage_classes: bool,
+    /// Create a VolumeSnapshotClass for each pool and for the file system. This needs the snapshot CRDs.
+    pub snapshot_classes: bool,
     /// Name of ceph-csi's RBD driver.
     #[schemars(length(min = 1, max = 63))]
     pub rbd_driver: String,
@@ -227,7 +247,7 @@ pub struct CsiSpec {
     pub cephfs_driver: String,
     /// The client with which ceph-csi mounts CephFS.
     pub cephfs_mounter: CephFsMounter,
-    /// Give the StorageClasses the reclaim policy Retain instead of Delete. Existing volumes keep theirs.
+    /// Give the classes the policy Retain instead of Delete. Existing volumes and snapshots keep theirs.
     pub retain_volumes: bool,
     /// Further parameters of the RBD StorageClasses, such as `imageFeatures`. They override the defaults.
     #[schemars(schema_with = "bounded::labels")]
@@ -289,6 +309,7 @@ impl Default for CsiSpec {
     fn default() -> Self {
         Self {
             storage_classes: true,
+            snapshot_classes: false,
             rbd_driver: "rbd.csi.ceph.com".into(),
             cephfs_driver: "cephfs.csi.ceph.com".into(),
             cephfs_mounter: CephFsMounter::Kernel,

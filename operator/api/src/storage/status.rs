@@ -50,6 +50,9 @@ pub struct CephStorageStatus {
     pub filesystem: Option<FilesystemStatus>,
     /// Names of the StorageClasses for ceph-csi.
     pub storage_classes: Vec<String>,
+    /// Names of the VolumeSnapshotClasses for ceph-csi.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub snapshot_classes: Vec<String>,
     /// The pod settings with which all daemons last ran.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "any_object")]
@@ -206,6 +209,8 @@ pub struct PodSettings {
     pub osd_pod: Option<DaemonPod>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub mds_pod: Option<DaemonPod>,
+    pub host_network: bool,
+    pub metrics: bool,
 }
 
 impl From<&CephStorageSpec> for PodSettings {
@@ -220,6 +225,8 @@ impl From<&CephStorageSpec> for PodSettings {
             manager_pod: spec.managers.pod_template.clone(),
             osd_pod: spec.osds.pod_template.clone(),
             mds_pod: spec.mds.pod_template.clone(),
+            host_network: spec.network.host_network,
+            metrics: spec.metrics,
         }
     }
 }

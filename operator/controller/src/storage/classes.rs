@@ -11,8 +11,8 @@ use super::StorageWorker;
 use crate::error::{Error, api_error};
 use crate::write::name_of;
 
-/// Cache lifetime of a StorageClass.
-const CACHE_TTL: Duration = Duration::from_secs(30);
+/// Cache lifetime of a class.
+pub(super) const CACHE_TTL: Duration = Duration::from_secs(30);
 
 impl StorageWorker {
     /// Returns a StorageClass of this CephStorage. A foreign one counts as missing.

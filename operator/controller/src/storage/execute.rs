@@ -86,7 +86,9 @@ impl StorageWorker {
             ObjectKind::Secret => self.apply_secret(manifest).await,
             ObjectKind::ConfigMap => self.apply_if_different(&watches.config_maps, manifest).await,
             ObjectKind::Budget => self.apply_if_different(&watches.budgets, manifest).await,
+            ObjectKind::NetworkPolicy => self.apply_if_different(&watches.policies, manifest).await,
             ObjectKind::StorageClass => self.apply_class(manifest).await,
+            ObjectKind::SnapshotClass => self.apply_snapshot_class(manifest).await,
         }
     }
 
@@ -103,7 +105,11 @@ impl StorageWorker {
             }
             ObjectKind::Budget => self.objects.delete_if_unchanged(&watches.budgets, name, target).await,
             ObjectKind::Secret => self.objects.delete_secret(name).await,
+            ObjectKind::NetworkPolicy => {
+                self.objects.delete_if_unchanged(&watches.policies, name, target).await
+            }
             ObjectKind::StorageClass => self.delete_class(name).await,
+            ObjectKind::SnapshotClass => self.delete_snapshot_class(name).await,
         }
     }
 

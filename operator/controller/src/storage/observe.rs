@@ -54,6 +54,10 @@ impl StorageWorker {
         for class in storage.status.iter().flat_map(|status| &status.storage_classes) {
             storage_classes.extend(self.own_class(class).await?.map(|_| class.clone()));
         }
+        let mut snapshot_classes = Vec::new();
+        for class in storage.status.iter().flat_map(|status| &status.snapshot_classes) {
+            snapshot_classes.extend(self.has_snapshot_class(class).await?.then(|| class.clone()));
+        }
         let nodes = watches.nodes.filter(|_| true);
         let mut claims = BTreeMap::new();
         let volume = |claim: &PersistentVolumeClaim| {
@@ -114,6 +118,10 @@ impl StorageWorker {
             cluster: ClusterFacts {
                 hibernated: status.hibernated_since.is_some(),
                 msgr1: status.endpoints.msgr1,
+                ports: cluster
+                    .iter()
+                    .flat_map(|it| [it.spec.network.msgr2_port, it.spec.admin.port])
+                    .collect(),
                 csi_config: config.and_then(|it| it.data.as_ref()?.get("config.json").cloned()),
                 fsid: status.fsid.clone(),
                 guard: cluster.as_ref().map(|it| &it.metadata).map(|it| {
@@ -135,6 +143,8 @@ impl StorageWorker {
             nodes: nodes.iter().map(|node| (node.name_any(), node_fact(node, &placement))).collect(),
             client_volumes,
             storage_classes,
+            snapshot_classes,
+            policies: watches.policies.filter(|it| self.owns(it)).iter().map(|it| it.name_any()).collect(),
             answers: BTreeMap::new(),
             errors: self.errors.clone(),
             uuids: (0..NEW_OSDS_MAX).map(|_| uuid::Uuid::new_v4().to_string()).collect(),

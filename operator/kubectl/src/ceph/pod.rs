@@ -10,7 +10,7 @@ use moncluster_api::{MonCluster, ObjectNames};
 use serde_json::json;
 
 /// The pod's only label, with the MonCluster's name. The operator's selectors must not match the pod.
-pub(super) const LABEL: &str = "moncluster.io/cli";
+pub(super) const LABEL: &str = moncluster_api::label::CLI;
 pub(super) const CONTAINER: &str = "ceph";
 /// Time after which the pod exits, in case the plugin is killed.
 pub(super) const LIFETIME: Duration = Duration::from_secs(3600);

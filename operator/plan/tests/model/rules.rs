@@ -1,4 +1,4 @@
-//! Invariants of every step, numbered as in docs/reference/operator.md, "Invariants".
+//! Invariants of every step, numbered as in docs/internals/operator.md, "Invariants".
 
 use std::time::Duration;
 

@@ -62,6 +62,7 @@ impl Ceph {
             ciphers: parse_ciphers(monmap)?,
             keys,
             mgr_available: get(mgr, "/available")?,
+            modules: get(status, "/mgrmap/modules")?,
             daemons,
             osds: each(osdmap, "/osds", |it| parse_osd(it, &tree))?,
             pools: each(osdmap, "/pools", |it| parse_pool(it, &rules))?,

@@ -1,4 +1,4 @@
-//! The ConfigMap, Secrets and StorageClasses for ceph-csi.
+//! The ConfigMap, Secrets, StorageClasses and VolumeSnapshotClasses for ceph-csi.
 
 use moncluster_api::label;
 use serde_json::{Value, json};
@@ -49,16 +49,40 @@ impl Manifests<'_> {
             Volumes::CephFs => &csi.cephfs_parameters,
         };
         given.iter().for_each(|(name, value)| parameters[name] = value.as_str().into());
-        let mut labels = self.labels("csi");
-        labels[label::NAMESPACE] = self.names.namespace.into();
         json!({
             "apiVersion": "storage.k8s.io/v1",
             "kind": "StorageClass",
-            "metadata": {"name": self.names.storage_class(name), "labels": labels},
+            "metadata": self.class_metadata(name),
             "provisioner": driver,
             "parameters": parameters,
             "reclaimPolicy": if csi.retain_volumes { "Retain" } else { "Delete" },
             "allowVolumeExpansion": true,
         })
+    }
+
+    pub(crate) fn snapshot_class(self, volumes: Volumes, name: &str, fsid: &str) -> Value {
+        let csi = &self.storage.spec.csi;
+        json!({
+            "apiVersion": "snapshot.storage.k8s.io/v1",
+            "kind": "VolumeSnapshotClass",
+            "metadata": self.class_metadata(name),
+            "driver": match volumes {
+                Volumes::Rbd => &csi.rbd_driver,
+                Volumes::CephFs => &csi.cephfs_driver,
+            },
+            "parameters": {
+                "clusterID": fsid,
+                "csi.storage.k8s.io/snapshotter-secret-name": self.names.csi_secret(name),
+                "csi.storage.k8s.io/snapshotter-secret-namespace": self.names.namespace,
+            },
+            "deletionPolicy": if csi.retain_volumes { "Retain" } else { "Delete" },
+        })
+    }
+
+    /// A class has no namespace and so no owner. Its labels name the CephStorage.
+    fn class_metadata(self, name: &str) -> Value {
+        let mut labels = self.labels("csi");
+        labels[label::NAMESPACE] = self.names.namespace.into();
+        json!({"name": self.names.storage_class(name), "labels": labels})
     }
 }

@@ -6,6 +6,7 @@ use moncluster_api::storage::{
 use moncluster_api::{ImageSpec, ObjectNames, label};
 use serde_json::{Value, json};
 
+use super::network::METRICS_PORT;
 use super::{Manifests, Spread, hash};
 use crate::{ClaimFact, Daemon, DaemonKind, PodFact};
 
@@ -136,6 +137,12 @@ impl Manifests<'_> {
         ]);
         pod["containers"][0]["command"] = json!(["python3", "-I", "-c", script]);
         self.set_daemon_container(&mut pod["containers"][0], template);
+        if settings.host_network {
+            (pod["hostNetwork"], pod["dnsPolicy"]) = (true.into(), "ClusterFirstWithHostNet".into());
+        }
+        if settings.metrics && daemon.kind == DaemonKind::Mgr {
+            pod["containers"][0]["ports"] = json!([{"name": "metrics", "containerPort": METRICS_PORT}]);
+        }
         let Some(claim) = claim else {
             // A manager or MDS has no state, so it leaves a dead node before Kubernetes' default of five minutes.
             for taint in ["node.kubernetes.io/unreachable", "node.kubernetes.io/not-ready"] {

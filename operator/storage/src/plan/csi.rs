@@ -1,6 +1,6 @@
-//! Provides a key, a Secret and a StorageClass for each pool and for the file system.
+//! Provides a key, a Secret and the classes for each pool and for the file system.
 
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::Planner;
 use super::keys::Caps;
@@ -18,7 +18,7 @@ impl Planner<'_> {
             .map(|it| (Volumes::CephFs, it.name.clone()));
         let all: Vec<_> =
             status.pools.iter().map(|name| (Volumes::Rbd, name.clone())).chain(filesystem).collect();
-        let mut classes = Vec::new();
+        let (mut classes, mut snapshot_classes) = (Vec::new(), Vec::new());
         for (volumes, name) in all {
             let (user, caps) = user(volumes, &name);
             let entity = format!("client.{user}");
@@ -30,21 +30,63 @@ impl Planner<'_> {
                 // Linux before 7.0 supports only aes.
                 self.create_key(&entity, &caps, self.ceph.ciphers.forbids_aes);
             }
-            if self.spec.csi.storage_classes {
-                let manifest =
-                    self.manifests.storage_class(volumes, &name, &self.ceph.fsid, self.seen.cluster.msgr1);
-                self.out.act(Action::Apply { kind: ObjectKind::StorageClass, manifest });
-                classes.push(self.manifests.names.storage_class(&name));
+            let (csi, fsid) = (&self.spec.csi, &self.ceph.fsid);
+            let class = || self.manifests.storage_class(volumes, &name, fsid, self.seen.cluster.msgr1);
+            classes.extend(csi.storage_classes.then(class));
+            snapshot_classes
+                .extend(csi.snapshot_classes.then(|| self.manifests.snapshot_class(volumes, &name, fsid)));
+        }
+        let seen = self.seen;
+        self.out.status.storage_classes =
+            self.keep_exactly(ObjectKind::StorageClass, classes, &seen.storage_classes);
+        self.out.status.snapshot_classes =
+            self.keep_exactly(ObjectKind::SnapshotClass, snapshot_classes, &seen.snapshot_classes);
+        self.remove_keys_of_deleted_pools();
+    }
+
+    /// Applies the wanted objects, and deletes the other existing ones. Returns the names of both.
+    pub(super) fn keep_exactly(
+        &mut self,
+        kind: ObjectKind,
+        wanted: Vec<Value>,
+        existing: &[String],
+    ) -> Vec<String> {
+        let mut names = Vec::new();
+        for manifest in wanted {
+            names.extend(manifest["metadata"]["name"].as_str().map(String::from));
+            self.out.act(Action::Apply { kind, manifest });
+        }
+        for name in existing {
+            if !names.contains(name) {
+                let delete = Action::delete(kind, name.clone(), "");
+                self.out.change(
+                    &format!("{kind:?}Deleted"),
+                    format!("deleting {kind:?} {name}"),
+                    vec![delete],
+                );
+                names.push(name.clone());
             }
         }
-        for name in &self.seen.storage_classes {
-            if !classes.contains(name) {
-                let delete = Action::delete(ObjectKind::StorageClass, name.clone(), "");
-                self.out.change("StorageClassDeleted", format!("deleting StorageClass {name}"), vec![delete]);
-                classes.push(name.clone());
+        names
+    }
+
+    /// The key of a file system stays, because its recovery removes it from the FSMap for a while.
+    fn remove_keys_of_deleted_pools(&mut self) {
+        // After a restore, the OSD map may lack newer pools.
+        for entity in self.ceph.keys.keys().filter(|_| !self.is_osd_map_paused()).collect::<Vec<_>>() {
+            let Some(pool) = entity.strip_prefix("client.csi-rbd-") else { continue };
+            let is_own = self.ceph.keys[entity].caps.get("osd") == Some(&format!("profile rbd pool={pool}"));
+            if is_own
+                && !self.ceph.pools.contains_key(pool)
+                && self.spec.pools.iter().all(|it| it.name != pool)
+            {
+                let actions = vec![
+                    Action::delete(ObjectKind::Secret, self.manifests.names.csi_secret(pool), ""),
+                    Action::Command(json!({"prefix": "auth rm", "entity": entity})),
+                ];
+                self.out.change("KeyRemoved", format!("removing {entity}, whose pool is deleted"), actions);
             }
         }
-        self.out.status.storage_classes = classes;
     }
 
     /// ceph-csi creates its volumes in this group, and does not create the group.

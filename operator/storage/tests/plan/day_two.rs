@@ -253,3 +253,43 @@ fn pods_of_earlier_operators_keep_running() {
     world.run_until("Ready");
     assert_eq!(world.log, ["mgr-a", "osd-0", "mds-a"].map(|it| format!("apply StatefulSet s-{it}")));
 }
+
+fn names(world: &World, kind: ObjectKind) -> Vec<&str> {
+    world.objects.keys().filter(|it| it.0 == kind).map(|it| it.1.as_str()).collect()
+}
+
+#[test]
+fn metrics_policies_and_snapshot_classes_come_and_go_without_a_restart_of_osds() {
+    let mut world = World::ready();
+    for is_on in [true, false] {
+        let spec = world.edit();
+        (spec.metrics, spec.network.policies, spec.csi.snapshot_classes) = (is_on, is_on, is_on);
+        with_every_crash(&world, |world| {
+            assert_eq!(world.ceph.modules.contains("prometheus"), is_on);
+            assert_eq!(template(world, "s-mgr-a")["spec"]["containers"][0]["ports"].is_array(), is_on);
+            for kind in [ObjectKind::NetworkPolicy, ObjectKind::SnapshotClass] {
+                assert_eq!(names(world, kind).len(), if is_on { 2 } else { 0 }, "{kind:?}");
+            }
+            assert!(!world.log.iter().any(|it| it.starts_with("evict s-osd")), "{:?}", world.log);
+        });
+        world.run_until("Ready");
+        world.log.clear();
+    }
+    world.ceph.modules.insert("prometheus".into());
+    world.run_until("Ready");
+    assert!(world.log.is_empty(), "an administrator's module stays: {:?}", world.log);
+}
+
+#[test]
+fn a_deleted_pool_loses_its_key_secret_and_class() {
+    let mut world = World::ready();
+    world.edit().pools.clear();
+    world.run_until("Ready");
+    assert!(world.log.is_empty(), "the pool still exists: {:?}", world.log);
+    world.ceph.pools.remove("rbd");
+    with_every_crash(&world, |world| {
+        assert!(!world.ceph.keys.contains_key("client.csi-rbd-rbd"));
+        assert!(!names(world, ObjectKind::Secret).contains(&"s-csi-rbd"));
+        assert_eq!(names(world, ObjectKind::StorageClass), ["-s-fs"]);
+    });
+}

@@ -65,6 +65,8 @@ impl World {
             client_volumes: Vec::new(),
             nodes: (0..3).map(|number| (format!("n{number}"), node.clone())).collect(),
             storage_classes: Vec::new(),
+            snapshot_classes: Vec::new(),
+            policies: Vec::new(),
             answers: BTreeMap::new(),
             errors: Vec::new(),
             uuids: Vec::new(),
@@ -128,6 +130,12 @@ impl World {
         self.seen.ceph = Ok(self.ceph.clone());
         self.seen.uuids = (0..8).map(|_| self.uid()).collect();
         self.seen.answers.clear();
+        let names = |kind| self.objects.keys().filter(|it| it.0 == kind).map(|it| it.1.clone()).collect();
+        (self.seen.storage_classes, self.seen.snapshot_classes, self.seen.policies) = (
+            names(ObjectKind::StorageClass),
+            names(ObjectKind::SnapshotClass),
+            names(ObjectKind::NetworkPolicy),
+        );
         let mut decision = plan(&self.seen);
         if !decision.queries.is_empty() {
             let answer = |it: Query| (it.clone(), if self.answer(&it) { Ok(()) } else { Err("no".into()) });
@@ -264,6 +272,12 @@ impl World {
                 manifest["key"] = self.ceph.keys[&entity].fingerprint.clone().into();
                 return self.apply(ObjectKind::Secret, manifest);
             }
+            Action::Delete { kind, name, .. }
+                if kind >= ObjectKind::NetworkPolicy || name.contains("csi") =>
+            {
+                self.objects.remove(&(kind, name.clone()));
+                format!("delete {kind:?} {name}")
+            }
             Action::Delete { kind, name, .. } => {
                 let daemon = daemon_of(&name);
                 self.objects.remove(&(kind, name.clone()));
@@ -386,6 +400,9 @@ impl World {
                     ceph.keys.entry(get("entity")).or_insert_with(|| KeyFact { caps, ..KeyFact::default() });
                 (key.fingerprint, key.is_aes256k) = (fingerprint, it["key_type"] == "aes256k");
             }
+            "auth rm" => assert!(ceph.keys.remove(&get("entity")).is_some()),
+            "mgr module enable" => assert!(ceph.modules.insert(get("module"))),
+            "mgr module disable" => assert!(ceph.modules.remove(&get("module"))),
             "auth caps" => ceph.keys.get_mut(&get("entity")).unwrap().caps = caps,
             "osd crush create-or-move" | "osd crush reweight" => {
                 let osd = ceph.osds.get_mut(&id).unwrap();
