@@ -115,7 +115,11 @@ impl Impact {
         for id in before.pools.keys().chain(created).copied() {
             let bytes =
                 facts.pool_bytes.as_ref().and_then(|pools| pools.get(&id)).copied().unwrap_or_default();
-            let [old_pgs, new_pgs] = [&old, &new].map(|placement| placement.place_pool(id));
+            let mut old_pgs = Vec::new();
+            let new_pgs = std::thread::scope(|scope| {
+                scope.spawn(|| old_pgs = old.place_pool(id));
+                new.place_pool(id)
+            });
             let pool = PoolChange { id, before, after, old_pgs, new_pgs };
             pool.add_to(&mut impact, bytes as f64, &mut traffic);
         }
