@@ -32,7 +32,7 @@ const USER: u32 = 167;
 const SIZE_MAX: u64 = 80_000_000;
 
 /// The programs, and the packages that they come from.
-const PROGRAMS: [(&str, &str); 3] = [
+pub(crate) const PROGRAMS: [(&str, &str); 3] = [
     ("mon", "mon-daemon"),
     ("moncluster-operator", "moncluster-operator"),
     ("kubectl-moncluster", "kubectl-moncluster"),
@@ -60,7 +60,7 @@ pub(crate) fn image(
 pub(crate) fn of_built_programs(profile: &str, out: Option<PathBuf>, report: &mut Report) -> Result<PathBuf> {
     let folder = paths::target_of(profile);
     let out = out.unwrap_or_else(|| folder.join("moncluster-image.tar"));
-    let size = pack(&folder, &out)?;
+    let size = pack(&folder, tag(), &out)?;
     report.line(&format!("    {}: {:.1} MB as {NAME}:{}", out.display(), size as f64 / 1e6, tag()));
     ensure!(
         matches!(profile, "dev" | "demo") || size <= SIZE_MAX,
@@ -75,7 +75,8 @@ pub(crate) fn tag() -> &'static str {
     env!("CARGO_PKG_VERSION")
 }
 
-fn pack(folder: &Path, out: &Path) -> Result<u64> {
+/// Packs the programs in a directory. Returns the archive's size.
+pub(crate) fn pack(folder: &Path, tag: &str, out: &Path) -> Result<u64> {
     let scratch = folder.join("image");
     fs::create_dir_all(&scratch)?;
     let mut layer = Files::new(Vec::new());
@@ -106,7 +107,7 @@ fn pack(folder: &Path, out: &Path) -> Result<u64> {
         layer.file(&place.display().to_string(), &content, 0o755)?;
     }
     let image = Image {
-        name: format!("{NAME}:{}", tag()),
+        name: format!("{NAME}:{tag}"),
         layer: layer.finish()?,
         entrypoint: vec!["/usr/bin/mon".to_owned()],
         user: format!("{USER}:{USER}"),

@@ -11,8 +11,8 @@ use crate::output::output;
 use crate::report::Report;
 use crate::{conda, kernel, native, paths, previous, stock};
 
-/// The S3 server of the case `backup::to_s3`, on conda-forge.
-const SEAWEEDFS: &str = "seaweedfs=4.18";
+/// The tests' S3 server, on conda-forge.
+pub(crate) const SEAWEEDFS: &str = "seaweedfs=4.18";
 
 /// Builds the daemon and the runner, provides what the cases need, and runs them. `arguments` are those of
 /// `mon-interop test`: filters, `--exclude` and `--seed`.

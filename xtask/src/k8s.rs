@@ -10,8 +10,9 @@ use anyhow::{Context, Result, bail, ensure};
 
 use crate::gate::Build;
 use crate::native::{self, on_path};
+use crate::output::output;
 use crate::report::{Report, Track};
-use crate::{conda, disk_space, gate, image, paths, stock};
+use crate::{conda, disk_space, gate, image, interop, paths, previous, stock};
 
 /// Directory of the Go modules that pin the programs' versions.
 const PINS: &str = "tests/k8s/programs";
@@ -116,10 +117,26 @@ fn run(arguments: &[String], lab: Lab, profile: &str, build: Build<'_>, report: 
     if !has_harness && !build(&["moncluster-k8s"], report) {
         return Ok(());
     }
-    let mut harness = Command::new(paths::target_of(harness_profile).join("moncluster-k8s"));
-    harness.arg("--programs").arg(folder()?).arg("--stock").arg(stock::root(RELEASE));
-    harness.arg("--plugins").arg(paths::target_of(profile));
-    harness.env("PATH", native::path_with(native::unpacked_programs("containerd"))?);
+    let programs = folder()?;
+    let command = || {
+        let mut harness = Command::new(paths::target_of(harness_profile).join("moncluster-k8s"));
+        harness.arg("--programs").arg(&programs).arg("--stock").arg(stock::root(RELEASE));
+        harness.arg("--plugins").arg(paths::target_of(profile));
+        harness
+    };
+    let mut harness = command();
+    let mut path = native::path_with(native::unpacked_programs("containerd"))?;
+    if verb == "test" && !arguments.iter().any(|it| it == "--list") {
+        let scenarios = output(command().args(arguments).arg("--list"))?;
+        if scenarios.contains("namespace_deleted") && !on_path("weed") {
+            let weed = conda::provide(&[interop::SEAWEEDFS], report)?;
+            path = std::env::join_paths(std::env::split_paths(&path).chain([weed]))?;
+        }
+        if scenarios.contains("previous_release") {
+            harness.envs(previous::provide_image(report)?.map(|folder| ("PREVIOUS_RELEASE", folder)));
+        }
+    }
+    harness.env("PATH", path);
     harness.args(image.map(|path| [OsString::from("--image"), path.into()]).into_iter().flatten());
     harness.args(arguments);
     if !existing {

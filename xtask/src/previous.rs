@@ -1,4 +1,4 @@
-//! Builds the previous version of `mon` from git history, for the rolling upgrade test.
+//! Builds the previous version from git history, for the upgrade tests.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -7,22 +7,37 @@ use std::process::Command;
 use anyhow::{Result, ensure};
 
 use crate::gate::cargo;
-use crate::paths;
 use crate::report::Report;
+use crate::{image, paths};
 
 /// The last released version.
-const COMMIT: &str = "d7fac2a";
+const COMMIT: &str = "67f8868";
+/// Its unoptimized profile, and so the directory of its programs.
+const PROFILE: &str = "demo";
 
 /// Returns the program that `PREVIOUS_MON` names, or else one built from [`COMMIT`]. Without one the test is
 /// skipped.
 pub(crate) fn provide(report: &mut Report) -> Option<PathBuf> {
-    if let Some(given) = std::env::var_os("PREVIOUS_MON") {
-        return Some(given.into());
-    }
+    let given = std::env::var_os("PREVIOUS_MON").map(PathBuf::from);
+    given.or_else(|| Some(programs(&build(report)?).join("mon")))
+}
+
+/// Returns a directory with the source of [`COMMIT`], and its image `image.tar` with the tag `previous`.
+pub(crate) fn provide_image(report: &mut Report) -> Result<Option<PathBuf>> {
+    let Some(folder) = build(report) else { return Ok(None) };
+    image::pack(&programs(&folder), "previous", &folder.join("image.tar"))?;
+    Ok(Some(std::path::absolute(folder)?))
+}
+
+fn programs(folder: &Path) -> PathBuf {
+    folder.join("target").join(PROFILE)
+}
+
+/// Builds the programs of the image once. Returns the directory with the source.
+fn build(report: &mut Report) -> Option<PathBuf> {
     let folder = paths::target_of(&format!("previous-{COMMIT}"));
-    let program = folder.join("target/debug/mon");
-    if program.exists() {
-        return Some(program);
+    if image::PROGRAMS.iter().all(|(name, _)| programs(&folder).join(name).exists()) {
+        return Some(folder);
     }
     if let Err(error) = export(&folder) {
         report.skip(format!("moncluster {COMMIT} for the upgrade test: {error:#}"));
@@ -32,14 +47,15 @@ pub(crate) fn provide(report: &mut Report) -> Option<PathBuf> {
     build.current_dir(&folder).args([
         "build",
         "--locked",
-        "--bin",
-        "mon",
-        "-p",
-        "mon-daemon",
-        "--target-dir",
-        "target",
+        "--profile",
+        PROFILE,
+        "--no-default-features",
+        "--bins",
     ]);
-    report.step("build the previous version", &mut build).then_some(program)
+    build
+        .args(["--target-dir", "target"])
+        .args(image::PROGRAMS.iter().flat_map(|(_, package)| ["-p", package]));
+    report.step("build the previous version", &mut build).then_some(folder)
 }
 
 fn export(folder: &Path) -> Result<()> {

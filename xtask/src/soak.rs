@@ -51,7 +51,7 @@ const THRASH: [(&str, &[&str]); 5] = [
 ];
 
 /// Parts with Kubernetes scenarios, and their filters. `k8s-rest` has all other scenarios.
-const KUBERNETES: [(&str, &str, Lab); 6] = [
+const KUBERNETES: [(&str, &str, Lab); 7] = [
     ("k8s-nodes", "node::,drain::,partition::,killed::", Lab::Local),
     ("k8s-recovery", "lost::,outage::,backup::,mistakes::,identity::", Lab::Local),
     (
@@ -60,6 +60,7 @@ const KUBERNETES: [(&str, &str, Lab); 6] = [
         Lab::Local,
     ),
     ("k8s-storage-portable", "storage::portable", Lab::Local),
+    ("k8s-storage-cloud", "storage::cloud", Lab::Local),
     ("k8s-storage-changes", "storage::", Lab::Local),
     ("k8s-ipv6", "outside::both_families", Lab::DualStack),
 ];

@@ -1,4 +1,4 @@
-//! Checks `data/conformance.tsv` against the code, and docs/reference/differences.md against both it and the option table.
+//! Checks `data/conformance.tsv` against the code, and docs/reference/differences.md against it.
 //! `MON_UPDATE_DOCS=1` rewrites the generated part of that page.
 
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]

@@ -39,7 +39,7 @@ use rustix::thread::LinkNameSpaceType;
 
 pub(crate) use block::{BLOCK_CLASS, PORTABLE_CLASS};
 pub(crate) use disk::empty;
-pub(crate) use network::is_dual_stack;
+pub(crate) use network::{SERVER, is_dual_stack};
 
 /// The lab's data directory and the directory of its programs.
 #[derive(Debug, Clone)]
@@ -163,6 +163,13 @@ impl Lab {
         network::reconnect(number)
     }
 
+    /// Imports an image archive on all nodes.
+    pub(crate) fn import_image(&self, archive: &Path) -> Result<()> {
+        let nodes = self.nodes().context("the lab is down")?;
+        (1..=nodes)
+            .try_for_each(|number| run(node::ctr(self, number).args(["images", "import"]).arg(archive)))
+    }
+
     /// Adds a tag to an image on all nodes.
     pub(crate) fn tag_image(&self, image: &str, name: &str) -> Result<()> {
         let nodes = self.nodes().context("the lab is down")?;
@@ -189,7 +196,7 @@ impl Lab {
             .context("cannot enter the lab's network")
     }
 
-    /// Returns the network namespace path of a machine outside the cluster. It reaches only the load balancers.
+    /// Returns the network namespace path of a machine outside the cluster. It reaches only the load balancers and nodes.
     pub(crate) fn outside(&self) -> Result<PathBuf> {
         Ok(Path::new("/run/netns").join(network::create_outside()?))
     }

@@ -118,6 +118,9 @@ enum Command {
         /// Leave out the scenarios whose name contains one of these comma-separated words.
         #[arg(long, value_delimiter = ',')]
         exclude: Vec<String>,
+        /// Print the names of the selected scenarios, and run none.
+        #[arg(long)]
+        list: bool,
     },
     /// Run a demo of the operator on a new cluster (`KEEP=1` leaves it up), or on the one that KUBECONFIG names.
     #[command(after_help = "Examples:\n  \
@@ -182,7 +185,12 @@ fn run(places: &Places, command: Command) -> Result<ExitCode> {
         Command::NodeReturn { node } => require_lab(&kube)?.restart_node(lab::node_number(&node)?)?,
         Command::Partition { node } => require_lab(&kube)?.disconnect(lab::node_number(&node)?)?,
         Command::Heal { node } => require_lab(&kube)?.reconnect(lab::node_number(&node)?)?,
-        Command::Test { filter, exclude } => return test(&kube, places, &Selection { filter, exclude }),
+        Command::Test { filter, exclude, list: true } => {
+            Selection { filter, exclude }.scenarios().for_each(|scenario| println!("{}", scenario.name));
+        }
+        Command::Test { filter, exclude, list: false } => {
+            return test(&kube, places, &Selection { filter, exclude });
+        }
         Command::Demo => run_demo(&kube)?,
         Command::Kubectl { arguments } => return run_and_forward_exit_code(kube.kubectl().args(arguments)),
         Command::Helm { arguments } => return run_and_forward_exit_code(kube.helm().args(arguments)),

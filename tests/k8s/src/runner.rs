@@ -66,7 +66,7 @@ impl Selection {
         Ok(())
     }
 
-    fn scenarios(&self) -> impl Iterator<Item = &'static Scenario> {
+    pub(crate) fn scenarios(&self) -> impl Iterator<Item = &'static Scenario> {
         let is_named = |name: &str| self.filter.split(',').any(|word| name.contains(word));
         scenario::ALL.iter().filter(move |scenario| {
             is_named(scenario.name) && !self.exclude.iter().any(|word| scenario.name.contains(word))

@@ -128,6 +128,12 @@ pub(crate) const ALL: &[Scenario] = &[
     with_storage("storage::portable_crash_and_maintenance", storage::day_two::crash_and_maintenance),
     with_storage("storage::portable_deletion_guard", storage::day_two::deletion_guard),
     with_storage("storage::portable_namespace_deleted", storage::restore::namespace_deleted),
+    with_storage("storage::cloud_zonal_volumes", storage::portable::zonal),
+    with_storage("storage::cloud_previous_release", storage::previous::upgrade),
+    Scenario {
+        needs_ceph_cli: true,
+        ..with_storage("storage::cloud_surroundings", storage::surroundings::fit)
+    },
     with_storage("storage::block_mode", storage::volumes::block_mode),
     Scenario {
         needs_ceph_cli: true,

@@ -31,10 +31,20 @@ impl Lab {
 
     /// Creates a portable PV: a directory of 10Gi, or a block PV of 5Gi. Its device may be smaller, to fill up sooner.
     pub(crate) fn add_portable_volume(&self, name: &str, device_bytes: Option<u64>) -> Result<()> {
+        self.add_volume_for(("kubernetes.io/os", "linux"), name, device_bytes)
+    }
+
+    /// Creates a portable PV for the nodes with a label, such as a zone.
+    pub(crate) fn add_volume_for(
+        &self,
+        (key, value): (&str, &str),
+        name: &str,
+        device_bytes: Option<u64>,
+    ) -> Result<()> {
         let mut volume = disk::local_volume(name, "", &self.path(BLOCK_CLASS).join(name));
         let spec = &mut volume["spec"];
         spec["nodeAffinity"]["required"]["nodeSelectorTerms"][0]["matchExpressions"] =
-            json!([{"key": "kubernetes.io/os", "operator": "In", "values": ["linux"]}]);
+            json!([{"key": key, "operator": "In", "values": [value]}]);
         match device_bytes {
             Some(bytes) => {
                 self.create_device(name, bytes)?;

@@ -17,7 +17,7 @@ use super::{Lab, node, output, run};
 /// The directory of a node's unpacked layers.
 const LAYERS: &str = "containerd/io.containerd.snapshotter.v1.overlayfs/snapshots";
 /// Directories that are left out. A manager imports all its modules at each start, also the disabled ones.
-const UNUSED: [&str; 18] = [
+const UNUSED: [&str; 17] = [
     "share/doc",
     "share/locale",
     "share/man",
@@ -28,7 +28,6 @@ const UNUSED: [&str; 18] = [
     "mgr/mirroring",
     "mgr/osd_perf_query",
     "mgr/osd_support",
-    "mgr/prometheus",
     "mgr/selftest",
     "mgr/smb",
     "mgr/snap_schedule",

@@ -7,7 +7,7 @@ use anyhow::Result;
 use super::{CONTROL, output, run};
 
 /// The API server's address.
-pub(super) const SERVER: &str = "10.77.0.1";
+pub(crate) const SERVER: &str = "10.77.0.1";
 
 /// Returns a node's network namespace.
 pub(super) fn namespace(number: usize) -> String {
@@ -51,7 +51,7 @@ pub(super) fn pod_ranges(number: usize) -> Vec<String> {
 pub(super) const LOAD_BALANCER_RANGE: &str = "10.99.0.0/24";
 
 /// Creates a namespace outside the cluster. It is linked to the first node, and has a route only for the load
-/// balancers, not for pods or Services.
+/// balancers and the nodes, not for pods or Services.
 pub(super) fn create_outside() -> Result<String> {
     let (outside, node) = ("mcl-out", namespace(1));
     let there = output(ip().args(["netns", "list"]))?;
@@ -66,6 +66,8 @@ pub(super) fn create_outside() -> Result<String> {
         run_ip(outside, "addr add 10.78.0.2/24 dev eth0")?;
         run_ip(outside, "link set eth0 up")?;
         run_ip(outside, &format!("route add {LOAD_BALANCER_RANGE} via 10.78.0.1"))?;
+        run_ip(outside, "route add 10.77.0.0/24 via 10.78.0.1")?;
+        run_ip(CONTROL, &format!("route add 10.78.0.0/24 via {}", address(1)))?;
     }
     Ok(outside.to_owned())
 }

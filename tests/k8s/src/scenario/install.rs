@@ -5,6 +5,7 @@ use std::process::Command;
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
+use rustix::process::{Signal, kill_process};
 
 use crate::cluster::Cluster;
 use crate::kube;
@@ -44,6 +45,15 @@ pub(super) fn chart_sample_and_ceph_s(world: &World) -> Result<()> {
     let called = format!("{}:3300", pod["status"]["podIP"].as_str().unwrap_or_default());
     ceph_cli(world, &cluster, &["-m", &called, "config-key", "set", "greeting", "hello"])?;
     ensure!(ceph_cli(world, &cluster, &["config-key", "get", "greeting"])?.trim() == "hello");
+
+    // The plugin shows what `mon doctor` finds.
+    let process = world.container_process(&pod)?;
+    kill_process(process, Signal::STOP)?;
+    let doctor = cluster.plugin().arg("doctor").output();
+    kill_process(process, Signal::CONT)?;
+    let doctor = String::from_utf8(doctor?.stdout)?;
+    ensure!(doctor.contains("accepts the connection, but"), "doctor says:\n{doctor}");
+    cluster.wait_full(3, TIMEOUT)?;
 
     let load = world.load(&cluster)?;
     moncluster_wait::until("some writes", Duration::from_secs(30), || {
@@ -129,12 +139,22 @@ pub(super) fn ceph_cli_from(
     network: &Path,
     words: &[&str],
 ) -> Result<String> {
+    program_from(world, cluster, network, &[&["ceph"], words].concat())
+}
+
+/// Runs a program of Ceph from inside a network namespace.
+pub(super) fn program_from(
+    world: &World,
+    cluster: &Cluster,
+    network: &Path,
+    words: &[&str],
+) -> Result<String> {
     let folder = tempfile::Builder::new().prefix("mk-").tempdir_in(world.ceph_root.join("tmp"))?;
     let inside = Path::new("/tmp").join(folder.path().file_name().unwrap_or_default());
     cluster.write_configuration(folder.path(), &inside)?;
     let mut ceph = Command::new("nsenter");
     ceph.arg(format!("--net={}", network.display())).args(["timeout", "60", "chroot"]).arg(&world.ceph_root);
-    ceph.arg("ceph").arg("-c").arg(inside.join("ceph.conf")).args(words);
+    ceph.env("CEPH_CONF", inside.join("ceph.conf")).args(words);
     kube::ok(&mut ceph)
 }
 

@@ -44,7 +44,7 @@ pub(super) fn load_balancers(world: &World) -> Result<()> {
 }
 
 /// Acts as the load balancer controller: assigns an address to the next pending Service.
-fn assign_load_balancer_ip(cluster: &Cluster) -> Result<()> {
+pub(super) fn assign_load_balancer_ip(cluster: &Cluster) -> Result<()> {
     let output = kube::ok(cluster.kubectl().args(["get", "services", "-o", "json"]))?;
     let all: Value = serde_json::from_str(&output)?;
     let wants = |service: &&Value| service["spec"]["type"] == "LoadBalancer";

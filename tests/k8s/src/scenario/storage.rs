@@ -4,7 +4,10 @@ pub(super) mod changes;
 pub(super) mod day_two;
 pub(super) mod nodes;
 pub(super) mod portable;
+pub(super) mod previous;
 pub(super) mod restore;
+mod s3;
+pub(super) mod surroundings;
 pub(super) mod upgrade;
 pub(super) mod volumes;
 

@@ -13,7 +13,7 @@ use super::{RESTART_GAP, create, record_gaps, with_operator};
 use crate::cluster::condition;
 use crate::kube;
 use crate::lab::{self, PORTABLE_CLASS};
-use crate::storage::{CLIENT_LABEL, Storage, TIMEOUT, Writer, items, text};
+use crate::storage::{CLIENT_LABEL, Sample, Storage, TIMEOUT, Writer, items, text};
 use crate::world::World;
 
 /// The node label that the storage daemons need.
@@ -29,25 +29,30 @@ pub(super) fn with_portable(world: &World, run: impl FnOnce(&Storage) -> Result<
         let (labels, object) = (json!({"sample": "portable"}), storage.object()?);
         if object["metadata"]["labels"] != labels || condition(&object["status"], "Ready")["status"] != "True"
         {
-            world.delete_cluster(&storage.cluster)?;
-            for index in 0..3 {
-                world.lab()?.add_portable_volume(&format!("osd{index}"), Some(DEVICE_BYTES))?;
-            }
-            // For the monitors, their replacements and the backups.
-            (0..10).try_for_each(|index| world.lab()?.add_portable_volume(&format!("files{index}"), None))?;
-            set_pool(storage, &["n1", "n2", "n3"])?;
-            sample.monitors["spec"]["storage"] =
-                json!({"volumeClaimTemplate": {"storageClassName": PORTABLE_CLASS}});
+            prepare(world, storage, &mut sample)?;
             sample.storage["metadata"]["labels"] = labels;
-            sample.storage["spec"]["osds"] = json!({"size": "5Gi", "storageClassName": PORTABLE_CLASS});
-            sample.storage["spec"]["placement"] = json!({"nodeSelector": {POOL: "storage"}});
             create(storage, &sample)?;
         }
         run(storage)
     })
 }
 
-fn set_pool(storage: &Storage, nodes: &[&str]) -> Result<()> {
+/// Deletes the cluster, creates portable volumes, and changes the sample to use them.
+pub(super) fn prepare(world: &World, storage: &Storage, sample: &mut Sample) -> Result<()> {
+    world.delete_cluster(&storage.cluster)?;
+    for index in 0..3 {
+        world.lab()?.add_portable_volume(&format!("osd{index}"), Some(DEVICE_BYTES))?;
+    }
+    // For the monitors, their replacements and the backups.
+    (0..14).try_for_each(|index| world.lab()?.add_portable_volume(&format!("files{index}"), None))?;
+    set_pool(storage, &["n1", "n2", "n3"])?;
+    sample.monitors["spec"]["storage"] = json!({"volumeClaimTemplate": {"storageClassName": PORTABLE_CLASS}});
+    sample.storage["spec"]["osds"] = json!({"size": "5Gi", "storageClassName": PORTABLE_CLASS});
+    sample.storage["spec"]["placement"] = json!({"nodeSelector": {POOL: "storage"}});
+    Ok(())
+}
+
+pub(super) fn set_pool(storage: &Storage, nodes: &[&str]) -> Result<()> {
     storage.cluster.run(&["label", "nodes", "--all", &format!("{POOL}-")])?;
     storage.cluster.run(&[&["label", "nodes"], nodes, &[&format!("{POOL}=storage")]].concat()).map(drop)
 }
@@ -93,13 +98,13 @@ pub(crate) fn nodes_replaced(world: &World) -> Result<()> {
     })
 }
 
-fn drain(storage: &Storage, node: &str) -> Result<()> {
+pub(super) fn drain(storage: &Storage, node: &str) -> Result<()> {
     let (selector, timeout) =
         (format!("--pod-selector=!{CLIENT_LABEL}"), format!("--timeout={}s", TIMEOUT.as_secs()));
     storage.cluster.run(&["drain", node, "--delete-emptydir-data", &selector, &timeout]).map(drop)
 }
 
-fn wait_spread(storage: &Storage, nodes: [&str; 3]) -> Result<()> {
+pub(super) fn wait_spread(storage: &Storage, nodes: [&str; 3]) -> Result<()> {
     storage.wait_status(&format!("one OSD on each of {nodes:?}"), |status| {
         items(&status["osds"]).map(|osd| text(&osd["node"])).collect::<BTreeSet<_>>() == nodes.into()
     })?;
@@ -162,5 +167,50 @@ pub(crate) fn full_cluster_grows(world: &World) -> Result<()> {
         ensure!(filled.lines().all(|name| left.lines().any(|it| it == name)), "objects are missing");
         written.verify()?;
         Writer::start(storage, None)?.stop()?.verify()
+    })
+}
+
+/// Each volume moves only within its zone. An OSD moves to the other node of its zone, or waits if there is none. Then the
+/// OSDs, which are files, grow.
+pub(crate) fn zonal(world: &World) -> Result<()> {
+    const ZONE: &str = "topology.kubernetes.io/zone";
+    with_operator(world, |storage, mut sample| {
+        let cluster = &storage.cluster;
+        world.delete_cluster(cluster)?;
+        for (zone, nodes) in [("a", &["n1", "n4"][..]), ("b", &["n2", "n5"]), ("c", &["n3"])] {
+            cluster
+                .run(&[&["label", "--overwrite", "nodes"], nodes, &[&format!("{ZONE}={zone}")]].concat())?;
+            world.lab()?.add_volume_for((ZONE, zone), &format!("zone-{zone}"), None)?;
+        }
+        set_pool(storage, &["n1", "n2", "n3"])?;
+        let spec = &mut sample.storage["spec"];
+        spec["osds"] = json!({"size": "5Gi", "storageClassName": PORTABLE_CLASS, "volumeMode": "Filesystem"});
+        (spec["failureDomain"], spec["placement"]) =
+            ("zone".into(), json!({"nodeSelector": {POOL: "storage"}}));
+        create(storage, &sample)?;
+        let before = storage.ceph(&["osd", "crush", "dump"])?;
+        let mut writer = Writer::start(storage, None)?;
+        set_pool(storage, &["n1", "n2", "n3", "n4", "n5"])?;
+        drain(storage, "n1")?;
+        wait_spread(storage, ["n2", "n3", "n4"])?;
+        cluster.run(&["uncordon", "n1"])?;
+        drain(storage, "n3")?;
+        storage.wait_status("an OSD that waits for a node", |status| {
+            status["osds"].to_string().contains("no node of its failure domain is free")
+        })?;
+        writer.wait_for_writes()?;
+        cluster.run(&["uncordon", "n3"])?;
+        wait_spread(storage, ["n2", "n3", "n4"])?;
+        ensure!(storage.ceph(&["osd", "crush", "dump"])? == before, "the CRUSH map has changed");
+
+        storage.patch(json!({"osds": {"size": "8Gi"}}))?;
+        storage.wait_ready()?;
+        let usage: Value = serde_json::from_str(&storage.ceph(&["osd", "df", "-f", "json"])?)?;
+        let has_grown =
+            |osd: &Value| osd["kb"].as_f64() > Some(7e6) && osd["utilization"].as_f64() < Some(10.0);
+        ensure!(items(&usage["nodes"]).all(has_grown), "an OSD has not grown: {usage}");
+        record_gaps(world, &mut writer, "zonal OSDs moved and expanded", RESTART_GAP)?;
+        writer.stop()?.verify()?;
+        cluster.run(&["label", "nodes", "--all", &format!("{ZONE}-")]).map(drop)
     })
 }

@@ -1,15 +1,16 @@
 //! Follows the runbook's "Every store is lost" and "The namespace is deleted" with a CephStorage.
 
 use anyhow::{Result, ensure};
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::portable::with_portable;
+use super::s3::S3;
 use super::{create, read_objects, with_operator};
 use crate::cluster::condition;
 use crate::kube;
 use crate::lab::{BLOCK_CLASS, PORTABLE_CLASS};
 use crate::scenario::backup;
-use crate::storage::{SAMPLE_RELEASE, Storage, TIMEOUT, Writer, text};
+use crate::storage::{SAMPLE_RELEASE, Sample, Storage, TIMEOUT, Writer, text};
 use crate::world::World;
 
 /// A CephStorage on one node gets a block OSD and more data after a backup, and then loses all monitor PVCs.
@@ -69,12 +70,20 @@ fn resume(storage: &Storage) -> Result<()> {
 }
 
 /// The namespace is deleted, and recovered into another from the volumes. That is deleted too, and recovered from a
-/// backup and the OSDs' volumes.
+/// backup in S3 and the OSDs' volumes. A third time the backup is on a PVC.
 pub(crate) fn namespace_deleted(world: &World) -> Result<()> {
     with_portable(world, |storage| {
-        let second = Storage::new(&world.kube, "recovered");
-        let result = recover_twice(world, storage, &second).map_err(|error| second.with_diagnostics(&error));
-        storage.cluster.run(&["delete", "namespace", "recovered", "--ignore-not-found", "--timeout=300s"])?;
+        let others = ["recovered", "restored"].map(|namespace| Storage::new(&world.kube, namespace));
+        let result = recover_thrice(world, storage, &others)
+            .map_err(|error| others.iter().fold(error, |error, other| other.with_diagnostics(&error)));
+        storage.cluster.run(&[
+            "delete",
+            "namespace",
+            "recovered",
+            "restored",
+            "--ignore-not-found",
+            "--timeout=300s",
+        ])?;
         world.create_namespaces()?;
         // The next scenario deletes all volumes, which the backups' PVC would prevent.
         storage.cluster.run(&["label", "pvc", "--all", "--overwrite", "moncluster.io/cluster=ceph"])?;
@@ -82,35 +91,57 @@ pub(crate) fn namespace_deleted(world: &World) -> Result<()> {
     })
 }
 
-fn recover_twice(world: &World, first: &Storage, second: &Storage) -> Result<()> {
-    let mut objects = read_objects(first)?;
-    let early = Writer::start(first, None)?.stop()?;
+fn recover_thrice(world: &World, first: &Storage, [second, third]: &[Storage; 2]) -> Result<()> {
+    let objects = read_objects(first)?;
+    let written = Writer::start(first, None)?.stop()?;
     let image = format!("--image=localhost/ceph:{SAMPLE_RELEASE}");
     move_volumes(world, first, second, &[&image])?;
     create(second, &objects)?;
-    early.verify_in(second)?;
+    written.verify_in(second)?;
+
+    let _server = S3::start()?;
+    second.apply(&[&S3::secret()])?;
+    let s3 = json!({"interval": "0s", "s3": {"url": "s3://ceph/mon", "configSecretRef": {"name": "s3"}}});
+    restore_elsewhere(second, third, objects.clone(), s3, || {
+        move_volumes(world, second, third, &["--no-monitors"])?;
+        third.apply(&[&S3::secret()]).map(drop)
+    })?;
 
     let spec = json!({"accessModes": ["ReadWriteOnce"], "storageClassName": PORTABLE_CLASS, "resources": {"requests": {"storage": "1Gi"}}});
-    second.apply(&[&json!({"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": "backups"}, "spec": spec})])?;
-    let mut backup = json!({"interval": "0s", "persistentVolumeClaim": {"claimName": "backups"}});
-    second.cluster.patch(json!({"backup": backup}))?;
-    backup["restoreFrom"] =
-        kube::ok(second.cluster.plugin().args(["backup", "--wait"]))?.lines().last().into();
-    second.ceph(&["osd", "pool", "create", "later", "1"])?;
-    second.ceph(&["osd", "pool", "application", "enable", "later", "rbd"])?;
-    let late = Writer::start(second, None)?.stop()?;
+    third.apply(&[&json!({"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": "backups"}, "spec": spec})])?;
+    third.cluster.patch(json!({"backup": null}))?;
+    let claim = json!({"interval": "0s", "persistentVolumeClaim": {"claimName": "backups"}});
+    restore_elsewhere(third, first, objects, claim, || {
+        move_volumes(world, third, first, &["--no-monitors", "--pvc=backups"])
+    })?;
+    written.verify_in(first)
+}
 
-    move_volumes(world, second, first, &["--no-monitors", "--pvc=backups"])?;
+/// Takes a backup, creates a pool and writes more data, and restores the backup after `lose` has moved the OSDs' volumes.
+fn restore_elsewhere(
+    from: &Storage,
+    to: &Storage,
+    mut objects: Sample,
+    mut backup: Value,
+    lose: impl FnOnce() -> Result<()>,
+) -> Result<()> {
+    from.cluster.patch(json!({"backup": backup}))?;
+    backup["restoreFrom"] = kube::ok(from.cluster.plugin().args(["backup", "--wait"]))?.lines().last().into();
+    let pool = format!("later-{}", from.cluster.namespace);
+    from.ceph(&["osd", "pool", "create", &pool, "1"])?;
+    from.ceph(&["osd", "pool", "application", "enable", &pool, "rbd"])?;
+    let written = Writer::start(from, None)?.stop()?;
+
+    lose()?;
     objects.monitors["spec"]["backup"] = backup;
-    first.apply(&[&objects.monitors, &objects.storage])?;
-    resume(first)?;
-    first.cluster.wait_idle(3, TIMEOUT)?;
+    to.apply(&[&objects.monitors, &objects.storage])?;
+    resume(to)?;
+    to.cluster.wait_idle(3, TIMEOUT)?;
     ensure!(
-        first.ceph(&["osd", "pool", "ls"])?.contains("later"),
+        to.ceph(&["osd", "pool", "ls"])?.contains(&pool),
         "the pool that is newer than the backup is lost"
     );
-    early.verify_in(first)?;
-    late.verify_in(first)
+    written.verify_in(to)
 }
 
 /// Deletes a namespace, and adopts its volumes in a new one.
