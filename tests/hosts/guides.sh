@@ -67,7 +67,7 @@ crash() {
     await 30 shell $1 "grep 'caught signal SIG$3' /var/lib/ceph/crash/*/meta"
     await 60 shell $1 "[ \$(systemctl show --property NRestarts --value $2) = 1 ]"
     await_quorum a,b,c
-    [ "$(shell $1 'stat -c %U /var/lib/ceph/crash/*/meta')" = ceph ]
+    [ "$(shell $1 'stat -c %U $(grep -l moncluster_version /var/lib/ceph/crash/*/meta)')" = ceph ]
 }
 
 take_over_and_back() {
