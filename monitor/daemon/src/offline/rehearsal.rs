@@ -94,7 +94,7 @@ impl<'a> Trial<'a> {
             .cloned()
             .unwrap_or_else(|| MonInfo::new(&settings.name, addrs.clone()));
         let alone = MonMap {
-            mons: [(own.name.clone(), MonInfo { addrs: addrs.clone(), ..own })].into(),
+            mons: [(own.name.clone(), MonInfo { addrs, ..own })].into(),
             ranks: vec![settings.name.clone()],
             removed_ranks: Default::default(),
             disallowed_leaders: Default::default(),

@@ -92,7 +92,8 @@ fn check_policy(world: &World, storage: &Storage) -> Result<()> {
     let allows = |direction: &str, port: u64| {
         let mut ranges = items(&policy[direction]).flat_map(|rule| items(&rule["ports"]));
         ranges.any(|it| {
-            (it["port"].as_u64()..=it["endPort"].as_u64().or(it["port"].as_u64())).contains(&Some(port))
+            (it["port"].as_u64()..=it["endPort"].as_u64().or_else(|| it["port"].as_u64()))
+                .contains(&Some(port))
         })
     };
     for pod in storage.pods()? {
