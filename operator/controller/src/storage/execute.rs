@@ -106,7 +106,10 @@ impl StorageWorker {
             ObjectKind::Budget => self.objects.delete_if_unchanged(&watches.budgets, name, target).await,
             ObjectKind::Secret => self.objects.delete_secret(name).await,
             ObjectKind::NetworkPolicy => {
-                self.objects.delete_if_unchanged(&watches.policies, name, target).await
+                // The planner knows only their names.
+                let uid = watches.policies.get(&self.key.0, name).and_then(|it| it.metadata.uid.clone());
+                let target = Target { uid: uid.unwrap_or_default(), resource_version: String::new() };
+                self.objects.delete_if_unchanged(&watches.policies, name, &target).await
             }
             ObjectKind::StorageClass => self.delete_class(name).await,
             ObjectKind::SnapshotClass => self.delete_snapshot_class(name).await,
