@@ -198,7 +198,7 @@ impl Lab {
 
     /// Returns the network namespace path of a machine outside the cluster. It reaches only the load balancers and nodes.
     pub(crate) fn outside(&self) -> Result<PathBuf> {
-        Ok(Path::new("/run/netns").join(network::create_outside()?))
+        Ok(Path::new("/run/netns").join(network::create_outside(self.nodes().context("the lab is down")?)?))
     }
 
     /// Returns the directory behind a local volume.

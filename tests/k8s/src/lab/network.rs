@@ -52,7 +52,7 @@ pub(super) const LOAD_BALANCER_RANGE: &str = "10.99.0.0/24";
 
 /// Creates a namespace outside the cluster. It is linked to the first node, and has a route only for the load
 /// balancers and the nodes, not for pods or Services.
-pub(super) fn create_outside() -> Result<String> {
+pub(super) fn create_outside(nodes: usize) -> Result<String> {
     let (outside, node) = ("mcl-out", namespace(1));
     let there = output(ip().args(["netns", "list"]))?;
     if !there.lines().any(|line| line.split(' ').next() == Some(outside)) {
@@ -67,7 +67,9 @@ pub(super) fn create_outside() -> Result<String> {
         run_ip(outside, "link set eth0 up")?;
         run_ip(outside, &format!("route add {LOAD_BALANCER_RANGE} via 10.78.0.1"))?;
         run_ip(outside, "route add 10.77.0.0/24 via 10.78.0.1")?;
-        run_ip(CONTROL, &format!("route add 10.78.0.0/24 via {}", address(1)))?;
+        for other in 2..=nodes {
+            run_ip(&namespace(other), &format!("route add 10.78.0.0/24 via {}", address(1)))?;
+        }
     }
     Ok(outside.to_owned())
 }
