@@ -168,7 +168,7 @@ fn values_inside_paxos_values_are_byte_identical() {
     let kinds: Vec<_> = seen.keys().map(String::as_str).collect();
     assert_eq!(
         kinds,
-        ["auth", "health", "kv", "logm", "mgr", "mgrstat", "monitor_store", "monmap"],
+        ["auth", "health", "kv", "logm", "mgr", "mgrstat", "monitor_store", "monmap", "nvmeofgw"],
         "{seen:?}"
     );
 }

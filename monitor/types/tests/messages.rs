@@ -280,7 +280,9 @@ fn truncation_at_every_byte_is_an_error() {
         }
         for cut in 0..raw.front.len() {
             let short = RawMessage { front: raw.front.slice(..cut), ..raw.clone() };
-            assert!(Envelope::decode(&short).is_err(), "{} cut at {cut}", path.display());
+            // As for ceph-mon, a gateway's beacon may end before its sequence number and its one change: 8 and 10 bytes.
+            let is_valid = raw.kind == 0x801 && cut == raw.front.len() - 18;
+            assert_eq!(Envelope::decode(&short).is_ok(), is_valid, "{} cut at {cut}", path.display());
         }
     }
 }

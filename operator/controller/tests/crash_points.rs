@@ -185,13 +185,17 @@ fn repeat(scenario: &Scenario, one: &str) {
 }
 
 /// Permissions that no fault-free run uses, and what needs them.
-const RARELY_USED: [(&str, &str); 14] = [
+const RARELY_USED: [(&str, &str); 18] = [
     ("patch cephstorages.moncluster.io", "the finalizer of a CephStorage whose volumes are in use"),
     ("patch pods", "the label with the CRUSH host of a running OSD"),
     ("get cephstorages.moncluster.io", "a CephStorage, which the scenarios on Kubernetes run"),
     ("update cephstorages/status.moncluster.io", "the status of a CephStorage"),
     ("create storageclasses.storage.k8s.io", "the StorageClasses of a CephStorage"),
     ("delete storageclasses.storage.k8s.io", "a StorageClass whose parameters have changed"),
+    ("get volumesnapshotclasses.snapshot.storage.k8s.io", "the VolumeSnapshotClasses of a CephStorage"),
+    ("create volumesnapshotclasses.snapshot.storage.k8s.io", "server-side apply of a new class"),
+    ("patch volumesnapshotclasses.snapshot.storage.k8s.io", "server-side apply of a class"),
+    ("delete volumesnapshotclasses.snapshot.storage.k8s.io", "a class that is no longer wanted"),
     ("list events.events.k8s.io", "find out why a pod is missing"),
     ("get nodes", "a pod on a node that the watch does not show yet"),
     ("get persistentvolumes", "a PVC bound to a volume that the watch does not show yet"),
