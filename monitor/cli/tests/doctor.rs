@@ -155,7 +155,8 @@ mod system_tier {
         let library = format!("/usr/lib/{}-linux-gnu/faketime/libfaketimeMT.so.1", std::env::consts::ARCH);
         let faked = [("LD_PRELOAD", &*library), ("FAKETIME", "+1h"), ("DONT_FAKE_MONOTONIC", "1")];
         let _b = Monitor(ceph_mon(&dev, "b").arg("-f").envs(faked).spawn().unwrap());
-        let c = Monitor(ceph_mon(&dev, "c").arg("-f").spawn().unwrap());
+        // The store may release some space after the disk was filled, so the threshold is higher than usual.
+        let c = Monitor(ceph_mon(&dev, "c").args(["-f", "--mon-data-avail-crit=30"]).spawn().unwrap());
         dev.wait_for_quorum(&["a", "b", "c"]);
         run(&format!(
             "fallocate -l $(( $(df --output=avail -B1 {data} | tail -1) - 12000000 )) {data}/filler"
