@@ -38,12 +38,15 @@ pub struct KeyServerData {
 impl KeyServerData {
     /// Converts all entities to the encoding of `release`.
     pub fn convert_to_release(&mut self, release: Release) {
-        let shaped = self.secrets.iter().map(|(name, auth)| {
-            let mut auth = auth.clone();
-            auth.convert_to_release(release);
-            (name.clone(), auth)
-        });
-        self.secrets = shaped.collect();
+        // Usually none differs, and copying 75,000 entities would take a turn of 100 ms.
+        let has_pending_key = release > Release::Pacific;
+        for (name, auth) in &self.secrets.clone() {
+            if auth.pending_key.is_some() != has_pending_key {
+                let mut auth = auth.clone();
+                auth.convert_to_release(release);
+                self.secrets.insert_mut(name.clone(), auth);
+            }
+        }
     }
 
     /// Applies a change.
@@ -263,6 +266,20 @@ mod tests {
     use crate::crypto_key::CryptoKey;
     use crate::release::Release;
     use crate::time::UTime;
+
+    #[test]
+    fn conversion_copies_only_the_entities_that_differ() {
+        let key = CryptoKey::aes(UTime::default(), [2; 16]);
+        let mut data = KeyServerData::default();
+        data.secrets.insert_mut(EntityName::mon(), EntityAuth::new(key, Release::Reef));
+        let before = data.clone();
+        data.convert_to_release(Release::Tentacle);
+        assert!(data.secrets.ptr_eq(&before.secrets));
+        data.convert_to_release(Release::Pacific);
+        assert_eq!(data.secrets[&EntityName::mon()].pending_key, None);
+        data.convert_to_release(Release::Quincy);
+        assert_eq!(data, before);
+    }
 
     #[test]
     fn changes_apply_in_order() {
