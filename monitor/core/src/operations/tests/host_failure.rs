@@ -303,8 +303,12 @@ fn fencing_blocklists_a_host_that_is_down_until_it_is_lifted() {
     );
     silence(&mut world, &[3], 2, BOTH);
     assert_eq!(listed(&mut world), "", "silence fences no client");
+    run(&mut world, json!({"prefix": "osd blocklist", "blocklistop": "add", "addr": "192.0.2.13"}));
+    assert_eq!(world.run(&fence("192.0.2.13")).code, -17, "the entry would expire in an hour");
+    run(&mut world, json!({"prefix": "node unfence", "ip": "192.0.2.13"}));
     run(&mut world, fence("192.0.2.13"));
     world.advance_secs(86_400);
+    run(&mut world, fence("192.0.2.13"));
     assert!(listed(&mut world).starts_with("192.0.2.13:0/0 "));
     run(&mut world, json!({"prefix": "node unfence", "ip": "192.0.2.13"}));
     run(&mut world, json!({"prefix": "node fence", "ip": "127.0.0.1", "yes_i_really_mean_it": true}));

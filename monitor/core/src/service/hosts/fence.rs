@@ -6,10 +6,12 @@ use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::time::Duration;
 
+use mon_osdmap::blocklist::BlocklistKey;
 use mon_types::addr::{AddrType, EntityAddr};
 use mon_types::time::UTime;
 
 use super::{ips, is_on};
+use crate::command::timestamp;
 use crate::effect::CommandReply;
 use crate::service::command::{Command, write};
 use crate::service::request::{Call, Errno, Failure, Prepared};
@@ -50,7 +52,18 @@ fn fence(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
         );
         return Err(Failure::refused(Errno::EPERM, text));
     }
-    let until = UTime::from_duration(round.now.wall.to_duration().saturating_add(TEN_YEARS));
+    let after = |time: Duration| UTime::from_duration(round.now.wall.to_duration().saturating_add(time));
+    let until = after(TEN_YEARS);
+    // An OSD map keeps the expiry of an existing entry.
+    if let Some(expiry) =
+        round.osdmap().blocklist.get(&BlocklistKey(addr)).filter(|at| **at < after(TEN_YEARS / 10))
+    {
+        let text = format!(
+            "host {ip} is already blocklisted, but only until {}, which cannot be extended: run `ceph node unfence {ip}` first",
+            timestamp::text(*expiry)
+        );
+        return Err(Failure::refused(Errno::EEXIST, text));
+    }
     osd::blocklist_addrs(round, [addr], until);
     round.next_osdmap().next.old_blocklist.retain(|old| *old != addr);
     Ok(Prepared::changed(CommandReply::done(format!(
