@@ -179,6 +179,21 @@ fn a_failback_waits_until_the_holder_has_the_map() {
 }
 
 #[test]
+fn a_failback_ends_although_the_leaders_clock_is_an_hour_behind_its_timer() {
+    let mut lab = Lab::new(2);
+    lab.running.remove("a");
+    lab.pass(20);
+    lab.start("a");
+    lab.pass(1);
+    assert_eq!(lab.served("a"), [0; 0]);
+    // As at a new leader, which has never had the later time.
+    lab.world.services.state.clock = Default::default();
+    lab.world.now.wall.sec -= 3600;
+    lab.pass(8);
+    assert!(lab.is_balanced());
+}
+
+#[test]
 fn a_successor_that_does_not_get_the_osd_map_fails_too() {
     let mut lab = Lab::new(2);
     lab.running.remove("b");

@@ -114,11 +114,17 @@ impl Step<'_> {
         self.set_state(target, ana, AwaitingFailback);
     }
 
-    /// Completes the failbacks whose time is up, and fails the successors whose time is up.
+    /// Completes the failbacks whose time is up, and fails the successors whose time is up. Restarts timers that cannot be right.
     pub(super) fn expire_timers(&mut self) {
         for id in self.find(|gateway| has_expired_timer(gateway, self.view.now)) {
             for (ana, path) in self.paths(&id) {
-                if !path.timer.is_some_and(|timer| is_expired(timer, self.view.now)) {
+                let now = self.view.now;
+                if let Some(timer) = path.timer.filter(|timer| is_of_a_later_clock(*timer, now))
+                    && let Some(path) = self.gateway(&id).and_then(|gateway| gateway.paths.get_mut(&ana))
+                {
+                    path.timer = Some(start_timer(timer.length_secs, now));
+                }
+                if !path.timer.is_some_and(|timer| is_expired(timer, now)) {
                     continue;
                 }
                 match self.group.gateways.get(&id).map(|gateway| gateway.state(ana)) {
@@ -182,16 +188,14 @@ impl Step<'_> {
 
     /// Sets a state, and starts or stops its timer.
     fn set_state(&mut self, id: &str, ana: AnaGroup, state: PathState) {
-        let (now_ms, osd_epoch) = (wall_ms(self.view.now), self.next_osd_epoch());
+        let (now, osd_epoch) = (self.view.now, self.next_osd_epoch());
         let Some(path) = self.gateway(id).and_then(|gateway| gateway.paths.get_mut(&ana)) else { return };
-        let start =
-            |secs: u8| Timer { running: 1, length_secs: secs, end_ms: now_ms + 1000 * u64::from(secs) };
         path.state = state;
         path.timer = path.timer.map(|timer| Timer { running: 0, ..timer });
         match state {
-            Releasing => path.timer = Some(start(RELEASE_SECS)),
+            Releasing => path.timer = Some(start_timer(RELEASE_SECS, now)),
             AwaitingBlocklist => {
-                (path.timer, path.osd_epoch) = (Some(start(BLOCKLIST_TIMEOUT_SECS)), osd_epoch)
+                (path.timer, path.osd_epoch) = (Some(start_timer(BLOCKLIST_TIMEOUT_SECS, now)), osd_epoch)
             }
             Active => path.osd_epoch = MapEpoch(0),
             Idle | Standby | AwaitingFailback => {}
@@ -209,8 +213,22 @@ pub(super) fn load(gateway: &Gateway) -> usize {
     gateway.paths.values().filter(|path| path.state == Active).count()
 }
 
+/// Whether a timer of a gateway has expired, or must be restarted.
 pub(super) fn has_expired_timer(gateway: &Gateway, now: Now) -> bool {
-    gateway.paths.values().filter_map(|path| path.timer).any(|timer| is_expired(timer, now))
+    gateway
+        .paths
+        .values()
+        .filter_map(|path| path.timer)
+        .any(|timer| is_expired(timer, now) || is_of_a_later_clock(timer, now))
+}
+
+fn start_timer(length_secs: u8, now: Now) -> Timer {
+    Timer { running: 1, length_secs, end_ms: wall_ms(now) + 1000 * u64::from(length_secs) }
+}
+
+/// The map has wall-clock times. A timer from a leader whose clock was ahead would stall its ANA group for the difference.
+fn is_of_a_later_clock(timer: Timer, now: Now) -> bool {
+    timer.running != 0 && timer.end_ms > start_timer(timer.length_secs.saturating_add(1), now).end_ms
 }
 
 fn is_expired(timer: Timer, now: Now) -> bool {
