@@ -31,8 +31,11 @@ impl<P: Process> World<P> {
         else {
             return;
         };
-        let view = self.nodes[leader].core().and_then(|core| core.consensus().view());
-        let can_step_down = view.is_some_and(|view| view.all_moncluster && view.members.len() > 2);
+        let consensus = self.nodes[leader].core().map(|core| core.consensus());
+        let view = consensus.and_then(|it| it.view());
+        // The other members must be a majority, or nobody can tell whose clock is wrong.
+        let majority = consensus.map_or(usize::MAX, |it| it.monmap().majority());
+        let can_step_down = view.is_some_and(|view| view.all_moncluster && view.members.len() > majority);
         let epoch = view.map(|view| view.epoch);
 
         for jumping in [leader..leader + 1, all.clone()] {
