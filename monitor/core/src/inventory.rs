@@ -27,6 +27,6 @@ pub fn admin_commands() -> impl Iterator<Item = &'static str> {
 /// Whether a release can raise a health check. Monitor features and options are not considered.
 #[must_use]
 pub fn has_health_check(release: Release, code: &str) -> bool {
-    service::health::has_check(release, code)
+    service::checks::has_check(release, code)
         && service::fs::metrics::first_release(code).is_none_or(|first| first <= release)
 }

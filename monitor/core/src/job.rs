@@ -49,7 +49,7 @@ pub enum Computed {
     AllPgsMapped(MapEpoch, bool),
     /// Whether every PG keeps `min_size` OSDs without those of the silent hosts.
     MinSizeKept(bool),
-    /// The remainder of the next Paxos value: the epoch of a large OSD map.
+    /// The remainder of the next Paxos value: the epoch of a large OSD map, and the full copy of many keys.
     ValueRemainder(Result<Transaction, Halt>),
     /// The answers to the first queries for old OSD maps, in their order. `None` if the store lacked a map.
     OldMaps(Vec<Option<MapAnswer>>),
@@ -102,10 +102,19 @@ impl Job {
         Self { work: Arc::new(work), ..self }
     }
 
+    /// Creates the job that completes a value, with what an `earlier` job for the same value computes.
     pub(crate) fn value_remainder(
+        earlier: Option<Self>,
         work: impl Fn() -> Result<Transaction, Halt> + Send + Sync + 'static,
     ) -> Self {
-        Self { class: JobClass::Urgent, ..Self::new(move || Computed::ValueRemainder(work())) }
+        let both = move |store: &dyn KvRead| match earlier.as_ref().map(|job| job.run(store)) {
+            Some(Computed::ValueRemainder(first)) => Computed::ValueRemainder(first.and_then(|mut value| {
+                value.append(work()?);
+                Ok(value)
+            })),
+            _ => Computed::ValueRemainder(work()),
+        };
+        Self { work: Arc::new(both), class: JobClass::Urgent, after: None }
     }
 
     /// Runs the job. This may take seconds, on all threads of rayon's current pool. `store` may be a few writes

@@ -17,6 +17,7 @@ mod registry;
 pub(crate) mod handler;
 
 pub(crate) mod auth;
+pub(crate) mod checks;
 mod clock;
 pub(crate) mod cluster;
 pub(crate) mod command;

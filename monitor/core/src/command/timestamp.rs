@@ -23,6 +23,19 @@ pub(crate) fn with_colon(time: UTime) -> String {
 /// Ceph prints times in the first ten years after 1970 as seconds: they are durations, or not set.
 const SHOWN_AS_SECONDS_BELOW: u32 = 60 * 60 * 24 * 365 * 10;
 
+/// Formats a duration in the largest unit that keeps enough digits, as Ceph prints ages.
+pub(crate) fn age(seconds: u64) -> String {
+    match seconds {
+        0..120 => format!("{seconds}s"),
+        120..7_200 => format!("{}m", seconds / 60),
+        7_200..172_800 => format!("{}h", seconds / 3600),
+        172_800..1_209_600 => format!("{}d", seconds / 86_400),
+        1_209_600..7_257_600 => format!("{}w", seconds / 604_800),
+        7_257_600..62_208_000 => format!("{}M", seconds / 2_592_000),
+        _ => format!("{}y", seconds / 31_536_000),
+    }
+}
+
 fn micros(time: UTime) -> u32 {
     time.nsec / 1000
 }

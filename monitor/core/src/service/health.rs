@@ -20,7 +20,6 @@ mod members;
 mod mute;
 mod netsplit;
 mod old_version;
-mod releases;
 pub(crate) mod render;
 mod stretch;
 
@@ -34,8 +33,7 @@ use mon_types::id::{Rank, Version};
 use mon_types::kv::Transaction;
 use mon_types::message::Message;
 
-pub(crate) use self::check::{ClockSkews, DETAIL_MAX};
-pub(crate) use self::releases::has_check;
+pub(crate) use self::check::ClockSkews;
 
 use super::command::Command;
 use super::versions::{FIRST_COMMITTED, LAST_COMMITTED, Versions, read_health};

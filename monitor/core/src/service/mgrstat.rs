@@ -38,6 +38,7 @@ use super::request::{Answer, Prepared};
 use super::topic::Topic;
 use super::versions::{Versions, read_required_with};
 use super::{Changed, LocalContext, Round, Service};
+use crate::budget::Task;
 use crate::cx::Cx;
 use crate::effect::{Halt, Level};
 use crate::quorum::QuorumView;
@@ -99,8 +100,11 @@ impl Service for Mgrstat {
             return Ok(false);
         }
         let key = versions.last.to_string();
-        let decoded =
-            read_required_with(cx.store, Self::NAME, &key, |bytes| Ok(MgrStat::from_bytes(&bytes)))?;
+        let (size, decoded) = read_required_with(cx.store, Self::NAME, &key, |bytes| {
+            Ok((bytes.len(), MgrStat::from_bytes(&bytes)))
+        })?;
+        // After a large report, the leader prepares the next one in another turn.
+        cx.out.budget.charge(Task::Prepare, 2 * size);
         // ceph-mon continues too (`MgrStatMonitor::update_from_paxos`): the manager's next report replaces the value.
         let stat = decoded.unwrap_or_else(|error| {
             cx.out.log(Level::Warn, format!("ignoring the manager's report in mgrstat/{key}: {error}"));

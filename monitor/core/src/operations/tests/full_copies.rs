@@ -246,3 +246,23 @@ fn an_epoch_from_rewrite_crush_is_loaded_in_full() {
     assert_eq!(world.run(&json!({"prefix": "osd set", "key": "noout"})).code, 0);
     assert!(!world.text(&json!({"prefix": "osd tree"})).contains("bad"));
 }
+
+#[test]
+fn a_job_encodes_the_full_copy_of_many_keys_for_the_same_value() {
+    let mut world = World::new();
+    world.services.state.settings.osdmap_inline_entries_max = 0;
+    while age_of_full(&world, "auth") < 20 {
+        let name = format!("at{}-", number(&world, "auth", "last_committed"));
+        add_keys(&mut world, &name, 1);
+    }
+    let (last, keys) = (number(&world, "auth", "last_committed"), world.keys().secrets.size());
+    world.computes = false;
+    world.send(&json!({"prefix": "auth add", "entity": "client.last"}), &[]);
+    world.settle();
+    assert_eq!(number(&world, "auth", "last_committed"), last, "the value waits for the job");
+    world.computes = true;
+    world.settle();
+    assert_eq!([number(&world, "auth", "full_latest"), age_of_full(&world, "auth")], [last, 1]);
+    restart(&mut world);
+    assert_eq!(world.keys().secrets.size(), keys + 1);
+}

@@ -131,6 +131,33 @@ pub(super) fn world(release: Release) -> World {
     world
 }
 
+/// Returns whether a message is advice in moncluster's own words, in place of ceph-mon's that names the same flags.
+pub(super) fn is_reworded(message: &str, ceph_mon: &Value) -> bool {
+    const PHRASES: [&str; 16] = [
+        "Two file systems in one pool",
+        "caps that name",
+        "Run `ceph fs authorize` again",
+        "may not read such files",
+        "forgets all ranks but 0",
+        "no client will be able to mount",
+        "snap_schedule module",
+        "To clear a pool's status",
+        "dm-crypt keys are deleted",
+        "crimson-osd is experimental",
+        "creates the PG again",
+        "give its name twice",
+        "Every PG of the pool gets other OSDs",
+        "one failed OSD destroys",
+        "OSDs of both sites to peer",
+        "starts by itself when the lost site",
+    ];
+    fn flags(text: &str) -> BTreeSet<&str> {
+        text.split([' ', ',', '.']).filter(|word| word.starts_with("--")).collect()
+    }
+    let theirs = ceph_mon.as_str().unwrap_or_default();
+    PHRASES.iter().any(|it| message.contains(it)) && !theirs.is_empty() && flags(message) == flags(theirs)
+}
+
 /// Runs a step, and returns the differences between the replies of ceph-mon and moncluster.
 pub(super) fn differences(
     world: &mut World,
@@ -205,7 +232,8 @@ pub(super) fn differences(
             let (actual, expected) = (plain(&actual), plain(&ceph_mon[field]));
             let is_loose =
                 field == "out" && ["osd getmap", "osd last-stat-seq", "report"].contains(&prefix(step));
-            if expected != actual && !is_loose && !is_rejected {
+            let is_advice = field == "st" && is_reworded(&reply.message, &expected);
+            if expected != actual && !is_loose && !is_rejected && !is_advice {
                 found.push(format!("{format} {field}: {expected}\n moncluster: {actual}"));
             }
         }

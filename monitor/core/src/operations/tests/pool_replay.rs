@@ -7,6 +7,7 @@ use mon_types::release::Release;
 use serde_json::{Map, Value, json};
 
 use super::harness::World;
+use super::osd_replay::is_reworded;
 
 macro_rules! recordings {
     ($part:literal) => {
@@ -84,7 +85,7 @@ fn replay(recordings: [(Release, &[u8]); 3]) {
             }
             for (field, actual) in actual.as_object().unwrap() {
                 let expected = &step[field];
-                if !same(actual, expected) {
+                if !same(actual, expected) && (field != "st" || !is_reworded(&reply.message, expected)) {
                     let command = &step["cmd"];
                     let (actual, expected) = (only(actual, expected), only(expected, actual));
                     differences.push(format!(

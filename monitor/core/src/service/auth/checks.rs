@@ -16,7 +16,7 @@ use mon_types::monmap::CipherPolicy;
 use rpds::RedBlackTreeMapSync;
 
 use super::caps::{self, BadCaps};
-use crate::service::health::DETAIL_MAX;
+use crate::service::checks::DETAIL_MAX;
 use crate::service::{Round, View, monmap};
 
 /// Findings per entity. Clones share unchanged data.

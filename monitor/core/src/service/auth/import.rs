@@ -86,6 +86,10 @@ fn import(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
             return Ok(Prepared::NextRound);
         }
         (import.changes, import.reply) = check_import(round, std::mem::take(&mut import.keyring))?;
+        if import.input.len() > PARSE_BYTES {
+            round.live.auth.import = Some(import);
+            return Ok(Prepared::NextRound);
+        }
     }
     if import.changes.is_empty() {
         return Ok(Prepared::unchanged(import.reply));

@@ -18,8 +18,9 @@ use mon_types::kv::{KvRead, Op, StoreError, Transaction};
 use super::checks::Findings;
 use super::{Auth, Committed, stored_release};
 use crate::effect::Halt;
+use crate::job::Job;
 use crate::service::versions::{FIRST_COMMITTED, TRIM_MAX, Versions, read_required};
-use crate::service::{Service, View};
+use crate::service::{Round, Service, View};
 
 /// The encoding of the keys, `format_version` (3 since Nautilus: with bootstrap keys for rbd-mirror).
 const FORMAT_VERSION: u64 = 3;
@@ -28,6 +29,8 @@ const KEY_FULL_LATEST: &str = "full_latest";
 const FULL_INTERVAL_MAX: u64 = 25;
 /// Surplus versions are trimmed in one batch once there are more than this.
 const TRIM_MIN: u64 = 25;
+/// A full copy of this many keys takes about as long as one OSD of an epoch, so the same setting decides on a job.
+const KEYS_PER_OSD: usize = 10;
 
 const NAMELESS: &str =
     "dropping a key without an entity name, which ceph-mon has stored; no client can use it";
@@ -94,15 +97,25 @@ fn versions_kept(view: &View<'_>) -> u64 {
 }
 
 /// Adds the next version to a value, with a full copy or a trim if one is due.
-pub(super) fn encode(view: &View<'_>, changes: Vec<AuthChange>, value: &mut Transaction) {
+pub(super) fn encode(round: &mut Round<'_>, changes: Vec<AuthChange>, value: &mut Transaction) {
+    let view = &round.view;
     let (map, kept) = (&view.maps.auth, versions_kept(view));
     let Versions { first, last } = map.versions;
     if last.0 == 0 {
         value.put_u64(Auth::NAME, "format_version", FORMAT_VERSION);
     } else if last.0 - map.full.0 >= kept.min(FULL_INTERVAL_MAX) || is_full_overdue(view) {
-        let mut keys = map.keys.clone();
-        keys.convert_to_release(stored_release(view));
-        map.put_full(keys, value);
+        let (committed, release) = (map.clone(), stored_release(view));
+        let full_copy = move || {
+            let (mut keys, mut value) = (committed.keys.clone(), Transaction::new());
+            keys.convert_to_release(release);
+            committed.put_full(keys, &mut value);
+            value
+        };
+        if map.keys.secrets.size() > KEYS_PER_OSD * view.settings.osdmap_inline_entries_max {
+            round.next.rest = Some(Job::value_remainder(round.next.rest.take(), move || Ok(full_copy())));
+        } else {
+            value.append(full_copy());
+        }
     }
     // Only versions that a committed full copy covers may be removed.
     let to = map.full.0.min(last.next().0.saturating_sub(kept)).min(first.0 + TRIM_MAX);

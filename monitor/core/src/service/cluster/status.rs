@@ -62,7 +62,7 @@ fn text(read: &Read<'_>, fsmap: &FsMap) -> String {
     if !note.is_empty() {
         let _ = writeln!(out, "            {note}");
     }
-    let age = render::age(read.quorum_age.as_secs());
+    let age = crate::command::timestamp::age(read.quorum_age.as_secs());
     let stat = &read.maps.mgrstat.stat;
     let services: Vec<(&str, String)> = mgrstat::summaries(&stat.service_map).collect();
     // Align the summaries to the right of the service names.

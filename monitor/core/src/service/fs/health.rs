@@ -7,7 +7,7 @@ use super::pending::current;
 use super::standby::find_replacement;
 use super::{metrics, restore};
 use crate::service::Round;
-use crate::service::health::DETAIL_MAX;
+use crate::service::checks::DETAIL_MAX;
 
 pub(super) fn checks(round: &Round<'_>) -> HealthCheckMap {
     let mut checks = HealthCheckMap::default();

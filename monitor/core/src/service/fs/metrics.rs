@@ -8,7 +8,7 @@ use mon_types::release::Release;
 
 use super::pending::current;
 use crate::service::Round;
-use crate::service::health::DETAIL_MAX;
+use crate::service::checks::DETAIL_MAX;
 
 /// A metric type: its ID, the first release that has its check, the check's code, and the summary text after the
 /// count.

@@ -24,9 +24,6 @@ pub(crate) struct ClockSkews {
     pub(crate) round: u64,
 }
 
-/// Maximum number of detail lines of a check. ceph-mon has no limit, but the lines are stored again with each change.
-pub(crate) const DETAIL_MAX: usize = 1000;
-
 /// Merges all checks.
 pub(super) fn merge(
     map: &MonMap,

@@ -8,8 +8,8 @@ use mon_types::health::{HealthCheckMap, Severity};
 use mon_types::id::MapEpoch;
 use mon_types::osd::OsdId;
 
-use super::has_check;
 use crate::effect::Halt;
+use crate::service::checks::has_check;
 use crate::service::{Round, osd};
 
 /// The leader's cache of OSD backends. An OSD's metadata changes only when it boots.

@@ -6,11 +6,11 @@ use mon_options::opt;
 use mon_types::health::{HealthCheckMap, Severity};
 use mon_types::message::MMonHealthChecks;
 
-use super::check::DETAIL_MAX;
 use crate::command::units;
 use crate::config::Settings;
 use crate::event::IdOrigin;
 use crate::service::LocalContext;
+use crate::service::checks::DETAIL_MAX;
 use crate::service::request::Requester;
 
 /// Sends the local checks to the leader. A peon repeats them until they are committed, because messages to the leader

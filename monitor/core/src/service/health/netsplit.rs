@@ -10,8 +10,8 @@ use mon_types::id::Rank;
 use mon_types::monmap::ElectionStrategy;
 
 use super::check::add_warning;
-use super::has_check;
 use crate::quorum::QuorumView;
+use crate::service::checks::has_check;
 use crate::service::{Round, View};
 
 /// The links between monitors that are down.

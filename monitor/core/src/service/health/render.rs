@@ -8,6 +8,7 @@ use mon_types::time::UTime;
 use serde_json::{Map, Value, json};
 
 use crate::command::arguments::Format;
+use crate::command::timestamp::age;
 use crate::command::{format, timestamp};
 
 pub(crate) fn health(
@@ -46,19 +47,6 @@ pub(crate) fn muted_note(mutes: &HealthMutes, wall: UTime) -> String {
 
 fn remaining_ttl(ttl: UTime, wall: UTime) -> Option<String> {
     (!ttl.is_zero()).then(|| age(ttl.to_duration().saturating_sub(wall.to_duration()).as_secs()))
-}
-
-/// Formats a duration in the largest unit that keeps enough digits, as Ceph prints ages.
-pub(crate) fn age(seconds: u64) -> String {
-    match seconds {
-        0..120 => format!("{seconds}s"),
-        120..7_200 => format!("{}m", seconds / 60),
-        7_200..172_800 => format!("{}h", seconds / 3600),
-        172_800..1_209_600 => format!("{}d", seconds / 86_400),
-        1_209_600..7_257_600 => format!("{}w", seconds / 604_800),
-        7_257_600..62_208_000 => format!("{}M", seconds / 2_592_000),
-        _ => format!("{}y", seconds / 31_536_000),
-    }
 }
 
 pub(super) fn text(checks: &HealthCheckMap, mutes: &HealthMutes, wall: UTime, detail: bool) -> String {

@@ -4,9 +4,9 @@ use mon_options::opt;
 use mon_types::health::{HealthCheckMap, Severity};
 
 use super::check::add_warning;
-use super::has_check;
 use crate::command::format::six_digits;
 use crate::service::View;
+use crate::service::checks::has_check;
 
 pub(super) fn check(view: &View<'_>, checks: &mut HealthCheckMap) {
     if view.monmap().stretch_mode {

@@ -12,7 +12,7 @@ use serde::ser::{Serialize, SerializeMap, Serializer};
 use serde_json::{Map, Value, json};
 
 use crate::command::timestamp;
-use crate::service::health::render::age;
+use crate::command::timestamp::age;
 use crate::service::monmap::render::{addrvec, legacy};
 
 /// The fields of `mgr dump`, in order.

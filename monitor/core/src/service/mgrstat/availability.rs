@@ -14,9 +14,9 @@ use serde_json::{Value, json};
 use super::report::{availability, set_availability};
 use crate::command::columns::{Align, TextTable};
 use crate::command::format::{number, six_digits, text_or_json};
+use crate::command::timestamp::age;
 use crate::effect::CommandReply;
 use crate::service::command::{Command, read, write};
-use crate::service::health::render::age;
 use crate::service::request::{Call, Errno, Failure, Prepared};
 use crate::service::{Read, Round, View};
 
@@ -136,8 +136,8 @@ fn status(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
 
 fn clear(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     if !is_on(&round.view) {
-        let text = "Availability tracking is disabled. Availability status can not be cleared while the feature is disabled. \
-                    Enable it by setting the config option enable_availability_tracking to ``true`` then try again.";
+        let text = "Availability tracking is disabled. To clear a pool's status, first set \
+            enable_availability_tracking to true.";
         return Err(Failure::refused(Errno::EOPNOTSUPP, text));
     }
     let name = call.arguments.text("pool").unwrap_or_default();

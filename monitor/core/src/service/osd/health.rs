@@ -16,7 +16,7 @@ use mon_types::release::Release;
 
 use super::Committed;
 use crate::service::View;
-use crate::service::health::DETAIL_MAX;
+use crate::service::checks::DETAIL_MAX;
 
 /// The monitor options that affect these checks.
 #[derive(Debug, Clone, PartialEq)]

@@ -61,8 +61,9 @@ fn new(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
         |fs: &Filesystem| fs.mds_map.metadata_pool == metadata || fs.mds_map.data_pools.contains(&data);
     if !overlay && map.filesystems.values().any(is_taken) {
         let text = format!(
-            "Filesystem '{name}' is already using one of the specified RADOS pools. This should ONLY be done in emergencies \
-             and after careful reading of the documentation. Pass --allow-dangerous-metadata-overlay to permit this."
+            "Filesystem '{name}' is already using one of the specified RADOS pools. Two file systems \
+             in one pool overwrite each other's objects. For disaster recovery only, pass \
+             --allow-dangerous-metadata-overlay"
         );
         let errno = if release >= Release::Reef { Errno::EINVAL } else { Errno::EEXIST };
         return Err(refused(errno, text));

@@ -52,8 +52,8 @@ fn rename(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     }
     require_confirmation(
         call,
-        "this is a potentially disruptive operation, clients' cephx credentials need reauthorized to access the file system \
-         and its pools with the new name. Add --yes-i-really-mean-it if you are sure you wish to continue.",
+        "this is a potentially disruptive operation: caps that name the file system stop working \
+         until you authorize their clients again. Pass --yes-i-really-mean-it to rename it",
     )?;
     if is_new && !fs.mds_map.up.is_empty() {
         return Err(refused(
@@ -71,8 +71,8 @@ fn rename(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
         return Err(refused(Errno::EPERM, text));
     }
     set_name(round, id, to);
-    let text = "File system is renamed. cephx credentials authorized to old file system name need to be reauthorized to new \
-                file system name.";
+    let text = "File system is renamed. Run `ceph fs authorize` again for each client whose caps have \
+        the old name.";
     Ok(done(round, text))
 }
 
@@ -89,8 +89,8 @@ fn swap(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     may_change(&call.requester, "")?;
     require_confirmation(
         call,
-        "This is a potentially disruptive operation, client's cephx credentials may need to be reauthorized to access the \
-         file systems and its pools. Add --yes-i-really-mean-it if you are sure you wish to continue.",
+        "This is a potentially disruptive operation: caps that name either file system will apply \
+         to the other, so check your clients' keys. Pass --yes-i-really-mean-it to swap them",
     )?;
     let names = [text(call, "fs1_name"), text(call, "fs2_name")];
     let ids = ["fs1_id", "fs2_id"].map(|name| call.arguments.int(name).unwrap_or(-1));

@@ -174,8 +174,8 @@ pub(super) fn set_value(
         "inline_data" => {
             let on = parse_bool(value)?;
             if on && !call.arguments.switch("yes_i_really_really_mean_it") {
-                let text = "Inline data support is deprecated and will be removed in a future release. Add \
-                            --yes-i-really-really-mean-it if you are certain you want this enabled.";
+                let text = "Inline data support is deprecated, and a later Ceph release may not read such files. \
+                    Pass --yes-i-really-really-mean-it to enable it anyway";
                 return Err(refused(Errno::EPERM, text));
             }
             fs.inline_data = on;

@@ -60,8 +60,8 @@ fn reset(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     require_offline(&old)?;
     require_confirmation(
         call,
-        "this is a potentially destructive operation, only for use by experts in disaster recovery.  Add \
-         --yes-i-really-mean-it if you are sure you wish to continue.",
+        "this is a potentially destructive operation: it forgets all ranks but 0, and is a step \
+         of disaster recovery only. Pass --yes-i-really-mean-it to proceed",
     )?;
     drop_standby_replays(round, id);
     let compat = current(round).default_compat.clone();
@@ -102,8 +102,8 @@ fn remove(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     require_offline(&fs.mds_map)?;
     require_confirmation(
         call,
-        "this is a DESTRUCTIVE operation and will make data in your filesystem permanently inaccessible.  Add \
-         --yes-i-really-mean-it if you are sure you wish to continue.",
+        "this is a DESTRUCTIVE operation: no client will be able to mount the file system or read \
+         its files. Pass --yes-i-really-mean-it to remove it",
     )?;
     drop_standby_replays(round, id);
     let now = round.now.wall;
@@ -121,9 +121,8 @@ fn remove(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
         round,
         match round.identity.release {
             Release::Tentacle => {
-                "If there are active snapshot schedules associated with this file-system, you might see EIO errors in the \
-                 mgr logs or at the snap-schedule command-line due to the missing file-system. However, these errors are \
-                 transient and will get auto-resolved."
+                "If there are active snapshot schedules for this file system, the manager's snap_schedule \
+                 module reports EIO for a short while. No action is needed."
             }
             Release::Pacific | Release::Quincy | Release::Reef | Release::Squid => "",
         },

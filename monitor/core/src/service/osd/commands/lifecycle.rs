@@ -298,8 +298,8 @@ fn require_confirmation(call: &Call) -> Result<(), Failure> {
         true => Ok(()),
         false => Err(Failure::refused(
             Errno::EPERM,
-            "Are you SURE?  Did you verify with 'ceph osd safe-to-destroy'?  This will mean real, permanent data loss, as \
-             well as deletion of cephx and lockbox keys. Pass --yes-i-really-mean-it if you really do.",
+            "Are you SURE? The OSD's cephx and dm-crypt keys are deleted, and data that only it holds \
+             is lost. Check with 'ceph osd safe-to-destroy', then pass --yes-i-really-mean-it",
         )),
     }
 }

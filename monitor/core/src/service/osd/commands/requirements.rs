@@ -66,10 +66,10 @@ pub(in crate::service::osd) const COMMANDS: &[Command] = &[
 ];
 
 /// ceph-mon also rejects this, unless an experimental setting is on that no cluster with data should have.
-const CRIMSON_WARNING: &str = "This command will allow usage of crimson-osd osd daemons.  crimson-osd is not considered stable and \
-    will likely cause crashes or data corruption.  At this time, crimson-osd is mainly useful for performance evaluation, \
-    testing, and development.  If you are sure, add --yes-i-really-mean-it and add 'crimson' to the experimental features \
-    config.  This setting is irrevocable.";
+const CRIMSON_WARNING: &str = "crimson-osd is experimental and can crash or corrupt data, and allowing it cannot be \
+    undone. To allow it, add 'crimson' to \
+    enable_experimental_unrecoverable_data_corrupting_features, and pass \
+    --yes-i-really-mean-it";
 
 pub(super) const NO_OSDS_UP: &str = "Not advisable to continue since no OSDs are up. Pass --yes-i-really-mean-it if you really wish to continue.";
 

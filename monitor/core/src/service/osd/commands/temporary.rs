@@ -92,9 +92,8 @@ fn force_create(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure>
     if !call.arguments.switch("yes_i_really_mean_it") {
         return Err(Failure::refused(
             Errno::EPERM,
-            "This command will recreate a lost (as in data lost) PG with data in it, such that the cluster will give up ever \
-             trying to recover the lost data.  Do this only if you are certain that all copies of the PG are in fact lost and \
-             you are willing to accept that the data is permanently destroyed.  Pass --yes-i-really-mean-it to proceed.",
+            "This creates the PG again, empty. Its objects are lost for good, even if an OSD with a \
+             copy returns. If no copy is left, pass --yes-i-really-mean-it",
         ));
     }
     if round.maps.osd.creating.contains(pg) || round.next.osd.recreated.contains(&pg) {

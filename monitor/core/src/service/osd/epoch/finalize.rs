@@ -73,7 +73,7 @@ pub(in crate::service::osd) fn finalize_epoch(
     let map = &base.map;
     let entries = map.osds.len() + map.pg_temp.len() + map.pg_upmap.len() + map.pg_upmap_items.len();
     if entries > round.settings.osdmap_inline_entries_max {
-        round.next.rest = Some(Job::value_remainder(move || draft.finish()));
+        round.next.rest = Some(Job::value_remainder(round.next.rest.take(), move || draft.finish()));
     } else {
         value.append(draft.finish()?);
     }

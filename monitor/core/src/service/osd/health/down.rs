@@ -7,7 +7,7 @@ use mon_osdmap::{OsdId, OsdMap};
 use mon_types::health::{HealthCheckMap, Severity};
 
 use super::add_check;
-use crate::service::health::DETAIL_MAX;
+use crate::service::checks::DETAIL_MAX;
 
 pub(super) fn checks(checks: &mut HealthCheckMap, map: &OsdMap) {
     let down: Vec<OsdId> = map

@@ -9,7 +9,7 @@ use mon_types::caps::Network;
 use mon_types::health::{HealthCheckMap, Severity};
 
 use super::{Options, add_check};
-use crate::service::health::has_check;
+use crate::service::checks::has_check;
 use crate::service::osd::commands::flags::SETTABLE;
 
 /// The flags on OSDs, CRUSH nodes and device classes that raise a warning.

@@ -30,8 +30,8 @@ fn remove(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     let confirmed = is_final || call.arguments.switch("yes_i_really_really_mean_it_not_faking");
     if text("pool2") != name || !confirmed {
         let text = format!(
-            "WARNING: this will *PERMANENTLY DESTROY* all data stored in pool {name}.  If you are *ABSOLUTELY CERTAIN* that is \
-             what you want, pass the pool name *twice*, followed by --yes-i-really-really-mean-it."
+            "WARNING: this will *PERMANENTLY DESTROY* all data stored in pool {name}. To confirm, \
+             give its name twice, and pass --yes-i-really-really-mean-it"
         );
         return Err(refused(Errno::EPERM, text));
     }

@@ -66,8 +66,8 @@ fn set(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
         }
         "hashpspool" => {
             if !confirmed {
-                let text = "are you SURE?  this will remap all placement groups in this pool, this triggers large data \
-                            movement, pass --yes-i-really-mean-it if you really do.";
+                let text = "are you SURE? Every PG of the pool gets other OSDs, so nearly all of its data moves. \
+                    Pass --yes-i-really-mean-it to proceed";
                 return Err(refused(Errno::EPERM, text));
             }
             let (on, flag) = (parse_bool(val)?, PoolFlags::HASHPSPOOL);
@@ -120,8 +120,8 @@ fn resize(
             return Err(refused(Errno::EPERM, "configuring pool size as 1 is disabled by default."));
         }
         if !confirmed {
-            let text = "WARNING: setting pool size 1 could lead to data loss without recovery. If you are *ABSOLUTELY CERTAIN* \
-                        that is what you want, pass the flag --yes-i-really-mean-it.";
+            let text = "WARNING: setting pool size 1 could lead to data loss: one failed OSD destroys its \
+                objects. Pass --yes-i-really-mean-it to proceed";
             return Err(refused(Errno::EPERM, text));
         }
     }

@@ -9,11 +9,11 @@ use serde_json::{Value, json};
 
 use crate::command::arguments::Format;
 use crate::command::format::{number, six_digits, text_or_json};
+use crate::command::timestamp::age;
 use crate::effect::CommandReply;
 use crate::job::Job;
 use crate::service::Read;
 use crate::service::command::{Command, Xml, long_read, read};
-use crate::service::health::render::age;
 use crate::service::osd::commands::osd_arg as osd_argument;
 use crate::service::request::{Call, Failure};
 

@@ -30,9 +30,8 @@ pub(in crate::service::osd) const COMMANDS: &[Command] = &[
         |round, call| {
             confirm(
                 call,
-                "This command will require peering across multiple CRUSH buckets (probably two data centers or availability \
-             zones?) and may result in PGs going inactive until backfilling is complete. Pass --yes-i-really-mean-it to \
-             proceed.",
+                "PGs will need OSDs of both sites to peer, and those without a current copy at each stay \
+                 inactive until backfill ends. Pass --yes-i-really-mean-it to proceed",
             )?;
             // Before recovery has begun, the failed site has no OSDs to peer with.
             let is_due = round.next_osdmap().stretch().recovering > 0;
@@ -48,8 +47,8 @@ pub(in crate::service::osd) const COMMANDS: &[Command] = &[
         |round, call| {
             confirm(
                 call,
-                "This command will increase pool sizes to try and spread them across multiple CRUSH buckets (probably two data \
-             centers or availability zones?) and should have happened automaticallyPass --yes-i-really-mean-it to proceed.",
+                "Recovery of stretch mode starts by itself when the lost site's monitors and OSDs are \
+                 back. Pass --yes-i-really-mean-it to start it now",
             )?;
             let mode = round.next_osdmap().stretch();
             let is_due = mode.degraded > 0 && mode.recovering == 0;

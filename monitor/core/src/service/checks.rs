@@ -1,8 +1,12 @@
-//! The health checks that only some releases have. Those of MDS metrics are in `fs/metrics.rs`.
+//! What all services' health checks share: the limit of their detail, and the releases that have them. The releases of
+//! MDS metrics are in `fs/metrics.rs`.
 
 use std::ops::RangeInclusive;
 
 use mon_types::release::Release;
+
+/// Maximum number of detail lines of a check. ceph-mon has no limit, but the lines are stored again with each change.
+pub(crate) const DETAIL_MAX: usize = 1000;
 
 const NEWEST: Release = Release::ALL[Release::ALL.len() - 1];
 
