@@ -238,9 +238,10 @@ type Section = BTreeMap<(&'static str, &'static str), BTreeSet<&'static str>>;
 
 fn differences() -> String {
     let mut out = String::new();
-    for (kind, title) in KINDS {
+    // Messages and subscriptions concern only developers, who read the table itself.
+    for (kind, title) in &KINDS[2..] {
         let mut section = Section::new();
-        for row in table().iter().filter(|row| row.kind == kind && !row.note.is_empty()) {
+        for row in table().iter().filter(|row| row.kind == *kind && !row.note.is_empty()) {
             section.entry((row.state, row.note)).or_default().insert(row.name);
         }
         write_section(&mut out, title, &section);
@@ -249,10 +250,45 @@ fn differences() -> String {
 }
 
 fn write_section(out: &mut String, title: &str, section: &Section) {
-    writeln!(out, "### {title}\n| name | state | note |\n|---|---|---|").unwrap();
+    writeln!(out, "### {title}\n| name | with moncluster |\n|---|---|").unwrap();
     for ((state, note), names) in section {
         let names: Vec<_> = names.iter().map(|name| format!("`{name}`")).collect();
-        writeln!(out, "| {} | {state} | {note} |", names.join(", ")).unwrap();
+        let state = match *state {
+            "own" => " (added)",
+            "n/a" => " (not applicable)",
+            _ => "",
+        };
+        writeln!(out, "| {}{state} | {note} |", names.join(", ")).unwrap();
     }
     out.push('\n');
+}
+
+/// Handlers read arguments by name, so a misspelt one would silently be absent.
+#[test]
+fn every_argument_that_the_code_reads_is_in_a_signature() {
+    let tables = [Release::Pacific, Release::Quincy, Release::Reef, Release::Squid, Release::Tentacle]
+        .map(Table::for_release);
+    let commands = tables.iter().flat_map(|table| table.commands());
+    let known: BTreeSet<&str> = commands
+        .flat_map(|it| it.signature.params.iter().chain(&it.hidden.params))
+        .map(|it| it.name.as_str())
+        .collect();
+    let (mut read, mut paths) = (BTreeSet::new(), vec![Path::new(env!("CARGO_MANIFEST_DIR")).join("src")]);
+    while let Some(path) = paths.pop() {
+        if path.is_dir() {
+            paths.extend(std::fs::read_dir(path).unwrap().map(|entry| entry.unwrap().path()));
+            continue;
+        }
+        let source = std::fs::read_to_string(path).unwrap();
+        let code: String =
+            source.split("#[cfg(test)]\nmod tests {").next().unwrap().split_whitespace().collect();
+        for getter in ["has", "text", "texts", "int", "ints", "float", "floats", "switch"] {
+            let calls =
+                code.split(&format!("arguments.{getter}(\"")).skip(1).map(str::to_owned).collect::<Vec<_>>();
+            read.extend(calls.iter().map(|rest| rest.split('"').next().unwrap().to_owned()));
+        }
+    }
+    assert!(read.len() > 80, "the search has found only {read:?}");
+    read.retain(|name| !known.contains(name.as_str()));
+    assert_eq!(read, BTreeSet::new());
 }
