@@ -42,7 +42,8 @@ const CEPH_ROOTS: [Package; 1] = [Package {
 }];
 
 /// Packages for the nemesis.
-const NEMESIS: [Package; 4] = [
+const NEMESIS: [Package; 5] = [
+    Package { name: "iptables", present: || on_path("iptables"), purpose: "drops packets" },
     Package { name: "iproute2", present: || on_path("ip"), purpose: "creates network namespaces" },
     Package {
         name: "e2fsprogs",

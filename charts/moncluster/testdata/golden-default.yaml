@@ -9,9 +9,9 @@ metadata:
     app.kubernetes.io/name: moncluster
     app.kubernetes.io/instance: release
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: moncluster-0.1.0
+    helm.sh/chart: moncluster-0.2.0
   annotations:
     # Pods that name a deleted class are rejected, and monitors outlive the chart.
     helm.sh/resource-policy: keep
@@ -29,9 +29,9 @@ metadata:
     app.kubernetes.io/name: moncluster
     app.kubernetes.io/instance: release
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: moncluster-0.1.0
+    helm.sh/chart: moncluster-0.2.0
 spec:
   podSelector:
     matchLabels:
@@ -55,9 +55,9 @@ metadata:
     app.kubernetes.io/name: moncluster
     app.kubernetes.io/instance: release
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: moncluster-0.1.0
+    helm.sh/chart: moncluster-0.2.0
 spec:
   minAvailable: 1
   unhealthyPodEvictionPolicy: AlwaysAllow
@@ -77,9 +77,9 @@ metadata:
     app.kubernetes.io/name: moncluster
     app.kubernetes.io/instance: release
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: moncluster-0.1.0
+    helm.sh/chart: moncluster-0.2.0
 ---
 # Source: moncluster/templates/rbac.yaml
 # Nodes and volumes are only read, to check placement and the state of the members' nodes and volumes.
@@ -91,9 +91,9 @@ metadata:
     app.kubernetes.io/name: moncluster
     app.kubernetes.io/instance: release
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: moncluster-0.1.0
+    helm.sh/chart: moncluster-0.2.0
 rules:
   - apiGroups: [""]
     resources: [nodes, persistentvolumes]
@@ -164,9 +164,9 @@ metadata:
     app.kubernetes.io/name: moncluster
     app.kubernetes.io/instance: release
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: moncluster-0.1.0
+    helm.sh/chart: moncluster-0.2.0
     rbac.authorization.k8s.io/aggregate-to-view: "true"
 rules:
   - apiGroups: [moncluster.io]
@@ -185,9 +185,9 @@ metadata:
     app.kubernetes.io/name: moncluster
     app.kubernetes.io/instance: release
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: moncluster-0.1.0
+    helm.sh/chart: moncluster-0.2.0
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
 rules:
@@ -207,9 +207,9 @@ metadata:
     app.kubernetes.io/name: moncluster
     app.kubernetes.io/instance: release
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: moncluster-0.1.0
+    helm.sh/chart: moncluster-0.2.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -230,9 +230,9 @@ metadata:
     app.kubernetes.io/name: moncluster
     app.kubernetes.io/instance: release
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: moncluster-0.1.0
+    helm.sh/chart: moncluster-0.2.0
 rules:
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
@@ -252,9 +252,9 @@ metadata:
     app.kubernetes.io/name: moncluster
     app.kubernetes.io/instance: release
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: moncluster-0.1.0
+    helm.sh/chart: moncluster-0.2.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -275,9 +275,9 @@ metadata:
     app.kubernetes.io/name: moncluster
     app.kubernetes.io/instance: release
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: moncluster-0.1.0
+    helm.sh/chart: moncluster-0.2.0
 spec:
   selector:
     app.kubernetes.io/name: moncluster
@@ -298,9 +298,9 @@ metadata:
     app.kubernetes.io/name: moncluster
     app.kubernetes.io/instance: release
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: moncluster-0.1.0
+    helm.sh/chart: moncluster-0.2.0
 spec:
   replicas: 2
   selector:
@@ -314,9 +314,9 @@ spec:
         app.kubernetes.io/name: moncluster
         app.kubernetes.io/instance: release
         app.kubernetes.io/component: operator
-        app.kubernetes.io/version: "0.1.0"
+        app.kubernetes.io/version: "0.2.0"
         app.kubernetes.io/managed-by: Helm
-        helm.sh/chart: moncluster-0.1.0
+        helm.sh/chart: moncluster-0.2.0
     spec:
       serviceAccountName: release-moncluster-operator
       securityContext:
@@ -328,14 +328,14 @@ spec:
       terminationGracePeriodSeconds: 10
       containers:
         - name: operator
-          image: localhost/moncluster:0.1.0
+          image: localhost/moncluster:0.2.0
           imagePullPolicy: IfNotPresent
           command: [/usr/bin/moncluster-operator]
           env:
             - name: MONCLUSTER_LISTEN
               value: "[::]:8080"
             - name: MONCLUSTER_MONITOR_IMAGE
-              value: localhost/moncluster:0.1.0
+              value: localhost/moncluster:0.2.0
             - name: MONCLUSTER_MONITOR_PULL_POLICY
               value: IfNotPresent
             - name: MONCLUSTER_WATCH_NAMESPACES
@@ -410,9 +410,9 @@ metadata:
     app.kubernetes.io/name: moncluster
     app.kubernetes.io/instance: release
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: moncluster-0.1.0
+    helm.sh/chart: moncluster-0.2.0
 spec:
   matchConstraints:
     resourceRules:
@@ -435,9 +435,9 @@ metadata:
     app.kubernetes.io/name: moncluster
     app.kubernetes.io/instance: release
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: moncluster-0.1.0
+    helm.sh/chart: moncluster-0.2.0
 spec:
   policyName: release-moncluster-operator-mons-volumes-in-use
   validationActions: [Deny]
@@ -469,7 +469,7 @@ spec:
       type: RuntimeDefault
   containers:
     - name: test
-      image: localhost/moncluster:0.1.0
+      image: localhost/moncluster:0.2.0
       imagePullPolicy: IfNotPresent
       # No DNS is needed here: the kubelet passes Service addresses as environment variables.
       command: [/usr/bin/moncluster-operator, check, --url, "http://$(RELEASE_MONCLUSTER_OPERATOR_SERVICE_HOST):8080/readyz"]

@@ -9,9 +9,9 @@ metadata:
     app.kubernetes.io/name: moncluster
     app.kubernetes.io/instance: release
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: moncluster-0.1.0
+    helm.sh/chart: moncluster-0.2.0
   annotations:
     # Pods that name a deleted class are rejected, and monitors outlive the chart.
     helm.sh/resource-policy: keep
@@ -29,9 +29,9 @@ metadata:
     app.kubernetes.io/name: moncluster
     app.kubernetes.io/instance: release
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: moncluster-0.1.0
+    helm.sh/chart: moncluster-0.2.0
 spec:
   podSelector:
     matchLabels:
@@ -64,9 +64,9 @@ metadata:
     app.kubernetes.io/name: moncluster
     app.kubernetes.io/instance: release
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: moncluster-0.1.0
+    helm.sh/chart: moncluster-0.2.0
   annotations:
     example.org/role: mons
 ---
@@ -80,9 +80,9 @@ metadata:
     app.kubernetes.io/name: moncluster
     app.kubernetes.io/instance: release
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: moncluster-0.1.0
+    helm.sh/chart: moncluster-0.2.0
     grafana_dashboard: "1"
 data:
   moncluster.json: |
@@ -428,9 +428,9 @@ metadata:
     app.kubernetes.io/name: moncluster
     app.kubernetes.io/instance: release
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: moncluster-0.1.0
+    helm.sh/chart: moncluster-0.2.0
 rules:
   - apiGroups: [""]
     resources: [nodes, persistentvolumes]
@@ -451,9 +451,9 @@ metadata:
     app.kubernetes.io/name: moncluster
     app.kubernetes.io/instance: release
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: moncluster-0.1.0
+    helm.sh/chart: moncluster-0.2.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -473,9 +473,9 @@ metadata:
     app.kubernetes.io/name: moncluster
     app.kubernetes.io/instance: release
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: moncluster-0.1.0
+    helm.sh/chart: moncluster-0.2.0
 rules:
   - apiGroups: [moncluster.io]
     resources: [monclusters]
@@ -538,9 +538,9 @@ metadata:
     app.kubernetes.io/name: moncluster
     app.kubernetes.io/instance: release
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: moncluster-0.1.0
+    helm.sh/chart: moncluster-0.2.0
 rules:
   - apiGroups: [moncluster.io]
     resources: [monclusters]
@@ -604,9 +604,9 @@ metadata:
     app.kubernetes.io/name: moncluster
     app.kubernetes.io/instance: release
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: moncluster-0.1.0
+    helm.sh/chart: moncluster-0.2.0
 rules:
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
@@ -626,9 +626,9 @@ metadata:
     app.kubernetes.io/name: moncluster
     app.kubernetes.io/instance: release
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: moncluster-0.1.0
+    helm.sh/chart: moncluster-0.2.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -648,9 +648,9 @@ metadata:
     app.kubernetes.io/name: moncluster
     app.kubernetes.io/instance: release
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: moncluster-0.1.0
+    helm.sh/chart: moncluster-0.2.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -670,9 +670,9 @@ metadata:
     app.kubernetes.io/name: moncluster
     app.kubernetes.io/instance: release
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: moncluster-0.1.0
+    helm.sh/chart: moncluster-0.2.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -693,9 +693,9 @@ metadata:
     app.kubernetes.io/name: moncluster
     app.kubernetes.io/instance: release
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: moncluster-0.1.0
+    helm.sh/chart: moncluster-0.2.0
 spec:
   selector:
     app.kubernetes.io/name: moncluster
@@ -716,9 +716,9 @@ metadata:
     app.kubernetes.io/name: moncluster
     app.kubernetes.io/instance: release
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: moncluster-0.1.0
+    helm.sh/chart: moncluster-0.2.0
 spec:
   replicas: 1
   selector:
@@ -732,9 +732,9 @@ spec:
         app.kubernetes.io/name: moncluster
         app.kubernetes.io/instance: release
         app.kubernetes.io/component: operator
-        app.kubernetes.io/version: "0.1.0"
+        app.kubernetes.io/version: "0.2.0"
         app.kubernetes.io/managed-by: Helm
-        helm.sh/chart: moncluster-0.1.0
+        helm.sh/chart: moncluster-0.2.0
         team: storage
       annotations:
         example.org/reason: why
@@ -837,9 +837,9 @@ metadata:
     app.kubernetes.io/name: moncluster
     app.kubernetes.io/instance: release
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: moncluster-0.1.0
+    helm.sh/chart: moncluster-0.2.0
     release: prometheus
 spec:
   selector:
@@ -863,9 +863,9 @@ metadata:
     app.kubernetes.io/name: moncluster
     app.kubernetes.io/instance: release
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: moncluster-0.1.0
+    helm.sh/chart: moncluster-0.2.0
     release: prometheus
 spec:
   namespaceSelector:
@@ -894,9 +894,9 @@ metadata:
     app.kubernetes.io/name: moncluster
     app.kubernetes.io/instance: release
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: moncluster-0.1.0
+    helm.sh/chart: moncluster-0.2.0
     release: prometheus
 spec:
   namespaceSelector:
@@ -925,9 +925,9 @@ metadata:
     app.kubernetes.io/name: moncluster
     app.kubernetes.io/instance: release
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: moncluster-0.1.0
+    helm.sh/chart: moncluster-0.2.0
     release: prometheus
 spec:
   # Tested by testdata/alerts_test.yaml. The operator's metrics describe clusters, and a monitor's describe itself.

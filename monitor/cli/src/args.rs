@@ -13,7 +13,7 @@ use mon_types::addr::AddrVec;
 use crate::bench::BenchArgs;
 use crate::ctl::Ctl;
 use mon_daemon::config::ceph_conf::CephConf;
-use mon_daemon::startup::exit::Failed;
+use mon_daemon::exit::Failed;
 use mon_daemon::startup::host;
 use mon_options::{BadYaml, Group, Kind, MonName, Options, Row, Source, Update, YamlConf, flag_name};
 use mon_types::release::Release;
@@ -61,7 +61,7 @@ pub(crate) enum Action {
 #[derive(Debug, Parser)]
 #[command(
     name = "mon",
-    version,
+    version = concat!(env!("CARGO_PKG_VERSION"), " (commit ", env!("COMMIT"), ")"),
     about = "A Ceph monitor, with tools to test, inspect and benchmark it",
     propagate_version = true,
     max_term_width = 110,
@@ -332,12 +332,12 @@ impl MonitorArgs {
         let from_yaml = |key| yaml.as_ref().and_then(|yaml: &YamlConf| yaml.name_key(key)).map(str::to_owned);
         let Some(id) = self.name.or_else(|| from_yaml("name")) else {
             let message = "missing monitor name: pass --name NAME, or set 'name' in the configuration";
-            return Err(Failed::new(mon_daemon::startup::exit::Exit::Usage, message));
+            return Err(Failed::new(mon_daemon::exit::Exit::Usage, message));
         };
         let cluster = self.cluster.or_else(|| from_yaml("cluster")).unwrap_or_else(|| "ceph".into());
         if cluster.is_empty() {
             let message = "the cluster name is empty: pass --cluster NAME, or leave it out for 'ceph'";
-            return Err(Failed::new(mon_daemon::startup::exit::Exit::Usage, message));
+            return Err(Failed::new(mon_daemon::exit::Exit::Usage, message));
         }
         let sources = Sources {
             id,

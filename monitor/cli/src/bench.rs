@@ -28,7 +28,7 @@ use self::args::{
 };
 use self::etcd::EtcdTrio;
 use crate::dev;
-use mon_daemon::startup::exit::Failed;
+use mon_daemon::exit::Failed;
 
 /// A benchmark failure.
 #[derive(Debug, thiserror::Error)]
@@ -50,6 +50,8 @@ pub(crate) enum BenchError {
         "the benchmark's OSDs stay in the map, so this needs a new cluster: create one with 'mon dev up'"
     )]
     NotDisposable,
+    #[error("cannot listen as a fake OSD: {0}")]
+    Listen(std::io::Error),
     #[error("{0:#}")]
     Turns(anyhow::Error),
     #[error("interrupted")]
@@ -209,6 +211,7 @@ async fn osds(args: &OsdsArgs) -> Result<(), BenchError> {
     }
     let plan = osds::Plan {
         count: args.count,
+        host_failure_timeout: args.host_failure_timeout.map(Duration::from_secs),
         linger: Duration::from_secs(args.linger),
         duration: Duration::from_secs(args.seconds),
     };

@@ -29,7 +29,7 @@ use mon_types::release::Release;
 
 use crate::dev::cluster::Cluster;
 use crate::dev::process::Signal;
-use mon_daemon::startup::exit::{Exit, Failed};
+use mon_daemon::exit::{Exit, Failed};
 
 /// `mon dev ...`
 #[derive(Debug, Args)]

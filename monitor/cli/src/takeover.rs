@@ -11,7 +11,7 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use mon_client::ceph_conf::{CephConf, normal_name};
-use mon_daemon::startup::exit::{Exit, Failed};
+use mon_daemon::exit::{Exit, Failed};
 use mon_types::entity::EntityName;
 
 use self::problems::{Facts, SetOption};

@@ -26,7 +26,7 @@ use self::spool::{Flush, Spool};
 use crate::config::LogSettings;
 use crate::engine::cluster_log::datagrams::DatagramQueue;
 use crate::engine::cluster_log::{Outputs, format};
-use crate::startup::exit::{Exit, Failed};
+use crate::exit::{Exit, Failed};
 
 /// How long a flush waits for outputs that are blocked.
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(2);

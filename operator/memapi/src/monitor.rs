@@ -330,7 +330,7 @@ fn status(quorum: &Quorum, pod: &str, name: &str) -> Value {
         },
         "paxos": {"first_committed": 1, "last_committed": disk.version},
         "health": {"status": "HEALTH_OK", "checks": {}},
-        "sessions": 0,
+        "sessions": 0, "wall_clock": 0,
         "disk": {"bytes_total": 10_000_000_000_u64, "bytes_available": 9_000_000_000_u64, "bytes_store": 1_000_000},
     });
     if let Some(rank) = rank {

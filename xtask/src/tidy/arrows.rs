@@ -21,6 +21,7 @@ const IO_AND_KUBE_CRATES: &[&str] =
     &["tokio", "rustix", "socket2", "rocksdb", "axum", "tempfile", "kube", "rand"];
 
 const RULES: &[Rule] = &[
+    Rule { name: "mon-api", may_use: &[], must_not_use: IO_CRATES },
     Rule { name: "mon-derive", may_use: &[], must_not_use: IO_CRATES },
     Rule { name: "mon-types", may_use: &["mon-derive"], must_not_use: IO_CRATES },
     Rule { name: "mon-cephx", may_use: &["mon-types"], must_not_use: IO_CRATES },
@@ -41,8 +42,9 @@ const RULES: &[Rule] = &[
         must_not_use: &["rocksdb"],
     },
     Rule {
-        name: "mon-lib-daemon",
+        name: "mon-server",
         may_use: &[
+            "mon-api",
             "mon-backup",
             "mon-types",
             "mon-cephx",
@@ -59,8 +61,9 @@ const RULES: &[Rule] = &[
     Rule {
         name: "mon-daemon",
         may_use: &[
+            "mon-api",
             "mon-backup",
-            "mon-lib-daemon",
+            "mon-server",
             "mon-types",
             "mon-cephx",
             "mon-wire",
@@ -92,7 +95,7 @@ const RULES: &[Rule] = &[
     Rule { name: "moncluster-memapi", may_use: &["moncluster-api"], must_not_use: &["rocksdb"] },
     Rule {
         name: "moncluster-operator",
-        may_use: &["moncluster-api", "moncluster-plan", "moncluster-storage"],
+        may_use: &["mon-api", "moncluster-api", "moncluster-plan", "moncluster-storage"],
         must_not_use: &["rocksdb"],
     },
     Rule { name: "kubectl-moncluster", may_use: &["moncluster-api"], must_not_use: &["rocksdb"] },

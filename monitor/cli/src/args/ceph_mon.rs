@@ -2,8 +2,8 @@
 
 use std::path::{Path, PathBuf};
 
+use mon_daemon::exit::{Exit, Failed};
 use mon_daemon::startup::crash;
-use mon_daemon::startup::exit::{Exit, Failed};
 use mon_options::{CommandLine, Options, opt};
 
 use crate::args::{Action, Invocation, Sources};

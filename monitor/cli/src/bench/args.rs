@@ -111,12 +111,15 @@ pub(super) struct OsdsArgs {
     /// Number of fake OSDs; they remain in the OSD map afterwards
     #[arg(long, default_value_t = 1000, value_parser = clap::value_parser!(u16).range(80..=10_000))]
     pub(super) count: u16,
-    /// Duration of each of the two phases that change the OSD map, in seconds
+    /// Duration of the idle phase, and of each of the two phases that change the OSD map, in seconds
     #[arg(long, default_value_t = 12, value_parser = clap::value_parser!(u64).range(1..))]
     pub(super) seconds: u64,
     /// Seconds to keep the OSDs connected afterwards, so that another benchmark can run alongside them
     #[arg(long, default_value_t = 0)]
     pub(super) linger: u64,
+    /// Set mon_host_failure_timeout to this many seconds, and give each OSD a loopback address for the monitors to probe
+    #[arg(long, value_name = "SECONDS", conflicts_with = "peer", value_parser = clap::value_parser!(u64).range(2..=20))]
+    pub(super) host_failure_timeout: Option<u64>,
 }
 
 #[derive(Debug, Args)]

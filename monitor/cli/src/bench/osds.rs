@@ -1,10 +1,12 @@
 //! Large-cluster benchmark with fake OSDs, which only communicate with the monitors.
 
 mod fake;
+mod host;
 mod layout;
 mod report;
 mod usage;
 
+use std::net::{Ipv4Addr, SocketAddr};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -34,6 +36,8 @@ pub(super) struct Plan {
     pub(super) duration: Duration,
     /// How long the OSDs stay connected after the last phase.
     pub(super) linger: Duration,
+    /// `mon_host_failure_timeout`. With it, each OSD has a host of its own.
+    pub(super) host_failure_timeout: Option<Duration>,
 }
 
 /// Benchmark results.
@@ -43,6 +47,8 @@ pub(super) struct Measurements {
     boot: Phase,
     /// From the first `osd pool create` until all PGs are created.
     pools: Phase,
+    /// Without any change.
+    idle: Phase,
     /// From the first failure report until the map has a rack's OSDs down.
     rack: Phase,
     changes: Phase,
@@ -64,7 +70,7 @@ struct Phase {
 }
 
 /// Progress ticks in a measurement.
-pub(super) const TICKS: u64 = 5;
+pub(super) const TICKS: u64 = 6;
 const CHANGES_PER_SECOND: u32 = 100;
 /// Timeout of each phase.
 const PHASE_TIMEOUT: Duration = Duration::from_secs(600);
@@ -91,9 +97,28 @@ pub(super) async fn measure(
     }
     progress.set_message("registering OSDs");
     let key = layout::register(&admin, plan.count).await?;
-    let (map, of_osds) = (osdmap(&admin).await?, Target { key, open_timeout: PHASE_TIMEOUT, ..target });
-    let (mut osds, boot) = meter.phase("all OSDs boot", boot(&admin, &of_osds, &map)).await?;
+    let (map, mut of_osds) = (osdmap(&admin).await?, Target { key, open_timeout: PHASE_TIMEOUT, ..target });
+    // Without the option, nothing connects to an OSD's address.
+    let mut sockets = vec![SocketAddr::from((Ipv4Addr::LOCALHOST, 6800)); plan.count.into()];
+    let mut hosts = JoinSet::new();
+    if let Some(timeout) = plan.host_failure_timeout {
+        let option =
+            json!({"who": "mon", "name": "mon_host_failure_timeout", "value": timeout.as_secs().to_string()});
+        command(&admin, "config set", option, Bytes::new()).await?;
+        // Real OSDs are sent this `mon_client_ping_interval`.
+        of_osds.keepalive.0 = timeout / 4;
+        for (socket, (id, _)) in sockets.iter_mut().zip(map.existing()) {
+            *socket = host::listen(id, &mut hosts).await.map_err(BenchError::Listen)?;
+        }
+    }
+    let (mut osds, boot) = meter.phase("all OSDs boot", boot(&admin, &of_osds, &map, sockets)).await?;
     let ((), pools) = meter.phase("pools are created", create_pools(&admin, plan.count)).await?;
+    let ((), idle) = meter
+        .phase("nothing changes", async {
+            tokio::time::sleep(plan.duration).await;
+            Ok(())
+        })
+        .await?;
     let ((), rack) = meter.phase("a rack is lost", fail_rack(&admin, &mut osds)).await?;
     let (latencies, changes) = meter.phase("the map changes", churn_osdmap(&admin, plan.duration)).await?;
     let (serial_latencies, serial) =
@@ -101,7 +126,7 @@ pub(super) async fn measure(
     let resident_bytes = meter.leader.resident_bytes_max()?;
     progress.set_message("the OSDs stay connected");
     tokio::time::sleep(plan.linger).await;
-    Ok(Measurements { boot, pools, rack, changes, latencies, serial, serial_latencies, resident_bytes })
+    Ok(Measurements { boot, pools, idle, rack, changes, latencies, serial, serial_latencies, resident_bytes })
 }
 
 struct Meter<'a> {
@@ -127,8 +152,14 @@ impl Meter<'_> {
     }
 }
 
-async fn boot(admin: &Client, target: &Target, map: &OsdMap) -> Result<Vec<FakeOsd>, BenchError> {
-    let starts = map.existing().map(|(id, _)| FakeOsd::start(target.clone(), map.clone(), id));
+async fn boot(
+    admin: &Client,
+    target: &Target,
+    map: &OsdMap,
+    sockets: Vec<SocketAddr>,
+) -> Result<Vec<FakeOsd>, BenchError> {
+    let starts =
+        map.existing().zip(sockets).map(|((id, _), at)| FakeOsd::start(target.clone(), map.clone(), id, at));
     let mut osds = run_limited(starts).await?;
     osds.sort_by_key(FakeOsd::id);
     wait_until_up(admin, osds.len()).await?;

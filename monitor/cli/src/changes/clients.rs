@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
 
 use clap::{Args, ValueEnum};
-use mon_daemon::startup::exit::{Exit, Failed};
+use mon_daemon::exit::{Exit, Failed};
 use mon_types::addr::AddrType;
 use mon_types::features::Features;
 use mon_types::monmap::MonInfo;

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use mon_client::{Client, CommandReply, Target};
+use mon_daemon::exit::{Exit, Failed};
 use mon_daemon::offline::rehearsal::parse_output;
-use mon_daemon::startup::exit::{Exit, Failed};
 use mon_osdmap::{OsdMap, PoolId};
 use mon_types::encode::{Decode, Encode};
 use mon_types::features::Features;

@@ -2,8 +2,8 @@
 
 use bytes::Bytes;
 use mon_daemon::config::Settings;
+use mon_daemon::exit::Failed;
 use mon_daemon::offline::rehearsal::Trial;
-use mon_daemon::startup::exit::Failed;
 use mon_daemon::startup::release;
 use mon_options::{MonName, Options, PREFIX, Source, opt};
 use mon_osdmap::OsdMap;

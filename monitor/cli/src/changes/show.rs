@@ -2,7 +2,7 @@
 
 use std::io::{ErrorKind, Write};
 
-use mon_daemon::startup::exit::Failed;
+use mon_daemon::exit::Failed;
 use mon_osdmap::{Change, Part};
 use serde::Serialize;
 

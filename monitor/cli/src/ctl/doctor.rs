@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use std::io::Write;
 use std::time::Duration;
 
+use mon_api::StatusView;
 use mon_daemon::doctor::{Finding, PrefixUsage};
-use mon_daemon::http::view::StatusView;
 use serde_json::json;
 
 use super::client::{Client, CtlError};

@@ -8,7 +8,7 @@ use ureq::http::Method;
 use super::client::{Client, CtlError, percent_encode};
 use super::show::{json as print_json, members};
 use super::{Guards, MemberAction, Output};
-use mon_daemon::http::view::QuorumView;
+use mon_api::QuorumView;
 
 pub(super) fn run(client: &Client, action: MemberAction, out: &mut impl Write) -> Result<(), CtlError> {
     let done = match action {

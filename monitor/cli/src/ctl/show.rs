@@ -8,7 +8,7 @@ use serde::Serialize;
 
 use super::Output;
 use super::client::{Client, CtlError};
-use mon_daemon::http::view::{MemberView, QuorumView, StatusView};
+use mon_api::{MemberView, QuorumView, StatusView};
 
 pub(super) fn status(client: &Client, out: &mut impl Write) -> Result<(), CtlError> {
     let status: StatusView = client.get("/v1/status")?;

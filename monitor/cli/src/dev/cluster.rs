@@ -7,7 +7,7 @@ use mon_types::id::Fsid;
 use mon_types::release::Release;
 use serde::{Deserialize, Serialize};
 
-use mon_daemon::startup::exit::{Exit, Failed};
+use mon_daemon::exit::{Exit, Failed};
 
 /// The content of `dev.json`, and the cluster's directory.
 #[derive(Debug, Clone, Serialize, Deserialize)]

@@ -11,7 +11,7 @@ use mon_types::keyring::Keyring;
 use mon_types::time::UTime;
 
 use crate::dev::cluster::Cluster;
-use mon_daemon::startup::exit::{Exit, Failed};
+use mon_daemon::exit::{Exit, Failed};
 use mon_daemon::startup::keyring_file;
 
 /// Creates the directories, and the keys if they do not exist yet.

@@ -9,7 +9,7 @@ use mon_types::release::Release;
 use serde_json::json;
 
 use crate::dev::cluster::Cluster;
-use mon_daemon::startup::exit::{Exit, Failed};
+use mon_daemon::exit::{Exit, Failed};
 
 /// Ceph 20's warnings about keys that Ceph 16 and 18 clients can read. A development cluster uses such keys on
 /// purpose.

@@ -12,7 +12,7 @@ use crate::dev::process::{self, POLL_INTERVAL, Signal};
 use crate::dev::progress::Step;
 use crate::dev::status::{MemberState, all_in_quorum, wait};
 use crate::dev::up::{create_data_dir, initial_monmap, start};
-use mon_daemon::startup::exit::{Exit, Failed};
+use mon_daemon::exit::{Exit, Failed};
 
 const STEP_TIMEOUT: Duration = Duration::from_secs(60);
 

@@ -11,7 +11,7 @@ use rustix::process::{Pid, kill_process};
 
 use crate::dev::cluster::{Cluster, Member};
 use crate::dev::files::file_error;
-use mon_daemon::startup::exit::{Exit, Failed};
+use mon_daemon::exit::{Exit, Failed};
 
 /// The signals that tests send.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

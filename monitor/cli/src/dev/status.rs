@@ -12,7 +12,7 @@ use crate::dev::admin_socket;
 use crate::dev::cluster::{Cluster, Member};
 use crate::dev::process::{POLL_INTERVAL, running_pid};
 use crate::dev::progress::Step;
-use mon_daemon::startup::exit::{Exit, Failed};
+use mon_daemon::exit::{Exit, Failed};
 
 /// The state of one member.
 #[derive(Debug, Clone, Serialize)]

@@ -19,7 +19,7 @@ use crate::dev::files::{self, file_error};
 use crate::dev::process::{self, Signal};
 use crate::dev::status::{all_in_quorum, wait};
 use crate::dev::{Ciphers, UpArgs, health, installed};
-use mon_daemon::startup::exit::{Exit, Failed};
+use mon_daemon::exit::{Exit, Failed};
 use mon_daemon::startup::host;
 use mon_daemon::startup::keyring_file;
 

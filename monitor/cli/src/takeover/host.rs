@@ -5,8 +5,8 @@ use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
 use mon_daemon::config::Settings;
+use mon_daemon::exit::{Exit, Failed};
 use mon_daemon::offline::rehearsal;
-use mon_daemon::startup::exit::{Exit, Failed};
 use mon_options::{Options, opt};
 use mon_types::monmap::MonMap;
 

@@ -4,9 +4,9 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
 use mon_daemon::config::Settings;
+use mon_daemon::exit::{Exit, Failed};
 use mon_daemon::offline::monmap_store;
 use mon_daemon::offline::rehearsal::{self, Trial, parse_output};
-use mon_daemon::startup::exit::{Exit, Failed};
 use mon_daemon::startup::release;
 use mon_options::{Options, opt};
 use mon_store::KvStore;

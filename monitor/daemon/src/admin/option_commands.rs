@@ -12,7 +12,7 @@ use serde_json::{Map, Value, json};
 
 use crate::admin::process::error_reply;
 use crate::config::Settings;
-use crate::startup::logging::Logs;
+use crate::logging::Logs;
 
 /// The settings in effect, and the parts of the process that apply changes.
 pub struct OptionCommands {

@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use crate::admin::counters::{self, Counter, Counters, Readings};
 use crate::admin::mgr_report::MgrReporter;
 use crate::admin::option_commands::OptionCommands;
-use crate::startup::logging::Logs;
+use crate::logging::Logs;
 
 pub struct Process {
     options: OptionCommands,

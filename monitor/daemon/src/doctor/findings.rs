@@ -86,7 +86,9 @@ fn of_peer(status: &Status, peer: &Member, contact: &Contact) -> Vec<Observation
 
 fn of_answer(status: &Status, peer: &Member, answer: &Answer) -> Vec<Observation> {
     let (report, theirs) = (&answer.report, &answer.report["mon_status"]);
-    let fsid = theirs["monmap"]["fsid"].as_str().unwrap_or_default();
+    let Some(fsid) = theirs["monmap"]["fsid"].as_str() else {
+        return vec![(Cause::Unresponsive, "it sent a report without its monmap".into())];
+    };
     if fsid != status.fsid.to_string() {
         return vec![(Cause::WrongFsid, format!("it belongs to cluster {fsid}, not to {}", status.fsid))];
     }

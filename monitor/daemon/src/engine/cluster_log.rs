@@ -11,7 +11,7 @@ use mon_types::log::StoredLog;
 use tokio::time::Instant;
 
 pub(crate) use self::outputs::Outputs;
-use crate::startup::logging::Logs;
+use crate::logging::Logs;
 
 /// Maximum buffering time. Entries still buffered when the process is killed are missing from the file, but are in
 /// the store.

@@ -11,7 +11,7 @@ use rayon::{ThreadPool, ThreadPoolBuilder};
 
 use crate::engine::queue::EventSender;
 use crate::engine::watchdog::Progress;
-use crate::startup::exit::{Exit, Failed};
+use crate::exit::{Exit, Failed};
 
 /// Nice value of the job threads, so that most jobs yield to the quorum's heartbeats and writes.
 const NICENESS: i32 = 10;

@@ -14,9 +14,9 @@ use tokio::time::Instant;
 use tracing::error;
 
 use crate::engine::queue::EventSender;
+use crate::exit::{Exit, Failed};
 use crate::http::metrics::Metrics;
-use crate::startup::exit::{Exit, Failed};
-use crate::startup::logging;
+use crate::logging;
 
 /// The store and its writer thread. Dropping it finishes all writes.
 pub struct Storage {

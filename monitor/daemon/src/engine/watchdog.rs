@@ -15,8 +15,8 @@ use mon_types::kv::{KvRead, Page, PageLimit, StoreError};
 use tracing::{error, info};
 
 use crate::engine::queue::EventSender;
+use crate::exit::{Exit, Failed};
 use crate::net::NetHandle;
-use crate::startup::exit::{Exit, Failed};
 
 const CHECK_INTERVAL: Duration = Duration::from_millis(250);
 /// An idle event loop is woken after this many checks, to tell it from a blocked one.

@@ -23,9 +23,9 @@ use mon_types::release::Release;
 use mon_types::time::UTime;
 
 use crate::config::{AddressSettings, Settings, address};
+use crate::exit::{Exit, Failed};
 use crate::offline::monmap_store;
 use crate::startup::check;
-use crate::startup::exit::{Exit, Failed};
 use crate::startup::host;
 use crate::startup::keyring_file;
 use crate::startup::own_address;

@@ -27,8 +27,8 @@ use serde_json::{Value, json};
 
 use crate::config::{AddressSettings, Settings};
 use crate::engine::clock::Clock;
+use crate::exit::{Exit, Failed};
 use crate::offline::monmap_store;
-use crate::startup::exit::{Exit, Failed};
 use crate::startup::{own_address, release, run, start};
 
 /// How long a command may take on the simulated clock.

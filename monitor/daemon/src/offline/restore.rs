@@ -16,7 +16,7 @@ use mon_types::monmap::{MonInfo, MonMap};
 use super::monmap_store;
 use crate::backup::KEYRING;
 use crate::config::Settings;
-use crate::startup::exit::{Exit, Failed};
+use crate::exit::{Exit, Failed};
 use crate::startup::{check, host, keyring_file};
 
 /// The store is built in this subdirectory, so an interrupted restore leaves nothing that a monitor would start on.

@@ -18,7 +18,7 @@ use mon_types::time::UTime;
 
 use super::monmap_store;
 use crate::config::Settings;
-use crate::startup::exit::{Exit, Failed};
+use crate::exit::{Exit, Failed};
 use crate::startup::{check, run};
 
 const STAGING: &str = "salvage.tmp";

@@ -8,8 +8,8 @@ use mon_types::id::Fsid;
 use mon_types::kv::{KvRead, StoreError};
 use mon_types::release::{NEWER_RELEASE_ADVICE, Release};
 
+use crate::exit::{Exit, Failed};
 use crate::offline::monmap_store;
-use crate::startup::exit::{Exit, Failed};
 
 /// The reason that a store must not be used.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]

@@ -18,7 +18,7 @@ use signal_hook::low_level::{emulate_default_handler, pipe};
 use tracing::warn;
 
 use crate::config::Settings;
-use crate::startup::exit::{Exit, Failed};
+use crate::exit::{Exit, Failed};
 use crate::startup::{host, release};
 
 /// The file that is not empty after SIGABRT.

@@ -6,7 +6,7 @@ use std::io::{BufRead, BufReader, Write};
 use std::os::unix::process::CommandExt;
 use std::process::{Command, Stdio};
 
-use crate::startup::exit::{Exit, Failed};
+use crate::exit::{Exit, Failed};
 
 /// Environment variable that marks the background process.
 const DETACHED_VARIABLE: &str = "MONCLUSTER_DETACHED";

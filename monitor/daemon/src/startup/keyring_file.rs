@@ -12,7 +12,7 @@ use mon_types::input;
 use mon_types::keyring::Keyring;
 
 use crate::config::Settings;
-use crate::startup::exit::{Exit, Failed};
+use crate::exit::{Exit, Failed};
 
 pub fn read(path: &Path) -> Result<Keyring, Failed> {
     let failed = |why: String| Failed::new(Exit::Keyring, format!("keyring {}: {why}", path.display()));

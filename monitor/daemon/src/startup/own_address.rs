@@ -8,7 +8,7 @@ use mon_types::monmap::MonMap;
 
 use crate::config::AddressSettings;
 use crate::config::address::default_addrs;
-use crate::startup::exit::{Exit, Failed};
+use crate::exit::{Exit, Failed};
 
 /// An address of this host, and the interface that has it.
 #[derive(Debug, PartialEq, Eq)]

@@ -6,8 +6,9 @@
 
 use std::panic::PanicHookInfo;
 
-use crate::startup::exit::Exit;
-use crate::startup::{crash, logging};
+use crate::exit::Exit;
+use crate::logging;
+use crate::startup::crash;
 
 /// Threads without which the monitor cannot work.
 const VITAL: [&str; 4] = ["main", "store-writer", "store-flusher", "mon-job"];

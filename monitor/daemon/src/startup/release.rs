@@ -16,9 +16,9 @@ use mon_types::release::{Release, ReleaseNumber};
 use tokio::sync::watch;
 
 use crate::config::Settings;
+use crate::exit::{Exit, Failed};
 use crate::offline::monmap_store;
 use crate::startup::check::StoreCheckError;
-use crate::startup::exit::{Exit, Failed};
 
 /// ceph-mon does not start if this file names a release more than two before its own.
 pub(crate) const FILE: &str = "min_mon_release";

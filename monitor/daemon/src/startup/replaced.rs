@@ -10,7 +10,7 @@ use std::sync::OnceLock;
 
 use mon_types::release::{Release, ReleaseNumber};
 
-use crate::startup::exit::{Exit, Failed};
+use crate::exit::{Exit, Failed};
 
 /// The name under which `cargo xtask image --from` and Dockerfile.ceph keep the original.
 const NAME: &str = "ceph-mon.stock";

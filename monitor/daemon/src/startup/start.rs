@@ -16,10 +16,10 @@ use mon_types::monmap::MonMap;
 
 use crate::config::address;
 use crate::config::{AddressSettings, Settings};
+use crate::exit::{Exit, Failed};
 use crate::offline::mkfs;
 use crate::offline::monmap_store;
 use crate::startup::check;
-use crate::startup::exit::{Exit, Failed};
 use crate::startup::keyring_file;
 use crate::startup::own_address;
 use crate::startup::release;

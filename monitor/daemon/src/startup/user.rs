@@ -11,7 +11,7 @@ use rustix::process::{Gid, Uid};
 use rustix::thread::{set_thread_groups, set_thread_res_gid, set_thread_res_uid};
 
 use crate::config::ProcessSettings;
-use crate::startup::exit::{Exit, Failed};
+use crate::exit::{Exit, Failed};
 
 /// A uid and a gid.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -1,6 +1,6 @@
 //! A fake OSD: only its monitor session.
 
-use std::net::{Ipv4Addr, SocketAddr};
+use std::net::SocketAddr;
 use std::time::Duration;
 
 use mon_client::{Client, Target};
@@ -34,10 +34,13 @@ const BEACON_INTERVAL: Duration = Duration::from_secs(30);
 
 impl FakeOsd {
     /// Connects and requests to be marked up, as an OSD that has `map` on its disk.
-    pub(super) async fn start(target: Target, map: OsdMap, id: OsdId) -> Result<Self, BenchError> {
+    pub(super) async fn start(
+        target: Target,
+        map: OsdMap,
+        id: OsdId,
+        socket: SocketAddr,
+    ) -> Result<Self, BenchError> {
         let number = id.0.unsigned_abs();
-        // Nothing connects to this address.
-        let socket = SocketAddr::from((Ipv4Addr::LOCALHOST, 6800));
         let addr = EntityAddr { nonce: number + 1, ..EntityAddr::msgr2(socket) };
         let entity = EntityName { kind: EntityType::Osd, id: id.to_string() };
         let first = (number as usize).checked_rem(target.monitors.len());

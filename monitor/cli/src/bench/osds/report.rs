@@ -62,8 +62,17 @@ pub(in crate::bench) fn print_columns(
 }
 
 fn named_values(figures: &Measurements) -> Vec<(String, f64)> {
-    let Measurements { boot, pools, rack, changes, latencies, serial, serial_latencies, resident_bytes } =
-        figures;
+    let Measurements {
+        boot,
+        pools,
+        idle,
+        rack,
+        changes,
+        latencies,
+        serial,
+        serial_latencies,
+        resident_bytes,
+    } = figures;
     let mut all = Vec::new();
     for (name, phase) in [("boot", boot), ("pools", pools), ("rack", rack), ("changes", changes)] {
         all.push((format!("{name}_ms"), ms(phase.took)));
@@ -76,6 +85,7 @@ fn named_values(figures: &Measurements) -> Vec<(String, f64)> {
     all.push(("serial_epochs".into(), serial.epochs as f64));
     all.push(("serial_cpu_ms_per_epoch".into(), ms(serial.cpu) / serial.epochs as f64));
     all.push(("serial_p50_ms".into(), ms(serial_latencies.quantile(0.5))));
+    all.push(("idle_cpu_percent".into(), 100.0 * ms(idle.cpu) / ms(idle.took)));
     all.push(("resident_mib".into(), (resident_bytes >> 20) as f64));
     all
 }

@@ -5,7 +5,7 @@ use std::os::unix::net::UnixDatagram;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-use crate::startup::logging::spool::{Flush, Spool};
+use crate::logging::spool::{Flush, Spool};
 
 const SEND_TIMEOUT: Duration = Duration::from_secs(1);
 const WARN_INTERVAL: Duration = Duration::from_secs(300);

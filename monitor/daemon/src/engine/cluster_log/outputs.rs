@@ -7,8 +7,8 @@ use mon_types::log::{CHANNEL_AUDIT, CHANNEL_CLUSTER, StoredLog};
 use super::datagrams::DatagramQueue;
 use super::format::{self, Lines};
 use crate::config::{ChannelSettings, ClusterLogSettings, Severity};
-use crate::startup::logging::spool::Flush;
-use crate::startup::logging::{self, LogFile};
+use crate::logging::spool::Flush;
+use crate::logging::{self, LogFile};
 
 /// Clients choose the names of channels. Beyond these limits a channel is routed like `cluster`.
 const CHANNELS_MAX: usize = 64;

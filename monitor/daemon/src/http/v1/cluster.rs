@@ -3,6 +3,7 @@
 use axum::Json;
 use axum::extract::Query;
 use axum::http::StatusCode;
+use mon_api::{QuorumView, StatusView};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use utoipa::IntoParams;
@@ -10,7 +11,7 @@ use utoipa::IntoParams;
 use super::command_json;
 use crate::http::access::Authorized;
 use crate::http::problem::Problem;
-use crate::http::view::{QuorumView, StatusView};
+use crate::http::view::status_view;
 
 /// Get this monitor's status
 ///
@@ -20,7 +21,7 @@ use crate::http::view::{QuorumView, StatusView};
     responses((status = OK, description = "The monitor's status.", body = StatusView), Problem)
 )]
 pub(super) async fn status(Authorized(state): Authorized) -> Json<StatusView> {
-    Json(StatusView::from(state.core.status().as_ref()))
+    Json(status_view(state.core.status().as_ref()))
 }
 
 /// Get the quorum as this monitor sees it
@@ -31,7 +32,7 @@ pub(super) async fn status(Authorized(state): Authorized) -> Json<StatusView> {
     responses((status = OK, description = "The quorum.", body = QuorumView), Problem)
 )]
 pub(super) async fn quorum(Authorized(state): Authorized) -> Json<QuorumView> {
-    Json(StatusView::from(state.core.status().as_ref()).quorum)
+    Json(status_view(state.core.status().as_ref()).quorum)
 }
 
 /// Get the data of the status page
@@ -45,7 +46,7 @@ pub(super) async fn overview(Authorized(state): Authorized) -> Json<Value> {
     let status = state.core.status();
     Json(json!({
         "time": crate::http::history::now(),
-        "status": StatusView::from(status.as_ref()),
+        "status": status_view(status.as_ref()),
         "severities": status.health.severities,
         "overview": status.overview,
         "history": state.history.view(),

@@ -7,6 +7,7 @@ use std::time::Duration;
 use axum::extract::State;
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::sse::{Event, KeepAlive, Sse};
+use mon_api::QuorumView;
 use mon_types::log::{LogEntry, Priority};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -17,7 +18,7 @@ use utoipa::ToSchema;
 use crate::engine::feed::Feed;
 use crate::http::AppState;
 use crate::http::problem::Problem;
-use crate::http::view::{QuorumView, StatusView};
+use crate::http::view::status_view;
 
 /// A line of the cluster log.
 #[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
@@ -116,7 +117,7 @@ fn quorum_changes(state: &AppState) -> impl Stream<Item = Result<Event, Infallib
     tokio::spawn(async move {
         let mut shown: Option<QuorumView> = None;
         loop {
-            let quorum = StatusView::from(status.borrow_and_update().as_ref()).quorum;
+            let quorum = status_view(status.borrow_and_update().as_ref()).quorum;
             if shown.as_ref() != Some(&quorum) {
                 let event = Event::default().event("quorum").data(json!(quorum).to_string());
                 shown = Some(quorum);
