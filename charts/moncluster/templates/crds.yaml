@@ -360,6 +360,26 @@ spec:
               hibernate:
                 description: Stop all monitors and keep their volumes, addresses and keys. Ceph is unavailable until this is unset.
                 type: boolean
+              hostFailure:
+                description: What happens to Ceph's daemons and clients on a node that has died.
+                nullable: true
+                properties:
+                  fenceOutOfService:
+                    default: false
+                    description: |-
+                      Blocklist the addresses of a node that is not ready, until its taint `node.kubernetes.io/out-of-service` is
+                      removed. That ends the RBD locks and CephFS sessions of its clients.
+                    type: boolean
+                  timeout:
+                    description: |-
+                      Time after which the monitors fail the daemons of a silent node: `mon_host_failure_timeout`, from 2s to 20s.
+                      A change restarts the monitors. If unset, `ceph config` decides.
+                    maxLength: 18
+                    minLength: 2
+                    nullable: true
+                    pattern: ^([0-9]{1,5}h)?([0-9]{1,5}m)?([0-9]{1,5}s)?$
+                    type: string
+                type: object
               image:
                 description: Monitor image. Defaults to the operator's `--monitor-image`.
                 nullable: true
@@ -1491,6 +1511,10 @@ spec:
               rule: '!has(self.backup) || duration(self.backup.interval) == duration(''0s'') || duration(self.backup.interval) >= duration(''1m'')'
             - message: 'release and config.mon_release exclude each other: remove config.mon_release'
               rule: '!has(self.release) || !(''mon_release'' in self.config)'
+            - message: 'hostFailure.timeout: choose 2s to 20s'
+              rule: '!has(self.hostFailure) || !has(self.hostFailure.timeout) || (duration(self.hostFailure.timeout) >= duration(''2s'') && duration(self.hostFailure.timeout) <= duration(''20s''))'
+            - message: 'hostFailure.timeout and config.mon_host_failure_timeout exclude each other: remove the latter'
+              rule: '!has(self.hostFailure) || !has(self.hostFailure.timeout) || !(''mon_host_failure_timeout'' in self.config)'
             - message: 'healing.probeInterval is too short or too long: choose 1s to 1m'
               rule: duration(self.healing.probeInterval) >= duration('1s') && duration(self.healing.probeInterval) <= duration('1m')
             - message: 'healing.replaceAfter.nodeUnreachable: choose 1m to 24h, or 0s for never'
@@ -1709,6 +1733,28 @@ spec:
                     maxLength: 63
                     type: string
                 type: object
+              fencedNodes:
+                description: The node addresses that the operator blocklists because of `spec.hostFailure.fenceOutOfService`.
+                items:
+                  description: An address of a node that is out of service. It is recorded before it is blocklisted.
+                  properties:
+                    address:
+                      default: ''
+                      description: The node's IP address.
+                      maxLength: 64
+                      type: string
+                    blocklisted:
+                      default: false
+                      description: Whether the address is in Ceph's blocklist.
+                      type: boolean
+                    node:
+                      default: ''
+                      description: The node's name.
+                      maxLength: 253
+                      type: string
+                  type: object
+                maxItems: 256
+                type: array
               fsid:
                 description: The cluster's fsid. It is generated once, before the first monitor is created.
                 maxLength: 36
@@ -3629,6 +3675,11 @@ spec:
                       type: string
                     node:
                       description: The node on which the OSD runs, or last ran.
+                      nullable: true
+                      type: string
+                    nooutSince:
+                      description: When the operator set `noout` for the OSD, because its node was drained.
+                      format: date-time
                       nullable: true
                       type: string
                     state:

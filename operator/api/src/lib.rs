@@ -9,6 +9,7 @@ pub mod label;
 mod moment;
 mod name;
 mod pod;
+mod quantity;
 // The derives generate `pub` items, and `type_` is repeated for each column.
 #[allow(unreachable_pub, clippy::duplicated_attributes)]
 mod recovery;
@@ -28,18 +29,20 @@ pub use disruption_budget::{disruption_budget, majority};
 pub use moment::{BadMoment, Moment};
 pub use name::{BadMemberName, MemberName, ObjectNames};
 pub use pod::admin_port;
+pub use quantity::parse_quantity;
 pub use recovery::{MonRecovery, MonRecoverySpec, MonRecoveryStatus, RecoveryPhase};
 pub use request::{BadRequest, Request, Verb};
 pub use span::{BadSpan, Span};
 pub use spec::{
     AdminSpec, AntiAffinity, AuthSpec, BackupClaim, BackupRetention, BackupS3, BackupSpec, CephRelease,
     ClaimResources, ClaimTemplate, DeletionPolicy, DisruptionSpec, DrainPolicy, ExposeSpec, ExposeType,
-    HealingMode, HealingSpec, ImageSpec, IpFamily, LogLevel, MSGR1_PORT, MonCluster, MonClusterSpec,
-    NetworkSpec, PdbMode, PlacementSpec, PodTemplate, Portability, PullPolicy, ReplaceAfter, Retention,
-    RetentionPolicy, SecretRef, StorageRequests, StorageSpec, TrafficPolicy, UpdateSpec, UpdateStrategy,
+    HealingMode, HealingSpec, HostFailureSpec, ImageSpec, IpFamily, LogLevel, MSGR1_PORT, MonCluster,
+    MonClusterSpec, NetworkSpec, PdbMode, PlacementSpec, PodTemplate, Portability, PullPolicy, ReplaceAfter,
+    Retention, RetentionPolicy, SecretRef, StorageRequests, StorageSpec, TrafficPolicy, UpdateSpec,
+    UpdateStrategy,
 };
 pub use status::{
-    AuthStatus, BackupFile, BackupStatus, Candidate, Condition, ConditionStatus, Endpoints,
+    AuthStatus, BackupFile, BackupStatus, Candidate, Condition, ConditionStatus, Endpoints, FencedNode,
     FinishedOperation, HealingStatus, Hold, HoldReason, MemberSpec, MemberState, MemberStatus,
     MonClusterStatus, Operation, OperationKind, OperationResult, OutageCause, PaxosStatus, QuorumState,
     QuorumStatus, Recovery, ReleaseStatus, ReplacementRecord, RequestResult, RequestStatus, Rollout,

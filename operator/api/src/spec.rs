@@ -7,6 +7,7 @@
 mod backup;
 mod disruption;
 mod healing;
+mod host_failure;
 mod image;
 mod network;
 mod placement;
@@ -25,6 +26,7 @@ use serde::{Deserialize, Serialize};
 pub use self::backup::{BackupClaim, BackupRetention, BackupS3, BackupSpec};
 pub use self::disruption::{DisruptionSpec, DrainPolicy, PdbMode};
 pub use self::healing::{HealingMode, HealingSpec, ReplaceAfter};
+pub use self::host_failure::HostFailureSpec;
 pub use self::image::{ImageSpec, PullPolicy};
 pub use self::network::{
     AdminSpec, AuthSpec, ExposeSpec, ExposeType, IpFamily, MSGR1_PORT, NetworkSpec, SecretRef, TrafficPolicy,
@@ -126,6 +128,10 @@ use crate::status::MonClusterStatus;
         .message("backup.interval: choose at least 1m, or 0s for backups only on request"),
     validation = Rule::new("!has(self.release) || !('mon_release' in self.config)")
         .message("release and config.mon_release exclude each other: remove config.mon_release"),
+    validation = Rule::new("!has(self.hostFailure) || !has(self.hostFailure.timeout) || (duration(self.hostFailure.timeout) >= duration('2s') && duration(self.hostFailure.timeout) <= duration('20s'))")
+        .message("hostFailure.timeout: choose 2s to 20s"),
+    validation = Rule::new("!has(self.hostFailure) || !has(self.hostFailure.timeout) || !('mon_host_failure_timeout' in self.config)")
+        .message("hostFailure.timeout and config.mon_host_failure_timeout exclude each other: remove the latter"),
     validation = Rule::new("duration(self.healing.probeInterval) >= duration('1s') && duration(self.healing.probeInterval) <= duration('1m')")
         .message("healing.probeInterval is too short or too long: choose 1s to 1m"),
     validation = Rule::new("self.healing.replaceAfter.nodeUnreachable == '0s' || (duration(self.healing.replaceAfter.nodeUnreachable) >= duration('1m') && duration(self.healing.replaceAfter.nodeUnreachable) <= duration('24h'))")
@@ -187,6 +193,9 @@ pub struct MonClusterSpec {
     /// Automatic replacement of members that are out of quorum.
     #[serde(default)]
     pub healing: HealingSpec,
+    /// What happens to Ceph's daemons and clients on a node that has died.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub host_failure: Option<HostFailureSpec>,
     /// The PodDisruptionBudget, and behaviour during node drains.
     #[serde(default)]
     pub disruption: DisruptionSpec,
@@ -254,6 +263,7 @@ impl Default for MonClusterSpec {
             admin: AdminSpec::default(),
             auth: AuthSpec::default(),
             healing: HealingSpec::default(),
+            host_failure: None,
             disruption: DisruptionSpec::default(),
             update: UpdateSpec::default(),
             backup: None,

@@ -84,6 +84,10 @@ pub struct MonClusterStatus {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 9), inner(length(max = 64)))]
     pub reserved_addresses: Vec<String>,
+    /// The node addresses that the operator blocklists because of `spec.hostFailure.fenceOutOfService`.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 256))]
+    pub fenced_nodes: Vec<FencedNode>,
     /// Connection details for clients.
     pub endpoints: Endpoints,
     /// Conditions.
@@ -104,6 +108,20 @@ impl MonClusterStatus {
     pub fn condition(&self, kind: &str) -> Option<&Condition> {
         self.conditions.iter().find(|condition| condition.kind == kind)
     }
+}
+
+/// An address of a node that is out of service. It is recorded before it is blocklisted.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", default)]
+pub struct FencedNode {
+    /// The node's name.
+    #[schemars(length(max = 253))]
+    pub node: String,
+    /// The node's IP address.
+    #[schemars(length(max = 64))]
+    pub address: String,
+    /// Whether the address is in Ceph's blocklist.
+    pub blocklisted: bool,
 }
 
 /// Versions of the monitors.

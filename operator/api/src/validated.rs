@@ -5,6 +5,7 @@ use std::fmt;
 use crate::{
     AntiAffinity, CephRelease, DeletionPolicy, DisruptionSpec, ExposeType, HealingSpec, MemberSpec,
     MonCluster, MonClusterSpec, MonClusterStatus, NetworkSpec, ObjectNames, Retention, Span, UpdateSpec,
+    parse_quantity,
 };
 
 /// A MonCluster with a valid spec.
@@ -83,6 +84,18 @@ impl TryFrom<&MonCluster> for ValidatedCluster {
                 "backup.interval: choose at least 1m, or 0s for backups only on request",
             );
         }
+        // As an option, it is rolled out and rolled back like the others.
+        let mut config = spec.config.clone();
+        if let Some(timeout) = spec.host_failure.and_then(|it| it.timeout) {
+            require(
+                (Span::seconds(2)..=Span::seconds(20)).contains(&timeout),
+                "hostFailure.timeout: choose 2s to 20s",
+            );
+            require(
+                config.insert("mon_host_failure_timeout".into(), timeout.0.as_secs().to_string()).is_none(),
+                "config.mon_host_failure_timeout: remove it, as hostFailure.timeout is set",
+            );
+        }
         let probe = spec.healing.probe_interval;
         require(
             Span::seconds(1) <= probe && probe <= Span::minutes(1),
@@ -122,7 +135,7 @@ impl TryFrom<&MonCluster> for ValidatedCluster {
                 name,
                 namespace,
                 generation: cluster.metadata.generation.unwrap_or(0),
-                spec: spec.clone(),
+                spec: MonClusterSpec { config, ..spec.clone() },
                 storage_bytes: size.unwrap_or(0),
                 target_release: None,
                 alternative: None,
@@ -277,31 +290,6 @@ fn is_valid_option_name(name: &str) -> bool {
     name.len() <= 64 && name.as_bytes().first().is_some_and(u8::is_ascii_lowercase) && name.bytes().all(fits)
 }
 
-/// Parses a quantity in the format that the schema allows, and returns bytes.
-pub(crate) fn parse_quantity(quantity: &str) -> Option<u64> {
-    let digits_end = quantity.find(|letter: char| letter.is_ascii_alphabetic()).unwrap_or(quantity.len());
-    let (number, unit) = quantity.split_at(digits_end);
-    let scale: u64 = match unit {
-        "" => 1,
-        "k" => 1_000,
-        "M" => 1_000_000,
-        "G" => 1_000_000_000,
-        "T" => 1_000_000_000_000,
-        "Ki" => 1 << 10,
-        "Mi" => 1 << 20,
-        "Gi" => 1 << 30,
-        "Ti" => 1 << 40,
-        _ => return None,
-    };
-    let (whole, fraction) = number.split_once('.').unwrap_or((number, ""));
-    let mut size = whole.parse::<u64>().ok()?.checked_mul(scale)?;
-    if !fraction.is_empty() {
-        let digits = u32::try_from(fraction.len()).ok().filter(|digits| *digits <= 3)?;
-        size = size.checked_add(fraction.parse::<u64>().ok()?.checked_mul(scale)? / 10u64.pow(digits))?;
-    }
-    Some(size)
-}
-
 /// Options that the operator sets itself, because the cluster's identity or the operator's access to the monitors
 /// depends on them. The schema's rule has the same list.
 const RESERVED_OPTIONS: [&str; 18] = [
@@ -377,15 +365,5 @@ mod tests {
         assert_eq!(held.effective(&status), held);
         status.rollout.hold = Some(Hold { generation: -1, ..hold });
         assert!(!valid.effective(&status).is_fallback());
-    }
-
-    #[test]
-    fn quantities() {
-        for (text, size) in [("10Gi", 10 << 30), ("1.5Ki", 1536), ("2G", 2_000_000_000), ("7", 7)] {
-            assert_eq!(parse_quantity(text), Some(size), "{text}");
-        }
-        for text in ["", "x", "1Ei", "99999999999999Ti"] {
-            assert_eq!(parse_quantity(text), None, "{text}");
-        }
     }
 }

@@ -1,6 +1,8 @@
 //! Builds Kubernetes objects: a pure function of the spec and the action.
 //!
-//! Objects are JSON for server-side apply, with exactly the fields that the operator owns. [`differs`] compares one
+//! Objects have exactly the fields that the operator owns, for server-side apply. Those with a pod spec are JSON, because
+//! running pods are labelled with the hash of its text, and another order of its fields would restart them.
+//! [`differs`] compares one
 //! with the live object, to which the API server and other controllers may have added fields.
 
 mod backup;
@@ -156,7 +158,7 @@ mod tests {
             let owner = |claim| {
                 let role = moncluster_plan::Role::Voter;
                 let config = member_config(scene, &member, role, "fsid", "10.0.0.1:3300", claim);
-                config["metadata"]["ownerReferences"][0].clone()
+                json!(config)["metadata"]["ownerReferences"][0].clone()
             };
             let of_claim = owner(Some("claim-uid"));
             assert_eq!(
@@ -164,6 +166,25 @@ mod tests {
                 (&json!("PersistentVolumeClaim"), &json!("claim-uid"))
             );
             assert_eq!(owner(None)["uid"], "cluster-uid", "the ConfigMap always has an owner");
+        });
+    }
+
+    /// The compiler does not check the objects that are JSON.
+    #[test]
+    fn pods_have_only_fields_of_the_api() {
+        use k8s_openapi::api::{apps::v1::StatefulSet, core::v1::Pod};
+        with_context(|scene| {
+            let (member, address) = ("a".parse().unwrap(), "10.0.0.1:3300");
+            let set = stateful_set(scene, &member, moncluster_plan::Role::Voter, "fsid", address);
+            assert_eq!(json!(serde_json::from_value::<StatefulSet>(set.clone()).unwrap()), set);
+            let s3 = json!({"url": "s3://b", "configSecretRef": {"name": "s"}, "webIdentityAudience": "sts"});
+            let spec = &serde_json::from_value(json!({"s3": s3})).unwrap();
+            for pod in [
+                backup_pod(scene, spec, "backup", address.parse().unwrap()),
+                restore_pod(scene, spec, "restore", "one.backup", (&member, "fsid", address)),
+            ] {
+                assert_eq!(json!(serde_json::from_value::<Pod>(pod.clone()).unwrap()), pod);
+            }
         });
     }
 
@@ -176,13 +197,13 @@ mod tests {
             let address = "10.0.0.1:3300";
             let now = jiff::Timestamp::UNIX_EPOCH;
             for object in [
-                service(scene, &member, None, None, false),
-                claim(scene, &member, "fsid", address, None),
-                mon_keyring(scene, now),
+                json!(service(scene, &member, None, None, false)),
+                json!(claim(scene, &member, "fsid", address, None)),
+                json!(mon_keyring(scene, now)),
                 stateful_set(scene, &member, role, "fsid", address),
-                member_config(scene, &member, role, "fsid", address, None),
-                mon_config(scene),
-                client_service(scene),
+                json!(member_config(scene, &member, role, "fsid", address, None)),
+                json!(mon_config(scene)),
+                json!(client_service(scene)),
             ] {
                 let head = &object["metadata"];
                 assert_eq!(head["labels"]["app.kubernetes.io/instance"], json!(null), "{head}");
@@ -228,7 +249,7 @@ mod tests {
                 let scene = BuildContext { pods_on_ipv6, ..*scene };
                 let role = moncluster_plan::Role::Voter;
                 let config = member_config(&scene, &"a".parse().unwrap(), role, "fsid", address, None);
-                let text = config["data"]["mon.yaml"].as_str().unwrap().to_owned();
+                let text = config.data.unwrap().remove("mon.yaml").unwrap();
                 let config: Value = serde_yaml::from_str(&text).unwrap();
                 [&config["mon"]["http_listen"], &config["public_bind_addr"]]
                     .map(|it| it.as_str().unwrap().to_owned())
@@ -244,8 +265,14 @@ mod tests {
     fn service_ports_declare_their_app_protocol() {
         with_context(|scene| {
             for service in [service(scene, &"a".parse().unwrap(), None, None, false), client_service(scene)] {
-                let speaks = |port: &Value| port["appProtocol"].clone();
-                let ports: Vec<_> = service["spec"]["ports"].as_array().unwrap().iter().map(speaks).collect();
+                let ports: Vec<_> = service
+                    .spec
+                    .unwrap()
+                    .ports
+                    .unwrap()
+                    .into_iter()
+                    .filter_map(|it| it.app_protocol)
+                    .collect();
                 assert_eq!(ports, ["tcp", "tcp", "https"]);
             }
         });
@@ -262,11 +289,17 @@ mod tests {
             let objects = |scene: &BuildContext<'_>| {
                 let role = moncluster_plan::Role::Voter;
                 [
-                    service(scene, &member, None, Some(moncluster_api::ExposeType::LoadBalancer), false),
-                    client_service(scene),
-                    network_policy(scene, BTreeSet::new()),
-                    member_config(scene, &member, role, "fsid", "10.0.0.1:3300", None),
-                    client_config(scene).unwrap(),
+                    json!(service(
+                        scene,
+                        &member,
+                        None,
+                        Some(moncluster_api::ExposeType::LoadBalancer),
+                        false
+                    )),
+                    json!(client_service(scene)),
+                    json!(network_policy(scene, BTreeSet::new())),
+                    json!(member_config(scene, &member, role, "fsid", "10.0.0.1:3300", None)),
+                    json!(client_config(scene).unwrap()),
                 ]
                 .map(|object| object.to_string().contains("6789"))
             };
@@ -321,7 +354,7 @@ mod tests {
         with_context(|scene| {
             let budget = |left: &[&str]| {
                 let left = left.iter().map(|name| name.parse().unwrap()).collect();
-                disruption_budget(scene, &left, 0).unwrap()
+                json!(disruption_budget(scene, &left, 0).unwrap())
             };
             let (all, some) = (budget(&[]), budget(&["b"]));
             let selectors = [&all, &some].map(|budget| &budget["spec"]["selector"]);

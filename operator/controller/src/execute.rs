@@ -4,7 +4,7 @@
 //! API server, so only the observed object can be deleted.
 
 use k8s_openapi::NamespaceResourceScope;
-use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod, Secret};
+use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod, Secret, Service};
 use kube::api::{
     Api, DeleteParams, EvictParams, Patch, PatchParams, PostParams, Preconditions, PropagationPolicy,
 };
@@ -108,6 +108,15 @@ impl Worker {
                 let command =
                     json!({"prefix": "mon set-addrs", "name": member, "addrs": addrvec(address, *enabled)});
                 self.call_monitor(scene, via, &Request::command(&command, "")).await.map(drop)
+            }
+            Action::SetFence { via, address, enabled, .. } => {
+                let command = match enabled {
+                    true => json!({"prefix": "node fence", "ip": address, "yes_i_really_mean_it": true}),
+                    false => json!({"prefix": "node unfence", "ip": address}),
+                };
+                let done = self.call_monitor(scene, via, &Request::command(&command, "")).await;
+                self.state.fence_failed_at = done.is_err().then(Instant::now);
+                done.map(drop)
             }
             Action::RotateAdminKey { via } => self.rotate_admin_key(scene, via).await,
             Action::CreateBackupPod { pod, task } => self.create_backup_pod(scene, pod, task).await,
@@ -220,7 +229,7 @@ impl Worker {
     async fn apply_service(
         &mut self,
         member: &MemberName,
-        service: &Value,
+        service: &Service,
         has_ip: bool,
     ) -> Result<(), Error> {
         let cache = self.context.watches.services.clone();
@@ -274,7 +283,11 @@ impl Worker {
 
     /// Creates a member's PVC. A foreign PVC of the same name holds other data, perhaps kept on purpose, so the
     /// member gets another name.
-    async fn create_claim(&mut self, member: &MemberName, claim: &Value) -> Result<(), Error> {
+    async fn create_claim(
+        &mut self,
+        member: &MemberName,
+        claim: &PersistentVolumeClaim,
+    ) -> Result<(), Error> {
         let cache = self.context.watches.claims.clone();
         match self.create(&cache, claim).await {
             Err(Error::NameTaken(_)) => {

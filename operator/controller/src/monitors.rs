@@ -102,7 +102,12 @@ impl Request {
     /// Creates a request for a read-only monitor command. See [`Response::output`].
     pub fn query(mut command: Value) -> Self {
         command["format"] = "json".into();
-        Self { timeout: STATUS_TIMEOUT, ..Self::command(&command, "") }
+        Self::plain_query(&command)
+    }
+
+    /// Creates a request for a read-only monitor command with plain output.
+    pub fn plain_query(command: &Value) -> Self {
+        Self { timeout: STATUS_TIMEOUT, ..Self::command(command, "") }
     }
 
     /// Creates the report that a daemon's pod is gone. Its timeout is short, because it can be repeated.

@@ -11,7 +11,7 @@ mod support;
 
 pub(crate) use self::ceph::AdminKey;
 pub(crate) use self::missing_pods::MissingPod;
-pub(crate) use self::objects::{parse_quantity, pod_fact, pod_fact_of_container};
+pub(crate) use self::objects::{pod_fact, pod_fact_of_container};
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -46,7 +46,7 @@ impl Worker {
     pub(crate) async fn read_token_secret(
         &mut self,
         scene: &BuildContext<'_>,
-    ) -> Result<Option<Value>, Error> {
+    ) -> Result<Option<Secret>, Error> {
         let credentials = self.credentials().await?;
         Ok(credentials.map(|it| build::read_token(scene, &it.token, &it.authorities)))
     }

@@ -66,6 +66,8 @@ pub(crate) struct WorkerState {
     pub(crate) mon_key: Option<zeroize::Zeroizing<String>>,
     /// The last backup pod that the API server rejected, and its message.
     pub(crate) rejected_backup: Option<(String, String)>,
+    /// When `node fence` or `node unfence` last failed.
+    pub(crate) fence_failed_at: Option<Instant>,
     /// The managers and MDS daemons whose pods were seen.
     pub(crate) daemons: Daemons,
     /// Published events, with their time.

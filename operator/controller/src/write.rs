@@ -10,7 +10,8 @@ use k8s_openapi::api::core::v1::Secret;
 use kube::api::{Api, ObjectMeta, Patch, PatchParams, PostParams};
 use kube::{Resource, ResourceExt};
 use moncluster_api::label;
-use serde_json::Value;
+use serde::Serialize;
+use serde_json::{Value, json};
 use tokio::time::Instant;
 
 use crate::build;
@@ -33,8 +34,9 @@ impl Worker {
     pub(crate) async fn apply<K: Object>(
         &mut self,
         cache: &ObjectCache<K>,
-        wanted: &Value,
+        wanted: &impl Serialize,
     ) -> Result<(), Error> {
+        let wanted = &json!(wanted);
         let name = name_of(wanted);
         let present = match cache.get(self.namespace(), name) {
             Some(known) => {
@@ -53,7 +55,12 @@ impl Worker {
     }
 
     /// Creates or updates a Secret.
-    pub(crate) async fn put_secret(&mut self, wanted: &Value, present: Option<Secret>) -> Result<(), Error> {
+    pub(crate) async fn put_secret(
+        &mut self,
+        wanted: &impl Serialize,
+        present: Option<Secret>,
+    ) -> Result<(), Error> {
+        let wanted = &json!(wanted);
         let made = self.put(wanted, present).await?;
         self.state.applied.record(wanted, made.meta());
         self.state.secrets.insert(name_of(wanted).to_owned(), (Instant::now(), Some(made)));
@@ -98,8 +105,9 @@ impl Worker {
     pub(crate) async fn create<K: Object>(
         &self,
         cache: &ObjectCache<K>,
-        wanted: &Value,
+        wanted: &impl Serialize,
     ) -> Result<(), Error> {
+        let wanted = &json!(wanted);
         let name = name_of(wanted);
         let what = format!("cannot create {} {name}", K::kind(&()));
         let object: K = serde_json::from_value(wanted.clone()).map_err(|_| Error::Unknown(what.clone()))?;
@@ -123,12 +131,10 @@ impl Worker {
     }
 
     /// Creates a write-once Secret. An existing one is accepted: an administrator may have restored it.
-    pub(crate) async fn create_secret(&mut self, wanted: &Value) -> Result<(), Error> {
-        let name = name_of(wanted).to_owned();
+    pub(crate) async fn create_secret(&mut self, wanted: &Secret) -> Result<(), Error> {
+        let name = wanted.name_any();
         let what = format!("cannot create Secret {name}");
-        let secret: Secret =
-            serde_json::from_value(wanted.clone()).map_err(|_| Error::Unknown(what.clone()))?;
-        match self.api::<Secret>().create(&PostParams::default(), &secret).await {
+        match self.api::<Secret>().create(&PostParams::default(), wanted).await {
             Ok(made) => {
                 self.state.secrets.insert(name, (Instant::now(), Some(made)));
                 Ok(())

@@ -151,6 +151,14 @@ pub enum Action {
         /// The exact object to act on.
         target: Target,
     },
+    /// Blocklist all clients at a node's IP address, or lift that.
+    SetFence {
+        /// The monitor that receives the command.
+        via: MemberName,
+        node: String,
+        address: String,
+        enabled: bool,
+    },
     /// Give `client.admin` a new key of the same type.
     RotateAdminKey {
         /// The monitor that receives the command.

@@ -92,6 +92,10 @@ pub enum Reason {
     Msgr1Changed,
     /// A foreign PVC has the name that a member's PVC needs.
     NameTaken,
+    /// The address of a node that is out of service was blocklisted.
+    NodeFenced,
+    /// The address of a node was removed from the blocklist.
+    NodeUnfenced,
     /// A replacement is due and there is no node for it.
     NoSpareNode,
     /// An object was created or updated.
@@ -175,6 +179,7 @@ impl Reason {
             | Self::HealingSuspended
             | Self::MemberOutOfQuorum
             | Self::NameTaken
+            | Self::NodeFenced
             | Self::NoSpareNode
             | Self::ObjectRefused
             | Self::QuorumAtRisk
@@ -201,6 +206,7 @@ impl Reason {
             | Self::LeaderChanged
             | Self::MemberBackInQuorum
             | Self::Msgr1Changed
+            | Self::NodeUnfenced
             | Self::ObjectApplied
             | Self::ObjectDeleted
             | Self::PlannedAction
@@ -290,6 +296,8 @@ pub enum Row {
     Resize,
     /// Objects belong to no member.
     Sweep,
+    /// A node has gone out of service, or has come back.
+    FenceNode,
     /// A backup is due, or a backup pod has finished.
     Backup,
     /// There is nothing to do.

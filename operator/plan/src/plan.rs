@@ -45,14 +45,15 @@ pub fn plan(cluster: &ValidatedCluster, observation: &Observation) -> Decision {
 
 fn evaluate_remaining_rows(p: &mut Planner<'_>) -> Choice {
     let choice = row::first_match(&row::REMAINING_ROWS, p).unwrap_or_else(|| p.idle(Row::Idle));
-    // Support objects and backups are handled while an operation waits or the planner is idle.
+    // Support objects, fences and backups are handled while an operation waits or the planner is idle.
     let idle =
         choice.action.is_none() && choice.requeue != Requeue::Now && row::allows_support_updates(choice.row);
     if !idle {
         return choice;
     }
     let correction = row::next_correction(p).map(|action| (Row::Prepare, action));
-    match correction.or_else(|| Some((Row::Backup, row::backup::next_action(p)?))) {
+    let action = correction.or_else(|| Some((Row::FenceNode, row::fence_node::next_action(p)?)));
+    match action.or_else(|| Some((Row::Backup, row::backup::next_action(p)?))) {
         Some((row, action)) => p.act(if choice.row == Row::Idle { row } else { choice.row }, action),
         None => choice,
     }

@@ -2,6 +2,7 @@
 
 pub(crate) mod backoff;
 pub(crate) mod backup;
+pub(crate) mod fence_node;
 pub(crate) mod migrate;
 pub(crate) mod replace;
 pub(crate) mod unknown_member;
@@ -118,6 +119,7 @@ pub(crate) const fn allows_support_updates(row: Row) -> bool {
         | Row::RotateKey
         | Row::Resize
         | Row::Sweep
+        | Row::FenceNode
         | Row::Backup
         | Row::Idle => true,
     }

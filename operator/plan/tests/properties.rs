@@ -279,6 +279,7 @@ fn check_events(seen: &Observation, decision: &Decision) -> Result<(), TestCaseE
     let (member, reasons): (_, &[Reason]) = match action {
         Action::AddFinalizer | Action::ApplySupport { .. } => (None, &[Reason::ObjectApplied]),
         Action::RemoveFinalizer | Action::DeleteSupport { .. } => (None, &[Reason::ObjectDeleted]),
+        Action::SetFence { .. } => (None, &[Reason::NodeFenced, Reason::NodeUnfenced]),
         Action::RotateAdminKey { .. } => (None, &[Reason::AdminKeyRotation]),
         Action::CreateBackupPod { .. } | Action::DeleteBackupPod { .. } => return Ok(()),
         _ if decision.row == Row::Operation => return Ok(()),
@@ -412,6 +413,7 @@ fn check_action(
         Action::AddFinalizer
         | Action::ApplySupport { .. }
         | Action::ApplyService { .. }
+        | Action::SetFence { .. }
         | Action::RotateAdminKey { .. } => {}
     }
     Ok(())

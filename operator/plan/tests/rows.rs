@@ -244,7 +244,7 @@ fn expect(decision: &Decision) -> Expect {
     }
 }
 
-const ALL: [Row; 34] = [
+const ALL: [Row; 35] = [
     Row::Deletion,
     Row::NotInCharge,
     Row::Fence,
@@ -277,6 +277,7 @@ const ALL: [Row; 34] = [
     Row::RotateKey,
     Row::Resize,
     Row::Sweep,
+    Row::FenceNode,
     Row::Backup,
     Row::Idle,
 ];

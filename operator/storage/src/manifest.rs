@@ -1,4 +1,7 @@
 //! Builds the Kubernetes objects of a CephStorage, as JSON for server-side apply.
+//!
+//! Pod specs and PVC specs are written as JSON. Existing objects have the hash of that text, so another order of its fields
+//! would restart the daemons.
 
 mod csi;
 mod import;
@@ -6,6 +9,14 @@ mod network;
 mod pod;
 mod spread;
 
+use std::collections::BTreeMap;
+
+use k8s_openapi::api::core::v1::Secret;
+use k8s_openapi::api::policy::v1::{PodDisruptionBudget, PodDisruptionBudgetSpec};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::{
+    LabelSelector, LabelSelectorRequirement, ObjectMeta, OwnerReference,
+};
+use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 use moncluster_api::label;
 use moncluster_api::storage::{CephStorage, StorageNames};
 use serde_json::{Value, json};
@@ -17,6 +28,9 @@ pub(crate) use self::spread::Spread;
 use crate::{ClaimState, Daemon, DaemonKind, Observation};
 
 const COMPONENT: &str = "app.kubernetes.io/component";
+
+/// Labels, annotations or parameters.
+type Map = BTreeMap<String, String>;
 
 /// The input of all builders.
 #[derive(Clone, Copy)]
@@ -75,10 +89,11 @@ impl<'a> Manifests<'a> {
 
     /// Builds a daemon's Secret, without the key.
     pub(crate) fn daemon_secret(self, daemon: Daemon, stale_pod: &str, files: &Value) -> Value {
-        let mut metadata =
-            self.metadata(&daemon.object_name(self.names.storage), &self.daemon_labels(daemon));
-        metadata["annotations"] = json!({label::STALE_POD: stale_pod});
-        json!({"apiVersion": "v1", "kind": "Secret", "metadata": metadata, "stringData": files})
+        let mut metadata = self.metadata(&daemon.object_name(self.names.storage), self.daemon_labels(daemon));
+        metadata.annotations = Some(map([(label::STALE_POD, stale_pod)]));
+        let mut secret = json!(Secret { metadata, ..Secret::default() });
+        secret["stringData"] = files.clone();
+        secret
     }
 
     /// Builds a PodDisruptionBudget for these daemons. It uses `minAvailable`, because `maxUnavailable` does not
@@ -89,52 +104,64 @@ impl<'a> Manifests<'a> {
             // Kubernetes rejects an empty list.
             instances.push("none".into());
         }
-        json!({
-            "apiVersion": "policy/v1",
-            "kind": "PodDisruptionBudget",
-            "metadata": self.metadata(&self.names.budget(kind.as_str()), &self.labels(kind.as_str())),
-            "spec": {
-                "minAvailable": daemons.len().saturating_sub(disruptions),
-                "unhealthyPodEvictionPolicy": "AlwaysAllow",
-                "selector": {
-                    "matchLabels": {label::STORAGE: self.names.storage},
-                    "matchExpressions": [{"key": label::INSTANCE, "operator": "In", "values": instances}],
-                },
-            },
+        let available = i32::try_from(daemons.len().saturating_sub(disruptions)).unwrap_or(i32::MAX);
+        json!(PodDisruptionBudget {
+            metadata: self.metadata(&self.names.budget(kind.as_str()), self.labels(kind.as_str())),
+            spec: Some(PodDisruptionBudgetSpec {
+                min_available: Some(IntOrString::Int(available)),
+                max_unavailable: None,
+                unhealthy_pod_eviction_policy: Some("AlwaysAllow".into()),
+                selector: Some(LabelSelector {
+                    match_labels: Some(map([(label::STORAGE, self.names.storage)])),
+                    match_expressions: Some(vec![requirement(label::INSTANCE, "In", instances)]),
+                }),
+            }),
+            status: None,
         })
     }
 
     /// Builds the metadata of an object that is deleted with the CephStorage.
-    fn metadata(self, name: &str, labels: &Value) -> Value {
-        json!({
-            "name": name,
-            "namespace": self.names.namespace,
-            "labels": labels,
-            "ownerReferences": [{
-                "apiVersion": "moncluster.io/v1alpha1",
-                "kind": "CephStorage",
-                "name": self.names.storage,
-                "uid": self.storage.metadata.uid,
-                "controller": true,
-            }],
-        })
+    fn metadata(self, name: &str, labels: Map) -> ObjectMeta {
+        let owner = OwnerReference {
+            api_version: "moncluster.io/v1alpha1".into(),
+            kind: "CephStorage".into(),
+            name: self.names.storage.into(),
+            uid: self.storage.metadata.uid.clone().unwrap_or_default(),
+            controller: Some(true),
+            block_owner_deletion: None,
+        };
+        ObjectMeta {
+            name: Some(name.into()),
+            namespace: Some(self.names.namespace.into()),
+            labels: Some(labels),
+            owner_references: Some(vec![owner]),
+            ..ObjectMeta::default()
+        }
     }
 
-    fn labels(self, component: &str) -> Value {
-        json!({
-            "app.kubernetes.io/name": "ceph",
-            "app.kubernetes.io/managed-by": label::FIELD_OWNER,
-            COMPONENT: component,
-            label::CLUSTER: self.storage.spec.cluster,
-            label::STORAGE: self.names.storage,
-        })
+    fn labels(self, component: &str) -> Map {
+        map([
+            ("app.kubernetes.io/name", "ceph"),
+            ("app.kubernetes.io/managed-by", label::FIELD_OWNER),
+            (COMPONENT, component),
+            (label::CLUSTER, &self.storage.spec.cluster),
+            (label::STORAGE, self.names.storage),
+        ])
     }
 
-    fn daemon_labels(self, daemon: Daemon) -> Value {
+    fn daemon_labels(self, daemon: Daemon) -> Map {
         let mut labels = self.labels(daemon.kind.as_str());
-        labels[label::INSTANCE] = daemon.instance().into();
+        labels.insert(label::INSTANCE.into(), daemon.instance());
         labels
     }
+}
+
+fn map<const N: usize>(entries: [(&str, &str); N]) -> Map {
+    entries.map(|(key, value)| (key.to_owned(), value.to_owned())).into()
+}
+
+fn requirement(key: &str, operator: &str, values: Vec<String>) -> LabelSelectorRequirement {
+    LabelSelectorRequirement { key: key.into(), operator: operator.into(), values: Some(values) }
 }
 
 fn hash(value: &Value) -> String {

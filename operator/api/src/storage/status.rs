@@ -106,6 +106,9 @@ pub struct OsdStatus {
     /// The node on which the OSD runs, or last ran.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub node: Option<String>,
+    /// When the operator set `noout` for the OSD, because its node was drained.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub noout_since: Option<Moment>,
     /// What the OSD waits for, or why it does not run.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub message: String,

@@ -7,7 +7,7 @@ use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 
 use super::{CephStorageSpec, OsdsSpec, PoolSpec};
 use crate::Invalid;
-use crate::validated::parse_quantity;
+use crate::parse_quantity;
 
 /// ceph-volume's minimum size of a device.
 const OSD_BYTES_MIN: u64 = 5 << 30;
@@ -66,6 +66,11 @@ impl CephStorageSpec {
                     .push(format!("config.{name} is invalid or reserved: use a name such as osd_max_scrubs"));
             }
         }
+        for (name, port) in self.config.iter().filter(|(name, _)| name.starts_with("ms_bind_port_")) {
+            if port.parse::<u16>().is_err() {
+                errors.push(format!("config.{name} is not a port number"));
+            }
+        }
         if errors.is_empty() { Ok(()) } else { Err(Invalid(errors)) }
     }
 }
@@ -78,7 +83,7 @@ pub struct Memory {
 }
 
 impl Memory {
-    /// Reads the request and the limit. A quantity with an exponent or the suffix `m` counts as absent.
+    /// Reads the request and the limit.
     pub fn of(resources: Option<&ResourceRequirements>) -> Self {
         let bytes = |all: Option<&BTreeMap<String, Quantity>>| parse_quantity(&all?.get("memory")?.0);
         Self {

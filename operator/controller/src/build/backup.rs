@@ -87,8 +87,8 @@ fn build(
     mut arguments: Vec<String>,
 ) -> Value {
     let template = &scene.cluster.spec().pod_template;
-    let mut metadata = labels::metadata(scene, name, None, true);
-    metadata["labels"]["app.kubernetes.io/component"] = BACKUP_COMPONENT.into();
+    let mut metadata = json!(labels::metadata(scene, name, None, true));
+    metadata["labels"][labels::COMPONENT] = BACKUP_COMPONENT.into();
     for (key, value) in template.labels.iter().filter(|(key, _)| *key != label::MEMBER) {
         if metadata["labels"].get(key).is_none() {
             metadata["labels"][key] = value.as_str().into();

@@ -2,21 +2,22 @@
 
 use std::net::IpAddr;
 
+use k8s_openapi::api::core::v1::ConfigMap;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::OwnerReference;
 use moncluster_api::{LogLevel, MemberName, addrvec};
 use moncluster_plan::Role;
-use serde_json::{Value, json};
+use serde_json::json;
 
 use super::pod::{RUN_DIR, SECRETS_DIR, STATE_DIR};
 use super::{BuildContext, labels};
 
 /// Builds the shared ConfigMap: the options from the spec, and the voters' addresses.
-pub fn mon_config(scene: &BuildContext<'_>) -> Value {
-    json!({
-        "apiVersion": "v1",
-        "kind": "ConfigMap",
-        "metadata": labels::metadata(scene, &scene.cluster.names().mon_config(), None, true),
-        "data": {"ceph.conf": ceph_conf(scene)},
-    })
+pub fn mon_config(scene: &BuildContext<'_>) -> ConfigMap {
+    ConfigMap {
+        metadata: labels::metadata(scene, &scene.cluster.names().mon_config(), None, true),
+        data: Some(labels::map([("ceph.conf", &ceph_conf(scene))])),
+        ..ConfigMap::default()
+    }
 }
 
 fn ceph_conf(scene: &BuildContext<'_>) -> String {
@@ -63,21 +64,21 @@ pub fn member_config(
     fsid: &str,
     address: &str,
     claim_uid: Option<&str>,
-) -> Value {
+) -> ConfigMap {
     let names = scene.cluster.names();
     // A member without its PVC is replaced soon. Until then the MonCluster owns the ConfigMap.
-    let mut head = labels::metadata(scene, &names.member(member), Some(member), claim_uid.is_none());
+    let mut metadata = labels::metadata(scene, &names.member(member), Some(member), claim_uid.is_none());
     if let Some(uid) = claim_uid {
-        head["ownerReferences"] = json!([
-            {"apiVersion": "v1", "kind": "PersistentVolumeClaim", "name": names.claim(member), "uid": uid},
-        ]);
+        metadata.owner_references = Some(vec![OwnerReference {
+            api_version: "v1".into(),
+            kind: "PersistentVolumeClaim".into(),
+            name: names.claim(member),
+            uid: uid.into(),
+            ..OwnerReference::default()
+        }]);
     }
-    json!({
-        "apiVersion": "v1",
-        "kind": "ConfigMap",
-        "metadata": head,
-        "data": {"mon.yaml": mon_yaml(scene, member, role, fsid, address)},
-    })
+    let data = labels::map([("mon.yaml", &mon_yaml(scene, member, role, fsid, address))]);
+    ConfigMap { metadata, data: Some(data), ..ConfigMap::default() }
 }
 
 fn mon_yaml(scene: &BuildContext<'_>, member: &MemberName, role: Role, fsid: &str, address: &str) -> String {

@@ -1,10 +1,16 @@
 //! Object metadata: labels, annotations and owner references.
 
+use std::collections::BTreeMap;
+
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::{LabelSelector, ObjectMeta, OwnerReference};
 use kube::Resource;
 use moncluster_api::{MemberName, label};
-use serde_json::{Map, Value, json};
+use serde_json::{Value, json};
 
 use super::BuildContext;
+
+pub(super) type Labels = BTreeMap<String, String>;
+pub(super) const COMPONENT: &str = "app.kubernetes.io/component";
 
 /// Builds `metadata`: name, labels and, if the object is `owned` by the MonCluster, an owner reference.
 pub(super) fn metadata(
@@ -12,18 +18,20 @@ pub(super) fn metadata(
     name: &str,
     member: Option<&MemberName>,
     owned: bool,
-) -> Value {
-    let mut metadata = json!({
-        "name": name,
-        "namespace": scene.cluster.namespace(),
-        "labels": labels(scene, member),
-    });
-    if owned {
-        metadata["ownerReferences"] = json!([owner(scene)]);
-    } else {
-        metadata["annotations"] = json!({ ARGOCD_SYNC_OPTIONS: NO_PRUNE });
+) -> ObjectMeta {
+    ObjectMeta {
+        name: Some(name.into()),
+        namespace: Some(scene.cluster.namespace().into()),
+        labels: Some(labels(scene, member)),
+        owner_references: owned.then(|| vec![owner(scene)]),
+        annotations: (!owned).then(|| map([(ARGOCD_SYNC_OPTIONS, NO_PRUNE)])),
+        ..ObjectMeta::default()
     }
-    metadata
+}
+
+/// Builds labels, annotations or the data of a ConfigMap.
+pub(super) fn map<const N: usize>(entries: [(&str, &str); N]) -> Labels {
+    entries.map(|(key, value)| (key.to_owned(), value.to_owned())).into()
 }
 
 /// GitOps tools prune objects that have no owner and are in no repository. This annotation prevents that.
@@ -35,7 +43,7 @@ const NO_PRUNE: &str = "Prune=false,Delete=false";
 const INSTANCE_LABEL: &str = "app.kubernetes.io/instance";
 
 /// Returns whether an object has the label, set by an older operator, that makes GitOps tools prune it.
-pub fn can_be_pruned(object: &kube::api::ObjectMeta, cluster: &str) -> bool {
+pub fn can_be_pruned(object: &ObjectMeta, cluster: &str) -> bool {
     let value = object.labels.as_ref().and_then(|labels| labels.get(INSTANCE_LABEL));
     owned_by_cluster(object, cluster) && value.is_some_and(|value| value == cluster)
 }
@@ -46,16 +54,12 @@ pub fn no_prune_patch() -> Value {
 }
 
 /// Returns the labels of every object that the operator manages.
-pub(super) fn labels(scene: &BuildContext<'_>, member: Option<&MemberName>) -> Map<String, Value> {
-    let mut labels = Map::new();
-    let mut put = |key: &str, value: &str| labels.insert(key.into(), value.into());
-    put("app.kubernetes.io/name", "moncluster");
-    put("app.kubernetes.io/component", "monitor");
-    put("app.kubernetes.io/managed-by", label::FIELD_OWNER);
-    put(label::CLUSTER, scene.cluster.name());
-    if let Some(member) = member {
-        put(label::MEMBER, member.as_str());
-    }
+pub(super) fn labels(scene: &BuildContext<'_>, member: Option<&MemberName>) -> Labels {
+    let mut labels = match_labels(scene, member);
+    labels.extend(map([
+        ("app.kubernetes.io/name", "moncluster"),
+        ("app.kubernetes.io/managed-by", label::FIELD_OWNER),
+    ]));
     labels
 }
 
@@ -65,29 +69,30 @@ pub fn selector(cluster: &str) -> String {
 }
 
 /// Returns the `matchLabels` for the pods of a cluster or of one member.
-pub(super) fn match_labels(scene: &BuildContext<'_>, member: Option<&MemberName>) -> Value {
-    let mut labels =
-        json!({ label::CLUSTER: scene.cluster.name(), "app.kubernetes.io/component": "monitor" });
-    if let Some(member) = member {
-        labels[label::MEMBER] = member.as_str().into();
-    }
+pub(super) fn match_labels(scene: &BuildContext<'_>, member: Option<&MemberName>) -> Labels {
+    let mut labels = map([(label::CLUSTER, scene.cluster.name()), (COMPONENT, "monitor")]);
+    labels.extend(member.map(|member| (label::MEMBER.into(), member.to_string())));
     labels
 }
 
-fn owner(scene: &BuildContext<'_>) -> Value {
-    let uid = scene.object.metadata.uid.clone().unwrap_or_default();
-    json!({
-        "apiVersion": moncluster_api::MonCluster::api_version(&()),
-        "kind": moncluster_api::MonCluster::kind(&()),
-        "name": scene.cluster.name(),
-        "uid": uid,
-        "controller": true,
-        "blockOwnerDeletion": true,
-    })
+/// Returns the selector of the objects that have all of these labels.
+pub(super) fn matching(labels: Labels) -> LabelSelector {
+    LabelSelector { match_labels: Some(labels), match_expressions: None }
+}
+
+fn owner(scene: &BuildContext<'_>) -> OwnerReference {
+    OwnerReference {
+        api_version: moncluster_api::MonCluster::api_version(&()).into(),
+        kind: moncluster_api::MonCluster::kind(&()).into(),
+        name: scene.cluster.name().into(),
+        uid: scene.object.metadata.uid.clone().unwrap_or_default(),
+        controller: Some(true),
+        block_owner_deletion: Some(true),
+    }
 }
 
 /// Returns whether an object has this cluster's label.
-pub fn owned_by_cluster(object: &kube::api::ObjectMeta, cluster: &str) -> bool {
+pub fn owned_by_cluster(object: &ObjectMeta, cluster: &str) -> bool {
     let value = object.labels.as_ref().and_then(|labels| labels.get(label::CLUSTER));
     value.is_some_and(|value| value == cluster)
 }

@@ -2,6 +2,13 @@
 
 use std::collections::BTreeMap;
 
+use k8s_openapi::api::core::v1::{
+    PersistentVolumeClaim, PersistentVolumeClaimSpec, Service, ServicePort, ServiceSpec,
+    VolumeResourceRequirements,
+};
+use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
+use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 use moncluster_api::{ExposeType, IpFamily, MSGR1_PORT, MemberName, TrafficPolicy, label};
 use moncluster_plan::Role;
 use serde_json::{Value, json};
@@ -18,34 +25,29 @@ pub fn service(
     ip: Option<&str>,
     expose: Option<ExposeType>,
     fenced: bool,
-) -> Value {
+) -> Service {
     let mut selector = labels::match_labels(scene, Some(member));
     if fenced {
-        selector["moncluster.io/fenced"] = "true".into();
+        selector.insert("moncluster.io/fenced".into(), "true".into());
     }
-    let network = scene.cluster.network();
-    let mut spec = json!({
-        "type": "ClusterIP",
-        "publishNotReadyAddresses": true,
-        "selector": selector,
-        "ports": ports(scene, Some(member)),
-    });
-    match network.ip_family {
-        IpFamily::Auto => {}
-        IpFamily::IPv4 => spec["ipFamilies"] = json!(["IPv4"]),
-        IpFamily::IPv6 => spec["ipFamilies"] = json!(["IPv6"]),
-    }
-    let name = scene.cluster.names().member(member);
-    let mut head = labels::metadata(scene, &name, Some(member), false);
+    let mut spec = ServiceSpec {
+        type_: Some("ClusterIP".into()),
+        publish_not_ready_addresses: Some(true),
+        selector: Some(selector),
+        ports: Some(ports(scene, Some(member))),
+        ip_families: match scene.cluster.network().ip_family {
+            IpFamily::Auto => None,
+            IpFamily::IPv4 => Some(vec!["IPv4".into()]),
+            IpFamily::IPv6 => Some(vec!["IPv6".into()]),
+        },
+        ..ServiceSpec::default()
+    };
+    let mut metadata = labels::metadata(scene, &scene.cluster.names().member(member), Some(member), false);
     match expose {
-        None => {
-            if let Some(ip) = ip {
-                spec["clusterIP"] = ip.into();
-            }
-        }
-        Some(ExposeType::LoadBalancer) => set_load_balancer(scene, member, ip, &mut head, &mut spec),
+        None => spec.cluster_ip = ip.map(str::to_owned),
+        Some(ExposeType::LoadBalancer) => set_load_balancer(scene, member, ip, &mut metadata, &mut spec),
     }
-    json!({"apiVersion": "v1", "kind": "Service", "metadata": head, "spec": spec})
+    Service { metadata, spec: Some(spec), status: None }
 }
 
 /// Turns a Service into a LoadBalancer Service. Its external IP is also the member's address inside the Kubernetes
@@ -54,53 +56,55 @@ fn set_load_balancer(
     scene: &BuildContext<'_>,
     member: &MemberName,
     ip: Option<&str>,
-    head: &mut Value,
-    spec: &mut Value,
+    metadata: &mut ObjectMeta,
+    spec: &mut ServiceSpec,
 ) {
-    spec["type"] = "LoadBalancer".into();
+    spec.type_ = Some("LoadBalancer".into());
     // The HTTP endpoint is not exposed: the operator and Prometheus connect to pods directly.
-    spec["ports"] = ceph_ports(scene, Some(member)).into();
-    if let Some(ip) = ip {
-        spec["loadBalancerIP"] = ip.into();
-    }
+    spec.ports = Some(ceph_ports(scene, Some(member)));
+    spec.load_balancer_ip = ip.map(str::to_owned);
     // A member keeps its address type until it is replaced, even after the spec has changed.
     let Some(expose) = &scene.cluster.network().expose else { return };
     for (key, value) in &expose.annotations {
         // The operator's own annotations take precedence.
-        if head["annotations"].get(key).is_none() {
-            head["annotations"][key] = value.as_str().into();
-        }
+        metadata.annotations.get_or_insert_default().entry(key.clone()).or_insert_with(|| value.clone());
     }
-    if let Some(class) = &expose.load_balancer_class {
-        spec["loadBalancerClass"] = class.as_str().into();
-    }
-    spec["externalTrafficPolicy"] = match expose.external_traffic_policy {
+    spec.load_balancer_class.clone_from(&expose.load_balancer_class);
+    spec.external_traffic_policy = Some(match expose.external_traffic_policy {
         TrafficPolicy::Cluster => "Cluster".into(),
         TrafficPolicy::Local => "Local".into(),
-    };
+    });
 }
 
 /// Returns the ports of a monitor Service. Service meshes use `appProtocol` and fall back to the port name, and the
 /// name `http` predates TLS on that endpoint.
-pub(super) fn ports(scene: &BuildContext<'_>, member: Option<&MemberName>) -> Value {
+pub(super) fn ports(scene: &BuildContext<'_>, member: Option<&MemberName>) -> Vec<ServicePort> {
     let mut ports = ceph_ports(scene, member);
     ports.push(port("http", scene.cluster.spec().admin.port, "https"));
-    ports.into()
+    ports
 }
 
-fn ceph_ports(scene: &BuildContext<'_>, member: Option<&MemberName>) -> Vec<Value> {
+fn ceph_ports(scene: &BuildContext<'_>, member: Option<&MemberName>) -> Vec<ServicePort> {
     let mut ports = vec![port("msgr2", scene.cluster.network().msgr2_port, "tcp")];
     if scene.opens_msgr1(member) {
         // Targets the port by number: adding a named port to the pod would need another restart.
-        let mut msgr1 = port("msgr1", MSGR1_PORT, "tcp");
-        msgr1["targetPort"] = MSGR1_PORT.into();
-        ports.push(msgr1);
+        ports.push(ServicePort {
+            target_port: Some(IntOrString::Int(MSGR1_PORT.into())),
+            ..port("msgr1", MSGR1_PORT, "tcp")
+        });
     }
     ports
 }
 
-fn port(name: &str, port: u16, app_protocol: &str) -> Value {
-    json!({"name": name, "port": port, "targetPort": name, "protocol": "TCP", "appProtocol": app_protocol})
+fn port(name: &str, port: u16, app_protocol: &str) -> ServicePort {
+    ServicePort {
+        name: Some(name.into()),
+        port: port.into(),
+        target_port: Some(IntOrString::String(name.into())),
+        protocol: Some("TCP".into()),
+        app_protocol: Some(app_protocol.into()),
+        node_port: None,
+    }
 }
 
 /// Builds a member's PVC. Its annotations hold what is needed to adopt it if the MonCluster is lost.
@@ -110,23 +114,20 @@ pub fn claim(
     fsid: &str,
     address: &str,
     expose: Option<ExposeType>,
-) -> Value {
+) -> PersistentVolumeClaim {
     let template = &scene.cluster.spec().storage.volume_claim_template;
-    let name = scene.cluster.names().claim(member);
-    let mut head = labels::metadata(scene, &name, Some(member), false);
-    head["annotations"][label::FSID] = fsid.into();
-    head["annotations"][label::ADDRESS] = address.into();
-    if let Some(expose) = expose {
-        head["annotations"][label::EXPOSE] = json!(expose);
-    }
-    let mut spec = json!({
-        "accessModes": template.access_modes,
-        "resources": {"requests": {"storage": template.resources.requests.storage}},
-    });
-    if let Some(class) = &template.storage_class_name {
-        spec["storageClassName"] = class.as_str().into();
-    }
-    json!({"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": head, "spec": spec})
+    let mut metadata = labels::metadata(scene, &scene.cluster.names().claim(member), Some(member), false);
+    let annotations = metadata.annotations.get_or_insert_default();
+    annotations.extend(labels::map([(label::FSID, fsid), (label::ADDRESS, address)]));
+    annotations.extend(expose.map(|ExposeType::LoadBalancer| (label::EXPOSE.into(), "LoadBalancer".into())));
+    let requests = [("storage".into(), Quantity(template.resources.requests.storage.clone()))];
+    let spec = PersistentVolumeClaimSpec {
+        access_modes: Some(template.access_modes.clone()),
+        resources: Some(VolumeResourceRequirements { requests: Some(requests.into()), limits: None }),
+        storage_class_name: template.storage_class_name.clone(),
+        ..PersistentVolumeClaimSpec::default()
+    };
+    PersistentVolumeClaim { metadata, spec: Some(spec), status: None }
 }
 
 /// Builds a member's single-replica StatefulSet. It guarantees at most one pod per identity and recreates the pod
@@ -140,7 +141,7 @@ pub fn stateful_set(
 ) -> Value {
     let revision = super::revision(scene, member, fsid, address);
     let names = scene.cluster.names();
-    let mut head = labels::metadata(scene, &names.member(member), Some(member), true);
+    let mut head = json!(labels::metadata(scene, &names.member(member), Some(member), true));
     head["labels"][label::ROLE] = role.as_str().into();
     head["annotations"] = json!({ label::REVISION: revision });
     json!({

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use moncluster_api::{AntiAffinity, MemberName, PullPolicy, ValidatedCluster, label};
 use moncluster_plan::Role;
-use serde_json::{Map, Value, json};
+use serde_json::{Value, json};
 
 use super::{BuildContext, labels};
 use crate::defaults::Defaults;
@@ -20,8 +20,7 @@ pub(super) const CLUSTER_CONFIG: &str = "/etc/moncluster/cluster";
 /// Builds a member's pod template. `role` is only a label: the member's config file controls its startup behaviour.
 pub(super) fn template(scene: &BuildContext<'_>, member: &MemberName, role: Role, revision: &str) -> Value {
     let spec = scene.cluster.spec();
-    let mut all: Map<String, Value> =
-        spec.pod_template.labels.iter().map(|(key, value)| (key.clone(), value.as_str().into())).collect();
+    let mut all = spec.pod_template.labels.clone();
     all.extend(labels::labels(scene, Some(member)));
     all.insert(label::ROLE.into(), role.as_str().into());
     all.insert(label::REVISION.into(), revision.into());
@@ -204,7 +203,7 @@ fn affinity(scene: &BuildContext<'_>) -> Value {
     let placement = &scene.cluster.spec().placement;
     let term = json!({
         "topologyKey": placement.topology_key,
-        "labelSelector": {"matchLabels": labels::match_labels(scene, None)},
+        "labelSelector": {"matchLabels": {label::CLUSTER: scene.cluster.name(), labels::COMPONENT: "monitor"}},
     });
     let mut affinity = placement.affinity.as_ref().map_or_else(|| json!({}), |given| json!(given));
     let (kind, item) = match placement.anti_affinity {

@@ -2,10 +2,16 @@
 
 use std::collections::BTreeSet;
 
+use k8s_openapi::api::networking::v1::{
+    NetworkPolicy, NetworkPolicyIngressRule, NetworkPolicyPeer, NetworkPolicyPort, NetworkPolicySpec,
+};
+use k8s_openapi::api::policy::v1::{PodDisruptionBudget, PodDisruptionBudgetSpec};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::{LabelSelector, LabelSelectorRequirement};
+use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 use moncluster_api::{MSGR1_PORT, MemberName, PdbMode, label};
-use serde_json::{Value, json};
 
-use super::{BuildContext, labels};
+use super::BuildContext;
+use super::labels::{self, COMPONENT, map, matching};
 
 /// Builds the PodDisruptionBudget, or returns `None` if the spec disables it. It protects the quorum even while the
 /// operator is down.
@@ -21,7 +27,7 @@ pub fn disruption_budget(
     scene: &BuildContext<'_>,
     leftovers: &BTreeSet<MemberName>,
     dead_but_ready: u32,
-) -> Option<Value> {
+) -> Option<PodDisruptionBudget> {
     let disruption = scene.cluster.disruption();
     if disruption.pdb == PdbMode::Disabled {
         return None;
@@ -38,59 +44,68 @@ pub fn disruption_budget(
         }
     }
     let budget = moncluster_api::disruption_budget(voters, wanted, disruption.max_unavailable);
-    let mut selector = json!({"matchLabels": labels::match_labels(scene, None)});
+    let budget = i32::try_from(budget.saturating_sub(dead_but_ready + external_down)).unwrap_or(0);
+    let mut selector = matching(labels::match_labels(scene, None));
     if !leftovers.is_empty() {
-        selector["matchExpressions"] =
-            json!([{"key": label::MEMBER, "operator": "NotIn", "values": leftovers}]);
+        let values = Some(leftovers.iter().map(ToString::to_string).collect());
+        selector.match_expressions = Some(vec![LabelSelectorRequirement {
+            key: label::MEMBER.into(),
+            operator: "NotIn".into(),
+            values,
+        }]);
     }
-    Some(json!({
-        "apiVersion": "policy/v1",
-        "kind": "PodDisruptionBudget",
-        "metadata": labels::metadata(scene, &scene.cluster.names().budget(), None, true),
-        "spec": {
-            "maxUnavailable": budget.saturating_sub(dead_but_ready + external_down),
+    Some(PodDisruptionBudget {
+        metadata: labels::metadata(scene, &scene.cluster.names().budget(), None, true),
+        spec: Some(PodDisruptionBudgetSpec {
+            max_unavailable: Some(IntOrString::Int(budget)),
+            min_available: None,
             // A member that is out may be evicted while the others hold the quorum. During a brief loss of quorum
             // all members are out, and concurrent drains must not evict them all.
-            "unhealthyPodEvictionPolicy": "IfHealthyBudget",
-            "selector": selector,
-        },
-    }))
+            unhealthy_pod_eviction_policy: Some("IfHealthyBudget".into()),
+            selector: Some(selector),
+        }),
+        status: None,
+    })
 }
 
 /// Builds the NetworkPolicy. The Ceph ports are open to all, because cephx protects them. The HTTP endpoint is open
 /// to the operator, members, backup pods and Prometheus; kubelets are always allowed. `admin_ports` are the ports that pods
 /// still listen on.
-pub fn network_policy(scene: &BuildContext<'_>, mut admin_ports: BTreeSet<u16>) -> Value {
+pub fn network_policy(scene: &BuildContext<'_>, mut admin_ports: BTreeSet<u16>) -> NetworkPolicy {
     admin_ports.insert(scene.cluster.spec().admin.port);
-    let admin_ports: Vec<_> =
-        admin_ports.iter().map(|port| json!({"port": port, "protocol": "TCP"})).collect();
+    let tcp = |port: u16| NetworkPolicyPort {
+        port: Some(IntOrString::Int(port.into())),
+        protocol: Some("TCP".into()),
+        end_port: None,
+    };
     let ceph_ports =
         [Some(scene.cluster.network().msgr2_port), scene.opens_msgr1(None).then_some(MSGR1_PORT)];
-    let ceph_ports: Vec<_> =
-        ceph_ports.iter().flatten().map(|port| json!({"port": port, "protocol": "TCP"})).collect();
-    let from_pods = |key: &str, value: &str| json!({"namespaceSelector": {}, "podSelector": {"matchLabels": {key: value}}});
-    json!({
-        "apiVersion": "networking.k8s.io/v1",
-        "kind": "NetworkPolicy",
-        "metadata": labels::metadata(scene, &scene.cluster.names().network_policy(), None, true),
-        "spec": {
-            "podSelector": {"matchLabels": labels::match_labels(scene, None)},
-            "policyTypes": ["Ingress"],
-            "ingress": [
-                {"ports": ceph_ports},
-                {
-                    "ports": admin_ports,
-                    "from": [
-                        {"podSelector": {"matchLabels": labels::match_labels(scene, None)}},
-                        {"podSelector": {"matchLabels": {
-                            label::CLUSTER: scene.cluster.name(),
-                            "app.kubernetes.io/component": super::BACKUP_COMPONENT,
-                        }}},
-                        from_pods("app.kubernetes.io/component", "operator"),
-                        from_pods("app.kubernetes.io/name", "prometheus"),
-                    ],
+    let local =
+        |labels| NetworkPolicyPeer { pod_selector: Some(matching(labels)), ..NetworkPolicyPeer::default() };
+    let anywhere =
+        |labels| NetworkPolicyPeer { namespace_selector: Some(LabelSelector::default()), ..local(labels) };
+    let admins = vec![
+        local(labels::match_labels(scene, None)),
+        local(map([(label::CLUSTER, scene.cluster.name()), (COMPONENT, super::BACKUP_COMPONENT)])),
+        anywhere(map([(COMPONENT, "operator")])),
+        anywhere(map([("app.kubernetes.io/name", "prometheus")])),
+    ];
+    NetworkPolicy {
+        metadata: labels::metadata(scene, &scene.cluster.names().network_policy(), None, true),
+        spec: Some(NetworkPolicySpec {
+            pod_selector: Some(matching(labels::match_labels(scene, None))),
+            policy_types: Some(vec!["Ingress".into()]),
+            ingress: Some(vec![
+                NetworkPolicyIngressRule {
+                    ports: Some(ceph_ports.into_iter().flatten().map(tcp).collect()),
+                    from: None,
                 },
-            ],
-        },
-    })
+                NetworkPolicyIngressRule {
+                    ports: Some(admin_ports.into_iter().map(tcp).collect()),
+                    from: Some(admins),
+                },
+            ]),
+            egress: None,
+        }),
+    }
 }

@@ -1,10 +1,8 @@
 //! Builds and parses the cluster's Secrets.
 
-use std::collections::BTreeMap;
-
 use jiff::Timestamp;
+use k8s_openapi::ByteString;
 use k8s_openapi::api::core::v1::Secret;
-use serde_json::{Value, json};
 use zeroize::Zeroizing;
 
 use super::{BuildContext, labels};
@@ -20,7 +18,7 @@ const RENEW_CA: &str = "moncluster.io/renew-authority-after";
 
 /// Builds the Secret with the initial keys of new monitors. It is the cluster's identity, so it outlives the
 /// MonCluster.
-pub fn mon_keyring(scene: &BuildContext<'_>, now: Timestamp) -> Value {
+pub fn mon_keyring(scene: &BuildContext<'_>, now: Timestamp) -> Secret {
     let (mon, admin) = (keyring::new_key(now), keyring::new_key(now));
     secret(
         scene,
@@ -31,18 +29,18 @@ pub fn mon_keyring(scene: &BuildContext<'_>, now: Timestamp) -> Value {
 }
 
 /// Builds the Secret with the token of the HTTP endpoints.
-pub fn token(scene: &BuildContext<'_>) -> Value {
+pub fn token(scene: &BuildContext<'_>) -> Secret {
     secret(scene, &scene.cluster.names().token(), true, &[("token", &keyring::new_token())])
 }
 
 /// Builds the Secret for the status page. It is separate, so that RBAC can grant it without the admin token.
-pub fn read_token(scene: &BuildContext<'_>, admin_token: &str, ca_bundle: &str) -> Value {
+pub fn read_token(scene: &BuildContext<'_>, admin_token: &str, ca_bundle: &str) -> Secret {
     let content: [(&str, &str); 2] = [("token", &keyring::read_token(admin_token)), ("ca.crt", ca_bundle)];
     secret(scene, &scene.cluster.names().read_token(), true, &content)
 }
 
 /// Builds the Secret with the CA and the certificate of the HTTP endpoints.
-pub fn tls(scene: &BuildContext<'_>, certificates: &Certificates) -> Value {
+pub fn tls(scene: &BuildContext<'_>, certificates: &Certificates) -> Secret {
     let Certificates {
         ca_bundle: authorities,
         ca_key: authority_key,
@@ -54,13 +52,13 @@ pub fn tls(scene: &BuildContext<'_>, certificates: &Certificates) -> Value {
     let content: [(&str, &str); 4] =
         [("ca.crt", authorities), ("ca.key", authority_key), ("tls.crt", certificate), ("tls.key", key)];
     let mut secret = secret(scene, &scene.cluster.names().tls(), true, &content);
-    secret["metadata"]["annotations"] =
-        json!({ RENEW: until.to_string(), RENEW_CA: authority_until.to_string() });
+    secret.metadata.annotations =
+        Some(labels::map([(RENEW, &until.to_string()), (RENEW_CA, &authority_until.to_string())]));
     secret
 }
 
 /// Builds the client Secret from the key of client.admin, with the entries that Rook and ceph-csi read.
-pub fn client_keyring(scene: &BuildContext<'_>, key: &str) -> Value {
+pub fn client_keyring(scene: &BuildContext<'_>, key: &str) -> Secret {
     let content: [(&str, &str); 11] = [
         ("keyring", &keyring::admin_keyring(key)),
         ("userID", "admin"),
@@ -78,19 +76,15 @@ pub fn client_keyring(scene: &BuildContext<'_>, key: &str) -> Value {
     secret(scene, &scene.cluster.names().client_keyring(), true, &content)
 }
 
-fn secret(scene: &BuildContext<'_>, name: &str, owned: bool, content: &[(&str, &str)]) -> Value {
-    use base64::Engine;
-    let encoded: BTreeMap<_, _> = content
-        .iter()
-        .map(|(key, value)| (*key, base64::engine::general_purpose::STANDARD.encode(value)))
-        .collect();
-    json!({
-        "apiVersion": "v1",
-        "kind": "Secret",
-        "type": "Opaque",
-        "metadata": labels::metadata(scene, name, None, owned),
-        "data": encoded,
-    })
+fn secret(scene: &BuildContext<'_>, name: &str, owned: bool, content: &[(&str, &str)]) -> Secret {
+    Secret {
+        metadata: labels::metadata(scene, name, None, owned),
+        type_: Some("Opaque".into()),
+        data: Some(
+            content.iter().map(|(key, value)| ((*key).into(), ByteString(value.as_bytes().into()))).collect(),
+        ),
+        ..Secret::default()
+    }
 }
 
 /// Returns the certificate's DNS names. The operator verifies the first one.

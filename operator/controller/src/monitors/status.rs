@@ -1,91 +1,31 @@
 //! Parses the monitors' JSON responses into the planner's types.
 
-use std::collections::BTreeMap;
-
+use mon_api::{MemberView, StatusView};
 use moncluster_api::{CephRelease, MemberName};
 use moncluster_plan::{Answer, MapMember, MonState, Voter};
 use serde::Deserialize;
 use serde_json::Value;
 
-/// `StatusView` of monitor/daemon/openapi.json.
-#[derive(Debug, Deserialize)]
-struct StatusView {
-    name: MemberName,
-    fsid: String,
-    version: String,
-    state: MonState,
-    ready: bool,
-    quorum: QuorumView,
-    paxos: PaxosView,
-    #[serde(default)]
-    sync: Option<SyncView>,
-    health: HealthView,
-    disk: DiskView,
-    #[serde(default)]
-    backup_digest: Option<u32>,
-}
-
-#[derive(Debug, Deserialize)]
-struct QuorumView {
-    #[serde(default)]
-    leader: Option<MemberName>,
-    names: Vec<MemberName>,
-    election_epoch: u32,
-    monmap_epoch: u32,
-    members: Vec<MemberView>,
-}
-
-#[derive(Debug, Deserialize)]
-struct MemberView {
-    name: MemberName,
-    #[serde(default)]
-    rank: Option<u32>,
-    in_quorum: bool,
-    #[serde(default)]
-    behind: Option<u64>,
-}
-
-#[derive(Debug, Deserialize)]
-struct PaxosView {
-    first_committed: u64,
-    last_committed: u64,
-}
-
-#[derive(Debug, Deserialize)]
-struct SyncView {
-    bytes: u64,
-}
-
-#[derive(Debug, Deserialize)]
-struct HealthView {
-    checks: BTreeMap<String, String>,
-}
-
-#[derive(Debug, Deserialize)]
-struct DiskView {
-    bytes_total: u64,
-    bytes_available: u64,
-    bytes_store: u64,
-}
-
-/// Parses a status response. Returns `None` if it is from another monitor: the pod IP may have been reassigned.
-pub fn parse_status(expected: &MemberName, body: &Value) -> Option<Answer> {
-    let view = StatusView::deserialize(body).ok().filter(|view| view.name == *expected)?;
-    let member = |member: MemberView| MapMember {
-        name: member.name,
-        rank: member.rank,
-        in_quorum: member.in_quorum,
-        behind: member.behind,
+/// Parses a status response.
+///
+/// # Errors
+/// It is invalid, or from another monitor: the pod IP may have been reassigned.
+pub fn parse_status(expected: &MemberName, body: &Value) -> anyhow::Result<Answer> {
+    let view = StatusView::deserialize(body)?;
+    anyhow::ensure!(view.name == expected.as_str(), "mon.{} has answered", view.name);
+    let member = |member: MemberView| {
+        let MemberView { name, rank, in_quorum, behind, .. } = member;
+        name.parse().map(|name| MapMember { name, rank, in_quorum, behind })
     };
-    Some(Answer {
+    Ok(Answer {
         fsid: view.fsid,
-        state: view.state,
+        state: MonState::deserialize(&body["state"])?,
         ready: view.ready,
-        leader: view.quorum.leader,
-        quorum: view.quorum.names,
+        leader: view.quorum.leader.map(|name| name.parse()).transpose()?,
+        quorum: view.quorum.names.iter().map(|name| name.parse()).collect::<Result<_, _>>()?,
         election_epoch: view.quorum.election_epoch,
         monmap_epoch: view.quorum.monmap_epoch,
-        members: view.quorum.members.into_iter().map(member).collect(),
+        members: view.quorum.members.into_iter().map(member).collect::<Result<_, _>>()?,
         first_committed: view.paxos.first_committed,
         last_committed: view.paxos.last_committed,
         sync_bytes: view.sync.map(|sync| sync.bytes),
@@ -94,7 +34,8 @@ pub fn parse_status(expected: &MemberName, body: &Value) -> Option<Answer> {
         store_bytes: view.disk.bytes_store,
         disk_bytes_total: view.disk.bytes_total,
         disk_bytes_available: view.disk.bytes_available,
-        backup_digest: view.backup_digest,
+        // Earlier monitors lack it.
+        backup_digest: body.get("backup_digest").map(|_| view.backup_digest),
     })
 }
 
@@ -153,10 +94,10 @@ mod tests {
                 {"name": "a", "rank": 0, "addrs": "v2:10.0.0.1:3300/0", "in_quorum": true},
             ]},
             "paxos": {"first_committed": 1, "last_committed": 9},
-            "health": {"status": "HEALTH_OK", "checks": {}}, "sessions": 0,
+            "health": {"status": "HEALTH_OK", "checks": {}}, "sessions": 0, "wall_clock": 0,
             "disk": {"bytes_total": 2, "bytes_available": 1, "bytes_store": 1},
         });
-        assert!(parse_status(&"a".parse().unwrap(), &status).is_none());
+        assert!(parse_status(&"a".parse().unwrap(), &status).is_err());
         let answer = parse_status(&"b".parse().unwrap(), &status).unwrap();
         assert_eq!((answer.state, answer.last_committed), (MonState::Peon, 9));
     }

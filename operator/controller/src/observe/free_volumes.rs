@@ -8,12 +8,11 @@ use std::sync::Arc;
 use k8s_openapi::api::core::v1::{Node, PersistentVolume};
 use k8s_openapi::api::storage::v1::StorageClass;
 use kube::api::Api;
-use moncluster_api::{MemberName, ValidatedCluster};
+use moncluster_api::{MemberName, ValidatedCluster, parse_quantity};
 use moncluster_plan::{ClaimFact, ClaimPhase, NodeFact};
 use tokio::time::{Duration, Instant};
 
 use super::node::nodes_of_volume;
-use super::objects::parse_quantity;
 use crate::error::{Error, api_error};
 use crate::worker::Worker;
 

@@ -1,6 +1,7 @@
 //! Node facts: whether a monitor can be scheduled on a node, and which nodes a volume is bound to.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
 use std::sync::Arc;
 
 use k8s_openapi::api::core::v1::{
@@ -124,11 +125,14 @@ fn is_ready(node: &Node) -> bool {
 pub(crate) fn fact(node: &Node, placement: &PlacementSpec) -> NodeFact {
     let spec = node.spec.as_ref();
     let taints = spec.and_then(|spec| spec.taints.as_deref()).unwrap_or_default();
+    let addresses = node.status.iter().flat_map(|status| status.addresses.iter().flatten());
+    let addresses = addresses.filter(|it| matches!(it.type_.as_str(), "InternalIP" | "ExternalIP"));
     NodeFact {
         ready: is_ready(node),
         cordoned: spec.and_then(|spec| spec.unschedulable).unwrap_or(false)
             || taints.iter().any(|taint| AUTOSCALER_TAINTS.contains(&taint.key.as_str())),
         out_of_service: taints.iter().any(|taint| taint.key == OUT_OF_SERVICE),
+        addresses: addresses.filter_map(|it| Some(it.address.parse::<IpAddr>().ok()?.to_string())).collect(),
         deleting: node.metadata.deletion_timestamp.is_some(),
         fits: satisfies_placement(node, taints, placement),
         topology: labels(node).get(&placement.topology_key).cloned(),

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use k8s_openapi::api::core::v1::{PersistentVolume, PersistentVolumeClaim, Pod, Service};
 use kube::api::{Api, ObjectMeta};
 use moncluster_api::{
-    ExposeType, MemberName, Moment, MonClusterStatus, Portability, ValidatedCluster, label,
+    ExposeType, MemberName, Moment, MonClusterStatus, Portability, ValidatedCluster, label, parse_quantity,
 };
 use moncluster_plan::{
     ClaimFact, ClaimPhase, ContainerState, PodFact, PodPhase, Role, ServiceFact, StatefulSetFact,
@@ -57,10 +57,8 @@ impl Worker {
         let fsid = scene.fsid.unwrap_or_default();
         let claim_uid = claim.map(|claim| claim.uid.as_str());
         let mut wanted = build::member_config(scene, member, set.role, fsid, address, claim_uid);
-        if set.revision != set.revision_wanted
-            && let Some(wanted) = wanted.as_object_mut()
-        {
-            wanted.remove("data");
+        if set.revision != set.revision_wanted {
+            wanted.data = None;
         }
         let present = self.context.watches.config_maps.get(self.namespace(), &self.names().member(member));
         self.compare_with_desired(&wanted, present.as_deref()) == SupportState::Current
@@ -399,49 +397,4 @@ fn annotation<'a>(meta: &'a ObjectMeta, name: &str) -> Option<&'a str> {
 
 fn member_of(meta: &ObjectMeta) -> Option<MemberName> {
     label_of(meta, label::MEMBER)?.parse().ok()
-}
-
-/// Parses a storage quantity into bytes, rounding down.
-pub(crate) fn parse_quantity(quantity: &str) -> Option<u64> {
-    let end = quantity.find(|letter: char| letter.is_ascii_alphabetic()).unwrap_or(quantity.len());
-    let (number, unit) = quantity.split_at(end);
-    let scale: f64 = match unit {
-        "" => 1.0,
-        "k" => 1e3,
-        "M" => 1e6,
-        "G" => 1e9,
-        "T" => 1e12,
-        "P" => 1e15,
-        "E" => 1e18,
-        "Ki" => 1024.0,
-        "Mi" => 1024f64.powi(2),
-        "Gi" => 1024f64.powi(3),
-        "Ti" => 1024f64.powi(4),
-        "Pi" => 1024f64.powi(5),
-        "Ei" => 1024f64.powi(6),
-        "m" => 1e-3,
-        _ => 10f64.powi(unit.strip_prefix(['e', 'E'])?.parse().ok()?),
-    };
-    // Volume sizes are far below the limit of an f64's exact integers.
-    number.parse::<f64>().ok().map(|number| (number * scale) as u64)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn quantities_in_bytes() {
-        for (text, wanted) in [
-            ("10Gi", 10 << 30),
-            ("1500Mi", 1500 << 20),
-            ("2G", 2_000_000_000),
-            ("1.5Ki", 1536),
-            ("10e9", 10_000_000_000),
-            ("8Ei", 1 << 63),
-        ] {
-            assert_eq!(parse_quantity(text), Some(wanted), "{text}");
-        }
-        assert_eq!(parse_quantity("much"), None);
-    }
 }

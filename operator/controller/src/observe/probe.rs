@@ -51,7 +51,9 @@ impl Worker {
             let silent = matches!(answer, Some(Err(RequestError::Timeout(_))));
             let until = silent.then(|| Instant::now() + interval);
             let known = match answer {
-                Some(Ok(answer)) if answer.status == 200 => monitors::parse_status(&name, &answer.body),
+                Some(Ok(answer)) if answer.status == 200 => monitors::parse_status(&name, &answer.body)
+                    .inspect_err(|error| tracing::warn!(member = %name, %error, "unusable status"))
+                    .ok(),
                 Some(Ok(answer)) => {
                     tracing::debug!(member = %name, answer = answer.problem(), "no status");
                     None

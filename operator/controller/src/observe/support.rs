@@ -5,7 +5,7 @@ use k8s_openapi::api::policy::v1::PodDisruptionBudget;
 use kube::Resource;
 use moncluster_plan::{Action, SupportFact, SupportKind, SupportState};
 use serde::Serialize;
-use serde_json::Value;
+use serde_json::json;
 use zeroize::Zeroizing;
 
 use crate::build::{self, BuildContext};
@@ -140,11 +140,12 @@ impl Worker {
     }
 
     /// Compares a live object with the desired one.
-    pub(crate) fn compare_with_desired<K>(&self, wanted: &Value, present: Option<&K>) -> SupportState
+    pub(crate) fn compare_with_desired<K>(&self, wanted: &impl Serialize, present: Option<&K>) -> SupportState
     where
         K: Resource<DynamicType = ()> + Serialize,
     {
         let Some(object) = present else { return SupportState::Missing };
+        let wanted = &json!(wanted);
         let Ok(mut present) = serde_json::to_value(object) else { return SupportState::Differs };
         // Objects from a list lack these fields.
         for field in ["apiVersion", "kind"] {

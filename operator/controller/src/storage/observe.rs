@@ -245,7 +245,7 @@ fn pod_fact(pod: &Pod) -> PodFact {
 fn claim_fact(claim: &PersistentVolumeClaim) -> ClaimFact {
     let (annotations, spec) = (claim.annotations(), claim.spec.clone().unwrap_or_default());
     let bytes = |sizes: Option<&BTreeMap<String, Quantity>>| {
-        sizes.and_then(|it| observe::parse_quantity(&it.get("storage")?.0)).unwrap_or(0)
+        sizes.and_then(|it| moncluster_api::parse_quantity(&it.get("storage")?.0)).unwrap_or(0)
     };
     let mut conditions = claim.status.iter().flat_map(|it| it.conditions.iter().flatten());
     ClaimFact {

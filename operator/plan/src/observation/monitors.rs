@@ -137,6 +137,8 @@ pub struct CephFacts {
     pub admin_key: Option<String>,
     /// Read only while `spec.release` waits to be accepted.
     pub osds: Option<OsdRelease>,
+    /// The IP addresses whose clients are all blocklisted. Read only while `status.fencedNodes` has an entry.
+    pub blocklisted_hosts: Option<Vec<String>>,
 }
 
 /// The facts from the OSD map that constrain upgrades.

@@ -259,6 +259,9 @@ pub struct NodeFact {
     /// Whether it has the taint `node.kubernetes.io/out-of-service`.
     #[serde(default)]
     pub out_of_service: bool,
+    /// Its internal and external IP addresses.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub addresses: Vec<String>,
     /// Whether it is being deleted.
     #[serde(default)]
     pub deleting: bool,

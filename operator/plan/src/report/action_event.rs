@@ -16,6 +16,16 @@ pub(crate) fn event(row: Row, action: &Action) -> Option<Event> {
         Action::DeleteSupport { kind } => (Reason::ObjectDeleted, None, format!("{kind:?} is deleted")),
         // A backup has one event, with its result.
         Action::CreateBackupPod { .. } | Action::DeleteBackupPod { .. } => return None,
+        Action::SetFence { node, address, enabled: true, .. } => (
+            Reason::NodeFenced,
+            None,
+            format!("node {node} is out of service: its clients at {address} are blocklisted"),
+        ),
+        Action::SetFence { node, address, enabled: false, .. } => (
+            Reason::NodeUnfenced,
+            None,
+            format!("the address {address} of node {node} is no longer blocklisted"),
+        ),
         Action::RotateAdminKey { .. } => {
             (Reason::AdminKeyRotation, None, "the key of client.admin is replaced".to_owned())
         }
@@ -99,6 +109,7 @@ fn member_event(row: Row, action: &Action) -> Option<(Reason, &MemberName, Strin
             | Verb::StepDown => return None,
         },
         Action::ShrinkMonmap { .. }
+        | Action::SetFence { .. }
         | Action::RotateAdminKey { .. }
         | Action::CreateBackupPod { .. }
         | Action::DeleteBackupPod { .. }

@@ -1,9 +1,12 @@
 //! The ConfigMap, Secrets, StorageClasses and VolumeSnapshotClasses for ceph-csi.
 
+use k8s_openapi::api::core::v1::{ConfigMap, Secret};
+use k8s_openapi::api::storage::v1::StorageClass;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use moncluster_api::label;
 use serde_json::{Value, json};
 
-use super::Manifests;
+use super::{Manifests, map};
 
 /// What a StorageClass provisions.
 #[derive(Debug, Clone, Copy)]
@@ -14,49 +17,52 @@ pub(crate) enum Volumes {
 
 impl Manifests<'_> {
     pub(crate) fn csi_config(self, config: &str) -> Value {
-        let metadata = self.metadata(&self.names.csi_config(), &self.labels("csi"));
-        json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata, "data": {"config.json": config}})
+        let metadata = self.metadata(&self.names.csi_config(), self.labels("csi"));
+        json!(ConfigMap { metadata, data: Some(map([("config.json", config)])), ..ConfigMap::default() })
     }
 
     /// Builds the Secret of a pool or file system, without the key.
     pub(crate) fn csi_secret(self, name: &str, user: &str) -> Value {
-        let metadata = self.metadata(&self.names.csi_secret(name), &self.labels("csi"));
+        let metadata = self.metadata(&self.names.csi_secret(name), self.labels("csi"));
         // Older CephFS drivers read `adminID`.
-        let data = json!({"userID": user, "adminID": user});
-        json!({"apiVersion": "v1", "kind": "Secret", "metadata": metadata, "stringData": data})
+        let string_data = Some(map([("userID", user), ("adminID", user)]));
+        json!(Secret { metadata, string_data, ..Secret::default() })
     }
 
     pub(crate) fn storage_class(self, volumes: Volumes, name: &str, fsid: &str, msgr1: bool) -> Value {
         let csi = &self.storage.spec.csi;
-        let (driver, mut parameters) = match volumes {
+        let (driver, mut parameters, given) = match volumes {
             Volumes::Rbd => {
-                let mut parameters =
-                    json!({"pool": name, "imageFeatures": "layering", "csi.storage.k8s.io/fstype": "ext4"});
+                let mut parameters = map([
+                    ("pool", name),
+                    ("imageFeatures", "layering"),
+                    ("csi.storage.k8s.io/fstype", "ext4"),
+                ]);
                 if !msgr1 {
-                    parameters["mapOptions"] = "krbd:ms_mode=prefer-crc".into();
+                    parameters.extend(map([("mapOptions", "krbd:ms_mode=prefer-crc")]));
                 }
-                (&csi.rbd_driver, parameters)
+                (&csi.rbd_driver, parameters, &csi.rbd_parameters)
             }
-            Volumes::CephFs => (&csi.cephfs_driver, json!({"fsName": name, "mounter": csi.cephfs_mounter})),
+            Volumes::CephFs => {
+                let mounter = json!(csi.cephfs_mounter);
+                let parameters = map([("fsName", name), ("mounter", mounter.as_str().unwrap_or_default())]);
+                (&csi.cephfs_driver, parameters, &csi.cephfs_parameters)
+            }
         };
-        parameters["clusterID"] = fsid.into();
+        parameters.insert("clusterID".into(), fsid.into());
         for step in ["provisioner", "controller-expand", "controller-publish", "node-stage"] {
-            parameters[format!("csi.storage.k8s.io/{step}-secret-name")] = self.names.csi_secret(name).into();
-            parameters[format!("csi.storage.k8s.io/{step}-secret-namespace")] = self.names.namespace.into();
+            parameters.insert(format!("csi.storage.k8s.io/{step}-secret-name"), self.names.csi_secret(name));
+            parameters
+                .insert(format!("csi.storage.k8s.io/{step}-secret-namespace"), self.names.namespace.into());
         }
-        let given = match volumes {
-            Volumes::Rbd => &csi.rbd_parameters,
-            Volumes::CephFs => &csi.cephfs_parameters,
-        };
-        given.iter().for_each(|(name, value)| parameters[name] = value.as_str().into());
-        json!({
-            "apiVersion": "storage.k8s.io/v1",
-            "kind": "StorageClass",
-            "metadata": self.class_metadata(name),
-            "provisioner": driver,
-            "parameters": parameters,
-            "reclaimPolicy": if csi.retain_volumes { "Retain" } else { "Delete" },
-            "allowVolumeExpansion": true,
+        parameters.extend(given.clone());
+        json!(StorageClass {
+            metadata: self.class_metadata(name),
+            provisioner: driver.clone(),
+            parameters: Some(parameters),
+            reclaim_policy: Some(if csi.retain_volumes { "Retain" } else { "Delete" }.into()),
+            allow_volume_expansion: Some(true),
+            ..StorageClass::default()
         })
     }
 
@@ -80,9 +86,13 @@ impl Manifests<'_> {
     }
 
     /// A class has no namespace and so no owner. Its labels name the CephStorage.
-    fn class_metadata(self, name: &str) -> Value {
+    fn class_metadata(self, name: &str) -> ObjectMeta {
         let mut labels = self.labels("csi");
-        labels[label::NAMESPACE] = self.names.namespace.into();
-        json!({"name": self.names.storage_class(name), "labels": labels})
+        labels.insert(label::NAMESPACE.into(), self.names.namespace.into());
+        ObjectMeta {
+            name: Some(self.names.storage_class(name)),
+            labels: Some(labels),
+            ..ObjectMeta::default()
+        }
     }
 }

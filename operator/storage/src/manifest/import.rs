@@ -80,7 +80,7 @@ impl Manifests<'_> {
             ]}},
         ]);
         let mut labels = self.labels(COMPONENT);
-        labels[label::REVISION] = id.to_string().into();
-        json!({"apiVersion": "v1", "kind": "Pod", "metadata": self.metadata(&self.names.import_pod(), &labels), "spec": pod})
+        labels.insert(label::REVISION.into(), id.to_string());
+        json!({"apiVersion": "v1", "kind": "Pod", "metadata": self.metadata(&self.names.import_pod(), labels), "spec": pod})
     }
 }

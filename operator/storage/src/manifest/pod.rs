@@ -60,8 +60,8 @@ impl Manifests<'_> {
     pub(crate) fn stateful_set(self, template: Template<'_>, spread: &Spread, leaving: &[Daemon]) -> Value {
         let daemon = template.daemon;
         let name = daemon.object_name(self.names.storage);
-        let mut labels = self.daemon_labels(daemon);
-        let metadata = self.metadata(&name, &labels);
+        let metadata = self.metadata(&name, self.daemon_labels(daemon));
+        let mut labels = json!(metadata.labels);
         let additions = additions(template.settings, daemon.kind).cloned().unwrap_or_default();
         // The monitors' labels would make a Service or the operator take the pod for a monitor.
         for (key, value) in additions.labels.iter().filter(|(key, _)| !key.starts_with("moncluster.io/")) {
@@ -114,8 +114,8 @@ impl Manifests<'_> {
         let resources = json!({"cpu": "100m", "memory": "256Mi"});
         pod["containers"][0]["resources"] = json!({"requests": resources, "limits": resources});
         let mut labels = self.labels("version");
-        labels[label::REVISION] = hash(&pod).into();
-        let metadata = self.metadata(&self.names.version_pod(), &labels);
+        labels.insert(label::REVISION.into(), hash(&pod));
+        let metadata = self.metadata(&self.names.version_pod(), labels);
         json!({"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": pod})
     }
 

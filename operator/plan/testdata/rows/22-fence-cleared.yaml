@@ -1,0 +1,30 @@
+about: The blocklist was cleared while the node is out of service.
+base: three
+spec:
+  hostFailure:
+    fenceOutOfService: true
+observation:
+  nodes:
+    worker:
+      ready: false
+      outOfService: true
+      addresses:
+      - 192.0.2.9
+  status:
+    fencedNodes:
+    - node: worker
+      address: 192.0.2.9
+      blocklisted: true
+  ceph:
+    blocklistedHosts: []
+expect:
+  row: FenceNode
+  action:
+    do: setFence
+    via: a
+    node: worker
+    address: 192.0.2.9
+    enabled: true
+  events:
+  - NodeFenced
+  requeue: 1s

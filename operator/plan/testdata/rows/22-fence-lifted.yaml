@@ -1,0 +1,31 @@
+about: The taint is gone, so the fence is lifted.
+base: three
+spec:
+  hostFailure:
+    fenceOutOfService: true
+observation:
+  nodes:
+    worker:
+      ready: true
+      outOfService: false
+      addresses:
+      - 192.0.2.9
+  status:
+    fencedNodes:
+    - node: worker
+      address: 192.0.2.9
+      blocklisted: true
+  ceph:
+    blocklistedHosts:
+    - 192.0.2.9
+expect:
+  row: FenceNode
+  action:
+    do: setFence
+    via: a
+    node: worker
+    address: 192.0.2.9
+    enabled: false
+  events:
+  - NodeUnfenced
+  requeue: 1s
