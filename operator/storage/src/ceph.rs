@@ -75,6 +75,8 @@ pub struct MapOsd {
     pub uuid: String,
     pub up: bool,
     pub is_in: bool,
+    /// Whether it has a `noout` flag of its own.
+    pub noout: bool,
     pub ip: String,
     /// Epoch of the last start; 0 if it has never been up.
     pub up_from: u32,

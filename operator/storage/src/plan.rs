@@ -102,6 +102,7 @@ impl<'a> Planner<'a> {
         self.choose_failure_domain();
         self.find_pools();
         self.plan_budgets();
+        self.plan_noout();
         self.plan_policies();
         self.check_image();
         self.plan_removals();

@@ -139,6 +139,7 @@ fn parse_osd(osd: &Value, tree: &Tree) -> Parsed<(u32, MapOsd)> {
         uuid: get(osd, "/uuid")?,
         up: get::<u8>(osd, "/up")? == 1,
         is_in: get::<u8>(osd, "/in")? == 1,
+        noout: list(osd, "/state")?.iter().any(|it| it == "noout"),
         ip: first_ip(&osd["public_addrs"]),
         up_from: get(osd, "/up_from")?,
         down_at: get(osd, "/down_at")?,

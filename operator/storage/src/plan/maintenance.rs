@@ -1,12 +1,51 @@
-//! Stops the OSDs that `spec.osds.stopped` lists.
+//! Stops the OSDs that `spec.osds.stopped` lists, and keeps those of drained nodes from being marked out.
 
+use std::time::Duration;
+
+use moncluster_api::Moment;
 use moncluster_api::storage::OsdState;
+use serde_json::json;
 
 use super::Planner;
 use super::budget::SETTLE_TIME;
+use super::osds::Osd;
 use crate::{Action, Daemon, ObjectKind, Query};
 
+/// After this time a drained node counts as lost, and Ceph restores the redundancy.
+const NOOUT_TIME: Duration = Duration::from_secs(30 * 60);
+
 impl Planner<'_> {
+    /// Returns since when the OSD's `noout` flag is the operator's. One that an administrator had set before never is.
+    pub(super) fn noout_since(&self, osd: &Osd<'_>) -> Option<Moment> {
+        let map = osd.map?;
+        let is_drained =
+            !map.up && map.is_in && self.node(osd.daemon()).is_some_and(|node| node.is_draining());
+        let known = osd.previous.and_then(|it| it.noout_since).filter(|_| map.noout || !map.up);
+        known.or_else(|| (is_drained && !map.noout).then_some(self.seen.now))
+    }
+
+    /// The flag outlasts the uncordon, because Ceph would otherwise mark the OSD out while it starts.
+    pub(super) fn plan_noout(&mut self) {
+        let changes = self.osds.values().filter_map(|osd| {
+            let (map, since) = osd.map.zip(self.noout_since(osd))?;
+            let is_wanted = !map.up && !osd.removal_requested && self.seen.now.since(since) < NOOUT_TIME;
+            (is_wanted != map.noout).then_some((osd.id, is_wanted))
+        });
+        for (id, is_wanted) in changes.collect::<Vec<_>>() {
+            let (verb, why) = if is_wanted {
+                ("set", "its node is drained")
+            } else {
+                ("unset", "its maintenance has ended")
+            };
+            let command = json!({"prefix": format!("osd {verb}-group"), "flags": "noout", "who": [format!("osd.{id}")]});
+            self.command(
+                "NooutChanged",
+                format!("running ceph osd {verb}-group noout osd.{id}: {why}"),
+                command,
+            );
+        }
+    }
+
     pub(super) fn plan_maintenance(&mut self) {
         let mut running = Vec::new();
         for id in &self.spec.osds.stopped {

@@ -110,7 +110,8 @@ impl Planner<'_> {
             message += if message.is_empty() { "" } else { "; " };
             message += "a removal request for this ID names another UUID, and is ignored";
         }
-        OsdStatus { id: osd.id, uuid: osd.uuid.into(), state, node: self.node_name(daemon).cloned(), message }
+        let (node, noout_since) = (self.node_name(daemon).cloned(), self.noout_since(osd));
+        OsdStatus { id: osd.id, uuid: osd.uuid.into(), state, node, noout_since, message }
     }
 
     fn report_osd(&mut self, osd: &OsdStatus) {

@@ -221,3 +221,34 @@ fn recorded_outputs_parse_and_a_missing_one_is_an_error() {
         assert!(Ceph::parse(&broken, BTreeMap::new()).is_err(), "{}", Ceph::COMMANDS[index]);
     }
 }
+
+/// The compiler does not check the pod specs, which are JSON.
+#[test]
+fn stateful_sets_have_only_fields_of_the_api() {
+    let world = World::ready();
+    let sets: Vec<_> =
+        world.objects.iter().filter(|((kind, _), _)| *kind == ObjectKind::StatefulSet).collect();
+    assert!(sets.len() >= 5);
+    for (_, set) in sets {
+        let typed: k8s_openapi::api::apps::v1::StatefulSet = serde_json::from_value(set.clone()).unwrap();
+        assert_eq!(serde_json::json!(typed), *set);
+    }
+}
+
+#[test]
+fn an_osd_of_a_drained_node_has_noout_until_it_is_up_or_for_half_an_hour() {
+    let mut drained = World::ready();
+    drained.seen.nodes.values_mut().for_each(|node| node.cordoned = true);
+    drained.ceph.osds.get_mut(&3).unwrap().noout = true;
+    [0, 3].into_iter().for_each(|id| drained.kill(Daemon::osd(id)));
+    let flagged =
+        |world: &World| Vec::from_iter(world.ceph.osds.iter().filter(|it| it.1.noout).map(|it| *it.0));
+    (0..170).for_each(|_| drained.step());
+    assert_eq!(flagged(&drained), [0, 3]);
+    let mut lost = drained.clone();
+    (0..20).for_each(|_| lost.step());
+    drained.seen.nodes.values_mut().for_each(|node| node.cordoned = false);
+    drained.run_until("Ready");
+    assert_eq!([flagged(&lost), flagged(&drained)], [[3], [3]], "the administrator's flag stays");
+    assert_eq!(drained.status().osd(0).unwrap().noout_since, None);
+}

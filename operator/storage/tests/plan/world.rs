@@ -428,6 +428,10 @@ impl World {
                 ceph.filesystems.insert(get("fs_name"), Filesystem { id: 1, active: true, single_mds: true });
             }
             "osd require-osd-release" => ceph.require_osd_release = CephRelease::from_name(&get("release")),
+            verb @ ("osd set-group" | "osd unset-group") => {
+                let id = text(&it["who"][0]).replace("osd.", "").parse().unwrap();
+                ceph.osds.get_mut(&id).unwrap().noout = verb == "osd set-group";
+            }
             "mon set" => ceph.ciphers.service_aes256k = true,
             "osd purge" => {
                 let osd = ceph.osds.remove(&id).unwrap();

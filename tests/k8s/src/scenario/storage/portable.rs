@@ -72,6 +72,9 @@ pub(crate) fn nodes_replaced(world: &World) -> Result<()> {
         storage.wait_status("an OSD that waits for a node", |status| {
             status["osds"].to_string().contains("no node of its failure domain is free")
         })?;
+        storage.wait_status("noout for that OSD", |status| {
+            status["healthChecks"].to_string().contains("OSD_FLAGS")
+        })?;
         writer.wait_for_writes()?;
         cluster.run(&["uncordon", "n1"])?;
         for (old, new) in [("n1", "n4"), ("n2", "n1"), ("n3", "n2")] {
