@@ -215,7 +215,7 @@ pub(crate) enum Command {
     },
     /// Print the manifests that Rook or ceph-csi needs to use this cluster.
     ///
-    /// They contain the key of client.admin. For clients that need fewer caps, substitute another key.
+    /// Those for `rook` and `csi` contain the key of client.admin. For clients that need fewer caps, substitute another key.
     #[command(after_help = "Examples:\n  \
         kubectl moncluster export --for rook --to rook-ceph | kubectl apply -f -\n  \
         kubectl moncluster export --for csi")]

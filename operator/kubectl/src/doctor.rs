@@ -82,6 +82,8 @@ pub(crate) fn of_monitor(answer: anyhow::Result<(String, serde_json::Value)>) ->
     let (asked, findings) = match answer {
         Ok(answer) => answer,
         Err(error) => {
+            // No fault by itself: older monitors lack the route, and the user may lack the right to forward a port. The
+            // probes before this one report monitors that do not answer.
             let what = format!("no monitor was asked for its findings: {error:#}");
             return vec![Finding { grade: Severity::Ok, what, advice: String::new() }];
         }

@@ -17,6 +17,8 @@ pub(crate) enum Consumer {
     Rook,
     /// ceph-csi, installed without an operator.
     Csi,
+    /// ceph-csi-operator: a CephConnection, and a ClientProfile whose name is the `clusterID`.
+    CsiOperator,
 }
 
 /// Returns the manifests for a namespace as YAML.
@@ -65,6 +67,22 @@ fn manifests(consumer: Consumer, namespace: &str, config: &ConfigMap, secret: &S
                 object("Secret", "ceph-csi", keys.map(from_secret).into_iter().collect::<Result<_>>()?),
             ]
         }
+        Consumer::CsiOperator => {
+            let (_, text) = from_config("config.json")?;
+            let [cluster]: [Value; 1] = serde_json::from_str(text.as_str().unwrap_or_default())?;
+            let name = &cluster["clusterID"];
+            let resource = |kind: &str, spec: Value| json!({"apiVersion": "csi.ceph.io/v1", "kind": kind, "metadata": {"name": name, "namespace": namespace}, "spec": spec});
+            let mut cephfs = json!({"subVolumeGroup": "csi"});
+            if let Some((option, value)) =
+                cluster["cephFS"]["kernelMountOptions"].as_str().and_then(|it| it.split_once('='))
+            {
+                cephfs["kernelMountOptions"] = json!({option: value});
+            }
+            vec![
+                resource("CephConnection", json!({"monitors": cluster["monitors"]})),
+                resource("ClientProfile", json!({"cephConnectionRef": {"name": name}, "cephFs": cephfs})),
+            ]
+        }
     })
 }
 
@@ -80,7 +98,7 @@ mod tests {
     fn manifests_have_the_expected_names() {
         let config = json!({"data": {
             "data": "a=10.0.0.1:3300", "mapping": "{}", "maxMonId": "0", "csi-cluster-config-json": "[]",
-            "config.json": "[1]", "ceph.conf": "[global]\n",
+            "config.json": r#"[{"clusterID": "f", "monitors": ["m"], "cephFS": {"kernelMountOptions": "ms_mode=crc"}}]"#, "ceph.conf": "[global]\n",
         }});
         let secret = json!({"data": {
             "fsid": "Zg==", "mon-secret": "bQ==", "ceph-username": "dQ==", "ceph-secret": "cw==",
@@ -98,6 +116,14 @@ mod tests {
         };
         assert_eq!(named(Consumer::Rook), ["rook-ceph-mon", "rook-ceph-mon-endpoints"]);
         assert_eq!(named(Consumer::Csi), ["ceph-csi-config", "ceph-config", "ceph-csi"]);
+        let [connection, profile] =
+            &manifests(Consumer::CsiOperator, "target", &config, &secret).unwrap()[..]
+        else {
+            panic!()
+        };
+        assert_eq!(named(Consumer::CsiOperator), ["f", "f"]);
+        assert_eq!(connection["spec"]["monitors"], json!(["m"]));
+        assert_eq!(profile["spec"]["cephFs"]["kernelMountOptions"], json!({"ms_mode": "crc"}));
         let rook = manifests(Consumer::Rook, "target", &config, &secret).unwrap();
         assert_eq!(rook[0]["data"]["ceph-secret"], "cw==", "copied from the Secret");
         let bare = Secret::default();
