@@ -6,7 +6,7 @@ use anyhow::{Context, Result};
 
 use crate::gate::Build;
 use crate::report::Report;
-use crate::{native, paths, soak, stock};
+use crate::{kernel, native, paths, soak, stock};
 
 /// Options of `unshare` that create these namespaces: as root, and unprivileged where the system allows that.
 const UNSHARE_OPTIONS: [&[&str]; 2] = [
@@ -39,6 +39,9 @@ pub(crate) fn thrash(arguments: &[String], build: Build<'_>, report: &mut Report
     if !words.contains(&"--help") {
         stock::provide(&stock::RELEASES, report)?;
         stock::provide_checker(release)?;
+        if words.contains(&"host") {
+            kernel::provide(report);
+        }
     }
     if build(&["mon", "mon-nemesis"], report) {
         // In a PID namespace, no daemon outlives the runner.

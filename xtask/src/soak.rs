@@ -39,11 +39,12 @@ const DIFFER: [(&str, &[&[&str]]); 5] = [
 ];
 
 /// Parts with the thrash, and the arguments of their runs.
-const THRASH: [(&str, &[&str]); 5] = [
+const THRASH: [(&str, &[&str]); 6] = [
     ("thrash-16", &["--part mixed --release 16"; 2]),
     ("thrash-18", &["--part mixed --release 18"; 2]),
     ("thrash-20", &["--part mixed --release 20"; 2]),
     ("thrash-stretch", &["--part mixed --stretch"; 2]),
+    ("thrash-host", &["--part host --runs 1", "--part host-guards", "--part host-load"]),
     (
         "thrash-compare",
         &["--part compare", "--part compare --stretch --fault site-loss,site-split,site-link"],
@@ -56,7 +57,7 @@ const KUBERNETES: [(&str, &str, Lab); 7] = [
     ("k8s-recovery", "lost::,outage::,backup::,mistakes::,identity::", Lab::Local),
     (
         "k8s-storage-faults",
-        "storage::node_dies,storage::every_node,storage::files_lost,storage::block_mode",
+        "storage::node_,storage::every_node,storage::files_lost,storage::block_mode",
         Lab::Local,
     ),
     ("k8s-storage-portable", "storage::portable", Lab::Local),

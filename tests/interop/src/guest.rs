@@ -1,6 +1,6 @@
 //! Linux in QEMU, with a shell on its serial console. `cargo xtask interop` builds its initramfs.
 
-use std::io::{BufRead, BufReader, ErrorKind, Write};
+use std::io::{BufRead, BufReader, Write};
 use std::path::Path;
 use std::process::{Child, ChildStdin, Command, Stdio};
 use std::sync::mpsc::{self, Receiver};
@@ -8,31 +8,32 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
 
-use crate::runner::{Skip, note};
-
 /// Timeout for a command. It is long: the CPU is emulated, so that no KVM is needed, and shared with other tests.
 const TIMEOUT: Duration = Duration::from_secs(240);
 const QEMU: &str = "qemu-system-x86_64 -accel tcg -m 512 -nodefaults -display none -no-reboot -serial stdio \
     -kernel vmlinuz -initrd initramfs -netdev user,id=net -device virtio-net-pci,netdev=net,romfile= -device virtio-rng-pci";
 
 /// A running guest. It reaches the host's ports at 127.0.0.1.
-pub(crate) struct Guest {
+#[derive(Debug)]
+pub struct Guest {
     qemu: Child,
     input: ChildStdin,
     lines: Receiver<String>,
 }
 
 impl Guest {
-    /// Boots the kernel in `folder`.
-    pub(crate) fn boot(folder: &Path) -> Result<Self> {
-        let lacks_qemu = Command::new("qemu-system-x86_64").arg("--version").output();
-        if !folder.exists() || lacks_qemu.is_err_and(|error| error.kind() == ErrorKind::NotFound) {
-            bail!(Skip("no QEMU or no kernel here (cargo xtask interop kernel)".into()));
-        }
+    /// Returns whether QEMU is installed, and `folder` has the kernel.
+    pub fn can_boot(folder: &Path) -> bool {
+        folder.exists() && Command::new("qemu-system-x86_64").arg("--version").output().is_ok()
+    }
+
+    /// Boots the kernel in `folder`. The guest is in the network namespace of this thread, and ends with the thread.
+    pub fn boot(folder: &Path) -> Result<Self> {
         let mut command = Command::new("setpriv");
         command.args(["--pdeathsig", "KILL"]).args(QEMU.split_whitespace()).current_dir(folder);
         command.args(["-append", "console=ttyS0 loglevel=1 panic=-1 mitigations=off"]);
-        let mut qemu = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn()?;
+        let mut qemu =
+            command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().context("cannot start QEMU")?;
         let input = qemu.stdin.take().context("no input")?;
         let output = BufReader::new(qemu.stdout.take().context("no output")?);
         let (sender, lines) = mpsc::channel();
@@ -41,17 +42,17 @@ impl Guest {
             lines.try_for_each(|line| sender.send(String::from_utf8_lossy(&line).trim_end().to_owned()))
         });
         let guest = Self { qemu, input, lines };
-        note(format!("Linux {}", guest.wait().context("the guest did not boot")?.1));
+        guest.wait().context("the guest did not boot")?;
         Ok(guest)
     }
 
     /// Runs one line of shell and returns its output. An error includes the end of the kernel log.
-    pub(crate) fn run(&mut self, line: &str) -> Result<String> {
+    pub fn run(&mut self, line: &str) -> Result<String> {
         self.run_while(line, || Ok(()))
     }
 
     /// Like [`Self::run`], and calls `meanwhile` after the line has been sent.
-    pub(crate) fn run_while(&mut self, line: &str, meanwhile: impl FnOnce() -> Result<()>) -> Result<String> {
+    pub fn run_while(&mut self, line: &str, meanwhile: impl FnOnce() -> Result<()>) -> Result<String> {
         writeln!(self.input, "{line}")?;
         meanwhile()?;
         let (succeeded, output) = self.wait().with_context(|| format!("in the guest: {line}"))?;

@@ -2,4 +2,5 @@
 
 pub mod ceph_root;
 pub mod gateways;
+pub mod guest;
 pub mod outcome;

@@ -9,7 +9,6 @@ mod containers;
 mod daemons;
 mod demo;
 mod differ;
-mod guest;
 mod mount;
 mod port;
 mod program;

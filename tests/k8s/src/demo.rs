@@ -50,7 +50,9 @@ fn store_data(kube: &Kube, storage: &Storage) -> Result<()> {
     if kube.lab().is_some() {
         println!("    (with an image of Debian's Ceph packages, and options for nodes that share a machine)");
     }
-    let sample = storage.read_sample()?;
+    let mut sample = storage.read_sample()?;
+    println!("    (with hostFailure.timeout: 2s, so that I/O resumes seconds after a node dies)");
+    sample.monitors["spec"]["hostFailure"] = serde_json::json!({"timeout": "2s"});
     print_indented(&storage.apply(&[&sample.monitors, &sample.storage])?);
     storage.wait_ready()?;
     storage.cluster.wait_idle(3, TIMEOUT)?;

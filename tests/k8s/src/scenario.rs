@@ -117,6 +117,7 @@ pub(crate) const ALL: &[Scenario] = &[
     on_nodes("identity::deleted_and_adopted", identity::deleted_and_adopted),
     on_nodes("identity::deleted_for_good", identity::deleted_for_good),
     with_storage("storage::node_dies", storage::nodes::node_dies),
+    with_storage("storage::node_fenced", storage::nodes::node_dies_and_is_fenced),
     with_storage("storage::every_node_drained", storage::nodes::every_node_drained),
     with_storage("storage::files_lost", storage::volumes::files_lost),
     with_storage("storage::typos", storage::changes::typos),

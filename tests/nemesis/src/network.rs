@@ -205,6 +205,13 @@ impl Namespace {
         Ok(Self { name, address, jobs, probe })
     }
 
+    /// Runs a shell script in the namespace.
+    pub(crate) fn shell(&self, script: &str) -> Result<()> {
+        let output = Command::new("ip").args(["netns", "exec", &self.name, "sh", "-ec", script]).output()?;
+        ensure!(output.status.success(), "{script}: {}", String::from_utf8_lossy(&output.stderr).trim());
+        Ok(())
+    }
+
     /// Runs `work` in the namespace. Processes that it starts stay in the namespace.
     pub(crate) fn run<T: Send + 'static>(&self, work: impl FnOnce() -> T + Send + 'static) -> Result<T> {
         let (answer, answered) = mpsc::channel();

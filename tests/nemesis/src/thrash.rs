@@ -19,8 +19,9 @@ mod verify;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::time::Duration;
 
-use anyhow::{Result, anyhow};
+use anyhow::{Result, anyhow, ensure};
 use mon_interop::ceph_root::CephRoot;
 use mon_interop::outcome::RunOutcome;
 
@@ -33,7 +34,8 @@ use crate::cluster::Tools;
     cargo xtask thrash                                 both parts on Ceph 20, 25 minutes\n  \
     cargo xtask thrash --part mixed --release 16       only the random faults\n  \
     cargo xtask thrash --part compare --fault disk-hung\n  \
-    cargo xtask thrash --part host --runs 1            the stalls when a host dies, 12 minutes\n  \
+    cargo xtask thrash --part host --runs 1            the stalls when a host dies, 8 minutes\n  \
+    cargo xtask thrash --part host-load --seconds 1800\n  \
     cargo xtask thrash --stretch --seed 17 --keep")]
 pub(crate) struct Arguments {
     /// Directory with the Ceph roots.
@@ -48,7 +50,7 @@ pub(crate) struct Arguments {
     /// Seed that selects faults, victims and programs. Default: a random one.
     #[arg(long)]
     seed: Option<u64>,
-    /// Duration of the mixed part's faults, in seconds.
+    /// Duration of the mixed part's faults, and of host-load, in seconds.
     #[arg(long, default_value_t = 600)]
     seconds: u64,
     /// Number of rounds of the mixed part, instead of a duration.
@@ -76,6 +78,10 @@ enum Part {
     Compare,
     /// The stalls when a host dies, with and without `mon_host_failure_timeout`, and with default and tuned ceph-mon.
     Host,
+    /// Pauses, packet loss and partitions with `mon_host_failure_timeout`: no false verdict, no stale read; fencing.
+    HostGuards,
+    /// Saturated OSDs with and without `mon_host_failure_timeout`: verdicts, laggy PGs, throughput and latency.
+    HostLoad,
 }
 
 /// `ceph_test_rados` is not in Debian's packages of earlier releases. That of this release also tests them.
@@ -94,21 +100,23 @@ pub(crate) fn run(arguments: &Arguments, out: &Path, tools: &Tools) -> Result<bo
         false => ceph_root.clone(),
     };
     let mut passed = true;
-    for (part, name) in [(Part::Mixed, "mixed"), (Part::Compare, "compare"), (Part::Host, "host")] {
-        if arguments.part.map_or(part == Part::Host, |only| only != part) {
-            continue;
-        }
+    for part in arguments.part.map_or_else(|| vec![Part::Mixed, Part::Compare], |only| vec![only]) {
+        let name = format!("{part:?}").to_lowercase();
+        ensure!(!stretch || matches!(part, Part::Mixed | Part::Compare), "this part has no stretch mode");
         let name = format!("{name}{}::{release}", if stretch { "_stretch" } else { "" });
         let folder = out.join(format!("{}-seed-{seed}", name.replace("::", "-")));
         if folder.exists() {
             fs::remove_dir_all(&folder)?;
         }
         println!("    {name}, seed {seed}");
-        let plan = Plan { folder: &folder, ceph_root: &ceph_root, tools, stretch };
+        let plan =
+            Plan { folder: &folder, ceph_root: &ceph_root, tools, stretch, for_kernel: part == Part::Host };
         let result = match part {
             Part::Mixed => mixed::run(plan, &checker_root, &faults, arguments, seed),
             Part::Compare => compare::run(plan, &faults, seed),
-            Part::Host => host::run(plan, arguments.runs),
+            Part::Host => host::stalls::run(plan, arguments.runs),
+            Part::HostGuards => host::guards::run(plan),
+            Part::HostLoad => host::load::run(plan, Duration::from_secs(arguments.seconds)),
         };
         match &result {
             Ok(()) => println!("test thrash::{name} ... ok"),

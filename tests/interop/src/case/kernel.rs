@@ -1,14 +1,14 @@
 //! The Linux kernel's RBD and CephFS clients.
 
 use anyhow::{Context, Result, ensure};
+use mon_interop::guest::Guest;
 use rustix::process::Signal;
 
 use crate::case::{MONCLUSTER_TRIO, msgr1, plan};
 use crate::cluster::{Cluster, Plan};
 use crate::daemons::{Daemons, SETTINGS, active_ranks, wait_for};
-use crate::guest::Guest;
 use crate::outcome::RunOutcome;
-use crate::runner::World;
+use crate::runner::{Skip, World, note};
 
 const ALL: [&str; 3] = ["a", "b", "c"];
 /// Values of `ms_mode`. Without one the kernel speaks msgr1.
@@ -21,7 +21,10 @@ const UNMAP: &str = "echo 0 force >/sys/bus/rbd/remove_single_major";
 
 /// Maps an image and mounts a file system over msgr1, and with each mode of msgr2.
 pub(crate) fn maps_and_mounts(world: &World) -> Result<()> {
-    let mut guest = Guest::boot(&world.ceph_root.kernel())?;
+    let kernel = world.ceph_root.kernel();
+    ensure!(Guest::can_boot(&kernel), Skip("no QEMU or no kernel here (cargo xtask interop kernel)".into()));
+    let mut guest = Guest::boot(&kernel)?;
+    note(format!("Linux {}", guest.run("uname -r")?));
     let settings = format!("{SETTINGS}osd pool default size = 1\nosd pool default pg num = 2\n");
     // The kernel supports no other key type.
     let plan = Plan { settings: &settings, key_type: "aes", ..plan(MONCLUSTER_TRIO, &world.ceph_root) };

@@ -31,6 +31,8 @@ pub(super) struct Plan<'a> {
     pub(super) ceph_root: &'a CephRoot,
     pub(super) tools: &'a Tools,
     pub(super) stretch: bool,
+    /// Whether all keys have the type `aes`, the only one that the kernel supports.
+    pub(super) for_kernel: bool,
 }
 
 /// The program that a monitor runs.
@@ -79,7 +81,7 @@ impl Cluster {
         (0..3).try_for_each(|_| network.add().map(drop))?;
         let addresses: Vec<SocketAddr> =
             monitors.iter().map(|monitor| (network.address(monitor.slot), PORT).into()).collect();
-        write_files(plan.ceph_root, &folder, names, &addresses, settings)?;
+        write_files(plan, &folder, names, &addresses, settings)?;
         let admin_name = EntityName::new(EntityType::Client, "admin");
         let target = Target::from_conf(&folder.join("ceph.conf"), admin_name, None)?;
         let mut cluster = Self {
@@ -246,7 +248,7 @@ impl fmt::Display for Program {
 
 /// Writes ceph.conf, and has Ceph's tools create the keys and the monmap.
 fn write_files(
-    root: &CephRoot,
+    plan: Plan<'_>,
     folder: &Path,
     names: &[&str],
     addresses: &[SocketAddr],
@@ -263,13 +265,21 @@ fn write_files(
     fs::write(format!("{folder}/ceph.conf"), conf)?;
     let members: String =
         names.iter().zip(&hosts).map(|(name, host)| format!(" --addv {name} '{host}'")).collect();
+    let root = plan.ceph_root;
+    let (key_type, ciphers) = match plan.for_kernel && root.release >= 20 {
+        true => (
+            "--key-type aes",
+            "--auth-service-cipher=aes --auth-allowed-ciphers=aes,aes256k --auth-preferred-cipher=aes",
+        ),
+        false => ("", ""),
+    };
     let script = format!(
         "cd {folder}
-         ceph-authtool -C admin.keyring -n client.admin --gen-key \
+         ceph-authtool -C admin.keyring -n client.admin --gen-key {key_type} \
              --cap mon 'allow *' --cap osd 'allow *' --cap mgr 'allow *' --cap mds 'allow *'
-         ceph-authtool -C mon.keyring -n mon. --gen-key --cap mon 'allow *'
+         ceph-authtool -C mon.keyring -n mon. --gen-key {key_type} --cap mon 'allow *'
          ceph-authtool mon.keyring --import-keyring admin.keyring
-         monmaptool --create --fsid {fsid} --set-min-mon-release {} --enable-all-features {members} monmap",
+         monmaptool --create --fsid {fsid} --set-min-mon-release {} --enable-all-features {ciphers} {members} monmap",
         root.release
     );
     RunOutcome::run(root.tool("sh").args(["-ec", &script]), "")?.ok().map(drop)

@@ -35,11 +35,20 @@ pub(super) fn site_of(index: usize) -> usize {
 impl Cluster {
     /// Starts BlueStore OSDs, two managers and two MDS daemons, and waits until they serve.
     pub(super) fn add_daemons(&mut self) -> Result<()> {
-        self.add_daemons_at(std::array::from_fn(|id| self.osd_slot(site_of(id))), [self.client_slot(); 2])
+        self.add_osds(std::array::from_fn(|id| self.osd_slot(site_of(id))))?;
+        for name in ["mgr.x", "mgr.y", "mds.x", "mds.y"] {
+            self.add_manager_or_mds(name, self.client_slot())?;
+        }
+        self.create_pools()?;
+        if self.stretch {
+            self.enable_stretch_mode()?;
+        }
+        self.wait_for_daemons()?;
+        self.wait_until_clean()
     }
 
-    /// Like [`Self::add_daemons`], with the slot of each OSD, and those of the managers and MDS daemons x and y.
-    pub(super) fn add_daemons_at(&mut self, osds: [usize; OSDS], [x, y]: [usize; 2]) -> Result<()> {
+    /// Starts an OSD in each of these slots, without waiting for them.
+    pub(super) fn add_osds(&mut self, osds: [usize; OSDS]) -> Result<()> {
         for (id, slot) in osds.into_iter().enumerate() {
             let (name, uuid) = (format!("osd.{id}"), uuid::Uuid::new_v4().to_string());
             self.admin.run(&json!({"prefix": "osd new", "uuid": uuid, "id": id}))?;
@@ -50,19 +59,15 @@ impl Cluster {
             RunOutcome::run(&mut mkfs, "")?.ok()?;
             self.start_daemon(&name)?;
         }
-        for (name, slot) in [("mgr.x", x), ("mgr.y", y), ("mds.x", x), ("mds.y", y)] {
-            let profile = format!("allow profile {}", &name[..3]);
-            let caps = ["mon", &profile, "mgr", "allow profile mds", "osd", "allow *", "mds", "allow *"];
-            self.add_daemon(name, slot, &caps)?;
-            self.start_daemon(name)?;
-        }
-        self.wait_for("the OSDs to boot", |cluster| ensure_osds_up(&cluster.admin.json("status")?))?;
-        self.create_pools()?;
-        if self.stretch {
-            self.enable_stretch_mode()?;
-        }
-        self.wait_for_daemons()?;
-        self.wait_until_clean()
+        Ok(())
+    }
+
+    /// Starts a manager or MDS, without waiting for it.
+    pub(super) fn add_manager_or_mds(&mut self, name: &str, slot: usize) -> Result<()> {
+        let profile = format!("allow profile {}", &name[..3]);
+        let caps = ["mon", &profile, "mgr", "allow profile mds", "osd", "allow *", "mds", "allow *"];
+        self.add_daemon(name, slot, &caps)?;
+        self.start_daemon(name)
     }
 
     fn add_daemon(&mut self, name: &str, slot: usize, caps: &[&str]) -> Result<()> {
@@ -99,7 +104,9 @@ impl Cluster {
         if self.stretch { &[REPLICATED] } else { &[REPLICATED, ERASURE] }
     }
 
-    fn create_pools(&self) -> Result<()> {
+    /// Creates the pools and the file system, once the OSDs are up.
+    pub(super) fn create_pools(&mut self) -> Result<()> {
+        self.wait_for("the OSDs to boot", |cluster| ensure_osds_up(&cluster.admin.json("status")?))?;
         let create = |pool: &str| json!({"prefix": "osd pool create", "pool": pool, "pg_num": 4});
         let mut commands = vec![
             json!({"prefix": "osd set-require-min-compat-client", "version": "luminous", "yes_i_really_mean_it": true}),

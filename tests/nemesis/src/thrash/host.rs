@@ -1,116 +1,60 @@
-//! The benchmark of a host failure: the host of the leader, an OSD, the active MDS and the active manager dies without
-//! a sound. The clients were connected to its monitor.
+//! The parts for `mon_host_failure_timeout`, and the cluster that they share.
 
-use std::fs;
+pub(super) mod guards;
+mod kernel;
+pub(super) mod load;
+pub(super) mod stalls;
+
+use std::process::Command;
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Result, ensure};
 use moncluster_wait as wait;
-use rustix::process::Signal;
 use serde_json::json;
 
+use super::admin::items;
 use super::clients::Clients;
-use super::cluster::{Cluster, Plan, Program, RECOVERY_TIMEOUT};
-use super::daemon_fault::{active_manager, active_mds};
-use super::probe::{lock, longest_gap};
-use crate::member::PORT;
+use super::cluster::{Cluster, RECOVERY_TIMEOUT};
+use super::daemons::OSDS;
 
-/// ceph-mon with timeouts of about 5 s. It fails daemons that pause for as long.
-const TUNED: &str = "osd_heartbeat_grace=5 osd_heartbeat_interval=1 osd_mon_report_interval=1 mon_lease=2 \
-    mon_election_timeout=2 mon_tick_interval=1 mon_client_ping_interval=1 mon_client_ping_timeout=3 \
-    mon_client_hunt_interval=1 mon_client_hunt_interval_max_multiple=2 mds_beacon_interval=1 mds_beacon_grace=5 \
-    mds_beacon_mon_down_grace=0 mon_mgr_beacon_grace=6 mgr_tick_period=1 objecter_timeout=2 objecter_tick_interval=1";
-const SETUPS: [(&str, Program, &str); 5] = [
-    ("mon_host_failure_timeout = 2", Program::Moncluster, "mon_host_failure_timeout=2"),
-    ("mon_host_failure_timeout = 5", Program::Moncluster, "mon_host_failure_timeout=5"),
-    ("moncluster", Program::Moncluster, ""),
-    ("ceph-mon, tuned", Program::CephMon, TUNED),
-    ("ceph-mon", Program::CephMon, ""),
-];
-/// The time for all sessions to have sent a keepalive, and for all hosts to be probed.
-const WARM_UP: Duration = Duration::from_secs(12);
-/// Stands in for `mon_osd_down_out_interval`.
-const OUT_AFTER: Duration = Duration::from_secs(45);
+/// A monitor that has just started assumes Ceph's default read lease for 36 s.
+const LEASES_SHORT_AFTER: Duration = Duration::from_secs(40);
 
-pub(super) fn run(plan: Plan<'_>, runs: u8) -> Result<()> {
-    ensure!(!plan.stretch, "the host part has no stretch mode");
-    println!("    seconds, median (longest) of {runs} runs");
-    println!("    {:<30} {:>13} {:>13} {:>13} {:>13}", "", "RADOS", "CephFS", "manager", "mark-out");
-    let mut numbers = 4..;
-    for (name, program, settings) in SETUPS {
-        let mut figures = Vec::new();
-        for number in numbers.by_ref().take(runs.into()) {
-            let folder = plan.folder.join(number.to_string());
-            let cluster = Cluster::create(
-                Plan { folder: &folder, ..plan },
-                number,
-                program,
-                &settings.replace(' ', "\n"),
-            )?;
-            figures.push(measure(cluster).context(name)?);
-        }
-        let cells = [0, 1, 2, 3].map(|column| {
-            let mut times: Vec<f32> = figures.iter().map(|run| run[column].as_secs_f32()).collect();
-            times.sort_by(f32::total_cmp);
-            format!("{:>13}", format!("{:.1} ({:.1})", times[times.len() / 2], times[times.len() - 1]))
-        });
-        println!("    {name:<30} {}", cells.join(" "));
+impl Cluster {
+    /// Starts the OSDs, and then the active manager and MDS beside the first one.
+    fn add_active_daemons(&mut self, osds: [usize; OSDS]) -> Result<()> {
+        self.add_osds(osds)?;
+        ["mgr.x", "mds.x"].iter().try_for_each(|name| self.add_manager_or_mds(name, osds[0]))?;
+        self.create_pools()?;
+        self.wait_for_status(1, 0)
     }
-    Ok(())
-}
 
-/// Returns the stalls of RADOS and CephFS, the time until a standby manager takes over, and the stall at mark-out.
-fn measure(mut cluster: Cluster) -> Result<[Duration; 4]> {
-    let victim = cluster.wait_for_quorum()?;
-    let survivor = (victim + 1) % cluster.monitors.len();
-    cluster.add_daemons_at([0, 1, 2, cluster.osd_slot(0)], [victim, survivor])?;
-    if active_manager(&cluster)? != "mgr.x" {
-        cluster.admin.run(&json!({"prefix": "mgr fail", "who": "y"}))?;
+    /// Waits until a manager is available, and for these numbers of active and standby MDS daemons.
+    fn wait_for_status(&mut self, active: usize, standbys: usize) -> Result<()> {
+        self.wait_for("the manager and the MDS daemons", |cluster| {
+            let status = cluster.admin.json("status")?;
+            let (mgrmap, fsmap) = (&status["mgrmap"], &status["fsmap"]);
+            let ranks = items(&fsmap["by_rank"]).filter(|rank| rank["status"] == "up:active").count();
+            ensure!(
+                mgrmap["available"] == true && ranks == active && fsmap["up:standby"] == standbys,
+                "{mgrmap} {fsmap}"
+            );
+            Ok(())
+        })
     }
-    if active_mds(&cluster)? != "mds.x" {
-        cluster.admin.run(&json!({"prefix": "mds fail", "role_or_gid": "y"}))?;
-    }
-    cluster.wait_for_daemons()?;
-    // The file ends with the clients' section. They learn of the other monitors from this one.
-    let path = cluster.folder.join("ceph.conf");
-    let conf = fs::read_to_string(&path)?;
-    fs::write(&path, format!("{conf}mon host override = v2:{}:{PORT}\n", cluster.network.address(victim)))?;
-    let mut clients = Clients::start(&cluster)?;
-    wait_for_io(&mut clients)?;
-    // The client that checks the files at the end must find a monitor that runs.
-    fs::write(&path, conf)?;
-    wait::hold(WARM_UP);
-    ensure!(cluster.wait_for_quorum()? == victim, "the leader has changed");
 
-    let start = Instant::now();
-    cluster
-        .network
-        .block((0..=cluster.client_slot()).filter(|to| *to != victim).map(|to| (victim, to)).collect())?;
-    cluster.monitors[victim].process.stop(Signal::KILL)?;
-    for daemon in cluster.daemons.iter_mut().filter(|daemon| daemon.slot == victim) {
-        daemon.process.stop(Signal::KILL)?;
+    /// Returns how often the monitors have failed a silent host.
+    fn verdicts(&self) -> Result<usize> {
+        let log = self.admin.run(&json!({"prefix": "log last", "num": 10_000, "level": "warn"}))?;
+        Ok(String::from_utf8_lossy(&log).matches("its daemons are failed").count())
     }
-    let has_failed_over =
-        || Ok(active_manager(&cluster).is_ok_and(|name| name == "mgr.y").then(|| start.elapsed()));
-    let manager = wait::until("the manager's failover", RECOVERY_TIMEOUT, has_failed_over)?;
-    wait_for_io(&mut clients)?;
-    let [rados, cephfs] = [&clients.rados, &clients.cephfs].map(|times| longest_gap(&lock(times), start));
 
-    wait::hold(OUT_AFTER);
-    let start = Instant::now();
-    cluster.admin.run(&json!({"prefix": "osd out", "ids": [victim.to_string()]}))?;
-    // The second pass over the objects is certain to follow the new map.
-    wait_for_io(&mut clients)?;
-    wait_for_io(&mut clients)?;
-    let mark_out = longest_gap(&lock(&clients.rados), start);
-    clients.finish()?;
-    // Only one cluster's OSDs take disk space at a time.
-    for daemon in std::mem::take(&mut cluster.daemons) {
-        let data = cluster.folder.join(&daemon.process.name);
-        drop(daemon);
-        fs::remove_dir_all(data)?;
+    /// Builds the command for a function of `host/clients.py`.
+    fn python(&self, arguments: &[&str]) -> Command {
+        let mut python = self.ceph_command(&self.ceph_root, "python3");
+        python.args(["-u", "-c", include_str!("host/clients.py")]).args(arguments);
+        python
     }
-    Ok([rados, cephfs, manager, mark_out])
 }
 
 fn wait_for_io(clients: &mut Clients) -> Result<()> {

@@ -2,9 +2,12 @@
 
 use std::time::Duration;
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, ensure};
+use moncluster_wait as wait;
+use serde_json::{Value, json};
 
-use super::{RESTART_GAP, record_gaps, with_sample};
+use super::{RESTART_GAP, create, record_gaps, with_operator, with_sample};
+use crate::cluster::Member;
 use crate::lab;
 use crate::storage::{CLIENT_LABEL, Storage, TIMEOUT, Writer};
 use crate::world::World;
@@ -20,6 +23,48 @@ pub(crate) fn node_dies(world: &World) -> Result<()> {
         world.restore_nodes()?;
         storage.wait_ready()?;
         record_gaps(world, &mut writer, "node returns", RESTART_GAP)?;
+        writer.stop()?.verify()
+    })
+}
+
+/// With `spec.hostFailure`, writes resume within seconds, and the node is fenced while it is out of service.
+pub(crate) fn node_dies_and_is_fenced(world: &World) -> Result<()> {
+    with_operator(world, |storage, mut sample| {
+        const TAINT: &str = "node.kubernetes.io/out-of-service=nodeshutdown:NoExecute";
+        let cluster = &storage.cluster;
+        sample.monitors["spec"]["hostFailure"] = json!({"timeout": "2s", "fenceOutOfService": true});
+        world.delete_cluster(cluster)?;
+        create(storage, &sample)?;
+        let (Member { node, .. }, osd) = storage.find_shared_node()?;
+        let mut writer = Writer::start(storage, Some(&node))?;
+        world.lab()?.kill_node(lab::node_number(&node)?)?;
+        storage.wait_osd(osd, "Down")?;
+        record_gaps(world, &mut writer, "node dead, with hostFailure.timeout 2s", Duration::from_secs(10))?;
+        // Until then the plugin's pod may be scheduled to the dead node.
+        cluster.run(&["wait", "--for=condition=Ready=Unknown", "--timeout=5m", "node", &node])?;
+        let log = storage.ceph(&["log", "last", "200"])?;
+        ensure!(log.contains("its daemons are failed after mon_host_failure_timeout"), "no verdict:\n{log}");
+
+        let address =
+            cluster.run(&["get", "node", &node, "-o", "jsonpath={.status.addresses[0].address}"])?;
+        let wait_fenced = |fenced: Value| {
+            wait::until("status.fencedNodes", TIMEOUT, || {
+                Ok((cluster.status()?["fencedNodes"] == fenced).then_some(()))
+            })?;
+            let listed = storage.ceph(&["osd", "blocklist", "ls"])?;
+            ensure!(
+                listed.contains(&format!("{address}:0/0 ")) != fenced.is_null(),
+                "the blocklist is:\n{listed}"
+            );
+            Ok(())
+        };
+        cluster.run(&["taint", "node", &node, TAINT])?;
+        let fenced = wait_fenced(json!([{"node": node, "address": address, "blocklisted": true}]));
+        cluster.run(&["taint", "node", &node, &format!("{TAINT}-")])?;
+        fenced?;
+        world.restore_nodes()?;
+        wait_fenced(Value::Null)?;
+        storage.wait_ready()?;
         writer.stop()?.verify()
     })
 }

@@ -1,0 +1,79 @@
+"""Clients for the host parts of the thrash: FUNCTION ARGUMENT... All hosts share the monotonic clock."""
+import collections
+import itertools
+import json
+import os
+import sys
+import threading
+import time
+
+import cephfs
+import rados
+import rbd
+
+threading.excepthook = lambda error: (print(error.exc_value, file=sys.stderr), os._exit(1))
+cluster = rados.Rados(conffile="")
+cluster.connect()
+
+
+def write(pool, name):
+    """Counts upwards in an object. Prints the time at which each value was acknowledged."""
+    pool = cluster.open_ioctx(pool)
+    for value in itertools.count():
+        pool.write_full(name, b"%d" % value)
+        print("at", time.monotonic(), value)
+        time.sleep(0.02)
+
+
+def read(pool, name):
+    """Prints the time at which each read began, and its value."""
+    pool = cluster.open_ioctx(pool)
+    while True:
+        began = time.monotonic()
+        print("at", began, int(pool.read(name)))
+        time.sleep(0.02)
+
+
+def hold(pool):
+    """Takes the exclusive lock of an image and the write caps of a file, and keeps them."""
+    pool = cluster.open_ioctx(pool)
+    if "locked" not in rbd.RBD().list(pool):
+        rbd.RBD().create(pool, "locked", 1 << 20)
+    image = rbd.Image(pool, "locked")
+    image.write(b"data", 0)
+    image.flush()
+    fs = cephfs.LibCephFS(rados_inst=cluster)
+    fs.mount()
+    file = fs.open("/locked", os.O_CREAT | os.O_WRONLY, 0o644)
+    fs.write(file, b"data", 0)
+    fs.fsync(file, 0)
+    print("at", time.monotonic(), 0)
+    threading.Event().wait()
+
+
+def saturate(seconds, *pools):
+    """Writes and reads with 16 threads per pool. Prints operations per second and the p99 in ms, by pool and kind."""
+    end, latencies = time.monotonic() + int(seconds), collections.defaultdict(list)
+
+    def run(pool, thread):
+        io = cluster.open_ioctx(pool)
+        for number in itertools.takewhile(lambda _: time.monotonic() < end, itertools.count()):
+            name, content = f"{thread}.{number % 16}", b"%15d\n" % number * 1024
+            began = time.monotonic()
+            io.write_full(name, content)
+            written = time.monotonic()
+            assert io.read(name, len(content)) == content, f"{name} is stale"
+            latencies[f"{pool} write"].append(written - began)
+            latencies[f"{pool} read"].append(time.monotonic() - written)
+
+    threads = [threading.Thread(target=run, args=(pool, thread)) for pool in pools for thread in range(16)]
+    for thread in threads:
+        thread.start()
+    for thread in threads:
+        thread.join()
+    p99 = {name: sorted(times)[len(times) * 99 // 100] for name, times in latencies.items()}
+    print(json.dumps({name: [len(times) / int(seconds), 1000 * p99[name]] for name, times in sorted(latencies.items())}))
+
+
+globals()[sys.argv[1]](*sys.argv[2:])
+os._exit(0)
