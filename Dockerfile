@@ -1,10 +1,12 @@
 # The same image as `cargo xtask image` builds without Docker: only the programs and the libraries that they need.
-#   docker build -t moncluster .
+#   docker build --build-arg MONCLUSTER_COMMIT=$(git rev-parse --short=12 HEAD) -t moncluster .
 FROM rust:1-bookworm AS build
 RUN apt-get update && apt-get install -y --no-install-recommends librocksdb-dev libclang-dev g++
 WORKDIR /src
 COPY . .
+ARG MONCLUSTER_COMMIT
 RUN cargo build --locked --profile dist -p mon-daemon -p moncluster-operator -p kubectl-moncluster
+RUN mkdir -p /licenses && cp LICENSE NOTICE /licenses && cargo xtask licenses > /licenses/THIRD-PARTY-LICENSES
 RUN set -eu; mkdir -p /image/usr/bin /image/usr/lib /image/etc /image/tmp /image/run /image/var/lib/ceph; \
     ln -s usr/lib /image/lib; ln -s usr/lib64 /image/lib64; mkdir /image/usr/lib64; \
     for program in mon moncluster-operator kubectl-moncluster; do \
@@ -18,6 +20,7 @@ RUN set -eu; mkdir -p /image/usr/bin /image/usr/lib /image/etc /image/tmp /image
 
 FROM scratch
 COPY --from=build /image /
+COPY --from=build /licenses /usr/share/doc/moncluster
 USER 167:167
 ENV PATH=/usr/bin
 ENTRYPOINT ["/usr/bin/mon"]

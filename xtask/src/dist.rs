@@ -13,7 +13,7 @@ use anyhow::{Context, Result, ensure};
 use crate::gate::{Build, cargo};
 use crate::output::output;
 use crate::report::Report;
-use crate::{native, paths};
+use crate::{licenses, native, paths};
 
 const VERSION: &str = env!("CARGO_PKG_VERSION");
 const PACKAGING: &str = "monitor/cli/packaging";
@@ -102,6 +102,7 @@ fn stage(built: &Path, usr: &Path) -> Result<()> {
     for (from, to) in COPIED {
         install(&usr.join(to), &fs::read(from).with_context(|| format!("cannot read {from}"))?)?;
     }
+    install(&usr.join(licenses::DIRECTORY).join(licenses::FILE), licenses::third_party()?.as_bytes())?;
     for (shell, to) in COMPLETIONS {
         install(&usr.join(to), output(Command::new(&mon).args(["completions", shell]))?.as_bytes())?;
     }

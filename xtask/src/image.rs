@@ -19,8 +19,8 @@ use anyhow::{Context, Result, bail, ensure};
 
 use crate::gate::{Build, cargo};
 use crate::output::output;
-use crate::paths;
 use crate::report::Report;
+use crate::{licenses, paths};
 use archive::Image;
 use files::Files;
 
@@ -93,6 +93,8 @@ pub(crate) fn pack(folder: &Path, tag: &str, out: &Path) -> Result<u64> {
         0o644,
     )?;
     layer.file("etc/group", format!("root:x:0:\nceph:x:{USER}:\n").as_bytes(), 0o644)?;
+    ["usr/share", "usr/share/doc"].iter().try_for_each(|name| layer.directory(name))?;
+    add_licenses(&mut layer)?;
     let mut programs = Vec::new();
     for (name, _) in PROGRAMS {
         let stripped = scratch.join(name);
@@ -115,6 +117,19 @@ pub(crate) fn pack(folder: &Path, tag: &str, out: &Path) -> Result<u64> {
         created: created()?,
     };
     image.write(out)
+}
+
+fn add_licenses(layer: &mut Files<impl std::io::Write>) -> Result<()> {
+    let directory = format!("usr/{}", licenses::DIRECTORY);
+    layer.directory(&directory)?;
+    for (name, content) in [
+        ("LICENSE", include_str!("../../LICENSE")),
+        ("NOTICE", include_str!("../../NOTICE")),
+        (licenses::FILE, &licenses::third_party()?),
+    ] {
+        layer.file(&format!("{directory}/{name}"), content.as_bytes(), 0o644)?;
+    }
+    Ok(())
 }
 
 /// Writes an image of one statically linked program.

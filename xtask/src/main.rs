@@ -14,6 +14,7 @@ mod image;
 mod interop;
 mod k8s;
 mod kernel;
+mod licenses;
 mod native;
 mod nemesis;
 mod output;
@@ -105,6 +106,10 @@ enum Command {
     #[command(after_help = "Examples:\n  \
         cargo xtask advisories")]
     Advisories,
+    /// Print the licenses of the third-party code in the programs. Packages and images have them.
+    #[command(after_help = "Examples:\n  \
+        cargo xtask licenses")]
+    Licenses,
     /// Build the docs as a site with a search, in target/site/book.
     #[command(after_help = "Examples:\n  \
         cargo xtask site")]
@@ -297,6 +302,7 @@ fn run(command: Command, report: &mut Report) -> Result<()> {
         Command::Soak { parts, list: false, seed, profile } => soak::soak(&parts, seed, &profile, report)?,
         Command::Check => gate::check(report)?,
         Command::Advisories => gate::advisories(report)?,
+        Command::Licenses => print!("{}", licenses::third_party()?),
         Command::Site => site::site(report)?,
         Command::Fix => fix::fix(report),
         Command::Interop { filters } => interop::run(&filters, &gate::build_now, report)?,

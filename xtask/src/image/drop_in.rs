@@ -120,6 +120,7 @@ impl CephImage {
             }
         }
         files.file("usr/bin/mon", &fs::read(&patched)?, 0o755)?;
+        super::add_licenses(&mut files)?;
         files.symlink(CEPH_MON, "mon")?;
         files.file(ORIGINAL_MON, &self.ceph_mon, 0o755)?;
         files.finish()?;
