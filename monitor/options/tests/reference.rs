@@ -15,8 +15,8 @@ All options of the monitor. [Configuration](configuration.md) explains the sourc
 * Options marked * exist only in moncluster. All others are Ceph's and have Ceph's meaning.
 * The flag of `mon run` is the name with dashes, with or without the prefix `mon_`: `--mon-lease` or `--lease`.
 * The environment variable is `MON_` and the name without the prefix `mon_`, in upper case: `MON_LEASE`, `MON_PAXOS_MIN`.
-* **Applies** says when a new value takes effect. *runtime*: immediately, from any source. *restart*: at the next start, also
-  from the config database. *local*: at the next start, and never from the config database.
+* A new value applies at once, from any source. With *(restart)* it applies at the next start, also from the config database. With
+  *(local)* it applies at the next start, and never from the config database.
 
 See also [defaults that differ from Ceph's](#defaults-that-differ-from-cephs) and [options without effect](#options-without-effect).
 ";
@@ -37,13 +37,13 @@ fn honored() -> String {
     for row in rows() {
         let star = if row.is_cephs { "" } else { " *" };
         let applies = match row.update {
-            Update::Runtime => "runtime",
-            Update::Restart => "restart",
-            Update::Local => "local",
+            Update::Runtime => "",
+            Update::Restart => " (restart)",
+            Update::Local => " (local)",
         };
         let alias = row.alias.map(|alias| format!(". Also named `{alias}`")).unwrap_or_default();
         let line = format!(
-            "| `{}`{star} | {} | {} | {applies} | {}{alias} |\n",
+            "| `{}`{star}{applies} | {} | {} | {}{alias} |\n",
             row.name,
             kind(row),
             default(row),
@@ -51,7 +51,7 @@ fn honored() -> String {
         );
         groups.entry(row.group).or_default().push_str(&line);
     }
-    let header = "| Option | Type | Default | Applies | Description |\n|---|---|---|---|---|\n";
+    let header = "| Option | Type | Default | Description |\n|---|---|---|---|\n";
     groups.iter().map(|(group, lines)| format!("\n## {}\n{header}{lines}", group.heading())).collect()
 }
 
