@@ -1,7 +1,6 @@
 //! Parsing commands and printing output. Nothing here depends on a service.
 
 pub mod arguments;
-pub(crate) mod columns;
 pub(crate) mod format;
 pub(crate) mod lenient;
 pub(crate) mod limits;

@@ -1,17 +1,16 @@
 //! Output of the `config` commands: plain text, and JSON with ceph-mon's keys in ceph-mon's order.
 
 mod help;
-mod table;
 
 use std::fmt::Write as _;
 
 use mon_types::addr::{AddrType, AddrVec, PORT_LEGACY};
+use mon_types::columns::{Align, TextTable};
 use mon_types::release::Release;
 use mon_types::time::UTime;
 use serde_json::{Map, Value, json};
 
 pub use self::help::{help_json, help_text};
-use self::table::Table;
 use crate::change::ChangeSet;
 use crate::command::{Code, Refused};
 use crate::database::{Database, Effective, Entity, Setting};
@@ -19,7 +18,9 @@ use crate::module::Schema;
 use crate::spec::{OptionFlags, OptionSpec};
 use crate::target::{GLOBAL, Mask};
 
-const COLUMNS: [&str; 6] = ["WHO", "MASK", "LEVEL", "OPTION", "VALUE", "RO"];
+fn settings_table() -> TextTable {
+    TextTable::new(&["WHO", "MASK", "LEVEL", "OPTION", "VALUE", "RO"].map(|heading| (heading, Align::Left)))
+}
 
 fn spec<'a>(options: &'a Schema, name: &'a str) -> OptionSpec<'a> {
     options.find(name).unwrap_or_else(|| OptionSpec::unknown(name))
@@ -45,16 +46,16 @@ fn mask_json(mask: &Mask, into: &mut Map<String, Value>) {
 /// `config dump`: all settings. Ceph 16 indents the sections of types and IDs.
 #[must_use]
 pub fn dump_text(database: &Database, options: &Schema) -> String {
-    let mut table = Table::new(COLUMNS);
+    let mut table = settings_table();
     for Effective { section, setting } in database.in_dump_order() {
         let indent = match section {
             _ if options.release() >= Release::Quincy || section == GLOBAL => 0,
             _ if section.contains('.') => 4,
             _ => 2,
         };
-        table.push(row(options, format!("{:indent$}{section}", ""), setting));
+        table.row(row(options, format!("{:indent$}{section}", ""), setting));
     }
-    table.to_string()
+    table.to_text()
 }
 
 /// `config dump` as JSON.
@@ -78,11 +79,11 @@ pub fn dump_json(database: &Database, options: &Schema) -> Value {
 /// `config get WHO`: the settings that apply to an entity.
 #[must_use]
 pub fn get_text(database: &Database, options: &Schema, entity: &Entity<'_>) -> String {
-    let mut table = Table::new(COLUMNS);
+    let mut table = settings_table();
     for Effective { section, setting } in database.effective(entity).into_values() {
-        table.push(row(options, section.into(), setting));
+        table.row(row(options, section.into(), setting));
     }
-    table.to_string()
+    table.to_text()
 }
 
 /// `config get WHO` as JSON.

@@ -10,6 +10,7 @@ pub mod addr;
 pub mod auth;
 pub mod caps;
 pub mod checksum;
+pub mod columns;
 pub mod command_desc;
 pub mod compat_set;
 pub mod connection_tracker;

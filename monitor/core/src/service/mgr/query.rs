@@ -1,12 +1,12 @@
 //! Commands that print the manager map.
 
+use mon_types::columns::{Align, TextTable};
 use mon_types::mgrmap::MgrMap;
 use serde_json::{Value, json};
 
 use super::modules::always_on_for_release;
 use super::{Mgr, render};
 use crate::command::arguments::Format;
-use crate::command::columns::{Align, TextTable};
 use crate::command::format;
 use crate::effect::CommandReply;
 use crate::service::command::{Command, Xml, read};

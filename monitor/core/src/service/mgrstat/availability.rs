@@ -2,6 +2,7 @@
 //! `enable_availability_tracking` is set.
 
 use mon_options::opt;
+use mon_types::columns::{Align, TextTable};
 use mon_types::encode::{Decode, Encode};
 use mon_types::message::opaque::Rest;
 use mon_types::mgrstat::{PoolAvailabilities, PoolAvailability};
@@ -12,7 +13,6 @@ use mon_types::time::UTime;
 use serde_json::{Value, json};
 
 use super::report::{availability, set_availability};
-use crate::command::columns::{Align, TextTable};
 use crate::command::format::{number, six_digits, text_or_json};
 use crate::command::timestamp::age;
 use crate::effect::CommandReply;

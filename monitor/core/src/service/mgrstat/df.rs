@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use mon_types::columns::{Align, TextTable};
 use mon_types::encode::DecodeError;
 use mon_types::message::opaque::Versioned;
 use mon_types::message::{MGetPoolStats, MGetPoolStatsReply, MStatfs, MStatfsReply, PaxosServiceMessage};
@@ -12,7 +13,6 @@ use serde_json::{Map, Value, json};
 use super::pools::{Pool, pools};
 use super::usage::Usage;
 use crate::command::arguments::Format;
-use crate::command::columns::{Align, TextTable};
 use crate::command::{format, units};
 use crate::effect::{CommandReply, Halt};
 use crate::service::command::{Command, Xml, read};

@@ -1,11 +1,11 @@
 //! Used and free space of a pool.
 
+use mon_types::columns::Align;
 use mon_types::pgmap::{PgMapDigest, PoolStats};
 use mon_types::release::Release;
 use serde_json::{Map, Value};
 
 use super::pools::Pool;
-use crate::command::columns::Align;
 use crate::command::{format, units};
 
 /// A pool's statistics, and the facts that are needed to interpret them.

@@ -2,10 +2,10 @@
 
 use mon_osdmap::crush::{DEFAULT_CHOOSE_ARGS, TreeNode};
 use mon_osdmap::{OsdMap, PoolId};
+use mon_types::columns::{Align, TextTable};
 use serde_json::{Value, json};
 
 use super::always_json;
-use crate::command::columns::{Align, TextTable};
 use crate::command::format::text_or_json;
 use crate::effect::CommandReply;
 use crate::job::Job;

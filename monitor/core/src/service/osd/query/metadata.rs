@@ -4,12 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use mon_osdmap::OsdId;
 use mon_osdmap::osd::OsdState;
+use mon_types::columns::{Align, TextTable};
 use mon_types::metadata::Metadata;
 use mon_types::release::Release;
 use serde_json::{Map, Value, json};
 
 use super::requested_osd;
-use crate::command::columns::{Align, TextTable};
 use crate::command::format::{json as to_json, text_or_json};
 use crate::effect::{CommandReply, Halt};
 use crate::service::command::{Command, Xml, read, scan};

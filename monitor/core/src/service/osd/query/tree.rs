@@ -5,11 +5,11 @@ use std::collections::BTreeSet;
 use mon_osdmap::crush::{CrushMap, TreeNode};
 use mon_osdmap::osd::{FixedWeight, Osd, OsdState};
 use mon_osdmap::{OsdId, OsdMap, PoolId};
+use mon_types::columns::{Align, TextTable};
 use serde_json::{Value, json};
 
 use super::maps::format_ids;
 use super::requested_map;
-use crate::command::columns::{Align, TextTable};
 use crate::command::format::text_or_json;
 use crate::effect::CommandReply;
 use crate::job::Job;

@@ -2,7 +2,8 @@
 
 /// Alignment of a column.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Align {
+pub enum Align {
+    /// Left-aligned cells and heading.
     Left,
     /// Right-aligned cells with a left-aligned heading.
     Right,
@@ -12,23 +13,27 @@ pub(crate) enum Align {
 
 /// A text table, built row by row.
 #[derive(Debug)]
-pub(crate) struct TextTable {
+pub struct TextTable {
     columns: Vec<(String, Align)>,
     rows: Vec<Vec<String>>,
 }
 
 impl TextTable {
-    pub(crate) fn new(columns: &[(&str, Align)]) -> Self {
+    /// Creates a table with these headings and no rows.
+    #[must_use]
+    pub fn new(columns: &[(&str, Align)]) -> Self {
         let columns = columns.iter().map(|(heading, side)| ((*heading).to_owned(), *side)).collect();
         Self { columns, rows: Vec::new() }
     }
 
     /// Adds a row. Missing cells stay blank.
-    pub(crate) fn row(&mut self, cells: impl IntoIterator<Item = String>) {
+    pub fn row(&mut self, cells: impl IntoIterator<Item = String>) {
         self.rows.push(cells.into_iter().collect());
     }
 
-    pub(crate) fn to_text(&self) -> String {
+    /// Returns the headings and the rows. Every cell is padded, including the last of a line.
+    #[must_use]
+    pub fn to_text(&self) -> String {
         let cell = |row: &Vec<String>, column: usize| row.get(column).cloned().unwrap_or_default();
         let width = |column: usize| {
             let cells = self.rows.iter().map(|row| cell(row, column).chars().count());
