@@ -18,7 +18,7 @@ use ring::digest::{Context, SHA256, SHA256_OUTPUT_LEN};
 use serde::{Deserialize, Serialize};
 
 use crate::Error;
-use crate::cipher::{Cipher, Secret, hex, random_salt};
+use crate::cipher::{Cipher, Secret, random_salt};
 
 /// Describes a backup. It contains no secrets.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -85,7 +85,7 @@ impl Progress {
     }
 
     fn summary(self) -> Summary {
-        let (bytes, checksum) = (self.bytes + SHA256_OUTPUT_LEN as u64, hex(self.digest.finish().as_ref()));
+        let (bytes, checksum) = (self.bytes + SHA256_OUTPUT_LEN as u64, hex::encode(self.digest.finish()));
         Summary { manifest: self.manifest, keys: self.keys, bytes, checksum }
     }
 }
@@ -178,7 +178,7 @@ impl<R: Read> Reader<R> {
         while let Some(transaction) = self.read_transaction()? {
             each(transaction)?;
         }
-        let stored = hex(&read_exactly(&mut self.input, SHA256_OUTPUT_LEN)?);
+        let stored = hex::encode(read_exactly(&mut self.input, SHA256_OUTPUT_LEN)?);
         let summary = self.progress.summary();
         if stored != summary.checksum {
             return Err(Error::Invalid("the checksum does not match: the file was altered".into()).into());

@@ -129,11 +129,7 @@ impl Cipher {
 pub(crate) fn random_salt() -> Result<String, Error> {
     let mut salt = [0; 32];
     SystemRandom::new().fill(&mut salt).map_err(failed)?;
-    Ok(hex(&salt))
-}
-
-pub(crate) fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
+    Ok(hex::encode(salt))
 }
 
 fn failed(_: ring::error::Unspecified) -> Error {

@@ -24,7 +24,7 @@ pub fn is_aes256k(key: &str) -> bool {
 
 /// Returns a fingerprint that identifies a key without revealing it.
 pub fn fingerprint(key: &str) -> String {
-    Sha256::digest(key).iter().take(8).map(|byte| format!("{byte:02x}")).collect()
+    hex::encode(&Sha256::digest(key)[..8])
 }
 
 /// Key types: Ceph's type ID, and the length of the secret in bytes.
@@ -80,7 +80,7 @@ pub fn with_mon_key(keyring: &str, key: &str) -> Option<Zeroizing<String>> {
 pub fn read_token(admin_token: &str) -> Zeroizing<String> {
     let token = admin_token.lines().next().unwrap_or_default().trim();
     let digest = Sha256::new().chain_update("read-only:").chain_update(token).finalize();
-    Zeroizing::new(digest.iter().map(|byte| format!("{byte:02x}")).collect())
+    Zeroizing::new(hex::encode(digest))
 }
 
 /// Generates a token for the monitors' HTTP endpoint.

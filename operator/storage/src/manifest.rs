@@ -165,5 +165,5 @@ fn requirement(key: &str, operator: &str, values: Vec<String>) -> LabelSelectorR
 }
 
 fn hash(value: &Value) -> String {
-    Sha256::digest(value.to_string()).iter().take(6).map(|byte| format!("{byte:02x}")).collect()
+    hex::encode(&Sha256::digest(value.to_string())[..6])
 }

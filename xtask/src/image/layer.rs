@@ -32,7 +32,7 @@ impl Layer {
             hash.update(&buffer[..count]);
             size += count as u64;
         }
-        Ok(Self { path: path.into(), digest: hex(&hash.finalize()), size, compression })
+        Ok(Self { path: path.into(), digest: hex::encode(hash.finalize()), size, compression })
     }
 
     pub(super) fn media_type(&self) -> String {
@@ -67,9 +67,5 @@ impl Layer {
 }
 
 pub(super) fn digest(bytes: &[u8]) -> String {
-    hex(&Sha256::digest(bytes))
-}
-
-fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
+    hex::encode(Sha256::digest(bytes))
 }

@@ -1,5 +1,6 @@
 //! The three timestamp formats that Ceph prints.
 
+use jiff::{SignedDuration, Timestamp};
 use mon_types::time::UTime;
 
 /// Formats as `2026-11-22T22:15:49.280177+0000`, Ceph's usual format.
@@ -41,24 +42,9 @@ fn micros(time: UTime) -> u32 {
 }
 
 fn to_seconds(time: UTime) -> String {
-    let (days, rest) = (time.sec / 86_400, time.sec % 86_400);
-    let (year, month, day) = civil_date(days);
-    let (hour, minute, second) = (rest / 3600, rest / 60 % 60, rest % 60);
-    format!("{year:04}-{month:02}-{day:02}T{hour:02}:{minute:02}:{second:02}")
-}
-
-/// Converts days since 1970 to a Gregorian date. Years start in March, so that the leap day comes last.
-fn civil_date(days: u32) -> (u32, u32, u32) {
-    const DAYS_TO_1970_03_01_FROM_0000: u32 = 719_468;
-    let days = days + DAYS_TO_1970_03_01_FROM_0000;
-    let (era, day_of_era) = (days / 146_097, days % 146_097);
-    let year_of_era = (day_of_era - day_of_era / 1460 + day_of_era / 36_524 - day_of_era / 146_096) / 365;
-    let day_of_year = day_of_era - (365 * year_of_era + year_of_era / 4 - year_of_era / 100);
-    let month_from_march = (5 * day_of_year + 2) / 153;
-    let day = day_of_year - (153 * month_from_march + 2) / 5 + 1;
-    let month = if month_from_march < 10 { month_from_march + 3 } else { month_from_march - 9 };
-    let year = year_of_era + era * 400 + u32::from(month <= 2);
-    (year, month, day)
+    (Timestamp::UNIX_EPOCH + SignedDuration::from_secs(time.sec.into()))
+        .strftime("%Y-%m-%dT%H:%M:%S")
+        .to_string()
 }
 
 #[cfg(test)]

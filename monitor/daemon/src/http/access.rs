@@ -218,7 +218,7 @@ impl TokenFile {
 fn derive_read_token(admin_token: &str) -> Zeroizing<String> {
     let input = Zeroizing::new(format!("read-only:{admin_token}"));
     let digest = ring::digest::digest(&ring::digest::SHA256, input.as_bytes());
-    Zeroizing::new(digest.as_ref().iter().map(|byte| format!("{byte:02x}")).collect())
+    Zeroizing::new(hex::encode(digest))
 }
 
 fn read_token(file: &Path) -> Result<Zeroizing<String>, String> {

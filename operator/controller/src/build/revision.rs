@@ -19,5 +19,5 @@ pub fn revision(scene: &BuildContext<'_>, member: &MemberName, fsid: &str, addre
     if scene.msgr1.contains(member) {
         hash.update("msgr1");
     }
-    hash.finalize().iter().take(6).map(|byte| format!("{byte:02x}")).collect()
+    hex::encode(&hash.finalize()[..6])
 }

@@ -224,5 +224,5 @@ fn label_value(name: &str) -> String {
     {
         return name.into();
     }
-    Sha256::digest(name).iter().take(8).map(|byte| format!("{byte:02x}")).collect()
+    hex::encode(&Sha256::digest(name)[..8])
 }
