@@ -10,7 +10,9 @@ use mon_core::event::Event;
 use mon_types::addr::AddrVec;
 use mon_types::features::Features;
 use mon_types::message::{Envelope, MMonPing, MPing, Message, MonPingOp, RawMessage};
-use mon_wire::{Connection, Identity, Incoming, Policy, Session, SessionEvent, SessionFrame, SessionKey};
+use mon_wire::{
+    Connection, Identity, Incoming, Policy, Session, SessionError, SessionEvent, SessionFrame, SessionKey,
+};
 use tokio::sync::{mpsc, oneshot};
 use tracing::{debug, error, warn};
 
@@ -315,6 +317,9 @@ impl Peer {
                 self.failures = 0;
             }
             Ok(Incoming::Answered(connection)) => drop(answered.send((connection, socket))),
+            Ok(Incoming::Rejected(_, error @ SessionError::Replaced)) => {
+                debug!("connection from monitor {}: {error}", self.session.peer());
+            }
             Ok(Incoming::Rejected(mut connection, error)) => {
                 let text = format_args!("monitor {} refused: {error}", self.session.peer());
                 self.shared.throttled_log.log(self.host(), Reason::Session, text);

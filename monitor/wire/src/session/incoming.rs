@@ -119,10 +119,15 @@ impl Session {
         if !self.identity.addrs.0.iter().any(|addr| addr.socket == ident.target.socket) {
             return Decision::Reject(SessionError::NotUs(ident.target));
         }
-        // The peer completed a handshake after it sent the higher number, so this is not an abandoned attempt.
-        let is_new_process = ident.cookie != self.client_cookie && accepted_at > self.peer_global_seq_at;
-        if self.peer_global_seq > ident.global_seq && !is_new_process {
-            return Decision::Reject(SessionError::Stale(ident.global_seq, self.peer_global_seq));
+        if self.peer_global_seq > ident.global_seq {
+            if accepted_at <= self.peer_global_seq_at {
+                // The peer has abandoned this attempt for another connection, as after a connection race.
+                return Decision::Reject(SessionError::Replaced);
+            }
+            // The peer completed a handshake after it sent the higher number. With a new cookie it is a new process.
+            if ident.cookie == self.client_cookie {
+                return Decision::Reject(SessionError::Stale(ident.global_seq, self.peer_global_seq));
+            }
         }
         let was_established = self.client_cookie != 0 && self.server_cookie != 0;
         if was_established && self.client_cookie != ident.cookie {

@@ -10,7 +10,8 @@ use mon_types::entity::EntityType;
 use mon_types::message::RawMessage;
 use mon_wire::auth::{AuthMethod, Mode};
 use mon_wire::{
-    Connection, Event, GlobalSeq, Identity, Incoming, Limits, Policy, Secret, Session, SessionEvent, Side,
+    Connection, Event, GlobalSeq, Identity, Incoming, Limits, Policy, Secret, Session, SessionError,
+    SessionEvent, Side,
 };
 
 pub(crate) fn address(node: usize) -> EntityAddr {
@@ -61,6 +62,8 @@ pub(crate) struct Node {
     #[allow(dead_code, reason = "not every test program reads it")]
     pub(crate) peer_rank: i64,
     pub(crate) closed: Vec<String>,
+    #[allow(dead_code, reason = "not every test program reads it")]
+    pub(crate) rejected: Vec<SessionError>,
     identity: Arc<Identity>,
     global_seq: GlobalSeq,
 }
@@ -96,6 +99,7 @@ fn node(number: usize, global_seq: u64) -> Node {
         opened: Vec::new(),
         peer_rank: -1,
         closed: Vec::new(),
+        rejected: Vec::new(),
         identity,
         global_seq,
     }
@@ -350,7 +354,8 @@ impl Pair {
                             return self.attach(link, node);
                         }
                         Incoming::Answered(back) => connection = back,
-                        Incoming::Rejected(mut back, _) => {
+                        Incoming::Rejected(mut back, error) => {
+                            self.nodes[node].rejected.push(error);
                             self.transmit(link, node, &mut back);
                             return self.close_end(link, node);
                         }
