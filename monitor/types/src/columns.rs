@@ -1,5 +1,9 @@
 //! Text tables as Ceph prints them: each column is as wide as its content, with two spaces between columns.
 
+/// A longer cell does not widen its column, so that one large value does not inflate every row. `format!` panics on
+/// widths above 65,535.
+pub const WIDTH_MAX: usize = 4096;
+
 /// Alignment of a column.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Align {
@@ -37,7 +41,8 @@ impl TextTable {
         let cell = |row: &Vec<String>, column: usize| row.get(column).cloned().unwrap_or_default();
         let width = |column: usize| {
             let cells = self.rows.iter().map(|row| cell(row, column).chars().count());
-            cells.chain([self.columns[column].0.chars().count()]).max().unwrap_or_default()
+            let cells = cells.chain([self.columns[column].0.chars().count()]);
+            cells.filter(|width| *width <= WIDTH_MAX).max().unwrap_or_default()
         };
         let widths: Vec<usize> = (0..self.columns.len()).map(width).collect();
         let line = |cells: Vec<(String, Align)>| {
@@ -56,5 +61,19 @@ impl TextTable {
             line(self.columns.iter().enumerate().map(|(at, (_, side))| (cell(row, at), *side)).collect())
         });
         line(headings) + &rows.collect::<String>()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_huge_cell_does_not_widen_its_column() {
+        let huge = "v".repeat(1 << 20);
+        let mut table = TextTable::new(&[("VALUE", Align::Left), ("N", Align::Right)]);
+        table.row([huge.clone(), "1".into()]);
+        table.row(["longer".into(), "22".into()]);
+        assert_eq!(table.to_text(), format!("VALUE   N \n{huge}   1\nlonger  22\n"));
     }
 }

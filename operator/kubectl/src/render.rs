@@ -22,7 +22,8 @@ impl Table {
     fn text(&self) -> String {
         let wide = |column: usize| {
             let cells = self.0.iter().filter_map(|row| row.get(column));
-            cells.map(|cell| cell.chars().count()).max().unwrap_or(0)
+            // `format!` panics on a larger width.
+            cells.map(|cell| cell.chars().count()).max().unwrap_or(0).min(u16::MAX.into())
         };
         let mut text = String::new();
         for row in &self.0 {

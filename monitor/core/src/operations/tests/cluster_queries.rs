@@ -30,6 +30,18 @@ fn versions_counts_the_daemons_of_the_service_map() {
 }
 
 #[test]
+fn status_prints_a_service_with_a_huge_name() {
+    let mut world = World::new();
+    let manager = world.open_session(1, "mgr.x", "allow profile mgr");
+    let (name, mut map) = ("s".repeat(70_000), ServiceMap { epoch: 2, ..Default::default() });
+    map.services.entry(name.clone()).or_default().daemons.insert("a".into(), ServiceDaemon::default());
+    world.client_send(manager, 0, MMonMgrReport { service_map: map.to_bytes(), ..report(0) });
+    let reply = world.run(&json!({"prefix": "status"}));
+    let text = String::from_utf8_lossy(&reply.output);
+    assert!(text.contains(&format!("{name}: 1 daemon")) && text.contains("    mon: 3 daemons"));
+}
+
+#[test]
 fn the_leader_counts_the_clients_of_peons() {
     let mut world = World::new();
     let mut features = FeatureMap::default();

@@ -3,6 +3,7 @@
 use std::fmt::Write as _;
 use std::time::Duration;
 
+use mon_types::columns::WIDTH_MAX;
 use mon_types::fsmap::FsMap;
 use mon_types::release::Release;
 use mon_types::service_map::ProgressEvent;
@@ -66,7 +67,8 @@ fn text(read: &Read<'_>, fsmap: &FsMap) -> String {
     let stat = &read.maps.mgrstat.stat;
     let services: Vec<(&str, String)> = mgrstat::summaries(&stat.service_map).collect();
     // Align the summaries to the right of the service names.
-    let width = stat.service_map.services.keys().map(String::len).max().unwrap_or(0).max("mon".len());
+    let widths = stat.service_map.services.keys().map(String::len).filter(|width| *width <= WIDTH_MAX);
+    let width = widths.fold("mon".len(), usize::max);
     let space = " ".repeat(width - "mon".len());
     // "daemons" is plural even for one monitor, as in Ceph.
     let _ = write!(
