@@ -125,7 +125,8 @@ pub struct Config {
 impl Config {
     /// Returns the longest time that a partitioned member may serve reads after others have left its quorum. Its
     /// leader renews leases until acknowledgements time out, and that timeout only starts at the next renewal.
-    pub(crate) fn old_lease_max(&self) -> Duration {
+    #[must_use]
+    pub fn old_lease_max(&self) -> Duration {
         (self.lease_renew_interval + self.lease_ack_timeout + self.lease).max(self.previous_lease_max)
     }
 }

@@ -52,9 +52,13 @@ impl<P: Process> World<P> {
         self.run_for(Duration::from_secs(2));
         let Some(mut before) = self.stable_quorum() else { return };
         self.run_for(bounds.rest);
-        if let Some(grown) = self.stable_quorum().filter(|now| now.peons.len() > before.peons.len()) {
-            // Members that were being added have joined by now.
-            before = grown;
+        let has_jumped = self.nodes[before.leader].clock.wall_ms != 0;
+        let is_explained = |now: &FullQuorum| {
+            now.peons.len() > before.peons.len() || has_jumped && now.leader != before.leader
+        };
+        if let Some(changed) = self.stable_quorum().filter(is_explained) {
+            // By now, members that were being added have joined, and a leader whose clock jumped has stepped down.
+            before = changed;
             self.run_for(bounds.rest);
         }
         if self.stable_quorum().as_ref() != Some(&before) {
@@ -65,6 +69,8 @@ impl<P: Process> World<P> {
             return self.fail_drill("rest", format!("after a write {lack}"));
         }
         self.check_commands();
+        // The leader may be proposing the last command's audit entry.
+        let _busy = self.wait_for(bounds.write, Self::lacks_quorum);
         if self.stable_quorum().as_ref() != Some(&before) {
             return self.fail_drill("commands", format!("{before:?} became {:?}", self.stable_quorum()));
         }
@@ -337,14 +343,16 @@ impl<P: Process> World<P> {
         }
     }
 
-    /// Describes a member that is still being added, which takes an election.
+    /// Describes a member that is still being added, which takes an election, or a learner that does not follow yet.
     fn pending_join(&self) -> Option<String> {
-        let map = self.leader().and_then(|leader| self.nodes[leader].core())?.consensus().monmap();
+        let consensus = self.leader().and_then(|leader| self.nodes[leader].core())?.consensus();
         let comes = |node: &usize| {
-            let machine = &self.nodes[*node];
-            machine.is_live() && !machine.learner && map.rank_of(&name(*node)).is_none()
+            let (machine, name) = (&self.nodes[*node], name(*node));
+            let is_awaited = !machine.learner
+                || consensus.learners().contains_key(&name) && self.role_of(*node) != Some(Role::Learner);
+            machine.is_live() && is_awaited && consensus.monmap().rank_of(&name).is_none()
         };
-        (0..self.nodes.len()).find(comes).map(|node| format!("{} is not in the map yet", name(node)))
+        (0..self.nodes.len()).find(comes).map(|node| format!("{} has not joined yet", name(node)))
     }
 
     fn stable_quorum(&self) -> Option<FullQuorum> {
