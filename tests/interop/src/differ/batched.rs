@@ -44,7 +44,8 @@ impl Batched {
     pub(super) fn push(&mut self, step: &Step, reply: &Reply) -> Result<()> {
         match step {
             // The administrator sends the whole batch, and would not be denied.
-            Step::Command { user, .. } if user != ADMIN && reply.code != 0 => {}
+            Step::Command { user, command, .. }
+                if user != ADMIN && reply.code != 0 && !may_apply_in_part(command, reply) => {}
             Step::Command { command, input, .. } => self.queue.push(Write {
                 command: command.clone(),
                 input: input.chars().map(u8::try_from).collect::<Result<_, _>>()?,
@@ -99,4 +100,10 @@ impl Batched {
         resumed?;
         Ok(replies?)
     }
+}
+
+/// A command on a list of OSDs changes the valid ones, and then fails because of the others.
+fn may_apply_in_part(command: &Value, reply: &Reply) -> bool {
+    const EINVAL: i32 = -22;
+    reply.code == EINVAL && command["prefix"].as_str().is_some_and(|prefix| prefix.starts_with("osd "))
 }
