@@ -250,6 +250,10 @@ impl Cluster {
                 .collect::<Vec<_>>()
                 .join("\n"),
         );
+        for pod in show(&["get", "pods", "-o", "name"]).lines() {
+            let log = show(&["logs", pod, "--all-containers", "--tail=20", "--request-timeout=5s"]);
+            text.push_str(&format!("\nthe log of {pod}:\n{log}"));
+        }
         text
     }
 

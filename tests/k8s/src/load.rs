@@ -93,17 +93,11 @@ impl Load {
             runtime.block_on(clients(target, theirs, stopped))
         });
         let mut load = Self { stop, shared, thread: Some(thread) };
-        moncluster_wait::until("the first write", TIMEOUT, || {
-            if load.thread.as_ref().is_some_and(JoinHandle::is_finished) {
-                load.join()?;
-                bail!("the clients exited before they wrote anything");
-            }
-            Ok((!load.shared.seen().acks.is_empty()).then_some(()))
-        })?;
+        load.wait_for_write(Duration::ZERO, TIMEOUT)?;
         Ok(load)
     }
 
-    /// Returns the current time, for [`Load::longest_gap`] and [`Load::writes_after`].
+    /// Returns the current time, for [`Load::longest_gap`] and [`Load::wait_for_write`].
     pub(crate) fn now(&self) -> Duration {
         self.shared.start.elapsed()
     }
@@ -140,9 +134,18 @@ impl Load {
         long.map(|(moment, gap)| format!("{:.2} s from {}", gap.as_secs_f64(), began(moment))).collect()
     }
 
-    /// Returns the time from `moment` to the first acknowledgement of a write that was sent after it, or `None` if
-    /// there is none yet.
-    pub(crate) fn writes_after(&self, moment: Duration) -> Option<Duration> {
+    /// Waits for the acknowledgement of a write that was sent after `moment`, and returns the time since `moment`.
+    pub(crate) fn wait_for_write(&mut self, moment: Duration, timeout: Duration) -> Result<Duration> {
+        moncluster_wait::until("an acknowledged write", timeout, || {
+            if self.thread.as_ref().is_some_and(JoinHandle::is_finished) {
+                self.join()?;
+                bail!("the clients have exited");
+            }
+            Ok(self.first_write_after(moment))
+        })
+    }
+
+    fn first_write_after(&self, moment: Duration) -> Option<Duration> {
         let seen = self.shared.seen();
         let later =
             seen.history.iter().filter(|it| it.invoked > moment && matches!(it.outcome, Outcome::Written));

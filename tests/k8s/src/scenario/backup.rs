@@ -66,7 +66,10 @@ fn lose_and_restore(world: &World, cluster: &Cluster) -> Result<()> {
     println!("    {}", import_maps(cluster, daemons::IMAGE, "osd-0")?.lines().next().unwrap_or_default());
     ensure!(daemons::run_step(cluster, "epoch")? >= last_epoch, "the OSD's maps were not imported");
     daemons::start(cluster)?;
-    daemons::run_step(cluster, "check")?;
+    daemons::run_step(cluster, "check").with_context(|| {
+        let script = "ceph -s; ceph health detail; ceph fs dump; ceph osd dump; ceph log last 40";
+        cluster.run(&["exec", "client", "--", "timeout", "60", "sh", "-c", script]).unwrap_or_default()
+    })?;
     let log = cluster.run(&["logs", "daemons", "-c", "osd"])?;
     ensure!(!log.contains("failed to encode map"), "the OSD got a map that does not follow from its own");
     plugin(cluster, &["backup", "--wait"]).map(drop)

@@ -16,7 +16,7 @@ use crate::world::{MON_NAMESPACE, TIMEOUT, World};
 /// node restores the quorum.
 pub(super) fn two_of_three(world: &World) -> Result<()> {
     let cluster = world.baseline()?;
-    let load = world.load(&cluster)?;
+    let mut load = world.load(&cluster)?;
     let members = cluster.members()?;
     let victims = two_away_from_the_operator(world, &members)?;
     let epoch = cluster.status()?["quorum"]["monmapEpoch"].clone();
@@ -61,8 +61,8 @@ pub(super) fn two_of_three(world: &World) -> Result<()> {
 
     world.lab()?.restart_node(lab::node_number(&victims[0].node)?)?;
     let mark = load.now();
-    wait::until("writes again", TIMEOUT, || Ok(load.writes_after(mark).map(drop)))?;
-    println!("    node back -> writes: {:.1} s", load.writes_after(mark).unwrap_or_default().as_secs_f64());
+    let took = load.wait_for_write(mark, TIMEOUT).map_err(|error| cluster.with_diagnostics(&error))?;
+    println!("    node back -> writes: {:.1} s", took.as_secs_f64());
     world.restore_nodes()?;
     cluster.wait_full(3, TIMEOUT + TIMEOUT)?;
     world.finish(load)

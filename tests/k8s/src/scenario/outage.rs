@@ -1,7 +1,6 @@
 //! Outages of most or all members at once, and overlapping failures.
 
 use anyhow::{Context, Result, ensure};
-use moncluster_wait as wait;
 use serde_json::json;
 
 use super::node::{wait_replaced, wipe};
@@ -12,11 +11,8 @@ use crate::world::{TIMEOUT, World};
 /// Two pods are deleted, then all three, then all nodes lose power. The same members return, without an operator.
 pub(super) fn everything_returns(world: &World) -> Result<()> {
     world.with_own_cluster(json!({"replicas": 3}), |cluster| {
-        let (load, lab, members) = (world.load(cluster)?, world.lab()?, cluster.members()?);
-        let writes_again = || {
-            let since = load.now();
-            wait::until("writes again", TIMEOUT, || Ok(load.writes_after(since).map(drop)))
-        };
+        let (mut load, lab, members) = (world.load(cluster)?, world.lab()?, cluster.members()?);
+        let mut writes_again = || load.wait_for_write(load.now(), TIMEOUT).map(drop);
         world.without_operator(|| {
             for count in [2, 3] {
                 let pods = members[..count].iter().map(|member| member.pod.as_str());
@@ -59,7 +55,7 @@ pub(super) fn every_store_lost(world: &World) -> Result<()> {
 /// drained.
 pub(super) fn drain_beside_a_dead_node(world: &World) -> Result<()> {
     world.with_own_cluster(json!({"replicas": 3}), |cluster| {
-        let (load, dead, other) = (world.load(cluster)?, cluster.peon()?, cluster.leading_member()?);
+        let (mut load, dead, other) = (world.load(cluster)?, cluster.peon()?, cluster.leading_member()?);
         let spare = super::shortage::spare_nodes(world, cluster)?;
         spare.iter().try_for_each(|node| cluster.run(&["cordon", node]).map(drop))?;
         world.lab()?.kill_node(lab::node_number(&dead.node)?)?;
@@ -77,8 +73,7 @@ pub(super) fn drain_beside_a_dead_node(world: &World) -> Result<()> {
 
         cluster.run(&["uncordon", &spare[0]])?;
         drain("--timeout=180s")?;
-        let since = load.now();
-        wait::until("writes without the drained member", TIMEOUT, || Ok(load.writes_after(since).map(drop)))?;
+        load.wait_for_write(load.now(), TIMEOUT)?;
         cluster.run(&["uncordon", &other.node])?;
         wait_replaced(cluster, &dead, TIMEOUT)?;
         world.finish(load)

@@ -77,6 +77,10 @@ def advance():
 
 
 def check():
+    assert "FS_RESTORE_PAUSED" in ceph("health", detail="detail")
+    with cluster.open_ioctx("meta") as objects:
+        ranks = sum(entry.key.endswith("_inotable") for entry in objects.list_objects())
+    ceph("fs restore resume", fs_name="vol", ranks=ranks, yes_i_really_mean_it=True)
     verify("before")
     verify("after")
     assert ceph("config get", who="osd", key="osd_max_scrubs").strip() == "7"
