@@ -24,12 +24,18 @@ pub(super) fn page(definitions: &str) -> Result<String> {
             page,
             "\n## {kind}\n`apiVersion: {group}/{name}`\n\n| field of `spec` | type | default | description |\n|---|---|---|---|"
         )?;
-        rows(&mut page, "", &version["schema"]["openAPIV3Schema"]["properties"]["spec"])?;
+        rows(&mut page, "", &version["schema"]["openAPIV3Schema"]["properties"]["spec"], &mut Vec::new())?;
     }
     Ok(page)
 }
 
-fn rows(page: &mut String, prefix: &str, object: &Value) -> Result<()> {
+/// `listed` has the fields of the objects that the table has so far, with their paths. Each type is listed once.
+fn rows<'a>(
+    page: &mut String,
+    prefix: &str,
+    object: &'a Value,
+    listed: &mut Vec<(&'a Value, String)>,
+) -> Result<()> {
     for (name, field) in object["properties"].as_object().into_iter().flatten() {
         let expands = !KUBERNETES_TYPES.contains(&name.as_str());
         let is_required =
@@ -49,10 +55,16 @@ fn rows(page: &mut String, prefix: &str, object: &Value) -> Result<()> {
         };
         let description =
             field["description"].as_str().unwrap_or_default().replace('\n', " ").replace('|', "\\|");
-        writeln!(page, "| `{prefix}{name}` | {kind} | {default} | {description} |")?;
+        let (path, fields) = (format!("{prefix}{name}"), &field["properties"]);
+        if let Some((_, first)) = listed.iter().find(|(earlier, _)| *earlier == fields) {
+            writeln!(page, "| `{path}` | like `{first}` | {default} | {description} |")?;
+            continue;
+        }
+        writeln!(page, "| `{path}` | {kind} | {default} | {description} |")?;
         if expands {
-            rows(page, &format!("{prefix}{name}."), field)?;
-            rows(page, &format!("{prefix}{name}[]."), &field["items"])?;
+            listed.extend(fields.is_object().then(|| (fields, path.clone())));
+            rows(page, &format!("{path}."), field, listed)?;
+            rows(page, &format!("{path}[]."), &field["items"], listed)?;
         }
     }
     Ok(())
