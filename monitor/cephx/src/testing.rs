@@ -18,12 +18,10 @@ use crate::rejection::Rejection;
 use crate::rotating::{SERVICES, rotate};
 use crate::server::{AuthView, Authenticated, Context, METHOD_CEPHX, ServerHandshake, Step, TicketTtl};
 
-pub(crate) fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
-}
+pub(crate) use ::hex::encode as hex;
 
 pub(crate) fn unhex(text: &str) -> Vec<u8> {
-    (0..text.len()).step_by(2).map(|at| u8::from_str_radix(&text[at..at + 2], 16).unwrap()).collect()
+    hex::decode(text).unwrap()
 }
 
 pub(crate) fn rng() -> ChaCha8Rng {

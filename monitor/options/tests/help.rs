@@ -36,7 +36,7 @@ fn json(option: OptionSpec<'_>) -> String {
 }
 
 fn digest(text: &str) -> String {
-    Sha256::digest(text).iter().map(|byte| format!("{byte:02x}")).collect()
+    hex::encode(Sha256::digest(text))
 }
 
 /// The digests are of the output of 16.2.15, 18.2.7 and 20.2.4: the options sorted by name, one per line and

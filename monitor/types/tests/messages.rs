@@ -94,9 +94,7 @@ fn ceph_messages_decode_and_encode_to_the_same_bytes() {
 
 /// Decodes a hex string, in which spaces separate fields.
 fn hex(text: &str) -> Bytes {
-    let digits: Vec<u8> = text.bytes().filter(|byte| *byte != b' ').collect();
-    let byte = |pair: &[u8]| u8::from_str_radix(std::str::from_utf8(pair).unwrap(), 16).unwrap();
-    digits.chunks(2).map(byte).collect()
+    hex::decode(text.split_whitespace().collect::<String>()).unwrap().into()
 }
 
 /// Checks a message's type number, header version, compat and front segment.
@@ -198,10 +196,7 @@ fn layouts_of_short_messages() {
 
 #[test]
 fn layouts_of_mds_messages() {
-    let text = |text: &str| {
-        let hex: String = text.bytes().map(|byte| format!("{byte:02x}")).collect();
-        format!("{:02x}000000 {hex}", text.len())
-    };
+    let text = |text: &str| format!("{:02x}000000 {}", text.len(), hex::encode(text));
     let health = MdsHealth {
         metrics: vec![MdsMetric {
             kind: MdsMetricKind::TRIM,

@@ -9,9 +9,7 @@ use mon_types::message::{Envelope, Message, RawMessage};
 
 /// Decodes a hex string, in which spaces separate fields.
 fn hex(text: &str) -> Bytes {
-    let digits: Vec<u8> = text.bytes().filter(|byte| !byte.is_ascii_whitespace()).collect();
-    let byte = |pair: &[u8]| u8::from_str_radix(std::str::from_utf8(pair).unwrap(), 16).unwrap();
-    digits.chunks(2).map(byte).collect()
+    hex::decode(text.split_whitespace().collect::<String>()).unwrap().into()
 }
 
 fn read(kind: u16, version: u16, front: &str) -> Result<Message, DecodeError> {

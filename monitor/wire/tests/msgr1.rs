@@ -119,7 +119,7 @@ fn connect_replies_byte_by_byte() {
         let events = feed(&mut session, &opening(connect));
         assert_eq!(events, error.map(closed).into_iter().flatten().collect::<Vec<_>>());
         let sent = session.poll_transmit().unwrap();
-        assert_eq!(sent[281..].iter().map(|byte| format!("{byte:02x}")).collect::<Vec<_>>().concat(), reply);
+        assert_eq!(hex::encode(&sent[281..]), reply);
     }
 }
 

@@ -20,9 +20,7 @@ fn list<T: FromStr>(text: &str) -> Vec<T> {
 }
 
 fn map(columns: &[&str]) -> (Mapper, Osds) {
-    let digits = columns[2].as_bytes().as_chunks::<2>().0;
-    let byte = |pair: &[u8; 2]| u8::from_str_radix(std::str::from_utf8(pair).unwrap(), 16).unwrap();
-    let crush = CrushMap::from_bytes(&digits.iter().map(byte).collect::<Vec<_>>()).unwrap();
+    let crush = CrushMap::from_bytes(&hex::decode(columns[2]).unwrap()).unwrap();
     let osds =
         Osds { states: list(columns[3]), weights: list(columns[4]), primary_affinities: list(columns[5]) };
     (Mapper::new(&crush), osds)

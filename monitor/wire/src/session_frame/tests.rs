@@ -10,7 +10,7 @@ const ADDR: &str = "01 01 01 1c000000 02000000 00000000 10000000 0200 0ce4 7f000
 fn unhex(text: &str) -> Vec<u8> {
     let digits: String =
         text.replace("ADDRS", &format!("02 01000000 {ADDR}")).replace("ADDR", ADDR).split(' ').collect();
-    (0..digits.len()).step_by(2).map(|at| u8::from_str_radix(&digits[at..at + 2], 16).unwrap()).collect()
+    hex::decode(digits).unwrap()
 }
 
 fn addr() -> EntityAddr {
