@@ -18,7 +18,7 @@ const PUT: u8 = 1;
 const PADDING: u8 = 3;
 const ERASE_RANGE: u8 = 15;
 
-/// Size of a padding entry in bytes, without its zeros.
+/// Size of a padding entry in bytes, without its content.
 pub(crate) const PADDING_HEADER: usize = 3;
 pub(crate) const HEADER: usize = 12;
 
@@ -118,9 +118,9 @@ impl Batch {
     }
 }
 
-/// Returns the header of a padding entry of `zeros` bytes at the end of a batch. `zeros` must be below 16,384.
-pub(crate) fn padding_header(zeros: usize) -> [u8; PADDING_HEADER] {
-    [PADDING, zeros as u8 | 0x80, (zeros >> 7) as u8]
+/// Returns the header of a padding entry of `bytes` bytes at the end of a batch. `bytes` must be below 16,384.
+pub(crate) fn padding_header(bytes: usize) -> [u8; PADDING_HEADER] {
+    [PADDING, bytes as u8 | 0x80, (bytes >> 7) as u8]
 }
 
 /// A batch entry with raw RocksDB keys.

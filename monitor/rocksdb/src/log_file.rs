@@ -8,10 +8,16 @@
 //! ```
 //! Source: RocksDB's wiki, "Write Ahead Log File Format". RocksDB itself ends a log at the first invalid record and
 //! skips records that begin with zeros, so the checks here need their own reader.
+//!
+//! A fragment's checksum does not cover its position, so a misdirected write could replace it with another fragment of
+//! the file. A record of several pages therefore ends with a [`trailer`], in the padding that RocksDB skips.
 
 pub(crate) const BLOCK: usize = 32 << 10;
 const HEADER: usize = 7;
 pub(crate) const NUMBERED_HEADER: usize = HEADER + 4;
+pub(crate) const TRAILER: usize = 16;
+/// Records of earlier versions end with a zero byte instead.
+const TRAILER_MAGIC: [u8; 8] = *b"\xffmonWAL\xff";
 
 /// The valid part of a log.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -54,6 +60,9 @@ impl LogFile {
                 (4, Some(_)) => {
                     let mut whole = parts.take().unwrap_or_default();
                     whole.extend_from_slice(part.payload);
+                    if log.is_numbered && contradicts_its_trailer(&whole) {
+                        return Ok(log);
+                    }
                     log.records.push(whole);
                 }
                 (1..=4, _) => return Ok(log),
@@ -115,6 +124,19 @@ pub(crate) fn write_numbered_header(part: &mut [u8], log: u32, is_first: bool, i
     part[HEADER..NUMBERED_HEADER].copy_from_slice(&log.to_le_bytes());
     let sum = mask(crc32c::crc32c(&part[HEADER - 1..]));
     part[..4].copy_from_slice(&sum.to_le_bytes());
+}
+
+/// Returns the last bytes of a record: the length (le32) and CRC-32C (le32) of its batch, and a magic number.
+pub(crate) fn trailer(batch: &[u8]) -> Vec<u8> {
+    [&(batch.len() as u32).to_le_bytes()[..], &crc32c::crc32c(batch).to_le_bytes(), &TRAILER_MAGIC].concat()
+}
+
+fn contradicts_its_trailer(record: &[u8]) -> bool {
+    let Some((rest, found @ [l0, l1, l2, l3, ..])) = record.split_last_chunk::<TRAILER>() else {
+        return false;
+    };
+    let batch = rest.get(..u32::from_le_bytes([*l0, *l1, *l2, *l3]) as usize);
+    found.ends_with(&TRAILER_MAGIC) && batch.is_none_or(|batch| trailer(batch) != found)
 }
 
 /// Returns the payload if `bytes` begin with a valid fragment of WAL file `log`.

@@ -13,7 +13,7 @@ use bytes::{Buf, BufMut, Bytes};
 use rustix::fs::{OFlags, fcntl_setfl};
 
 use crate::batch::{PADDING_HEADER, padding_header};
-use crate::log_file::{BLOCK, NUMBERED_HEADER, numbered_payload, write_numbered_header};
+use crate::log_file::{BLOCK, NUMBERED_HEADER, numbered_payload, trailer, write_numbered_header};
 
 const PAGE: usize = 4096;
 const PAYLOAD: usize = PAGE - NUMBERED_HEADER;
@@ -89,9 +89,12 @@ impl LogWriter {
 
     /// Writes a batch as one record. Preallocation never grows the file beyond `length_max`.
     pub(crate) fn append(&mut self, batch: &[u8], length_max: u64) -> io::Result<()> {
-        let pages = (batch.len() + PADDING_HEADER).div_ceil(PAYLOAD);
-        let (record, zeros) = (pages * PAGE, pages * PAYLOAD - batch.len() - PADDING_HEADER);
-        let padding = padding_header(zeros);
+        // A record of one page needs no trailer: its sequence number shows where it belongs.
+        let trailer = if batch.len() + PADDING_HEADER > PAYLOAD { trailer(batch) } else { Vec::new() };
+        let used = batch.len() + PADDING_HEADER + trailer.len();
+        let pages = used.div_ceil(PAYLOAD);
+        let (record, zeros) = (pages * PAGE, pages * PAYLOAD - used);
+        let padding = padding_header(zeros + trailer.len());
         let end = self.length + record as u64;
         let total = record + self.preallocation(end, record, length_max);
 
@@ -99,7 +102,7 @@ impl LogWriter {
         self.buffer.reserve(total - record + record.min(PIECE_BYTES) + PAGE);
         let start = self.buffer.as_ptr().addr().wrapping_neg() % PAGE;
         self.buffer.resize(start, 0);
-        let mut rest = batch.chain(&padding[..]).chain(&[0; PAGE][..zeros]);
+        let mut rest = batch.chain(&padding[..]).chain(&[0; PAGE][..zeros]).chain(&trailer[..]);
         let mut written = 0;
         while rest.has_remaining() {
             if self.buffer.len() == start + PIECE_BYTES {
@@ -157,7 +160,7 @@ impl Drop for LogWriter {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::log_file::LogFile;
+    use crate::log_file::{LogFile, TRAILER};
 
     /// Writes a batch of each size, and reads the file back while it is still open.
     fn write_and_scan(path: &Path, number: u32, sizes: impl Iterator<Item = usize>) -> (LogFile, Vec<u8>) {
@@ -172,8 +175,10 @@ mod tests {
         let read = LogFile::scan(&content, number.into()).unwrap();
         assert_eq!((read.records.len(), read.end as u64), (batches.len(), log.length()));
         for (record, batch) in read.records.iter().zip(batches) {
-            let zeros = record.len() - batch.len() - PADDING_HEADER;
-            assert!(*record == [&batch[..], &padding_header(zeros), &vec![0; zeros]].concat());
+            let padding = record.len() - batch.len() - PADDING_HEADER;
+            let trailer = if record.len() > PAYLOAD { trailer(&batch) } else { Vec::new() };
+            let zeros = vec![0; padding - trailer.len()];
+            assert!(*record == [&batch[..], &padding_header(padding), &zeros, &trailer].concat());
         }
         (read, content)
     }
@@ -181,7 +186,7 @@ mod tests {
     #[test]
     fn records_that_end_near_a_page_or_block_are_read_again() {
         let folder = tempfile::tempdir().unwrap();
-        let sizes = [1, 8, 16].into_iter().flat_map(|pages| pages * PAYLOAD - 10..pages * PAYLOAD + 2);
+        let sizes = [1, 8, 16].into_iter().flat_map(|pages| pages * PAYLOAD - 26..pages * PAYLOAD + 2);
         write_and_scan(&folder.path().join("log"), 7, sizes);
     }
 
@@ -189,8 +194,20 @@ mod tests {
     fn records_of_several_pieces_are_read_again() {
         let folder = tempfile::tempdir().unwrap();
         let piece = PIECE_BYTES / PAGE * PAYLOAD;
-        let sizes = [piece - PADDING_HEADER, piece - 1, 5, piece + 1, 2 * piece - PADDING_HEADER, 3 * piece];
+        let padding = PADDING_HEADER + TRAILER;
+        let sizes = [piece - padding, piece - 1, 5, piece + 1, 2 * piece - padding, 3 * piece];
         write_and_scan(&folder.path().join("log"), 7, sizes.into_iter());
+    }
+
+    #[test]
+    fn a_page_from_another_record_ends_the_log() {
+        let folder = tempfile::tempdir().unwrap();
+        let (_, content) = write_and_scan(&folder.path().join("log"), 7, [14_000, 14_002].into_iter());
+        for page in 0..4 {
+            let mut damaged = content.clone();
+            damaged.copy_within(page * PAGE..(page + 1) * PAGE, (page + 4) * PAGE);
+            assert_eq!(LogFile::scan(&damaged, 7).unwrap().end, 4 * PAGE, "page {page}");
+        }
     }
 
     #[test]

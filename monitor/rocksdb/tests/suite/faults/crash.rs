@@ -106,7 +106,8 @@ fn nothing_acknowledged_is_lost_wherever_the_power_is_cut() {
             );
         }
         assert!(reused > 0, "no WAL file was reused");
-        assert_eq!(cutter.acknowledged, writes - writes % 3);
+        // Every third write is synced, and with it the later ones of its round.
+        assert!((writes - writes % 3..=writes).contains(&cutter.acknowledged), "{}", cutter.acknowledged);
     });
     let failures = counts.failures.into_inner().unwrap();
     assert!(failures.is_empty(), "after a cut:\n{}", failures.join("\n"));
