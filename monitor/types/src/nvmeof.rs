@@ -142,7 +142,7 @@ pub struct Subsystem {
     pub nqn: String,
     pub listeners: Vec<Listener>,
     pub namespaces: Vec<Namespace>,
-    /// Encoded apart from the other fields, by [`encode_changes`].
+    /// Encoded apart from the other fields, by `encode_changes`.
     pub change: Change,
 }
 

@@ -63,6 +63,14 @@ const REJECTIONS: &[Rejection] = &[
         let mut up = items(&case.state.of("osd dump")["osds"]).filter(|osd| osd["up"] == 1);
         up.any(|osd| items(&case.command["ids"]).filter_map(Value::as_str).any(|word| names(osd, word)))
     }),
+    // ceph-mon's search for a rule that uses the bucket ends at a rule whose root was renamed.
+    (&["osd crush rm", "osd crush remove"], "busy", |case| {
+        let crush = case.state.of("osd crush dump");
+        let steps = items(&crush["rules"]).flat_map(|rule| items(&rule["steps"]));
+        let roots: Vec<_> = steps.filter_map(|step| step["item_name"].as_str()?.split('~').next()).collect();
+        roots.iter().any(|root| case.command["name"] == *root)
+            && roots.iter().any(|root| items(&crush["buckets"]).all(|bucket| bucket["name"] != *root))
+    }),
     (&["mds set_state"], "does not exist", |case| {
         !case.state.raw("fs dump").contains(&format!("\"gid\":{},", case.command["gid"]))
     }),

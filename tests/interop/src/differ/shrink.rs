@@ -18,7 +18,8 @@ pub(super) fn shrink(
     let still_fails = |before: &[Step]| -> Result<bool> {
         let mut pair = Pair::start(setup)?;
         for step in before {
-            if matches!(pair.run(step)?, Outcome::Diverged(_) | Outcome::CephMonCrashed(_)) {
+            // Without the dropped steps, a live episode may time out.
+            if matches!(pair.run(step), Ok(Outcome::Diverged(_) | Outcome::CephMonCrashed(_)) | Err(_)) {
                 return Ok(false);
             }
         }

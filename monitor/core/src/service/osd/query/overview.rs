@@ -107,8 +107,8 @@ fn pg_distribution(map: &OsdMap, format: Format) -> CommandReply {
         map.pools.iter().map(|(_, pool)| f64::from(pool.pg_num) * f64::from(pool.size)).sum::<f64>() / count;
     let variance =
         loads.iter().map(|(_, pg_count)| (f64::from(*pg_count) - average).powi(2)).sum::<f64>() / count;
-    // The standard deviation of a random placement.
-    let expected = (average * (1.0 - 1.0 / count)).sqrt();
+    // The standard deviation of a random placement. Ceph's single precision shows in the sixth digit.
+    let expected = f64::from((f64::from(average as f32) * (1.0 - 1.0 / count)).sqrt() as f32);
     let text = || {
         let share =
             |pg_count: u32| if average > 0.0 { six_digits(f64::from(pg_count) / average) } else { 0.0 };
