@@ -17,6 +17,7 @@
 
 use std::fs::{File, OpenOptions};
 use std::io;
+use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 
 use crate::batch::Batch;
@@ -51,6 +52,13 @@ impl Integrity {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Self::UnknownFormat),
             Err(error) => return Err(error),
         };
+        for (number, path) in numbered_files(folder, ".sst")? {
+            if has_damaged_version(&path)? {
+                return Ok(Self::Broken(format!(
+                    "the footer of {number:06}.sst has an invalid format version"
+                )));
+            }
+        }
         // Read one file at a time: there may be dozens.
         let mut failure = Ok(());
         let logs = log_files(folder)?.into_iter().map_while(|(number, path)| {
@@ -96,16 +104,31 @@ pub(crate) fn synced_length(file: &File) -> io::Result<u64> {
 
 /// Lists the WAL files, sorted by number.
 pub(crate) fn log_files(folder: &Path) -> io::Result<Vec<(u64, PathBuf)>> {
-    let mut logs = Vec::new();
+    numbered_files(folder, ".log")
+}
+
+fn numbered_files(folder: &Path, suffix: &str) -> io::Result<Vec<(u64, PathBuf)>> {
+    let mut files = Vec::new();
     for entry in std::fs::read_dir(folder)? {
         let path = entry?.path();
-        let name = path.file_name().and_then(|name| name.to_str()).and_then(|name| name.strip_suffix(".log"));
+        let name = path.file_name().and_then(|name| name.to_str()).and_then(|name| name.strip_suffix(suffix));
         if let Some(number) = name.and_then(|digits| digits.parse().ok()) {
-            logs.push((number, path));
+            files.push((number, path));
         }
     }
-    logs.sort();
-    Ok(logs)
+    files.sort();
+    Ok(files)
+}
+
+/// An SST file's footer has no checksum. With a format version below 2, which Ceph does not write, RocksDB would
+/// misread the compressed blocks and abort.
+fn has_damaged_version(table: &Path) -> io::Result<bool> {
+    const MAGIC: u64 = 0x88e2_41b7_85f4_cff7;
+    let (file, mut end) = (File::open(table)?, [0; 12]);
+    let Some(at) = file.metadata()?.len().checked_sub(end.len() as u64) else { return Ok(false) };
+    file.read_exact_at(&mut end, at)?;
+    let [v0, v1, v2, v3, magic @ ..] = end;
+    Ok(u64::from_le_bytes(magic) == MAGIC && u32::from_le_bytes([v0, v1, v2, v3]) < 2)
 }
 
 fn check_files(

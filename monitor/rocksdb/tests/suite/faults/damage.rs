@@ -84,6 +84,27 @@ fn no_damage_goes_unnoticed() {
     assert!(total >= 2000 / one_in(SAMPLE_ONE_IN));
 }
 
+/// Regression: RocksDB aborted on the format version 1.
+#[test]
+fn damage_of_an_sst_footer_is_harmless_or_detected() {
+    const FOOTER: usize = 53;
+    let scratch = folder::scratch("mon-faults-");
+    let (data, place) = (scratch.path().join("data"), scratch.path().join("damaged"));
+    let expected = fill(&data, Shape::Layered);
+    let sound = folder::read(&data).unwrap();
+    let (path, content) = sound.iter().find(|(path, _)| path.ends_with(".sst")).unwrap();
+    let content = content.as_deref().unwrap();
+    // The checksum type, and the format version.
+    for byte in [content.len() - FOOTER, content.len() - 12] {
+        for bit in 0..8 {
+            let mut damaged = sound.clone();
+            damaged.insert(path.clone(), Damage::Bit { byte, bit }.apply(content));
+            folder::restore(&damaged, &place);
+            open_and_verify(&place, &expected).unwrap();
+        }
+    }
+}
+
 fn damage_one_by_one(shape: Shape, effort: usize, counts: &Mutex<Counts>) -> usize {
     let scratch = folder::scratch("mon-faults-");
     let data = scratch.path().join("data");
