@@ -203,6 +203,8 @@ pub(super) fn is_avoided(command: &Value, state: &State, release: u8) -> bool {
         "mon set election_strategy" => {
             command["strategy"] == "classic" && state.of("mon dump")["disallowed_leaders"] != ""
         }
+        // In the election that follows, ceph-mon may leave a monitor out. Its site has no running OSD, and so fails.
+        "auth wipe-rotating-service-keys" => state.of("mon dump")["stretch_mode"] == true,
         // ceph-mon 16 resets `max_mds` of a file system that is not down.
         "fs set" if release == 16 && command["var"] == "down" => {
             ["0", "false", "no"].iter().any(|word| command["val"] == *word)
