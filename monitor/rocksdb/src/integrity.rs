@@ -52,8 +52,11 @@ impl Integrity {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Self::UnknownFormat),
             Err(error) => return Err(error),
         };
+        // A power cut may have left anything in an SST file that the manifest does not list.
+        let manifest = LogFile::scan(&content, number).and_then(|edits| Manifest::from_edits(&edits.records));
+        let tables = manifest.unwrap_or_default().tables;
         for (number, path) in numbered_files(folder, ".sst")? {
-            if has_damaged_version(&path)? {
+            if tables.contains(&number) && has_damaged_version(&path)? {
                 return Ok(Self::Broken(format!(
                     "the footer of {number:06}.sst has an invalid format version"
                 )));

@@ -1,18 +1,22 @@
 //! Reads from RocksDB's manifest which WAL files are still needed.
 //!
-//! A manifest is a log of edits, each a sequence of tagged fields (RocksDB's `db/version_edit.h`). Two fields
-//! matter here: the first WAL file that is still needed, and the last sequence number that was flushed or being
-//! flushed when the edit was written. The others are skipped.
+//! A manifest is a log of edits, each a sequence of tagged fields (RocksDB's `db/version_edit.h`). Three fields
+//! matter here: the first WAL file that is still needed, the last sequence number that was flushed or being
+//! flushed when the edit was written, and the numbers of new SST files. The others are skipped.
+
+use std::collections::BTreeSet;
 
 use crate::log_file::UnknownFormat;
 
 /// The fields of a manifest that the integrity check needs.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Manifest {
     /// WAL files with lower numbers are no longer needed.
     pub(crate) log_number: u64,
     /// Upper bound of the sequence numbers before the first needed WAL file.
     pub(crate) last_sequence: u64,
+    /// The SST files that were completed, including those that were deleted since.
+    pub(crate) tables: BTreeSet<u64>,
 }
 
 /// A tag with this bit is followed by its length, so that a reader that does not know it can skip it.
@@ -32,7 +36,12 @@ impl Manifest {
     }
 
     fn read_field(&mut self, fields: &mut Fields<'_>) -> Option<()> {
-        match fields.varint()? {
+        let tag = fields.varint()?;
+        if matches!(tag, 7 | 100 | 102 | 103) {
+            fields.skip_numbers(1)?;
+            self.tables.insert(fields.varint()?);
+        }
+        match tag {
             // Comparator.
             1 => fields.skip_slices(1),
             2 => {
@@ -49,12 +58,12 @@ impl Manifest {
             5 => fields.skip(1, 1, 0),
             // Deleted SST file: level, number.
             6 => fields.skip_numbers(2),
-            // New SST file: level, number, size, first and last key, and more with each format.
-            7 => fields.skip(3, 2, 0),
-            100 => fields.skip(3, 2, 2),
-            102 => fields.skip(4, 2, 2),
+            // New SST file, after its level and number: size, first and last key, and more with each format.
+            7 => fields.skip(1, 2, 0),
+            100 => fields.skip(1, 2, 2),
+            102 => fields.skip(2, 2, 2),
             103 => {
-                fields.skip(3, 2, 2)?;
+                fields.skip(1, 2, 2)?;
                 while fields.varint()? != 1 {
                     fields.skip_slices(1)?;
                 }
@@ -119,7 +128,7 @@ mod tests {
         table.extend([5, 2, b'x', b'y', 6, 0, 1, 6, 0, 7, 0x85, 0x40, 1, b'i']);
         table.extend([2, 0x8c, 1, 4, 0x90, 1]);
         let manifest = Manifest::from_edits(&[founding, table.clone()]).unwrap();
-        assert_eq!(manifest, Manifest { log_number: 140, last_sequence: 144 });
+        assert_eq!(manifest, Manifest { log_number: 140, last_sequence: 144, tables: [8].into() });
         for length in 1..table.len() {
             // Must not panic. It may succeed if the cut falls between fields.
             let _ = Manifest::from_edits(&[table[..length].to_vec()]);

@@ -103,6 +103,13 @@ fn damage_of_an_sst_footer_is_harmless_or_detected() {
             open_and_verify(&place, &expected).unwrap();
         }
     }
+    // A power cut may leave such a footer in a file that was still being written.
+    let mut unfinished = content.to_vec();
+    unfinished[content.len() - 12] = 0;
+    let mut left = sound.clone();
+    left.insert("store.db/000999.sst".into(), Some(unfinished));
+    folder::restore(&left, &place);
+    assert_eq!(open_and_verify(&place, &expected), Ok(Outcome::Harmless));
 }
 
 fn damage_one_by_one(shape: Shape, effort: usize, counts: &Mutex<Counts>) -> usize {
