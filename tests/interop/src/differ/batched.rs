@@ -4,6 +4,8 @@
 //! ceph-mon's results then depend on timing, so the reference is the result of one write at a time, on which both
 //! monitors have agreed.
 
+use std::time::Instant;
+
 use anyhow::{Context, Result, bail};
 use futures::future::{join, try_join_all};
 use mon_client::{Client, CommandReply, Target};
@@ -14,7 +16,7 @@ use tokio::task::yield_now;
 use tokio::time::timeout;
 
 use super::client::Reply;
-use super::pair::Setup;
+use super::pair::{SETTLE_TIMEOUT, Setup};
 use super::side::{Scope, Side};
 use super::state::{Mismatch, State};
 use super::step::{ADMIN, Step};
@@ -79,7 +81,14 @@ impl Batched {
                 }));
             }
         }
-        Ok(self.side.state.mismatch(expected, ignored))
+        // Health checks follow a change of the maps with a later commit.
+        let mut mismatch = self.side.state.mismatch(expected, ignored);
+        let deadline = Instant::now() + SETTLE_TIMEOUT;
+        while mismatch.as_ref().is_some_and(|it| it.path.starts_with("health")) && Instant::now() < deadline {
+            self.side.observe(Scope::All)?;
+            mismatch = self.side.state.mismatch(expected, ignored);
+        }
+        Ok(mismatch)
     }
 
     /// Pipelines the writes, which librados cannot do in a known order. The monitor is paused meanwhile, or it would

@@ -22,7 +22,7 @@ use crate::daemons::DAEMON_TIMEOUT;
 use crate::runner::World;
 
 /// Without daemons, only ceph-mon's health checks may lag behind a reply.
-const SETTLE_TIMEOUT: Duration = Duration::from_secs(12);
+pub(super) const SETTLE_TIMEOUT: Duration = Duration::from_secs(12);
 /// Maximum number of characters of a value in a report.
 const SHOWN_MAX: usize = 700;
 
