@@ -62,14 +62,6 @@ impl CrushIndex {
     }
 
     fn location(&self, item: i32) -> BTreeMap<String, String> {
-        let Some(crush) = &self.crush else { return BTreeMap::new() };
-        let mut location = BTreeMap::new();
-        for id in self.ancestors(item) {
-            let kind = crush.bucket(id).and_then(|bucket| crush.types.get(&i32::from(bucket.type_id)));
-            if let Some((kind, name)) = kind.zip(crush.names.get(&id)) {
-                location.entry(kind.clone()).or_insert_with(|| name.clone());
-            }
-        }
-        location
+        self.crush.as_ref().map(|crush| crush.location(self.ancestors(item))).unwrap_or_default()
     }
 }

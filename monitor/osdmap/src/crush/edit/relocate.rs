@@ -129,4 +129,20 @@ impl CrushMap {
     pub fn parent(&self, item: i32) -> Option<i32> {
         self.all_parents(item).find(|holder| !self.is_shadow(*holder))
     }
+
+    /// Returns the name of a bucket's type, and its own.
+    #[must_use]
+    pub fn type_and_name(&self, bucket: i32) -> Option<(&str, &str)> {
+        Some((self.types.get(&self.bucket(bucket)?.type_id.into())?, self.names.get(&bucket)?))
+    }
+
+    /// Returns the CRUSH location of an item with these ancestors, from its parent up. Of two with one type, the
+    /// nearer counts.
+    pub fn location(&self, ancestors: impl Iterator<Item = i32>) -> BTreeMap<String, String> {
+        let mut location = BTreeMap::new();
+        for (kind, name) in ancestors.filter_map(|bucket| self.type_and_name(bucket)) {
+            location.entry(kind.into()).or_insert_with(|| name.into());
+        }
+        location
+    }
 }

@@ -87,7 +87,7 @@ fn ceph_tools_read_a_moncluster_store() {
 }
 
 /// WAL files as a killed monitor leaves them: old records after the last one, and a finished file that is not
-/// flushed.
+/// flushed. The first writes take several pages, so their records end with a trailer.
 #[test]
 fn ceph_tools_replay_reused_wal_files() {
     for release in [16, 18, 20] {

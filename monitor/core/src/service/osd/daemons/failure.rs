@@ -176,10 +176,7 @@ pub(crate) fn mark_failed(round: &mut Round<'_>, id: OsdId, cause: &str) {
 /// Formats an OSD's CRUSH location for the cluster log, from the root down: `root=default,host=a`.
 fn location(round: &Round<'_>, id: OsdId) -> String {
     let (crush, ancestors) = (&round.osdmap().crush, round.live.config.crush.ancestors(id.0));
-    let shown = |item: i32| {
-        let kind = crush.types.get(&crush.bucket(item)?.type_id.into())?;
-        Some(format!("{kind}={}", crush.names.get(&item)?))
-    };
+    let shown = |item| crush.type_and_name(item).map(|(kind, name)| format!("{kind}={name}"));
     let mut levels: Vec<String> = ancestors.filter_map(shown).collect();
     levels.reverse();
     levels.join(",")

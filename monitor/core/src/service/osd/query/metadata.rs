@@ -172,20 +172,7 @@ fn find(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
             put(key, value.as_str().into());
         }
     }
-    put("crush_location", json!(location(map, id)));
+    let ancestors = std::iter::successors(map.crush.parent(id.0), |item| map.crush.parent(*item));
+    put("crush_location", json!(map.crush.location(ancestors)));
     Ok(CommandReply::output(to_json(call.arguments.format(), &all.into())))
-}
-
-/// Returns an OSD's CRUSH location: the type and name of each ancestor bucket. Of two with one type, the nearer counts.
-pub(crate) fn location(map: &mon_osdmap::OsdMap, id: OsdId) -> BTreeMap<String, String> {
-    let crush = &map.crush;
-    let ancestors: Vec<i32> = std::iter::successors(crush.parent(id.0), |item| crush.parent(*item)).collect();
-    ancestors
-        .into_iter()
-        .rev()
-        .filter_map(|item| {
-            let type_id = i32::from(crush.bucket(item)?.type_id);
-            Some((crush.types.get(&type_id)?.clone(), crush.names.get(&item)?.clone()))
-        })
-        .collect()
 }
