@@ -85,13 +85,15 @@ const PAUSE_TIME: Duration = Duration::from_millis(900);
 
 const CHECKER_OPTIONS: &str = "--max-ops 999999999 --objects 30 --max-in-flight 3 --size 60000 \
     --min-stride-size 4000 --max-stride-size 20000 --op read 100 --op delete 40 --op snap_create 12 \
-    --op snap_remove 14 --op rollback 20 --op copy_from 20 --op setattr 10";
+    --op snap_remove 14 --op rollback 20 --op setattr 10";
 
 impl Checkers {
     pub(super) fn start(cluster: &Cluster, root: &CephRoot) -> Result<Self> {
         let start = |pool: &&str| {
             let writes = match *pool {
-                ERASURE => "--no-omap --ec-pool --pool-snaps --op append 100",
+                // `copy_from` only where objects have no omap: an OSD does not mark the omap dirty when the source has
+                // none, so a replica that was down recovers the object with its old omap keys.
+                ERASURE => "--no-omap --ec-pool --pool-snaps --op append 100 --op copy_from 20",
                 _ => "--op write 100",
             };
             let mut command = cluster.ceph_command(root, "ceph_test_rados");
