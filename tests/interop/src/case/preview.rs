@@ -132,7 +132,13 @@ pub(crate) fn predicts_mappings(world: &World) -> Result<()> {
         let input = cluster.chroot_path(original).display().to_string();
         cluster.ceph(&["osd", "getcrushmap", "-o", &input])?.ok()?;
         let last = format!("osd setcrushmap -i {}", cluster.path(original).display());
+        let mut has_weight_set = false;
         for line in (0..STEPS).map(|_| random_command(&mut rng)).chain([last]) {
+            // ceph-mon asserts when it moves an OSD while a weight-set lacks a bucket.
+            has_weight_set |= line.ends_with("create-compat");
+            if kind == Kind::CephMon && has_weight_set && line.starts_with("osd crush set ") {
+                continue;
+            }
             let mut words: Vec<_> = line.split(' ').collect();
             let preview = read(
                 &cluster,
@@ -145,8 +151,10 @@ pub(crate) fn predicts_mappings(world: &World) -> Result<()> {
             let real = cluster.ceph(&words)?;
             ensure!(
                 (preview.code == 0) == (real.code == 0),
-                "{kind:?}, {line}: {}, but {}",
+                "{kind:?}, {line}: the preview exits with {} ({}), but the command with {} ({})",
+                preview.code,
                 preview.err,
+                real.code,
                 real.err
             );
             if real.code != 0 {

@@ -81,6 +81,9 @@ const REJECTIONS: &[Rejection] = &[
             rule["type"] != REPLICATED || case.pools().any(|pool| pool["crush_rule"] == rule["rule_id"])
         })
     }),
+    (&["mon set election_strategy"], "stretch mode needs", |case| {
+        case.state.of("mon dump")["stretch_mode"] == true && case.command["strategy"] != "connectivity"
+    }),
     // ceph-mon rejects this too, but only after it has created the pool's CRUSH rule.
     (&["osd pool create"], "stretch mode does not support", |case| {
         case.state.of("mon dump")["stretch_mode"] == true && case.command["pool_type"] != "replicated"
