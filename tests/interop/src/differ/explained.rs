@@ -209,6 +209,8 @@ pub(super) fn is_avoided(command: &Value, state: &State, release: u8) -> bool {
         }
         // In the election that follows, ceph-mon may leave a monitor out. Its site has no running OSD, and so fails.
         "auth wipe-rotating-service-keys" => state.of("mon dump")["stretch_mode"] == true,
+        // moncluster stops a rank once its MDS has sent this leader a beacon as active, which a frozen MDS may not have.
+        "fs set" if command["var"] == "down" && state.raw("fs dump").contains("up:active") => true,
         // ceph-mon 16 resets `max_mds` of a file system that is not down.
         "fs set" if release == 16 && command["var"] == "down" => {
             ["0", "false", "no"].iter().any(|word| command["val"] == *word)
