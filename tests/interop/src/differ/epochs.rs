@@ -78,6 +78,8 @@ impl Epochs {
     pub(super) fn agree(&mut self) {
         self.agreed.clone_from(&self.current);
         self.agreed_daemons.clone_from(&self.daemons);
+        // A manager of 16 keeps its nonce when it respawns. If it also gets its old port, it is on the blocklist already.
+        self.agreed_daemons.retain(|_, addrs| !addrs.iter().any(|addr| self.blocklist.contains(addr)));
     }
 
     /// Returns the first field that changed in only one cluster, apart from those with an ignored name.
@@ -158,6 +160,11 @@ mod tests {
         assert!(replaced(2, "127.0.0.1:6800/2").mismatch(&ceph_mon, &[]).is_none());
         let found = replaced(2, "127.0.0.1:6800/1").mismatch(&ceph_mon, &[]).unwrap();
         assert_eq!(found.path, "osd dump.blocklist has mgr.x[0]");
+
+        let mut respawned = ceph_mon;
+        respawned.daemons = respawned.agreed_daemons.clone();
+        respawned.agree();
+        assert!(replaced(2, "127.0.0.1:6800/1").mismatch(&respawned, &[]).is_none());
     }
 
     #[test]
