@@ -19,6 +19,7 @@ const INTEROP: &[&str] = &[
     "peon::survives_the_leader::16",
     "peon::catches_up::18",
     "sync::from_ceph_mon::16",
+    "sync::after_an_election::18",
     "sync::to_ceph_mon::20",
     "succession::trims_leave_full_copies",
     "succession::peons_apply_incrementals::20",

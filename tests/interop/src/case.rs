@@ -70,6 +70,7 @@ pub(crate) const ALL: &[Case] = &[
     case("migration::there_and_back", ALL_RELEASES, migration::there_and_back),
     case("sync::from_ceph_mon", ALL_RELEASES, sync::from_ceph_mon),
     case("sync::to_ceph_mon", ALL_RELEASES, sync::to_ceph_mon),
+    case("sync::after_an_election", ALL_RELEASES, sync::after_an_election),
     case("kernel::maps_and_mounts", ALL_RELEASES, kernel::maps_and_mounts),
     case("rook::there_and_back", &[20], rook::there_and_back),
     case("cephadm::there_and_back", &[18, 20], cephadm::there_and_back),

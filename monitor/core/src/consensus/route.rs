@@ -225,7 +225,11 @@ impl Consensus {
         }
         if map.epoch < own_epoch {
             // The peer will adopt the newer monmap and retry.
-            self.send_probe_reply(cx, from, true, self.paxos.last_committed())?;
+            if PeerInfo::take(&mut m.metadata.clone()).is_none() && self.members.rank_of(from).is_some() {
+                self.with_elector(cx, |elector, cx, input| elector.send_monmap(cx, input, from));
+            } else {
+                self.send_probe_reply(cx, from, true, self.paxos.last_committed())?;
+            }
             return Ok(true);
         }
         if map.epoch == own_epoch {

@@ -5,11 +5,14 @@ use mon_core::config::Config;
 use mon_core::effect::Effect;
 use mon_core::event::Event;
 use mon_store::KvStore;
+use mon_types::encode::{Decode, Encode};
+use mon_types::id::Epoch;
 use mon_types::kv::Transaction;
-use mon_types::message::Message;
+use mon_types::message::{ElectionOp, MMonElection, Message};
+use mon_types::monmap::MonMap;
 use rand::RngExt;
 
-use crate::cluster::{Cluster, ms, seeds};
+use crate::cluster::{Cluster, monmap, ms, put_map, seeds};
 use crate::node::{addrs, identity};
 
 fn config() -> Config {
@@ -60,6 +63,29 @@ fn a_probe_that_may_reach_a_ceph_mon_has_no_first_version() {
     let probes: Vec<_> = probes.collect();
     assert!(!probes.is_empty());
     assert!(probes.iter().all(|(first, last)| first.0 == 0 && last.0 > 0), "{probes:?}");
+}
+
+/// Regression: a probe reply made an electing ceph-mon sync with its election timer running, and abort.
+#[test]
+fn an_electing_ceph_mon_gets_a_newer_monmap_in_an_election_message() {
+    let mut c = Cluster::up(1, 3);
+    let (old, mut write) = (monmap(1, &[0, 1, 2]), Transaction::new());
+    put_map(&mut write, &monmap(2, &[0, 1, 2]));
+    c.commit(write);
+    wait_for_stable_quorum(&mut c);
+    for (node, op) in [(0, ElectionOp::Propose), (1, ElectionOp::Propose), (0, ElectionOp::Ack)] {
+        let m = MMonElection { monmap: old.to_bytes(), ..MMonElection::new(old.fsid, op, Epoch(99)) };
+        let (time, event) = (c.time, Event::PeerMessage { peer: addrs(2), message: Box::new(m.into()) });
+        let effects = c.nodes[node].handle(time, event, &mut c.oracle);
+        let sent = effects.iter().filter_map(|effect| match effect {
+            Effect::Send { message, .. } => Some(&message.message),
+            _ => None,
+        });
+        let [Message::Election(reply)] = sent.collect::<Vec<_>>()[..] else { panic!("{effects:?}") };
+        assert_eq!((reply.op, reply.epoch), (ElectionOp::Ack, Epoch(0)));
+        assert!(MonMap::from_bytes(&reply.monmap).unwrap().epoch > old.epoch);
+    }
+    assert_eq!(c.quorum_size(), 3);
 }
 
 #[test]

@@ -3,7 +3,7 @@
 //! Few Paxos values are kept. A monitor that misses more than those needs a full sync. One that misses more than
 //! `paxos_max_join_drift` copies only the values that it lacks.
 
-use anyhow::{Result, ensure};
+use anyhow::{Context, Result, ensure};
 use rustix::process::Signal;
 
 use crate::case::mixed::{QUICK, ceph_via, check_logs, form_quorum, write_many};
@@ -32,6 +32,33 @@ pub(crate) fn to_ceph_mon(world: &World) -> Result<()> {
     let mons = &[("a", Kind::Moncluster), ("b", Kind::Moncluster), ("c", Kind::CephMon)];
     let cluster = form_quorum(world, mons, &["a", "b"], &[FEW_VALUES, QUICK].concat())?;
     both_kinds(cluster, [["sync_start", "full"], ["sync_start", "recent"]])
+}
+
+/// A ceph-mon misses a monmap and many values while it calls elections, as in a netsplit. It must learn that monmap
+/// from an election message: otherwise its election timer keeps running, and it aborts in a sync that outlasts it.
+pub(crate) fn after_an_election(world: &World) -> Result<()> {
+    let mons = &[("a", Kind::Moncluster), ("b", Kind::Moncluster), ("c", Kind::CephMon)];
+    let mut cluster = form_quorum(world, mons, &["a", "b"], &[FEW_VALUES, QUICK].concat())?;
+    ["a", "b"].iter().try_for_each(|name| cluster.signal(name, Signal::STOP))?;
+    let socket = cluster.chroot_path("c.asok").display().to_string();
+    // The lease may time out first, which leaves the monitor probing. This command starts an election in any state.
+    cluster.ceph(&["daemon", &socket, "quorum", "enter"])?.ok()?;
+    cluster.signal("c", Signal::STOP)?;
+    for name in ["a", "b"] {
+        cluster.stop(name, Signal::KILL)?;
+    }
+    ["a", "b"].iter().try_for_each(|name| cluster.start(name))?;
+    cluster.wait_until_in_quorum("a")?;
+    ceph_via(&cluster, "a", &["mon", "set_location", "a", "rack=1"])?.ok()?;
+    write_many(&cluster, "missed", MANY)?;
+    let before = cluster.log("c").len();
+    cluster.signal("c", Signal::CONT)?;
+    cluster.wait_until_in_quorum("c")?;
+    let log = cluster.log("c").split_off(before);
+    let (election, _) = log.split_once("sync_start").context("mon.c did not sync")?;
+    ensure!(election.contains("has newer monmap epoch"), "no election message had the monmap:\n{election}");
+    ceph_via(&cluster, "c", &["config-key", "get", "missed/0"])?.prints("x")?.ok()?;
+    check_logs(&cluster)
 }
 
 /// The last monitor loses its store and returns; then it misses only a few writes; then it is forced to sync.

@@ -71,6 +71,15 @@ impl Elector {
         }
     }
 
+    /// Sends the monmap to an electing ceph-mon that has an older one, in an ack that is too old to count.
+    ///
+    /// ceph-mon cancels its election timer only if an election message brings the monmap (`Elector::dispatch`). After
+    /// a probe reply the timer keeps running, and ceph-mon aborts if it fires during a sync.
+    pub(crate) fn send_monmap(&self, cx: &mut Cx<'_>, input: &ElectionInput<'_>, to: &AddrVec) {
+        let m = MMonElection { epoch: Epoch(0), ..self.message(cx.now.mono, input, ElectionOp::Ack) };
+        send(cx, to, m, None);
+    }
+
     fn proposal(&self, now: Duration, input: &ElectionInput<'_>) -> MMonElection {
         let mut m = self.message(now, input, ElectionOp::Propose);
         match input.strategy() {
