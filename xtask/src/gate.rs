@@ -1,19 +1,24 @@
 //! The first tier of tests (`make test`), the static checks (`make check`), and the cargo commands that all tiers
 //! share. `system.rs` and `soak.rs` have the other two tiers.
 
+use std::collections::BTreeSet;
 use std::panic::resume_unwind;
 use std::path::PathBuf;
 use std::process::Command;
 
-use anyhow::Result;
+use anyhow::{Context, Result};
+use serde_json::Value;
 
+use crate::output::output;
 use crate::report::Report;
 use crate::{conda, crds, disk_space, native, sim, tidy};
 
 /// Tests in a module of this name need root, Ceph or IPv6. `make test-system` runs them, and `make test` all others.
 pub(crate) const SYSTEM_TIER: &str = "system_tier::";
-/// Niceness of the simulator. It yields to the tests' daemons, which would otherwise miss heartbeats.
-const SIMULATOR_NICENESS: i32 = 19;
+/// Niceness of the simulations. They yield to the tests' daemons, which would otherwise miss heartbeats.
+const SIMULATION_NICENESS: i32 = 19;
+/// The long test targets that use simulated time. They run beside the others, which often wait for daemons.
+const SIMULATIONS: [&str; 5] = ["consensus", "crash_points", "model", "plan", "runs"];
 
 /// Ensures that the named programs of the workspace are built.
 pub(crate) type Build<'a> = &'a (dyn Fn(&[&str], &mut Report) -> bool + Sync);
@@ -29,17 +34,50 @@ pub(crate) fn test(report: &mut Report) -> Result<()> {
         return Ok(());
     }
     crds::crds(true, report)?;
+    let targets = test_targets()?;
+    let (simulations, others): (Vec<_>, _) =
+        targets.iter().partition(|name| SIMULATIONS.contains(&name.as_str()));
+    let run = |name: &str, kinds: &[&str], targets: &[&String], report: &mut Report| {
+        let targets = targets.iter().flat_map(|name| ["--test", name]);
+        let arguments: Vec<_> =
+            kinds.iter().copied().chain(targets).chain(["--", "--skip", SYSTEM_TIER]).collect();
+        cargo_test(name, &arguments, &[], report);
+    };
     report.in_parallel(vec![
         (
             "tests",
             Box::new(|report| {
-                cargo_test("unit tests", &["--", "--skip", SYSTEM_TIER], &[], report);
+                run("unit tests", &["--lib", "--bins"], &others, report);
+                run("doc tests", &["--doc"], &[], report);
                 Ok(())
             }),
         ),
-        ("simulator", Box::new(|report| with_niceness(SIMULATOR_NICENESS, || sim::sample(report)))),
+        (
+            "simulations",
+            Box::new(|report| {
+                with_niceness(SIMULATION_NICENESS, || {
+                    run("tests in simulated time", &[], &simulations, report);
+                    sim::sample(report)
+                })
+            }),
+        ),
     ]);
     Ok(())
+}
+
+/// Returns the names of the workspace's integration tests.
+fn test_targets() -> Result<BTreeSet<String>> {
+    let packages = workspace_packages()?;
+    let targets = packages.iter().filter_map(|package| package["targets"].as_array()).flatten();
+    let tests = targets.filter(|target| target["kind"][0] == "test");
+    Ok(tests.filter_map(|target| Some(target["name"].as_str()?.to_owned())).collect())
+}
+
+/// Returns cargo's metadata of each package in the workspace.
+pub(crate) fn workspace_packages() -> Result<Vec<Value>> {
+    let metadata = output(cargo().args(["metadata", "--no-deps", "--format-version", "1"]))?;
+    let metadata: Value = serde_json::from_str(&metadata)?;
+    metadata["packages"].as_array().cloned().context("cargo metadata names no packages")
 }
 
 /// Checks the dependencies against the RustSec database. It is not part of `check`, which works offline.
@@ -149,7 +187,7 @@ mod tests {
     fn child_processes_inherit_the_niceness() {
         let niceness = || Command::new("nice").output().unwrap().stdout;
         let before = niceness();
-        assert_eq!(with_niceness(SIMULATOR_NICENESS, niceness), b"19\n");
+        assert_eq!(with_niceness(SIMULATION_NICENESS, niceness), b"19\n");
         assert_eq!(niceness(), before);
     }
 }

@@ -1,10 +1,9 @@
 //! The allowed dependencies between crates. The table is that of ARCHITECTURE.md.
 
-use anyhow::{Context, Result};
+use anyhow::Result;
 use serde_json::Value;
 
-use crate::gate::cargo;
-use crate::output::output;
+use crate::gate::workspace_packages;
 
 /// A crate, the workspace crates that it may use, and the external crates that it must not use.
 struct Rule {
@@ -127,10 +126,7 @@ const RULES: &[Rule] = &[
 
 /// Checks the workspace against the rules. Dev-dependencies are exempt.
 pub(super) fn check() -> Result<Vec<String>> {
-    let metadata = output(cargo().args(["metadata", "--no-deps", "--format-version", "1"]))?;
-    let metadata: Value = serde_json::from_str(&metadata)?;
-    let packages = metadata["packages"].as_array().context("cargo metadata names no packages")?;
-    Ok(packages.iter().flat_map(complaints).collect())
+    Ok(workspace_packages()?.iter().flat_map(complaints).collect())
 }
 
 fn complaints(package: &Value) -> Vec<String> {
