@@ -115,7 +115,11 @@ fn part(name: impl Into<String>, run: impl Fn(u32, &mut Report) -> Result<()> + 
 /// `profile` is that of the package.
 fn parts(profile: &str) -> Vec<Part> {
     let mut parts = vec![
-        cargo_test("unit", &["--", "--skip", SYSTEM_TIER], &[("MON_FUZZ_INPUTS", "60000")]),
+        cargo_test(
+            "unit",
+            &["--", "--skip", SYSTEM_TIER],
+            &[("MON_FUZZ_INPUTS", "60000"), ("MON_ALL_MODEL_STATES", "1")],
+        ),
         cargo_test(
             "store",
             &["--test", "suite", "faults::"],

@@ -75,8 +75,10 @@ fn three_with_three_dead_nodes() {
 }
 
 #[test]
-fn five_with_three_dead_nodes() {
-    check("5 monitors, 3 dead nodes", steady(5, 8), &KILL, 3, 400_000);
+fn five_with_dead_nodes() {
+    // The search with a third fault takes a minute, so only `make soak PART=unit` has it.
+    let dead = if std::env::var_os("MON_ALL_MODEL_STATES").is_some() { 3 } else { 2 };
+    check(&format!("5 monitors, {dead} dead nodes"), steady(5, 8), &KILL, dead, 400_000);
 }
 
 #[test]
