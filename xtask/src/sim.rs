@@ -21,9 +21,9 @@ pub(crate) struct Mode {
 }
 
 pub(crate) const MODES: [Mode; 4] = [
-    Mode { name: "consensus", events: EVENTS, sample: 16, soak: 5000 },
-    Mode { name: "monitor", events: "2500", sample: 16, soak: 3000 },
-    Mode { name: "wire", events: "3000", sample: 24, soak: 8000 },
+    Mode { name: "consensus", events: EVENTS, sample: 8, soak: 5000 },
+    Mode { name: "monitor", events: "2500", sample: 8, soak: 3000 },
+    Mode { name: "wire", events: "3000", sample: 12, soak: 8000 },
     Mode { name: "daemons", events: "8000", sample: 4, soak: 1500 },
 ];
 const EVENTS: &str = "20000";

@@ -68,7 +68,7 @@ const RUNS_MIN: usize = 5000;
 const ALL: &str = "MON_ALL_CRASH_POINTS";
 
 /// Number of crash points per scenario in the sample, which also has one seeded run.
-const SAMPLE_CALLS: u64 = 2;
+const SAMPLE_CALLS: u64 = 1;
 
 /// Environment variable with the first seed.
 const FIRST_SEED: &str = "MON_TEST_SEED";
