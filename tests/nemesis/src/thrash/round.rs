@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result};
 use moncluster_wait as wait;
 use rand_chacha::ChaCha12Rng;
+use rustix::process::Signal;
 
 use super::clients::Clients;
 use super::cluster::{Cluster, Program, RECOVERY_TIMEOUT};
@@ -79,7 +80,7 @@ impl Lab {
         wait::hold(round.duration);
         if round.monitor.is_none_or(|fault| fault.must_serve(has_ceph_mon)) {
             let may_exit =
-                if round.monitor.is_some_and(MonitorFault::may_exit) { victims } else { Vec::new() };
+                if round.monitor.is_some_and(MonitorFault::may_exit) { victims.clone() } else { Vec::new() };
             let mut serve = || {
                 self.wait_for_monitors(&may_exit)?;
                 // A ceph-mon with a hung disk still answers keepalives, so its daemons and clients stay with it.
@@ -99,12 +100,23 @@ impl Lab {
 
         let recover = || {
             let cluster = &mut self.cluster;
-            let stopped = injected.map(|injected| injected.repair(cluster)).transpose()?;
+            let mut stopped =
+                injected.map(|injected| injected.repair(cluster)).transpose()?.unwrap_or_default();
+            // ceph-mon keeps an OSD's last beacon across a full sync, and aborts as the leader if that OSD went down
+            // meanwhile (`OSDMonitor::get_min_last_epoch_clean`). A restart drops the beacon.
+            if round.daemon.is_some_and(DaemonFault::hits_an_osd) {
+                for index in victims.into_iter().filter(|index| !moncluster.contains(index)) {
+                    if !stopped.contains(&index) {
+                        cluster.monitors[index].process.stop(Signal::KILL)?;
+                        stopped.push(index);
+                    }
+                }
+            }
             // No program can shorten the time without power.
             if round.monitor == Some(MonitorFault::PowerCut) {
                 start = Instant::now();
             }
-            stopped.into_iter().flatten().try_for_each(|index| restart(cluster, index))?;
+            stopped.into_iter().try_for_each(|index| restart(cluster, index))?;
             cluster.wait_for_quorum()?;
             self.wait_for_monitors(&[])?;
             daemon.iter().try_for_each(|daemon| daemon.repair(&mut self.cluster))?;
