@@ -106,6 +106,8 @@ impl Consensus {
     ) -> Result<(), Halt> {
         self.drop_saved_monmap_if_committed(cx)?;
         let learners_changed = self.learners != *learners;
+        let name = &self.identity.name;
+        let is_unlisted = self.learners.contains_key(name) && !learners.contains_key(name);
         if learners_changed {
             self.learners = learners.clone();
         }
@@ -115,6 +117,10 @@ impl Consensus {
             self.react_to_map(cx, &before)?;
         } else if learners_changed {
             self.publish_peers(cx);
+        }
+        // A peer's monmap can remove a voter whose store is so far behind that it still lists it as a learner.
+        if is_unlisted && self.joined && self.members.me().is_none() {
+            self.start_leaving(cx, "the monmap");
         }
         self.restart_log_at_fence(cx, map.epoch)?;
         self.run_until_idle(cx)

@@ -262,6 +262,25 @@ fn a_voter_that_was_started_as_a_learner_is_removed_like_any_other() {
     }
 }
 
+/// Regression: a voter learned of its removal while its store still listed it as a learner, and kept probing (monitor,
+/// seed 73495489).
+#[test]
+fn a_removed_voter_exits_once_its_store_no_longer_lists_it_as_a_learner() {
+    for seed in seeds(3) {
+        let mut c = three_and_a_learner(seed);
+        change(&mut c, 2, &[0, 1, 2, 3]);
+        c.run_until("its vote", ms(5000), |c| c.quorum_size() == 4);
+        change(&mut c, 3, &[0, 1, 2]);
+        c.run_until("it to follow again", ms(5000), |c| {
+            c.quorum_size() == 3 && c.nodes[3].consensus().role() == Role::Learner
+        });
+        let mut write = Transaction::new();
+        write.erase("kv", format!("learner/{}", name(3)));
+        c.commit(write);
+        c.run_until("its exit", ms(10_000), |c| c.nodes[3].halted == Some(Halt::Removed));
+    }
+}
+
 /// Sends node 3 a probe reply from a quorum that is `ahead` versions ahead of it.
 fn probe_reply(c: &mut Cluster, ahead: u64) {
     let node = c.nodes[3].consensus();
