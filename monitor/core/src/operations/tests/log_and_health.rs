@@ -58,6 +58,21 @@ fn log_lines_are_in_order_in_every_release_format() {
     }
 }
 
+/// Found by the simulator: after a clock had jumped back, the newest entry was missing.
+#[test]
+fn log_last_has_the_newest_entries_of_a_channel_whatever_their_stamps() {
+    for release in [Release::Pacific, Release::Tentacle] {
+        let mut world = World::of_release(release);
+        let session = world.open_session(1, "client.x", "allow *");
+        for number in [3, 2, 1] {
+            let entries = vec![entry(number, "cephadm")];
+            world.client_send(session, 1, MLog { fsid: fsid(), entries, ..MLog::default() });
+        }
+        let last = world.json(json!({"prefix": "log last", "num": 2, "channel": "cephadm"}));
+        assert_eq!([&last[0]["message"], &last[1]["message"]], ["entry 2", "entry 1"], "{release}");
+    }
+}
+
 /// Found by the simulator: a restart forgot the entries before the newest full value, so a resent one was written
 /// again.
 #[test]

@@ -59,7 +59,10 @@ fn newest(view: &View<'_>, count: usize, level: Priority, channel: &str) -> Resu
         }
         entries.extend(found.into_iter().rev());
     }
-    entries.sort_by_key(|entry| entry.stamp);
+    // A channel keeps the order of its commits, in which a clock may have jumped back.
+    if channel == "*" {
+        entries.sort_by_key(|entry| entry.stamp);
+    }
     let surplus = entries.len().saturating_sub(count);
     Ok(entries.split_off(surplus))
 }
