@@ -100,7 +100,9 @@ proptest::proptest! {
             let names = ["mon_lease", "mon_data_size_warn", "mon_scrub_interval", "mon_max_pg_per_osd"];
             for name in names.into_iter().chain(["debug_mon", "osd_uuid", "rbd_default_features"]) {
                 let option = Table::of(release).find(name).unwrap();
-                if let Ok(stored) = normalize(&option, &text, release) {
+                // As in Ceph, `8E` is valid, although its number of bytes is too large to be written without a unit.
+                let needs_unit = |stored: &str| stored.parse::<u64>().is_ok_and(|number| number >= 1 << 63);
+                if let Ok(stored) = normalize(&option, &text, release) && !needs_unit(&stored) {
                     proptest::prop_assert_eq!(normalize(&option, &stored, release), Ok(stored.clone()));
                 }
             }
