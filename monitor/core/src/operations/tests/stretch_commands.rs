@@ -202,6 +202,16 @@ fn a_new_tiebreaker_must_be_in_a_third_site() {
     assert_eq!((map.tiebreaker.as_str(), &map.disallowed_leaders), ("d", &["c".into(), "d".into()].into()));
 }
 
+/// Found by the differential tester.
+#[test]
+fn naming_the_tiebreaker_again_makes_it_a_disallowed_leader_again() {
+    let mut world = stretched();
+    run_all(&mut world, &[json!({"prefix": "mon rm disallowed_leader", "name": "c"})]);
+    assert!(world.services.monmap().disallowed_leaders.is_empty());
+    run_all(&mut world, &[json!({"prefix": "mon set_new_tiebreaker", "name": "c"})]);
+    assert_eq!(world.services.monmap().disallowed_leaders, ["c".into()].into());
+}
+
 #[test]
 fn new_pools_get_the_first_of_the_most_used_rules() {
     let create = |name: &str| json!({"prefix": "osd pool create", "pool": name, "pg_num": 1});

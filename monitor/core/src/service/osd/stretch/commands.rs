@@ -250,7 +250,7 @@ fn set_tiebreaker(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failur
     }
     let missing = || refused(Errno::ENOENT, format!("mon.{name} does not exist"));
     let info = map.mons.get(name).ok_or_else(missing)?;
-    if map.tiebreaker == name {
+    if map.tiebreaker == name && map.disallowed_leaders.contains(name) {
         return Ok(Prepared::unchanged(CommandReply::done(format!("mon.{name} is already the tiebreaker"))));
     }
     let osdmap = round.osdmap();
