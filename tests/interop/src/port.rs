@@ -1,6 +1,7 @@
 //! Allocation of unused loopback ports.
 
 use std::net::TcpStream;
+use std::ops::RangeInclusive;
 use std::sync::atomic::{AtomicU16, Ordering};
 
 /// The first port. The range is below the kernel's ephemeral ports, and below those of `mon`'s own tests, which run
@@ -19,6 +20,20 @@ pub(crate) fn free() -> u16 {
             return port;
         }
     }
+}
+
+/// Returns ports for the OSDs, managers and MDSs of one cluster, which this process has not returned recently.
+///
+/// In a shared range, a manager may bind the port that another cluster's manager has just closed, and to which that
+/// cluster's daemons keep connecting. It then crashes if one of them logs in before `DaemonServer::init` has ended.
+pub(crate) fn daemon_range() -> RangeInclusive<u16> {
+    const RANGES: u16 = 50;
+    const LENGTH: u16 = 100;
+    static NEXT: AtomicU16 = AtomicU16::new(0);
+    let start = (std::process::id() % u32::from(RANGES)) as u16;
+    let index = start.wrapping_add(NEXT.fetch_add(1, Ordering::Relaxed)) % RANGES;
+    let first = FIRST - (RANGES - index) * LENGTH;
+    first..=first + LENGTH - 1
 }
 
 /// Returns whether nothing listens on the port. It connects instead of binding: a test listener would live on in a

@@ -20,9 +20,9 @@ use crate::daemons::{DAEMON_TIMEOUT, Daemons};
 /// Settings with which ceph-mon commits at once instead of once a second.
 const PACING: &str = "paxos propose interval = 0.001\npaxos min wait = 0.001\n";
 
-/// Settings for small pools that can be deleted, and clients that reconnect quickly.
-const SETTINGS: &str = "mon allow pool delete = true\n\
-    mon allow pool size one = true\nmon client hunt interval = 0.2\nosd pool default pg num = 4\n";
+/// Settings for small pools that can be deleted.
+const SETTINGS: &str =
+    "mon allow pool delete = true\nmon allow pool size one = true\nosd pool default pg num = 4\n";
 
 /// Settings that save CPU time without daemons. By default ceph-mon commits an audit entry for every read.
 const ECONOMY: &str = "clog to monitors = false\nmon poll time = 0\ndebug mon = 0/0\n\

@@ -19,6 +19,8 @@ def new_client(user, **conf):
     # If a keepalive is acknowledged within microseconds, librados takes the negative delay for a timeout and
     # reconnects. It then resends the operation in flight, which may run twice.
     conf["mon_client_ping_timeout"] = "0"
+    # Reconnect quickly. Daemons keep the default: it is also their timeout for the config at startup.
+    conf["mon_client_hunt_interval"] = "0.2"
     if user != "admin":
         key = command("admin", {"prefix": "auth get-key", "entity": f"client.{user}"})["output"]
         conf |= {"key": key.strip(), "keyring": ""}
