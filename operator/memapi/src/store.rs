@@ -37,7 +37,7 @@ pub(crate) struct Store {
     pub(crate) now: String,
     objects: BTreeMap<Key, (Kind, Arc<Value>)>,
     /// The last applied configuration of each field manager.
-    applied: BTreeMap<(Key, String), Value>,
+    applied: BTreeMap<(Key, String), Arc<Value>>,
     pub(crate) history: Vec<Change>,
     /// Watches from before this resource version get status 410.
     pub(crate) compacted: u64,
@@ -187,7 +187,11 @@ impl Store {
                     return Err(ApiError::conflict(key));
                 }
                 let mut object = (*present).clone();
-                apply::apply(&mut object, self.applied.get(&owner), &without_identity(&config));
+                apply::apply(
+                    &mut object,
+                    self.applied.get(&owner).map(Arc::as_ref),
+                    &without_identity(&config),
+                );
                 self.write(kind, key, part, &present, object)?
             }
             None if part == Part::Status || !text(&config, "/metadata/uid").is_empty() => {
@@ -195,7 +199,7 @@ impl Store {
             }
             None => self.create(kind, key, without_identity(&config))?,
         };
-        self.applied.insert(owner, without_identity(&config));
+        self.applied.insert(owner, Arc::new(without_identity(&config)));
         Ok(result)
     }
 
@@ -203,7 +207,7 @@ impl Store {
     pub(crate) fn disown(&mut self, key: &Key, manager: &str, fields: &[&str]) {
         if let Some(config) = self.applied.get_mut(&(key.clone(), format!("{manager}/{:?}", Part::Main))) {
             for field in fields {
-                crate::object::unset(config, &["spec", field]);
+                crate::object::unset(Arc::make_mut(config), &["spec", field]);
             }
         }
     }

@@ -65,7 +65,5 @@ fn evict(state: &mut State) {
         }
     }
     // The scheduler matches on labels, so a node without its hostname label would never be chosen.
-    debug_assert!(
-        state.store.list(NODES).all(|(key, node)| label(node, "kubernetes.io/hostname") == key.name)
-    );
+    assert!(state.store.list(NODES).all(|(key, node)| label(node, "kubernetes.io/hostname") == key.name));
 }
