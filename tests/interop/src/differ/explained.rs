@@ -208,7 +208,7 @@ pub(super) fn is_avoided(command: &Value, state: &State, release: u8) -> bool {
             command["strategy"] == "classic" && state.of("mon dump")["disallowed_leaders"] != ""
         }
         // In the election that follows, ceph-mon may leave a monitor out. Its site has no running OSD, and so fails.
-        "auth wipe-rotating-service-keys" => state.of("mon dump")["stretch_mode"] == true,
+        "auth wipe-rotating-service-keys" | "mon set-rank" => state.of("mon dump")["stretch_mode"] == true,
         // moncluster stops a rank once its MDS has sent this leader a beacon as active, which a frozen MDS may not have.
         "fs set" if command["var"] == "down" && state.raw("fs dump").contains("up:active") => true,
         // ceph-mon 16 resets `max_mds` of a file system that is not down.
