@@ -67,7 +67,7 @@ impl Batched {
         self.queue.insert(0, Write { command, input: Vec::new(), expected: Reply::default() });
         let writes = std::mem::take(&mut self.queue);
         let runtime = Builder::new_current_thread().enable_all().build()?;
-        let replies = runtime.block_on(async { timeout(DAEMON_TIMEOUT, self.send(&writes)).await });
+        let replies = runtime.block_on(async { timeout(DAEMON_TIMEOUT, self.send_in_parts(&writes)).await });
         // A crash explains an error of the client, so it is reported first.
         self.side.observe(Scope::All)?;
         for (Write { command, expected, .. }, reply) in
@@ -89,6 +89,19 @@ impl Batched {
             mismatch = self.side.state.mismatch(expected, ignored);
         }
         Ok(mismatch)
+    }
+
+    /// As on ceph-mon, an option applies once it is committed. So other commands wait for the reply to a change.
+    async fn send_in_parts(&self, writes: &[Write]) -> Result<Vec<CommandReply>> {
+        let changes_option = |write: &Write| {
+            write.expected.code == 0
+                && write.command["prefix"].as_str().is_some_and(|prefix| prefix.starts_with("config "))
+        };
+        let mut replies = Vec::new();
+        for part in writes.chunk_by(|write, next| !changes_option(write) || changes_option(next)) {
+            replies.extend(self.send(part).await?);
+        }
+        Ok(replies)
     }
 
     /// Pipelines the writes, which librados cannot do in a known order. The monitor is paused meanwhile, or it would

@@ -218,6 +218,14 @@ pub(super) fn is_avoided(command: &Value, state: &State, release: u8) -> bool {
                     .map(|fs| &fs["mdsmap"])
                     .any(|fs| fs["fs_name"] == command["fs_name"] && fs["max_mds"] != 0)
         }
+        // ceph-mon applies the device class of osd.0 to the section of all OSDs.
+        "config get" if command["who"] == "osd" => {
+            let first = list("osd crush dump", "devices").find(|device| device["id"] == 0);
+            let mut options = state.of("config dump").as_array().into_iter().flatten();
+            first
+                .and_then(|osd| osd["class"].as_str())
+                .is_some_and(|class| options.any(|set| set["device_class"] == class))
+        }
         // If the value is invalid, ceph-mon keeps the previous one until it restarts.
         "config set" if command["force"] == true => {
             let is_for_mons = |who: &Value| {
