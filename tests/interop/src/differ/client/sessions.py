@@ -6,8 +6,19 @@ from common import becomes_true, command, new_client, query, result_code, tempor
 
 
 def tell(cluster, prefix):
-    """Returns the result code of `ceph tell mon.a`."""
-    return cluster.mon_command(json.dumps({"prefix": prefix}), b"", target="a")[0]
+    """Returns the result code of `ceph tell mon.a`.
+
+    A restarted ceph-mon peon rejects logins until it has global IDs again, and librados then fails with ENXIO.
+    """
+    code = None
+
+    def is_answered():
+        nonlocal code
+        code = cluster.mon_command(json.dumps({"prefix": prefix}), b"", target="a")[0]
+        return code != -errno.ENXIO
+
+    becomes_true(is_answered)
+    return code
 
 
 def first_config(_):
