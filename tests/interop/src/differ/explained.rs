@@ -207,8 +207,6 @@ pub(super) fn is_avoided(command: &Value, state: &State, release: u8) -> bool {
         "mon set election_strategy" => {
             command["strategy"] == "classic" && state.of("mon dump")["disallowed_leaders"] != ""
         }
-        // In the election that follows, ceph-mon may leave a monitor out. Its site has no running OSD, and so fails.
-        "auth wipe-rotating-service-keys" | "mon set-rank" => state.of("mon dump")["stretch_mode"] == true,
         // moncluster stops a rank once its MDS has sent this leader a beacon as active, which a frozen MDS may not have.
         "fs set" if command["var"] == "down" && state.raw("fs dump").contains("up:active") => true,
         // ceph-mon 16 resets `max_mds` of a file system that is not down.
@@ -278,6 +276,14 @@ fn is_ancestor(all: &[&Value], ancestor: &Value, bucket: &Value, parents_max: us
     };
     let mut parents = all.iter().filter(is_parent).take(parents_max);
     parents.any(|parent| parent["id"] == ancestor["id"] || is_ancestor(all, ancestor, parent, parents_max))
+}
+
+/// Whether only ceph-mon entered degraded stretch mode after a command that causes an election. Its election may leave
+/// a monitor out for a moment, and without running OSDs that monitor's site then fails.
+pub(super) fn is_site_lost_in_election(step_name: &str, moncluster: &State, ceph_mon: &State) -> bool {
+    let degraded = |state: &State| state.of("osd dump")["stretch_mode"]["degraded_stretch_mode"].as_u64();
+    (step_name.starts_with("mon ") || step_name == "auth wipe-rotating-service-keys")
+        && (degraded(moncluster), degraded(ceph_mon)) == (Some(0), Some(1))
 }
 
 /// Returns the monitors that may be restarted while no OSD runs. In stretch mode a site then fails with its monitor.

@@ -285,9 +285,18 @@ impl Pair {
             // The step succeeded on only one side, so waiting for equal states is pointless.
             self.compare_states(Scope::All)?
         };
+        let is_site_lost = !self.has_daemons
+            && explained::is_site_lost_in_election(
+                &step.name(),
+                &self.moncluster.state,
+                &self.ceph_mon.state,
+            );
         Ok(match (compare(step, self.release, self.has_daemons, &moncluster, &ceph_mon), states) {
             (_, Some(found)) if explained::is_freed_memory(&found.path, &found.ceph_mon) => {
                 Outcome::CephMonCrashed(format!("{} is a heap address", found.path))
+            }
+            (_, Some(_)) if is_site_lost => {
+                Outcome::CephMonCrashed("its election left a site's monitor out".into())
             }
             (None, None) => match self.compare_texts(&moncluster, &ceph_mon)? {
                 Some(mismatch) => Outcome::RepliesDiffer(difference(mismatch)),

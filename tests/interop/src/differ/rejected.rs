@@ -81,6 +81,18 @@ const REJECTIONS: &[Rejection] = &[
             rule["type"] != REPLICATED || case.pools().any(|pool| pool["crush_rule"] == rule["rule_id"])
         })
     }),
+    (&["mon enable_stretch_mode"], "the site names must match", |case| {
+        let sites: Vec<_> = items(&case.state.of("osd crush dump")["buckets"])
+            .filter(|bucket| bucket["type_name"] == case.command["dividing_bucket"])
+            .filter_map(|bucket| bucket["name"].as_str())
+            .collect();
+        items(&case.state.of("mon dump")["mons"])
+            .filter(|mon| mon["name"] != case.command["tiebreaker_mon"])
+            .any(|mon| {
+                let place = mon["crush_location"].to_string();
+                !place.split(|letter: char| !letter.is_alphanumeric()).any(|word| sites.contains(&word))
+            })
+    }),
     (&["mon set election_strategy"], "stretch mode needs", |case| {
         case.state.of("mon dump")["stretch_mode"] == true && case.command["strategy"] != "connectivity"
     }),
