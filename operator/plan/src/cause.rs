@@ -16,7 +16,8 @@ pub(crate) fn cause(view: &View<'_>, member: &MemberStatus) -> OutageCause {
     let Some(claim) = view.store(name) else {
         return OutageCause::VolumeLost;
     };
-    if view.observation.addresses_refused.contains(name) {
+    // A rejection is remembered for a while, also if a later request succeeded and its response was lost.
+    if view.observation.addresses_refused.contains(name) && !view.service_has_address_of(member) {
         return OutageCause::AddressLost;
     }
     let pod = view.observation.pods.get(name);

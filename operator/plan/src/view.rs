@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use moncluster_api::{MemberName, QuorumState, ValidatedCluster, majority};
+use moncluster_api::{MemberName, MemberStatus, QuorumState, ValidatedCluster, majority};
 
 use crate::observation::{
     Answer, ClaimFact, ClaimPhase, CommittedMonmap, ContainerState, Observation, PodPhase,
@@ -239,6 +239,12 @@ impl<'a> View<'a> {
     /// Returns whether all other voters are in quorum.
     pub(crate) fn others_in_quorum(&self, name: &MemberName) -> bool {
         self.voters.iter().all(|voter| voter == name || self.in_quorum.contains(voter))
+    }
+
+    /// Returns whether a member's Service exists, and has the member's recorded address.
+    pub(crate) fn service_has_address_of(&self, member: &MemberStatus) -> bool {
+        let ip = self.observation.services.get(&member.name).and_then(|service| service.ip.as_ref());
+        ip.is_some() && ip == member.address.as_deref().and_then(ip_of).as_ref()
     }
 
     /// Returns the PVC that holds this member's store, if it is the recorded one and is usable.

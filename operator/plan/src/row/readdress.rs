@@ -45,12 +45,7 @@ pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
 impl Planner<'_> {
     /// Returns whether a member's Service has the member's recorded address.
     pub(crate) fn has_its_address(&self, name: &MemberName) -> bool {
-        let recorded = self.address(name).as_deref().and_then(ip_of);
-        self.view
-            .observation
-            .services
-            .get(name)
-            .is_some_and(|service| service.ip.is_some() && service.ip == recorded)
+        self.status.member(name).is_some_and(|member| self.view.service_has_address_of(member))
     }
 }
 
