@@ -40,6 +40,7 @@ impl Worker {
         let status = object.status.clone().unwrap_or_default();
         let stateful_sets = self.stateful_sets();
         let pods = self.pods();
+        self.confirm_services_for_recovery().await?;
         let mut services = self.services();
         let claims = self.claims(cluster, &status, &pods).await?;
         let mut nodes = self.nodes(cluster, &pods).await?;

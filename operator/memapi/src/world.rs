@@ -355,6 +355,13 @@ impl World {
         });
     }
 
+    /// As [`World::destroy`], but running watches get no event.
+    pub fn destroy_unseen(&self, plural: &str, namespace: &str, name: &str) {
+        let seen = self.lock().store.history.len();
+        self.destroy(plural, namespace, name);
+        self.lock().store.history.truncate(seen);
+    }
+
     /// Returns the current state of an object.
     #[must_use]
     pub fn get(&self, plural: &str, namespace: &str, name: &str) -> Option<Value> {

@@ -1,5 +1,6 @@
 //! Reads the cluster's MonRecoveries and writes their status.
 
+use k8s_openapi::api::core::v1::Service;
 use kube::ResourceExt;
 use kube::api::{Patch, PatchParams};
 use moncluster_api::{MonRecovery, MonRecoveryStatus};
@@ -27,6 +28,24 @@ impl Worker {
             status: one.status.clone().unwrap_or_default(),
         };
         found.iter().map(|one| fact(one)).collect()
+    }
+
+    /// While a recovery assigns new addresses, removes the deleted Services from the cache. The watch may lag, and the
+    /// address of such a Service would be written into the monmaps.
+    pub(super) async fn confirm_services_for_recovery(&self) -> Result<(), Error> {
+        if !self.recoveries().iter().any(|it| it.new_addresses && !it.status.phase.is_final()) {
+            return Ok(());
+        }
+        let cache = &self.context.watches.services;
+        for cached in cache.filter(|service| self.owns(&service.metadata)) {
+            let name = cached.name_any();
+            let live = self.api::<Service>().get_opt(&name).await;
+            let live = live.map_err(api_error(format!("cannot read Service {name}")))?;
+            if live.as_ref().is_none_or(|live| live.uid() != cached.uid()) {
+                cache.record_deletion(&cached.uid().unwrap_or_default());
+            }
+        }
+        Ok(())
     }
 
     /// Writes the status of a MonRecovery. One that was deleted is ignored.

@@ -327,9 +327,11 @@ pub(crate) const SCENARIOS: &[Scenario] = &[
         from: Origin::Retained,
         act: |world| {
             Box::pin(async move {
-                for name in ["a", "b", "c"] {
+                for name in ["a", "b"] {
                     world.destroy("services", NAMESPACE, &object_of(name));
                 }
+                // The operator's cache keeps this one, with its old address.
+                world.destroy_unseen("services", NAMESPACE, &object_of("c"));
                 world.move_services("10.97");
                 world.put("monclusters", NAMESPACE, CLUSTER, cluster(3));
                 sleep(Duration::from_secs(20)).await;
