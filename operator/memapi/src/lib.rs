@@ -7,7 +7,8 @@
 //! ```
 //!
 //! The API server stores every kind as JSON. The controllers do only as much as a monitor cluster needs. Everything
-//! runs on one thread under tokio's paused clock and is driven by one seed, so a run is reproducible.
+//! runs on one thread under tokio's paused clock and is driven by one seed. Runs with the same seed can still
+//! differ, so repeat one that does not fail again.
 //! [`World::violations`] lists the invariants that were violated.
 
 #![allow(
