@@ -6,7 +6,6 @@
 mod upgrade;
 
 use std::fs::{self, File};
-use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
@@ -82,8 +81,6 @@ pub(crate) struct Cluster {
     pub(crate) fsid: String,
     binary: PathBuf,
     settings: String,
-    /// The ports of its OSDs, managers and MDSs.
-    daemon_ports: RangeInclusive<u16>,
     /// Whether moncluster gets `mon_release`. As in the guides, only a cluster that it creates or upgrades has it.
     sets_release: bool,
     // Dropped last: the directory must outlive the processes that use it.
@@ -107,7 +104,6 @@ impl Cluster {
             fsid,
             binary: binary.to_owned(),
             settings: plan.settings.to_owned(),
-            daemon_ports: port::daemon_range(),
             sets_release: plan.mons.iter().any(|(_, kind)| *kind == Kind::Moncluster),
             folder,
         };
@@ -179,10 +175,6 @@ impl Cluster {
     fn configuration(&self, folder: &Path) -> String {
         let hosts: Vec<_> = self.mons.iter().map(|mon| format!("[v2:127.0.0.1:{}]", mon.port)).collect();
         let names: Vec<_> = self.mons.iter().map(|mon| mon.name.as_str()).collect();
-        let (first, last) = self.daemon_ports.clone().into_inner();
-        let daemons = ["osd", "mgr", "mds"]
-            .map(|kind| format!("[{kind}]\nms bind port min = {first}\nms bind port max = {last}\n"))
-            .concat();
         format!(
             "[global]\n\
              fsid = {fsid}\n\
@@ -196,7 +188,6 @@ impl Cluster {
              mon data avail crit = 1\n\
              log to stderr = false\n\
              {settings}\n\
-             {daemons}\
              [client]\n\
              keyring = {folder}/admin.keyring\n\
              [mon]\n\

@@ -11,6 +11,7 @@ use serde_json::Value;
 
 use crate::cluster::Cluster;
 use crate::outcome::RunOutcome;
+use crate::port;
 
 /// Timeout for waits on daemons. On a loaded machine, a manager takes more than a minute to start.
 pub(crate) const DAEMON_TIMEOUT: Duration = Duration::from_secs(300);
@@ -79,12 +80,17 @@ impl Daemons {
         let folder = cluster.chroot_path(name);
         let output = File::options().create(true).append(true).open(cluster.path(&format!("{name}.out")))?;
         // Without /proc in the chroot, an MDS or a manager can respawn only if it was started with its full path.
-        let folder_of_program = if matches!(kind, "mds" | "mgr") { "/usr/bin/" } else { "" };
+        let is_mds_or_mgr = matches!(kind, "mds" | "mgr");
+        let folder_of_program = if is_mds_or_mgr { "/usr/bin/" } else { "" };
         let mut command = cluster.ceph_root.daemon(format!("{folder_of_program}{program}"));
         command.args(["-f", "-i", id, "-c"]).arg(cluster.chroot_path("ceph.conf"));
         command.arg(format!("--{kind}-data")).arg(&folder).arg("--keyring").arg(folder.join("keyring"));
         command.arg("--admin-socket").arg(folder.join("asok"));
         command.arg("--log-file").arg(folder.join("log"));
+        if is_mds_or_mgr {
+            let (first, last) = port::daemon_range().into_inner();
+            command.args([format!("--ms-bind-port-min={first}"), format!("--ms-bind-port-max={last}")]);
+        }
         let child = command.stdin(Stdio::null()).stdout(output.try_clone()?).stderr(output).spawn()?;
         self.running.push((name.to_owned(), child));
         Ok(())

@@ -22,18 +22,24 @@ pub(crate) fn free() -> u16 {
     }
 }
 
-/// Returns ports for the OSDs, managers and MDSs of one cluster, which this process has not returned recently.
+/// Returns free ports for one manager or MDS process, which this process has not returned recently.
 ///
-/// In a shared range, a manager may bind the port that another cluster's manager has just closed, and to which that
-/// cluster's daemons keep connecting. It then crashes if one of them logs in before `DaemonServer::init` has ended.
+/// Peers keep connecting to the port of a daemon that has died. A manager or MDS that binds that port crashes if one
+/// of them logs in before `DaemonServer::init` or `MDSDaemon::init` has set up the messenger's authentication.
 pub(crate) fn daemon_range() -> RangeInclusive<u16> {
-    const RANGES: u16 = 50;
-    const LENGTH: u16 = 100;
+    const RANGES: u16 = 1_000;
+    // One port for each protocol, and two to spare.
+    const LENGTH: u16 = 4;
     static NEXT: AtomicU16 = AtomicU16::new(0);
-    let start = (std::process::id() % u32::from(RANGES)) as u16;
-    let index = start.wrapping_add(NEXT.fetch_add(1, Ordering::Relaxed)) % RANGES;
-    let first = FIRST - (RANGES - index) * LENGTH;
-    first..=first + LENGTH - 1
+    let start = (std::process::id() % 97) as u16 * 10;
+    loop {
+        let index = start.wrapping_add(NEXT.fetch_add(1, Ordering::Relaxed)) % RANGES;
+        let first = FIRST - (RANGES - index) * LENGTH;
+        let range = first..=first + LENGTH - 1;
+        if range.clone().all(is_free) {
+            return range;
+        }
+    }
 }
 
 /// Returns whether nothing listens on the port. It connects instead of binding: a test listener would live on in a

@@ -28,7 +28,6 @@ impl Cluster {
             fsid: self.fsid.clone(),
             binary: binary.to_owned(),
             settings: self.settings.clone(),
-            daemon_ports: self.daemon_ports.clone(),
             sets_release: true,
             folder: ceph_root.scratch(keep)?,
         };

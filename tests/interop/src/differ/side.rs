@@ -232,14 +232,13 @@ impl Side {
                 continue;
             }
             let log = self.cluster.log(&name);
-            let cause = log
-                .lines()
-                .find(|line| line.contains("FAILED ceph_assert") || line.contains("Caught signal"));
+            let cause = log.lines().find(|line| is_crash(line));
             let cause = cause.map_or_else(|| self.cluster.log_tails(), str::to_owned);
             return Err(self.failure(format!("mon.{name} has exited: {cause}")));
         }
-        let reason = self.daemons.exited()?.map(|name| format!("{name} has exited"));
-        reason.map_or(Ok(()), |reason| Err(self.failure(reason)))
+        let Some(name) = self.daemons.exited()?.map(str::to_owned) else { return Ok(()) };
+        let log = fs::read(self.cluster.path(&name).join("log")).unwrap_or_default();
+        Err(self.failure(format!("{name} has exited:\n{}", exit_cause(&String::from_utf8_lossy(&log)))))
     }
 
     fn apply_event(&mut self, event: Event, daemon: &str) -> Result<()> {
@@ -278,6 +277,19 @@ impl Side {
         }
         self.daemons.start(&self.cluster, &format!("ceph-{kind}"), daemon)
     }
+}
+
+fn is_crash(line: &str) -> bool {
+    line.contains("FAILED ceph_assert") || line.contains("Caught signal")
+}
+
+/// Returns the start of the backtrace in a daemon's log, or else the log's last lines.
+fn exit_cause(log: &str) -> String {
+    const LINES: usize = 12;
+    let lines: Vec<&str> = log.lines().collect();
+    let start = lines.iter().position(|line| is_crash(line));
+    let rest = &lines[start.unwrap_or_else(|| lines.len().saturating_sub(LINES))..];
+    rest[..rest.len().min(LINES)].join("\n")
 }
 
 fn require_output(step: &Step, reply: Reply) -> Result<String> {
