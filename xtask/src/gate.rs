@@ -11,14 +11,19 @@ use serde_json::Value;
 
 use crate::output::output;
 use crate::report::Report;
+use crate::system::LONG_TESTS;
 use crate::{conda, crds, disk_space, native, sim, tidy};
 
-/// Tests in a module of this name need root, Ceph or IPv6. `make test-system` runs them, and `make test` all others.
+/// Tests in a module of this name need root, Ceph or IPv6. `make test-system` runs them and [`LONG_TESTS`], and
+/// `make test` all others.
 pub(crate) const SYSTEM_TIER: &str = "system_tier::";
+/// `make test` builds `mon` without jemalloc, the slowest dependency to compile. The other tiers include it.
+const WITHOUT_JEMALLOC: &str = "--no-default-features";
 /// Niceness of the simulations. They yield to the tests' daemons, which would otherwise miss heartbeats.
 const SIMULATION_NICENESS: i32 = 19;
-/// The long test targets that use simulated time. They run beside the others, which often wait for daemons.
-const SIMULATIONS: [&str; 5] = ["consensus", "crash_points", "model", "plan", "runs"];
+/// The long test targets that use no real clock. They run beside the others, which often wait for daemons.
+const SIMULATIONS: [&str; 8] =
+    ["consensus", "corpus", "crash_points", "crush", "golden", "model", "plan", "runs"];
 
 /// Ensures that the named programs of the workspace are built.
 pub(crate) type Build<'a> = &'a (dyn Fn(&[&str], &mut Report) -> bool + Sync);
@@ -30,7 +35,7 @@ pub(crate) fn test(report: &mut Report) -> Result<()> {
     native::require_for_tests(report)?;
     check_style(report)?;
     // Compile everything first, because daemons with timeouts must not run beside a compiler.
-    if !build_tests(report) || !build_now(&["mon-sim"], report) {
+    if !build_tests(&[WITHOUT_JEMALLOC], report) || !build_now(&["mon-sim"], report) {
         return Ok(());
     }
     crds::crds(true, report)?;
@@ -39,8 +44,9 @@ pub(crate) fn test(report: &mut Report) -> Result<()> {
         targets.iter().partition(|name| SIMULATIONS.contains(&name.as_str()));
     let run = |name: &str, kinds: &[&str], targets: &[&String], report: &mut Report| {
         let targets = targets.iter().flat_map(|name| ["--test", name]);
-        let arguments: Vec<_> =
-            kinds.iter().copied().chain(targets).chain(["--", "--skip", SYSTEM_TIER]).collect();
+        let mut arguments: Vec<_> = kinds.iter().copied().chain(targets).collect();
+        arguments.extend([WITHOUT_JEMALLOC, "--", "--skip", SYSTEM_TIER]);
+        arguments.extend(LONG_TESTS.iter().flat_map(|test| ["--skip", test]));
         cargo_test(name, &arguments, &[], report);
     };
     report.in_parallel(vec![
@@ -56,7 +62,7 @@ pub(crate) fn test(report: &mut Report) -> Result<()> {
             "simulations",
             Box::new(|report| {
                 with_niceness(SIMULATION_NICENESS, || {
-                    run("tests in simulated time", &[], &simulations, report);
+                    run("tests without a real clock", &[], &simulations, report);
                     sim::sample(report)
                 })
             }),
@@ -111,9 +117,9 @@ fn check_style(report: &mut Report) -> Result<()> {
     tidy::tidy(false, report)
 }
 
-/// Builds the tests of all crates.
-pub(crate) fn build_tests(report: &mut Report) -> bool {
-    report.step("build the tests", cargo().args(["test", "--workspace", "--no-run"]))
+/// Builds the tests of all crates, with these arguments for cargo.
+pub(crate) fn build_tests(arguments: &[&str], report: &mut Report) -> bool {
+    report.step("build the tests", cargo().args(["test", "--workspace", "--no-run"]).args(arguments))
 }
 
 /// Runs `cargo test` on the workspace with these arguments and environment variables. Fails if no test ran.

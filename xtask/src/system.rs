@@ -8,6 +8,29 @@ use crate::k8s::Lab;
 use crate::report::{Report, Track};
 use crate::{chart, disk_space, interop, k8s, native, nemesis, stock};
 
+/// Cargo tests that need no root, but do not fit in the budget of `make test`.
+pub(crate) const LONG_TESTS: &[&str] = &[
+    // `operator/controller/tests/crash_points.rs`: the tests that run a whole group of scenarios.
+    "backups_are_taken_and_restored",
+    "changes_keep_redundancy",
+    "chart_role_has_no_unused_permission",
+    "clusters_hibernate_and_wake",
+    "external_voters_are_kept",
+    "foreign_objects_are_tolerated_and_untouched",
+    "members_are_exposed_externally",
+    "msgr1_release_and_keys_change",
+    "typos_in_storage_and_placement_stop_no_pod",
+    "typos_that_stop_a_pod_are_rolled_back",
+    // `operator/plan/tests/model.rs`: the largest searches.
+    "members_move_to_other_nodes_and_classes",
+    "three_to_five_and_back",
+    "three_with_hard_faults",
+    "three_with_soft_faults",
+    "typos_in_placement_and_storage",
+    // `monitor/types/tests/messages.rs`
+    "truncation_at_every_byte_is_an_error",
+];
+
 /// Cases of `tests/interop/src/case.rs`. One without `::RELEASE` runs against all its releases.
 const INTEROP: &[&str] = &[
     // Mixed quorums.
@@ -64,7 +87,7 @@ const PROGRAMS: [&str; 6] =
 /// A suite of the tier.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
 pub(crate) enum Suite {
-    /// The cargo tests in modules named `system_tier`.
+    /// The cargo tests that `make test` leaves out: the longest ones, and those in modules named `system_tier`.
     Unit,
     /// The monitor beside Ceph 16, 18 and 20.
     Interop,
@@ -83,7 +106,7 @@ pub(crate) fn test(suites: &[Suite], report: &mut Report) -> Result<()> {
     disk_space::ensure()?;
     native::require_for_system_tests(report)?;
     let has = |suite| suites.is_empty() || suites.contains(&suite);
-    // Download and compile everything first, because daemons with timeouts must not run beside a compiler.
+    // Download, compile and run the long tests first, because daemons with timeouts must not compete with them.
     let mut tracks: Vec<Track<'_>> = vec![
         (
             "ceph",
@@ -94,8 +117,9 @@ pub(crate) fn test(suites: &[Suite], report: &mut Report) -> Result<()> {
         (
             "build",
             Box::new(|report| {
-                if report.step("the programs", &mut gate::build(&PROGRAMS)) && has(Suite::Unit) {
-                    gate::build_tests(report);
+                let is_built = report.step("the programs", &mut gate::build(&PROGRAMS));
+                if is_built && has(Suite::Unit) && gate::build_tests(&[], report) {
+                    gate::cargo_test("long tests", &[&["--tests", "--"], LONG_TESTS].concat(), &[], report);
                 }
                 Ok(())
             }),
