@@ -70,6 +70,9 @@ const ALL: &str = "MON_ALL_CRASH_POINTS";
 /// Number of crash points per scenario in the sample, which also has one seeded run.
 const SAMPLE_CALLS: u64 = 1;
 
+/// Environment variable that selects one run of a test: `SCENARIO:undisturbed`, `SCENARIO:calls:N` or `SCENARIO:seed:N`.
+const ONE_RUN: &str = "CRASH_RUN";
+
 /// Environment variable with the first seed.
 const FIRST_SEED: &str = "MON_TEST_SEED";
 
@@ -90,9 +93,8 @@ fn scenario(name: &str) {
         .enumerate()
         .find(|(_, it)| it.name == name)
         .unwrap();
-    // `CRASH_RUN='calls:17'` or `CRASH_RUN='seed:3'` repeats one run.
-    if let Ok(one) = std::env::var("CRASH_RUN") {
-        return repeat(scenario, &one);
+    if let Ok(one) = std::env::var(ONE_RUN) {
+        return repeat(std::slice::from_ref(scenario), &one);
     }
     let start = start(scenario.from);
     let plain = Run::recorded(scenario).execute(&start);
@@ -167,7 +169,9 @@ fn seeds(count: u64, scenario: usize) -> Range<u64> {
     if runs_all() { first..first + count } else { sampled..sampled + 1 }
 }
 
-fn repeat(scenario: &Scenario, one: &str) {
+fn repeat(scenarios: &[Scenario], one: &str) {
+    let (name, one) = one.split_once(':').expect("CRASH_RUN starts with a scenario and a colon");
+    let scenario = scenarios.iter().find(|it| it.name == name).expect("this test has no such scenario");
     let start = start(scenario.from);
     let plain = Run::recorded(scenario).execute(&start);
     let parts: Vec<&str> = one.split(':').collect();
@@ -175,7 +179,7 @@ fn repeat(scenario: &Scenario, one: &str) {
         ["undisturbed"] => plain,
         ["calls", call] => Run::run_with_crash_at(scenario, call.parse().unwrap(), &start, &plain),
         ["seed", seed] => Run::with_faults(scenario, seed.parse().unwrap(), plain.calls).execute(&start),
-        _ => panic!("CRASH_RUN is undisturbed, calls:N or seed:N"),
+        _ => panic!("CRASH_RUN ends with undisturbed, calls:N or seed:N"),
     };
     for line in &outcome.log {
         println!("{line}");
@@ -298,6 +302,9 @@ fn external_voters_are_kept() {
 
 /// Runs each scenario without faults, and then with all kinds of faults.
 fn run_with_and_without_faults(scenarios: &[Scenario]) {
+    if let Ok(one) = std::env::var(ONE_RUN) {
+        return repeat(scenarios, &one);
+    }
     for (number, scenario) in scenarios.iter().enumerate() {
         // An assertion inside a scenario does not print the scenario's name.
         println!("{}", scenario.name);

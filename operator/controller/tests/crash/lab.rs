@@ -234,9 +234,12 @@ impl Outcome {
             return;
         }
         let last = log.iter().rev().take(40).rev().cloned().collect::<Vec<_>>().join("\n  ");
+        // The test harness names each thread after its test.
+        let thread = std::thread::current();
+        let test = thread.name().unwrap_or_default();
         panic!(
             "{scenario} {which}: not converged: {failure:?}; violations: {violations:#?}\nlast calls:\n  {last}\n\
-             again: CRASH_RUN='{which}' cargo test -p moncluster-operator --test crash_points {scenario} -- --exact --nocapture"
+             again: CRASH_RUN='{scenario}:{which}' cargo test -p moncluster-operator --test crash_points {test} -- --exact --nocapture"
         );
     }
 }
