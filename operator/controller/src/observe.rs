@@ -15,6 +15,7 @@ pub(crate) use self::objects::{pod_fact, pod_fact_of_container};
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use moncluster_api::storage::CephStorage;
 use moncluster_api::{MemberName, Moment, MonCluster, ValidatedCluster, label};
 use moncluster_plan::{Action, Caches, ClusterFacts, Observation, RandomIds};
 use tokio::time::Duration;
@@ -40,6 +41,7 @@ impl Worker {
         let status = object.status.clone().unwrap_or_default();
         let stateful_sets = self.stateful_sets();
         let pods = self.pods();
+        self.confirm_running_recovery(&status).await?;
         self.confirm_services_for_recovery().await?;
         let mut services = self.services();
         let claims = self.claims(cluster, &status, &pods).await?;
@@ -131,7 +133,7 @@ impl Worker {
             },
             cluster: ClusterFacts {
                 resource_version: object.metadata.resource_version.clone().unwrap_or_default(),
-                deleting: object.metadata.deletion_timestamp.is_some() && !self.is_guarded(object),
+                deleting: object.metadata.deletion_timestamp.is_some() && !self.is_guarded(object).await?,
                 finalizer: object.metadata.finalizers.iter().flatten().any(|it| it == label::FINALIZER),
                 request: object
                     .metadata
@@ -166,12 +168,16 @@ impl Worker {
     }
 
     /// Returns whether a CephStorage holds the MonCluster's deletion. Until it lets go, the monitors run as usual.
-    fn is_guarded(&self, object: &MonCluster) -> bool {
-        let storages = self.context.watches.storages.filter(|it| {
+    async fn is_guarded(&self, object: &MonCluster) -> Result<bool, Error> {
+        if !object.metadata.finalizers.iter().flatten().any(|it| it == label::VOLUMES_FINALIZER) {
+            return Ok(false);
+        }
+        let is_for_cluster = |it: &CephStorage| {
             it.metadata.namespace == object.metadata.namespace && it.spec.cluster == self.name()
-        });
-        !storages.is_empty()
-            && object.metadata.finalizers.iter().flatten().any(|it| it == label::VOLUMES_FINALIZER)
+        };
+        // The cache may still be empty: startup does not wait for this watch.
+        Ok(!self.context.watches.storages.filter(is_for_cluster).is_empty()
+            || self.list_live().await?.iter().any(is_for_cluster))
     }
 
     pub(crate) fn now(&self) -> Moment {

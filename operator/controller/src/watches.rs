@@ -113,7 +113,7 @@ impl Watches {
             node::strip_volume,
         ));
         // An older chart does not install these CRDs. Everything else works without them, so startup does not wait
-        // for these watches.
+        // for these watches. So only the API server can confirm that such an object does not exist.
         for (count, scope) in scopes.into_iter().enumerate() {
             all.push(self.watch(usize::MAX - count, api(client, scope), anything(), &self.recoveries));
             let is_relevant = |old: &CephStorage, new: &CephStorage| {

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hash, Hasher};
 
 use k8s_openapi::api::core::v1::Secret;
-use kube::api::{Api, ObjectMeta, Patch, PatchParams, PostParams};
+use kube::api::{Api, ListParams, ObjectMeta, Patch, PatchParams, PostParams};
 use kube::{Resource, ResourceExt};
 use moncluster_api::label;
 use serde::Serialize;
@@ -154,6 +154,15 @@ impl Worker {
     pub(crate) async fn get_live<K: Object>(&self, name: &str) -> Result<Option<K>, Error> {
         let api: Api<K> = self.api();
         api.get_opt(name).await.map_err(api_error(format!("cannot read {} {name}", K::kind(&()))))
+    }
+
+    /// Lists the custom resources of a kind in this namespace from the API server. Without their CRD there are none.
+    pub(crate) async fn list_live<K: Object>(&self) -> Result<Vec<K>, Error> {
+        match self.api::<K>().list(&ListParams::default()).await {
+            Ok(list) => Ok(list.items),
+            Err(error) if is_status(&error, 404) => Ok(Vec::new()),
+            Err(error) => Err(api_error(format!("cannot list {}", K::plural(&())))(error)),
+        }
     }
 }
 

@@ -17,6 +17,9 @@ type Answer = Result<(u16, Value), ApiError>;
 pub(crate) fn handle(state: &mut State, request: &Request) -> Answer {
     authorize(state, request)?;
     match (request.method.as_str(), request.subresource.as_str()) {
+        ("GET", "") if request.namespace.is_empty() && state.unlisted.contains(request.kind.plural) => {
+            Err(ApiError::new(504, "Timeout", "the list timed out".to_owned()))
+        }
         ("GET", "") if request.name.is_empty() => Ok((200, list(state, request))),
         ("GET", "" | "status") => {
             let key = Store::key(request.kind, &request.namespace, &request.name);

@@ -58,6 +58,8 @@ pub(crate) struct State {
     pub(crate) role: Role,
     /// Kinds for which creation is rejected, by plural name, with the error message.
     pub(crate) refused: BTreeMap<String, String>,
+    /// The kinds, by plural, whose lists across all namespaces fail.
+    pub(crate) unlisted: BTreeSet<String>,
     /// PVCs whose disks are full, by UID, with their capacity at that time.
     pub(crate) full: BTreeMap<String, String>,
 }
@@ -312,6 +314,11 @@ impl World {
             true => state.store.merge(kind, &key, crate::store::Part::Main, &object).unwrap(),
             false => state.store.create(kind, &key, object).unwrap(),
         });
+    }
+
+    /// Fails every list of a kind across all namespaces from now on, so that no new watch of it starts.
+    pub fn fail_lists(&self, plural: &str) {
+        self.lock().unlisted.insert(plural.into());
     }
 
     /// Rejects the creation of objects of a kind, as a quota or policy does. `None` allows it again.

@@ -3,7 +3,7 @@
 use k8s_openapi::api::core::v1::Service;
 use kube::ResourceExt;
 use kube::api::{Patch, PatchParams};
-use moncluster_api::{MonRecovery, MonRecoveryStatus};
+use moncluster_api::{MonClusterStatus, MonRecovery, MonRecoveryStatus, OperationKind};
 use moncluster_plan::RecoveryFact;
 use serde_json::json;
 
@@ -28,6 +28,22 @@ impl Worker {
             status: one.status.clone().unwrap_or_default(),
         };
         found.iter().map(|one| fact(one)).collect()
+    }
+
+    /// Reads the MonRecovery of the running recovery from the API server if the cache lacks it. Startup does not wait
+    /// for that watch, and the planner aborts a recovery whose MonRecovery is gone.
+    pub(super) async fn confirm_running_recovery(&self, status: &MonClusterStatus) -> Result<(), Error> {
+        let Some(running) = status.operation.as_ref().filter(|it| it.kind == OperationKind::Recover) else {
+            return Ok(());
+        };
+        let cache = &self.context.watches.recoveries;
+        let is_running = |one: &MonRecovery| one.metadata.uid.as_ref() == Some(&running.id);
+        if cache.filter(is_running).is_empty()
+            && let Some(live) = self.list_live().await?.into_iter().find(is_running)
+        {
+            cache.record_write(live);
+        }
+        Ok(())
     }
 
     /// While a recovery assigns new addresses, removes the deleted Services from the cache. The watch may lag, and the

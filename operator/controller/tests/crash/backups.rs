@@ -9,7 +9,7 @@ use tokio::time::sleep;
 
 use crate::lab::{CLUSTER, NAMESPACE, Origin, cluster};
 use crate::scenario::*;
-use crate::waiting::{wait_for_message, wait_until, wait_until_settled};
+use crate::waiting::{restart_without_watch, wait_for_message, wait_until, wait_until_settled};
 
 /// The operator crashes at every call of this scenario.
 pub(crate) const RESTORE: &[Scenario] = &[Scenario {
@@ -118,6 +118,23 @@ pub(crate) const BACKUPS: &[Scenario] = &[
             ensure(world.in_quorum() == ["e", "f", "g"], || format!("in quorum {:?}", world.in_quorum()))?;
             has_old_addresses(world)
         },
+    },
+    Scenario {
+        name: "an_operator_that_has_not_listed_the_recoveries_continues_a_restore",
+        from: Origin::Three,
+        act: |world| {
+            Box::pin(async move {
+                let backup = back_up(&world).await;
+                lose_all_stores(&world);
+                restore(&world, "restore", &backup);
+                // The restore cannot end while its pods are rejected.
+                world.reject_creation("pods", Some("exceeded quota"));
+                wait_until("it runs", 300, || recovery_status(&world, "restore")["phase"] == "Running").await;
+                restart_without_watch(&world, "monrecoveries").await;
+                world.reject_creation("pods", None);
+            })
+        },
+        done: is_restored,
     },
     Scenario {
         name: "a_restore_that_is_applied_again_does_nothing",

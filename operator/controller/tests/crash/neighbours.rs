@@ -2,12 +2,13 @@
 
 use std::time::Duration;
 
+use moncluster_api::label;
 use serde_json::{Value, json};
 use tokio::time::sleep;
 
 use crate::lab::{CLUSTER, NAMESPACE, Origin, cluster};
 use crate::scenario::*;
-use crate::waiting::{wait_for_message, wait_until_settled};
+use crate::waiting::{restart_without_watch, wait_for_message, wait_until_settled};
 
 pub(crate) const NEIGHBOURS: &[Scenario] = &[
     Scenario {
@@ -235,5 +236,23 @@ pub(crate) const NEIGHBOURS: &[Scenario] = &[
             })
         },
         done: |world| is_settled(world, 3),
+    },
+    Scenario {
+        name: "an_operator_that_has_not_listed_the_storages_keeps_a_guarded_cluster",
+        from: Origin::Three,
+        act: |world| {
+            Box::pin(async move {
+                restart_without_watch(&world, "cephstorages").await;
+                let spec = json!({"cluster": CLUSTER, "image": {"repository": "ceph", "tag": "v20"}});
+                world.put("cephstorages", NAMESPACE, "storage", json!({"spec": spec}));
+                let finalizers = json!({"finalizers": [label::FINALIZER, label::VOLUMES_FINALIZER]});
+                world.put("monclusters", NAMESPACE, CLUSTER, json!({"metadata": finalizers}));
+                world.delete("monclusters", NAMESPACE, CLUSTER);
+                sleep(Duration::from_secs(60)).await;
+                assert_eq!(world.in_quorum().len(), 3, "the monitors were stopped");
+                world.destroy("cephstorages", NAMESPACE, "storage");
+            })
+        },
+        done: is_gone,
     },
 ];

@@ -450,7 +450,7 @@ fn settled(world: &World, replicas: u32, dead: bool) -> Result<(), String> {
     ensure(hosts == count, || format!("the client config lists {hosts} monitors"))
 }
 
-fn is_gone(world: &World) -> Result<(), String> {
+pub(crate) fn is_gone(world: &World) -> Result<(), String> {
     ensure(world.get("monclusters", NAMESPACE, CLUSTER).is_none(), || "the MonCluster still exists".into())?;
     for kind in ["statefulsets", "pods", "poddisruptionbudgets", "networkpolicies"] {
         let left = world.list(kind, NAMESPACE).len();

@@ -64,3 +64,15 @@ pub(crate) async fn wait_with_min_running(
     })
     .await;
 }
+
+/// Makes the operator exit by taking its Lease, and waits for the next one, whose watch of `plural` never starts.
+pub(crate) async fn restart_without_watch(world: &World, plural: &str) {
+    let (namespace, name) = ("operator", "moncluster-operator");
+    world.fail_lists(plural);
+    world.put("leases", namespace, name, json!({"spec": {"holderIdentity": "another"}}));
+    let holder =
+        || world.get("leases", namespace, name).unwrap_or_default()["spec"]["holderIdentity"].clone();
+    wait_until("the next operator leads", 300, || holder() != "another").await;
+    // Time for its first reconciles.
+    sleep(Duration::from_secs(20)).await;
+}
