@@ -47,7 +47,9 @@ impl Epochs {
                 // How often an OSD asks for `up_thru` depends on timing, so only the first time after a boot counts.
                 let has_peered =
                     |osd: &&Value| osd["up"] == 1 && osd["up_thru"].as_u64() >= osd["up_from"].as_u64();
-                for osd in list("osds").filter(has_peered) {
+                // Only a primary asks. With a lower affinity an OSD may be one only during a short-lived `pg_temp`.
+                let has_full_affinity = |osd: &&Value| osd["primary_affinity"].as_f64() == Some(1.0);
+                for osd in list("osds").filter(has_peered).filter(has_full_affinity) {
                     take(format!(".osd {}", osd["osd"]), &json!({"up_thru": osd["up_from"]}), &["up_thru"]);
                 }
                 self.blocklist =
@@ -169,16 +171,15 @@ mod tests {
 
     #[test]
     fn a_booted_osd_must_get_up_thru_in_both_clusters() {
-        let booted = |up_from: u32, up_thru: u32| {
+        let booted = |up_from: u32, up_thru: u32, affinity: u32| {
             let mut epochs = Epochs::default();
-            epochs.update(
-                "osd dump",
-                &json!({"osds": [{"osd": 0, "up": 1, "up_from": up_from, "up_thru": up_thru}]}),
-            );
+            let osd = json!({"osd": 0, "up": 1, "up_from": up_from, "up_thru": up_thru, "primary_affinity": affinity});
+            epochs.update("osd dump", &json!({"osds": [osd]}));
             epochs
         };
-        assert!(booted(5, 9).mismatch(&booted(7, 7), &[]).is_none());
-        assert_eq!(booted(5, 4).mismatch(&booted(7, 7), &[]).unwrap().path, "osd dump.osd 0.up_thru");
+        assert!(booted(5, 9, 1).mismatch(&booted(7, 7, 1), &[]).is_none());
+        assert_eq!(booted(5, 4, 1).mismatch(&booted(7, 7, 1), &[]).unwrap().path, "osd dump.osd 0.up_thru");
+        assert!(booted(5, 4, 0).mismatch(&booted(7, 7, 0), &[]).is_none());
     }
 
     #[test]
