@@ -389,6 +389,12 @@ impl World {
         self.lock().quorum.voters.iter().map(|(name, _)| name.clone()).collect()
     }
 
+    /// Returns whether a monitor's process runs. Its pod's status shows that only later.
+    #[must_use]
+    pub fn is_running(&self, name: &str) -> bool {
+        self.lock().quorum.processes.values().any(|process| process.name == name)
+    }
+
     /// Returns the names of the quorum members.
     #[must_use]
     pub fn in_quorum(&self) -> Vec<String> {

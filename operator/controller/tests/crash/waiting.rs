@@ -6,8 +6,7 @@ use moncluster_memapi::World;
 use serde_json::json;
 use tokio::time::sleep;
 
-use crate::lab::NAMESPACE;
-use crate::scenario::{condition, is_settled, pod_of};
+use crate::scenario::{condition, is_settled};
 
 /// Waits until a condition is False with a message that contains `why`.
 pub(crate) async fn wait_for_message(world: &World, kind: &str, why: &str) {
@@ -51,15 +50,15 @@ pub(crate) async fn wait_with_min_running(
     what: &str,
     holds: impl Fn() -> bool,
 ) {
-    let runs = |name: &&String| {
-        let pod = world.get("pods", NAMESPACE, &pod_of(name)).unwrap_or_default();
-        // The kubelet may report a start only after the monitor has joined.
-        pod["status"]["containerStatuses"][0]["state"]["running"].is_object()
-            || world.in_quorum().contains(name)
-    };
     wait_until(what, 600, || {
-        let count = world.voters().iter().filter(runs).count();
-        assert!(count >= running, "{count} voters run before {what}: {}", condition(world, "Progressing"));
+        let voters = world.voters();
+        let up: Vec<_> = voters.iter().filter(|name| world.is_running(name)).collect();
+        assert!(
+            up.len() >= running,
+            "of {voters:?}, only {up:?} run before {what}: {}\nlast calls, newest first: {:#?}",
+            condition(world, "Progressing"),
+            world.calls().iter().rev().take(40).collect::<Vec<_>>()
+        );
         holds()
     })
     .await;
