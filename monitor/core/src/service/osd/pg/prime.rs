@@ -2,7 +2,8 @@
 //!
 //! An OSD that comes up or gains weight becomes the primary of PGs whose data it lacks. It would request the
 //! previous acting set one epoch later, but writes in flight would be dropped, and clients resend those only after
-//! ten seconds. So the same epoch sets `pg_temp` to the previous OSDs, as Ceph does (`mon_osd_prime_pg_temp`).
+//! ten seconds. So the same epoch sets `pg_temp` to the previous OSDs (`mon_osd_prime_pg_temp`). ceph-mon does so
+//! only for a PG that has a `pg_temp` already (`OSDMonitor::prime_pg_temp`).
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
