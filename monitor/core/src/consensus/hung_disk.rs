@@ -2,7 +2,7 @@
 //!
 //! ceph-mon blocks in its write, so its peers time it out. This monitor's event loop continues, and its heartbeats
 //! would keep a quorum alive that commits nothing. So it notifies its peers once, and is then silent like a blocked
-//! ceph-mon. None of that needs a write.
+//! ceph-mon, except that it rejects sync requests. None of that needs a write.
 //!
 //! ```text
 //!            a write or read is overdue          all have completed           in time

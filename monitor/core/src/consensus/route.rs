@@ -7,7 +7,7 @@ use mon_types::message::{ElectionOp, Envelope, MMonElection, Message};
 
 use crate::bug::{self, Bug};
 use crate::consensus::election::PeerInfo;
-use crate::consensus::{Consensus, Role};
+use crate::consensus::{Consensus, Role, sync};
 use crate::cx::Cx;
 use crate::effect::{Halt, Level};
 
@@ -30,6 +30,7 @@ impl Consensus {
         match envelope.message {
             // Replies for this monitor's own requests need no disk.
             Message::Route(_) => return Ok(Some(envelope)),
+            Message::Sync(m) if self.is_disk_hung() => sync::reject_request(cx, from, &m),
             _ if self.is_disk_hung() => {}
             Message::Probe(m) => self.handle_probe(cx, from, m)?,
             Message::Election(m) => {

@@ -309,6 +309,16 @@ impl Consensus {
     }
 }
 
+/// Rejects a sync request without using the store. The requester would otherwise wait for `mon_sync_timeout`.
+pub(super) fn reject_request(cx: &mut Cx<'_>, from: &AddrVec, m: &MMonSync) {
+    match m.op {
+        SyncOp::CookieFull | SyncOp::CookieRecent | SyncOp::GetChunk => {
+            cx.out.send(from, MMonSync::new(SyncOp::NoCookie, m.cookie), None);
+        }
+        SyncOp::Cookie | SyncOp::Chunk | SyncOp::LastChunk | SyncOp::NoCookie => {}
+    }
+}
+
 /// Makes all earlier writes durable. A peer that syncs from this monitor may discard its own store, leaving the
 /// only copy of a commit here, and commits are not fsynced. Writes are ordered, so a no-op write with fsync is
 /// enough.

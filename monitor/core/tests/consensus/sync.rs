@@ -163,6 +163,24 @@ fn a_provider_may_die_at_any_chunk() {
     }
 }
 
+/// The requester must not wait for `mon_sync_timeout`.
+#[test]
+fn a_providers_disk_may_hang_at_any_chunk() {
+    for chunk in 0..8 {
+        let mut c = behind(300 + chunk);
+        c.start(2);
+        c.run_until("the sync", ms(2000), |c| c.nodes[2].consensus().role() == Role::Synchronizing);
+        c.run(std::time::Duration::from_micros(1500 * chunk));
+        // Either may be the provider.
+        for are_hung in [true, false] {
+            (0..2).for_each(|node| c.call(node, |consensus, cx| consensus.set_reads_hung(cx, are_hung)));
+            c.run(ms(300));
+        }
+        c.run_until("a quorum of three", ms(10_000), |c| c.quorum_size() == 3);
+        c.heal_and_check();
+    }
+}
+
 #[test]
 fn a_forced_sync_happens_at_the_next_start() {
     let mut c = Cluster::up(6, 3);
