@@ -83,6 +83,10 @@ impl Lab {
             let serving = group.gateways.values().filter(|gateway| gateway.state(ana).is_optimized());
             assert!(serving.count() <= 1, "{ana:?} in {group:#?}");
         }
+        // Beacons with only the changes would never bring them back.
+        let lacks_subsystems =
+            group.gateways.values().any(|it| it.is_available() && it.subsystems.is_empty());
+        assert!(!lacks_subsystems, "{group:#?}");
     }
 
     fn group(&self) -> Group {
@@ -265,6 +269,24 @@ fn a_deleted_gateway_stays_while_namespaces_use_its_ana_group() {
     assert_eq!((lab.served("b"), lab.checks()), (vec![2], vec!["NVMEOF_SINGLE_GATEWAY".to_owned()]));
     assert_eq!(lab.run("delete", json!({"id": "b"})), 0);
     assert!(lab.world.services.state.maps.nvmeof.map.groups.is_empty() && lab.checks().is_empty());
+}
+
+#[test]
+fn a_gateway_that_returns_during_a_disaster_is_not_blocklisted() {
+    let mut lab = Lab::new(2);
+    assert_eq!(lab.run("set-location", json!({"id": "b", "location": "west"})), 0);
+    lab.running.clear();
+    lab.pass(30);
+    assert_eq!(lab.run("disaster-set", json!({"location": "west"})), 0);
+    lab.start("b");
+    lab.pass(10);
+    let blocklist = lab.blocklist();
+    lab.start("a");
+    lab.pass(20);
+    assert_eq!((lab.served("a"), lab.served("b"), lab.blocklist()), (vec![1, 2], vec![], blocklist));
+    assert_eq!(lab.run("disaster-clear", json!({"location": "west"})), 0);
+    lab.pass(15);
+    assert!(lab.is_balanced());
 }
 
 #[test]

@@ -171,11 +171,13 @@ impl Step<'_> {
         settled.min_by_key(|(_, gateway)| load(gateway)).map(|(id, _)| id.clone())
     }
 
-    /// Blocklists the RADOS clients of a gateway, unless it is suspended. Returns whether its successor must wait for the
-    /// next OSD map. That also holds for further ANA groups that move in this step.
+    /// Blocklists the RADOS clients of a failed or deleted gateway. Returns whether its successor must wait for the next OSD
+    /// map. That also holds for further ANA groups that move in this step.
     fn fence(&mut self, id: &str) -> bool {
         let Some(gateway) = self.group.gateways.get_mut(id) else { return false };
-        if gateway.availability == Availability::Created || bug::is_on(Bug::GatewayNotBlocklisted) {
+        // An available gateway gets here if its location is in a disaster. It does not serve the ANA group.
+        let is_running = matches!(gateway.availability, Availability::Created | Availability::Available);
+        if is_running || bug::is_on(Bug::GatewayNotBlocklisted) {
             return false;
         }
         let known = gateway.namespaces().filter(|it| gateway.paths.contains_key(&it.ana_group()));
