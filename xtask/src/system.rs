@@ -171,3 +171,21 @@ fn run_suite(suite: Suite, report: &mut Report) -> Result<()> {
         Suite::Kubernetes => k8s::test(&[&KUBERNETES.join(",")], Lab::Local, &built, report),
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// A renamed test would return to `make test` unnoticed.
+    #[test]
+    fn every_long_test_exists() {
+        let sources = [
+            include_str!("../../operator/controller/tests/crash_points.rs"),
+            include_str!("../../operator/plan/tests/model.rs"),
+            include_str!("../../monitor/types/tests/messages.rs"),
+        ];
+        for name in LONG_TESTS {
+            assert!(sources.iter().any(|source| source.contains(&format!("fn {name}("))), "no test {name}");
+        }
+    }
+}
