@@ -3,7 +3,7 @@
 
 use mon_types::message::{Envelope, MMonPaxos, Message, PaxosOp, SyncOp};
 
-use super::{CheckResult, Facts, Invariant, Subject};
+use super::{CheckResult, Disk, Facts, Invariant, Subject};
 
 /// See the module documentation.
 #[derive(Debug, Default)]
@@ -15,14 +15,15 @@ impl Invariant for Durability {
     }
 
     fn sent(&mut self, at: &Subject<'_>, message: &Envelope) -> CheckResult {
-        let durable = at.disk().durable;
+        let Disk { seen, durable } = at.disk();
         match &message.message {
             Message::Paxos(m) => paxos(&durable, m),
             Message::Election(m) if m.epoch > durable.epoch => {
                 Err(format!("sends {:?} of epoch {}, but has {} on disk", m.op, m.epoch, durable.epoch))
             }
-            // A peer that syncs from this store may discard its own.
-            Message::Sync(m) if m.op == SyncOp::Cookie && m.last_committed > durable.last => {
+            // A peer that syncs from this store may discard its own. The cookie of a recent sync repeats the requester's
+            // version, which may be ahead of this store.
+            Message::Sync(m) if m.op == SyncOp::Cookie && m.last_committed.min(seen.last) > durable.last => {
                 Err(format!("offers its store up to {}, but has {} on disk", m.last_committed, durable.last))
             }
             Message::Heartbeat(m) if m.pn > durable.accepted_pn => {
