@@ -43,6 +43,7 @@ pub(super) fn mask(command: &str, mut json: Value, has_daemons: bool) -> Value {
             Value::Array(all) => return all.into_iter().map(|osd| mask(command, osd, has_daemons)).collect(),
             _ => mask_members(&mut json, |name| OF_PROCESS.iter().any(|part| name.contains(part))),
         },
+        "osd blocklist ls" | "osd blacklist ls" => drop_loopback_entries(&mut json),
         "report" => {
             mask_members(&mut json, |name| REPORT.iter().all(|(part, _)| *part != name));
             for (part, command) in REPORT {
@@ -52,6 +53,14 @@ pub(super) fn mask(command: &str, mut json: Value, has_daemons: bool) -> Value {
         _ => {}
     }
     normalise(command, json)
+}
+
+/// Removes the daemons from the blocklist, as for `osd dump`. A manager has more or fewer clients from beacon to beacon.
+fn drop_loopback_entries(json: &mut Value) {
+    if let Some(items) = json.as_array_mut() {
+        items.retain(|item| !item["addr"].as_str().is_some_and(|addr| addr.starts_with("127.")));
+        items.iter_mut().for_each(drop_loopback_entries);
+    }
 }
 
 /// Replaces the selected members of an object with the names of their types.
@@ -78,5 +87,13 @@ mod tests {
         assert_eq!(mask("status", status(1, 3), true), mask("status", status(2, 3), true));
         assert_ne!(mask("status", status(1, 3), false), mask("status", status(2, 3), false));
         assert_ne!(mask("status", status(1, 3), true), mask("status", status(1, 4), true));
+    }
+
+    #[test]
+    fn the_blocklist_counts_without_the_daemons() {
+        let listed = |addr: &str| mask("osd blocklist ls", json!([[{"addr": addr}], []]), true);
+        let empty = mask("osd blocklist ls", json!([[], []]), true);
+        assert_eq!(listed("127.0.0.1:0/7"), empty);
+        assert_ne!(listed("192.0.2.1:0/7"), empty);
     }
 }
