@@ -15,7 +15,7 @@ mod query;
 mod step;
 mod upkeep;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -25,7 +25,7 @@ use mon_types::features::Features;
 use mon_types::health::HealthCheckMap;
 use mon_types::id::{MapEpoch, Version};
 use mon_types::kv::Transaction;
-use mon_types::nvmeof::{GatewayMap, GroupKey};
+use mon_types::nvmeof::{AnaGroup, GatewayMap, GroupKey};
 
 pub(crate) use self::entry::update_reply;
 
@@ -59,7 +59,7 @@ pub(crate) struct Tracker {
 }
 
 /// One gateway. All times are monotonic.
-#[derive(Debug, Default, Clone, Copy)]
+#[derive(Debug, Default, Clone)]
 struct Tracked {
     /// `None` while no beacon is expected.
     last_beacon: Option<Duration>,
@@ -74,6 +74,8 @@ struct Tracked {
     /// The earliest time for a failback to it.
     failback_at: Duration,
     failed_at: Option<Duration>,
+    /// The ANA groups that its process served when it failed.
+    served: BTreeSet<AnaGroup>,
     deleted_at: Option<Duration>,
     /// Whether the cluster log says that its beacons are too large.
     is_reported: bool,

@@ -1,11 +1,11 @@
 //! NVMe-oF gateways: commands, failover, failback and the order of their maps. `tests/interop` compares them with ceph-mon.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use mon_types::encode::Encode;
 use mon_types::kv::KvRead;
 use mon_types::message::{MMonSubscribe, MNVMeofGwBeacon, Message, SubscribeItem};
-use mon_types::nvmeof::{Availability, Group, PathState};
+use mon_types::nvmeof::{AnaGroup, Availability, Group, PathState};
 use mon_types::release::Release;
 use moncluster_gateway::{Abort, Gateway, TOPIC, group, subsystem};
 use proptest::prelude::*;
@@ -21,12 +21,15 @@ struct Lab {
     world: World,
     running: BTreeMap<&'static str, (SessionId, Gateway)>,
     started: u16,
+    /// The ANA groups for which a gateway has waited for a blocklist entry.
+    awaited: BTreeSet<AnaGroup>,
 }
 
 impl Lab {
     /// Creates gateways, and waits until each serves its own ANA group.
     fn new(count: usize) -> Self {
-        let mut lab = Self { world: World::new(), running: BTreeMap::new(), started: 0 };
+        let mut lab =
+            Self { world: World::new(), running: BTreeMap::new(), started: 0, awaited: BTreeSet::new() };
         for id in &IDS[..count] {
             assert_eq!(lab.run("create", json!({"id": id})), 0);
             lab.start(id);
@@ -82,6 +85,9 @@ impl Lab {
         for ana in group.gateways.values().map(|gateway| gateway.own) {
             let serving = group.gateways.values().filter(|gateway| gateway.state(ana).is_optimized());
             assert!(serving.count() <= 1, "{ana:?} in {group:#?}");
+            if group.gateways.values().any(|gateway| gateway.state(ana) == PathState::AwaitingBlocklist) {
+                self.awaited.insert(ana);
+            }
         }
         // Beacons with only the changes would never bring them back.
         let lacks_subsystems =
@@ -165,6 +171,54 @@ fn a_silent_gateway_is_blocklisted_and_gets_its_ana_group_back() {
     assert_eq!((lab.served("a"), lab.served("b")), (vec![], vec![2]));
     lab.pass(3);
     assert!(lab.is_balanced() && lab.checks().is_empty());
+}
+
+/// Returns a lab in which gateway a is dead, and b has served its ANA group until now.
+fn with_a_silent_holder(count: usize) -> Lab {
+    let mut lab = Lab::new(count);
+    lab.running.remove("a");
+    lab.pass(20);
+    assert_eq!(lab.served("b"), [1, 2]);
+    lab.running.remove("b");
+    lab.awaited.clear();
+    lab
+}
+
+#[test]
+fn a_paused_failover_of_a_borrowed_ana_group_waits_for_the_holders_blocklist_entry() {
+    let mut lab = with_a_silent_holder(3);
+    // A quick restart pauses the failovers.
+    lab.start("c");
+    lab.pass(12);
+    assert_eq!(lab.served("c"), [3]);
+    lab.pass(20);
+    assert_eq!(lab.served("c"), [1, 2, 3]);
+    assert!(lab.awaited.contains(&AnaGroup(0)));
+}
+
+#[test]
+fn an_owner_that_returns_waits_for_the_blocklist_entry_of_a_holder_without_successor() {
+    let mut lab = with_a_silent_holder(2);
+    lab.pass(20);
+    lab.start("a");
+    lab.pass(10);
+    assert_eq!(lab.served("a"), [1, 2]);
+    assert!(lab.awaited.contains(&AnaGroup(0)));
+}
+
+#[test]
+fn an_owner_that_returns_does_not_wait_for_a_gateway_that_has_restarted_since_it_was_the_holder() {
+    let mut lab = with_a_silent_holder(2);
+    lab.pass(20);
+    ["a", "b"].into_iter().for_each(|id| lab.start(id));
+    lab.pass(10);
+    assert!(lab.is_balanced());
+    lab.running.clear();
+    lab.pass(20);
+    lab.awaited.clear();
+    lab.start("a");
+    lab.pass(10);
+    assert_eq!((lab.served("a"), lab.awaited), (vec![1, 2], [AnaGroup(1)].into()));
 }
 
 #[test]

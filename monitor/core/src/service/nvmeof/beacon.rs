@@ -101,6 +101,7 @@ impl Step<'_> {
             (gateway.has_started, gateway.subsystems) = (true, Arc::default());
         }
         let tracked = self.tracked(id);
+        tracked.served.clear();
         (tracked.last_beacon, tracked.sequence) = (Some(now), beacon.sequence.unwrap_or(tracked.sequence));
         Outcome::Entry
     }

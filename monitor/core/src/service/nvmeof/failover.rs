@@ -37,6 +37,9 @@ impl Step<'_> {
         (tracked.failed_at, tracked.sequence) = (Some(now), 0);
         for (ana, path) in self.paths(id) {
             self.release(id, ana);
+            if matches!(path.state, Active | Releasing) {
+                self.tracked(id).served.insert(ana);
+            }
             if path.state == Active {
                 self.fail_over(id, ana);
             }
@@ -82,14 +85,11 @@ impl Step<'_> {
             return;
         }
         let Some(successor) = self.choose_successor(failed) else { return };
-        if self.fence(failed) {
-            self.set_state(&successor, ana, AwaitingBlocklist);
-        } else {
-            self.set_state(&successor, ana, Active);
-        }
+        let must_wait = self.fence(failed) | self.fence_holders(ana);
+        self.set_state(&successor, ana, if must_wait { AwaitingBlocklist } else { Active });
     }
 
-    /// Gives an available gateway its own ANA group, at once if nobody has it.
+    /// Gives an available gateway its own ANA group, without a release if nobody has it.
     pub(super) fn fail_back(&mut self, id: &str) {
         let Some(Gateway { own, location, .. }) = self.group.gateways.get(id).cloned() else { return };
         let now = self.view.now.mono;
@@ -102,7 +102,8 @@ impl Step<'_> {
         if let Some(holder) = self.find(may_release).first() {
             self.start_failback(holder, id, own);
         } else if !is_in_disaster && self.find(|it| it.state(own) != Standby).is_empty() {
-            self.set_state(id, own, Active);
+            let must_wait = !self.view.maps.osd.is_paused() && self.fence_holders(own);
+            self.set_state(id, own, if must_wait { AwaitingBlocklist } else { Active });
         }
     }
 
@@ -186,6 +187,16 @@ impl Step<'_> {
             .extend(clients.into_iter().filter_map(|it| Some(AddrText::scan(it)?.0.typed_by_port())));
         gateway.subsystems = Default::default();
         !self.blocklist.is_empty()
+    }
+
+    /// Calls [`Self::fence`] for the gateways that failed while they served an ANA group. They are not blocklisted yet if
+    /// failovers were paused, or if there was no successor.
+    fn fence_holders(&mut self, ana: AnaGroup) -> bool {
+        let mut must_wait = false;
+        for id in self.find(|_| true) {
+            must_wait |= self.tracked(&id).served.contains(&ana) && self.fence(&id);
+        }
+        must_wait
     }
 
     /// Sets a state, and starts or stops its timer.
