@@ -146,13 +146,19 @@ fn a_requester_may_die_at_any_chunk() {
     }
 }
 
+/// Creates three members, of which c has received about `chunks` chunks of a sync.
+fn syncing(seed: u64, chunks: u64) -> Cluster {
+    let mut c = behind(seed);
+    c.start(2);
+    c.run_until("the sync", ms(2000), |c| c.nodes[2].consensus().role() == Role::Synchronizing);
+    c.run(std::time::Duration::from_micros(1500 * chunks));
+    c
+}
+
 #[test]
 fn a_provider_may_die_at_any_chunk() {
     for chunk in 0..8 {
-        let mut c = behind(200 + chunk);
-        c.start(2);
-        c.run_until("the sync", ms(2000), |c| c.nodes[2].consensus().role() == Role::Synchronizing);
-        c.run(std::time::Duration::from_micros(1500 * chunk));
+        let mut c = syncing(200 + chunk, chunk);
         // Either may be the provider, so kill them in turn.
         let provider = chunk as usize % 2;
         c.kill(provider);
@@ -167,10 +173,7 @@ fn a_provider_may_die_at_any_chunk() {
 #[test]
 fn a_providers_disk_may_hang_at_any_chunk() {
     for chunk in 0..8 {
-        let mut c = behind(300 + chunk);
-        c.start(2);
-        c.run_until("the sync", ms(2000), |c| c.nodes[2].consensus().role() == Role::Synchronizing);
-        c.run(std::time::Duration::from_micros(1500 * chunk));
+        let mut c = syncing(300 + chunk, chunk);
         // Either may be the provider.
         for are_hung in [true, false] {
             (0..2).for_each(|node| c.call(node, |consensus, cx| consensus.set_reads_hung(cx, are_hung)));

@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::state::normalise;
+use super::state::{is_of_a_daemon, normalise};
 
 /// The commands whose output is compared only as JSON.
 pub(super) const COMMANDS: [&str; 5] = ["df", "osd find", "osd metadata", "report", "status"];
@@ -58,7 +58,7 @@ pub(super) fn mask(command: &str, mut json: Value, has_daemons: bool) -> Value {
 /// Removes the daemons from the blocklist, as for `osd dump`. A manager has more or fewer clients from beacon to beacon.
 fn drop_loopback_entries(json: &mut Value) {
     if let Some(items) = json.as_array_mut() {
-        items.retain(|item| !item["addr"].as_str().is_some_and(|addr| addr.starts_with("127.")));
+        items.retain(|item| !item["addr"].as_str().is_some_and(is_of_a_daemon));
         items.iter_mut().for_each(drop_loopback_entries);
     }
 }

@@ -162,9 +162,8 @@ pub(super) fn normalise(command: &str, mut json: Value) -> Value {
         }
         "osd dump" => {
             for list in ["blocklist", "range_blocklist"] {
-                // Daemons are on loopback, with ports and nonces of their own. `Epochs` compares those by name.
                 let entries = json[list].as_object().into_iter().flatten().map(|(addr, _)| addr.clone());
-                let mut entries: Vec<String> = entries.filter(|addr| !addr.starts_with("127.")).collect();
+                let mut entries: Vec<String> = entries.filter(|addr| !is_of_a_daemon(addr)).collect();
                 entries.sort();
                 json[list] = entries.into();
             }
@@ -196,6 +195,11 @@ pub(super) fn xml_paths(output: &str) -> Value {
         }
     }
     paths.into_iter().collect()
+}
+
+/// Whether a blocklist entry is on loopback, where daemons have ports and nonces of their own. [`Epochs`] compares those by name.
+pub(super) fn is_of_a_daemon(addr: &str) -> bool {
+    addr.starts_with("127.")
 }
 
 fn retain(json: &mut Value, keeps: impl Fn(&str) -> bool) {
