@@ -72,7 +72,8 @@ impl Scores {
         let weight = (elapsed.as_secs_f64() / (2.0 * self.tracker.half_life_s)).min(1.0);
         let before = report.history.get(&peer).copied().unwrap_or(1.0);
         let faded = before * (1.0 - weight);
-        let score = if alive { (faded + weight).min(1.0) } else { (faded - weight).max(0.0) };
+        let penalty = weight * (1.0 + RANK_BIAS * f64::from(peer));
+        let score = if alive { (faded + weight).min(1.0) } else { (faded - penalty).max(0.0) };
         report.history.insert(peer, score);
         report.current.insert(peer, alive);
         self.tracker.version += 1;
@@ -202,6 +203,11 @@ impl Compare<'_> {
 
 /// The score difference below which ceph-mon keeps the current quorum (`mon_elector_ignore_propose_margin`).
 const SCORE_STEP: f64 = 0.000_5;
+
+/// How much more a missed ping costs a peer per rank. Without it, peers that have missed the same pings differ only by
+/// their recovery since each report. A quorum with a ceph-mon compares exactly, so its members would not agree on the
+/// better one. ceph-mon has no such ties, because it measures the time since the last reply.
+const RANK_BIAS: f64 = 0.002;
 
 /// Sentinels below every real score: for an abstaining monitor and, lower still, for a disallowed one.
 const ABSTAINS: f64 = -1.0;

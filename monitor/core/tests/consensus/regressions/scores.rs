@@ -87,6 +87,40 @@ fn all_monitors_compare_scores_exactly_when_a_ceph_mon_takes_part() {
     }
 }
 
+/// Regression: monitors that had missed the same number of pings had equal scores, apart from the recovery in the last
+/// second. So the order of the candidates depended on the age of each report, and elections failed for 30 s (thrash).
+#[test]
+fn monitors_that_missed_the_same_pings_agree_on_the_leader_of_a_mixed_quorum() {
+    for seed in seeds(4) {
+        let mut c = Cluster::new(seed, 5, 5, &Config::default());
+        let mut map = monmap(0, &[0, 1, 2, 3, 4]);
+        map.strategy = ElectionStrategy::Connectivity;
+        for node in 0..5 {
+            c.nodes[node].config.ceph_mon_rule = node == 4;
+            let mut write = Transaction::new();
+            write.put("mkfs", "monmap", map.to_bytes());
+            c.nodes[node].store.apply(&[write], true).unwrap();
+            // A monitor is not connected yet at its first ping. All are at its second.
+            c.start(node);
+            c.run(ms(150));
+        }
+        c.run(ms(30_000));
+        // Each new monmap causes an election.
+        for round in 0..10 {
+            let leader = c.nodes[c.leader().unwrap()].consensus();
+            let (before, mut map) = (leader.epoch(), leader.monmap().clone());
+            map.epoch = map.epoch.next();
+            let mut write = Transaction::new();
+            put_map(&mut write, &map);
+            c.commit(write);
+            c.run_until(&format!("the next quorum (seed {seed}, round {round})"), ms(2000), |c| {
+                c.quorum_size() == 5 && c.nodes[0].consensus().epoch() > before
+            });
+            c.run(ms(1100));
+        }
+    }
+}
+
 /// In a netsplit between the sites, the tiebreaker still receives the proposals of both.
 #[test]
 fn the_tiebreaker_ignores_proposals_from_a_site_that_is_marked_down() {
