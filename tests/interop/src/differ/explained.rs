@@ -195,6 +195,8 @@ pub(super) fn is_avoided(command: &Value, state: &State, release: u8) -> bool {
         "osd pool set" if command["var"] == "hit_set_count" => {
             command["val"].as_str().and_then(|count| count.parse::<u32>().ok()) > Some(4096)
         }
+        // ceph-mon then has no read balance score, unless the pool's OSDs have the IDs 0 to N.
+        "osd pool set" if command["var"] == "read_ratio" => osds().any(|osd| osd["up"] == 1),
         // ceph-mon asserts on a device beyond `max_osd`, on the weight-set of a deleted pool, and on equal buckets.
         "osd tree" | "osd tree-from" => list("osd crush dump", "devices")
             .any(|device| device["id"].as_i64() >= state.of("osd dump")["max_osd"].as_i64()),
