@@ -20,7 +20,8 @@ pack_image() {
     local oci=$LAB/oci files config
     mkdir -p "$oci/blobs/sha256" "$LAB/image"
     files=$(unshare --mount sh -ec 'mount -t overlay overlay -o "lowerdir=$1" "$0"; tar -C "$0" --create --numeric-owner --exclude="./dev/*" \
-        --exclude="./var/lib/apt/lists/*" --exclude="./usr/share/doc/*" --exclude="./usr/share/locale/*" .' "$LAB/image" "$LOWER" | blob layer.v1.tar)
+        --exclude="./tmp/*" --exclude="./var/lib/apt/lists/*" --exclude="./usr/share/doc/*" --exclude="./usr/share/locale/*" .' "$LAB/image" "$LOWER" |
+        blob layer.v1.tar)
     config=$(blob config.v1+json <<END
 {"architecture": "$(dpkg --print-architecture)", "os": "linux", "created": "$(date --utc +%FT%TZ)",
  "config": {"Env": ["PATH=/usr/sbin:/usr/bin"], "Labels": {"ceph": "True"}},
