@@ -60,7 +60,12 @@ impl Churn {
         wait::hold(INTERVAL);
         let commands = if self.rng.random_ratio(1, MOVE_RATE) { self.moves() } else { self.changes() };
         let Some(command) = commands.choose(&mut self.rng) else { return Ok(()) };
-        let Some(reply) = self.admin.attempt(command, &Bytes::new()) else { return Ok(()) };
+        let reply = self.admin.attempt(command, &Bytes::new());
+        // If ceph-mon creates a pool in degraded stretch mode, its PGs become inactive when the site has recovered.
+        if self.stretch && command["prefix"] == "osd pool create" {
+            self.admin.run(&remove_brief_pool())?;
+        }
+        let Some(reply) = reply else { return Ok(()) };
         let (accepted, rejected) = self.counts.entry(command["prefix"].to_string()).or_default();
         *(if reply.code == 0 { &mut *accepted } else { &mut *rejected }) += 1;
         ensure!(
@@ -102,7 +107,7 @@ impl Churn {
             json!({"prefix": "osd primary-affinity", "id": format!("osd.{osd}"), "weight": ([0.0, 0.5, 1.0][number % 3])}),
             json!({"prefix": "osd down", "ids": [osd.to_string()]}),
             json!({"prefix": "osd pool create", "pool": "brief", "pg_num": 2}),
-            json!({"prefix": "osd pool rm", "pool": "brief", "pool2": "brief", "yes_i_really_really_mean_it": true}),
+            remove_brief_pool(),
         ];
         // In stretch mode every OSD has a replica of every PG.
         if !self.stretch {
@@ -117,4 +122,8 @@ impl Churn {
         }
         commands
     }
+}
+
+fn remove_brief_pool() -> Value {
+    json!({"prefix": "osd pool rm", "pool": "brief", "pool2": "brief", "yes_i_really_really_mean_it": true})
 }
