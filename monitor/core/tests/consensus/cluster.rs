@@ -20,7 +20,7 @@ use mon_types::encode::{Decode, Encode};
 use mon_types::id::MapEpoch;
 use mon_types::kv::{KvRead, Transaction};
 use mon_types::message::{Envelope, Message, PaxosOp};
-use mon_types::monmap::{MonInfo, MonMap};
+use mon_types::monmap::{ElectionStrategy, MonInfo, MonMap};
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha12Rng;
 
@@ -113,8 +113,19 @@ fn pair(a: usize, b: usize) -> (usize, usize) {
 impl Cluster {
     /// Creates `count` nodes whose mkfs monmap contains the first `members` of them.
     pub(crate) fn new(seed: u64, count: usize, members: usize, config: &Config) -> Self {
-        let map = monmap(0, &(0..members).collect::<Vec<_>>());
-        let nodes = (0..count).map(|index| Node::new(index, config.clone(), &map)).collect();
+        Self::with_monmap(seed, count, &monmap(0, &(0..members).collect::<Vec<_>>()), config)
+    }
+
+    /// Creates `count` members that elect by connectivity. Those in `disallowed` may not lead.
+    pub(crate) fn with_connectivity(seed: u64, count: usize, disallowed: &[usize]) -> Self {
+        let mut map = monmap(0, &(0..count).collect::<Vec<_>>());
+        map.strategy = ElectionStrategy::Connectivity;
+        map.disallowed_leaders.extend(disallowed.iter().copied().map(name));
+        Self::with_monmap(seed, count, &map, &Config::default())
+    }
+
+    fn with_monmap(seed: u64, count: usize, map: &MonMap, config: &Config) -> Self {
+        let nodes = (0..count).map(|index| Node::new(index, config.clone(), map)).collect();
         Self {
             time: Duration::ZERO,
             nodes,

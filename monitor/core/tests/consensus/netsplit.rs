@@ -1,26 +1,11 @@
 //! Partial netsplits that last, under the `connectivity` strategy.
 
-use mon_core::config::Config;
-use mon_store::KvStore;
-use mon_types::encode::Encode;
-use mon_types::kv::Transaction;
-use mon_types::monmap::ElectionStrategy;
-
-use crate::cluster::{Cluster, monmap, ms, seeds};
-use crate::node::name;
+use crate::cluster::{Cluster, ms, seeds};
 
 /// Starts a cluster that node 0 leads. With five members the last one may not lead, like a tiebreaker.
 fn up(seed: u64, size: usize) -> Cluster {
-    let mut c = Cluster::new(seed, size, size, &Config::default());
-    let mut map = monmap(0, &(0..size).collect::<Vec<_>>());
-    map.strategy = ElectionStrategy::Connectivity;
-    map.disallowed_leaders.extend((size == 5).then(|| name(4)));
-    for node in 0..size {
-        let mut write = Transaction::new();
-        write.put("mkfs", "monmap", map.to_bytes());
-        c.nodes[node].store.apply(&[write], true).unwrap();
-        c.start(node);
-    }
+    let mut c = Cluster::with_connectivity(seed, size, if size == 5 { &[4] } else { &[] });
+    (0..size).for_each(|node| c.start(node));
     c.run_until("all members", ms(20_000), |c| c.quorum_size() == size);
     c.write();
     c.run(ms(10_000 + seed * 137));

@@ -2,11 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use mon_core::config::Config;
 use mon_core::consensus::Role;
 use mon_core::effect::Effect;
 use mon_core::event::Event;
-use mon_store::KvStore;
 use mon_types::connection_tracker::{ConnectionReport, ConnectionTracker};
 use mon_types::encode::Encode;
 use mon_types::kv::Transaction;
@@ -42,16 +40,9 @@ fn all_monitors_compare_scores_exactly_when_a_ceph_mon_takes_part() {
     ];
     for (has_ceph_mon, mark, reply) in cases {
         for seed in seeds(4) {
-            let mut c = Cluster::new(seed, 4, 4, &Config::default());
+            let mut c = Cluster::with_connectivity(seed, 4, &[]);
             c.nodes[3].config.ceph_mon_rule = has_ceph_mon;
-            let mut map = monmap(0, &[0, 1, 2, 3]);
-            map.strategy = ElectionStrategy::Connectivity;
-            for node in 0..4 {
-                let mut write = Transaction::new();
-                write.put("mkfs", "monmap", map.to_bytes());
-                c.nodes[node].store.apply(&[write], true).unwrap();
-                c.start(node);
-            }
+            (0..4).for_each(|node| c.start(node));
             c.run_until("all four", ms(20_000), |c| c.quorum_size() == 4);
             // Wait until every monitor has been pinged.
             c.run(ms(3000));
@@ -92,14 +83,9 @@ fn all_monitors_compare_scores_exactly_when_a_ceph_mon_takes_part() {
 #[test]
 fn monitors_that_missed_the_same_pings_agree_on_the_leader_of_a_mixed_quorum() {
     for seed in seeds(4) {
-        let mut c = Cluster::new(seed, 5, 5, &Config::default());
-        let mut map = monmap(0, &[0, 1, 2, 3, 4]);
-        map.strategy = ElectionStrategy::Connectivity;
+        let mut c = Cluster::with_connectivity(seed, 5, &[]);
+        c.nodes[4].config.ceph_mon_rule = true;
         for node in 0..5 {
-            c.nodes[node].config.ceph_mon_rule = node == 4;
-            let mut write = Transaction::new();
-            write.put("mkfs", "monmap", map.to_bytes());
-            c.nodes[node].store.apply(&[write], true).unwrap();
             // A monitor is not connected yet at its first ping. All are at its second.
             c.start(node);
             c.run(ms(150));
