@@ -43,7 +43,7 @@ pub struct Config {
     pub ping_timeout: Duration,
 
     /// The longest disk sync that elections and heartbeats wait for. A disk that takes longer is hung. 0 keeps
-    /// timeouts fixed, whatever the disk and network latencies. Default 5 s.
+    /// timeouts fixed, whatever the latencies and stalls. Default 5 s.
     pub sync_time_max: Duration,
     /// Sustained sync latency at which a disk counts as slow. Default 500 ms.
     pub sync_time_warn: Duration,

@@ -33,6 +33,7 @@ mod round_trips;
 mod route;
 mod scrub;
 mod settings;
+mod stalls;
 mod step_down;
 pub(crate) mod sync;
 mod sync_times;

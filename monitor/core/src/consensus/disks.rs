@@ -69,24 +69,28 @@ impl Consensus {
         self.disks.own.persisted(cx.now.mono, id, self.config.sync_time_warn);
     }
 
-    /// Starts timing new fsyncs, and extends the timeouts according to the known fsync and network latencies.
+    /// Starts timing new fsyncs, and extends the timeouts according to the known fsync and network latencies, and
+    /// to recent stalls.
     pub(super) fn adapt_timeouts(&mut self, cx: &Cx<'_>) {
         let now = cx.now.mono;
         self.disks.own.started(now, cx.out.last_sync());
         let own = self.slack_for(self.disks.own.expected(now));
         let of_peer = |addrs| self.slack_for(sync_time(self.peer_disk(addrs, now)));
         let all = self.disks.peers.keys().map(of_peer).fold(own, Duration::max);
-        let leader =
-            self.view.as_ref().filter(|view| !view.is_leader).map(|view| of_peer(&view.leader_addrs));
+        let leader = self.view.as_ref().filter(|view| !view.is_leader).map(|view| &view.leader_addrs);
         let rtt = self.round_trips.longest(now);
         let all = all + rtt * ROUND_TRIPS_PER_TIMEOUT;
-        self.elector.slack = all;
+        let stall_of = |addrs| self.liveness.stall_slack(addrs, now);
+        let stalls = self.members.others().map(|(_, info)| stall_of(&info.addrs)).max().unwrap_or_default();
+        // Distance delays a leader's heartbeats, but does not widen the gaps between them.
+        self.paxos.set_slack(leader.map_or(all, of_peer), leader.map_or(stalls, stall_of), rtt);
+        // A ceph-mon that has voted waits no longer than its own election timeout.
+        let most = self.config.election_timeout_ceph_mon.saturating_sub(self.config.election_timeout);
+        self.elector.slack = all.max(stalls.min(most));
         // Half of the slack is the two fsyncs that a better candidate needs to answer a proposal with its own.
         let syncs = if own.is_zero() { own } else { (own + self.config.election_timeout) / 2 };
         // Between distant sites its proposal can also arrive up to a round trip after another one.
         self.elector.vote_delay = syncs + rtt;
-        // Distance delays a leader's heartbeats, but does not widen the gaps between them.
-        self.paxos.set_slack(leader.unwrap_or(all), rtt);
         self.review_reelection(now);
     }
 

@@ -10,6 +10,8 @@ use std::time::Duration;
 use mon_types::addr::AddrVec;
 use mon_types::features::Features;
 
+use super::stalls::Stalls;
+
 /// Liveness state of all peers.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Liveness {
@@ -40,6 +42,8 @@ struct Peer {
     lists_this_monitor: bool,
     /// The features of the session.
     features: Option<Features>,
+    /// Late messages on the current connection.
+    stalls: Stalls,
 }
 
 impl Liveness {
@@ -83,6 +87,18 @@ impl Liveness {
         peer.closed_while_active = false;
         peer.suspect = false;
         peer.has_queued = false;
+    }
+
+    /// Measures the delay of the message that has just arrived. The next one should follow within `interval`.
+    pub(crate) fn record_delay(&mut self, addrs: &AddrVec, now: Duration, interval: Duration) {
+        if let Some(peer) = self.peers.get_mut(addrs) {
+            peer.stalls.record_message(now, interval);
+        }
+    }
+
+    /// Returns the timeout extension for a peer whose messages were repeatedly late.
+    pub(crate) fn stall_slack(&self, addrs: &AddrVec, now: Duration) -> Duration {
+        self.peers.get(addrs).filter(|peer| !peer.down).map_or(Duration::ZERO, |peer| peer.stalls.slack(now))
     }
 
     pub(crate) fn suspect(&mut self, addrs: &AddrVec) {
@@ -137,8 +153,17 @@ impl Liveness {
 
     /// Whether the peer appears to be dead, paused or partitioned.
     pub(crate) fn is_dead(&self, addrs: &AddrVec, now: Duration) -> bool {
+        self.is_dead_after(addrs, now, self.silence_max + self.stall_slack(addrs, now))
+    }
+
+    /// Whether the peer counts as alive in the connection scores, for which repeated stalls are no excuse.
+    pub(crate) fn answers_pings(&self, addrs: &AddrVec, now: Duration) -> bool {
+        self.is_connected(addrs) && !self.is_dead_after(addrs, now, self.silence_max)
+    }
+
+    fn is_dead_after(&self, addrs: &AddrVec, now: Duration, timeout: Duration) -> bool {
         self.peers.get(addrs).is_some_and(|peer| {
-            peer.down || peer.suspect || peer.last_seen.is_some_and(|heard| now >= heard + self.silence_max)
+            peer.down || peer.suspect || peer.last_seen.is_some_and(|heard| now >= heard + timeout)
         })
     }
 

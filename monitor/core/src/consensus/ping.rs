@@ -32,10 +32,7 @@ impl Consensus {
             if self.liveness.is_reachable(&info.addrs, now) && self.may_ping(&info.addrs) {
                 cx.out.send(&info.addrs, ping.clone(), None);
             }
-            lives.push((
-                rank,
-                !self.liveness.is_dead(&info.addrs, now) && self.liveness.is_connected(&info.addrs),
-            ));
+            lives.push((rank, self.liveness.answers_pings(&info.addrs, now)));
         }
         for (rank, alive) in lives {
             self.elector.scores.record_ping(rank, alive, self.config.ping_interval);

@@ -15,4 +15,5 @@ mod regressions;
 mod scrub;
 mod short_commits;
 mod slow_disks;
+mod starvation;
 mod sync;

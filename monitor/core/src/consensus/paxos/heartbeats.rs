@@ -32,6 +32,8 @@ pub(super) struct Heartbeats {
     /// When the term began, and the timeout extension for slow disks and links that applies early in the term.
     started: Duration,
     slack: Duration,
+    /// The timeout extension for repeated stalls, which applies throughout the term.
+    stall_slack: Duration,
     /// The round-trip time to the most distant peer. Nothing is resent before its reply can arrive.
     rtt: Duration,
 }
@@ -118,7 +120,8 @@ impl Heartbeats {
 
     /// Returns when the silence timeout starts for a member whose last message arrived at `heard`.
     fn silent_from(&self, heard: Duration) -> Duration {
-        if heard < self.started + PHASE_ONE_MAX { heard + self.slack } else { heard }
+        let slack = if heard < self.started + PHASE_ONE_MAX { self.slack } else { Duration::ZERO };
+        heard + slack.max(self.stall_slack)
     }
 
     /// Returns the number of peons that have acked `round`.
@@ -289,8 +292,15 @@ impl Paxos {
         heartbeats.silent_from(heartbeats.leader_last_seen) + heartbeats.jitter.silence_max(&self.config)
     }
 
-    pub(crate) fn set_slack(&mut self, slack: Duration, rtt: Duration) {
-        (self.heartbeats.slack, self.heartbeats.rtt) = (slack, rtt);
+    pub(crate) fn set_slack(&mut self, slack: Duration, stall_slack: Duration, rtt: Duration) {
+        (self.heartbeats.slack, self.heartbeats.stall_slack, self.heartbeats.rtt) = (slack, stall_slack, rtt);
+    }
+
+    /// Whether one of this monitor and `peer` leads a moncluster-only quorum that has the other.
+    pub(crate) fn exchanges_heartbeats_with(&self, peer: &AddrVec) -> bool {
+        let Some(term) = self.term.as_ref().filter(|term| term.rule == Rule::Majority) else { return false };
+        term.rank_of(peer)
+            .is_some_and(|rank| rank == term.leader || self.heartbeats.peons.contains_key(&rank))
     }
 
     fn resend_interval(&self) -> Duration {
@@ -302,7 +312,7 @@ impl Paxos {
         let alone =
             self.heartbeats.peons.is_empty() && self.term.as_ref().is_some_and(|term| term.majority() == 1);
         if let Some(gap) = self.heartbeats.detect_pause(now, self.config.heartbeat_interval)
-            && gap >= self.config.leader_timeout
+            && gap >= self.config.leader_timeout + self.heartbeats.stall_slack
             && !alone
         {
             // The peons have timed this leader out by now. Reads were safe regardless; this only saves the clients
