@@ -80,10 +80,10 @@ impl Consensus {
         let leader = self.view.as_ref().filter(|view| !view.is_leader).map(|view| &view.leader_addrs);
         let rtt = self.round_trips.longest(now);
         let all = all + rtt * ROUND_TRIPS_PER_TIMEOUT;
-        let stall_of = |addrs| self.liveness.stall_slack(addrs, now);
-        let stalls = self.members.others().map(|(_, info)| stall_of(&info.addrs)).max().unwrap_or_default();
+        let stalls = self.stall_slack(now);
+        let leader_stalls = leader.map(|addrs| self.liveness.stall_slack(addrs, now));
         // Distance delays a leader's heartbeats, but does not widen the gaps between them.
-        self.paxos.set_slack(leader.map_or(all, of_peer), leader.map_or(stalls, stall_of), rtt);
+        self.paxos.set_slack(leader.map_or(all, of_peer), leader_stalls.unwrap_or(stalls), rtt);
         // A ceph-mon that has voted waits no longer than its own election timeout.
         let most = self.config.election_timeout_ceph_mon.saturating_sub(self.config.election_timeout);
         self.elector.slack = all.max(stalls.min(most));

@@ -89,11 +89,9 @@ impl Liveness {
         peer.has_queued = false;
     }
 
-    /// Measures the delay of the message that has just arrived. The next one should follow within `interval`.
-    pub(crate) fn record_delay(&mut self, addrs: &AddrVec, now: Duration, interval: Duration) {
-        if let Some(peer) = self.peers.get_mut(addrs) {
-            peer.stalls.record_message(now, interval);
-        }
+    /// Passes a message's arrival to [`Stalls::record_message`].
+    pub(super) fn record_delay(&mut self, addrs: &AddrVec, now: Duration, interval: Duration) -> bool {
+        self.peers.get_mut(addrs).is_some_and(|peer| peer.stalls.record_message(now, interval))
     }
 
     /// Returns the timeout extension for a peer whose messages were repeatedly late.

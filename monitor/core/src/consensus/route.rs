@@ -1,7 +1,5 @@
 //! Dispatch of peer messages and connection events.
 
-use std::time::Duration;
-
 use mon_types::addr::AddrVec;
 use mon_types::features::Features;
 use mon_types::id::{Epoch, Fsid};
@@ -28,7 +26,8 @@ impl Consensus {
         envelope: Envelope,
     ) -> Result<Option<Envelope>, Halt> {
         let from = &self.canonical(from);
-        self.record_message(from, cx.now.mono);
+        self.liveness.record_message(from, cx.now.mono);
+        self.measure_delay(cx, from);
         match envelope.message {
             // Replies for this monitor's own requests need no disk.
             Message::Route(_) => return Ok(Some(envelope)),
@@ -75,15 +74,6 @@ impl Consensus {
         }
         self.run_until_idle(cx)?;
         Ok(None)
-    }
-
-    fn record_message(&mut self, from: &AddrVec, now: Duration) {
-        self.liveness.record_message(from, now);
-        if !self.config.sync_time_max.is_zero() {
-            let (heartbeat, ping) = (self.config.heartbeat_interval, self.config.ping_interval);
-            let interval = if self.paxos.exchanges_heartbeats_with(from) { heartbeat } else { ping };
-            self.liveness.record_delay(from, now, interval);
-        }
     }
 
     /// Sets the encoded features of this monitor's sessions, which its lease acknowledgements carry.

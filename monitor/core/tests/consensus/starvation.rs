@@ -46,6 +46,8 @@ fn a_quorum_of_starved_monitors_becomes_stable() {
         assert_eq!(elections, 0, "seed {seed}, pauses of {pause_max_ms} ms");
         // A write waits for the leader, a peon, and the leader again.
         assert!(stall < ms(3 * pause_max_ms), "seed {seed}, pauses of {pause_max_ms} ms: {stall:?}");
+        let warnings = c.nodes[0].warnings.iter().filter(|text| text.contains("repeatedly late"));
+        assert_eq!(warnings.count(), 2, "one for each peer");
         c.heal_and_check();
     }
 }

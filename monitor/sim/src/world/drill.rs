@@ -19,7 +19,7 @@ use rand_chacha::ChaCha8Rng;
 
 use self::catalogue::{
     Bounds, CEPH_MON_BOUNDS, Drill, ELECTION_BACKOFF_MAX, HUNG_DISK_MAX, MONCLUSTER_BOUNDS, NETSPLIT_MAX,
-    SHORT,
+    SHORT, STALLS_REMEMBERED,
 };
 use super::faults::both_directions;
 use super::{SimEvent, World};
@@ -77,6 +77,9 @@ impl<P: Process> World<P> {
         let mut rng = ChaCha8Rng::seed_from_u64(self.plan.seed ^ 0x0064_7269_6c6c);
         if self.violation.is_some() || rng.random() {
             return;
+        }
+        if let Some(lack) = self.wait_for(STALLS_REMEMBERED, Self::extended_timeouts) {
+            return self.fail_drill("rest", lack);
         }
         let members = before.peons.len() + 1;
         let by_scores = self.plan.strategy == ElectionStrategy::Connectivity;
@@ -353,6 +356,15 @@ impl<P: Process> World<P> {
             machine.is_live() && is_awaited && consensus.monmap().rank_of(&name).is_none()
         };
         (0..self.nodes.len()).find(comes).map(|node| format!("{} has not joined yet", name(node)))
+    }
+
+    /// Describes a monitor whose timeouts are still extended for the stalls among the random faults.
+    fn extended_timeouts(&self) -> Option<String> {
+        let is_extended = |node: &usize| {
+            let (machine, now) = (&self.nodes[*node], self.nodes[*node].clock.at(self.now).mono);
+            machine.core().is_some_and(|core| !core.consensus().stall_slack(now).is_zero())
+        };
+        (0..self.nodes.len()).find(is_extended).map(|node| format!("{} extends its timeouts", name(node)))
     }
 
     fn stable_quorum(&self) -> Option<FullQuorum> {

@@ -84,6 +84,8 @@ impl Drill {
 pub(super) const ELECTION_BACKOFF_MAX: Duration = Duration::from_secs(8);
 /// Until a member with a hung disk has left the quorum, and the others take writes.
 pub(super) const HUNG_DISK_MAX: Duration = Duration::from_secs(7);
+/// Monitors extend their timeouts for this long after repeated stalls.
+pub(super) const STALLS_REMEMBERED: Duration = Duration::from_secs(60);
 /// Until a leader has been replaced by a member that reaches all monitors. ceph-mon takes 10 to 20 s.
 pub(super) const NETSPLIT_MAX: Duration = Duration::from_secs(10);
 pub(super) const SHORT: Duration = Duration::from_secs(1);
