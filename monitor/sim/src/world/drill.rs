@@ -54,10 +54,11 @@ impl<P: Process> World<P> {
         self.run_for(bounds.rest);
         let has_jumped = self.nodes[before.leader].clock.wall_ms != 0;
         let is_explained = |now: &FullQuorum| {
-            now.peons.len() > before.peons.len() || has_jumped && now.leader != before.leader
+            now.peons.len() > before.peons.len() || has_jumped && now.epoch != before.epoch
         };
         if let Some(changed) = self.stable_quorum().filter(is_explained) {
             // By now, members that were being added have joined, and a leader whose clock jumped has stepped down.
+            // It wins again if all others have just stepped down too.
             before = changed;
             self.run_for(bounds.rest);
         }
