@@ -65,7 +65,8 @@ fn queries() -> Vec<Value> {
         json!({"prefix": "auth get-or-create", "entity": "client.shape"}),
         json!({"prefix": "auth get-or-create-key", "entity": "client.shape"}),
         json!({"prefix": "log last", "num": 5}),
-        json!({"prefix": "log last", "num": 5, "channel": "*"}),
+        // ceph-mon filters only the last entries by level, and those may be its debug entries for these queries.
+        json!({"prefix": "log last", "num": 5, "level": "debug", "channel": "*"}),
     ]);
     all
 }
