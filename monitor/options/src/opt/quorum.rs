@@ -28,7 +28,7 @@ options! {
     MON_HEARTBEAT_INTERVAL: Duration = own("mon_heartbeat_interval", "0.15", "Seconds between the leader's heartbeats to moncluster peons").min("0.01");
     MON_LEADER_SILENCE_MAX: Duration = own("mon_leader_silence_max", "1",
         "Leader heartbeat timeout in seconds; it grows on overloaded hosts and, unless raised, shrinks to 0.4 on idle ones").min("0.01");
-    MON_PEON_SILENCE_MAX: Duration = own("mon_peon_silence_max", "2", "Seconds without a reply after which the leader drops a peon from the quorum").min("0.01");
+    MON_PEON_SILENCE_MAX: Duration = own("mon_peon_silence_max", "2", "Seconds without a reply after which the leader drops a peon; more on overloaded hosts").min("0.01");
     MON_TIMECHECK_INTERVAL: Duration = ceph("mon_timecheck_interval", "Seconds between clock checks").min("1");
     MON_TIMECHECK_SKEW_INTERVAL: Duration = ceph("mon_timecheck_skew_interval",
         "Seconds between clock checks during a skew, multiplied by the number of failed checks").min("1");
