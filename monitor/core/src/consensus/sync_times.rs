@@ -36,10 +36,12 @@ impl SyncTimes {
         let Some(awaited) = self.awaited else { return };
         // The time in the queue behind earlier writes does not count.
         let began = std::mem::replace(&mut self.since, now);
+        let took = now.saturating_sub(began);
         if id < awaited {
+            // Timeouts were extended for that write, and would expire at once without it.
+            self.samples[0] = self.samples[0].max(took);
             return;
         }
-        let took = now.saturating_sub(began);
         (self.awaited, self.samples) = (None, [took, self.samples[0]]);
         if slow_from.is_zero() || took < slow_from / 2 {
             self.slow = None;
@@ -76,6 +78,16 @@ impl SyncTimes {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_estimate_stays_when_the_first_of_two_slow_writes_completes() {
+        let (mut times, sync) = (SyncTimes::default(), Duration::from_secs(2));
+        times.started(Duration::ZERO, WriteId(2));
+        for id in 1..=2 {
+            times.persisted(sync * id, WriteId(id.into()), Duration::from_millis(500));
+            assert_eq!(times.expected(sync * id), sync);
+        }
+    }
 
     #[test]
     fn only_a_long_series_makes_a_disk_slow_and_one_fast_sync_ends_it() {
