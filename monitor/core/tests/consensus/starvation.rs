@@ -59,6 +59,7 @@ fn a_starved_peon_delays_a_failover_by_at_most_one_election_timeout_of_ceph_mon(
         let mut c = Cluster::up(seed, 5);
         starve(&mut c, &[4], 4000, ms(30_000));
         c.heal_and_check();
+        assert!(c.nodes.iter().all(|node| !node.consensus().stall_slack(c.time).is_zero()), "seed {seed}");
         c.isolate(c.leader().unwrap());
         c.write_with_retry(ms(6500));
     }
