@@ -21,21 +21,23 @@ impl Consensus {
         if now < self.next_ping {
             return Ok(());
         }
+        let is_first = self.next_ping.is_zero();
         self.next_ping = now + self.config.ping_interval;
         let tracker = self.elector.scores.tracker().to_bytes();
         let ping = MMonPing { op: MonPingOp::Ping, stamp: cx.now.wall, tracker };
         if !self.config.sync_time_max.is_zero() {
             self.round_trips.ping_sent(ping.stamp, now);
         }
-        let mut lives = Vec::new();
         for (rank, info) in self.members.others() {
             if self.liveness.is_reachable(&info.addrs, now) && self.may_ping(&info.addrs) {
                 cx.out.send(&info.addrs, ping.clone(), None);
             }
-            lives.push((rank, self.liveness.answers_pings(&info.addrs, now)));
-        }
-        for (rank, alive) in lives {
-            self.elector.scores.record_ping(rank, alive, self.config.ping_interval);
+            // No peer is connected yet at the first ping. With all of them reported as dead, this monitor would be
+            // the best candidate by its own scores, and by no others.
+            if !is_first {
+                let alive = self.liveness.answers_pings(&info.addrs, now);
+                self.elector.scores.record_ping(rank, alive, self.config.ping_interval);
+            }
         }
         self.elector.store_scores(cx);
         self.tick_disks(cx)

@@ -73,3 +73,16 @@ fn a_monitor_that_missed_an_election_still_gets_a_leader_that_it_reaches() {
         assert_stable(&mut c, 5);
     }
 }
+
+#[test]
+fn a_monitor_that_starts_without_a_link_to_the_leader_gets_another_leader() {
+    for (seed, size) in seeds(2).flat_map(|seed| [(seed, 3), (seed, 5)]) {
+        let mut c = up(seed, size);
+        c.kill(2);
+        c.run(ms(300));
+        c.cut(0, 2);
+        c.start(2);
+        c.run_until("all members", ms(10_000), |c| c.quorum_size() == size);
+        assert_stable(&mut c, size);
+    }
+}

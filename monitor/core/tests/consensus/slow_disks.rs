@@ -66,6 +66,31 @@ fn one_election_admits_a_peon_when_the_disks_of_an_old_quorum_have_become_slow()
     }
 }
 
+/// A peon's restart cost up to nine elections, and 53 s with slow disks (simulator).
+#[test]
+fn with_connectivity_one_election_admits_a_peon_and_one_replaces_the_leader() {
+    for (seed, latencies) in seeds(3).flat_map(|seed| [(seed, SLOW_DISKS), (seed, DISTANT)]) {
+        let count = 3 + seed as usize % 3;
+        let mut cluster = Cluster::with_connectivity(seed, count, &[]);
+        cluster.latencies = latencies;
+        (0..count).for_each(|node| cluster.start(node));
+        assert_quorum_forms(&mut cluster, count, 0);
+        let leader = cluster.leader().unwrap();
+        for away in [ms(300), ms(20_000)] {
+            let before = epoch(&cluster);
+            cluster.kill((leader + 1) % count);
+            cluster.run(away);
+            cluster.start((leader + 1) % count);
+            assert_quorum_forms(&mut cluster, count, before);
+            assert_eq!((cluster.leader(), epoch(&cluster)), (Some(leader), before + 2), "seed {seed}");
+        }
+        let before = epoch(&cluster);
+        cluster.kill(leader);
+        assert_quorum_forms(&mut cluster, count - 1, before);
+        assert_eq!(epoch(&cluster), before + 2, "seed {seed}");
+    }
+}
+
 #[test]
 fn a_leader_whose_disk_hangs_in_its_own_election_is_replaced() {
     let mut cluster = Cluster::up(1, 5);

@@ -197,9 +197,7 @@ impl<P: Process> World<P> {
                     initial,
                     peon,
                 );
-                if self.plan.strategy != ElectionStrategy::Connectivity {
-                    self.rejoin_far_away(drill);
-                }
+                self.rejoin_far_away(drill);
             }
             Drill::Blackout => {
                 let obeys = (0..count).any(|node| self.has_forced_sync(node));
@@ -222,10 +220,11 @@ impl<P: Process> World<P> {
         }
     }
 
-    /// Restarts a peon under high latency. The quorum must admit it within two elections, and then stay stable.
+    /// Restarts a peon under high latency. The quorum must admit it within a few elections, and then stay stable.
     fn rejoin_in(&mut self, drill: Drill, latencies: Latencies, initial: &FullQuorum, peon: usize) {
         const LIMIT: Duration = Duration::from_secs(60);
-        const ELECTIONS_MAX: u32 = 2;
+        // Scores that change during an election can cost further rounds.
+        let elections_max = if self.plan.strategy == ElectionStrategy::Connectivity { 4 } else { 2 };
         if self.has_forced_sync(peon) {
             return;
         }
@@ -239,9 +238,8 @@ impl<P: Process> World<P> {
         self.run_for(ELECTION_BACKOFF_MAX);
         self.plan.latencies = Latencies::FAST;
         let _in_flight = self.wait_for(ELECTION_BACKOFF_MAX, Self::lacks_quorum);
-        // With connection scores, rounds between competing candidates have no bound yet.
-        let is_quick = self.plan.strategy == ElectionStrategy::Connectivity
-            || formed.as_ref().is_some_and(|formed| formed.epoch.0 <= initial.epoch.0 + 2 * ELECTIONS_MAX);
+        let is_quick =
+            formed.as_ref().is_some_and(|formed| formed.epoch.0 <= initial.epoch.0 + 2 * elections_max);
         if !is_quick || self.stable_quorum() != formed {
             self.fail_drill(drill, format!("{initial:?} became {formed:?}, then {:?}", self.stable_quorum()));
         }

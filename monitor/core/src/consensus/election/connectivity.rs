@@ -141,10 +141,7 @@ impl Scores {
         candidate: bool,
         compare: &Compare<'_>,
     ) -> Reaction {
-        let better = |tracker: &ConnectionTracker, a: Candidate, b: Candidate| {
-            let (a_score, b_score) = (compare.score(tracker, a), compare.score(tracker, b));
-            a_score > b_score || (a_score == b_score && (!a.status.led, a.rank) < (!b.status.led, b.rank))
-        };
+        let better = |tracker, a, b| compare.is_better(tracker, a, b);
         let local = better(&self.stable, me, from);
         let theirs = view.map(|view| better(view, me, from));
         if theirs.is_some_and(|theirs| theirs != local) {
@@ -188,6 +185,12 @@ pub(super) struct Compare<'a> {
 }
 
 impl Compare<'_> {
+    /// Whether `a` wins an election against `b`.
+    pub(super) fn is_better(&self, tracker: &ConnectionTracker, a: Candidate, b: Candidate) -> bool {
+        let (a_score, b_score) = (self.score(tracker, a), self.score(tracker, b));
+        a_score > b_score || (a_score == b_score && (!a.status.led, a.rank) < (!b.status.led, b.rank))
+    }
+
     /// Returns a candidate's score. Among moncluster monitors it is rounded, so that ties occur. In a healthy
     /// cluster the monitors' scores differ by an occasional ping, which is a millionth of a score. With exact
     /// comparison each monitor is best in some view, and the views never agree. ceph-mon compares exactly, so

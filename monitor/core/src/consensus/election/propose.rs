@@ -12,8 +12,8 @@ use mon_types::monmap::ElectionStrategy;
 
 use super::connectivity::{Candidate, Compare, candidate_score, has_better_leader, hears};
 use super::{
-    Candidacy, Deferred, ElectionEvent, ElectionInput, Elector, IgnoredProposal, PeerInfo, Reaction,
-    Received, classic, may_lead, send,
+    Candidacy, CandidateStatus, Deferred, ElectionEvent, ElectionInput, Elector, IgnoredProposal, PeerInfo,
+    Reaction, Received, classic, may_lead, send,
 };
 use crate::bug::{self, Bug};
 use crate::cx::Cx;
@@ -221,10 +221,8 @@ impl Elector {
         if m.strategy == ElectionStrategy::Connectivity as u8 && !we_lead && !quorum.contains(&from) {
             let may = |rank| may_lead(input, rank);
             let tracker = self.scores.tracker();
-            if peer_info.is_some() {
-                let is_cut_off =
-                    input.leader.is_some_and(|leader| hears(tracker, from, leader) == Some(false));
-                return input.leader_alive && is_cut_off && !self.has_better_leader(input, from);
+            if let Some(PeerInfo { status, .. }) = peer_info {
+                return input.leader_alive && !self.needs_peons(input, Candidate { rank: from, status });
             }
             let best =
                 quorum.iter().map(|rank| candidate_score(tracker, *rank, &may)).fold(f64::MIN, f64::max);
@@ -232,6 +230,17 @@ impl Elector {
             return input.leader_alive && best - leads < self.config.elector_ignore_propose_margin;
         }
         false
+    }
+
+    /// Whether the peons must react to the proposal of an outsider. If they all did for each one, they would split
+    /// their votes before the leader's own proposal arrives.
+    fn needs_peons(&self, input: &ElectionInput<'_>, outsider: Candidate) -> bool {
+        let (Some(leader), tracker) = (input.leader, self.scores.tracker()) else { return true };
+        if hears(tracker, outsider.rank, leader) == Some(false) {
+            return self.has_better_leader(input, outsider.rank);
+        }
+        let leader = Candidate { rank: leader, status: CandidateStatus { led: true, abstains: false } };
+        !input.all_moncluster || wins_natively(input, tracker, outsider, leader)
     }
 
     /// Whether a quorum member or `outsider` would lead a larger quorum than the current leader.
@@ -358,13 +367,21 @@ impl Elector {
         let has_voted = self.voted.as_ref().is_some_and(|(epoch, _)| *epoch == self.epoch);
         let is_successor =
             self.successor.is_some_and(|(epoch, rank)| epoch.next() == self.epoch && rank == candidate.to);
-        let is_by_rank = input.strategy() != ElectionStrategy::Connectivity && !input.has_ceph_mon(now);
-        is_by_rank
+        let is_better = |rank| match input.strategy() {
+            ElectionStrategy::Classic | ElectionStrategy::Disallow => {
+                rank < candidate.to && !candidate.status.led
+            }
+            ElectionStrategy::Connectivity => {
+                let other = Candidate { rank, status: CandidateStatus::default() };
+                let candidate = Candidate { rank: candidate.to, status: candidate.status };
+                rank != candidate.rank && wins_natively(input, self.scores.stable(), other, candidate)
+            }
+        };
+        !input.has_ceph_mon(now)
             && !has_voted
             && !is_successor
-            && !candidate.status.led
             && input.members.others().any(|(rank, info)| {
-                rank < candidate.to && may_lead(input, rank) && !input.liveness.is_dead(&info.addrs, now)
+                is_better(rank) && may_lead(input, rank) && !input.liveness.is_dead(&info.addrs, now)
             })
     }
 
@@ -381,6 +398,11 @@ impl Elector {
         let after = self.epoch_write.filter(|_| !bug::is_on(Bug::VoteBeforeSync));
         send(cx, addrs, self.message(cx.now.mono, input, ElectionOp::Ack), after);
     }
+}
+
+/// Whether `a` wins against `b` by these scores, in an election without a ceph-mon.
+fn wins_natively(input: &ElectionInput<'_>, tracker: &ConnectionTracker, a: Candidate, b: Candidate) -> bool {
+    Compare { with_ceph_mon: false, may_lead: &|rank| may_lead(input, rank) }.is_better(tracker, a, b)
 }
 
 /// Whether this monitor is the tiebreaker, and the proposer was marked down with its site. Such a monitor cannot

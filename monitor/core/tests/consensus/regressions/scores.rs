@@ -85,11 +85,14 @@ fn monitors_that_missed_the_same_pings_agree_on_the_leader_of_a_mixed_quorum() {
     for seed in seeds(4) {
         let mut c = Cluster::with_connectivity(seed, 5, &[]);
         c.nodes[4].config.ceph_mon_rule = true;
+        (0..5).for_each(|node| c.isolate(node));
         for node in 0..5 {
-            // A monitor is not connected yet at its first ping. All are at its second.
             c.start(node);
             c.run(ms(150));
         }
+        // Each monitor misses one ping of every peer.
+        c.run(ms(1000));
+        (0..5).for_each(|one| (0..one).for_each(|other| c.restore_link(one, other)));
         c.run(ms(30_000));
         // Each new monmap causes an election.
         for round in 0..10 {
