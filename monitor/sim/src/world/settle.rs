@@ -154,14 +154,17 @@ impl<P: Process> World<P> {
         (!consensus.can_propose()).then(|| format!("{} is {}", name(leader), consensus.paxos_state()))
     }
 
-    /// Whether a member of this monitor's own monmap is left to send it a newer one. Only real sessions reconnect
-    /// after the other side has closed.
+    /// Whether a member of this monitor's own monmap is left to send it one without it. Only real sessions
+    /// reconnect after the other side has closed.
     fn may_learn(&self, node: usize) -> bool {
         let Some(core) = self.nodes[node].core() else { return false };
         let map = core.consensus().monmap();
         let runs = |other: &usize| {
             *other != node
                 && self.nodes[*other].is_live()
+                && self.nodes[*other]
+                    .core()
+                    .is_some_and(|core| core.consensus().monmap().rank_of(&name(node)).is_none())
                 && (self.wire.is_some() || self.has_session(node, *other))
         };
         (0..self.nodes.len()).filter(runs).any(|other| map.rank_of(&name(other)).is_some())
