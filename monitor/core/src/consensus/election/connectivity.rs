@@ -142,6 +142,11 @@ impl Scores {
         compare: &Compare<'_>,
     ) -> Reaction {
         let better = |tracker, a, b| compare.is_better(tracker, a, b);
+        // A monitor that has just started proposes with old scores. They do not matter once it has lost this vote.
+        let has_lost = |acked: Candidate| acked.rank != from.rank && better(&self.stable, acked, from);
+        if !compare.with_ceph_mon && acked.is_some_and(has_lost) {
+            return Reaction::Ignore;
+        }
         let local = better(&self.stable, me, from);
         let theirs = view.map(|view| better(view, me, from));
         if theirs.is_some_and(|theirs| theirs != local) {
@@ -386,6 +391,15 @@ mod tests {
             ),
             Reaction::NewRound
         );
+    }
+
+    #[test]
+    fn the_view_of_a_candidate_that_has_lost_the_vote_causes_no_round() {
+        let (local, theirs) = (scores_with_dead(2, 1), scores_with_dead(1, 3));
+        let (view, acked) = (Some(theirs.stable()), Some(candidate(0)));
+        let reaction =
+            local.react(candidate(2), candidate(1), view, acked, false, &moncluster_only(&|_| true));
+        assert_eq!(reaction, Reaction::Ignore);
     }
 
     /// Found by the simulator (seed 1247): a healthy cluster elected no leader for a minute.
