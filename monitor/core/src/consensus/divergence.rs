@@ -21,7 +21,7 @@ use std::time::Duration;
 use mon_types::addr::AddrVec;
 use mon_types::id::{Epoch, Version};
 use mon_types::kv::{KvRead, StoreError};
-use mon_types::message::{MMonElection, MMonProbe, MMonSync, SyncOp};
+use mon_types::message::{ElectionOp, MMonElection, MMonPaxos, MMonProbe, MMonSync, PaxosOp, SyncOp};
 use mon_types::monmap::MonMap;
 
 use super::sync::{self, Kind};
@@ -56,6 +56,8 @@ struct Comparison {
     reply: Option<MMonProbe>,
     /// The held election message and the local epoch at the time. The message is stale once that epoch is over.
     election: Option<(Epoch, MMonElection)>,
+    /// The COLLECT that followed a held victory.
+    collect: Option<MMonPaxos>,
 }
 
 /// The result of a comparison.
@@ -120,6 +122,18 @@ impl Histories {
         };
         question.election = Some((epoch, m.clone()));
         true
+    }
+
+    /// Holds a COLLECT while the victory of its term is held, because ceph-mon does not repeat it. Returns false for
+    /// any other message.
+    pub(crate) fn hold_collect(&mut self, peer: &AddrVec, m: &MMonPaxos) -> bool {
+        let Some(comparison) = self.comparisons.get_mut(peer) else { return false };
+        let held = comparison.election.as_ref().map(|(_, held)| (held.op, held.epoch));
+        let follows_victory = m.op == PaxosOp::Collect && held == Some((ElectionOp::Victory, m.epoch));
+        if follows_victory {
+            comparison.collect = Some(m.clone());
+        }
+        follows_victory
     }
 }
 
@@ -186,7 +200,8 @@ impl Consensus {
         ask.last_committed = overlap_start(until, first.max(self.paxos.first_committed()));
         cx.out.send(peer, ask, None);
         let again = now + self.config.probe_interval * 2;
-        let question = Comparison { until, retry_at: again, cookie: None, reply: None, election: None };
+        let question =
+            Comparison { until, retry_at: again, cookie: None, reply: None, election: None, collect: None };
         self.histories.comparisons.insert(peer.clone(), question);
         true
     }
@@ -245,7 +260,10 @@ impl Consensus {
         }
         match question.election {
             Some((epoch, m)) if !self.histories.has_diverged(peer) && epoch == current => {
-                self.dispatch_election(cx, peer, m)
+                self.dispatch_election(cx, peer, m)?;
+                // The victory begins the term.
+                self.run_until_idle(cx)?;
+                question.collect.map_or(Ok(()), |m| self.handle_paxos(cx, peer, m))
             }
             Some(_) | None => Ok(()),
         }

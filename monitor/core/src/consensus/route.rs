@@ -3,7 +3,7 @@
 use mon_types::addr::AddrVec;
 use mon_types::features::Features;
 use mon_types::id::{Epoch, Fsid};
-use mon_types::message::{ElectionOp, Envelope, MMonElection, Message};
+use mon_types::message::{ElectionOp, Envelope, MMonElection, MMonPaxos, Message};
 
 use crate::bug::{self, Bug};
 use crate::consensus::election::PeerInfo;
@@ -39,11 +39,7 @@ impl Consensus {
                 self.warn_of_disk(cx, from);
             }
             Message::DiskStatus(m) => self.handle_disk_status(cx, from, m)?,
-            Message::Paxos(m) => {
-                if self.is_current(cx, m.epoch)? {
-                    self.paxos.handle(cx, from, m)?;
-                }
-            }
+            Message::Paxos(m) => self.handle_paxos(cx, from, m)?,
             Message::Sync(m) => self.handle_sync(cx, from, m)?,
             Message::MonPing(m) => self.handle_ping(cx, from, &m),
             Message::TimeCheck(m) => self.handle_timecheck(cx, from, m),
@@ -142,6 +138,13 @@ impl Consensus {
             return Ok(false);
         }
         Ok(epoch == view.epoch)
+    }
+
+    pub(super) fn handle_paxos(&mut self, cx: &mut Cx<'_>, from: &AddrVec, m: MMonPaxos) -> Result<(), Halt> {
+        if !self.histories.hold_collect(from, &m) && self.is_current(cx, m.epoch)? {
+            self.paxos.handle(cx, from, m)?;
+        }
+        Ok(())
     }
 
     fn handle_election(&mut self, cx: &mut Cx<'_>, from: &AddrVec, m: MMonElection) -> Result<(), Halt> {

@@ -6,9 +6,11 @@ use mon_core::effect::Effect;
 use mon_core::event::Event;
 use mon_store::KvStore;
 use mon_types::encode::{Decode, Encode};
-use mon_types::id::Epoch;
-use mon_types::kv::Transaction;
-use mon_types::message::{ElectionOp, MMonElection, Message};
+use mon_types::id::{Epoch, Pn, Rank};
+use mon_types::kv::{KvRead, Transaction};
+use mon_types::message::{
+    ElectionOp, MMonElection, MMonPaxos, MMonProbe, MMonSync, Message, PaxosOp, ProbeOp, SyncOp,
+};
 use mon_types::monmap::MonMap;
 use rand::RngExt;
 
@@ -378,4 +380,37 @@ fn whatever_fails_nothing_acknowledged_is_lost() {
         }
         c.heal_and_check();
     }
+}
+
+/// ceph-mon sends COLLECT once. It overtook the held victory and was dropped, which stalled the quorum for 10 s (thrash).
+#[test]
+fn a_collect_waits_with_the_victory_for_the_comparison_of_histories() {
+    let mut c = up(1);
+    c.run(ms(100));
+    c.isolate(2);
+    let peon = c.nodes[2].consensus();
+    let (map, epoch, last) = (peon.monmap().clone(), peon.epoch().next(), peon.last_committed());
+    let election = |op, epoch| MMonElection {
+        monmap: map.to_bytes(),
+        strategy: map.strategy as u8,
+        quorum: (0..3).map(Rank).collect(),
+        ..MMonElection::new(map.fsid, op, epoch)
+    };
+    let mut reply = MMonProbe::new(map.fsid, ProbeOp::Reply, "a");
+    (reply.monmap, reply.paxos_last_version) = (map.to_bytes(), last);
+    let mut collect = MMonPaxos::new(epoch.next(), PaxosOp::Collect);
+    (collect.pn, collect.last_committed) = (Pn(9900), last);
+    let messages: [Message; 5] = [
+        election(ElectionOp::Propose, epoch).into(),
+        reply.into(),
+        election(ElectionOp::Victory, epoch.next()).into(),
+        collect.into(),
+        MMonSync::new(SyncOp::NoCookie, 0).into(),
+    ];
+    let has_promised = messages.map(|message| {
+        c.feed(2, Event::PeerMessage { peer: addrs(0), message: Box::new(message.with_tid(0)) });
+        c.run(ms(20));
+        c.nodes[2].store.read_u64("paxos", "accepted_pn").unwrap() == Some(9900)
+    });
+    assert_eq!(has_promised, [false, false, false, false, true]);
 }
