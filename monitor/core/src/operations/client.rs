@@ -175,6 +175,11 @@ impl Operations {
                 );
             }
             Message::Auth(auth) => {
+                // A daemon starts once it has the rotating keys, and needs the fsid by then. Its request for the monmap
+                // may still wait for a confirmed read.
+                if pending > 0 && !found.subscriptions.contains_key("monmap") {
+                    cx.out.reply(session, self.monmap_for(&requester), None);
+                }
                 let now = self.state.clock.correct(cx.now);
                 let (reply, pending_key) =
                     auth::renew(&self.state.live, &mut self.state.rng, now, &requester, &auth);

@@ -42,7 +42,7 @@ impl Operations {
     ) -> Result<Disposition, Halt> {
         let reply = |reply| Ok(Disposition::Answered(Answer::Command(reply)));
         let requester = &operation.requester;
-        let Message::MonCommand(command) = &operation.message else { return Ok(Disposition::Valid) };
+        let Message::MonCommand(command) = &mut operation.message else { return Ok(Disposition::Valid) };
         if let Err(rejection) = self.check_command_size(&command.cmd) {
             return reply(rejection);
         }
@@ -57,6 +57,8 @@ impl Operations {
                 format!("wrong fsid: this is cluster {own_fsid}"),
             ));
         }
+        // A client has no fsid before its first monmap, and a ceph-mon leader would reject that.
+        command.fsid = own_fsid;
         if let Some(call) = parsed.as_ref().ok().and_then(|parsed| self.mgr_call(requester, parsed)) {
             return call.map_or_else(reply, |call| Ok(Disposition::ForManager(call)));
         }

@@ -1,6 +1,7 @@
 //! A peon whose leader is a ceph-mon, which expects its peons to answer or drop some messages themselves.
 
-use mon_types::message::{MOSDAlive, MRemoveSnaps, MRoute, Message};
+use mon_types::id::Fsid;
+use mon_types::message::{MMonCommand, MOSDAlive, MRemoveSnaps, MRoute, Message};
 
 use super::failover::{become_peon, forwards, set};
 use super::harness::{World, addrs, command_message};
@@ -38,4 +39,14 @@ fn an_mds_gets_the_ack_for_removed_snapshots_that_follows_an_empty_route() {
         peon.peer_send(&addrs(3301), MRoute { session_mon_tid: forward.tid, message, ..MRoute::default() });
     }
     assert_eq!(peon.take_replies(session), [snaps.with_tid(0)]);
+}
+
+#[test]
+fn a_command_without_an_fsid_is_forwarded_with_that_of_the_cluster() {
+    let mut peon = peon_of_a_ceph_mon();
+    let (session, command) = (peon.open_session(1, "osd.0", "allow *"), command_message(&set("1")));
+    assert_ne!(command.fsid, Fsid::default());
+    peon.client_send(session, 1, MMonCommand { fsid: Fsid::default(), ..command.clone() });
+    let [forward] = forwards(&mut peon).try_into().unwrap();
+    assert_eq!(forward.message.envelope().unwrap().message, command.into());
 }

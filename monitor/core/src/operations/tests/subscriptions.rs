@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use mon_types::id::Version;
-use mon_types::message::{MKVData, MMonSubscribe, Message, SubscribeItem};
+use mon_types::message::{MAuth, MKVData, MMonSubscribe, Message, SubscribeItem};
 use mon_types::release::Release;
 use serde_json::json;
 
@@ -128,6 +128,24 @@ fn store_content_is_not_sent_without_a_quorum() {
     assert_eq!(names(&mut world, session), ["MonMap"]);
     world.form_quorum();
     assert!(names(&mut world, session).contains(&"KvData"));
+}
+
+/// An OSD sent its first command without an fsid, and exited when a ceph-mon leader rejected it (thrash).
+#[test]
+fn a_daemon_gets_a_monmap_before_its_rotating_keys() {
+    let mut world = World::new();
+    let session = world.open_session(1, "osd.0", "allow profile osd");
+    for message in [Message::from(subscribe(&[("monmap", 0, 0)])), MAuth::default().into()] {
+        world.with(|services, cx| services.client_message(cx, session, message.with_tid(0), None).unwrap());
+    }
+    assert_eq!(names(&mut world, session), ["MonMap", "AuthReply"]);
+    world.settle();
+    world.client_send(session, 0, MAuth::default());
+    assert_eq!(
+        names(&mut world, session),
+        ["MonMap", "AuthReply"],
+        "the confirmed monmap, and no further one"
+    );
 }
 
 #[test]
