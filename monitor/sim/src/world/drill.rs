@@ -51,7 +51,7 @@ impl<P: Process> World<P> {
         let _late = self.wait_for(bounds.together, Self::pending_join);
         self.run_for(Duration::from_secs(2));
         let Some(mut before) = self.stable_quorum() else { return };
-        self.run_for(bounds.rest);
+        self.rest_for(bounds.rest, bounds);
         let has_jumped = self.nodes[before.leader].clock.wall_ms != 0;
         let is_explained = |now: &FullQuorum| {
             now.peons.len() > before.peons.len() || has_jumped && now.epoch != before.epoch
@@ -60,7 +60,7 @@ impl<P: Process> World<P> {
             // By now, members that were being added have joined, and a leader whose clock jumped has stepped down.
             // It wins again if all others have just stepped down too.
             before = changed;
-            self.run_for(bounds.rest);
+            self.rest_for(bounds.rest, bounds);
         }
         if self.stable_quorum().as_ref() != Some(&before) {
             return self.fail_drill("rest", format!("{before:?} became {:?}", self.stable_quorum()));
@@ -151,7 +151,7 @@ impl<P: Process> World<P> {
                     return self.fail_drill(drill, lack);
                 }
                 let formed = self.stable_quorum();
-                self.run_for(end.saturating_sub(self.now));
+                self.rest_for(end.saturating_sub(self.now), bounds);
                 if self.stable_quorum() != formed {
                     return self.fail_drill(drill, format!("{formed:?} became {:?}", self.stable_quorum()));
                 }
@@ -404,6 +404,12 @@ impl<P: Process> World<P> {
 
     pub(super) fn run_for(&mut self, time: Duration) {
         let _nothing_lacks = self.wait_for(time, |_| Some(String::new()));
+    }
+
+    /// Runs for `time`, and on until the commit of a value that the leader's tick has just proposed.
+    fn rest_for(&mut self, time: Duration, bounds: Bounds) {
+        self.run_for(time);
+        let _busy = self.wait_for(bounds.write, Self::lacks_quorum);
     }
 
     fn fail_drill(&mut self, drill: impl std::fmt::Debug, what: String) {
