@@ -158,7 +158,8 @@ impl Consensus {
     /// Returns when the remaining member of two may continue alone. Until then a ceph-mon may serve reads under its
     /// lease.
     pub(super) fn survivor_deadline(&self) -> Option<Duration> {
-        let out = self.role == Role::Probing && !self.exited && !self.marks.must_sync();
+        // A forced sync that has not begun would wait for the removed member forever.
+        let out = self.role == Role::Probing && !self.exited && !self.marks.is_half_filled();
         let (Some(since), Some(me), true) = (self.out_of_quorum_since, self.members.me(), out) else {
             return None;
         };

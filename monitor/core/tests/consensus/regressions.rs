@@ -13,6 +13,7 @@ use mon_core::config::Config;
 use mon_core::consensus::Role;
 use mon_core::effect::{Effect, Halt};
 use mon_core::event::Event;
+use mon_core::quorum::ConsensusCommand;
 use mon_store::KvStore;
 use mon_types::addr::AddrVec;
 use mon_types::encode::Encode;
@@ -91,6 +92,22 @@ fn survivor_of_two_continues_after_a_restart() {
     // b cannot know that a was not a ceph-mon, which could still serve reads under its lease.
     c.run_until("b alone", ms(17_000), |c| c.leader() == Some(1));
     c.write_with_retry(ms(1000));
+}
+
+/// Found by the simulator (seed 38062141).
+#[test]
+fn survivor_of_two_continues_despite_a_forced_sync() {
+    let mut c = monmap_committed_only_on_a(7, &[1]);
+    c.crash(0);
+    c.execute(1, ConsensusCommand::SyncForce);
+    c.run(ms(100));
+    c.crash(1);
+    c.heal();
+    c.start(1);
+    c.run_until("b alone", ms(17_000), |c| c.leader() == Some(1));
+    assert!(c.nodes[1].warnings.iter().any(|text| text.starts_with("cancelling the forced store sync")));
+    c.write_with_retry(ms(1000));
+    c.oracle.check_nothing_lost(1, &c.nodes[1].store);
 }
 
 #[test]
