@@ -10,8 +10,8 @@ const PROGRAM: &str = "kubectl moncluster";
 
 #[test]
 fn the_reference_is_current() -> Result<()> {
-    let introduction = "Install the plugin with `cargo install --path operator/kubectl`. Every subcommand also takes the flags of\n\
-                        `kubectl moncluster`. The [runbook](../guides/runbook.md) says when to use which.";
+    let introduction = "Install the plugin with `cargo install --path operator/kubectl`.\n\
+                        The [runbook](../guides/runbook.md) says when to use which.";
     check_reference("cli-kubectl.md", PROGRAM, introduction, &Arguments::command())
 }
 

@@ -7,6 +7,9 @@ use std::fs;
 use anyhow::{Result, ensure};
 use clap::{Arg, Command};
 
+/// Tools for developers. The reference lists their subcommands, and leaves the flags to `--help`.
+const DEVELOPER_TOOLS: [&str; 2] = ["mon bench", "mon dev"];
+
 /// Compares `docs/reference/FILE` with the parser of `program`; rewrites the file when `MON_UPDATE_DOCS` is set.
 ///
 /// # Errors
@@ -15,14 +18,10 @@ pub fn check_reference(file: &str, program: &str, introduction: &str, parser: &C
     let mut page = format!(
         "# Command line of {program}\n\
          <!-- Generated from the argument parser: MON_UPDATE_DOCS=1 cargo test --workspace docs_test -->\n\n\
-         {introduction}\n"
+         {introduction}\n\n\
+         A subcommand also takes the flags of its parent, and its `--help` has examples.\n"
     );
-    let shared = shared_flags(parser);
-    write_command(&mut page, program, parser, &shared)?;
-    if !shared.is_empty() {
-        writeln!(page, "\n## Shared flags\n| argument | description |\n|---|---|")?;
-    }
-    shared.values().try_for_each(|row| writeln!(page, "{row}"))?;
+    write_command(&mut page, program, parser, &mut BTreeMap::new())?;
     let path = crate::root().join("docs/reference").join(file);
     if std::env::var_os("MON_UPDATE_DOCS").is_some() {
         return Ok(fs::write(path, page)?);
@@ -32,66 +31,61 @@ pub fn check_reference(file: &str, program: &str, introduction: &str, parser: &C
     Ok(())
 }
 
-/// Returns the table rows that several commands have, by the flag's long name. Of two rows for a name, the commoner one.
-fn shared_flags(parser: &Command) -> BTreeMap<String, String> {
-    let (mut counts, mut commands) = (BTreeMap::<_, usize>::new(), vec![parser]);
-    while let Some(command) = commands.pop() {
-        commands.extend(command.get_subcommands().filter(|below| !below.is_hide_set()));
-        for argument in
-            command.get_arguments().filter(|it| !it.is_hide_set() && it.get_help_heading().is_none())
-        {
-            if let Some(long) = argument.get_long() {
-                *counts.entry((long.to_owned(), row(argument))).or_default() += 1;
-            }
-        }
-    }
-    let mut repeated: Vec<_> = counts.into_iter().filter(|(_, count)| *count > 1).collect();
-    repeated.sort_by_key(|(_, count)| *count);
-    repeated.into_iter().map(|(flag, _)| flag).collect()
-}
-
-fn row(argument: &Arg) -> String {
-    format!("| `{}` | {} |", syntax(argument), describe(argument).replace('|', "\\|"))
-}
-
+/// `described` has the flags that the page has so far, each with its first command. Later commands refer to that one.
 fn write_command(
     page: &mut String,
     path: &str,
     command: &Command,
-    shared: &BTreeMap<String, String>,
+    described: &mut BTreeMap<String, String>,
 ) -> Result<()> {
-    let about = command.get_long_about().or_else(|| command.get_about()).map(ToString::to_string);
-    let usage = command.clone().bin_name(path).render_usage();
-    let examples = command.get_after_help().map(ToString::to_string).unwrap_or_default();
-    writeln!(page, "\n## {path}\n{}\n\n```text\n{usage}\n\n{examples}\n```", about.unwrap_or_default())?;
-
     // Flags under a heading of their own are the monitor's options, which have their own page.
     let (options, arguments): (Vec<&Arg>, Vec<&Arg>) = command
         .get_arguments()
         .filter(|arg| !arg.is_hide_set())
         .partition(|arg| arg.get_help_heading().is_some());
-    let is_shared =
-        |argument: &&Arg| argument.get_long().and_then(|long| shared.get(long)) == Some(&row(argument));
-    let (common, own): (Vec<&Arg>, Vec<&Arg>) = arguments.into_iter().partition(is_shared);
-    if !own.is_empty() {
-        writeln!(page, "\n| argument | description |\n|---|---|")?;
+    writeln!(page, "\n## {}\n{}", synopsis(path, &arguments), about(command))?;
+
+    let mut repeated = BTreeMap::<String, Vec<String>>::new();
+    for argument in arguments {
+        let line = format!("* `{}`: {}", syntax(argument), describe(argument));
+        let first = described.entry(line.clone()).or_insert_with(|| path.to_owned());
+        match argument.get_long() {
+            Some(long) if first != path => {
+                repeated.entry(first.clone()).or_default().push(format!("`--{long}`"));
+            }
+            _ => writeln!(page, "{line}")?,
+        }
     }
-    own.iter().try_for_each(|argument| writeln!(page, "{}", row(argument)))?;
-    let mut flags: Vec<_> =
-        common.iter().filter_map(|it| it.get_long()).map(|long| format!("`--{long}`")).collect();
-    flags.extend((!options.is_empty()).then(|| "any [option](options.md)".to_owned()));
-    if !flags.is_empty() {
-        writeln!(page, "\n[Shared flags](#shared-flags): {}.", flags.join(", "))?;
+    for (first, flags) in repeated {
+        writeln!(page, "* {}: see `{first}`", flags.join(", "))?;
+    }
+    if !options.is_empty() {
+        writeln!(page, "* any [option](options.md)")?;
     }
 
-    let subcommands: Vec<&Command> = command.get_subcommands().filter(|below| !below.is_hide_set()).collect();
-    let link = |below: &&Command| format!("[`{0}`](#{1}-{0})", below.get_name(), path.replace(' ', "-"));
-    if !subcommands.is_empty() {
-        writeln!(page, "\nSubcommands: {}.", subcommands.iter().map(link).collect::<Vec<_>>().join(", "))?;
+    for below in command.get_subcommands().filter(|below| !below.is_hide_set()) {
+        match DEVELOPER_TOOLS.contains(&path) {
+            true => writeln!(page, "* `{}`: {}", below.get_name(), below.get_about().unwrap_or_default())?,
+            false => write_command(page, &format!("{path} {}", below.get_name()), below, described)?,
+        }
     }
-    subcommands
-        .iter()
-        .try_for_each(|below| write_command(page, &format!("{path} {}", below.get_name()), below, shared))
+    Ok(())
+}
+
+/// Returns the command with its positional arguments and required flags.
+fn synopsis(path: &str, arguments: &[&Arg]) -> String {
+    let words = arguments.iter().filter(|it| it.is_positional() || it.is_required_set()).map(|argument| {
+        let word = format!("{}{}", if argument.is_last_set() { "-- " } else { "" }, syntax(argument));
+        if argument.is_required_set() { format!(" `{word}`") } else { format!(" `[{word}]`") }
+    });
+    path.to_owned() + &words.collect::<String>()
+}
+
+/// Returns the command's help text, without the examples.
+fn about(command: &Command) -> String {
+    let about = command.get_long_about().or_else(|| command.get_about()).unwrap_or_default();
+    let after = command.get_after_help().unwrap_or_default().to_string();
+    format!("{about}\n\n{}", after.split("Examples:").next().unwrap_or_default()).trim_end().to_owned()
 }
 
 fn syntax(argument: &Arg) -> String {

@@ -19,9 +19,9 @@ const CLI_SWITCHES: [&str; 3] = ["-s", "-w", "--version"];
 fn the_reference_is_current() -> Result<()> {
     let introduction = format!(
         "See also [exit codes](exit-codes.md), the [kubectl plugin](cli-kubectl.md) and the [operator](cli-operator.md).\n\
-         `man mon` and the flag `--help` of each command have the same content. A subcommand also takes the flags of its parent.\n\n\
+         `man mon` and `--help` also have the flags of `mon bench` and `mon dev`.\n\n\
          Under the name `ceph-mon`, or as `mon ceph-mon`, the program takes ceph-mon's command line:\n```text\n{}\n```",
-        ceph_mon::HELP
+        ceph_mon::HELP.split("\n\nExamples:").next().unwrap_or_default()
     );
     check_reference("cli.md", "mon", &introduction, &Cli::command())
 }
