@@ -60,7 +60,11 @@ fn rows<'a>(
             writeln!(page, "| `{path}` | like `{first}` | {default} | {description} |")?;
             continue;
         }
-        writeln!(page, "| `{path}` | {kind} | {default} | {description} |")?;
+        // An object that is always there only groups its fields, whose rows follow.
+        let only_groups = expands && fields.is_object() && field["default"].is_object();
+        if !only_groups {
+            writeln!(page, "| `{path}` | {kind} | {default} | {description} |")?;
+        }
         if expands {
             listed.extend(fields.is_object().then(|| (fields, path.clone())));
             rows(page, &format!("{path}."), field, listed)?;
