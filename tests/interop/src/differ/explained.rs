@@ -171,10 +171,7 @@ pub(super) fn is_avoided(command: &Value, state: &State, release: u8) -> bool {
         }
         // When ceph-mon rejects these, it still copies the pool's snapshots to its tiers with the next epoch.
         "osd pool force-remove-snap" => base_pool.is_some(),
-        "mon enable_stretch_mode" => list("osd dump", "pools").any(|tier| {
-            list("osd dump", "pools")
-                .any(|base| base["pool"] == tier["tier_of"] && base["snap_seq"] != tier["snap_seq"])
-        }),
+        "mon enable_stretch_mode" => list("osd dump", "pools").any(|pool| !pool["tiers"][0].is_null()),
         "osd pool mksnap" => base_pool.is_some_and(|pool| {
             list("fs dump", "filesystems").map(|fs| &fs["mdsmap"]).any(|fs| {
                 fs["metadata_pool"] == pool["pool"]
