@@ -119,6 +119,8 @@ pub(super) struct Pair {
     moncluster: Side,
     ceph_mon: Side,
     batched: Option<Batched>,
+    /// The ceph-mon in moncluster's cluster.
+    mixed: Option<String>,
     /// Whether daemons run and are not frozen.
     is_live: bool,
     has_daemons: bool,
@@ -153,6 +155,7 @@ impl Pair {
             moncluster,
             ceph_mon,
             batched: setup.is_batched.then(|| Batched::start(setup)).transpose()?,
+            mixed: setup.mixed.map(str::to_owned),
             is_live,
             has_daemons: is_live,
             release,
@@ -263,7 +266,9 @@ impl Pair {
             batched.push(step, &moncluster)?;
         }
         self.is_live &= !matches!(step, Step::Event { event: Event::Freeze, .. });
-        if rejected::is_on_purpose(step, &moncluster, &self.moncluster.state) {
+        if rejected::is_on_purpose(step, &moncluster, &self.moncluster.state)
+            && !self.has_run_on_ceph_mon(step)?
+        {
             return Ok(Outcome::Explained);
         }
         // Most steps only read, or are rejected by both. If one of those changes anything, the next comparison shows it.
@@ -305,6 +310,17 @@ impl Pair {
             (Some(mismatch), None) => Outcome::RepliesDiffer(difference(mismatch)),
             (Some(mismatch), Some(_)) | (None, Some(mismatch)) => Outcome::Diverged(difference(mismatch)),
         })
+    }
+
+    /// Whether a ceph-mon that leads moncluster's cluster has rejected the step with moncluster's message. It still
+    /// changes a pool then, so the other cluster needs the step too.
+    fn has_run_on_ceph_mon(&mut self, step: &Step) -> Result<bool> {
+        if self.mixed.is_none() || step.name() != "mon disable_stretch_mode" {
+            return Ok(false);
+        }
+        let status: Value =
+            serde_json::from_str(&self.moncluster.command(json!({"prefix": "quorum_status"}))?)?;
+        Ok(status["quorum_leader_name"].as_str() == self.mixed.as_deref())
     }
 
     /// With `--texts`, returns the first message that differs: the reply's, or that of a health check.
