@@ -64,7 +64,7 @@ impl Consensus {
         shares_quorum || self.liveness.lists_this_monitor(peer)
     }
 
-    /// Records whether the monmap in a peer's probe reply has this monitor's address.
+    /// Records whether the monmap in a peer's probe reply or election message has this monitor's address.
     pub(super) fn record_peer_monmap(&mut self, peer: &AddrVec, encoded: &Bytes) {
         let Ok(other) = self.members.decode_if_different(encoded) else { return };
         let map = other.as_ref().unwrap_or_else(|| self.members.monmap());

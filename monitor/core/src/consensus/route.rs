@@ -155,6 +155,7 @@ impl Consensus {
         if self.stays_out() || self.is_dropped(from) {
             return Ok(());
         }
+        self.record_peer_monmap(from, &m.monmap);
         if self.role == Role::Probing
             && self.histories.any_diverged()
             && let Some(peer_info) = PeerInfo::take(&mut m.metadata.clone())

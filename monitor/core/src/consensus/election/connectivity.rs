@@ -82,11 +82,17 @@ impl Scores {
         self.unstored += 1;
     }
 
-    /// Sets the epoch. Report versions restart from zero in a new epoch.
+    /// Sets the epoch, in which report versions restart from zero. The own report gets it at once, as in ceph-mon
+    /// (`ConnectionTracker::increase_epoch`): after a restart it must replace the newer copies that peers have.
     pub(crate) fn set_epoch(&mut self, epoch: Epoch) {
-        if self.tracker.epoch != epoch.0 {
-            self.tracker.epoch = epoch.0;
-            self.tracker.version = 0;
+        if self.tracker.epoch == epoch.0 {
+            return;
+        }
+        (self.tracker.epoch, self.tracker.version) = (epoch.0, 0);
+        let me = self.tracker.rank;
+        if me >= 0 {
+            let report = self.tracker.reports.entry(me).or_default();
+            (report.rank, report.epoch, report.epoch_version) = (me, epoch.0, 0);
         }
     }
 

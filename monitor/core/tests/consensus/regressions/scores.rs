@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use mon_core::consensus::Role;
 use mon_core::effect::Effect;
 use mon_core::event::Event;
+use mon_store::KvStore;
 use mon_types::connection_tracker::{ConnectionReport, ConnectionTracker};
 use mon_types::encode::Encode;
 use mon_types::kv::Transaction;
@@ -108,6 +109,48 @@ fn monitors_that_missed_the_same_pings_agree_on_the_leader_of_a_mixed_quorum() {
             c.run(ms(1100));
         }
     }
+}
+
+/// Regression: the peers had stored a newer report of a monitor than it had itself, and kept that one. The elections
+/// failed on different scores, and the backoff kept members out for 15 s (simulator).
+#[test]
+fn monitors_that_stored_their_scores_at_different_times_elect_at_once() {
+    for (seed, has_old_report) in seeds(8).flat_map(|seed| [(seed, false), (seed, true)]) {
+        let mut c = Cluster::with_connectivity(seed, 5, &[]);
+        for (rank, node) in (0..).zip(&c.nodes) {
+            let mut stored = ConnectionTracker { epoch: 0, ..tracker(rank, &[1.0; 5]) };
+            stored.reports.values_mut().for_each(|report| report.epoch = 0);
+            stored.reports.remove(&rank);
+            stored.reports.extend(
+                has_old_report.then(|| (rank, ConnectionReport { rank, ..ConnectionReport::default() })),
+            );
+            let mut write = Transaction::new();
+            write.put("monitor", "connectivity_scores", stored.to_bytes());
+            node.store.apply(&[write], true).unwrap();
+        }
+        (0..5).for_each(|node| c.start(node));
+        c.run_until(&format!("all five (seed {seed})"), ms(2000), |c| c.quorum_size() == 5);
+    }
+}
+
+/// A ceph-mon that has restarted updates its scores only for the peers that ping it or take part in its election.
+#[test]
+fn a_peon_pings_a_ceph_mon_whose_proposal_it_ignores() {
+    let mut c = Cluster::with_connectivity(1, 3, &[]);
+    (0..2).for_each(|node| c.start(node));
+    c.run(ms(10_000));
+    let peon = 1 - c.leader().unwrap();
+    let mut m = MMonElection::new(fsid(), ElectionOp::Propose, next_election(&c, peon));
+    m.monmap = c.nodes[peon].consensus().monmap().to_bytes();
+    m.strategy = ElectionStrategy::Connectivity as u8;
+    c.feed(peon, Event::PeerConnected { peer: addrs(2), features: u64::MAX });
+    c.feed(peon, Event::PeerMessage { peer: addrs(2), message: m.into() });
+    assert_eq!(c.nodes[peon].consensus().role(), Role::Peon);
+
+    let time = c.time + c.nodes[peon].config.ping_interval;
+    let effects = c.nodes[peon].handle(time, Event::Deadline, &mut c.oracle);
+    assert!(effects.iter().any(|effect| matches!(effect,
+        Effect::Send { to, message, .. } if *to == addrs(2) && matches!(message.message, Message::MonPing(_)))));
 }
 
 /// In a netsplit between the sites, the tiebreaker still receives the proposals of both.
