@@ -1,6 +1,8 @@
 //! Guards on pools that depend on statistics, on OSDs or on maps that commands cannot produce, and those that ceph-mon
 //! lacks.
 
+use std::sync::Arc;
+
 use mon_osdmap::{PgId, PoolId};
 use mon_types::encode::{Decode, Encode};
 use mon_types::message::{MMgrBeacon, MMonMgrReport, MPoolOp};
@@ -98,6 +100,20 @@ fn a_pool_with_objects_becomes_a_tier_only_by_force_and_keeps_serving_dirty_ones
 fn a_pool_cannot_be_its_own_tier() {
     let mut world = with_pools(Release::Reef, &["a"]);
     assert_eq!(world.run(&json!({"prefix": "osd tier add", "pool": "a", "tierpool": "a"})).code, EINVAL);
+}
+
+#[test]
+fn a_pool_that_ceph_mon_made_its_own_tier_can_be_repaired() {
+    let (mut world, id) = (with_pools(Release::Reef, &["a"]), PoolId(1));
+    let pools = &mut Arc::make_mut(&mut world.services.state.maps.osd).map.pools;
+    let pool = Arc::make_mut(pools.get_mut(&id).unwrap());
+    (pool.tiers, pool.tier_of) = ([id].into(), id);
+    world.text(&json!({"prefix": "osd tier set-overlay", "pool": "a", "overlaypool": "a"}));
+    assert_eq!(world.services.osdmap().pool(id).unwrap().read_tier, id);
+    world.text(&json!({"prefix": "osd tier rm-overlay", "pool": "a"}));
+    world.text(&json!({"prefix": "osd tier rm", "pool": "a", "tierpool": "a"}));
+    let pool = world.services.osdmap().pool(id).unwrap();
+    assert_eq!((pool.tiers.len(), pool.tier_of, pool.read_tier), (0, PoolId::NONE, PoolId::NONE));
 }
 
 #[test]

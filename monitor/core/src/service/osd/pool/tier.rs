@@ -231,6 +231,8 @@ fn remove(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     }
     base.1.tiers.remove(&tier.0);
     let cache = &mut tier.1;
+    // ceph-mon lets a pool be its own tier. This copy of it then replaces the base pool's.
+    cache.tiers.remove(&tier.0);
     (cache.tier_of, cache.read_tier, cache.write_tier) = (PoolId::NONE, PoolId::NONE, PoolId::NONE);
     if std::mem::take(&mut cache.cache_mode) != CacheMode::None {
         cache.flags = cache.flags.with(PoolFlags::INCOMPLETE_CLONES);
@@ -267,8 +269,9 @@ fn set_overlay(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> 
     if tier.1.cache_mode == CacheMode::None {
         done += " (WARNING: overlay pool cache_mode is still NONE)";
     }
-    store(round, base.0, base.1);
+    // The base pool comes last, because it may be its own tier.
     store(round, tier.0, tier.1);
+    store(round, base.0, base.1);
     Ok(changed(round, done))
 }
 
