@@ -88,6 +88,10 @@ impl<P: Process> World<P> {
         let drills: Vec<Drill> = Drill::ALL.into_iter().filter(suits).collect();
         let drill = drills[rng.random_range(0..drills.len())];
         let peon = before.peons.get(rng.random_range(0..members)).or_else(|| before.peons.first()).copied();
+        // The daemon reconnects by itself, but this network only for a message, and peons may have none for each other.
+        for (index, one) in before.peons.iter().enumerate() {
+            before.peons[..index].iter().for_each(|other| self.try_connect(*one, *other));
+        }
         if drill.elects() {
             self.run_for(ELECTION_BACKOFF_MAX.saturating_sub(bounds.rest));
         }

@@ -66,8 +66,8 @@ impl Drill {
         match self {
             Self::Blackout => true,
             // ceph-mon leaders do not hand over, and ceph-mon peons follow any candidate. With connection scores, a
-            // peon with better scores takes over from a leader with a dead link, and rounds between competing
-            // candidates have no bound yet.
+            // peon with better scores takes over from a leader with a dead link, and a named successor may
+            // lose its election.
             Self::StepDown | Self::LinkCut => members > 2 && !ceph_mon_rule && !by_scores,
             Self::Netsplit => members > 2 && !ceph_mon_rule && by_scores,
             // A real ceph-mon would block.
