@@ -22,7 +22,7 @@ use tracing_subscriber::util::SubscriberInitExt;
 use tracing_subscriber::{EnvFilter, Layer, Registry, reload};
 
 pub(crate) use self::file::LogFile;
-use self::spool::{Flush, Spool};
+use self::spool::{Flush, Replaced, Spool};
 use crate::config::LogSettings;
 use crate::engine::cluster_log::datagrams::DatagramQueue;
 use crate::engine::cluster_log::{Outputs, format};
@@ -165,6 +165,7 @@ struct DaemonOutputs {
     file: Option<LogFile>,
     to_stderr: bool,
     journald: Option<DatagramQueue>,
+    replaced: Replaced,
 }
 
 /// Gives each line a writer that knows its level.
@@ -177,8 +178,11 @@ impl DaemonLog {
     fn change(&self, settings: &LogSettings, open: fn(&LogFile) -> Result<(), String>) -> Result<(), String> {
         let mut outputs = self.lock();
         outputs.to_stderr = settings.to_stderr;
-        let start = || DatagramQueue::start(&settings.cluster.journald_socket);
-        outputs.journald = settings.to_journald.then(|| outputs.journald.take().unwrap_or_else(start));
+        if settings.to_journald {
+            outputs.journald.get_or_insert_with(|| DatagramQueue::start(&settings.cluster.journald_socket));
+        } else if let Some(old) = outputs.journald.take() {
+            outputs.replaced.add(old.flush());
+        }
         drop(outputs);
         if self.has_file(settings.file.as_deref()) {
             return Ok(());
@@ -186,14 +190,20 @@ impl DaemonLog {
         let file =
             settings.file.as_deref().map(|path| LogFile::new(path, FILE_MODE, settings.cluster.rotate_bytes));
         let opened = file.as_ref().map_or(Ok(()), open);
-        self.lock().file = file;
+        let mut outputs = self.lock();
+        if let Some(old) = std::mem::replace(&mut outputs.file, file) {
+            outputs.replaced.add(old.flush());
+        }
         opened
     }
 
     fn flush_all(&self) -> Vec<Flush> {
-        let outputs = self.lock();
-        let journald = outputs.journald.iter().map(DatagramQueue::flush);
-        outputs.file.iter().map(LogFile::flush).chain(journald).chain([STDERR.flush()]).collect()
+        let mut outputs = self.lock();
+        let mut flushes = outputs.replaced.take();
+        flushes.extend(outputs.file.iter().map(LogFile::flush));
+        flushes.extend(outputs.journald.iter().map(DatagramQueue::flush));
+        flushes.push(STDERR.flush());
+        flushes
     }
 
     fn has_file(&self, path: Option<&Path>) -> bool {
@@ -354,6 +364,28 @@ mod tests {
         logs.write_cluster_log(&version(vec![log_line("kept")]));
         let written = read(&logs, &path);
         assert!(written.contains("kept") && !written.contains("lost"), "{written}");
+    }
+
+    #[test]
+    fn the_next_flush_waits_for_a_replaced_file() {
+        let folder = tempfile::tempdir().unwrap();
+        let [cluster, daemon, other] = ["cluster", "daemon", "other"].map(|name| folder.path().join(name));
+        // A FIFO blocks its writer until it has a reader.
+        assert!(std::process::Command::new("mkfifo").args([&cluster, &daemon]).status().unwrap().success());
+        for (fifo, blocked) in [
+            (&cluster, settings(&cluster, "info")),
+            (&daemon, LogSettings { file: Some(daemon.clone()), ..settings(&other, "info") }),
+        ] {
+            let logs = logs(&settings(&other, "info"));
+            logs.force(&blocked).unwrap();
+            logs.write_cluster_log(&version(vec![log_line("queued")]));
+            logs.daemon.lock().file.iter().for_each(|file| file.append("queued\n".into()));
+            logs.force(&settings(&other, "info")).unwrap();
+            logs.force(&settings(&other, "warn")).unwrap();
+            assert!(!logs.flush_within(Duration::from_millis(200)), "{}", fifo.display());
+            assert!(logs.flush_within(TIMEOUT), "a hung file that was replaced delays only one flush");
+            assert!(std::fs::read_to_string(fifo).unwrap().ends_with("queued\n"));
+        }
     }
 
     #[test]

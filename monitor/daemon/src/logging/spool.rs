@@ -27,6 +27,10 @@ struct Backlog {
 #[derive(Debug)]
 pub(crate) struct Flush(mpsc::Receiver<()>);
 
+/// Outputs that new settings have replaced, and whose threads may still be writing.
+#[derive(Debug, Default)]
+pub(crate) struct Replaced(Vec<Flush>);
+
 impl<T: Send + 'static> Spool<T> {
     /// Starts the thread. `name` is for the warning about dropped lines.
     pub(crate) fn start(name: String, mut output: T) -> Self {
@@ -82,6 +86,18 @@ impl Flush {
     /// Returns whether the output finished before `deadline`.
     pub(crate) fn wait(&self, deadline: Instant) -> bool {
         self.0.recv_timeout(deadline.saturating_duration_since(Instant::now())).is_ok()
+    }
+}
+
+impl Replaced {
+    pub(crate) fn add(&mut self, last_flush: Flush) {
+        self.0.retain(|flush| !flush.wait(Instant::now()));
+        self.0.push(last_flush);
+    }
+
+    /// Returns each flush only once, because an output may have been replaced for being hung.
+    pub(crate) fn take(&mut self) -> Vec<Flush> {
+        std::mem::take(&mut self.0)
     }
 }
 

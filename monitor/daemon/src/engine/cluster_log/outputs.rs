@@ -7,7 +7,7 @@ use mon_types::log::{CHANNEL_AUDIT, CHANNEL_CLUSTER, StoredLog};
 use super::datagrams::DatagramQueue;
 use super::format::{self, Lines};
 use crate::config::{ChannelSettings, ClusterLogSettings, Severity};
-use crate::logging::spool::Flush;
+use crate::logging::spool::{Flush, Replaced};
 use crate::logging::{self, LogFile};
 
 /// Clients choose the names of channels. Beyond these limits a channel is routed like `cluster`.
@@ -26,6 +26,7 @@ pub(crate) struct Outputs {
     files: Vec<LogFile>,
     syslog: Option<DatagramQueue>,
     journald: Option<DatagramQueue>,
+    replaced: Replaced,
 }
 
 #[derive(Debug)]
@@ -45,8 +46,9 @@ impl Default for Outputs {
 impl Outputs {
     /// Creates the outputs. Files are opened later, by [`Outputs::open`].
     pub(crate) fn new(settings: &ClusterLogSettings) -> Self {
-        let (routes, files) = (Vec::new(), Vec::new());
-        let mut outputs = Self { settings: settings.clone(), routes, files, syslog: None, journald: None };
+        let (routes, files, replaced) = (Vec::new(), Vec::new(), Replaced::default());
+        let mut outputs =
+            Self { settings: settings.clone(), routes, files, syslog: None, journald: None, replaced };
         outputs.add_route(CHANNEL_CLUSTER);
         outputs.add_route(CHANNEL_AUDIT);
         outputs
@@ -62,9 +64,9 @@ impl Outputs {
         self.files.iter().for_each(LogFile::reopen);
     }
 
-    pub(crate) fn flush(&self) -> Vec<Flush> {
+    pub(crate) fn flush(&mut self) -> Vec<Flush> {
         let sockets = self.syslog.iter().chain(&self.journald).map(DatagramQueue::flush);
-        self.files.iter().map(LogFile::flush).chain(sockets).collect()
+        self.files.iter().map(LogFile::flush).chain(sockets).chain(self.replaced.take()).collect()
     }
 
     /// Applies new settings, unless they name a new file that cannot be opened.
@@ -88,12 +90,13 @@ impl Outputs {
     fn replace(&mut self, mut changed: Self) {
         // The paths of the sockets cannot change at run time.
         (changed.syslog, changed.journald) = (self.syslog.take(), self.journald.take());
-        // A file that stays keeps its queue, so that its lines stay in order.
-        if changed.settings.rotate_bytes == self.settings.rotate_bytes {
-            for file in self.files.drain(..) {
-                if let Some(index) = changed.file_index(file.path()) {
-                    changed.files[index] = file;
-                }
+        changed.replaced = std::mem::take(&mut self.replaced);
+        let same_rotation = changed.settings.rotate_bytes == self.settings.rotate_bytes;
+        for file in self.files.drain(..) {
+            match changed.file_index(file.path()).filter(|_| same_rotation) {
+                // A file that stays keeps its queue, so that its lines stay in order.
+                Some(index) => changed.files[index] = file,
+                None => changed.replaced.add(file.flush()),
             }
         }
         *self = changed;
