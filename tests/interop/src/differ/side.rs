@@ -213,11 +213,14 @@ impl Side {
         self.client.send(steps)?;
         let start = Instant::now();
         while start.elapsed() < self.reply_timeout {
-            let output = || fs::read_to_string(self.cluster.path("client.out")).unwrap_or_default();
-            if let Some(replies) = self.client.receive(LIVENESS_INTERVAL).with_context(output)? {
+            let received = self.client.receive(LIVENESS_INTERVAL);
+            if let Ok(Some(replies)) = received {
                 return Ok(replies);
             }
+            // A crashed daemon is reported first, because it can make the client exit too.
             self.check_alive()?;
+            received
+                .with_context(|| fs::read_to_string(self.cluster.path("client.out")).unwrap_or_default())?;
         }
         Err(self.failure(format!("no reply within {:?}", self.reply_timeout)))
     }
