@@ -66,6 +66,17 @@ def flush_journal(_, name):
     return json.loads(admin_socket(mds_socket(name), {"prefix": "flush journal", "format": "json"}))["return_code"]
 
 
+def purge_strays(_, name):
+    """Returns whether an MDS comes to have no strays. Its journal pins them, one directory level per flush."""
+
+    def is_purged():
+        flush_journal(_, name)
+        counters = json.loads(admin_socket(mds_socket(name), {"prefix": "perf dump", "format": "json"}))
+        return counters["mds_cache"]["num_strays"] == 0
+
+    return becomes_true(is_purged, interval=1)
+
+
 def remove_cephfs_snap(_, name):
     """Returns whether the removal comes to reach the data pool. The MDS tells the monitor only at its next tick."""
 
@@ -80,6 +91,7 @@ def remove_cephfs_snap(_, name):
 CALLS = {
     "unmount": unmount,
     "flush_journal": flush_journal,
+    "purge_strays": purge_strays,
     "write_file": write_file,
     "has_mds_state": has_mds_state,
     "remove_cephfs_snap": remove_cephfs_snap,

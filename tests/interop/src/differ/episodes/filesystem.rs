@@ -124,6 +124,8 @@ fn failed_and_rejoined(text: &str) -> Vec<Step> {
 fn stopped_and_started(text: &str) -> Vec<Step> {
     vec![
         call("unmount", &[]),
+        // With either monitor, a stopping MDS aborts if it purges a stray while it closes its journal.
+        call("purge_strays", &["m"]),
         set("down", "true"),
         has_state("m", STANDBY),
         set("down", "false"),
