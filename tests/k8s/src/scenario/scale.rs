@@ -6,7 +6,6 @@ use anyhow::{Context, Result, ensure};
 use serde_json::json;
 
 use crate::cluster::Cluster;
-use crate::kube;
 use crate::world::{MON_NAMESPACE, TIMEOUT, World};
 
 /// Scales 3 -> 5 -> 3, with at least one member more than a majority in quorum at all times.
@@ -33,8 +32,15 @@ pub(super) fn from_one(world: &World) -> Result<()> {
     let cluster = Cluster::new(&world.kube, MON_NAMESPACE, "grown");
     world.delete_cluster(&cluster)?;
     cluster.apply(json!({"replicas": 1, "deletionPolicy": "Delete"}))?;
+    let result = grow_and_delete(world, &cluster);
+    // Later scenarios count the namespace's Services and free volumes.
+    world.delete_cluster(&cluster)?;
+    result
+}
+
+fn grow_and_delete(world: &World, cluster: &Cluster) -> Result<()> {
     cluster.wait_full(1, TIMEOUT)?;
-    let load = world.load(&cluster)?;
+    let load = world.load(cluster)?;
     for size in [3, 5, 3] {
         cluster.scale(size)?;
         cluster.wait_full(size, TIMEOUT)?;
@@ -42,8 +48,7 @@ pub(super) fn from_one(world: &World) -> Result<()> {
     let refused = cluster.scale(1).err().context("scaling down to one was accepted without allowSingle")?;
     ensure!(format!("{refused:#}").contains("allowSingle"), "{refused:#}");
     world.finish(load)?;
-    kube::ok(cluster.kubectl().args(["delete", "moncluster", "grown", "--timeout=90s"]))?;
-    world.delete_cluster(&cluster)
+    cluster.run(&["delete", "moncluster", "grown", "--timeout=90s"]).map(drop)
 }
 
 /// Scales 5 -> 3 -> 5 with retained PVCs. The new members get new names, and none of the old stores.
