@@ -50,8 +50,10 @@ impl DaemonFault {
             Self::MgrKill => active_manager(cluster)?,
             Self::MdsKill => active_mds(cluster)?,
         };
-        if self == Self::OsdOut {
+        if self.hits_an_osd() {
             hold_pg_num(cluster, true)?;
+        }
+        if self == Self::OsdOut {
             cluster.admin.run(&json!({"prefix": "osd out", "ids": [name]}))?;
         }
         Ok(Aimed { fault: self, name })
@@ -83,19 +85,21 @@ impl Aimed {
 
     /// Undoes the fault. The monitors must be serving.
     pub(super) fn repair(&self, cluster: &mut Cluster) -> Result<()> {
+        if self.fault.hits_an_osd() {
+            hold_pg_num(cluster, false)?;
+        }
         if self.fault == DaemonFault::OsdPause {
             return cluster.daemon(&self.name)?.signal(Signal::CONT);
         }
         if self.fault == DaemonFault::OsdOut {
             cluster.admin.run(&json!({"prefix": "osd in", "ids": [self.name]}))?;
-            hold_pg_num(cluster, false)?;
         }
         cluster.start_daemon(&self.name)
     }
 }
 
 /// Stops or resumes PG splits and merges for OSDs before 20. They miss one that lies in trimmed maps (`OSD::handle_osd_map`),
-/// and then abort.
+/// and then abort. Any OSD fault can last until the OSD is marked out and its maps are trimmed.
 fn hold_pg_num(cluster: &Cluster, is_held: bool) -> Result<()> {
     for pool in cluster.rados_pools().iter().filter(|_| cluster.ceph_root.release < 20) {
         let set =
