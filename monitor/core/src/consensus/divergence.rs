@@ -54,7 +54,8 @@ struct Comparison {
     retry_at: Duration,
     cookie: Option<u64>,
     reply: Option<MMonProbe>,
-    /// The held election message and the local epoch at the time. The message is stale once that epoch is over.
+    /// The held election message and the local epoch at the time. The message is stale once that epoch is over,
+    /// unless it is a proposal for the current or a later epoch.
     election: Option<(Epoch, MMonElection)>,
     /// The COLLECT that followed a held victory.
     collect: Option<MMonPaxos>,
@@ -258,8 +259,10 @@ impl Consensus {
         if let Some(m) = question.reply {
             self.handle_compared_probe_reply(cx, peer, finding, &m)?;
         }
+        // Another peer may have started the election that a held proposal is for. ceph-mon does not resend it.
+        let is_open = |m: &MMonElection| m.op == ElectionOp::Propose && m.epoch >= current;
         match question.election {
-            Some((epoch, m)) if !self.histories.has_diverged(peer) && epoch == current => {
+            Some((epoch, m)) if !self.histories.has_diverged(peer) && (epoch == current || is_open(&m)) => {
                 self.dispatch_election(cx, peer, m)?;
                 // The victory begins the term.
                 self.run_until_idle(cx)?;

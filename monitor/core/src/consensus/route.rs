@@ -229,9 +229,10 @@ impl Consensus {
         if map.fsid != self.identity.fsid {
             return Ok(true);
         }
+        let is_ceph_mon = PeerInfo::take(&mut m.metadata.clone()).is_none();
         if map.epoch < own_epoch {
             // The peer will adopt the newer monmap and retry.
-            if PeerInfo::take(&mut m.metadata.clone()).is_none() && self.members.rank_of(from).is_some() {
+            if is_ceph_mon && self.members.rank_of(from).is_some() {
                 self.with_elector(cx, |elector, cx, input| elector.send_monmap(cx, input, from));
             } else {
                 self.send_probe_reply(cx, from, true, self.paxos.last_committed())?;
@@ -252,7 +253,8 @@ impl Consensus {
         self.role = Role::Probing;
         self.adopt_monmap(cx, map)?;
         self.bootstrap(cx, "the monmap changed")?;
-        // A member that was in the quorum a moment ago is not behind, and can take part at once.
-        Ok(!was_past_probing)
+        // A member that was in the quorum a moment ago is not behind, and can take part at once. A ceph-mon's
+        // proposal is kept until its probe reply shows whether this monitor is behind.
+        Ok(!was_past_probing && !is_ceph_mon)
     }
 }

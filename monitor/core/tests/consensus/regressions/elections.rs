@@ -262,25 +262,77 @@ fn all_that_start_together_are_in_the_quorum_at_once() {
     }
 }
 
+/// The epoch of the proposal that [`feed_ceph_mon_proposal`] sends.
+const CEPH_MON_EPOCH: Epoch = Epoch(101);
+
+/// Creates three monitors, of which b and c are down and a is a ceph-mon that only answers probes. A proposal of its
+/// own would hide the loss of another.
+fn only_a_ceph_mon_runs() -> Cluster {
+    let mut c = Cluster::new(1, 3, 3, &Config::default());
+    c.nodes[0].config.ceph_mon_rule = true;
+    (0..3).for_each(|node| c.start(node));
+    crate::ceph_mon_rule::wait_for_stable_quorum(&mut c);
+    c.execute(0, ConsensusCommand::QuorumExit);
+    [1, 2].into_iter().for_each(|node| c.kill(node));
+    c
+}
+
+/// Feeds a proposal of the ceph-mon a to b.
+fn feed_ceph_mon_proposal(c: &mut Cluster, map: &MonMap) {
+    let mut m = MMonElection::new(fsid(), ElectionOp::Propose, CEPH_MON_EPOCH);
+    m.monmap = map.to_bytes();
+    m.strategy = map.strategy as u8;
+    c.feed(1, Event::PeerMessage { peer: addrs(0), message: m.into() });
+}
+
+/// Times since b's start at which a proposal arrives: before the probe reply, or during the comparison of histories
+/// that follows it.
+fn proposal_delays() -> impl Iterator<Item = Duration> {
+    (0..5000).step_by(250).map(Duration::from_micros)
+}
+
+fn wait_for_ceph_mon_epoch(c: &mut Cluster) {
+    c.run_until("the proposal's epoch", ms(1000), |c| c.nodes[1].consensus().epoch() >= CEPH_MON_EPOCH);
+}
+
 /// Regression: a peon whose lease had timed out dropped the proposal that overtook the probe reply. ceph-mon repeats
 /// it only after its election timeout, so writes resumed after 20 s instead of 15 s.
 #[test]
 fn a_proposal_of_a_ceph_mon_is_kept_until_it_has_answered_the_probe() {
-    // The proposal arrives before the probe reply, or during the comparison of histories that follows it.
-    for delay in (0..5000).step_by(250).map(Duration::from_micros) {
-        let mut c = Cluster::new(1, 3, 3, &Config::default());
-        c.nodes[0].config.ceph_mon_rule = true;
-        (0..3).for_each(|node| c.start(node));
-        crate::ceph_mon_rule::wait_for_stable_quorum(&mut c);
-        // It still answers probes, but sends no proposal that would hide the loss.
-        c.execute(0, ConsensusCommand::QuorumExit);
-        [1, 2].into_iter().for_each(|node| c.kill(node));
+    for delay in proposal_delays() {
+        let mut c = only_a_ceph_mon_runs();
         c.start(1);
         c.run(delay);
-        let mut m = MMonElection::new(fsid(), ElectionOp::Propose, Epoch(101));
-        m.monmap = c.nodes[1].consensus().monmap().to_bytes();
-        m.strategy = c.nodes[1].consensus().monmap().strategy as u8;
-        c.feed(1, Event::PeerMessage { peer: addrs(0), message: m.into() });
-        c.run_until("the proposal's epoch", ms(1000), |c| c.nodes[1].consensus().epoch() >= Epoch(101));
+        let map = c.nodes[1].consensus().monmap().clone();
+        feed_ceph_mon_proposal(&mut c, &map);
+        wait_for_ceph_mon_epoch(&mut c);
     }
+}
+
+/// Regression: after a monmap change, two peons answered each other's probes before their ceph-mon leader did. They
+/// called an election and never handled its proposal, so it waited 5 s and then left a monitor out.
+#[test]
+fn a_kept_proposal_of_a_ceph_mon_is_handled_after_an_election_has_started() {
+    for delay in proposal_delays() {
+        let mut c = only_a_ceph_mon_runs();
+        c.start(1);
+        c.run(delay);
+        c.pause(0);
+        let map = c.nodes[1].consensus().monmap().clone();
+        feed_ceph_mon_proposal(&mut c, &map);
+        c.start(2);
+        c.run_until("an election", ms(1000), |c| c.nodes[1].consensus().role() == Role::Electing);
+        c.resume(0);
+        wait_for_ceph_mon_epoch(&mut c);
+    }
+}
+
+#[test]
+fn a_proposal_of_a_ceph_mon_is_kept_if_it_brings_a_newer_monmap() {
+    let mut c = only_a_ceph_mon_runs();
+    c.start(1);
+    let mut map = c.nodes[1].consensus().monmap().clone();
+    map.epoch = map.epoch.next();
+    feed_ceph_mon_proposal(&mut c, &map);
+    wait_for_ceph_mon_epoch(&mut c);
 }
