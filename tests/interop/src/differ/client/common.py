@@ -9,9 +9,17 @@ import rados
 
 CONF = sys.argv[1]
 WAIT_TIMEOUT = int(sys.argv[2])  # seconds
-CONNECT_TIMEOUT = 120
 POLL_INTERVAL = 0.2
 clients = {}
+
+
+class Client(rados.Rados):
+    """A client that reconnects quickly."""
+
+    def connect(self):
+        # Until it has connected, the hunt interval is also its timeout for the config.
+        super().connect()
+        self.conf_set("mon_client_hunt_interval", "0.2")
 
 
 def new_client(user, **conf):
@@ -19,18 +27,16 @@ def new_client(user, **conf):
     # If a keepalive is acknowledged within microseconds, librados takes the negative delay for a timeout and
     # reconnects. It then resends the operation in flight, which may run twice.
     conf["mon_client_ping_timeout"] = "0"
-    # Reconnect quickly. Daemons keep the default: it is also their timeout for the config at startup.
-    conf["mon_client_hunt_interval"] = "0.2"
     if user != "admin":
         key = command("admin", {"prefix": "auth get-key", "entity": f"client.{user}"})["output"]
         conf |= {"key": key.strip(), "keyring": ""}
-    return rados.Rados(conffile=CONF, name=f"client.{user}", conf=conf)
+    return Client(conffile=CONF, name=f"client.{user}", conf=conf)
 
 
 def connect(user):
     if user not in clients:
         clients[user] = new_client(user)
-        clients[user].connect(timeout=CONNECT_TIMEOUT)
+        clients[user].connect()
     return clients[user]
 
 
