@@ -455,7 +455,7 @@ impl Consensus {
     /// Whether an election message may be handled while still probing. One from moncluster includes the sender's
     /// log range. A ceph-mon must have replied to a probe first.
     pub(crate) fn may_elect_with(&self, from: &AddrVec, m: &MMonElection) -> bool {
-        let marked = PeerInfo::take(&mut m.metadata.clone()).is_some();
+        let marked = PeerInfo::of(m).is_some();
         marked || self.members.rank_of(from).is_some_and(|rank| self.probe.in_sync_with.contains(&rank))
     }
 }

@@ -158,7 +158,7 @@ impl Consensus {
         self.record_peer_monmap(from, &m.monmap);
         if self.role == Role::Probing
             && self.histories.any_diverged()
-            && let Some(peer_info) = PeerInfo::take(&mut m.metadata.clone())
+            && let Some(peer_info) = PeerInfo::of(&m)
         {
             self.start_comparison(cx, from, peer_info.first, peer_info.last);
         }
@@ -229,7 +229,7 @@ impl Consensus {
         if map.fsid != self.identity.fsid {
             return Ok(true);
         }
-        let is_ceph_mon = PeerInfo::take(&mut m.metadata.clone()).is_none();
+        let is_ceph_mon = PeerInfo::of(m).is_none();
         if map.epoch < own_epoch {
             // The peer will adopt the newer monmap and retry.
             if is_ceph_mon && self.members.rank_of(from).is_some() {

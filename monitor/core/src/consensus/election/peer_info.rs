@@ -66,7 +66,15 @@ impl PeerInfo {
 
     /// Takes the peer info out, so that it is not stored as if it were metadata.
     pub(crate) fn take(metadata: &mut BTreeMap<String, String>) -> Option<Self> {
-        let text = metadata.remove(KEY)?;
+        Self::parse(&metadata.remove(KEY)?)
+    }
+
+    /// Returns the peer info of a message, or `None` if a ceph-mon sent it.
+    pub(crate) fn of(m: &MMonElection) -> Option<Self> {
+        Self::parse(m.metadata.get(KEY)?)
+    }
+
+    fn parse(text: &str) -> Option<Self> {
         let mut words = text.split(' ').map(str::parse::<u64>);
         match (words.next()?, words.next()?, words.next()?, words.next()?) {
             (Ok(1), Ok(first), Ok(last), Ok(all)) => Some(Self {
