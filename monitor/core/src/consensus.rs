@@ -415,13 +415,12 @@ impl Consensus {
 
     /// Returns how many committed values each member lacked at its last heartbeat. Empty except on a leader without
     /// ceph-mon peons.
-    pub(crate) fn peon_lags(&self) -> BTreeMap<Rank, u64> {
+    #[must_use]
+    pub fn peon_lags(&self) -> BTreeMap<Rank, u64> {
         let Some(view) = self.view.as_ref().filter(|view| view.is_leader && view.all_moncluster) else {
             return BTreeMap::new();
         };
-        let last = self.last_committed();
-        let lag = |rank| self.paxos.peon_behind_at(rank).map_or(0, |has| last.0.saturating_sub(has.0));
-        view.members.iter().map(|rank| (*rank, lag(*rank))).collect()
+        view.members.iter().map(|rank| (*rank, self.paxos.peon_lag(*rank))).collect()
     }
 
     /// Returns the learners that follow this leader, each with its last committed version.

@@ -6,6 +6,7 @@ mod cluster;
 mod durability;
 mod failover;
 mod hung_disk;
+mod lag;
 mod membership;
 mod netsplit;
 mod node;

@@ -38,7 +38,7 @@ fn three_and_one_of(seed: u64, learner: bool, config: &Config) -> Cluster {
 }
 
 /// Creates three members and a learner that follows them.
-fn three_and_a_learner(seed: u64) -> Cluster {
+pub(crate) fn three_and_a_learner(seed: u64) -> Cluster {
     with_a_learner(three_and_one(seed, true))
 }
 

@@ -40,8 +40,9 @@ impl Paxos {
             let is_short = as_proposed && self.short_commit_peons.contains(&rank);
             cx.out.send_within(addrs, if is_short { m.clone() } else { whole() }, COMMIT_LINGER);
         }
+        // A learner gets no proposals, and a delay would add to its lag.
         for addrs in self.followers.addrs() {
-            cx.out.send_within(addrs, whole(), COMMIT_LINGER);
+            cx.out.send(addrs, whole(), None);
         }
     }
 
@@ -100,6 +101,7 @@ impl Paxos {
         if self.check_divergence(cx, &m.values)? {
             return Ok(());
         }
+        let had = self.log.last();
         // A proposal number identifies one value per version. A peon that missed the value receives it once it is
         // seen to lag.
         let is_meant = |u: &&Uncommitted| u.version == m.last_committed && u.pn == m.pn;
@@ -107,7 +109,7 @@ impl Paxos {
             Some(u) => self.store_values(cx, &[(u.version, u.value.clone())].into())?,
             None => self.store_values(cx, &m.values)?,
         }
-        self.request_next_batch(cx, from);
+        self.report_progress(cx, from, had);
         Ok(())
     }
 

@@ -40,11 +40,16 @@ pub(super) struct Heartbeats {
 
 /// Heartbeats and their acks wait for the fsyncs of phase 1, which are assumed to finish within this time.
 const PHASE_ONE_MAX: Duration = Duration::from_secs(30);
+/// A learner reports after this many commits. With heartbeat acks alone, its lag under many writes would always seem
+/// too large for a promotion.
+const LEARNER_REPORT_VERSIONS: u64 = 4;
 
 #[derive(Debug, Clone, Default)]
 struct Peon {
     last_seen: Duration,
     acknowledged: u64,
+    /// The number of committed versions that the peon lacked when its last ack arrived.
+    lacked: u64,
     lag: Lag,
 }
 
@@ -148,9 +153,9 @@ impl Heartbeats {
 }
 
 impl Paxos {
-    /// Leader: the version that a peon last reported, if it was behind.
-    pub(crate) fn peon_behind_at(&self, rank: Rank) -> Option<Version> {
-        Some(self.heartbeats.peons.get(&rank)?.lag.stuck_at?.0)
+    /// Leader: the number of committed versions that a peon lacked at its last heartbeat.
+    pub(crate) fn peon_lag(&self, rank: Rank) -> u64 {
+        self.heartbeats.peons.get(&rank).map_or(0, |peon| peon.lacked)
     }
 
     fn heartbeat(&self, term: &Term, round: u64) -> Heartbeat {
@@ -218,12 +223,17 @@ impl Paxos {
         }
     }
 
-    /// Requests the next batch on a peon or learner, if the leader sent only part of its values. A member that is
-    /// far behind would otherwise get one batch per heartbeat.
-    pub(super) fn request_next_batch(&self, cx: &mut Cx<'_>, from: &AddrVec) {
+    /// Reports a peon's or learner's version after a commit, if the leader needs it before the next heartbeat. `had`
+    /// is the version before that commit.
+    pub(super) fn report_progress(&self, cx: &mut Cx<'_>, from: &AddrVec, had: Version) {
         let (Some(term), Some(answered)) = (&self.term, &self.heartbeats.answered) else { return };
+        let has = self.log.last();
+        // A member that is far behind would otherwise get one batch per heartbeat.
+        let needs_next_batch = has < answered.last_committed;
+        let is_report_due =
+            term.me.is_none() && has.0 / LEARNER_REPORT_VERSIONS > had.0 / LEARNER_REPORT_VERSIONS;
         // This repeats the last ack, so it is valid only while the promise is unchanged.
-        if answered.pn == self.log.accepted_pn() && self.log.last() < answered.last_committed {
+        if answered.pn == self.log.accepted_pn() && (needs_next_batch || is_report_due) {
             self.acknowledge(cx, from, term.epoch, answered.round);
         }
     }
@@ -255,6 +265,7 @@ impl Paxos {
         };
         peon.last_seen = now;
         peon.acknowledged = peon.acknowledged.max(m.round);
+        peon.lacked = last.0.saturating_sub(m.last_committed.0);
         if peon.lag.is_stuck(m.last_committed, last, now, timeout) {
             let up_to = self.send_missing_values(cx, from, m.last_committed)?;
             rank.into_iter().for_each(|rank| self.heartbeats.sent(rank, up_to));
