@@ -212,6 +212,19 @@ fn naming_the_tiebreaker_again_makes_it_a_disallowed_leader_again() {
     assert_eq!(world.services.monmap().disallowed_leaders, ["c".into()].into());
 }
 
+/// Found by the differential tester.
+#[test]
+fn naming_the_tiebreaker_again_checks_its_location() {
+    let mut world = stretched();
+    let no_site = json!({"prefix": "mon set_location", "name": "c", "args": ["rack=r"]});
+    for (change, code) in [(set_location("c", "dc2"), -22), (no_site, -22), (set_location("c", "dc3"), 0)] {
+        run_all(&mut world, &[change]);
+        let epoch = world.services.monmap().epoch;
+        assert_eq!(world.run(&json!({"prefix": "mon set_new_tiebreaker", "name": "c"})).code, code);
+        assert_eq!(world.services.monmap().epoch, epoch);
+    }
+}
+
 #[test]
 fn new_pools_get_the_first_of_the_most_used_rules() {
     let create = |name: &str| json!({"prefix": "osd pool create", "pool": name, "pg_num": 1});

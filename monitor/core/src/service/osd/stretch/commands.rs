@@ -250,9 +250,6 @@ fn set_tiebreaker(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failur
     }
     let missing = || refused(Errno::ENOENT, format!("mon.{name} does not exist"));
     let info = map.mons.get(name).ok_or_else(missing)?;
-    if map.tiebreaker == name && map.disallowed_leaders.contains(name) {
-        return Ok(Prepared::unchanged(CommandReply::done(format!("mon.{name} is already the tiebreaker"))));
-    }
     let osdmap = round.osdmap();
     let kind = osdmap.crush.types.get(&osdmap.stretch.bucket).cloned().unwrap_or_default();
     let Some(place) = info.crush_location.get(&kind) else {
@@ -266,6 +263,9 @@ fn set_tiebreaker(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failur
             "mon.{name} is in the same {kind} as mon.{}, and would go down with it: choose a monitor in a third {kind}",
             other.name
         )));
+    }
+    if map.tiebreaker == name && map.disallowed_leaders.contains(name) {
+        return Ok(Prepared::unchanged(CommandReply::done(format!("mon.{name} is already the tiebreaker"))));
     }
     let map = monmap::edit(round);
     // The previous tiebreaker is still outside the data sites, and stays a disallowed leader.
