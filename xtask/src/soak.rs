@@ -243,6 +243,15 @@ mod tests {
     }
 
     #[test]
+    fn the_nightly_workflow_runs_every_part() {
+        let workflow = include_str!("../../.github/workflows/soak.yml");
+        let jobs = workflow.lines().find_map(|line| line.trim().strip_prefix("part: ")).unwrap();
+        let names: Vec<_> = jobs.split(['[', ']', ',', ' ']).filter(|name| !name.is_empty()).collect();
+        assert!(!names.is_empty());
+        assert_eq!(selected(&names).unwrap(), selected(&[]).unwrap());
+    }
+
+    #[test]
     fn the_table_in_contributing_names_every_part_and_no_other() {
         let rows = include_str!("../../CONTRIBUTING.md")
             .lines()
