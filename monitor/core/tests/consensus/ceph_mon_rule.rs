@@ -1,6 +1,8 @@
 //! The rule for quorums with a ceph-mon (leases, and every member accepts), tested with moncluster emulating
 //! ceph-mon.
 
+use std::time::Duration;
+
 use mon_core::config::Config;
 use mon_core::effect::Effect;
 use mon_core::event::Event;
@@ -195,6 +197,52 @@ fn skipped_epochs_and_reelections_do_not_prolong_the_wait_for_old_leases() {
         }
         assert!(epoch(&c) > Some(first + 2), "{restart_after:?}: {}", c.describe());
     }
+}
+
+/// Changes the monmap of five monitors, `after` node 4 was cut off. Returns how long writes then stall.
+fn stall_after_monmap_change(members: &[usize], after: Duration) -> Duration {
+    let mut c = Cluster::new(3, 6, 5, &config());
+    (0..5).for_each(|node| c.start(node));
+    wait_for_stable_quorum(&mut c);
+    c.run(ms(20_000));
+    if !after.is_zero() {
+        c.isolate(4);
+        c.run(after);
+    }
+    let mut write = Transaction::new();
+    put_map(&mut write, &monmap(2, members));
+    c.commit(write);
+    c.isolate(4);
+    let changed = c.time;
+    c.run(ms(50));
+    let before = c.oracle.acked_count();
+    while c.oracle.acked_count() == before {
+        assert!(c.time < changed + ms(30_000), "{}", c.describe());
+        c.propose_at(0);
+        c.read_at(4);
+        c.run(ms(10));
+    }
+    c.time - changed
+}
+
+/// Regression: writes stalled for 18 s instead of ceph-mon's 5 s (simulator, `wire` seed 303592972).
+#[test]
+fn adding_or_removing_a_monitor_does_not_repeat_the_wait_for_old_leases() {
+    // A member whose rank changes reconnects. It may miss the election, and calls another after its timeout.
+    for (members, stall_max_ms) in
+        [(&[0, 1, 2, 3, 4, 5][..], 2000), (&[0, 1, 2, 4], 2000), (&[0, 2, 1, 3, 4], 8000)]
+    {
+        let stall = stall_after_monmap_change(members, ms(30_000));
+        assert!(stall < ms(stall_max_ms), "{members:?}: {stall:?}");
+        let stall = stall_after_monmap_change(members, ms(0));
+        assert!(stall >= config().lease, "{members:?}: {stall:?} although node 4 may have a lease");
+    }
+}
+
+/// Majorities of these two monmaps need not overlap, so consecutive epochs do not rule out another quorum.
+#[test]
+fn replacing_a_monitor_repeats_the_wait_for_old_leases() {
+    assert!(stall_after_monmap_change(&[0, 1, 2, 5, 4], ms(30_000)) >= config().old_lease_max());
 }
 
 /// The new leader's previous term says nothing about the leases of a quorum that formed without it.

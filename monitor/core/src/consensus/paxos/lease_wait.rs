@@ -9,7 +9,8 @@
 //!
 //! For the same reason, a leader that was in the quorum of the epoch before knows when its leases expire: no lease
 //! is granted for long without every member's ack. A member that went silent was detected only after 10 s, so most
-//! of its lease has usually passed by then.
+//! of its lease has usually passed by then. This also holds after one monitor was added or removed, because a quorum of
+//! the old monmap would still need a member of this one.
 //!
 //! Failed elections skip epochs, and the connectivity strategy has many. The leader then asks its peons for their last
 //! promise. A quorum in between would have had the promise of a majority, so there was none if a majority has promised
@@ -94,8 +95,9 @@ impl Paxos {
     /// Starts the lease records of a term. `holders` are the monitors that its leader must wait for.
     pub(super) fn start_term_leases(&mut self, now: Duration, term: &Term, holders: BTreeSet<AddrVec>) {
         let skips_epochs = |previous: &TermLeases| previous.term.epoch.next().next() != term.epoch;
-        let previous = self.term_leases.take().filter(|previous| {
-            previous.term.addrs == term.addrs && (!skips_epochs(previous) || previous.pn.is_some())
+        let previous = self.term_leases.take().filter(|previous| match skips_epochs(previous) {
+            true => previous.term.addrs == term.addrs && previous.pn.is_some(),
+            false => previous.term.majorities_overlap(term),
         });
         let unsure = previous.as_ref().filter(|previous| skips_epochs(previous) && !holders.is_empty());
         let inquiry = unsure.and_then(|previous| previous.pn).map(|pn| Inquiry {
