@@ -23,9 +23,9 @@ pub(super) fn shrink(
                 return Ok(false);
             }
         }
-        Ok(match pair.run(last)? {
-            Outcome::RepliesDiffer(again) | Outcome::Diverged(again) => again.kind() == found.kind(),
-            Outcome::Same { .. } | Outcome::Explained | Outcome::CephMonCrashed(_) => false,
+        Ok(match pair.run(last) {
+            Ok(Outcome::RepliesDiffer(again) | Outcome::Diverged(again)) => again.kind() == found.kind(),
+            Ok(Outcome::Same { .. } | Outcome::Explained | Outcome::CephMonCrashed(_)) | Err(_) => false,
         })
     };
     let changes: Vec<Step> =
