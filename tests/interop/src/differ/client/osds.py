@@ -2,6 +2,7 @@
 import glob
 import json
 import os
+import time
 
 from common import CONF, admin_socket, becomes_true, command, has_quorum, query, query_leader, require
 
@@ -88,8 +89,12 @@ def marks_out_between_elections(_, osd):
     """Marks a down OSD in. Returns whether it comes to be marked out, with two seconds between elections."""
     sockets = sorted(glob.glob(os.path.join(os.path.dirname(CONF), "*.asok")))
     first_epoch = query("quorum_status")["election_epoch"]
+    overdue_at = time.monotonic() + 30
 
     def is_out_after_election():
+        # If an election discards its proposal, ceph-mon forgets the down OSD until the next OSD map.
+        if time.monotonic() > overdue_at:
+            commit_osd_maps()
         # Of three monitors this one is a peon, so the leader stays the same.
         admin_socket(sockets[-1], {"prefix": "quorum exit", "yes_i_really_mean_it": True})
         admin_socket(sockets[-1], {"prefix": "quorum enter"})
