@@ -40,7 +40,7 @@ pub(super) struct Heartbeats {
 
 /// Heartbeats and their acks wait for the fsyncs of phase 1, which are assumed to finish within this time.
 const PHASE_ONE_MAX: Duration = Duration::from_secs(30);
-/// A learner reports after this many commits. With heartbeat acks alone, its lag under many writes would always seem
+/// A learner reports after this many commits. With heartbeat acks alone, its lag under many writes would mostly seem
 /// too large for a promotion.
 const LEARNER_REPORT_VERSIONS: u64 = 4;
 
