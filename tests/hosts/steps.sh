@@ -6,7 +6,7 @@ step() {
 
 # Prints the block that is marked `run=NAME`, without its lines that only set example values, such as NAME=a.
 block() {
-    sed -n "/^ *\`\`\`[a-z]* run=$1\$/,/^ *\`\`\`\$/p" README.md docs/guides/*.md | sed -E '/^ *(```|[A-Z]+=)/d; s/^ +//' | grep .
+    sed -n "/^ *\`\`\`[a-z]* run=$1\$/,/^ *\`\`\`\$/p" docs/internals/testing.md docs/guides/*.md | sed -E '/^ *(```|[A-Z]+=)/d; s/^ +//' | grep .
 }
 
 # run NAME HOST [VARIABLE=VALUE...]: runs a block on a host. $NAME is that host's monitor.
