@@ -14,8 +14,9 @@ mod report;
 mod turns;
 mod waits;
 
+use std::io::IsTerminal;
 use std::net::SocketAddr;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use mon_client::stock::{StockError, StockTrio};
@@ -50,6 +51,8 @@ pub(crate) enum BenchError {
         "the benchmark's OSDs stay in the map, so this needs a new cluster: create one with 'mon dev up'"
     )]
     NotDisposable,
+    #[error("cancelled: no monitor was signalled")]
+    Declined,
     #[error("cannot listen as a fake OSD: {0}")]
     Listen(std::io::Error),
     #[error("{0:#}")]
@@ -188,6 +191,12 @@ async fn load(args: &LoadArgs, operation: load::Operation) -> Result<(), BenchEr
 }
 
 async fn failover(args: &FailoverArgs) -> Result<(), BenchError> {
+    if let Some(conf) = &args.cluster.conf
+        && !args.yes
+        && !dev::is_dev_cluster(conf)?
+    {
+        confirm_signal(conf, args.signal)?;
+    }
     let plan = failover::Plan { victim: args.kill, signal: args.signal, clients: args.clients as usize };
     let progress = report::progress(args.cluster.output, failover::TICKS * args.cluster.cluster_count());
     let mut results = Vec::new();
@@ -201,6 +210,21 @@ async fn failover(args: &FailoverArgs) -> Result<(), BenchError> {
     progress.finish_and_clear();
     report::failover(args.cluster.output, &plan, &results);
     Ok(())
+}
+
+/// Warns that a monitor of a real cluster is about to fail. A script cannot answer, so only a terminal is asked.
+fn confirm_signal(conf: &Path, signal: SignalArg) -> Result<(), BenchError> {
+    let effect = match signal {
+        SignalArg::Kill | SignalArg::Term => "kills one of its monitors, and does not restart it",
+        SignalArg::Stop => "pauses one of its monitors",
+    };
+    eprintln!("{} is not a development cluster. This benchmark {effect}.", conf.display());
+    if !std::io::stdin().is_terminal() {
+        return Ok(());
+    }
+    eprint!("Continue? [y/N] ");
+    let answer = std::io::stdin().lines().next().and_then(Result::ok).unwrap_or_default();
+    matches!(answer.trim().to_lowercase().as_str(), "y" | "yes").then_some(()).ok_or(BenchError::Declined)
 }
 
 async fn osds(args: &OsdsArgs) -> Result<(), BenchError> {

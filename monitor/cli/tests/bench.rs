@@ -76,6 +76,27 @@ fn failover_kills_and_restarts_the_chosen_monitor() {
 }
 
 #[test]
+fn failover_asks_at_a_terminal_outside_a_development_cluster() {
+    let dev = Dev::up("1", &[]);
+    std::fs::copy(dev.path("ceph.conf"), dev.path("other.conf")).unwrap();
+    // The cluster has no peon, so a benchmark that starts ends at once.
+    for (line, is_asked, starts) in [
+        (r#"echo | script -qec "$BENCH other.conf" /dev/null"#, true, false),
+        (r#"echo y | script -qec "$BENCH other.conf" /dev/null"#, true, true),
+        (r#"script -qec "$BENCH other.conf --yes" /dev/null"#, false, true),
+        (r#"script -qec "$BENCH ceph.conf" /dev/null"#, false, true),
+        ("$BENCH other.conf 2>&1", false, true),
+    ] {
+        let bench = concat!(env!("CARGO_BIN_EXE_mon"), " bench failover --kill peon --conf");
+        let mut shell = Command::new("sh");
+        shell.args(["-c", line]).env("BENCH", bench).env("SHELL", "/bin/sh").current_dir(dev.path(""));
+        let out = String::from_utf8(shell.output().unwrap().stdout).unwrap();
+        let seen = ["Continue? [y/N]", "has no such monitor", "cancelled"].map(|text| out.contains(text));
+        assert_eq!(seen, [is_asked, starts, !starts], "{line}: {out}");
+    }
+}
+
+#[test]
 fn fake_osds_boot_create_a_pool_and_lose_a_rack() {
     let dev = Dev::up("3", &[]);
     let report = bench(&dev, &["osds", "--count", "100", "--seconds", "1"]);

@@ -136,6 +136,10 @@ pub(super) struct FailoverArgs {
     /// Number of writing clients, spread over the monitors
     #[arg(long, default_value_t = 16, value_parser = clap::value_parser!(u32).range(1..=1024))]
     pub(super) clients: u32,
+    /// Do not ask before signalling a monitor that does not belong to `mon dev`. The question is only asked at a
+    /// terminal
+    #[arg(long)]
+    pub(super) yes: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
