@@ -40,7 +40,7 @@ const RESTORED: [&str; 6] = [
 fn every_released_store_keeps_its_content() {
     let folder = fs::read_dir(testdata()).unwrap().map(|entry| entry.unwrap().path());
     let archives: Vec<_> = folder.filter(|path| path.extension().is_some_and(|it| it == "xz")).collect();
-    assert!(archives.len() >= 3, "{archives:?}");
+    assert!(archives.len() >= 4, "{archives:?}");
     let port = free_ports();
     for archive in archives {
         for name in ["a", "b", "c"] {
@@ -63,9 +63,13 @@ fn every_released_store_keeps_its_content() {
 #[test]
 fn every_released_backup_is_restored() {
     let port = free_ports();
-    for backup in ["plain.backup", "encrypted.backup --backup-key-file key"] {
-        println!("{backup}");
-        let dev = unpack(&testdata().join("67f8868.tar.xz"), "a", port);
+    for (archive, backup) in [
+        ("67f8868.tar.xz", "plain.backup"),
+        ("67f8868.tar.xz", "encrypted.backup --backup-key-file key"),
+        ("ee28a2c.tar.xz", "plain.backup"),
+    ] {
+        println!("{backup} of {archive}");
+        let dev = unpack(&testdata().join(archive), "a", port);
         fs::remove_dir_all(dev.path("mon.a")).unwrap();
         fs::write(dev.path("key"), format!("{:064}\n", 7)).unwrap();
         mon(&dev, &format!("restore --name a --data mon.a --member a=v2:127.0.0.1:{port} {backup}"));
