@@ -44,3 +44,22 @@ fn commits_since_the_last_heartbeat_are_not_a_peons_lag() {
         }
     }
 }
+
+#[test]
+fn a_peon_that_missed_commits_lags_until_it_has_caught_up() {
+    for seed in seeds(3) {
+        let mut c = Cluster::up(seed, 3);
+        c.run_until("a leader", ms(5000), |c| c.leader().is_some());
+        let leader = c.leader().unwrap();
+        let peon = (leader + 1) % 3;
+        let lag = |c: &Cluster| c.nodes[leader].consensus().peon_lags().into_values().max().unwrap();
+        c.write();
+        c.pause(peon);
+        (0..20).for_each(|_| c.write());
+        c.nodes[peon].inbox.clear();
+        c.resume(peon);
+        c.run_until("the peon to report its lag", ms(500), |c| lag(c) >= 20);
+        c.run_until("the peon to catch up", ms(2000), |c| lag(c) == 0);
+        c.heal_and_check();
+    }
+}

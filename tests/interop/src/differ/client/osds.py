@@ -88,12 +88,14 @@ def keeps_maps_of_lost_pg(_, pool):
 def marks_out_between_elections(_, osd):
     """Marks a down OSD in. Returns whether it comes to be marked out, with two seconds between elections."""
     sockets = sorted(glob.glob(os.path.join(os.path.dirname(CONF), "*.asok")))
-    first_epoch = query("quorum_status")["election_epoch"]
+    status = query("quorum_status")
+    first_epoch = status["election_epoch"]
+    is_led_by_ceph_mon = "moncluster_version" not in query("mon metadata", id=status["quorum_leader_name"])
     overdue_at = time.monotonic() + 30
 
     def is_out_after_election():
         # If an election discards its proposal, ceph-mon forgets the down OSD until the next OSD map.
-        if time.monotonic() > overdue_at:
+        if is_led_by_ceph_mon and time.monotonic() > overdue_at:
             commit_osd_maps()
         # Of three monitors this one is a peon, so the leader stays the same.
         admin_socket(sockets[-1], {"prefix": "quorum exit", "yes_i_really_mean_it": True})

@@ -30,6 +30,8 @@ const SETUPS: [(&str, Program, &str); 5] = [
     ("ceph-mon, tuned", Program::CephMon, TUNED),
     ("ceph-mon", Program::CephMon, ""),
 ];
+/// The index of moncluster without a timeout. The setups before it have one.
+const DEFAULT_SETUP: usize = 2;
 const COLUMNS: [&str; 6] = ["RADOS", "CephFS", "manager", "kernel RBD", "kernel CephFS", "mark-out"];
 /// The time for all sessions to have sent a keepalive, and for all hosts to be probed.
 const WARM_UP: Duration = Duration::from_secs(12);
@@ -68,13 +70,32 @@ pub(in crate::thrash) fn run(plan: Plan<'_>, runs: u8) -> Result<()> {
     })?;
     println!("    seconds, median (longest) of {runs} runs");
     println!("    {:<30} {}", "", COLUMNS.map(|name| format!("{name:>14}")).concat());
-    for ((name, ..), figures) in SETUPS.iter().zip(results) {
+    for ((name, ..), runs) in SETUPS.iter().zip(&results) {
         let cells = (0..COLUMNS.len()).map(|column| {
-            let mut times: Vec<f32> = figures.iter().map(|run| run[column].as_secs_f32()).collect();
-            times.sort_by(f32::total_cmp);
+            let times = sorted_seconds(runs, column);
             format!("{:>14}", format!("{:.1} ({:.1})", times[times.len() / 2], times[times.len() - 1]))
         });
         println!("    {name:<30} {}", cells.collect::<String>());
+    }
+    (0..DEFAULT_SETUP)
+        .try_for_each(|setup| check_gain(&results[setup], &results[DEFAULT_SETUP]).context(SETUPS[setup].0))
+}
+
+fn sorted_seconds(runs: &[Figures], column: usize) -> Vec<f32> {
+    let mut times: Vec<f32> = runs.iter().map(|run| run[column].as_secs_f32()).collect();
+    times.sort_by(f32::total_cmp);
+    times
+}
+
+/// Checks that each median stall is under half of the default's. The mark-out does not depend on the timeout.
+fn check_gain(with_timeout: &[Figures], default: &[Figures]) -> Result<()> {
+    for (column, name) in COLUMNS.iter().enumerate().filter(|(_, name)| **name != "mark-out") {
+        let [stall, default] =
+            [with_timeout, default].map(|runs| sorted_seconds(runs, column)[runs.len() / 2]);
+        ensure!(
+            stall < default / 2.0,
+            "{name} stalled for {stall:.1} s, and {default:.1} s without the option"
+        );
     }
     Ok(())
 }
@@ -156,4 +177,18 @@ fn populate(cluster: &mut Cluster, victim: usize) -> Result<(Clients, Kernel)> {
     // The client that checks the files at the end must find a monitor that runs.
     fs::write(&path, conf)?;
     Ok((clients, kernel))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_timeout_must_halve_the_stall_of_every_client() {
+        let run = |seconds: [u64; 6]| [seconds.map(Duration::from_secs)];
+        let default = run([27, 32, 32, 27, 30, 0]);
+        check_gain(&run([6, 7, 7, 6, 12, 0]), &default).unwrap();
+        let error = check_gain(&run([3, 3, 3, 3, 16, 0]), &default).unwrap_err();
+        assert!(error.to_string().starts_with("kernel CephFS stalled for 16.0 s"), "{error}");
+    }
 }
