@@ -5,14 +5,17 @@
 
 mod upgrade;
 
-use std::fs::{self, File};
+use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::process::Command;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
+pub(crate) use mon_interop::launcher::Kind;
+use mon_interop::launcher::Launcher;
+use mon_interop::process::Process;
 use moncluster_wait as wait;
-use rustix::process::{Pid, Signal, kill_process};
+use rustix::process::Signal;
 use serde_json::Value;
 use tempfile::TempDir;
 
@@ -24,23 +27,11 @@ use crate::runner::note;
 /// Timeout for a quorum to form. ceph-mon needs 5 s for an election that not all answer, twice at worst.
 const QUORUM_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Timeout for a monitor to exit.
-const EXIT_TIMEOUT: Duration = Duration::from_secs(60);
-
 /// Timeout in seconds for a list of commands. On a busy machine the parser alone needs a minute.
 const COMMANDS_TIMEOUT_S: u32 = 300;
 
 /// Result code, message and output of a command.
 pub(crate) type CommandReply = (i32, String, String);
-
-/// The program that a monitor runs.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Kind {
-    /// moncluster, the program under test.
-    Moncluster,
-    /// The ceph-mon of the Ceph root.
-    CephMon,
-}
 
 /// The parameters of a new cluster.
 #[derive(Debug, Clone, Copy)]
@@ -61,13 +52,18 @@ pub(crate) struct Mon {
     pub(crate) kind: Kind,
     /// Its msgr2 port on 127.0.0.1.
     pub(crate) port: u16,
-    child: Option<Child>,
+    pub(crate) process: Process,
 }
 
 impl Mon {
+    fn new(folder: &Path, name: &str, kind: Kind, port: u16) -> Self {
+        let process = Process::new(format!("mon.{name}"), folder.join(format!("{name}.out")));
+        Self { name: name.to_owned(), kind, port, process }
+    }
+
     /// Returns the process ID of a started monitor.
     pub(crate) fn pid(&self) -> Result<u32> {
-        Ok(self.child.as_ref().with_context(|| format!("mon.{} does not run", self.name))?.id())
+        self.process.pid().with_context(|| format!("mon.{} does not run", self.name))
     }
 }
 
@@ -92,12 +88,10 @@ impl Cluster {
     pub(crate) fn create(binary: &Path, ceph_root: &CephRoot, keep: bool, plan: Plan<'_>) -> Result<Self> {
         let folder = ceph_root.scratch(keep)?;
         let fsid = fs::read_to_string("/proc/sys/kernel/random/uuid")?.trim().to_owned();
-        let mons = plan.mons.iter().map(|(name, kind)| Mon {
-            name: (*name).to_owned(),
-            kind: effective_kind(*kind, binary),
-            port: port::free(),
-            child: None,
-        });
+        let mons = plan
+            .mons
+            .iter()
+            .map(|(name, kind)| Mon::new(folder.path(), name, effective_kind(*kind, binary), port::free()));
         let cluster = Self {
             ceph_root: ceph_root.clone(),
             mons: mons.collect(),
@@ -108,8 +102,12 @@ impl Cluster {
             folder,
         };
         cluster.write_configuration()?;
-        cluster.create_keys(plan.key_type)?;
-        cluster.create_monmap(plan.key_type)?;
+        let members: Vec<_> = cluster
+            .mons
+            .iter()
+            .map(|mon| (mon.name.as_str(), format!("[v2:127.0.0.1:{}]", mon.port)))
+            .collect();
+        cluster.launcher().bootstrap(&cluster.fsid, &members, plan.key_type)?;
         cluster.mons.iter().try_for_each(|mon| cluster.mkfs(mon))?;
         Ok(cluster)
     }
@@ -204,81 +202,20 @@ impl Cluster {
         )
     }
 
-    fn create_keys(&self, key_type: &str) -> Result<()> {
-        let admin = ["mon", "osd", "mds", "mgr"]
-            .map(|who| ["--cap".to_owned(), who.to_owned(), "allow *".to_owned()]);
-        let mon = ["--cap", "mon", "allow *"].map(str::to_owned);
-        for (entity, file, caps) in
-            [("mon.", "mon.keyring", mon.to_vec()), ("client.admin", "admin.keyring", admin.concat())]
-        {
-            let mut tool = self.ceph_root.tool("ceph-authtool");
-            tool.args(["--create-keyring", "--gen-key", "-n", entity]).args(caps).arg(self.chroot_path(file));
-            // Only releases that support more than one key type have the option.
-            if self.ceph_root.release >= 20 {
-                tool.args(["--key-type", key_type]);
-            }
-            RunOutcome::run(&mut tool, "")?.ok()?;
+    /// Returns the launcher of this cluster's programs.
+    pub(crate) fn launcher(&self) -> Launcher {
+        Launcher {
+            binary: self.binary.clone(),
+            ceph_root: Some(self.ceph_root.clone()),
+            folder: self.folder.path().to_owned(),
+            conf: "moncluster.conf",
         }
-        let mut import = self.ceph_root.tool("ceph-authtool");
-        import
-            .arg(self.chroot_path("mon.keyring"))
-            .arg("--import-keyring")
-            .arg(self.chroot_path("admin.keyring"));
-        RunOutcome::run(&mut import, "")?.ok().map(drop)
-    }
-
-    fn create_monmap(&self, key_type: &str) -> Result<()> {
-        let mut tool = self.ceph_root.tool("monmaptool");
-        tool.args(["--create", "--clobber", "--fsid", &self.fsid]);
-        tool.args(["--set-min-mon-release", &self.ceph_root.release.to_string(), "--enable-all-features"]);
-        if self.ceph_root.release >= 20 && key_type == "aes" {
-            // By default, monmaptool 20 creates a map that allows only the new key type.
-            tool.args(["--auth-service-cipher=aes", "--auth-allowed-ciphers=aes,aes256k"]);
-            tool.arg("--auth-preferred-cipher=aes");
-        }
-        for mon in &self.mons {
-            tool.args(["--addv", &mon.name, &format!("[v2:127.0.0.1:{}]", mon.port)]);
-        }
-        RunOutcome::run(tool.arg(self.chroot_path("monmap")), "")?.ok().map(drop)
     }
 
     /// Creates a monitor's data directory with its own program.
     pub(crate) fn mkfs(&self, mon: &Mon) -> Result<()> {
         fs::create_dir_all(self.data(&mon.name))?;
-        let mut command = self.program(mon, false);
-        command.arg("--mkfs");
-        for (option, name) in [("--monmap", "monmap"), ("--keyring", "mon.keyring")] {
-            command.arg(option).arg(self.path_for(mon, name));
-        }
-        RunOutcome::run(&mut command, "")?.ok().map(drop)
-    }
-
-    fn path_for(&self, mon: &Mon, name: &str) -> PathBuf {
-        match mon.kind {
-            Kind::Moncluster => self.path(name),
-            Kind::CephMon => self.chroot_path(name),
-        }
-    }
-
-    /// Builds a monitor's command with the arguments that every invocation needs.
-    fn program(&self, mon: &Mon, runs: bool) -> Command {
-        let (mut command, conf) = match (mon.kind, runs) {
-            (Kind::Moncluster, true) => {
-                let mut command = Command::new("setpriv");
-                command.args(["--pdeathsig", "KILL"]).arg(&self.binary).arg("ceph-mon");
-                (command, "moncluster.conf")
-            }
-            (Kind::Moncluster, false) => {
-                let mut command = Command::new(&self.binary);
-                command.arg("ceph-mon");
-                (command, "moncluster.conf")
-            }
-            (Kind::CephMon, true) => (self.ceph_root.daemon("ceph-mon"), "ceph.conf"),
-            (Kind::CephMon, false) => (self.ceph_root.tool("ceph-mon"), "ceph.conf"),
-        };
-        command.args(["-i", &mon.name, "-c"]).arg(self.path_for(mon, conf));
-        command.arg("--mon-data").arg(self.path_for(mon, &format!("mon.{}", mon.name)));
-        command
+        self.launcher().mkfs(mon.kind, &mon.name, &[])
     }
 
     /// Starts a monitor, without waiting for it. It dies with the thread that started it.
@@ -297,15 +234,12 @@ impl Cluster {
         name: &str,
         change: impl FnOnce(&mut Command) -> &mut Command,
     ) -> Result<()> {
-        let mut command = self.program(self.mon(name)?, true);
-        let output = File::options().create(true).append(true).open(self.path(&format!("{name}.out")))?;
-        change(command.arg("-f")).stdin(Stdio::null()).stdout(output.try_clone()?).stderr(output);
-        let child = command.spawn().with_context(|| format!("cannot start mon.{name}"))?;
-        self.mon_mut(name)?.child = Some(child);
-        Ok(())
+        let mut command = self.launcher().monitor(self.mon(name)?.kind, name)?;
+        change(&mut command);
+        self.mon_mut(name)?.process.start(command)
     }
 
-    fn mon_mut(&mut self, name: &str) -> Result<&mut Mon> {
+    pub(crate) fn mon_mut(&mut self, name: &str) -> Result<&mut Mon> {
         self.mons.iter_mut().find(|mon| mon.name == name).with_context(|| format!("no mon.{name} here"))
     }
 
@@ -313,7 +247,7 @@ impl Cluster {
     pub(crate) fn add(&mut self, name: &str, kind: Kind) -> u16 {
         let port = port::free();
         let kind = effective_kind(kind, &self.binary);
-        self.mons.push(Mon { name: name.to_owned(), kind, port, child: None });
+        self.mons.push(Mon::new(self.folder.path(), name, kind, port));
         port
     }
 
@@ -332,8 +266,7 @@ impl Cluster {
 
     /// Sends a signal.
     pub(crate) fn signal(&self, name: &str, signal: Signal) -> Result<()> {
-        let pid = Pid::from_raw(i32::try_from(self.mon(name)?.pid()?)?).context("no process id")?;
-        kill_process(pid, signal).with_context(|| format!("cannot signal mon.{name}"))
+        self.mon(name)?.process.signal(signal)
     }
 
     /// Stops a monitor with a signal and waits until it is gone. Returns its exit code, if it exited.
@@ -344,22 +277,12 @@ impl Cluster {
 
     /// Waits for a monitor to exit.
     pub(crate) fn reap(&mut self, name: &str) -> Result<Option<i32>> {
-        let mut child =
-            self.mon_mut(name)?.child.take().with_context(|| format!("mon.{name} does not run"))?;
-        let ended = wait::until("a monitor to exit", EXIT_TIMEOUT, || Ok(child.try_wait()?));
-        if ended.is_err() {
-            child.kill()?;
-            child.wait()?;
-        }
-        Ok(ended.with_context(|| format!("mon.{name}"))?.code())
+        Ok(self.mon_mut(name)?.process.reap()?.code())
     }
 
     /// Returns whether a monitor's process is running.
     pub(crate) fn is_running(&mut self, name: &str) -> Result<bool> {
-        match &mut self.mon_mut(name)?.child {
-            Some(child) => Ok(child.try_wait()?.is_none()),
-            None => Ok(false),
-        }
+        self.mon_mut(name)?.process.is_running()
     }
 
     /// Runs the `ceph` command as client.admin.
@@ -472,14 +395,4 @@ impl Cluster {
 /// With `--mon stock` the tests run ceph-mon against itself, which shows whether their expectations are right.
 fn effective_kind(kind: Kind, binary: &Path) -> Kind {
     if binary == Path::new("stock") { Kind::CephMon } else { kind }
-}
-
-impl Drop for Cluster {
-    fn drop(&mut self) {
-        for child in self.mons.iter_mut().filter_map(|mon| mon.child.as_mut()) {
-            // It may have exited already.
-            let _ = child.kill();
-            let _ = child.wait();
-        }
-    }
 }

@@ -3,25 +3,21 @@
 //! Ceph's image is emulated by the Ceph root. The drop-in image is a directory with the programs of its layer. They
 //! run on the host, so paths are passed as options where a container would have mounts.
 
-use std::collections::BTreeMap;
-use std::fs::{self, File};
+use std::fs;
 use std::net::Ipv4Addr;
 use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::Path;
-use std::process::{Child, Command, Stdio};
+use std::process::Command;
 
-use anyhow::{Context, Result};
-use moncluster_wait as wait;
-use rustix::process::{Pid, Signal, kill_process};
+use anyhow::Result;
+use rustix::process::Signal;
 
 use crate::cluster::{Cluster, Kind, Plan};
-use crate::daemons::DAEMON_TIMEOUT;
 use crate::outcome::RunOutcome;
 use crate::runner::World;
 
 pub(crate) struct Containers {
-    running: BTreeMap<String, Child>,
-    /// The directory, the keys and the clients. It starts no monitor.
+    /// The directory, the keys, the processes and the clients.
     pub(crate) cluster: Cluster,
 }
 
@@ -45,7 +41,7 @@ impl Containers {
             fs::write(image.join("ceph-mon.stock"), script)?;
             fs::set_permissions(image.join("ceph-mon.stock"), fs::Permissions::from_mode(0o755))?;
         }
-        Ok(Self { running: BTreeMap::new(), cluster })
+        Ok(Self { cluster })
     }
 
     /// Registers a monitor, and returns its IP.
@@ -88,29 +84,11 @@ impl Containers {
     }
 
     pub(crate) fn start(&mut self, name: &str, arguments: &str) -> Result<()> {
-        let output =
-            File::options().create(true).append(true).open(self.cluster.path(&format!("{name}.out")))?;
-        let mut command = self.command(name, arguments)?;
-        let child = command.stdin(Stdio::null()).stdout(output.try_clone()?).stderr(output).spawn()?;
-        self.running.insert(name.to_owned(), child);
-        Ok(())
+        let command = self.command(name, arguments)?;
+        self.cluster.mon_mut(name)?.process.start(command)
     }
 
     pub(crate) fn stop(&mut self, name: &str, signal: Signal) -> Result<()> {
-        let child = self.running.get_mut(name).with_context(|| format!("mon.{name} does not run"))?;
-        kill_process(Pid::from_child(child), signal)?;
-        wait::until(&format!("mon.{name} to exit"), DAEMON_TIMEOUT, || Ok(child.try_wait()?))?;
-        self.running.remove(name);
-        Ok(())
-    }
-}
-
-impl Drop for Containers {
-    fn drop(&mut self) {
-        for child in self.running.values_mut() {
-            // It may have exited already.
-            let _ = child.kill();
-            let _ = child.wait();
-        }
+        self.cluster.stop(name, signal).map(drop)
     }
 }

@@ -1,12 +1,12 @@
 //! Ceph's OSDs, managers and MDSs beside a cluster's monitors.
 
-use std::fs::{self, File};
-use std::process::{Child, Stdio};
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
+use mon_interop::launcher::OSD_CAPS;
+use mon_interop::process::Process;
 use moncluster_wait as wait;
-use rustix::process::{Pid, Signal, kill_process};
+use rustix::process::Signal;
 use serde_json::Value;
 
 use crate::cluster::Cluster;
@@ -29,17 +29,7 @@ pub(crate) const SETTINGS: &str = "osd objectstore = memstore\n\
 /// Running daemons, which are killed on drop.
 #[derive(Default)]
 pub(crate) struct Daemons {
-    running: Vec<(String, Child)>,
-}
-
-impl Drop for Daemons {
-    fn drop(&mut self) {
-        for (_, daemon) in &mut self.running {
-            // It may have exited already.
-            let _ = daemon.kill();
-            let _ = daemon.wait();
-        }
-    }
+    running: Vec<Process>,
 }
 
 impl Daemons {
@@ -54,45 +44,36 @@ impl Daemons {
 
     /// Creates a daemon's directory with its key.
     fn prepare(cluster: &Cluster, name: &str, caps: &[&str]) -> Result<()> {
-        let folder = cluster.path(name);
-        fs::create_dir_all(&folder)?;
         let key = cluster.ceph(&[&["auth", "get-or-create", name], caps].concat())?.ok()?;
-        fs::write(folder.join("keyring"), key).context("cannot write a keyring")
+        cluster.launcher().create_daemon(name, key.as_bytes())
     }
 
     /// Starts a manager.
     pub(crate) fn new_manager(&mut self, cluster: &Cluster, id: &str) -> Result<()> {
         let name = format!("mgr.{id}");
         Self::prepare(cluster, &name, &["mon", "allow profile mgr", "osd", "allow *", "mds", "allow *"])?;
-        self.start(cluster, "ceph-mgr", &name)
+        self.start(cluster, &name)
     }
 
     /// Starts an MDS.
     pub(crate) fn new_mds(&mut self, cluster: &Cluster, id: &str) -> Result<()> {
         let name = format!("mds.{id}");
         Self::prepare(cluster, &name, &["mon", "allow profile mds", "osd", "allow rwx", "mds", "allow *"])?;
-        self.start(cluster, "ceph-mds", &name)
+        self.start(cluster, &name)
     }
 
     /// Starts a daemon whose directory already exists.
-    pub(crate) fn start(&mut self, cluster: &Cluster, program: &str, name: &str) -> Result<()> {
-        let (kind, id) = name.split_once('.').context("a daemon's name has a dot")?;
+    pub(crate) fn start(&mut self, cluster: &Cluster, name: &str) -> Result<()> {
         let folder = cluster.chroot_path(name);
-        let output = File::options().create(true).append(true).open(cluster.path(&format!("{name}.out")))?;
-        // Without /proc in the chroot, an MDS or a manager can respawn only if it was started with its full path.
-        let is_mds_or_mgr = matches!(kind, "mds" | "mgr");
-        let folder_of_program = if is_mds_or_mgr { "/usr/bin/" } else { "" };
-        let mut command = cluster.ceph_root.daemon(format!("{folder_of_program}{program}"));
-        command.args(["-f", "-i", id, "-c"]).arg(cluster.chroot_path("ceph.conf"));
-        command.arg(format!("--{kind}-data")).arg(&folder).arg("--keyring").arg(folder.join("keyring"));
-        command.arg("--admin-socket").arg(folder.join("asok"));
-        command.arg("--log-file").arg(folder.join("log"));
-        if is_mds_or_mgr {
+        let mut command = cluster.launcher().daemon(name)?;
+        command.arg("--admin-socket").arg(folder.join("asok")).arg("--log-file").arg(folder.join("log"));
+        if !name.starts_with("osd.") {
             let (first, last) = port::daemon_range().into_inner();
             command.args([format!("--ms-bind-port-min={first}"), format!("--ms-bind-port-max={last}")]);
         }
-        let child = command.stdin(Stdio::null()).stdout(output.try_clone()?).stderr(output).spawn()?;
-        self.running.push((name.to_owned(), child));
+        let mut process = Process::new(name.to_owned(), cluster.path(&format!("{name}.out")));
+        process.start(command)?;
+        self.running.push(process);
         Ok(())
     }
 
@@ -100,30 +81,21 @@ impl Daemons {
     pub(crate) fn new_osd(&mut self, cluster: &Cluster, id: usize) -> Result<()> {
         let (name, uuid) = (format!("osd.{id}"), format!("0000000{id}-0000-4000-8000-000000000000"));
         cluster.ceph(&["osd", "new", &uuid, &id.to_string()])?.ok()?;
-        Self::prepare(
-            cluster,
-            &name,
-            &["mon", "allow profile osd", "mgr", "allow profile osd", "osd", "allow *"],
-        )?;
-        let folder = cluster.chroot_path(&name);
-        let mut mkfs = cluster.ceph_root.tool("ceph-osd");
-        mkfs.args(["--mkfs", "-i", &id.to_string(), "--osd-uuid", &uuid, "-c"]);
-        mkfs.arg(cluster.chroot_path("ceph.conf")).arg("--osd-data").arg(&folder);
-        mkfs.arg("--keyring").arg(folder.join("keyring"));
-        RunOutcome::run(&mut mkfs, "")?.ok()?;
-        self.start(cluster, "ceph-osd", &name)
+        Self::prepare(cluster, &name, &OSD_CAPS)?;
+        cluster.launcher().mkfs_osd(&name, &uuid, &[])?;
+        self.start(cluster, &name)
     }
 
     /// Returns whether a daemon was started and not stopped since.
     pub(crate) fn is_running(&self, name: &str) -> bool {
-        self.running.iter().any(|(running, _)| running == name)
+        self.position(name).is_ok()
     }
 
     /// Returns the name of a daemon that has exited unexpectedly.
     pub(crate) fn exited(&mut self) -> Result<Option<&str>> {
-        for (name, daemon) in &mut self.running {
-            if daemon.try_wait()?.is_some() {
-                return Ok(Some(name));
+        for daemon in &mut self.running {
+            if !daemon.is_running()? {
+                return Ok(Some(&daemon.name));
             }
         }
         Ok(None)
@@ -131,35 +103,33 @@ impl Daemons {
 
     /// Shuts a daemon down cleanly. Only then does an OSD on memstore keep its data.
     pub(crate) fn stop(&mut self, name: &str) -> Result<()> {
-        self.signal(name, Signal::TERM)?;
-        let daemon = self.process(name)?;
-        wait::until(&format!("{name} to exit"), DAEMON_TIMEOUT, || Ok(daemon.try_wait()?))?;
-        self.running.retain(|(running, _)| running != name);
-        Ok(())
+        let mut daemon = self.running.remove(self.position(name)?);
+        daemon.signal(Signal::TERM)?;
+        wait::until(&format!("{name} to exit"), DAEMON_TIMEOUT, || daemon.exit_status()).map(drop)
     }
 
     /// Sends a signal to a daemon.
     pub(crate) fn signal(&mut self, name: &str, signal: Signal) -> Result<()> {
-        Ok(kill_process(Pid::from_child(self.process(name)?), signal)?)
+        self.running[self.position(name)?].signal(signal)
     }
 
-    fn process(&mut self, name: &str) -> Result<&mut Child> {
-        let daemon = self.running.iter_mut().find(|(running, _)| running == name);
-        daemon.map(|(_, process)| process).with_context(|| format!("{name} does not run"))
+    fn position(&self, name: &str) -> Result<usize> {
+        self.running
+            .iter()
+            .position(|daemon| daemon.name == name)
+            .with_context(|| format!("{name} does not run"))
     }
 
     /// Sends SIGSTOP to all daemons whose names start with `prefix`.
     pub(crate) fn freeze(&self, prefix: &str) -> Result<()> {
-        let mut chosen = self.running.iter().filter(|(name, _)| name.starts_with(prefix));
-        Ok(chosen.try_for_each(|(_, daemon)| kill_process(Pid::from_child(daemon), Signal::STOP))?)
+        let mut chosen = self.running.iter().filter(|daemon| daemon.name.starts_with(prefix));
+        chosen.try_for_each(|daemon| daemon.signal(Signal::STOP))
     }
 
     /// Kills a daemon with SIGKILL.
     pub(crate) fn kill(&mut self, name: &str) -> Result<()> {
-        let at = self.running.iter().position(|(running, _)| running == name);
-        let (_, mut daemon) = self.running.swap_remove(at.with_context(|| format!("{name} does not run"))?);
-        daemon.kill()?;
-        daemon.wait().map(drop).context("cannot wait for a daemon")
+        self.running.remove(self.position(name)?).kill();
+        Ok(())
     }
 }
 

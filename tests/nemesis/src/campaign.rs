@@ -7,13 +7,15 @@ use std::process::Command;
 use std::time::Duration;
 
 use anyhow::{Context, Result};
+use mon_interop::outcome::RunOutcome;
 use mon_sim::history::Operation;
 use rand::SeedableRng;
 use rand::seq::SliceRandom;
 use rand_chacha::ChaCha12Rng;
 
-use crate::cluster::{Cluster, Tools};
+use crate::cluster::{Cluster, Kind, Plan, Tools};
 use crate::fault::Class;
+use crate::member::Member;
 use crate::round::{self, Finals, RoundFailure, RoundSummary};
 
 /// The parameters of a campaign.
@@ -30,6 +32,8 @@ pub(crate) struct Campaign {
     /// Distinguishes its network from those of concurrent campaigns.
     pub(crate) number: u8,
 }
+
+const SETTINGS: &str = "debug mon = 5\nmon data avail warn = 10\nmon data avail crit = 2";
 
 /// Maximum total number of extra rounds, for faults that did not take effect.
 const REPEATS: u64 = 10;
@@ -52,10 +56,9 @@ pub(crate) fn run(campaign: &Campaign, folder: &Path, tools: &Tools) -> Report {
     // Declared here to outlive a failure: its disks stay mounted until it is dropped.
     let mut cluster = None;
     if let Err(error) = run_rounds(campaign, folder, tools, &mut account, &mut history, &mut cluster) {
-        if let Some(cluster) = &mut cluster {
-            cluster.kill_all();
-        }
-        let kept = save_failure(folder, &history);
+        let monitors = cluster.as_mut().map_or(&mut [][..], |cluster| &mut cluster.monitors);
+        monitors.iter_mut().for_each(|member| member.process.kill());
+        let kept = save_failure(folder, monitors, &history);
         account.failure = Some(format!(
             "cluster of {}, round {}: {error:#}\n{}",
             campaign.size,
@@ -75,8 +78,9 @@ fn run_rounds(
     cluster: &mut Option<Cluster>,
 ) -> Result<()> {
     let size = campaign.size;
+    let plan = Plan { folder, ceph_root: None, tools, size, stretch: false, for_kernel: false };
     let cluster = cluster.insert(
-        Cluster::create(folder, campaign.number, size, tools.clone())
+        Cluster::create(plan, campaign.number, Kind::Moncluster, SETTINGS)
             .with_context(|| format!("a cluster of {size}"))?,
     );
     cluster.wait_until_settled()?;
@@ -120,10 +124,10 @@ fn run_rounds(
 /// Returns the fault classes whose tools are available.
 fn available_classes(campaign: &Campaign, cluster: &Cluster, account: &mut Report) -> Vec<Class> {
     let mut missing: BTreeMap<Class, &str> = BTreeMap::new();
-    if cluster.tools.faketime.is_none() {
+    if cluster.faketime.is_none() {
         missing.insert(Class::Clock, "libfaketime is not installed (apt-get install faketime)");
     }
-    if !cluster.members.iter().all(|member| member.disk.can_freeze()) {
+    if !cluster.monitors.iter().all(|member| member.disk.can_freeze()) {
         missing.extend(
             [Class::DiskSlow, Class::DiskHung, Class::AllSlow]
                 .map(|class| (class, "no loop device with ext4 can be mounted")),
@@ -139,7 +143,7 @@ fn available_classes(campaign: &Campaign, cluster: &Cluster, account: &mut Repor
 }
 
 /// Saves what is needed to debug a failure, and returns a description of the files.
-fn save_failure(folder: &Path, history: &[Operation]) -> Result<String> {
+fn save_failure(folder: &Path, monitors: &[Member], history: &[Operation]) -> Result<String> {
     let mut text = String::from("client key action invoked_us returned_us outcome\n");
     let mut sorted: Vec<&Operation> = history.iter().collect();
     sorted.sort_by_key(|operation| (operation.key, operation.invoked));
@@ -157,22 +161,17 @@ fn save_failure(folder: &Path, history: &[Operation]) -> Result<String> {
     fs::write(folder.join("history.txt"), text)?;
     // The disks are mounted only for this process, so copy the stores.
     let stores = folder.join("stores");
-    for entry in fs::read_dir(folder.join("disk"))? {
-        let data = entry?.path().join("data");
-        if data.exists()
-            && let Some(name) = data.parent().and_then(Path::file_name)
-        {
-            fs::create_dir_all(&stores)?;
-            let status = Command::new("cp").arg("-a").arg(&data).arg(stores.join(name)).status()?;
-            anyhow::ensure!(status.success(), "cannot copy {}", data.display());
-        }
+    fs::create_dir_all(&stores)?;
+    for member in monitors {
+        RunOutcome::run(Command::new("cp").arg("-a").arg(member.data()).arg(stores.join(&member.name)), "")?
+            .ok()?;
     }
     let place = folder.display();
     Ok(format!(
         "files for debugging:\n  \
          {place}/history.txt   what clients saw in the failed round, by register and time\n  \
          {place}/log/          the monitors' logs\n  \
-         {place}/stores/NAME   their stores (`mon ceph-mon -i NAME --mon-data DIR -c {place}/ceph.conf`, ceph-kvstore-tool)"
+         {place}/stores/NAME   their stores, for ceph-kvstore-tool"
     ))
 }
 
@@ -182,7 +181,7 @@ pub(crate) fn table(outlines: &[RoundSummary]) -> String {
         "{:<10} {:>6} {:>6} {:>9} {:>8} {:>9} {:>9}\n",
         "fault", "rounds", "missed", "answers", "unknown", "gap ms", "heal ms"
     );
-    for class in Class::ALL {
+    for class in Class::NEMESIS {
         let of_class: Vec<&RoundSummary> = outlines.iter().filter(|outline| outline.class == class).collect();
         if of_class.is_empty() {
             continue;

@@ -1,29 +1,28 @@
-//! The monitors under test, all in one directory.
+//! The cluster of the nemesis and the thrash: its files, its hosts, and its monitors, each of which runs either program.
 
-use std::collections::BTreeMap;
+mod status;
+mod stores;
+
 use std::fs;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::time::{Duration, SystemTime};
+use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
-use bytes::Bytes;
-use mon_client::{Client, CommandReply, Mode, Target};
-use mon_types::addr::AddrVec;
-use mon_types::auth::EntityAuth;
-use mon_types::crypto_key::CryptoKey;
-use mon_types::encode::Encode;
-use mon_types::entity::{EntityName, EntityType};
-use mon_types::id::Fsid;
-use mon_types::keyring::Keyring;
-use mon_types::kv::KvRead;
-use mon_types::monmap::{CipherPolicy, MonInfo, MonMap};
-use mon_types::time::UTime;
+use mon_client::Target;
+use mon_interop::ceph_root::{CephRoot, release_name};
+pub(crate) use mon_interop::launcher::Kind;
+use mon_interop::launcher::Launcher;
+use mon_interop::outcome::RunOutcome;
+use mon_interop::process::Process;
 use moncluster_wait as wait;
+use rustix::process::Signal;
 use serde_json::{Value, json};
 use tokio::runtime::Handle;
 
+use crate::admin::{self, Admin, items};
+use crate::daemons::Daemon;
 use crate::disk::FileSystem;
 use crate::member::{Member, PORT};
 use crate::network::Network;
@@ -39,154 +38,175 @@ pub(crate) struct Tools {
     pub(crate) runtime: Handle,
 }
 
-/// A running cluster.
-#[derive(Debug)]
-pub(crate) struct Cluster {
-    pub(crate) network: Network,
-    /// The voters, in no particular order.
-    pub(crate) members: Vec<Member>,
-    /// The directory with all files of the cluster.
-    pub(crate) folder: PathBuf,
-    /// The programs and the runtime.
-    pub(crate) tools: Tools,
-    fsid: Fsid,
-    admin: CryptoKey,
-    members_created: usize,
+/// The parameters of a new cluster.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Plan<'a> {
+    /// The directory for all its files.
+    pub(crate) folder: &'a Path,
+    /// Without a Ceph root, the cluster has only moncluster monitors, with small disks and clocks of their own.
+    pub(crate) ceph_root: Option<&'a CephRoot>,
+    pub(crate) tools: &'a Tools,
+    /// The number of monitors.
+    pub(crate) size: usize,
+    pub(crate) stretch: bool,
+    /// Whether all keys have the type `aes`, the only one that the kernel supports.
+    pub(crate) for_kernel: bool,
 }
 
-/// Timeout for all monitors to be back in one quorum.
-const RECOVERY_TIMEOUT: Duration = Duration::from_secs(60);
-/// Timeout for the test's own commands.
-const COMMAND_TIMEOUT: Duration = Duration::from_secs(30);
+/// A cluster. Each of its first monitors has a host of its own, whose slot is the monitor's index. With a Ceph root,
+/// there follow one host with OSDs for each of two sites, and one for managers, MDS daemons and clients.
+#[derive(Debug)]
+pub(crate) struct Cluster {
+    pub(crate) daemons: Vec<Daemon>,
+    pub(crate) monitors: Vec<Member>,
+    pub(crate) network: Network,
+    pub(crate) admin: Admin,
+    pub(crate) launcher: Launcher,
+    pub(crate) stretch: bool,
+    /// Its directory, at a path that is the same inside the Ceph root.
+    pub(crate) folder: PathBuf,
+    /// The libfaketime that its monitors load, if any.
+    pub(crate) faketime: Option<PathBuf>,
+    pub(crate) file_system: FileSystem,
+}
+
+/// Timeout for the cluster to recover from a fault.
+pub(crate) const RECOVERY_TIMEOUT: Duration = Duration::from_secs(180);
 
 impl Cluster {
-    /// Creates a cluster and starts it.
-    pub(crate) fn create(folder: &Path, number: u8, size: usize, tools: Tools) -> Result<Self> {
-        ["log", "disk"].iter().try_for_each(|name| fs::create_dir_all(folder.join(name)))?;
-        let network = Network::create(number)?;
-        let admin = CryptoKey::aes(now(), rand::random());
-        let fsid = Fsid(uuid::Uuid::new_v4());
+    /// Creates a cluster whose monitors all run one program, and waits for their quorum. `number` distinguishes
+    /// concurrent clusters, and `settings` are further lines for `[global]`.
+    pub(crate) fn create(plan: Plan<'_>, number: u8, kind: Kind, settings: &str) -> Result<Self> {
+        let folder = PathBuf::from(format!("/run/cluster{number}"));
+        fs::create_dir_all(plan.folder.join("log"))?;
+        fs::create_dir_all(&folder)?;
+        mount(&["--bind", &plan.folder.to_string_lossy()], &folder)?;
+        let has_ceph = plan.ceph_root.is_some();
+        let file_system = if has_ceph { FileSystem::Journaled } else { FileSystem::Small };
+        let mut network = Network::create(number)?;
+        let monitors = (0..plan.size).map(|_| Member::create(&folder, kind, network.add()?, file_system));
+        let monitors = monitors.collect::<Result<Vec<_>>>()?;
+        if has_ceph {
+            ensure!(
+                monitors.iter().all(|it| it.disk.can_freeze()),
+                "no loop device with ext4 can be mounted"
+            );
+            (0..3).try_for_each(|_| network.add().map(drop))?;
+        }
+
+        let (binary, ceph_root) = (plan.tools.mon.clone(), plan.ceph_root.cloned());
+        let launcher = Launcher { binary, ceph_root, folder: folder.clone(), conf: "ceph.conf" };
+        let fsid = uuid::Uuid::new_v4().to_string();
+        let members: Vec<_> = monitors.iter().map(|it| (it.name.as_str(), it.addrs(&network))).collect();
+        launcher.bootstrap(&fsid, &members, if plan.for_kernel { "aes" } else { "aes256k" })?;
+        let hosts: Vec<_> = members.into_iter().map(|(_, addrs)| addrs).collect();
+        let conf = include_str!("cluster/ceph.conf")
+            .replace("{fsid}", &fsid)
+            .replace("{hosts}", &hosts.join(","))
+            .replace("{network}", &format!("10.{number}.0.0/24"))
+            .replace("{folder}", &folder.to_string_lossy())
+            .replace("{settings}", settings);
+        fs::write(folder.join("ceph.conf"), conf)?;
+
+        let target = Target::from_conf(&folder.join("ceph.conf"), "client.admin".parse()?, None)?;
         let mut cluster = Self {
+            daemons: Vec::new(),
+            monitors,
             network,
-            members: Vec::new(),
-            folder: folder.to_owned(),
-            tools,
-            fsid,
-            admin,
-            members_created: 0,
+            admin: Admin { target, runtime: plan.tools.runtime.clone() },
+            launcher,
+            stretch: plan.stretch,
+            folder,
+            faketime: plan.tools.faketime.clone().filter(|_| !has_ceph),
+            file_system,
         };
-        for _ in 0..size {
-            let member = cluster.next_member()?;
-            cluster.members.push(member);
+        // Only a new cluster must be told its release.
+        let release = plan.ceph_root.map(|root| format!("--mon-release={}", release_name(root.release)));
+        let release = release.as_deref().filter(|_| kind == Kind::Moncluster);
+        for index in cluster.indexes() {
+            cluster.mkfs(&cluster.monitors[index], release.as_slice())?;
+            cluster.start_with(index, release.as_slice())?;
         }
-        cluster.write_files()?;
-        for member in 0..size {
-            cluster.mkfs(&cluster.members[member])?;
-            cluster.start(member)?;
-        }
+        cluster.wait_for_quorum()?;
+        // Before its first commit a store has no release, and moncluster would start a new cluster on it.
+        cluster.admin.run(&json!({"prefix": "config-key set", "key": "created", "val": "1"}))?;
         Ok(cluster)
     }
 
-    /// Creates a new monitor with a network slot and an empty disk.
-    pub(crate) fn next_member(&mut self) -> Result<Member> {
-        self.members_created += 1;
-        let slot = self.network.add()?;
-        Member::create(&self.folder, format!("m{}", self.members_created), slot, FileSystem::Small)
+    /// Creates a host with an empty disk for a further moncluster monitor.
+    pub(crate) fn new_member(&mut self) -> Result<Member> {
+        Member::create(&self.folder, Kind::Moncluster, self.network.add()?, self.file_system)
     }
 
-    /// Returns a monitor's address.
+    /// Returns a monitor's msgr2 address.
     pub(crate) fn address(&self, member: &Member) -> SocketAddr {
         (self.network.address(member.slot), PORT).into()
     }
 
-    fn write_files(&self) -> Result<()> {
-        let entity = |key, services: &[&str]| {
-            let mut auth = EntityAuth { key, ..EntityAuth::default() };
-            services.iter().for_each(|service| auth.set_caps(service, "allow *"));
-            auth
-        };
-        let mut keyring =
-            Keyring::single(EntityName::mon(), entity(CryptoKey::aes(now(), rand::random()), &["mon"]));
-        let admin = entity(self.admin.clone(), &["mon", "osd", "mds", "mgr"]);
-        keyring.entities.insert(admin_name(), admin.clone());
-        fs::write(self.folder.join("mon.keyring"), keyring.to_text().as_bytes())?;
-        fs::write(
-            self.folder.join("admin.keyring"),
-            Keyring::single(admin_name(), admin).to_text().as_bytes(),
-        )?;
-        let mut monmap = MonMap {
-            fsid: self.fsid,
-            created: now(),
-            changed: now(),
-            ciphers: Some(CipherPolicy::compatible()),
-            ..MonMap::default()
-        };
-        for member in &self.members {
-            let mut info = MonInfo::new(&member.name, AddrVec::msgr2(self.address(member)));
-            info.time_added = Some(now());
-            monmap.add(info)?;
-        }
-        monmap.rank_by_address();
-        fs::write(self.folder.join("monmap"), monmap.to_bytes())?;
-        let hosts: Vec<_> =
-            self.members.iter().map(|member| format!("[v2:{}]", self.address(member))).collect();
-        let conf = format!(
-            "[global]\n\
-             fsid = {fsid}\n\
-             mon host = {hosts}\n\
-             [client]\n\
-             keyring = {folder}/admin.keyring\n\
-             [mon]\n\
-             mon data = {folder}/disk/$id/data\n\
-             log file = {folder}/log/$name.log\n\
-             mon cluster log file = {folder}/log/cluster.$id.log\n\
-             debug mon = 5\n\
-             admin socket =\n\
-             mon http listen = 127.0.0.1:7000\n\
-             mon data avail warn = 10\n\
-             mon data avail crit = 2\n",
-            fsid = self.fsid.0,
-            hosts = hosts.join(","),
-            folder = self.folder.display(),
-        );
-        fs::write(self.folder.join("ceph.conf"), conf).context("cannot write ceph.conf")
+    /// Returns the program of each monitor.
+    pub(crate) fn kinds(&self) -> Vec<Kind> {
+        self.monitors.iter().map(|monitor| monitor.kind).collect()
     }
 
-    fn program(&self, member: &Member) -> Command {
-        let mut command = Command::new("setpriv");
-        command.args(["--pdeathsig", "KILL"]).arg(&self.tools.mon).args([
-            "ceph-mon",
-            "-i",
-            &member.name,
-            "-c",
-        ]);
-        command.arg(self.folder.join("ceph.conf"));
+    /// Returns the indexes of all monitors.
+    pub(crate) fn indexes(&self) -> std::ops::Range<usize> {
+        0..self.monitors.len()
+    }
+
+    /// Returns the slot of the host with the OSDs of site 0 or 1.
+    pub(crate) fn osd_slot(&self, site: usize) -> usize {
+        self.monitors.len() + site
+    }
+
+    /// Returns the slot of the host with managers, MDS daemons and clients. It is the last one.
+    pub(crate) fn client_slot(&self) -> usize {
+        self.monitors.len() + 2
+    }
+
+    /// Builds the command for a client of a Ceph root, with this cluster's ceph.conf.
+    pub(crate) fn ceph_command(&self, root: &CephRoot, program: &str) -> Command {
+        let mut command = root.daemon(program);
+        command.env("CEPH_CONF", self.folder.join("ceph.conf"));
         command
     }
 
-    /// Creates a monitor's data directory.
-    pub(crate) fn mkfs(&self, member: &Member) -> Result<()> {
-        let mut command = self.program(member);
-        command.arg("--mkfs").arg("--monmap").arg(self.folder.join("monmap"));
-        command.arg("--keyring").arg(self.folder.join("mon.keyring"));
-        let output = command.output()?;
-        ensure!(output.status.success(), "mkfs: {}", String::from_utf8_lossy(&output.stderr));
-        Ok(())
+    /// Writes the current monmap to the file that `mkfs` reads.
+    pub(crate) fn save_monmap(&self) -> Result<()> {
+        let map = self.admin.run(&json!({"prefix": "mon getmap"}))?;
+        fs::write(self.folder.join("monmap"), map).context("cannot write the monmap")
     }
 
-    /// Starts a voter.
+    /// Gives a stopped monitor an empty store, from the file `monmap`.
+    pub(crate) fn mkfs(&self, member: &Member, options: &[&str]) -> Result<()> {
+        let data = member.data();
+        if data.exists() {
+            fs::remove_dir_all(&data)?;
+        }
+        self.launcher.mkfs(member.kind, &member.name, options)?;
+        // ceph-mon does not sync all files of a new store.
+        Ok(rustix::fs::syncfs(fs::File::open(data)?)?)
+    }
+
+    /// Starts a monitor, without waiting for it.
     pub(crate) fn start(&mut self, index: usize) -> Result<()> {
-        let command = self.run_command(&self.members[index], &[]);
-        self.members[index].start(&self.network, command)
+        self.start_with(index, &[])
+    }
+
+    /// Like `start`, with additional options.
+    pub(crate) fn start_with(&mut self, index: usize, options: &[&str]) -> Result<()> {
+        let command = self.monitor_command(&self.monitors[index], options)?;
+        self.monitors[index].start(&self.network, command)
     }
 
     /// Builds the command that runs a monitor, with additional options.
-    pub(crate) fn run_command(&self, member: &Member, options: &[&str]) -> Command {
-        let mut command = self.program(member);
-        command.arg("-f").arg(format!("--public-addrv=[v2:{}]", self.address(member))).args(options);
-        // Cover both threading modes, whatever this machine's default is.
-        command.arg(format!("--mon-threads={}", 1 + member.slot % 2 * 2));
-        if let Some(library) = &self.tools.faketime {
+    pub(crate) fn monitor_command(&self, member: &Member, options: &[&str]) -> Result<Command> {
+        let mut command = self.launcher.monitor(member.kind, &member.name)?;
+        command.args(options);
+        if self.launcher.ceph_root.is_none() {
+            // Cover both threading modes, whatever this machine's default is.
+            command.arg(format!("--mon-threads={}", 1 + member.slot % 2 * 2));
+        }
+        if let Some(library) = &self.faketime {
             command
                 .env("LD_PRELOAD", library)
                 .env("FAKETIME_TIMESTAMP_FILE", member.clock_file())
@@ -194,157 +214,103 @@ impl Cluster {
                 .env("FAKETIME_DONT_FAKE_MONOTONIC", "1")
                 .env("DONT_FAKE_MONOTONIC", "1");
         }
-        command
+        Ok(command)
     }
 
-    /// Returns a client target with all voters, trying the one at index `first` first.
-    pub(crate) fn target(&self, first: usize) -> Target {
-        let monitors: Vec<_> = self.members.iter().map(|member| self.address(member)).collect();
-        Target {
-            fsid: Some(self.fsid),
-            // Secure mode costs the clients and the monitors most of two cores.
-            modes: vec![Mode::Crc],
-            first: Some(first % monitors.len()),
-            connect_timeout: Duration::from_secs(1),
-            keepalive: (Duration::from_millis(500), Duration::from_millis(1500)),
-            open_timeout: Duration::from_secs(1),
-            ..Target::new(monitors, admin_name(), self.admin.clone())
+    /// Kills all monitors, starts them with these programs, and waits for their quorum.
+    pub(crate) fn restart_as(&mut self, kinds: Vec<Kind>) -> Result<()> {
+        self.monitors.iter().try_for_each(|monitor| monitor.process.signal(Signal::KILL))?;
+        for (index, kind) in kinds.into_iter().enumerate() {
+            self.monitors[index].process.reap()?;
+            self.monitors[index].kind = kind;
+            self.start(index)?;
         }
+        self.wait_for_quorum().map(drop)
     }
 
-    /// Runs one of the test's own commands on any monitor that responds.
-    pub(crate) fn command(&self, command: &Value) -> Result<CommandReply> {
-        let target = Target { open_timeout: COMMAND_TIMEOUT, ..self.target(0) };
-        self.tools.runtime.block_on(async {
-            let work = async {
-                let client = Client::open(target).await?;
-                client.command(command.to_string(), Bytes::new()).await
-            };
-            tokio::time::timeout(COMMAND_TIMEOUT, work)
-                .await
-                .with_context(|| format!("no answer to {command} for {} s", COMMAND_TIMEOUT.as_secs()))?
-                .with_context(|| format!("{command}"))
+    /// Runs a command on a monitor's admin socket.
+    pub(crate) fn ask(&self, index: usize, command: &Value) -> Result<Vec<u8>> {
+        admin::ask(&self.folder.join(format!("mon.{}.asok", self.monitors[index].name)), command)
+    }
+
+    /// Waits until every monitor reports a quorum of all. Returns the leader's index.
+    pub(crate) fn wait_for_quorum(&mut self) -> Result<usize> {
+        self.wait_for("a quorum of all monitors", |cluster| {
+            let mut leader = None;
+            for index in cluster.indexes() {
+                let name = cluster.describe(index);
+                let status = cluster.ask(index, &json!({"prefix": "mon_status", "format": "json"}));
+                let status: Value = serde_json::from_slice(&status.context(name.clone())?)?;
+                let (state, quorum) = (&status["state"], &status["quorum"]);
+                let is_complete = items(quorum).count() == cluster.monitors.len();
+                ensure!(
+                    is_complete && (state == "leader" || state == "peon"),
+                    "{name} is {state} in {quorum}"
+                );
+                if state == "leader" {
+                    leader = Some(index);
+                }
+            }
+            leader.context("no leader")
         })
     }
 
-    /// Like `command`, for a command that must succeed.
-    pub(crate) fn command_ok(&self, command: &Value) -> Result<Bytes> {
-        let reply = self.command(command)?;
-        ensure!(reply.code == 0, "{command}: {} {}", reply.code, reply.message);
-        Ok(reply.output)
+    /// Waits until `check` succeeds. Fails at once if a daemon exits.
+    pub(crate) fn wait_for<T>(&mut self, what: &str, check: impl FnMut(&Self) -> Result<T>) -> Result<T> {
+        self.wait_within(what, RECOVERY_TIMEOUT, check)
     }
 
-    /// Writes the current monmap to the file that `mkfs` reads.
-    pub(crate) fn save_monmap(&self) -> Result<()> {
-        let map = self.command_ok(&json!({"prefix": "mon getmap"}))?;
-        fs::write(self.folder.join("monmap"), map).context("cannot write the monmap")
-    }
-
-    /// Returns the leader's index, as reported by the first monitor that knows it.
-    pub(crate) fn leader(&self) -> Option<usize> {
-        let statuses = self.members.iter().filter_map(|member| member.status(&self.network).ok());
-        let name = statuses.into_iter().find_map(|s| s["quorum"]["leader"].as_str().map(str::to_owned))?;
-        self.members.iter().position(|member| member.name == name)
-    }
-
-    /// Waits until all monitors run, are ready in one quorum under one leader, and have the same version. Returns
-    /// that version.
-    pub(crate) fn wait_until_settled(&mut self) -> Result<u64> {
+    fn wait_within<T>(
+        &mut self,
+        what: &str,
+        timeout: Duration,
+        mut check: impl FnMut(&Self) -> Result<T>,
+    ) -> Result<T> {
         let mut last = String::new();
-        let result = wait::until("the cluster to recover", RECOVERY_TIMEOUT, || {
-            for index in 0..self.members.len() {
-                if let Some(ended) = self.members[index].process.exit_status()? {
-                    bail!("mon.{} exited unexpectedly: {ended}", self.members[index].name);
-                }
-            }
-            let statuses: Result<Vec<Value>> =
-                self.members.iter().map(|member| member.status(&self.network)).collect();
-            match statuses.and_then(|statuses| self.settled(&statuses)) {
-                Ok(version) => Ok(Some(version)),
-                Err(why) => {
-                    last = format!("{why:#}");
-                    Ok(None)
-                }
-            }
+        let result = wait::until(what, timeout, || {
+            self.check_processes(&[])?;
+            Ok(check(self).map_err(|why| last = format!("{why:#}")).ok())
         });
-        result.with_context(|| format!("last seen: {last}"))
+        result.map_err(|error| anyhow::anyhow!("{error:#}; last seen: {last}"))
     }
 
-    fn settled(&self, statuses: &[Value]) -> Result<u64> {
-        let names = |list: &Value| -> Vec<String> {
-            let mut names: Vec<String> =
-                list.as_array().into_iter().flatten().filter_map(Value::as_str).map(str::to_owned).collect();
-            names.sort();
-            names
-        };
-        let mut all: Vec<String> = self.members.iter().map(|member| member.name.clone()).collect();
-        all.sort();
-        let first = &statuses[0];
-        for body in statuses {
-            let name = &body["name"];
-            let quorum = &body["quorum"];
-            ensure!(body["ready"] == true, "{name} is not ready: {}", body["state"]);
-            ensure!(names(&quorum["names"]) == all, "{name} is in quorum with {}", quorum["names"]);
-            for part in ["leader", "election_epoch", "monmap_epoch"] {
-                ensure!(quorum[part] == first["quorum"][part], "{name}: {part} is {}", quorum[part]);
-            }
-            let (version, other) = (&body["paxos"]["last_committed"], &first["paxos"]["last_committed"]);
-            ensure!(version == other, "{name} is at version {version}, {} at {other}", first["name"]);
-        }
-        let leaders = statuses.iter().filter(|status| status["state"] == "leader").count();
-        ensure!(leaders == 1, "{leaders} leaders");
-        first["paxos"]["last_committed"].as_u64().context("no version")
-    }
-
-    /// Kills all monitors that are still running.
-    pub(crate) fn kill_all(&mut self) {
-        for member in &mut self.members {
-            // A monitor that is not running cannot be signalled.
-            if member.process.signal(rustix::process::Signal::KILL).is_ok() {
-                let _ = member.process.reap();
+    /// Fails if a process has exited by itself, except for the monitors with these indexes.
+    pub(crate) fn check_processes(&mut self, may_exit: &[usize]) -> Result<()> {
+        for index in self.indexes().filter(|index| !may_exit.contains(index)) {
+            if let Some(ended) = self.monitors[index].process.exit_status()? {
+                bail!("{} exited unexpectedly: {ended}", self.describe(index));
             }
         }
-    }
-
-    /// Kills all monitors at once and compares their stores.
-    pub(crate) fn compare_stores(&mut self) -> Result<()> {
-        /// The replicated prefixes. Each monitor's local state is under other prefixes.
-        const REPLICATED: [&str; 7] =
-            ["auth", "health", "kv", "logm", "mon_config_key", "moncluster", "monmap"];
-        const PAGE: usize = 10_000;
-        self.members.iter().try_for_each(|member| member.process.signal(rustix::process::Signal::KILL))?;
-        let mut stores = Vec::new();
-        for member in &mut self.members {
-            member.process.reap()?;
-            let store = mon_rocksdb::peek(&member.data())?;
-            let mut content = BTreeMap::new();
-            for prefix in REPLICATED {
-                let mut start = String::new();
-                loop {
-                    let page = store.scan(prefix, &start, PAGE)?;
-                    let Some((last, _)) = page.last() else { break };
-                    start = format!("{last}\0");
-                    content.extend(page.into_iter().map(|(key, value)| ((prefix, key), value)));
-                }
+        for daemon in &mut self.daemons {
+            if let Some(ended) = daemon.process.exit_status()? {
+                bail!("{} exited unexpectedly: {ended}", daemon.process.name);
             }
-            stores.push((member.name.clone(), content));
-        }
-        let Some(((first_name, first), others)) = stores.split_first() else { return Ok(()) };
-        ensure!(first.len() > 10, "the store of mon.{first_name} holds {} keys", first.len());
-        for (name, content) in others {
-            let keys = first.keys().chain(content.keys());
-            let differs = keys.into_iter().find(|key| first.get(*key) != content.get(*key));
-            ensure!(differs.is_none(), "mon.{first_name} and mon.{name} differ in {differs:?}");
         }
         Ok(())
     }
+
+    /// Returns a monitor's name with its program.
+    pub(crate) fn describe(&self, index: usize) -> String {
+        format!("mon.{} ({})", self.monitors[index].name, self.monitors[index].kind)
+    }
 }
 
-fn admin_name() -> EntityName {
-    EntityName::new(EntityType::Client, "admin")
+/// Creates a process that does not run yet. Its output goes to `log/NAME.out` in the cluster's directory.
+pub(crate) fn new_process(folder: &Path, name: String) -> Process {
+    let output = folder.join(format!("log/{name}.out"));
+    Process::new(name, output)
 }
 
-fn now() -> UTime {
-    let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH);
-    UTime::from_duration(now.unwrap_or_default())
+/// Returns a path for a run's directory that does not exist yet, so that the files of a failed run are kept.
+pub(crate) fn unused_folder(out: &Path, name: &str) -> PathBuf {
+    let (mut folder, mut number) = (out.join(name), 1);
+    while folder.exists() {
+        number += 1;
+        folder = out.join(format!("{name}.{number}"));
+    }
+    folder
+}
+
+pub(crate) fn mount(arguments: &[&str], target: &Path) -> Result<()> {
+    RunOutcome::run(Command::new("mount").args(arguments).arg(target), "")?.ok().map(drop)
 }

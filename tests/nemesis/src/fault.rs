@@ -1,156 +1,199 @@
-//! The faults, and the checks that each really took effect.
+//! The faults of monitors, their disks and their network, for the nemesis and the thrash.
 
 mod class;
+mod clocks;
+mod rejoin;
+mod replace;
 
 use std::collections::BTreeSet;
-use std::os::unix::process::ExitStatusExt;
-use std::process::ExitStatus;
-use std::time::{Duration, Instant, SystemTime};
+use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result, bail, ensure};
-use moncluster_wait as wait;
+use anyhow::{Result, ensure};
+use mon_interop::process::was_killed;
 use rand::RngExt;
-use rand::seq::{IndexedRandom, SliceRandom};
 use rand_chacha::ChaCha12Rng;
 use rustix::process::Signal;
-use serde_json::{Value, json};
+use serde_json::json;
 
 pub(crate) use self::class::Class;
 use crate::cluster::Cluster;
-use crate::disk::{Frozen, Slow};
+use crate::daemons::site_of;
+use crate::disk::{FileSystem, Frozen, Slow};
 use crate::network::{LINK_DELAY, Link};
-use crate::process::was_killed;
-use crate::rejoin;
 
-/// An active fault.
+/// An injected fault.
 #[derive(Debug)]
 pub(crate) struct Fault {
     /// A description, with the names of the affected monitors.
     pub(crate) what: String,
-    /// Minimum duration.
-    pub(crate) duration: Duration,
-    /// Whether clients must be served during the fault. If so, it lasts until they are.
-    pub(crate) served: bool,
+    /// The indexes of the affected monitors.
+    pub(crate) victims: Vec<usize>,
     state: State,
+    /// The election epoch before a peon was restarted during the fault.
+    rejoined_after: Option<u64>,
 }
 
-/// The state needed to verify the fault and to undo it.
+/// The state needed to verify a fault and to undo it.
 #[derive(Debug)]
 enum State {
-    Dead(Vec<usize>),
-    Stopped(Vec<usize>),
+    /// The victims do not run, and neither do these OSDs.
+    Dead(Vec<String>),
+    Paused,
     Cut(BTreeSet<Link>),
-    Full(Vec<usize>),
-    Slow(Vec<(usize, Slow)>),
-    Hung {
-        index: usize,
-        _frozen: Frozen,
-    },
-    ClockSkew(Vec<(usize, i64)>),
-    Replaced,
     Distant,
-    /// A peon was restarted during another fault, after this election epoch.
-    Rejoined(Box<Fault>, u64),
+    Full,
+    Failed,
+    Slow(Vec<Slow>),
+    Hung(Frozen),
+    ClockSkew(Vec<(usize, i64)>),
+    /// The monmap has changed, and there is nothing to undo.
+    Changed,
 }
 
-/// A leader that is paused for less than this is not replaced.
-const FAILOVER_TIME: Duration = Duration::from_secs(1);
-/// Tolerance in seconds between a clock and the time that it was set to.
-const CLOCK_TOLERANCE_S: i64 = 4;
 /// A synced write that takes this long counts as delayed.
 const SLOW_WRITE: Duration = Duration::from_millis(100);
 /// On a slow disk, such a write occurs at least once per period.
 const SLOW_PERIOD: Duration = Duration::from_secs(1);
-/// Exit codes of docs/reference/exit-codes.md.
+/// An exit code of docs/reference/exit-codes.md.
 const NO_SPACE: i32 = 25;
-const REMOVED: i32 = 40;
-
-/// Injects a fault. Returns `None` if it did not take effect; then no fault is active.
-pub(crate) fn inject(class: Class, cluster: &mut Cluster, rng: &mut ChaCha12Rng) -> Result<Option<Fault>> {
-    match class {
-        Class::Kill => {
-            let victims = minority(cluster, rng);
-            kill(cluster, victims, 800)
-        }
-        Class::PowerCut => {
-            let mut all: Vec<usize> = (0..cluster.members.len()).collect();
-            all.shuffle(rng);
-            kill(cluster, all, 0)
-        }
-        Class::Pause => pause(cluster, rng),
-        Class::Partition => {
-            let few = minority(cluster, rng);
-            let what = format!("{} cut off from the others", names(cluster, &few));
-            let apart = |from: usize, to: usize| few.contains(&from) != few.contains(&to);
-            cut(cluster, what, apart)
-        }
-        Class::OneWay => {
-            let one = victim(cluster, rng);
-            let deaf = rng.random();
-            let what =
-                format!("{} {}", names(cluster, &[one]), if deaf { "cannot receive" } else { "cannot send" });
-            cut(cluster, what, |from, to| if deaf { to == one } else { from == one })
-        }
-        Class::OneLink => {
-            let one = victim(cluster, rng);
-            let others: Vec<usize> = (0..cluster.members.len()).filter(|index| *index != one).collect();
-            let other = *others.choose(rng).context("a cluster of one")?;
-            let what = format!("no link between {}", names(cluster, &[one, other]));
-            cut(cluster, what, |from, to| [from, to] == [one, other] || [from, to] == [other, one])
-        }
-        Class::DiskFull => fill(cluster, rng),
-        Class::DiskSlow => {
-            let victims = minority(cluster, rng);
-            slow(cluster, victims, Duration::from_millis(250))
-        }
-        Class::DiskHung => {
-            let one = victim(cluster, rng);
-            let what = format!("hung disk at {}", names(cluster, &[one]));
-            let state = State::Hung { index: one, _frozen: cluster.members[one].disk.freeze()? };
-            let fault = Fault { what, duration: Duration::ZERO, served: true, state };
-            let has_left = || Ok(fault.is_active(cluster)?.then_some(()));
-            wait::until("the monitor to leave the quorum", Duration::from_secs(30), has_left)?;
-            Ok(Some(fault))
-        }
-        Class::AllSlow => {
-            let all = (0..cluster.members.len()).collect();
-            let fault = slow(cluster, all, Duration::from_secs(2))?;
-            fault.map(|fault| restart_peon(cluster, rng, fault, Duration::from_secs(10))).transpose()
-        }
-        Class::Distant => {
-            let slots = slots(cluster);
-            cluster.network.delay_links(&slots)?;
-            let what = format!("round trips of {} ms", 2 * LINK_DELAY.as_millis());
-            let fault = Fault { what, duration: Duration::ZERO, served: true, state: State::Distant };
-            restart_peon(cluster, rng, fault, Duration::from_secs(2)).map(Some)
-        }
-        Class::Clock => set_clocks(cluster, rng),
-        Class::Replace => replace(cluster, rng),
-    }
-}
 
 impl Fault {
-    /// Returns whether the fault is observably still active.
+    /// Injects a fault at one victim, or at several if the class [allows that](Class::hits_a_minority).
+    pub(crate) fn inject(
+        class: Class,
+        cluster: &mut Cluster,
+        mut victims: Vec<usize>,
+        rng: &mut ChaCha12Rng,
+    ) -> Result<Self> {
+        let (victim, count, monitors) = (victims[0], cluster.monitors.len(), slots(cluster));
+        let chosen: Vec<usize> = victims.iter().map(|index| monitors[*index]).collect();
+        let (is_victim, is_monitor) = (|slot| chosen.contains(&slot), |slot| monitors.contains(&slot));
+        // The tiebreaker is in no data site.
+        let site = site_of(victim) % 2;
+        let site_of_slot = |slot: usize| if slot < count { site_of(slot) } else { slot - count };
+        let mut what = None;
+        let state = match class {
+            Class::Kill => kill(cluster, &victims)?,
+            Class::Stop => {
+                let ended = cluster.monitors[victim].process.stop(Signal::TERM)?;
+                ensure!(ended.success(), "after SIGTERM it exited with {ended}");
+                State::Dead(Vec::new())
+            }
+            Class::Pause => signal(cluster, &victims, Signal::STOP).map(|()| State::Paused)?,
+            Class::PowerCut => {
+                victims = cluster.indexes().map(|index| (victim + index) % count).collect();
+                let dead = kill(cluster, &victims)?;
+                match cluster.file_system {
+                    FileSystem::Small => dead,
+                    FileSystem::Journaled => fail_disks(cluster, &victims)?,
+                }
+            }
+            Class::Wipe => {
+                cluster.save_monmap()?;
+                let dead = kill(cluster, &victims)?;
+                cluster.mkfs(&cluster.monitors[victim], &[])?;
+                dead
+            }
+            Class::ForceSync => {
+                // Releases differ in the name of the confirmation.
+                let force = json!({"prefix": "sync_force", "validate": "--yes-i-really-mean-it", "yes_i_really_mean_it": true});
+                let output = String::from_utf8(cluster.ask(victim, &force)?)?;
+                ensure!(output.contains("forcing store sync"), "sync_force: {output}");
+                kill(cluster, &victims)?
+            }
+            Class::DiskHung => State::Hung(cluster.monitors[victim].disk.freeze()?),
+            Class::DiskFull => {
+                // The monitor can free space at the same time, so a write may still succeed.
+                victims.iter().try_for_each(|index| cluster.monitors[*index].disk.fill().map(drop))?;
+                State::Full
+            }
+            Class::DiskFailed => fail_disks(cluster, &victims)?,
+            Class::DiskSlow => slow_disks(cluster, &victims, Duration::from_millis(250)),
+            Class::AllSlow => {
+                victims = cluster.indexes().collect();
+                slow_disks(cluster, &victims, Duration::from_secs(2))
+            }
+            Class::Partition => split(cluster, is_victim, |slot| is_monitor(slot) && !is_victim(slot))?,
+            Class::Isolate => split(cluster, is_victim, |_| true)?,
+            Class::Deaf => cut(cluster, |from, to| is_monitor(from) && is_victim(to))?,
+            Class::Mute => cut(cluster, |from, to| is_victim(from) && is_monitor(to))?,
+            Class::OneWay => {
+                return Self::inject(
+                    if rng.random() { Class::Deaf } else { Class::Mute },
+                    cluster,
+                    victims,
+                    rng,
+                );
+            }
+            Class::OneLink => {
+                let other = (victim + rng.random_range(1..count)) % count;
+                victims.push(other);
+                split(cluster, is_victim, |slot| slot == monitors[other])?
+            }
+            Class::Distant => {
+                victims = cluster.indexes().collect();
+                cluster.network.delay_links(&monitors)?;
+                State::Distant
+            }
+            Class::Clock => {
+                let (offsets, description) = clocks::skew(cluster, rng)?;
+                (victims, what) = (offsets.iter().map(|(index, _)| *index).collect(), Some(description));
+                State::ClockSkew(offsets)
+            }
+            Class::Replace => {
+                what = Some(replace::replace(cluster, victim, rng.random())?);
+                State::Changed
+            }
+            Class::Strategy => {
+                victims.clear();
+                let is_classic = cluster.admin.json("mon dump")?["election_strategy"] == 1;
+                let strategy = if is_classic { "connectivity" } else { "classic" };
+                cluster.admin.run(&json!({"prefix": "mon set election_strategy", "strategy": strategy}))?;
+                State::Changed
+            }
+            Class::SiteLoss => {
+                victims = cluster.indexes().filter(|index| site_of(*index) == site).collect();
+                kill(cluster, &victims)?;
+                let slot = cluster.osd_slot(site);
+                let osds = cluster.daemons.iter_mut().filter(|daemon| daemon.slot == slot);
+                let names = osds.map(|osd| osd.process.stop(Signal::KILL).map(|_| osd.process.name.clone()));
+                State::Dead(names.collect::<Result<_>>()?)
+            }
+            Class::SiteSplit => {
+                victims.clear();
+                split(cluster, |slot| site_of_slot(slot) == 0, |slot| site_of_slot(slot) == 1)?
+            }
+            Class::SiteLink => split(cluster, is_victim, |slot| site_of_slot(slot) == 1 - site)?,
+        };
+        let names: Vec<_> = victims.iter().map(|index| cluster.monitors[*index].name.as_str()).collect();
+        let what = what.unwrap_or_else(|| format!("{class} at {}", names.join(", ")));
+        let mut fault = Self { what, victims, state, rejoined_after: None };
+        if matches!(class, Class::Distant | Class::AllSlow) {
+            let (peon, epoch) = rejoin::restart_peon(cluster, rng)?;
+            fault.what += &format!("; {} restarted", cluster.monitors[peon].name);
+            fault.rejoined_after = Some(epoch);
+        }
+        Ok(fault)
+    }
+
+    /// Returns whether the fault is observably active. The victims must run moncluster.
     pub(crate) fn is_active(&self, cluster: &mut Cluster) -> Result<bool> {
+        let mut victims = self.victims.iter().map(|index| &cluster.monitors[*index]);
         Ok(match &self.state {
-            State::Dead(victims) => {
-                victims.iter().all(|index| cluster.members[*index].process.pid().is_none())
+            State::Dead(_) => victims.all(|victim| victim.process.pid().is_none()),
+            State::Paused => victims.all(|victim| victim.process.state() == Some('T')),
+            State::Cut(links) => cluster.network.dead_links(&cluster.network.slots())? == *links,
+            State::Distant => {
+                let start = Instant::now();
+                cluster.network.dead_links(&slots(cluster))?.is_empty() && start.elapsed() >= LINK_DELAY
             }
-            State::Stopped(victims) => {
-                victims.iter().all(|index| cluster.members[*index].process.state() == Some('T'))
-            }
-            State::Cut(links) => dead_links(cluster)? == *links,
-            State::Full(victims) => {
-                // Also fill the space that the monitor has freed meanwhile.
-                victims
-                    .iter()
-                    .map(|index| cluster.members[*index].disk.fill())
-                    .all(|full| matches!(full, Ok(true)))
-            }
-            State::Slow(victims) => {
-                for (index, _) in victims {
+            // Also fill the space that the monitor has freed meanwhile.
+            State::Full => victims.all(|victim| matches!(victim.disk.fill(), Ok(true))),
+            State::Failed => victims.all(|victim| victim.disk.write_latency().is_err()),
+            State::Slow(_) => {
+                for victim in victims {
                     let start = Instant::now();
-                    while cluster.members[*index].disk.write_latency()? < SLOW_WRITE {
+                    while victim.disk.write_latency()? < SLOW_WRITE {
                         if start.elapsed() > SLOW_PERIOD * 3 {
                             return Ok(false);
                         }
@@ -158,279 +201,98 @@ impl Fault {
                 }
                 true
             }
-            State::Hung { index, .. } => {
-                cluster.members[*index].status(&cluster.network).is_ok_and(|status| status["ready"] == false)
+            State::Hung(_) => victims
+                .all(|victim| victim.status(&cluster.network).is_ok_and(|status| status["ready"] == false)),
+            State::ClockSkew(offsets) => {
+                offsets.iter().all(|(index, offset)| clocks::has_offset(cluster, *index, *offset))
             }
-            State::ClockSkew(victims) => {
-                victims.iter().all(|(index, offset)| has_clock_offset(cluster, *index, *offset))
-            }
-            State::Replaced => true,
-            State::Distant => {
-                let start = Instant::now();
-                dead_links(cluster)?.is_empty() && start.elapsed() >= LINK_DELAY
-            }
-            State::Rejoined(during, _) => during.is_active(cluster)?,
+            State::Changed => true,
         })
     }
 
-    /// Undoes the fault, and restarts the processes that exited because of it.
-    pub(crate) fn heal(self, cluster: &mut Cluster) -> Result<()> {
-        match self.state {
-            State::Dead(victims) => victims.into_iter().try_for_each(|index| cluster.start(index)),
-            State::Stopped(victims) => {
-                victims.into_iter().try_for_each(|index| cluster.members[index].process.signal(Signal::CONT))
-            }
+    /// Undoes the fault. Returns the monitors that do not run, for the caller to start.
+    pub(crate) fn repair(self, cluster: &mut Cluster) -> Result<Vec<usize>> {
+        let Self { mut victims, state, rejoined_after, .. } = self;
+        rejoined_after.into_iter().try_for_each(|epoch| rejoin::check_elections(cluster, epoch))?;
+        match state {
+            State::Dead(osds) => osds.iter().try_for_each(|name| cluster.start_daemon(name))?,
+            State::Paused => signal(cluster, &victims, Signal::CONT)?,
             State::Cut(_) => {
                 cluster.network.block(BTreeSet::new())?;
-                let dead = dead_links(cluster)?;
+                let dead = cluster.network.dead_links(&slots(cluster))?;
                 ensure!(dead.is_empty(), "links are still dead: {dead:?}");
-                Ok(())
             }
-            State::Full(victims) => {
-                for index in victims {
-                    cluster.members[index].disk.free()?;
-                    if let Some(ended) = cluster.members[index].process.exit_status()? {
-                        let name = &cluster.members[index].name;
+            State::Distant => cluster.network.restore_links(&slots(cluster))?,
+            State::Full => {
+                for index in &victims {
+                    let victim = &mut cluster.monitors[*index];
+                    victim.disk.free()?;
+                    if let Some(ended) = victim.process.exit_status()? {
                         ensure!(
                             ended.code() == Some(NO_SPACE),
-                            "on a full disk mon.{name} exited with {ended}"
+                            "on a full disk mon.{} exited with {ended}",
+                            victim.name
                         );
-                        cluster.start(index)?;
                     }
                 }
-                Ok(())
             }
-            State::Slow(victims) => {
-                for (index, slow) in victims {
-                    ensure!(slow.end()? > 0, "the disk of {} was never frozen", names(cluster, &[index]));
+            State::Failed => {
+                for index in &victims {
+                    cluster.monitors[*index].process.kill();
+                    cluster.monitors[*index].disk.remount()?;
                 }
-                Ok(())
             }
-            State::ClockSkew(victims) => {
-                victims.iter().try_for_each(|(index, _)| cluster.members[*index].set_clock(0))?;
-                for (index, _) in victims {
-                    wait::until("a clock to be right again", Duration::from_secs(30), || {
-                        Ok(has_clock_offset(cluster, index, 0).then_some(()))
-                    })?;
+            State::Slow(disks) => {
+                for disk in disks {
+                    ensure!(disk.end()? > 0, "a slow disk was never frozen");
                 }
-                Ok(())
             }
-            State::Hung { .. } | State::Replaced => Ok(()),
-            State::Distant => cluster.network.restore_links(&slots(cluster)),
-            State::Rejoined(during, epoch) => {
-                rejoin::check_elections(cluster, epoch)?;
-                during.heal(cluster)
-            }
+            State::Hung(frozen) => drop(frozen),
+            State::ClockSkew(_) => clocks::correct(cluster, &victims)?,
+            State::Changed => {}
         }
+        victims.retain(|index| cluster.monitors[*index].process.pid().is_none());
+        Ok(victims)
     }
-}
-
-/// Picks a random member, with an extra 50% chance for the leader.
-fn victim(cluster: &Cluster, rng: &mut ChaCha12Rng) -> usize {
-    let any = rng.random_range(0..cluster.members.len());
-    if rng.random() { cluster.leader().unwrap_or(any) } else { any }
-}
-
-/// Picks at most as many members as the quorum can lose.
-fn minority(cluster: &Cluster, rng: &mut ChaCha12Rng) -> Vec<usize> {
-    let size = cluster.members.len();
-    let count = rng.random_range(1..=(size - 1) / 2);
-    let first = victim(cluster, rng);
-    let mut others: Vec<usize> = (0..size).filter(|index| *index != first).collect();
-    others.shuffle(rng);
-    [first].into_iter().chain(others).take(count).collect()
-}
-
-fn names(cluster: &Cluster, members: &[usize]) -> String {
-    members.iter().map(|index| cluster.members[*index].name.as_str()).collect::<Vec<_>>().join(", ")
-}
-
-fn kill(cluster: &mut Cluster, victims: Vec<usize>, lasts_ms: u64) -> Result<Option<Fault>> {
-    victims.iter().try_for_each(|index| cluster.members[*index].process.signal(Signal::KILL))?;
-    let ended: Vec<ExitStatus> =
-        victims.iter().map(|index| cluster.members[*index].process.reap()).collect::<Result<_>>()?;
-    if !ended.iter().all(|ended| was_killed(*ended)) {
-        bail!("killed, but exited with {ended:?}");
-    }
-    let served = victims.len() * 2 < cluster.members.len();
-    let what = format!("{} died of signal {}", names(cluster, &victims), Signal::KILL.as_raw());
-    Ok(Some(Fault { what, duration: Duration::from_millis(lasts_ms), served, state: State::Dead(victims) }))
-}
-
-fn pause(cluster: &mut Cluster, rng: &mut ChaCha12Rng) -> Result<Option<Fault>> {
-    let victims = minority(cluster, rng);
-    victims.iter().try_for_each(|index| cluster.members[*index].process.signal(Signal::STOP))?;
-    let lasts = Duration::from_millis(rng.random_range(300..2500));
-    let what = format!("{} stopped for {} ms", names(cluster, &victims), lasts.as_millis());
-    let fault =
-        Fault { what, duration: lasts, served: lasts > FAILOVER_TIME, state: State::Stopped(victims) };
-    wait::until("stopped processes", Duration::from_secs(5), || Ok(fault.is_active(cluster)?.then_some(())))?;
-    Ok(Some(fault))
-}
-
-/// Returns the blocked links between members.
-fn dead_links(cluster: &mut Cluster) -> Result<BTreeSet<Link>> {
-    let slots = slots(cluster);
-    cluster.network.dead_links(&slots)
 }
 
 fn slots(cluster: &Cluster) -> Vec<usize> {
-    cluster.members.iter().map(|member| member.slot).collect()
+    cluster.monitors.iter().map(|member| member.slot).collect()
 }
 
-/// Restarts a peon during a fault. The quorum must then last for `duration`.
-fn restart_peon(
-    cluster: &mut Cluster,
-    rng: &mut ChaCha12Rng,
-    during: Fault,
-    duration: Duration,
-) -> Result<Fault> {
-    let (peon, epoch) = rejoin::restart_peon(cluster, rng)?;
-    let what = format!("{}, {} restarted", during.what, names(cluster, &[peon]));
-    Ok(Fault { what, duration, served: true, state: State::Rejoined(during.into(), epoch) })
+fn signal(cluster: &Cluster, victims: &[usize], signal: Signal) -> Result<()> {
+    victims.iter().try_for_each(|index| cluster.monitors[*index].process.signal(signal))
 }
 
-fn cut(cluster: &mut Cluster, what: String, apart: impl Fn(usize, usize) -> bool) -> Result<Option<Fault>> {
-    let all = 0..cluster.members.len();
-    let slot = |index: usize| cluster.members[index].slot;
-    let links: BTreeSet<Link> = all
-        .clone()
-        .flat_map(|from| all.clone().map(move |to| (from, to)))
-        .filter(|(from, to)| from != to && apart(*from, *to))
-        .map(|(from, to)| (slot(from), slot(to)))
-        .collect();
+fn kill(cluster: &mut Cluster, victims: &[usize]) -> Result<State> {
+    signal(cluster, victims, Signal::KILL)?;
+    for index in victims {
+        let ended = cluster.monitors[*index].process.reap()?;
+        ensure!(was_killed(ended), "{} was killed, but exited with {ended}", cluster.describe(*index));
+    }
+    Ok(State::Dead(Vec::new()))
+}
+
+fn fail_disks(cluster: &Cluster, victims: &[usize]) -> Result<State> {
+    victims.iter().try_for_each(|index| cluster.monitors[*index].disk.fail()).map(|()| State::Failed)
+}
+
+fn slow_disks(cluster: &Cluster, victims: &[usize], frozen_time: Duration) -> State {
+    State::Slow(victims.iter().map(|index| cluster.monitors[*index].disk.slow(frozen_time)).collect())
+}
+
+/// Blocks the links between two groups of slots, in both directions.
+fn split(cluster: &mut Cluster, one: impl Fn(usize) -> bool, other: impl Fn(usize) -> bool) -> Result<State> {
+    cut(cluster, |from, to| one(from) && other(to) || one(to) && other(from))
+}
+
+/// Blocks exactly the selected links, and checks that they drop packets.
+fn cut(cluster: &mut Cluster, is_selected: impl Fn(usize, usize) -> bool) -> Result<State> {
+    let links = cluster.network.links(is_selected);
     cluster.network.block(links.clone())?;
-    if dead_links(cluster)? != links {
-        cluster.network.block(BTreeSet::new())?;
-        return Ok(None);
-    }
-    Ok(Some(Fault { what, duration: Duration::from_millis(1800), served: true, state: State::Cut(links) }))
-}
-
-fn fill(cluster: &mut Cluster, rng: &mut ChaCha12Rng) -> Result<Option<Fault>> {
-    let victims = minority(cluster, rng);
-    let what = format!("disk full at {}", names(cluster, &victims));
-    let fault =
-        Fault { what, duration: Duration::from_millis(1500), served: true, state: State::Full(victims) };
-    if fault.is_active(cluster)? {
-        return Ok(Some(fault));
-    }
-    fault.heal(cluster)?;
-    Ok(None)
-}
-
-fn slow(cluster: &mut Cluster, victims: Vec<usize>, frozen_time: Duration) -> Result<Option<Fault>> {
-    let what = format!("slow disk at {}", names(cluster, &victims));
-    let slow =
-        victims.into_iter().map(|index| (index, cluster.members[index].disk.slow(frozen_time))).collect();
-    let fault = Fault { what, duration: Duration::from_millis(1000), served: true, state: State::Slow(slow) };
-    if fault.is_active(cluster)? {
-        return Ok(Some(fault));
-    }
-    fault.heal(cluster)?;
-    Ok(None)
-}
-
-/// Returns whether a monitor's clock is off by `offset` seconds.
-fn has_clock_offset(cluster: &Cluster, index: usize, offset: i64) -> bool {
-    let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
-    let wanted = now.as_secs() as i64 + offset;
-    let status = cluster.members[index].status(&cluster.network).ok();
-    let shown = status.and_then(|status| status["wall_clock"].as_i64());
-    shown.is_some_and(|shown| (shown - wanted).abs() <= CLOCK_TOLERANCE_S)
-}
-
-fn set_clocks(cluster: &mut Cluster, rng: &mut ChaCha12Rng) -> Result<Option<Fault>> {
-    let mut all: Vec<usize> = (0..cluster.members.len()).collect();
-    all.shuffle(rng);
-    let count = rng.random_range(1..=all.len());
-    let offsets: Vec<(usize, i64)> = all[..count]
-        .iter()
-        .map(|index| {
-            let far = [20..60, 60..3600, 3600..86_400 * 30].choose(rng).cloned().unwrap_or(20..60);
-            let seconds = rng.random_range(far);
-            (*index, if rng.random() { seconds } else { -seconds })
-        })
-        .collect();
-    for (index, offset) in &offsets {
-        cluster.members[*index].set_clock(*offset)?;
-    }
-    let mut what: Vec<String> = offsets
-        .iter()
-        .map(|(index, offset)| format!("clock of {} off by {offset} s", cluster.members[*index].name))
-        .collect();
-    // Starting with a wrong clock is a different case from seeing it jump.
-    let (restarted, _) = offsets[0];
-    if rng.random() {
-        cluster.members[restarted].process.signal(Signal::KILL)?;
-        cluster.members[restarted].process.reap()?;
-        cluster.start(restarted)?;
-        what.push(format!("{} restarted", cluster.members[restarted].name));
-    }
-    let fault = Fault {
-        what: what.join(", "),
-        duration: Duration::from_millis(1000),
-        served: true,
-        state: State::ClockSkew(offsets),
-    };
-    let start = Instant::now();
-    while start.elapsed() < Duration::from_secs(30) {
-        if fault.is_active(cluster)? {
-            return Ok(Some(fault));
-        }
-        wait::hold(Duration::from_millis(50));
-    }
-    fault.heal(cluster)?;
-    Ok(None)
-}
-
-fn replace(cluster: &mut Cluster, rng: &mut ChaCha12Rng) -> Result<Option<Fault>> {
-    let index = victim(cluster, rng);
-    let old = cluster.members[index].name.clone();
-    let dead = rng.random();
-    if dead {
-        cluster.members[index].process.signal(Signal::KILL)?;
-        cluster.members[index].process.reap()?;
-    }
-    let mut new = cluster.next_member()?;
-    let address = format!("[v2:{}]", cluster.address(&new));
-    cluster.command_ok(&json!({"prefix": "mon learner add", "name": new.name, "addr": address}))?;
-    cluster.save_monmap()?;
-    cluster.mkfs(&new)?;
-    let command = cluster.run_command(&new, &["--mon-learner=true"]);
-    new.start(&cluster.network, command)?;
-    wait::until("the new member to follow", Duration::from_secs(60), || {
-        if let Some(ended) = new.process.exit_status()? {
-            bail!("mon.{} exited unexpectedly: {ended}", new.name);
-        }
-        Ok(new.status(&cluster.network).is_ok_and(|status| status["state"] == "learner").then_some(()))
-    })?;
-    let swap = json!({"prefix": "mon replace", "voter": old, "learner": new.name});
-    let mut last = String::new();
-    wait::until("the new member to become a voter", Duration::from_secs(60), || {
-        let reply = cluster.command(&swap)?;
-        last = reply.message;
-        Ok((reply.code == 0).then_some(()))
-    })
-    .with_context(|| last.clone())?;
-    if !dead {
-        let ended = cluster.members[index].process.reap()?;
-        ensure!(
-            ended.code() == Some(REMOVED) || ended.signal().is_none() && ended.success(),
-            "replaced mon.{old} exited with {ended}"
-        );
-    }
-    let what = format!("{old} ({}) replaced by {}", if dead { "dead" } else { "alive" }, new.name);
-    let map: Value =
-        serde_json::from_slice(&cluster.command_ok(&json!({"prefix": "mon dump", "format": "json"}))?)?;
-    let members: Vec<&str> =
-        map["mons"].as_array().into_iter().flatten().filter_map(|mon| mon["name"].as_str()).collect();
-    let happened = members.contains(&new.name.as_str()) && !members.contains(&old.as_str());
-    cluster.members[index] = new;
-    Ok(happened.then_some(Fault {
-        what,
-        duration: Duration::from_millis(300),
-        served: true,
-        state: State::Replaced,
-    }))
+    ensure!(
+        cluster.network.dead_links(&cluster.network.slots())?.is_superset(&links),
+        "blocked links carry packets"
+    );
+    Ok(State::Cut(links))
 }

@@ -1,16 +1,16 @@
 //! Fault injection on real monitors. `cargo xtask nemesis` builds the prerequisites and runs this in its own
 //! namespaces. docs/internals/testing.md describes a round and how to read a failure.
 
+mod admin;
 mod campaign;
 mod cluster;
+mod daemons;
 mod delay;
 mod disk;
 mod fault;
 mod load;
 mod member;
 mod network;
-mod process;
-mod rejoin;
 mod round;
 mod thrash;
 
@@ -93,10 +93,7 @@ fn run(arguments: &Arguments) -> Result<bool> {
     if let Some(Mode::Thrash(thrash)) = &arguments.mode {
         return thrash::run(thrash, &arguments.out.canonicalize()?, &tools);
     }
-    let folder = arguments.out.canonicalize()?.join(format!("seed-{seed}"));
-    if folder.exists() {
-        std::fs::remove_dir_all(&folder)?;
-    }
+    let folder = cluster::unused_folder(&arguments.out.canonicalize()?, &format!("seed-{seed}"));
     println!("    seed {seed}; again: cargo xtask nemesis --seed {seed} --rounds {}", arguments.rounds);
     let count = arguments.sizes.len() as u64;
     let campaigns: Vec<Campaign> = arguments
@@ -162,9 +159,9 @@ fn report(arguments: &Arguments, folder: &Path, accounts: &[Report]) -> bool {
 
 fn classes(names: &[String]) -> Result<Vec<Class>> {
     if names.is_empty() {
-        return Ok(Class::ALL.into_iter().filter(|class| *class != Class::AllSlow).collect());
+        return Ok(Class::NEMESIS.into_iter().filter(|class| *class != Class::AllSlow).collect());
     }
-    let find = |name: &String| Class::ALL.into_iter().find(|class| class.name() == name);
+    let find = |name: &String| Class::NEMESIS.into_iter().find(|class| class.to_string() == *name);
     names.iter().map(|name| find(name).with_context(|| format!("unknown fault class {name}"))).collect()
 }
 

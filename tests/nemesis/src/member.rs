@@ -8,17 +8,20 @@ use std::process::Command;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
+use mon_interop::process::Process;
 use serde_json::Value;
 
+use crate::cluster::{Kind, new_process};
 use crate::disk::{Disk, FileSystem};
 use crate::network::Network;
-use crate::process::Process;
 
 /// A monitor of the cluster.
 #[derive(Debug)]
 pub(crate) struct Member {
     /// Its name, without `mon.`.
     pub(crate) name: String,
+    /// Its program, from its next start on.
+    pub(crate) kind: Kind,
     /// Its slot in the network.
     pub(crate) slot: usize,
     pub(crate) process: Process,
@@ -32,12 +35,18 @@ const HTTP_PORT: u16 = 7000;
 
 impl Member {
     /// Creates a member and its disk. The monitor's mkfs creates the data directory.
-    pub(crate) fn create(folder: &Path, name: String, slot: usize, file_system: FileSystem) -> Result<Self> {
+    pub(crate) fn create(folder: &Path, kind: Kind, slot: usize, file_system: FileSystem) -> Result<Self> {
+        let name = ('a'..='z').nth(slot).map_or_else(|| format!("m{slot}"), String::from);
         let disk = Disk::create(&folder.join("disk").join(&name), file_system)?;
-        let process = Process::new(folder, format!("mon.{name}"));
-        let member = Self { name, slot, process, disk, folder: folder.to_owned() };
+        let process = new_process(folder, format!("mon.{name}"));
+        let member = Self { name, kind, slot, process, disk, folder: folder.to_owned() };
         member.set_clock(0)?;
         Ok(member)
+    }
+
+    /// Returns its address vector.
+    pub(crate) fn addrs(&self, network: &Network) -> String {
+        format!("[v2:{0}:{PORT},v1:{0}:6789]", network.address(self.slot))
     }
 
     /// Returns its data directory.
@@ -60,7 +69,7 @@ impl Member {
 
     /// Starts its process inside its namespace.
     pub(crate) fn start(&mut self, network: &Network, command: Command) -> Result<()> {
-        self.process.start(network.namespace(self.slot), command)
+        network.namespace(self.slot).start(&mut self.process, command)
     }
 
     /// Fetches `/v1/status` from its HTTP endpoint. Fails if there is no prompt response.

@@ -18,6 +18,7 @@ use std::sync::mpsc;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
+use mon_interop::process::Process;
 use rustix::thread::{LinkNameSpaceType, move_into_link_name_space};
 
 use crate::delay::{Relay, VXLAN_PORT};
@@ -90,6 +91,17 @@ impl Network {
 
     pub(crate) fn address(&self, slot: usize) -> Ipv4Addr {
         Ipv4Addr::new(10, self.number, 0, 10 + slot as u8)
+    }
+
+    /// Returns all slots.
+    pub(crate) fn slots(&self) -> Vec<usize> {
+        (0..self.slots.len()).collect()
+    }
+
+    /// Returns the links that `is_selected` accepts, by their sender and receiver.
+    pub(crate) fn links(&self, is_selected: impl Fn(usize, usize) -> bool) -> BTreeSet<Link> {
+        let all = (0..self.slots.len()).flat_map(|from| (0..self.slots.len()).map(move |to| (from, to)));
+        all.filter(|(from, to)| from != to && is_selected(*from, *to)).collect()
     }
 
     /// Returns a slot's namespace.
@@ -210,6 +222,11 @@ impl Namespace {
         let output = Command::new("ip").args(["netns", "exec", &self.name, "sh", "-ec", script]).output()?;
         ensure!(output.status.success(), "{script}: {}", String::from_utf8_lossy(&output.stderr).trim());
         Ok(())
+    }
+
+    /// Starts a process in the namespace.
+    pub(crate) fn start(&self, process: &mut Process, command: Command) -> Result<()> {
+        process.start_through(command, |mut command| Ok(self.run(move || command.spawn())??))
     }
 
     /// Runs `work` in the namespace. Processes that it starts stay in the namespace.

@@ -4,14 +4,16 @@ use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
+use mon_client::{Mode, Target};
 use mon_sim::history::{Action, History, Key, Operation, Outcome, Value};
 use moncluster_wait as wait;
 use rand::RngExt;
+use rand::seq::SliceRandom;
 use rand_chacha::ChaCha12Rng;
 use serde_json::json;
 
 use crate::cluster::Cluster;
-use crate::fault::{self, Class};
+use crate::fault::{Class, Fault};
 use crate::load::{self, KEYS, Load};
 
 /// The result of a round.
@@ -47,6 +49,10 @@ pub(crate) type Finals = BTreeMap<Key, Option<Value>>;
 const REPLIES_MIN: u64 = 20;
 /// Timeout for `REPLIES_MIN` replies.
 const SERVE_TIMEOUT: Duration = Duration::from_secs(40);
+/// Timeout for a fault to show, such as for a monitor with a hung disk to leave the quorum.
+const EFFECT_TIMEOUT: Duration = Duration::from_secs(30);
+/// A leader that is paused for less than this is not replaced.
+const FAILOVER_TIME: Duration = Duration::from_secs(1);
 /// Clients per round.
 const CLIENTS: usize = 5;
 
@@ -58,9 +64,9 @@ pub(crate) fn run(
     finals: &mut Finals,
     rng: &mut ChaCha12Rng,
 ) -> Result<RoundSummary, RoundFailure> {
-    let runtime = cluster.tools.runtime.clone();
+    let runtime = cluster.admin.runtime.clone();
     let first_key = number * KEYS;
-    let targets = (0..CLIENTS).map(|client| cluster.target(client)).collect();
+    let targets = (0..CLIENTS).map(|client| target(cluster, client)).collect();
     let load = Load::start(&runtime, targets, first_key, rng.random());
     let result = run_fault(cluster, class, &load, rng);
     let (mut history, begun) =
@@ -68,8 +74,8 @@ pub(crate) fn run(
     let checked = result.and_then(|(fault, ended)| {
         cluster.wait_until_settled()?;
         let healed = ended.elapsed();
-        for member in 0..cluster.members.len() {
-            let target = cluster.target(member);
+        for member in 0..cluster.monitors.len() {
+            let target = target(cluster, member);
             history.extend(runtime.block_on(load::read_all(target, first_key, CLIENTS + member, begun))?);
         }
         check(&history)?;
@@ -106,21 +112,64 @@ fn run_fault(
         wait::until(what, SERVE_TIMEOUT, || Ok((load.acknowledged() >= before + REPLIES_MIN).then_some(())))
     };
     served("answers before the fault")?;
-    let fault = fault::inject(class, cluster, rng).with_context(|| format!("fault {class}"))?;
-    let mut what = None;
-    if let Some(fault) = fault {
-        wait::hold(fault.duration);
-        if fault.served {
-            served("answers from the others").with_context(|| format!("while {}", fault.what))?;
-        }
-        if fault.is_active(cluster)? {
-            what = Some(fault.what.clone());
-        }
-        fault.heal(cluster).with_context(|| format!("after fault {class}"))?;
+    let victims = if class.hits_a_minority() { minority(cluster, rng) } else { vec![victim(cluster, rng)] };
+    let fault = Fault::inject(class, cluster, victims, rng)?;
+    let effect = format!("the effect of {}", fault.what);
+    wait::until(&effect, EFFECT_TIMEOUT, || Ok(fault.is_active(cluster)?.then_some(())))?;
+    let duration = duration(class, rng);
+    wait::hold(duration);
+    if class.must_serve(false) && (class != Class::Pause || duration > FAILOVER_TIME) {
+        served("answers from the others").with_context(|| format!("during {}", fault.what))?;
     }
+    let what = fault.is_active(cluster)?.then(|| fault.what.clone());
+    let stopped = fault.repair(cluster).context("after the fault")?;
+    stopped.into_iter().try_for_each(|index| cluster.start(index))?;
     let ended = Instant::now();
     served("answers after the fault")?;
     Ok((what, ended))
+}
+
+/// Returns the minimum duration of a fault. It then lasts until the clients are served, if they must be.
+fn duration(class: Class, rng: &mut ChaCha12Rng) -> Duration {
+    Duration::from_millis(match class {
+        Class::PowerCut | Class::DiskHung => 0,
+        Class::Replace => 300,
+        Class::Kill => 800,
+        Class::Pause => rng.random_range(300..2500),
+        Class::DiskSlow | Class::Clock => 1000,
+        Class::DiskFull => 1500,
+        Class::AllSlow => 10_000,
+        _ => 2000,
+    })
+}
+
+/// Picks a random member, with an extra 50% chance for the leader.
+fn victim(cluster: &Cluster, rng: &mut ChaCha12Rng) -> usize {
+    let any = rng.random_range(0..cluster.monitors.len());
+    if rng.random() { cluster.leader().unwrap_or(any) } else { any }
+}
+
+/// Picks at most as many members as the quorum can lose.
+fn minority(cluster: &Cluster, rng: &mut ChaCha12Rng) -> Vec<usize> {
+    let size = cluster.monitors.len();
+    let count = rng.random_range(1..=(size - 1) / 2);
+    let first = victim(cluster, rng);
+    let mut others: Vec<usize> = (0..size).filter(|index| *index != first).collect();
+    others.shuffle(rng);
+    [first].into_iter().chain(others).take(count).collect()
+}
+
+/// Returns a client target with all voters, trying the one at index `first` first.
+fn target(cluster: &Cluster, first: usize) -> Target {
+    Target {
+        // Secure mode costs the clients and the monitors most of two cores.
+        modes: vec![Mode::Crc],
+        first: Some(first % cluster.monitors.len()),
+        connect_timeout: Duration::from_secs(1),
+        keepalive: (Duration::from_millis(500), Duration::from_millis(1500)),
+        open_timeout: Duration::from_secs(1),
+        ..cluster.admin.target.clone()
+    }
 }
 
 /// Checks that the clients' history is linearizable.
@@ -145,7 +194,7 @@ fn check(history: &[Operation]) -> Result<()> {
 /// Checks that the registers of earlier rounds, which are no longer written, still hold their final values.
 fn check_finals(cluster: &Cluster, finals: &Finals) -> Result<()> {
     let dump =
-        cluster.command_ok(&json!({"prefix": "config-key dump", "key": "nemesis/", "format": "json"}))?;
+        cluster.admin.run(&json!({"prefix": "config-key dump", "key": "nemesis/", "format": "json"}))?;
     let dump: serde_json::Value = serde_json::from_slice(&dump)?;
     for (key, held) in finals {
         let found = dump[load::name(*key)].as_str().and_then(|text| text.parse().ok()).map(Value);

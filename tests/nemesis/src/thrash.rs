@@ -1,33 +1,27 @@
 //! The thrash: faults in a whole Ceph cluster that serves checked I/O. `cargo xtask thrash` runs it, and
 //! docs/internals/testing.md describes it.
 
-mod admin;
+mod attach;
 mod churn;
 mod clients;
-mod cluster;
 mod compare;
 mod daemon_fault;
-mod daemons;
 mod gateways;
 mod host;
 mod mixed;
-mod monitor_fault;
 mod probe;
 mod round;
 mod verify;
 
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::Command;
 use std::time::Duration;
 
 use anyhow::{Result, anyhow, ensure};
 use mon_interop::ceph_root::CephRoot;
-use mon_interop::outcome::RunOutcome;
 
-use self::cluster::Plan;
-use self::monitor_fault::MonitorFault;
-use crate::cluster::Tools;
+use crate::cluster::{Plan, Tools, mount, unused_folder};
+use crate::fault::Class;
 
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Examples:\n  \
@@ -62,9 +56,9 @@ pub(crate) struct Arguments {
     /// Run five monitors in stretch mode, instead of three.
     #[arg(long)]
     stretch: bool,
-    /// Inject only these monitor faults. Default: all.
+    /// Inject only these monitor faults. Default: all up to site-link. The later ones are only for the nemesis.
     #[arg(long, value_delimiter = ',')]
-    fault: Vec<MonitorFault>,
+    fault: Vec<Class>,
     /// Keep the logs and stores even if nothing failed.
     #[arg(long)]
     keep: bool,
@@ -91,7 +85,7 @@ const CHECKER_RELEASE_MIN: u8 = 18;
 pub(crate) fn run(arguments: &Arguments, out: &Path, tools: &Tools) -> Result<bool> {
     let Arguments { release, stretch, .. } = *arguments;
     let seed = arguments.seed.unwrap_or_else(|| rand::random::<u32>().into());
-    let faults = MonitorFault::select(&arguments.fault, stretch)?;
+    let faults = Class::of_thrash(&arguments.fault, stretch)?;
     // The chroots see /run and all later mounts below it, so one ceph.conf serves both programs.
     mount(&["--make-shared"], Path::new("/run"))?;
     let ceph_root = mount_root(&arguments.stock, release)?;
@@ -104,13 +98,16 @@ pub(crate) fn run(arguments: &Arguments, out: &Path, tools: &Tools) -> Result<bo
         let name = format!("{part:?}").to_lowercase();
         ensure!(!stretch || matches!(part, Part::Mixed | Part::Compare), "this part has no stretch mode");
         let name = format!("{name}{}::{release}", if stretch { "_stretch" } else { "" });
-        let folder = out.join(format!("{}-seed-{seed}", name.replace("::", "-")));
-        if folder.exists() {
-            fs::remove_dir_all(&folder)?;
-        }
+        let folder = unused_folder(out, &format!("{}-seed-{seed}", name.replace("::", "-")));
         println!("    {name}, seed {seed}");
-        let plan =
-            Plan { folder: &folder, ceph_root: &ceph_root, tools, stretch, for_kernel: part == Part::Host };
+        let plan = Plan {
+            folder: &folder,
+            ceph_root: Some(&ceph_root),
+            size: if stretch { 5 } else { 3 },
+            tools,
+            stretch,
+            for_kernel: part == Part::Host,
+        };
         let result = match part {
             Part::Mixed => mixed::run(plan, &checker_root, &faults, arguments, seed),
             Part::Compare => compare::run(plan, &faults, seed),
@@ -139,8 +136,4 @@ fn mount_root(stock: &Path, release: u8) -> Result<CephRoot> {
     mount(&["--rbind", "/dev"], &root.join("dev"))?;
     mount(&["--rbind", "/run"], &root.join("run"))?;
     Ok(ceph_root)
-}
-
-fn mount(arguments: &[&str], target: &Path) -> Result<()> {
-    RunOutcome::run(Command::new("mount").args(arguments).arg(target), "")?.ok().map(drop)
 }

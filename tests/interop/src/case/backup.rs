@@ -55,7 +55,7 @@ pub(crate) fn restores_with_osds(world: &World) -> Result<()> {
 
     restore_elsewhere(&mut cluster, backup["path"].as_str().context("no path")?)?;
     // OSDs that start too early must not cause the monitors to commit a new epoch.
-    OSDS.iter().try_for_each(|name| daemons.start(&cluster, "ceph-osd", name))?;
+    OSDS.iter().try_for_each(|name| daemons.start(&cluster, name))?;
     wait::until("all OSDs to report newer maps", DAEMON_TIMEOUT, || {
         let status = cluster.ceph(&["osd", "restore", "status", "-f", "json"])?.json()?;
         ensure!(status["epoch"] == backup_epoch && status["paused"] == true, "{status}");
@@ -75,9 +75,9 @@ pub(crate) fn restores_with_osds(world: &World) -> Result<()> {
         RunOutcome::run(tool.arg("--mon-store-path").arg(cluster.chroot_path("maps")), "")?.ok()?;
     }
     note(mon(&cluster, &["restore-maps", &text(&cluster, "maps")])?.ok()?);
-    OSDS.iter().try_for_each(|name| daemons.start(&cluster, "ceph-osd", name))?;
-    daemons.start(&cluster, "ceph-mgr", "mgr.x")?;
-    ["mds.m", "mds.n"].iter().try_for_each(|name| daemons.start(&cluster, "ceph-mds", name))?;
+    OSDS.iter().try_for_each(|name| daemons.start(&cluster, name))?;
+    daemons.start(&cluster, "mgr.x")?;
+    ["mds.m", "mds.n"].iter().try_for_each(|name| daemons.start(&cluster, name))?;
     let objects = rados(&cluster, &["-p", "meta", "ls"], "")?;
     let ranks = objects.lines().filter(|name| name.ends_with("_inotable")).count().to_string();
     note(cluster.ceph(&["health", "detail"])?.prints("FS_RESTORE_PAUSED")?.out);
@@ -115,7 +115,7 @@ pub(crate) fn resumes_when_no_osd_is_ahead(world: &World) -> Result<()> {
     restore(&cluster, "a", &[backup["path"].as_str().context("no path")?])?.ok()?;
     cluster.start("a")?;
     cluster.ceph(&["osd", "restore", "status"])?.prints("osd.0 has not reported")?;
-    daemons.start(&cluster, "ceph-osd", "osd.0")?;
+    daemons.start(&cluster, "osd.0")?;
     ensure!(rados(&cluster, &["get", "greeting", "-"], "")?.contains("hello"), "the object is lost");
     Ok(())
 }

@@ -117,7 +117,7 @@ impl Volume {
         let map = self.cluster.ceph(&["fs", "get", "vol", "-f", "json"])?.json()?;
         let blocklist_epoch = map["mdsmap"]["last_failure_osd_epoch"].as_u64().unwrap_or_default();
         ensure!(blocklist_epoch > 0, "the new MDS did not wait for the old one to be blocklisted: {map}");
-        self.daemons.start(&self.cluster, "ceph-mds", &format!("mds.{first}"))
+        self.daemons.start(&self.cluster, &format!("mds.{first}"))
     }
 
     /// Kills the leader, and restarts it once another monitor leads.

@@ -25,7 +25,7 @@ pub(crate) fn keep_data(world: &World) -> Result<()> {
         let health = cluster.ceph(&["health", "-f", "json"])?.json()?;
         ensure!(health["checks"]["OSD_DOWN"]["summary"]["message"] == "1 osds down", "{health}");
         rados(&cluster, &["put", "second", "-"], "written by two")?;
-        daemons.start(&cluster, "ceph-osd", "osd.1")?;
+        daemons.start(&cluster, "osd.1")?;
         wait_for(&cluster, "the OSD to be up again", up(3))?;
 
         cluster.signal("a", Signal::KILL)?;
@@ -56,7 +56,7 @@ pub(crate) fn on_bluestore(world: &World) -> Result<()> {
     cluster.ceph(&["osd", "pool", "create", "data", "8"])?.ok()?;
     rados(&cluster, &["put", "greeting", "-"], "hello")?;
     daemons.kill("osd.0")?;
-    daemons.start(&cluster, "ceph-osd", "osd.0")?;
+    daemons.start(&cluster, "osd.0")?;
     ensure!(rados(&cluster, &["get", "greeting", "-"], "")?.contains("hello"), "the object is lost");
     Ok(())
 }

@@ -85,7 +85,7 @@ fn kill_and_recover_osd(cluster: &mut Cluster, daemons: &mut Daemons) -> Result<
     wait_for(cluster, "a dead OSD to be down", up(2))?;
     cluster.ceph(&["osd", "out", "2"])?.ok()?;
     cluster.ceph(&["osd", "in", "2"])?.ok()?;
-    daemons.start(cluster, "ceph-osd", "osd.2")?;
+    daemons.start(cluster, "osd.2")?;
     wait_for(cluster, "the OSD to be up again", up(3))?;
     wait_for(cluster, "recovered PGs", is_clean)
 }

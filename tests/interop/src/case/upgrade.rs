@@ -130,14 +130,14 @@ fn upgrade(old: &mut Cluster, new: &mut Cluster, daemons: &mut Daemons, osds: us
     }
     wait_for(new, "min_mon_release to rise", is_at(after))?;
 
-    let mut restart = |program: &str, name: &str| {
+    let mut restart = |name: &str| {
         daemons.stop(name)?;
         fs::rename(old.path(name), new.path(name))?;
-        daemons.start(new, program, name)
+        daemons.start(new, name)
     };
-    restart("ceph-mgr", "mgr.x")?;
+    restart("mgr.x")?;
     for id in 0..osds {
-        restart("ceph-osd", &format!("osd.{id}"))?;
+        restart(&format!("osd.{id}"))?;
         wait::until(&format!("osd.{id} to boot with {after}"), DAEMON_TIMEOUT, || {
             let metadata = new.ceph(&["osd", "metadata", &id.to_string()])?.json()?;
             Ok((metadata["ceph_release"] == after).then_some(()))

@@ -8,7 +8,6 @@ use rustix::process::Signal;
 
 use super::{Cluster, Kind, Mon};
 use crate::ceph_root::{CephRoot, release_name};
-use crate::outcome::RunOutcome;
 
 impl Cluster {
     /// Returns the same cluster in a new directory, for another Ceph root and another build of moncluster. It runs
@@ -20,8 +19,8 @@ impl Cluster {
         keep: bool,
         kind: Kind,
     ) -> Result<Self> {
-        let mons =
-            self.mons.iter().map(|mon| Mon { name: mon.name.clone(), kind, port: mon.port, child: None });
+        let folder = ceph_root.scratch(keep)?;
+        let mons = self.mons.iter().map(|mon| Mon::new(folder.path(), &mon.name, kind, mon.port));
         let next = Self {
             ceph_root: ceph_root.clone(),
             mons: mons.collect(),
@@ -29,7 +28,7 @@ impl Cluster {
             binary: binary.to_owned(),
             settings: self.settings.clone(),
             sets_release: true,
-            folder: ceph_root.scratch(keep)?,
+            folder,
         };
         next.write_configuration()?;
         fs::copy(self.path("admin.keyring"), next.path("admin.keyring"))?;
@@ -53,12 +52,15 @@ impl Cluster {
             conf.replace(release_name(self.ceph_root.release), release_name(release)),
         )?;
         // Without the monmap: monmaptool 20 cannot create one of an older release.
+        fs::remove_file(self.path("monmap"))?;
         for mon in &self.mons {
             fs::remove_dir_all(self.data(&mon.name))?;
             fs::create_dir(self.data(&mon.name))?;
-            let mut mkfs = self.program(mon, false);
-            mkfs.args(["--mkfs", "--public-addrv", &format!("[v2:127.0.0.1:{}]", mon.port)]);
-            RunOutcome::run(mkfs.arg("--keyring").arg(self.path("mon.keyring")), "")?.ok()?;
+            self.launcher().mkfs(
+                mon.kind,
+                &mon.name,
+                &["--public-addrv", &format!("[v2:127.0.0.1:{}]", mon.port)],
+            )?;
         }
         Ok(())
     }

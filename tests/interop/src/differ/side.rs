@@ -278,7 +278,7 @@ impl Side {
             (Event::Restart, true) => self.daemons.kill(daemon)?,
             (Event::Start | Event::Restart, false) => {}
         }
-        self.daemons.start(&self.cluster, &format!("ceph-{kind}"), daemon)
+        self.daemons.start(&self.cluster, daemon)
     }
 }
 

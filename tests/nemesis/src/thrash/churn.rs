@@ -11,9 +11,9 @@ use rand::seq::IndexedRandom;
 use rand_chacha::ChaCha12Rng;
 use serde_json::{Value, json};
 
-use super::admin::Admin;
-use super::cluster::Cluster;
-use super::daemons::{FILE_SYSTEM, OSDS};
+use crate::admin::Admin;
+use crate::cluster::Cluster;
+use crate::daemons::{FILE_SYSTEM, OSDS};
 
 /// The numbers of cephx keys, config keys and OSD map epochs of an aged store.
 const AGED_KEYS: usize = 2000;

@@ -8,13 +8,13 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
 use mon_interop::ceph_root::CephRoot;
+use mon_interop::process::Process;
 use moncluster_wait as wait;
 use rustix::process::Signal;
 
-use super::cluster::{Cluster, RECOVERY_TIMEOUT};
-use super::daemons::{ERASURE, REPLICATED};
 use super::probe::lock;
-use crate::process::Process;
+use crate::cluster::{Cluster, RECOVERY_TIMEOUT, new_process};
+use crate::daemons::{ERASURE, REPLICATED};
 
 /// The running `clients.py`.
 #[derive(Debug)]
@@ -31,7 +31,7 @@ const OBJECTS: usize = 24;
 
 impl Clients {
     pub(super) fn start(cluster: &Cluster) -> Result<Self> {
-        let mut python = cluster.ceph_command(&cluster.ceph_root, "python3");
+        let mut python = cluster.ceph_command(cluster.launcher.ceph_root()?, "python3");
         python.args(["-c", include_str!("clients.py"), REPLICATED, &OBJECTS.to_string()]);
         python.stdin(Stdio::piped()).stdout(Stdio::piped());
         python.stderr(File::create(cluster.folder.join("log/clients.out"))?);
@@ -45,6 +45,10 @@ impl Clients {
             }
         });
         Ok(clients)
+    }
+
+    pub(super) fn pid(&self) -> u32 {
+        self.child.id()
     }
 
     /// Returns whether every object, and some files, have been written since `start`. Fails if a check has failed.
@@ -98,8 +102,8 @@ impl Checkers {
             };
             let mut command = cluster.ceph_command(root, "ceph_test_rados");
             command.args(["--pool", pool]).args(writes.split(' ')).args(CHECKER_OPTIONS.split(' '));
-            let mut process = Process::new(&cluster.folder, format!("ceph_test_rados.{pool}"));
-            process.start(cluster.network.namespace(cluster.client_slot()), command)?;
+            let mut process = new_process(&cluster.folder, format!("ceph_test_rados.{pool}"));
+            cluster.network.namespace(cluster.client_slot()).start(&mut process, command)?;
             Ok(process)
         };
         cluster.rados_pools().iter().map(start).collect::<Result<_>>().map(Self)

@@ -1,5 +1,5 @@
 //! The comparison: the same faults in a moncluster quorum and in a ceph-mon quorum, at the same time and with
-//! the default election, lease and beacon timeouts.
+//! the default election, lease and beacon timeouts. In both, the daemons and clients are connected to the victim.
 
 use std::thread;
 use std::time::Duration;
@@ -8,11 +8,12 @@ use anyhow::{Context, Result, anyhow, ensure};
 use rand::SeedableRng;
 use rand_chacha::ChaCha12Rng;
 
-use super::cluster::{Cluster, Plan, Program};
+use super::attach::attach;
 use super::daemon_fault::DaemonFault;
-use super::monitor_fault::MonitorFault;
 use super::round::{Gaps, Lab, Round};
 use super::verify;
+use crate::cluster::{Cluster, Kind, Plan};
+use crate::fault::Class;
 
 /// The minimum duration of a monitor fault. It is longer than ceph-mon's lease timeout and election together.
 const DURATION: Duration = Duration::from_secs(18);
@@ -20,20 +21,16 @@ const DURATION: Duration = Duration::from_secs(18);
 const PROBE_INTERVAL: Duration = Duration::from_millis(300);
 /// A longer stall of the monitors' writes counts as slower. A probe's reconnect can take this long.
 const MONITOR_TOLERANCE: Duration = Duration::from_secs(1);
-/// A longer stall of I/O counts as slower. With either program, a client that has missed an OSD map can wait
-/// this long before it asks for one (`objecter_timeout` and `objecter_tick_interval`).
-const IO_TOLERANCE: Duration = Duration::from_secs(15);
-/// The same if the victim falls silent. Daemons pick a monitor at random, and stay with it for this long
-/// (`mon_client_ping_timeout` and `mon_client_ping_interval`).
-const SILENT_IO_TOLERANCE: Duration = Duration::from_secs(40);
+/// A longer stall of I/O counts as slower. Clients and monitors tick every 5 s, and not in step in the two clusters.
+const IO_TOLERANCE: Duration = Duration::from_secs(6);
 
-pub(super) fn run(plan: Plan<'_>, faults: &[MonitorFault], seed: u64) -> Result<()> {
+pub(super) fn run(plan: Plan<'_>, faults: &[Class], seed: u64) -> Result<()> {
     let rounds = rounds(faults);
     ensure!(
         !rounds.is_empty(),
         "force-sync and strategy are not compared: add another fault, or --part mixed"
     );
-    let mut labs = both([(2, Program::Moncluster), (3, Program::CephMon)], |(number, program)| {
+    let mut labs = both([(2, Kind::Moncluster), (3, Kind::CephMon)], |(number, program)| {
         let folder = plan.folder.join(program.to_string());
         Lab::start(Cluster::create(Plan { folder: &folder, ..plan }, number, program, "")?, PROBE_INTERVAL)
     })?;
@@ -43,6 +40,8 @@ pub(super) fn run(plan: Plan<'_>, faults: &[MonitorFault], seed: u64) -> Result<
     for round in rounds {
         let [moncluster, ceph_mon] = both(labs.each_mut(), |lab| {
             lab.cluster.wait_until_clean()?;
+            let victim = (lab.cluster.wait_for_quorum()? + round.offset) % lab.cluster.monitors.len();
+            attach(lab, victim)?;
             Ok(lab.run(round, &mut ChaCha12Rng::seed_from_u64(seed), Cluster::start)?.1)
         })
         .with_context(|| round.to_string())?;
@@ -50,11 +49,9 @@ pub(super) fn run(plan: Plan<'_>, faults: &[MonitorFault], seed: u64) -> Result<
             format!("{:>5.1} / {:>5.1}", gap(&moncluster).as_secs_f32(), gap(&ceph_mon).as_secs_f32())
         };
         let cells = [cell(|gaps| gaps.monitors), cell(|gaps| gaps.rados), cell(|gaps| gaps.cephfs)];
-        let is_silent = matches!(round.monitor, Some(MonitorFault::Pause | MonitorFault::Isolate));
-        let io_tolerance = if is_silent { SILENT_IO_TOLERANCE } else { IO_TOLERANCE };
         let is_slower = moncluster.monitors > ceph_mon.monitors + MONITOR_TOLERANCE
-            || moncluster.rados > ceph_mon.rados + io_tolerance
-            || moncluster.cephfs > ceph_mon.cephfs + io_tolerance;
+            || moncluster.rados > ceph_mon.rados + IO_TOLERANCE
+            || moncluster.cephfs > ceph_mon.cephfs + IO_TOLERANCE;
         println!("    {round:<32} {}{}", cells.join(" "), if is_slower { "  SLOWER" } else { "" });
         slower.extend(is_slower.then(|| round.to_string()));
     }
@@ -68,8 +65,8 @@ pub(super) fn run(plan: Plan<'_>, faults: &[MonitorFault], seed: u64) -> Result<
 }
 
 /// Returns each fault at the leader, some also at a peon, and the faults of daemons that stall I/O.
-fn rounds(faults: &[MonitorFault]) -> Vec<Round> {
-    use MonitorFault::{Deaf, DiskHung, ForceSync, Kill, Mute, PowerCut, Strategy};
+fn rounds(faults: &[Class]) -> Vec<Round> {
+    use Class::{Deaf, DiskHung, ForceSync, Kill, Mute, PowerCut, Strategy};
     let mut rounds = Vec::new();
     for fault in faults.iter().copied().filter(|fault| !matches!(fault, ForceSync | Strategy)) {
         let duration = if fault == PowerCut { Duration::ZERO } else { DURATION };

@@ -8,9 +8,9 @@ use rand_chacha::ChaCha12Rng;
 use rustix::process::Signal;
 use serde_json::{Value, json};
 
-use super::admin::items;
-use super::cluster::Cluster;
-use super::daemons::OSDS;
+use crate::admin::items;
+use crate::cluster::Cluster;
+use crate::daemons::OSDS;
 
 /// A kind of fault.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -101,7 +101,8 @@ impl Aimed {
 /// Stops or resumes PG splits and merges for OSDs before 20. They miss one that lies in trimmed maps (`OSD::handle_osd_map`),
 /// and then abort. Any OSD fault can last until the OSD is marked out and its maps are trimmed.
 fn hold_pg_num(cluster: &Cluster, is_held: bool) -> Result<()> {
-    for pool in cluster.rados_pools().iter().filter(|_| cluster.ceph_root.release < 20) {
+    let release = cluster.launcher.ceph_root()?.release;
+    for pool in cluster.rados_pools().iter().filter(|_| release < 20) {
         let set =
             json!({"prefix": "osd pool set", "pool": pool, "var": "nopgchange", "val": is_held.to_string()});
         cluster.admin.run(&set)?;

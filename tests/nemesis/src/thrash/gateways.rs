@@ -9,7 +9,7 @@ use rand::RngExt;
 use rand_chacha::ChaCha12Rng;
 use serde_json::json;
 
-use super::cluster::{Cluster, Program};
+use crate::cluster::{Cluster, Kind};
 
 const IDS: [&str; 3] = ["x", "y", "z"];
 
@@ -17,14 +17,14 @@ const IDS: [&str; 3] = ["x", "y", "z"];
 pub(super) struct Group {
     gateways: Gateways,
     /// The monitors' programs before the last round.
-    programs: Vec<Program>,
+    programs: Vec<Kind>,
     pub(super) restarts: usize,
 }
 
 impl Group {
     /// Creates and starts the gateways, if the release has them.
     pub(super) fn start(cluster: &Cluster) -> Result<Option<Self>> {
-        if cluster.ceph_root.release < 20 {
+        if cluster.launcher.ceph_root()?.release < 20 {
             return Ok(None);
         }
         let mut gateways = Gateways::new(cluster.admin.target.clone(), cluster.admin.runtime.clone());
@@ -32,7 +32,7 @@ impl Group {
             cluster.admin.run(&command("create", json!({"id": id})))?;
             gateways.start(id, sends_diffs(id));
         }
-        Ok(Some(Self { gateways, programs: cluster.programs.clone(), restarts: 0 }))
+        Ok(Some(Self { gateways, programs: cluster.kinds(), restarts: 0 }))
     }
 
     /// Restarts the gateways that are down, and then may kill one for the next round.
@@ -63,8 +63,9 @@ impl Group {
                 // A ceph-mon that has lost its quorum still serves its old map.
                 Some(Some((Abort::EpochFell, address))) => {
                     let index = cluster.admin.target.monitors.iter().position(|it| Some(*it) == address);
-                    let is_ours =
-                        |at: &usize| [self.programs[*at], cluster.programs[*at]] == [Program::Moncluster; 2];
+                    let is_ours = |at: &usize| {
+                        [self.programs[*at], cluster.monitors[*at].kind] == [Kind::Moncluster; 2]
+                    };
                     if let Some(index) = index.filter(is_ours) {
                         bail!("{} sent gateway {id} an older map after a newer one", cluster.describe(index));
                     }
@@ -74,7 +75,7 @@ impl Group {
             self.gateways.start(id, sends_diffs(id));
             self.restarts += 1;
         }
-        self.programs.clone_from(&cluster.programs);
+        self.programs = cluster.kinds();
         Ok(())
     }
 }

@@ -12,10 +12,10 @@ use anyhow::{Result, ensure};
 use moncluster_wait as wait;
 use serde_json::json;
 
-use super::admin::items;
 use super::clients::Clients;
-use super::cluster::{Cluster, RECOVERY_TIMEOUT};
-use super::daemons::OSDS;
+use crate::admin::items;
+use crate::cluster::{Cluster, RECOVERY_TIMEOUT};
+use crate::daemons::OSDS;
 
 /// A monitor that has just started assumes Ceph's default read lease for 36 s.
 const LEASES_SHORT_AFTER: Duration = Duration::from_secs(40);
@@ -50,10 +50,10 @@ impl Cluster {
     }
 
     /// Builds the command for a function of `host/clients.py`.
-    fn python(&self, arguments: &[&str]) -> Command {
-        let mut python = self.ceph_command(&self.ceph_root, "python3");
+    fn python(&self, arguments: &[&str]) -> Result<Command> {
+        let mut python = self.ceph_command(self.launcher.ceph_root()?, "python3");
         python.args(["-u", "-c", include_str!("host/clients.py")]).args(arguments);
-        python
+        Ok(python)
     }
 }
 

@@ -16,12 +16,12 @@ use serde_json::json;
 
 use super::churn::{self, Churn};
 use super::clients::Checkers;
-use super::cluster::{Cluster, Plan, Program};
 use super::daemon_fault::DaemonFault;
 use super::gateways::Group;
-use super::monitor_fault::MonitorFault;
 use super::round::{Lab, Round};
 use super::{Arguments, verify};
+use crate::cluster::{Cluster, Kind, Plan};
+use crate::fault::Class;
 
 /// Thresholds and lifetimes so short that every periodic task runs many times, and timeouts that shorten the rounds.
 const SETTINGS: &str = "\
@@ -55,18 +55,18 @@ const PROBE_INTERVAL: Duration = Duration::from_secs(1);
 pub(super) fn run(
     plan: Plan<'_>,
     checker_root: &CephRoot,
-    faults: &[MonitorFault],
+    faults: &[Class],
     arguments: &Arguments,
     seed: u64,
 ) -> Result<()> {
     let mut rng = ChaCha12Rng::seed_from_u64(seed);
-    let creator = if rng.random() { Program::Moncluster } else { Program::CephMon };
+    let creator = if rng.random() { Kind::Moncluster } else { Kind::CephMon };
     let mut cluster = Cluster::create(plan, 1, creator, SETTINGS)?;
     // ceph-mon would take minutes for this.
-    cluster.restart_as(vec![Program::Moncluster; cluster.monitors.len()])?;
+    cluster.restart_as(vec![Kind::Moncluster; cluster.monitors.len()])?;
     churn::age(&cluster.admin)?;
     let mut programs: Vec<_> =
-        [Program::Moncluster, Program::CephMon].into_iter().cycle().take(cluster.monitors.len()).collect();
+        [Kind::Moncluster, Kind::CephMon].into_iter().cycle().take(cluster.monitors.len()).collect();
     programs.shuffle(&mut rng);
     cluster.restart_as(programs)?;
     let mut lab =
@@ -115,7 +115,7 @@ pub(super) fn run(
 /// Returns the numbers of rounds and of switches between the programs.
 fn run_rounds(
     lab: &mut Lab,
-    faults: &[MonitorFault],
+    faults: &[Class],
     arguments: &Arguments,
     aborted: &AtomicBool,
     rng: &mut ChaCha12Rng,
@@ -134,7 +134,7 @@ fn run_rounds(
     {
         rounds += 1;
         let monitor = draw(&mut monitor_deck, faults, rng);
-        let hits_a_site = monitor.is_some_and(MonitorFault::hits_a_site);
+        let hits_a_site = monitor.is_some_and(Class::hits_a_site);
         // A site must not fail while the other lacks an OSD or is still recovering.
         let daemon = draw(&mut daemon_deck, &daemon_faults, rng).flatten().filter(|_| !hits_a_site);
         if hits_a_site {
@@ -144,7 +144,7 @@ fn run_rounds(
         }
         gateways.iter_mut().try_for_each(|group| group.shake(&lab.cluster, rng))?;
         // A ceph-mon leader crashes if it commits a monmap during a scrub (`Monitor::scrub`).
-        if !hits_a_site && monitor != Some(MonitorFault::Strategy) {
+        if !hits_a_site && monitor != Some(Class::Strategy) {
             lab.cluster.wait_for_quorum()?;
             // An earlier scrub may still run. The fault interrupts some.
             lab.cluster.admin.attempt(&json!({"prefix": "mon scrub"}), &Bytes::new());
@@ -195,16 +195,16 @@ struct Switcher {
 
 impl Switcher {
     fn start(&mut self, cluster: &mut Cluster, index: usize, probability: f64) -> Result<()> {
-        let moncluster = cluster.programs.iter().filter(|program| **program == Program::Moncluster).count();
-        let other = match cluster.programs[index] {
-            Program::CephMon => Some(Program::Moncluster),
+        let moncluster = cluster.kinds().iter().filter(|program| **program == Kind::Moncluster).count();
+        let other = match cluster.monitors[index].kind {
+            Kind::CephMon => Some(Kind::Moncluster),
             // A quorum without moncluster tests nothing.
-            Program::Moncluster => (moncluster > 1).then_some(Program::CephMon),
+            Kind::Moncluster => (moncluster > 1).then_some(Kind::CephMon),
         };
         if self.rng.random_bool(probability)
             && let Some(other) = other
         {
-            cluster.programs[index] = other;
+            cluster.monitors[index].kind = other;
             self.switches += 1;
         }
         cluster.start(index)

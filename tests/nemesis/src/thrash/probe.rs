@@ -10,7 +10,7 @@ use mon_client::{Client, Target};
 use serde_json::{Value, json};
 use tokio::task::JoinSet;
 
-use super::admin::Admin;
+use crate::admin::Admin;
 
 /// The running probes. They stop when this is dropped.
 #[derive(Debug)]

@@ -9,10 +9,10 @@ use rand_chacha::ChaCha12Rng;
 use rustix::process::Signal;
 
 use super::clients::Clients;
-use super::cluster::{Cluster, Program, RECOVERY_TIMEOUT};
 use super::daemon_fault::DaemonFault;
-use super::monitor_fault::MonitorFault;
 use super::probe::{Probes, lock, longest_gap};
+use crate::cluster::{Cluster, Kind, RECOVERY_TIMEOUT};
+use crate::fault::{Class, Fault};
 
 /// A cluster with its clients.
 #[derive(Debug)]
@@ -25,7 +25,7 @@ pub(super) struct Lab {
 /// The faults of a round.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Round {
-    pub(super) monitor: Option<MonitorFault>,
+    pub(super) monitor: Option<Class>,
     /// The victim's distance from the leader, in ranks.
     pub(super) offset: usize,
     pub(super) daemon: Option<DaemonFault>,
@@ -67,10 +67,11 @@ impl Lab {
         let daemon = round.daemon.map(aim).transpose()?;
         let victim = (cluster.wait_for_quorum()? + round.offset) % cluster.monitors.len();
         let moncluster: Vec<_> =
-            cluster.indexes().filter(|index| cluster.programs[*index] == Program::Moncluster).collect();
+            cluster.indexes().filter(|index| cluster.monitors[*index].kind == Kind::Moncluster).collect();
         let has_ceph_mon = moncluster.len() < cluster.monitors.len();
         let mut start = Instant::now();
-        let injected = round.monitor.map(|fault| fault.inject(cluster, victim, rng)).transpose()?;
+        let injected =
+            round.monitor.map(|fault| Fault::inject(fault, cluster, vec![victim], rng)).transpose()?;
         daemon.iter().try_for_each(|daemon| daemon.inject(cluster))?;
         let victims = injected.as_ref().map(|injected| injected.victims.clone()).unwrap_or_default();
         let names = victims.iter().map(|index| cluster.describe(*index));
@@ -80,11 +81,11 @@ impl Lab {
         wait::hold(round.duration);
         if round.monitor.is_none_or(|fault| fault.must_serve(has_ceph_mon)) {
             let may_exit =
-                if round.monitor.is_some_and(MonitorFault::may_exit) { victims.clone() } else { Vec::new() };
+                if round.monitor.is_some_and(Class::may_exit) { victims.clone() } else { Vec::new() };
             let mut serve = || {
                 self.wait_for_monitors(&may_exit)?;
                 // A ceph-mon with a hung disk still answers keepalives, so its daemons and clients stay with it.
-                if round.monitor == Some(MonitorFault::DiskHung) && !moncluster.contains(&victim) {
+                if round.monitor == Some(Class::DiskHung) && !moncluster.contains(&victim) {
                     return Ok(());
                 }
                 if let Some(daemon) = &daemon {
@@ -100,6 +101,10 @@ impl Lab {
 
         let recover = || {
             let cluster = &mut self.cluster;
+            // The victim may be about to exit.
+            if round.monitor.is_some_and(Class::may_exit) {
+                cluster.monitors[victim].process.kill();
+            }
             let mut stopped =
                 injected.map(|injected| injected.repair(cluster)).transpose()?.unwrap_or_default();
             // ceph-mon keeps an OSD's last beacon across a full sync, and aborts as the leader if that OSD went down
@@ -113,7 +118,7 @@ impl Lab {
                 }
             }
             // No program can shorten the time without power.
-            if round.monitor == Some(MonitorFault::PowerCut) {
+            if round.monitor == Some(Class::PowerCut) {
                 start = Instant::now();
             }
             stopped.into_iter().try_for_each(|index| restart(cluster, index))?;
@@ -121,7 +126,7 @@ impl Lab {
             self.wait_for_monitors(&[])?;
             daemon.iter().try_for_each(|daemon| daemon.repair(&mut self.cluster))?;
             self.cluster.wait_for_daemons()?;
-            if round.monitor.is_some_and(MonitorFault::hits_a_site) {
+            if round.monitor.is_some_and(Class::hits_a_site) {
                 self.cluster.wait_until_clean()?;
             }
             self.wait_for_io(&[])
@@ -141,7 +146,7 @@ impl Lab {
         self.wait_until("a write of the monitors", may_exit, |lab| Ok(lab.probes.has_written_since(start)))
     }
 
-    fn wait_for_io(&mut self, may_exit: &[usize]) -> Result<()> {
+    pub(super) fn wait_for_io(&mut self, may_exit: &[usize]) -> Result<()> {
         let start = Instant::now();
         self.wait_until("RADOS and CephFS writes", may_exit, |lab| lab.clients.have_written_since(start))
     }
@@ -161,7 +166,7 @@ impl Lab {
 
 impl fmt::Display for Round {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        use MonitorFault::{PowerCut, SiteSplit, Strategy};
+        use Class::{PowerCut, SiteSplit, Strategy};
         let monitor = self.monitor.map(|fault| match fault {
             PowerCut | SiteSplit | Strategy => fault.to_string(),
             _ => format!("{fault} of {}", if self.offset == 0 { "the leader" } else { "a peon" }),

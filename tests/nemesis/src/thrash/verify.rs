@@ -7,9 +7,9 @@ use anyhow::{Context, Result, ensure};
 use bytes::Bytes;
 use serde_json::json;
 
-use super::admin::items;
-use super::cluster::{Cluster, Program};
 use super::round::Lab;
+use crate::admin::items;
+use crate::cluster::{Cluster, Kind};
 
 /// Texts that no log may contain.
 const ALARMS: [&str; 4] = ["failed to encode map", "CRC MISMATCH", "scrub mismatch", "panicked"];
@@ -46,7 +46,7 @@ pub(super) fn verify(mut lab: Lab) -> Result<u64> {
         Ok(last)
     })?;
     scrub(cluster)?;
-    for program in [Program::CephMon, Program::Moncluster] {
+    for program in [Kind::CephMon, Kind::Moncluster] {
         let restart = |lab: &mut Lab| {
             lab.cluster.restart_as(vec![program; lab.cluster.monitors.len()])?;
             lab.wait_for_monitors(&[])?;

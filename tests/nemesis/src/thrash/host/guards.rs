@@ -5,17 +5,17 @@ use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
+use mon_interop::process::Process;
 use moncluster_wait as wait;
 use rustix::process::Signal;
 use serde_json::json;
 
 use super::{LEASES_SHORT_AFTER, wait_for_io};
-use crate::process::Process;
-use crate::thrash::admin::items;
+use crate::admin::items;
+use crate::cluster::{Cluster, Kind, Plan, RECOVERY_TIMEOUT, new_process};
+use crate::daemons::{OSDS, REPLICATED};
 use crate::thrash::clients::Clients;
-use crate::thrash::cluster::{Cluster, Plan, Program, RECOVERY_TIMEOUT};
 use crate::thrash::daemon_fault::{active_manager, active_mds};
-use crate::thrash::daemons::{OSDS, REPLICATED};
 use crate::thrash::probe::{lock, longest_gap};
 
 const SETTINGS: &str = "mon_host_failure_timeout = 2\ncluster network = 10.4.1.0/24";
@@ -79,7 +79,7 @@ pub(in crate::thrash) fn run(plan: Plan<'_>) -> Result<()> {
 
 impl Lab {
     fn create(plan: Plan<'_>) -> Result<Self> {
-        let mut cluster = Cluster::create(plan, 4, Program::Moncluster, SETTINGS)?;
+        let mut cluster = Cluster::create(plan, 4, Kind::Moncluster, SETTINGS)?;
         let (created, mut hosts) = (Instant::now(), [0; OSDS]);
         for host in &mut hosts {
             *host = cluster.network.add()?;
@@ -223,8 +223,8 @@ impl Client {
     fn start(cluster: &Cluster, slot: usize, arguments: &[&str]) -> Result<Self> {
         let name = format!("{}.{}", arguments[0], uuid::Uuid::new_v4());
         let output = cluster.folder.join(format!("log/{name}.out"));
-        let mut process = Process::new(&cluster.folder, name);
-        process.start(cluster.network.namespace(slot), cluster.python(arguments))?;
+        let mut process = new_process(&cluster.folder, name);
+        cluster.network.namespace(slot).start(&mut process, cluster.python(arguments)?)?;
         let client = Self { _process: process, output };
         client.wait_for(1)?;
         Ok(client)

@@ -7,9 +7,9 @@ use mon_interop::guest::Guest;
 use mon_interop::outcome::RunOutcome;
 use serde_json::json;
 
+use crate::cluster::Cluster;
+use crate::daemons::REPLICATED;
 use crate::member::PORT;
-use crate::thrash::cluster::Cluster;
-use crate::thrash::daemons::REPLICATED;
 
 /// The name of each load, and its write. That to the image covers 16 objects, and so every OSD.
 const LOADS: [(&str, &str); 2] =
@@ -31,7 +31,7 @@ impl Kernel {
 
     /// Boots the guest, and connects both clients to the monitor in this slot.
     pub(super) fn attach(cluster: &Cluster, monitor: usize) -> Result<Self> {
-        let mut create = cluster.ceph_command(&cluster.ceph_root, "rbd");
+        let mut create = cluster.ceph_command(cluster.launcher.ceph_root()?, "rbd");
         create.args([
             "create",
             "--size=64K",
@@ -42,7 +42,7 @@ impl Kernel {
             "image",
         ]);
         RunOutcome::run(&mut create, "")?.ok()?;
-        let folder = cluster.ceph_root.kernel();
+        let folder = cluster.launcher.ceph_root()?.kernel();
         let mut guest =
             cluster.network.namespace(cluster.client_slot()).run(move || Guest::boot(&folder))??;
         let key = cluster.admin.run(&json!({"prefix": "auth get-key", "entity": "client.admin"}))?;

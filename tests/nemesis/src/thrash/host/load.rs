@@ -5,13 +5,13 @@ use std::fs;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
+use mon_interop::process::Process;
 use moncluster_wait as wait;
 use serde_json::json;
 
-use crate::process::Process;
-use crate::thrash::admin::items;
-use crate::thrash::cluster::{Cluster, Plan, Program};
-use crate::thrash::daemons::{ERASURE, REPLICATED};
+use crate::admin::items;
+use crate::cluster::{Cluster, Kind, Plan, new_process};
+use crate::daemons::{ERASURE, REPLICATED};
 
 /// The values of `mon_host_failure_timeout`.
 const TIMEOUTS: [u8; 3] = [0, 5, 2];
@@ -30,8 +30,8 @@ struct Lane {
 pub(in crate::thrash) fn run(plan: Plan<'_>, duration: Duration) -> Result<()> {
     let mut lanes = TIMEOUTS.iter().map(|timeout| create(plan, *timeout)).collect::<Result<Vec<_>>>()?;
     for Lane { cluster, load, .. } in &mut lanes {
-        let saturate = cluster.python(&["saturate", &duration.as_secs().to_string(), REPLICATED, ERASURE]);
-        load.start(cluster.network.namespace(cluster.client_slot()), saturate)?;
+        let saturate = cluster.python(&["saturate", &duration.as_secs().to_string(), REPLICATED, ERASURE])?;
+        cluster.network.namespace(cluster.client_slot()).start(load, saturate)?;
     }
     while lanes.iter().any(|lane| lane.load.pid().is_some()) {
         wait::hold(SAMPLE_INTERVAL);
@@ -69,7 +69,7 @@ fn create(plan: Plan<'_>, timeout: u8) -> Result<Lane> {
     let folder = plan.folder.join(timeout.to_string());
     let settings = format!("mon_host_failure_timeout = {timeout}");
     let mut cluster =
-        Cluster::create(Plan { folder: &folder, ..plan }, 4 + timeout, Program::Moncluster, &settings)?;
+        Cluster::create(Plan { folder: &folder, ..plan }, 4 + timeout, Kind::Moncluster, &settings)?;
     cluster.add_active_daemons([0, 1, 2, cluster.osd_slot(0)])?;
     for pool in [REPLICATED, ERASURE] {
         cluster
@@ -86,5 +86,5 @@ fn create(plan: Plan<'_>, timeout: u8) -> Result<Lane> {
         Ok(())
     })?;
     cluster.wait_until_clean()?;
-    Ok(Lane { load: Process::new(&cluster.folder, "load".into()), cluster, samples: (0, 0) })
+    Ok(Lane { load: new_process(&cluster.folder, "load".into()), cluster, samples: (0, 0) })
 }

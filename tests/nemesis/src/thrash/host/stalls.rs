@@ -12,9 +12,9 @@ use serde_json::json;
 
 use super::kernel::Kernel;
 use super::{LEASES_SHORT_AFTER, wait_for_io};
+use crate::cluster::{Cluster, Kind, Plan, RECOVERY_TIMEOUT};
 use crate::member::PORT;
 use crate::thrash::clients::Clients;
-use crate::thrash::cluster::{Cluster, Plan, Program, RECOVERY_TIMEOUT};
 use crate::thrash::daemon_fault::active_manager;
 use crate::thrash::probe::{lock, longest_gap};
 
@@ -23,12 +23,12 @@ const TUNED: &str = "osd_heartbeat_grace=5 osd_heartbeat_interval=1 osd_mon_repo
     mon_election_timeout=2 mon_tick_interval=1 mon_client_ping_interval=1 mon_client_ping_timeout=3 \
     mon_client_hunt_interval=1 mon_client_hunt_interval_max_multiple=2 mds_beacon_interval=1 mds_beacon_grace=5 \
     mds_beacon_mon_down_grace=0 mon_mgr_beacon_grace=6 mgr_tick_period=1 objecter_timeout=2 objecter_tick_interval=1";
-const SETUPS: [(&str, Program, &str); 5] = [
-    ("mon_host_failure_timeout = 2", Program::Moncluster, "mon_host_failure_timeout=2"),
-    ("mon_host_failure_timeout = 5", Program::Moncluster, "mon_host_failure_timeout=5"),
-    ("moncluster", Program::Moncluster, ""),
-    ("ceph-mon, tuned", Program::CephMon, TUNED),
-    ("ceph-mon", Program::CephMon, ""),
+const SETUPS: [(&str, Kind, &str); 5] = [
+    ("mon_host_failure_timeout = 2", Kind::Moncluster, "mon_host_failure_timeout=2"),
+    ("mon_host_failure_timeout = 5", Kind::Moncluster, "mon_host_failure_timeout=5"),
+    ("moncluster", Kind::Moncluster, ""),
+    ("ceph-mon, tuned", Kind::CephMon, TUNED),
+    ("ceph-mon", Kind::CephMon, ""),
 ];
 /// The index of moncluster without a timeout. The setups before it have one.
 const DEFAULT_SETUP: usize = 2;
@@ -100,13 +100,7 @@ fn check_gain(with_timeout: &[Figures], default: &[Figures]) -> Result<()> {
     Ok(())
 }
 
-fn measure(
-    plan: Plan<'_>,
-    number: u8,
-    program: Program,
-    settings: &str,
-    cpus: &Mutex<()>,
-) -> Result<Figures> {
+fn measure(plan: Plan<'_>, number: u8, program: Kind, settings: &str, cpus: &Mutex<()>) -> Result<Figures> {
     let take_turn = || cpus.lock().unwrap_or_else(PoisonError::into_inner);
     let turn = take_turn();
     let mut cluster = Cluster::create(plan, number, program, settings)?;

@@ -1,4 +1,4 @@
-//! The thrash's own commands, over the network and on admin sockets. Both programs serve them.
+//! The tests' own commands, over the network and on admin sockets. Both programs serve them.
 
 use std::io::{Read, Write};
 use std::os::unix::net::UnixStream;
@@ -15,9 +15,9 @@ use tokio::runtime::Handle;
 
 /// client.admin.
 #[derive(Debug, Clone)]
-pub(super) struct Admin {
-    pub(super) target: Target,
-    pub(super) runtime: Handle,
+pub(crate) struct Admin {
+    pub(crate) target: Target,
+    pub(crate) runtime: Handle,
 }
 
 /// Timeout for a command on one monitor, after which another is tried.
@@ -28,7 +28,7 @@ const SOCKET_TIMEOUT: Duration = Duration::from_secs(5);
 
 impl Admin {
     /// Sends a command to one monitor. Returns `None` if there is no prompt reply.
-    pub(super) fn attempt(&self, command: &Value, input: &Bytes) -> Option<CommandReply> {
+    pub(crate) fn attempt(&self, command: &Value, input: &Bytes) -> Option<CommandReply> {
         let work = async {
             Client::open(self.target.clone()).await?.command(command.to_string(), input.clone()).await
         };
@@ -36,7 +36,7 @@ impl Admin {
     }
 
     /// Runs an idempotent command that must succeed, with the data of `-i FILE`. Returns its output.
-    pub(super) fn run_with(&self, command: &Value, input: &Bytes) -> Result<Bytes> {
+    pub(crate) fn run_with(&self, command: &Value, input: &Bytes) -> Result<Bytes> {
         let what = format!("a reply to {command}");
         let reply = wait::until(&what, COMMAND_TIMEOUT, || Ok(self.attempt(command, input)))?;
         ensure!(reply.code == 0, "{command}: {} {}", reply.code, reply.message);
@@ -44,18 +44,18 @@ impl Admin {
     }
 
     /// Runs an idempotent command that must succeed. Returns its output.
-    pub(super) fn run(&self, command: &Value) -> Result<Bytes> {
+    pub(crate) fn run(&self, command: &Value) -> Result<Bytes> {
         self.run_with(command, &Bytes::new())
     }
 
     /// Runs a command without arguments, and parses its JSON output.
-    pub(super) fn json(&self, prefix: &str) -> Result<Value> {
+    pub(crate) fn json(&self, prefix: &str) -> Result<Value> {
         let output = self.run(&json!({"prefix": prefix, "format": "json"}))?;
         serde_json::from_slice(&output).with_context(|| format!("{prefix}: invalid JSON"))
     }
 
     /// Runs many commands in one session of a healthy quorum, `in_flight` at a time.
-    pub(super) fn run_all(&self, commands: impl Iterator<Item = Value>, in_flight: usize) -> Result<()> {
+    pub(crate) fn run_all(&self, commands: impl Iterator<Item = Value>, in_flight: usize) -> Result<()> {
         self.runtime.block_on(async {
             let client = &Client::open(self.target.clone()).await?;
             let run = |command: Value| async move {
@@ -70,7 +70,7 @@ impl Admin {
 }
 
 /// Runs a command on an admin socket, and returns its output.
-pub(super) fn ask(socket: &Path, command: &Value) -> Result<Vec<u8>> {
+pub(crate) fn ask(socket: &Path, command: &Value) -> Result<Vec<u8>> {
     let mut stream = UnixStream::connect(socket)?;
     stream.set_read_timeout(Some(SOCKET_TIMEOUT))?;
     stream.write_all(format!("{command}\0").as_bytes())?;
@@ -82,6 +82,6 @@ pub(super) fn ask(socket: &Path, command: &Value) -> Result<Vec<u8>> {
 }
 
 /// Iterates over a JSON array. Any other value is empty.
-pub(super) fn items(array: &Value) -> impl Iterator<Item = &Value> {
+pub(crate) fn items(array: &Value) -> impl Iterator<Item = &Value> {
     array.as_array().into_iter().flatten()
 }

@@ -3,38 +3,39 @@
 use std::fs;
 
 use anyhow::{Context, Result, ensure};
+use mon_interop::launcher::OSD_CAPS;
 use mon_interop::outcome::RunOutcome;
+use mon_interop::process::Process;
 use serde_json::{Value, json};
 
-use super::admin::items;
-use super::cluster::Cluster;
-use crate::process::Process;
+use crate::admin::items;
+use crate::cluster::{Cluster, new_process};
 
 /// An OSD, manager or MDS.
 #[derive(Debug)]
-pub(super) struct Daemon {
-    pub(super) process: Process,
-    pub(super) slot: usize,
+pub(crate) struct Daemon {
+    pub(crate) process: Process,
+    pub(crate) slot: usize,
 }
 
 /// The number of OSDs. Each site has two.
-pub(super) const OSDS: usize = 4;
+pub(crate) const OSDS: usize = 4;
 /// The replicated pool, and the erasure-coded one, which a stretch cluster lacks.
-pub(super) const REPLICATED: &str = "replicated";
-pub(super) const ERASURE: &str = "erasure";
-pub(super) const FILE_SYSTEM: &str = "cephfs";
+pub(crate) const REPLICATED: &str = "replicated";
+pub(crate) const ERASURE: &str = "erasure";
+pub(crate) const FILE_SYSTEM: &str = "cephfs";
 
 const STRETCH_RULE: &str = "rule stretch {\nid 1\ntype replicated\nstep take default\n\
     step choose firstn 0 type datacenter\nstep chooseleaf firstn 2 type host\nstep emit\n}\n";
 
 /// Returns the site of a monitor in stretch mode, or of an OSD. The tiebreaker has site 2.
-pub(super) fn site_of(index: usize) -> usize {
+pub(crate) fn site_of(index: usize) -> usize {
     index / 2
 }
 
 impl Cluster {
     /// Starts BlueStore OSDs, two managers and two MDS daemons, and waits until they serve.
-    pub(super) fn add_daemons(&mut self) -> Result<()> {
+    pub(crate) fn add_daemons(&mut self) -> Result<()> {
         self.add_osds(std::array::from_fn(|id| self.osd_slot(site_of(id))))?;
         for name in ["mgr.x", "mgr.y", "mds.x", "mds.y"] {
             self.add_manager_or_mds(name, self.client_slot())?;
@@ -48,22 +49,21 @@ impl Cluster {
     }
 
     /// Starts an OSD in each of these slots, without waiting for them.
-    pub(super) fn add_osds(&mut self, osds: [usize; OSDS]) -> Result<()> {
-        for (id, slot) in osds.into_iter().enumerate() {
-            let (name, uuid) = (format!("osd.{id}"), uuid::Uuid::new_v4().to_string());
-            self.admin.run(&json!({"prefix": "osd new", "uuid": uuid, "id": id}))?;
-            let caps = ["mon", "allow profile osd", "mgr", "allow profile osd", "osd", "allow *"];
-            self.add_daemon(&name, slot, &caps)?;
-            let mut mkfs = self.ceph_command(&self.ceph_root, "ceph-osd");
-            mkfs.args(["--mkfs", "--no-mon-config", "-n", &name, "--osd-uuid", &uuid]);
-            RunOutcome::run(&mut mkfs, "")?.ok()?;
-            self.start_daemon(&name)?;
-        }
-        Ok(())
+    pub(crate) fn add_osds(&mut self, osds: [usize; OSDS]) -> Result<()> {
+        osds.into_iter().enumerate().try_for_each(|(id, slot)| self.add_osd(id, slot))
+    }
+
+    /// Creates an OSD and starts it, without waiting for it.
+    pub(crate) fn add_osd(&mut self, id: usize, slot: usize) -> Result<()> {
+        let (name, uuid) = (format!("osd.{id}"), uuid::Uuid::new_v4().to_string());
+        self.admin.run(&json!({"prefix": "osd new", "uuid": uuid, "id": id}))?;
+        self.add_daemon(&name, slot, &OSD_CAPS)?;
+        self.launcher.mkfs_osd(&name, &uuid, &["--no-mon-config"])?;
+        self.start_daemon(&name)
     }
 
     /// Starts a manager or MDS, without waiting for it.
-    pub(super) fn add_manager_or_mds(&mut self, name: &str, slot: usize) -> Result<()> {
+    pub(crate) fn add_manager_or_mds(&mut self, name: &str, slot: usize) -> Result<()> {
         let profile = format!("allow profile {}", &name[..3]);
         let caps = ["mon", &profile, "mgr", "allow profile mds", "osd", "allow *", "mds", "allow *"];
         self.add_daemon(name, slot, &caps)?;
@@ -73,39 +73,36 @@ impl Cluster {
     fn add_daemon(&mut self, name: &str, slot: usize, caps: &[&str]) -> Result<()> {
         let keyring =
             self.admin.run(&json!({"prefix": "auth get-or-create", "entity": name, "caps": caps}))?;
-        fs::create_dir(self.folder.join(name))?;
-        fs::write(self.folder.join(name).join("keyring"), keyring)?;
-        self.daemons.push(Daemon { process: Process::new(&self.folder, name.into()), slot });
+        self.launcher.create_daemon(name, &keyring)?;
+        self.daemons.push(Daemon { process: new_process(&self.folder, name.into()), slot });
         Ok(())
     }
 
     /// Returns the process of a daemon.
-    pub(super) fn daemon(&mut self, name: &str) -> Result<&mut Process> {
+    pub(crate) fn daemon(&mut self, name: &str) -> Result<&mut Process> {
         let mut processes = self.daemons.iter_mut().map(|daemon| &mut daemon.process);
         processes.find(|process| process.name == name).with_context(|| format!("no {name} here"))
     }
 
     /// Starts a daemon, without waiting for it.
-    pub(super) fn start_daemon(&mut self, name: &str) -> Result<()> {
-        let (kind, id) = name.split_once('.').context("a daemon's name has a dot")?;
-        let mut command = self.ceph_command(&self.ceph_root, &format!("ceph-{kind}"));
-        command.args(["-f", "-i", id]);
-        if kind == "osd" {
+    pub(crate) fn start_daemon(&mut self, name: &str) -> Result<()> {
+        let mut command = self.launcher.daemon(name)?;
+        if let Some(id) = name.strip_prefix("osd.") {
             let site = site_of(id.parse()?);
             command.arg(format!("--crush-location=root=default datacenter=dc{site} host=h{id}"));
         }
         let daemon = self.daemons.iter_mut().find(|daemon| daemon.process.name == name);
         let Daemon { process, slot } = daemon.with_context(|| format!("no {name} here"))?;
-        process.start(self.network.namespace(*slot), command)
+        self.network.namespace(*slot).start(process, command)
     }
 
     /// Returns the pools on which `ceph_test_rados` runs.
-    pub(super) fn rados_pools(&self) -> &'static [&'static str] {
+    pub(crate) fn rados_pools(&self) -> &'static [&'static str] {
         if self.stretch { &[REPLICATED] } else { &[REPLICATED, ERASURE] }
     }
 
     /// Creates the pools and the file system, once the OSDs are up.
-    pub(super) fn create_pools(&mut self) -> Result<()> {
+    pub(crate) fn create_pools(&mut self) -> Result<()> {
         self.wait_for("the OSDs to boot", |cluster| ensure_osds_up(&cluster.admin.json("status")?))?;
         let create = |pool: &str| json!({"prefix": "osd pool create", "pool": pool, "pg_num": 4});
         let mut commands = vec![
@@ -136,11 +133,15 @@ impl Cluster {
         }
         let crush = self.folder.join("crush");
         fs::write(&crush, self.admin.run(&json!({"prefix": "osd getcrushmap"}))?)?;
-        let text = RunOutcome::run(self.ceph_root.tool("crushtool").arg("-d").arg(&crush), "")?.ok()?;
+        let text =
+            RunOutcome::run(self.launcher.ceph_root()?.tool("crushtool").arg("-d").arg(&crush), "")?.ok()?;
         let source = crush.with_extension("txt");
         fs::write(&source, text + STRETCH_RULE)?;
-        RunOutcome::run(self.ceph_root.tool("crushtool").arg("-c").arg(&source).arg("-o").arg(&crush), "")?
-            .ok()?;
+        RunOutcome::run(
+            self.launcher.ceph_root()?.tool("crushtool").arg("-c").arg(&source).arg("-o").arg(&crush),
+            "",
+        )?
+        .ok()?;
         self.admin.run_with(&json!({"prefix": "osd setcrushmap"}), &fs::read(crush)?.into())?;
         let enable = json!({"prefix": "mon enable_stretch_mode", "tiebreaker_mon": "e",
             "new_crush_rule": "stretch", "dividing_bucket": "datacenter"});
@@ -153,7 +154,7 @@ impl Cluster {
     }
 
     /// Waits until all OSDs are up, and a manager and an MDS are active, each with a standby.
-    pub(super) fn wait_for_daemons(&mut self) -> Result<()> {
+    pub(crate) fn wait_for_daemons(&mut self) -> Result<()> {
         self.wait_for("all daemons", |cluster| {
             let status = cluster.admin.json("status")?;
             ensure_osds_up(&status)?;
@@ -169,7 +170,7 @@ impl Cluster {
     }
 
     /// Waits until all PGs are clean, and stretch mode is not degraded.
-    pub(super) fn wait_until_clean(&mut self) -> Result<()> {
+    pub(crate) fn wait_until_clean(&mut self) -> Result<()> {
         self.wait_for("clean PGs", |cluster| {
             let states = &cluster.admin.json("status")?["pgmap"]["pgs_by_state"];
             let names: Vec<_> = items(states).filter_map(|state| state["state_name"].as_str()).collect();
@@ -182,7 +183,7 @@ impl Cluster {
     }
 
     /// Waits until every object has all its copies. Otherwise the loss of an OSD may leave one unfound.
-    pub(super) fn wait_until_recovered(&mut self) -> Result<()> {
+    pub(crate) fn wait_until_recovered(&mut self) -> Result<()> {
         self.wait_for("recovery to end", |cluster| {
             let states = &cluster.admin.json("status")?["pgmap"]["pgs_by_state"];
             let is_whole = |name: &str| name.starts_with("active") && !name.contains("degraded");

@@ -17,10 +17,10 @@ const TIMEOUT: Duration = Duration::from_secs(120);
 /// Restarts a peon and waits until it is in the quorum. Returns its index, and the election epoch before.
 pub(crate) fn restart_peon(cluster: &mut Cluster, rng: &mut ChaCha12Rng) -> Result<(usize, u64)> {
     let before = wait_for_full_quorum(cluster)?;
-    let size = cluster.members.len();
+    let size = cluster.monitors.len();
     let peon = (cluster.leader().context("no leader")? + rng.random_range(1..size)) % size;
-    cluster.members[peon].process.signal(Signal::KILL)?;
-    cluster.members[peon].process.reap()?;
+    cluster.monitors[peon].process.signal(Signal::KILL)?;
+    cluster.monitors[peon].process.reap()?;
     cluster.start(peon)?;
     wait_for_full_quorum(cluster)?;
     Ok((peon, before))
@@ -36,7 +36,7 @@ pub(crate) fn check_elections(cluster: &Cluster, before: u64) -> Result<()> {
 /// Waits until all monitors are ready in the same election epoch, and returns it.
 fn wait_for_full_quorum(cluster: &Cluster) -> Result<u64> {
     wait::until("all monitors to be in the quorum", TIMEOUT, || {
-        let epochs = cluster.members.iter().map(|member| {
+        let epochs = cluster.monitors.iter().map(|member| {
             let status = member.status(&cluster.network).ok().filter(|status| status["ready"] == true)?;
             status["quorum"]["election_epoch"].as_u64()
         });
