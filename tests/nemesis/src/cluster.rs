@@ -276,14 +276,20 @@ impl Cluster {
 
     /// Fails if a process has exited by itself, except for the monitors with these indexes.
     pub(crate) fn check_processes(&mut self, may_exit: &[usize]) -> Result<()> {
-        for index in self.indexes().filter(|index| !may_exit.contains(index)) {
-            if let Some(ended) = self.monitors[index].process.exit_status()? {
-                bail!("{} exited unexpectedly: {ended}", self.describe(index));
-            }
-        }
+        self.check_monitors(may_exit)?;
         for daemon in &mut self.daemons {
             if let Some(ended) = daemon.process.exit_status()? {
                 bail!("{} exited unexpectedly: {ended}", daemon.process.name);
+            }
+        }
+        Ok(())
+    }
+
+    /// Like `check_processes`, for the monitors only.
+    pub(crate) fn check_monitors(&mut self, may_exit: &[usize]) -> Result<()> {
+        for index in self.indexes().filter(|index| !may_exit.contains(index)) {
+            if let Some(ended) = self.monitors[index].process.exit_status()? {
+                bail!("{} exited unexpectedly: {ended}", self.describe(index));
             }
         }
         Ok(())

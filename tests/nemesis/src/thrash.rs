@@ -6,6 +6,7 @@ mod churn;
 mod clients;
 mod compare;
 mod daemon_fault;
+mod drill;
 mod gateways;
 mod host;
 mod mixed;
@@ -30,6 +31,7 @@ use crate::fault::Class;
     cargo xtask thrash --part compare --fault disk-hung\n  \
     cargo xtask thrash --part host --runs 1            the stalls when a host dies, 8 minutes\n  \
     cargo xtask thrash --part host-load --seconds 1800\n  \
+    cargo xtask thrash --part drill --release 18       one disaster drill\n  \
     cargo xtask thrash --stretch --seed 17 --keep")]
 pub(crate) struct Arguments {
     /// Directory with the Ceph roots.
@@ -76,6 +78,8 @@ enum Part {
     HostGuards,
     /// Saturated OSDs with and without `mon_host_failure_timeout`: verdicts, laggy PGs, throughput and latency.
     HostLoad,
+    /// The disaster drill: one to three losses of the quorum, recovered by the guides with mistakes. No data may be lost.
+    Drill,
 }
 
 /// `ceph_test_rados` is not in Debian's packages of earlier releases. That of this release also tests them.
@@ -111,6 +115,7 @@ pub(crate) fn run(arguments: &Arguments, out: &Path, tools: &Tools) -> Result<bo
         let result = match part {
             Part::Mixed => mixed::run(plan, &checker_root, &faults, arguments, seed),
             Part::Compare => compare::run(plan, &faults, seed),
+            Part::Drill => drill::run(plan, seed),
             Part::Host => host::stalls::run(plan, arguments.runs),
             Part::HostGuards => host::guards::run(plan),
             Part::HostLoad => host::load::run(plan, Duration::from_secs(arguments.seconds)),

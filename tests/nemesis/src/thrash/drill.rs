@@ -1,0 +1,261 @@
+//! The disaster drill: a cluster ages, loses monitor stores, and is recovered by docs/guides/backup.md and recovery.md,
+//! with an administrator's mistakes. It passes if all acknowledged data is readable and new data is stored.
+
+mod recover;
+mod resume;
+mod script;
+mod stores;
+
+use std::fs;
+use std::process::Command;
+use std::time::Instant;
+
+use anyhow::{Context, Result, ensure};
+use mon_interop::outcome::RunOutcome;
+use rand::SeedableRng;
+use rand_chacha::ChaCha12Rng;
+use serde_json::{Value, json};
+
+use self::script::{Disaster, Recovery, Script};
+use super::verify;
+use crate::admin;
+use crate::cluster::{Cluster, Kind, Plan};
+use crate::daemons::FILE_SYSTEM;
+
+/// Full OSD maps are pruned early. One OSD can serve a PG alone, so a stale one does harm if the monitors let it.
+const SETTINGS: &str = "\
+    mon min osdmap epochs = 20\n\
+    mon osdmap full prune min = 30\n\
+    mon osdmap full prune txsize = 30\n\
+    paxos service trim min = 5\n\
+    osd beacon report interval = 10\n\
+    osd pool default size = 2\n\
+    osd pool default min size = 1\n\
+    osd pool default read lease ratio = 0.3\n\
+    mon osd down out interval = 0\n\
+    mon client hunt interval max multiple = 1\n";
+
+/// The number of OSD map epochs by which the cluster ages before each disaster.
+const EPOCHS: u32 = 80;
+/// The OSD that misses writes. It is always the same, so that no object depends on it.
+const STALE_OSD: &str = "osd.1";
+const MANAGER: &str = "mgr.x";
+const MDS: &str = "mds.x";
+const TIMEOUT_S: u32 = 400;
+
+struct Drill {
+    cluster: Cluster,
+    /// Decides the details that the script leaves open.
+    rng: ChaCha12Rng,
+    started: Instant,
+    has_file_system: bool,
+    /// The keys that the monitors must have. A recovery may lose only those that are newer than its source.
+    keys: Vec<Key>,
+    /// Oldest first.
+    backups: Vec<Backup>,
+    /// The number of calls of `write`.
+    generation: u32,
+}
+
+/// The name of a cephx user and of a config-key, with the secret that both hold.
+type Key = (String, String);
+
+#[derive(Clone)]
+struct Backup {
+    path: String,
+    keys: Vec<Key>,
+}
+
+pub(super) fn run(plan: Plan<'_>, seed: u64) -> Result<()> {
+    let mut rng = ChaCha12Rng::seed_from_u64(seed);
+    let Script { has_file_system, disasters } = Script::draw(&mut rng);
+    let cluster = Cluster::create(plan, 1, Kind::Moncluster, SETTINGS)?;
+    let (keys, backups) = (Vec::new(), Vec::new());
+    let mut drill =
+        Drill { cluster, rng, started: Instant::now(), has_file_system, keys, backups, generation: 0 };
+    drill.populate().context("before the first disaster")?;
+    for (number, disaster) in (1..).zip(&disasters) {
+        drill.note(&format!("disaster {number} of {}: {disaster:?}", disasters.len()));
+        drill.survive(disaster).with_context(|| format!("disaster {number}, {:?}", disaster.recovery))?;
+    }
+    verify::check_logs(&drill.cluster)?;
+    drill.cluster.compare_stores()
+}
+
+impl Drill {
+    fn populate(&mut self) -> Result<()> {
+        (0..2).try_for_each(|_| self.add_osd())?;
+        self.wait_for_osds()?;
+        let cluster = &mut self.cluster;
+        if self.has_file_system {
+            for pool in ["metadata", "files"] {
+                cluster.admin.run(&json!({"prefix": "osd pool create", "pool": pool, "pg_num": 1}))?;
+            }
+            cluster.admin.run(
+                &json!({"prefix": "fs new", "fs_name": FILE_SYSTEM, "metadata": "metadata", "data": "files"}),
+            )?;
+            [MANAGER, MDS]
+                .iter()
+                .try_for_each(|name| cluster.add_manager_or_mds(name, cluster.client_slot()))?;
+            self.wait_for_manager_and_mds()?;
+        }
+        self.write()?;
+        self.back_up(0)
+    }
+
+    fn survive(&mut self, disaster: &Disaster) -> Result<()> {
+        self.rng = ChaCha12Rng::seed_from_u64(disaster.seed);
+        if disaster.trial_restore {
+            self.restore_on_spares().context("a trial restore beside the running cluster")?;
+        }
+        let survivors_keys = self.age(disaster)?;
+        let epoch = self.osd_status("osd.0")?["newest_map"].clone();
+        let modified = self.modified(&epoch)?;
+        self.keys = survivors_keys;
+
+        self.recover(disaster)?;
+        self.resume(disaster)?;
+        self.complete_quorum()?;
+        self.data("check")?;
+        if self.cluster.admin.json("report")?["osdmap_first_committed"].as_u64() <= epoch.as_u64() {
+            ensure!(self.modified(&epoch)? == modified, "OSD map epoch {epoch} was issued twice");
+        }
+        self.check_keys()?;
+        self.write()?;
+        let checked = self.data("check")?;
+        self.note(checked.trim());
+        self.cluster.check_processes(&[])
+    }
+
+    /// Makes the cluster newer than its backups. Returns the keys that the survivor has.
+    fn age(&mut self, disaster: &Disaster) -> Result<Vec<Key>> {
+        if disaster.new_backup {
+            self.back_up(disaster.survivor)?;
+        }
+        let mut survivors_keys = None;
+        if disaster.recovery == (Recovery::Shrink { is_stale: true }) {
+            self.cluster.wait_until_settled()?;
+            self.stop_monitor(disaster.survivor)?;
+            survivors_keys = Some(self.keys.clone());
+        }
+        if disaster.new_osd {
+            self.add_osd()?;
+            self.wait_for_osds()?;
+        }
+        if disaster.stale_osd {
+            self.cluster.daemon(STALE_OSD)?.kill();
+            self.cluster.admin.run(&json!({"prefix": "osd down", "ids": [STALE_OSD]}))?;
+        }
+        self.write()?;
+        let toggle =
+            |n| json!({"prefix": if n % 2 == 0 { "osd set" } else { "osd unset" }, "key": "noscrub"});
+        self.cluster.admin.run_all((0..EPOCHS).map(toggle), 1)?;
+        self.cluster.wait_for("OSD maps to be pruned or trimmed", |cluster| {
+            let report = cluster.admin.json("report")?;
+            ensure!(
+                report["osdmap_manifest"].is_object() || report["osdmap_first_committed"] != 1,
+                "none is"
+            );
+            Ok(())
+        })?;
+        self.write()?;
+        Ok(survivors_keys.unwrap_or_else(|| self.keys.clone()))
+    }
+
+    fn add_osd(&mut self) -> Result<()> {
+        let id = self.osds().len();
+        self.cluster.add_osd(id, self.cluster.osd_slot(id % 2))
+    }
+
+    fn osds(&self) -> Vec<String> {
+        let names = self.cluster.daemons.iter().map(|daemon| &daemon.process.name);
+        names.filter(|name| name.starts_with("osd.")).cloned().collect()
+    }
+
+    fn osd_status(&self, name: &str) -> Result<Value> {
+        let socket = self.cluster.folder.join(format!("{name}.asok"));
+        Ok(serde_json::from_slice(&admin::ask(&socket, &json!({"prefix": "status", "format": "json"}))?)?)
+    }
+
+    /// Returns the time at which an OSD map was created.
+    fn modified(&self, epoch: &Value) -> Result<Value> {
+        let map = self.cluster.admin.run(&json!({"prefix": "osd dump", "epoch": epoch, "format": "json"}))?;
+        Ok(serde_json::from_slice::<Value>(&map)?["modified"].take())
+    }
+
+    /// Creates keys, a pool, snapshots, objects and a file.
+    fn write(&mut self) -> Result<()> {
+        self.generation += 1;
+        let (name, admin) = (format!("client.drill{}", self.generation), &self.cluster.admin);
+        let secret = admin.run(&json!({"prefix": "auth get-or-create-key", "entity": name}))?;
+        let secret = String::from_utf8_lossy(&secret).trim().to_owned();
+        admin.run(&json!({"prefix": "config-key set", "key": name, "val": secret}))?;
+        self.keys.push((name, secret));
+        self.data("write").map(drop)
+    }
+
+    fn check_keys(&self) -> Result<()> {
+        for (name, secret) in &self.keys {
+            for get in [
+                json!({"prefix": "auth get-key", "entity": name}),
+                json!({"prefix": "config-key get", "key": name}),
+            ] {
+                ensure!(
+                    self.cluster.admin.run(&get)?.trim_ascii() == secret.as_bytes(),
+                    "{get}: another value"
+                );
+            }
+        }
+        Ok(())
+    }
+
+    /// Runs a function of `drill/data.py`.
+    fn data(&self, function: &str) -> Result<String> {
+        let script = self.cluster.folder.join("data.py");
+        fs::write(&script, include_str!("drill/data.py"))?;
+        let mut python = self.cluster.launcher.ceph_root()?.tool_within(TIMEOUT_S, "python3");
+        python
+            .arg(script)
+            .args([function, &self.generation.to_string()])
+            .args(self.has_file_system.then_some("cephfs"));
+        self.run_on(self.cluster.client_slot(), python)?.ok()
+    }
+
+    fn back_up(&mut self, monitor: usize) -> Result<()> {
+        let taken = self.ask_monitor(monitor, "backup --to backups -o json")?.json()?;
+        let path = taken["path"].as_str().context("no path")?.to_owned();
+        self.backups.push(Backup { path, keys: self.keys.clone() });
+        Ok(())
+    }
+
+    /// Runs a client command of `mon` on a monitor's host.
+    fn ask_monitor(&self, index: usize, line: &str) -> Result<RunOutcome> {
+        let monitor = &self.cluster.monitors[index];
+        self.run_on(
+            monitor.slot,
+            self.mon(&format!("{line} --run-dir . --mon {}", monitor.name), TIMEOUT_S.into()),
+        )
+    }
+
+    /// Builds a command of `mon` that runs in the cluster's directory, and gets SIGKILL after `seconds`.
+    fn mon(&self, line: &str, seconds: f64) -> Command {
+        let mut command = Command::new("timeout");
+        command
+            .args(["--foreground", "-s", "KILL", &format!("{seconds:.3}")])
+            .arg(&self.cluster.launcher.binary);
+        command.args(line.split_whitespace()).current_dir(&self.cluster.folder);
+        command
+    }
+
+    fn run_on(&self, slot: usize, mut command: Command) -> Result<RunOutcome> {
+        self.cluster.network.namespace(slot).run(move || RunOutcome::run(&mut command, ""))?
+    }
+
+    fn note(&self, text: &str) {
+        println!(
+            "    {:>4} s: {}",
+            self.started.elapsed().as_secs(),
+            text.trim().replace('\n', "\n            ")
+        );
+    }
+}
