@@ -12,7 +12,7 @@ demo-k8s: rust ## demo on a local Kubernetes cluster (or that of KUBECONFIG): ch
 test: rust ## the tests that need no root: unit, store and daemon tests, samples of the simulator and crash points
 	$(CARGO) xtask test
 
-test-system: rust ## as root: a fixed list of tests with Ceph 16, 18 and 20, the nemesis, the thrash, and Kubernetes
+test-system: rust ## as root: a fixed list of tests with Ceph 16, 18 and 20, the nemesis, the thrash, Kubernetes and the simulator
 	$(CARGO) xtask test-system
 
 soak: rust ## suites in full, with fresh seeds: PART="store sim" (default: all, for many hours), SEED=7, PROFILE=dev

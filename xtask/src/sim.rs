@@ -26,6 +26,8 @@ pub(crate) const MODES: [Mode; 4] = [
     Mode { name: "wire", events: "3000", sample: 12, soak: 8000 },
     Mode { name: "daemons", events: "8000", sample: 4, soak: 1500 },
 ];
+/// Number of seeds of each mode in `make test-system`. From 200 on, a run fails unless every fault class has occurred.
+const SYSTEM_SEEDS: u32 = 200;
 const EVENTS: &str = "20000";
 /// Number of model states per scenario.
 const MODEL_STATES: &str = "15000000";
@@ -76,6 +78,13 @@ pub(crate) fn model(arguments: &[String]) -> Result<()> {
 pub(crate) fn sample(report: &mut Report) -> Result<()> {
     MODES.iter().for_each(|mode| run_seeds("dev", mode, 0, mode.sample, report));
     check_determinism("dev", &["--seeds", "2", "--events", "3000"], report)
+}
+
+/// Runs the fixed seeds of `make test-system`. Without optimization they would take 37 minutes of CPU time.
+pub(crate) fn system(report: &mut Report) {
+    if build(report) {
+        MODES.iter().for_each(|mode| run_seeds(PROFILE, mode, 0, SYSTEM_SEEDS, report));
+    }
 }
 
 /// Runs many seeds of a mode, and checks that its runs are deterministic.

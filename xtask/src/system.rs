@@ -6,7 +6,7 @@ use anyhow::{Result, ensure};
 use crate::gate::{self, SYSTEM_TIER};
 use crate::k8s::Lab;
 use crate::report::{Report, Track};
-use crate::{chart, disk_space, interop, k8s, native, nemesis, stock};
+use crate::{chart, disk_space, interop, k8s, native, nemesis, sim, stock};
 
 /// Cargo tests that need no root, but do not fit in the budget of `make test`.
 pub(crate) const LONG_TESTS: &[&str] = &[
@@ -89,6 +89,8 @@ const PROGRAMS: [&str; 6] =
 pub(crate) enum Suite {
     /// The cargo tests that `make test` leaves out: the longest ones, and those in modules named `system_tier`.
     Unit,
+    /// 200 seeds of each mode of the simulator.
+    Sim,
     /// The monitor beside Ceph 16, 18 and 20.
     Interop,
     /// Faults in real monitors.
@@ -147,7 +149,8 @@ pub(crate) fn test(suites: &[Suite], report: &mut Report) -> Result<()> {
         ("thrash", Box::new(run(&[Suite::Thrash]))),
         ("others", Box::new(run(&[Suite::Unit, Suite::Nemesis, Suite::Kubernetes]))),
     ]);
-    Ok(())
+    // The simulator and its build take all CPUs.
+    run(&[Suite::Sim])(report)
 }
 
 fn run_suite(suite: Suite, report: &mut Report) -> Result<()> {
@@ -155,6 +158,10 @@ fn run_suite(suite: Suite, report: &mut Report) -> Result<()> {
     match suite {
         Suite::Unit => {
             gate::cargo_test("unit tests that need root", &["--tests", SYSTEM_TIER], &[], report);
+            Ok(())
+        }
+        Suite::Sim => {
+            sim::system(report);
             Ok(())
         }
         Suite::Interop => interop::run(INTEROP, &built, report),
