@@ -38,7 +38,9 @@ pub(crate) fn thrash(arguments: &[String], build: Build<'_>, report: &mut Report
     native::nemesis(report);
     if !words.contains(&"--help") {
         stock::provide(&stock::RELEASES, report)?;
-        stock::provide_checker(release)?;
+        if !words.contains(&"drill") {
+            stock::provide_checker(release)?;
+        }
         if words.contains(&"host") {
             kernel::provide(report);
         }

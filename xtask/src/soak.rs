@@ -39,7 +39,10 @@ const DIFFER: [(&str, &[&[&str]]); 5] = [
 ];
 
 /// Parts with the thrash, and the arguments of their runs.
-const THRASH: [(&str, &[&str]); 6] = [
+const THRASH: [(&str, &[&str]); 9] = [
+    ("drill-16", &["--part drill --release 16"; 10]),
+    ("drill-18", &["--part drill --release 18"; 10]),
+    ("drill-20", &["--part drill --release 20"; 10]),
     ("thrash-16", &["--part mixed --release 16"; 2]),
     ("thrash-18", &["--part mixed --release 18"; 2]),
     ("thrash-20", &["--part mixed --release 20"; 2]),

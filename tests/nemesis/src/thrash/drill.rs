@@ -115,11 +115,11 @@ impl Drill {
 
         self.recover(disaster)?;
         self.resume(disaster)?;
-        self.complete_quorum()?;
         self.data("check")?;
         if self.cluster.admin.json("report")?["osdmap_first_committed"].as_u64() <= epoch.as_u64() {
             ensure!(self.modified(&epoch)? == modified, "OSD map epoch {epoch} was issued twice");
         }
+        self.complete_quorum()?;
         self.check_keys()?;
         self.write()?;
         let checked = self.data("check")?;

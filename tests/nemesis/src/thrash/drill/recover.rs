@@ -18,6 +18,8 @@ use crate::member::Member;
 const EXPOSURE: Duration = Duration::from_secs(8);
 /// Exit codes from this one on mean a panic or a signal, and so are no refusal.
 const CRASHED: i32 = 101;
+/// The exit codes of `timeout` when its time is up.
+const TIMED_OUT: [i32; 2] = [124, 137];
 
 impl Drill {
     /// Destroys the quorum, and forms a new one. It may lack some monitors.
@@ -103,13 +105,22 @@ impl Drill {
     fn run_step(&mut self, index: usize, line: &str, slip: Option<Slip>) -> Result<bool> {
         let monitor = &self.cluster.monitors[index];
         if slip == Some(Slip::Interrupted) {
-            // From 16 ms to 2 s, because the commands' durations depend on the build and the machine.
-            let seconds = self.rng.random_range(-6.0..1.0_f64).exp2();
-            let ended = self.run_on(monitor.slot, self.mon(&offline(monitor, line), seconds))?;
-            self.note(&format!("mon {line}, limited to {seconds:.3} s: exit code {}", ended.code));
-            if ended.code == 0 {
-                return Ok(true);
-            }
+            // The limit grows until the command ends by itself, so it is killed in several phases on any machine.
+            let mut seconds = self.rng.random_range(0.01..0.02);
+            let ended = loop {
+                let ended = self.run_on(monitor.slot, self.mon(&offline(monitor, line), seconds))?;
+                if !TIMED_OUT.contains(&ended.code) {
+                    break ended;
+                }
+                seconds *= 1.25;
+                ensure!(seconds < 60.0, "mon {line} does not end");
+            };
+            self.note(&format!(
+                "mon {line}, killed until it ended within {seconds:.2} s: exit code {}\n{}{}",
+                ended.code, ended.out, ended.err
+            ));
+            ensure!((0..CRASHED).contains(&ended.code), "{ended}");
+            return Ok(ended.code == 0);
         }
         let has_succeeded = self.run_offline(monitor, line)?;
         if slip == Some(Slip::Repeated) {

@@ -57,7 +57,7 @@ pub(super) enum Damage {
 pub(super) enum Slip {
     /// Each command is run twice.
     Repeated,
-    /// Each command is killed, and run again.
+    /// Each command is killed again and again, each time a little later.
     Interrupted,
     /// The recovered monitors are killed as soon as they have a quorum, and the recovery starts again.
     StartedOver,
