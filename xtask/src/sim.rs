@@ -16,18 +16,19 @@ pub(crate) struct Mode {
     events: &'static str,
     /// Number of seeds in `make test`, from 0 on.
     sample: u32,
+    /// Number of seeds in `make test-system`. From 200 on, a run fails unless every fault class has occurred.
+    system: u32,
     /// Number of fresh seeds in `make soak`.
     soak: u32,
 }
 
 pub(crate) const MODES: [Mode; 4] = [
-    Mode { name: "consensus", events: EVENTS, sample: 8, soak: 5000 },
-    Mode { name: "monitor", events: "2500", sample: 8, soak: 3000 },
-    Mode { name: "wire", events: "3000", sample: 12, soak: 8000 },
-    Mode { name: "daemons", events: "8000", sample: 4, soak: 1500 },
+    Mode { name: "consensus", events: EVENTS, sample: 8, system: 200, soak: 5000 },
+    Mode { name: "monitor", events: "2500", sample: 8, system: 200, soak: 3000 },
+    // Over frames, a `MutedLeader` seldom finds an idle quorum.
+    Mode { name: "wire", events: "3000", sample: 12, system: 800, soak: 8000 },
+    Mode { name: "daemons", events: "8000", sample: 4, system: 200, soak: 1500 },
 ];
-/// Number of seeds of each mode in `make test-system`. From 200 on, a run fails unless every fault class has occurred.
-const SYSTEM_SEEDS: u32 = 200;
 const EVENTS: &str = "20000";
 /// Number of model states per scenario.
 const MODEL_STATES: &str = "15000000";
@@ -80,10 +81,10 @@ pub(crate) fn sample(report: &mut Report) -> Result<()> {
     check_determinism("dev", &["--seeds", "2", "--events", "3000"], report)
 }
 
-/// Runs the fixed seeds of `make test-system`. Without optimization they would take 37 minutes of CPU time.
+/// Runs the fixed seeds of `make test-system`. Without optimization they would take 45 minutes of CPU time.
 pub(crate) fn system(report: &mut Report) {
     if build(report) {
-        MODES.iter().for_each(|mode| run_seeds(PROFILE, mode, 0, SYSTEM_SEEDS, report));
+        MODES.iter().for_each(|mode| run_seeds(PROFILE, mode, 0, mode.system, report));
     }
 }
 

@@ -89,7 +89,7 @@ const PROGRAMS: [&str; 6] =
 pub(crate) enum Suite {
     /// The cargo tests that `make test` leaves out: the longest ones, and those in modules named `system_tier`.
     Unit,
-    /// 200 seeds of each mode of the simulator.
+    /// At least 200 seeds of each mode of the simulator.
     Sim,
     /// The monitor beside Ceph 16, 18 and 20.
     Interop,
