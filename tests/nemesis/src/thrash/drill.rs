@@ -16,7 +16,7 @@ use rand::SeedableRng;
 use rand_chacha::ChaCha12Rng;
 use serde_json::{Value, json};
 
-use self::script::{Disaster, Recovery, Script};
+use self::script::{Damage, Disaster, Recovery, Script};
 use super::verify;
 use crate::admin;
 use crate::cluster::{Cluster, Kind, Plan};
@@ -36,7 +36,7 @@ const SETTINGS: &str = "\
     mon client hunt interval max multiple = 1\n";
 
 /// The number of OSD map epochs by which the cluster ages before each disaster.
-const EPOCHS: u32 = 80;
+const EPOCHS: u64 = 80;
 /// The OSD that misses writes. It is always the same, so that no object depends on it.
 const STALE_OSD: &str = "osd.1";
 const MANAGER: &str = "mgr.x";
@@ -112,11 +112,17 @@ impl Drill {
         let epoch = self.osd_status("osd.0")?["newest_map"].clone();
         let modified = self.modified(&epoch)?;
         self.keys = survivors_keys;
+        let oldest = self.oldest_epoch()?;
 
         self.recover(disaster)?;
+        // Without a manager, no map is trimmed.
+        let is_all_readable =
+            !matches!(disaster.recovery, Recovery::Salvage(Damage::TruncatedWal | Damage::WrongByte));
+        let has_lost_maps = is_all_readable && !self.has_file_system && self.oldest_epoch()? > oldest;
         self.resume(disaster)?;
-        self.data("check")?;
-        if self.cluster.admin.json("report")?["osdmap_first_committed"].as_u64() <= epoch.as_u64() {
+        self.data("check_recovery")?;
+        ensure!(!has_lost_maps, "the recovery has discarded readable OSD maps, from epoch {oldest} on");
+        if Some(self.oldest_epoch()?) <= epoch.as_u64() {
             ensure!(self.modified(&epoch)? == modified, "OSD map epoch {epoch} was issued twice");
         }
         self.complete_quorum()?;
@@ -152,9 +158,12 @@ impl Drill {
         self.cluster.admin.run_all((0..EPOCHS).map(toggle), 1)?;
         self.cluster.wait_for("OSD maps to be pruned or trimmed", |cluster| {
             let report = cluster.admin.json("report")?;
+            let epoch = |value: &Value| value.as_u64().unwrap_or(0);
+            let reached = epoch(&report["osdmap_manifest"]["last_pinned"])
+                .max(epoch(&report["osdmap_first_committed"]));
             ensure!(
-                report["osdmap_manifest"].is_object() || report["osdmap_first_committed"] != 1,
-                "none is"
+                reached + EPOCHS * 3 / 4 > epoch(&report["osdmap_last_committed"]),
+                "only up to epoch {reached}"
             );
             Ok(())
         })?;
@@ -175,6 +184,10 @@ impl Drill {
     fn osd_status(&self, name: &str) -> Result<Value> {
         let socket = self.cluster.folder.join(format!("{name}.asok"));
         Ok(serde_json::from_slice(&admin::ask(&socket, &json!({"prefix": "status", "format": "json"}))?)?)
+    }
+
+    fn oldest_epoch(&self) -> Result<u64> {
+        self.cluster.admin.json("report")?["osdmap_first_committed"].as_u64().context("no first epoch")
     }
 
     /// Returns the time at which an OSD map was created.

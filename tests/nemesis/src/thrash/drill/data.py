@@ -1,4 +1,4 @@
-"""The data of the disaster drill: `data.py write|check GENERATION [cephfs]`, in the cluster's directory.
+"""The data of the disaster drill: `data.py write|check|check_recovery GENERATION [cephfs]`, in the cluster's directory.
 
 ledger.json records every acknowledged write, and every id that the monitors have issued.
 """
@@ -94,10 +94,17 @@ def check(cluster, fs):
     print(f"intact: {objects} objects, {len(ledger['snapshots'])} snapshots, {len(ledger['files'])} files")
 
 
+def check_recovery(cluster, fs):
+    """Most client ids are not in the ledger, so one that is merely lower than an earlier one counts as issued twice."""
+    check(cluster, fs)
+    highest = max(int(name.split()[1]) for name in ledger["ids"] if name.startswith("client"))
+    assert cluster.get_instance_id() > highest, f"client ids went back from {highest} to {cluster.get_instance_id()}"
+
+
 with connect() as admin:
     mount = cephfs.LibCephFS(conffile="ceph.conf") if HAS_FILES else None
     if mount:
         mount.mount()
-    {"write": write, "check": check}[FUNCTION](admin, mount)
+    {"write": write, "check": check, "check_recovery": check_recovery}[FUNCTION](admin, mount)
     if mount:
         mount.shutdown()
