@@ -14,8 +14,8 @@ use super::Operations;
 use crate::cx::Cx;
 use crate::effect::Effect;
 use crate::event::{IdOrigin, SessionId};
-use crate::service::Service;
 use crate::service::config::{self, ConfigDb};
+use crate::service::{Service, fs};
 
 /// A client that reconnects to this monitor this often gets plain acks. Its own timeout may be shorter than Ceph's
 /// default, or its link too slow.
@@ -27,6 +27,8 @@ const RECONNECTS_TTL: Duration = Duration::from_secs(600);
 pub(super) struct ClientTimeouts {
     /// `mon_host_failure_timeout`, as last applied to the sessions.
     option: Option<Duration>,
+    /// The `mds_reconnect_timeout` that goes with the option. It follows the file systems' `session_timeout`.
+    mds_reconnect: Option<Duration>,
     /// The timeout that the sessions get.
     timeout: Option<Duration>,
     /// The number of each client's reconnects, the time of the last one, and its session.
@@ -63,6 +65,7 @@ impl Operations {
             return;
         }
         let option = view.host_failure_timeout();
+        let mds_reconnect = option.map(|_| fs::default_reconnect_timeout(&view));
         let is_chosen = || config::values_anywhere(&view, opt::MON_CLIENT_PING_TIMEOUT).next().is_some();
         // A client checks its timeout when it pings, four times per timeout. The fourth check must find it expired.
         let timeout = option.filter(|_| !is_chosen()).map(|option| option.mul_f64(0.9));
@@ -77,7 +80,8 @@ impl Operations {
                 cx.out.push(Effect::ClientTimeout { session, timeout });
             }
         }
-        if std::mem::replace(&mut timeouts.option, option) != option {
+        if (timeouts.option, timeouts.mds_reconnect) != (option, mds_reconnect) {
+            (timeouts.option, timeouts.mds_reconnect) = (option, mds_reconnect);
             self.resend_configs(cx);
         }
     }

@@ -12,6 +12,7 @@
 mod beacon;
 mod blocklist;
 mod commands;
+mod eviction;
 mod filter;
 mod health;
 mod metadata;
@@ -37,10 +38,11 @@ use mon_types::kv::Transaction;
 use mon_types::metadata::Metadata;
 use mon_types::release::Release;
 
+pub(crate) use self::eviction::{default_reconnect_timeout, failover_delay};
 pub(crate) use self::filter::visible;
 pub(crate) use self::metadata::{by_host, by_name as all_metadata, count as count_metadata};
 pub(crate) use self::pending::{edit, exists};
-pub(crate) use self::upkeep::{presume_dead, proven_dead, set_unreachable};
+pub(crate) use self::upkeep::{presume_dead, proven_dead, set_suspects, set_unreachable};
 
 use super::command::Command;
 use super::handler::Handler;

@@ -81,6 +81,7 @@ impl Service for Hosts {
 
     fn upkeep(round: &mut Round<'_>) -> Result<(), Halt> {
         waive_mon_down_grace(round);
+        mark_suspect_mds(round);
         verdict::upkeep(round);
         Ok(())
     }
@@ -110,12 +111,21 @@ fn waive_mon_down_grace(round: &mut Round<'_>) {
     for mds in on_silent.iter().filter(|mds| !mds.is_laggy()) {
         if let Some(ip) = ips(&mds.addrs).find(|ip| round.live.hosts.logged.insert(*ip)) {
             let evidence = round.live.hosts.votes.evidence(&round.view, ip);
-            let text =
-                format!("Host {ip} is silent ({evidence}); mds_beacon_grace applies to its MDS daemons");
+            let text = format!(
+                "Host {ip} is silent ({evidence}); its MDS daemons do not get all of mds_beacon_mon_down_grace"
+            );
             log::write(round, Priority::WARN, CHANNEL_CLUSTER, text);
         }
     }
     fs::set_unreachable(round, on_silent.iter().map(|mds| mds.gid).collect());
+}
+
+/// With the option, a new MDS does not wait for the OSDs' grace, which otherwise delays its eviction of clients.
+fn mark_suspect_mds(round: &mut Round<'_>) {
+    let hosts =
+        round.host_failure_timeout().map(|_| round.live.hosts.watch.unanswering()).unwrap_or_default();
+    let suspects = round.maps.fs.map.daemons().filter(|mds| is_on(&mds.addrs, &hosts));
+    fs::set_suspects(round, suspects.map(|mds| mds.gid).collect());
 }
 
 fn ips(addrs: &AddrVec) -> impl Iterator<Item = IpAddr> {

@@ -22,7 +22,7 @@ options! {
     MON_CLIENT_PING_TIMEOUT: Duration = ceph("mon_client_ping_timeout",
         "Seconds after which a client leaves a silent monitor; if set, mon_host_failure_timeout does not shorten it");
     MDS_RECONNECT_TIMEOUT: Duration = ceph("mds_reconnect_timeout",
-        "Seconds that a new MDS waits for clients; unless set, mon_host_failure_timeout adds what it saves of mds_beacon_grace");
+        "Seconds that a new MDS waits for clients; unless set, mon_host_failure_timeout raises it to mds_beacon_grace plus the longest session_timeout");
     OSD_HEARTBEAT_STALE: Duration = ceph("osd_heartbeat_stale", "Seconds beyond osd_heartbeat_grace after which a failure report is dropped");
     MON_OSD_ADJUST_HEARTBEAT_GRACE: bool = ceph("mon_osd_adjust_heartbeat_grace", "Extend osd_heartbeat_grace for OSDs that were laggy");
     MON_OSD_MIN_DOWN_REPORTERS: i64 = ceph("mon_osd_min_down_reporters",

@@ -232,18 +232,6 @@ fn nothing_is_left_behind_when_the_option_is_unset_or_a_ceph_mon_joins() {
 }
 
 #[test]
-fn an_earlier_mds_failover_evicts_no_client_before_its_caps_expire() {
-    let mut world = enabled();
-    let session = world.open_session(1, "mds.a", "allow profile mds");
-    let what = [("config".to_owned(), SubscribeItem { start: Version(0), flags: 0 })].into();
-    world.client_send(session, 0, MMonSubscribe { what, hostname: String::new() });
-    let Message::Config(sent) = world.take_replies(session).remove(0).message else {
-        panic!("no configuration")
-    };
-    assert_eq!(sent.config["mds_reconnect_timeout"], "58.000000");
-}
-
-#[test]
 fn a_peon_asks_a_ceph_mon_leader_to_remove_the_short_leases() {
     let mut world = enabled();
     world.view.all_moncluster = false;

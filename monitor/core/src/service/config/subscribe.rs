@@ -9,7 +9,7 @@ use mon_types::message::{MConfig, MGetConfig};
 
 use super::{EntityLocation, database};
 use crate::service::topic::Topic;
-use crate::service::{Maps, Read, View};
+use crate::service::{Maps, Read, View, fs};
 
 pub(super) const TOPIC: Topic = Topic {
     name: "config",
@@ -53,8 +53,7 @@ fn add_host_failure_defaults(
     }
     if name.kind == EntityType::Mds {
         // A client on the silent host reads its cache until its caps expire, so it must not be evicted any earlier.
-        let gain = view.option(opt::MDS_BEACON_GRACE).saturating_sub(timeout);
-        add(opt::MDS_RECONNECT_TIMEOUT, opt::MDS_RECONNECT_TIMEOUT.default(release).saturating_add(gain));
+        add(opt::MDS_RECONNECT_TIMEOUT, fs::default_reconnect_timeout(view));
     }
 }
 

@@ -12,6 +12,7 @@ use mon_types::log::{CHANNEL_CLUSTER, Priority};
 
 use super::beacon::edit_daemon;
 use super::blocklist::fail;
+use super::eviction::failover_delay_of;
 use super::pending::{current, edit, edit_fs};
 use super::ranks;
 use super::standby::{find_replacement, find_standby};
@@ -29,6 +30,8 @@ pub(crate) struct Live {
     dead: BTreeMap<Gid, Duration>,
     /// Daemons on hosts that no monitor reaches.
     unreachable: BTreeSet<Gid>,
+    /// With `mon_host_failure_timeout`: daemons on hosts that do not answer the leader.
+    suspects: BTreeSet<Gid>,
     /// Time of this leader's first upkeep.
     first_upkeep: Option<Duration>,
     /// Time of the last upkeep.
@@ -76,9 +79,18 @@ pub(crate) fn set_unreachable(round: &mut Round<'_>, daemons: BTreeSet<Gid>) {
     round.live.fs.unreachable = daemons;
 }
 
-/// Records a daemon whose host has failed, for this round's upkeep.
-pub(crate) fn presume_dead(round: &mut Round<'_>, gid: Gid) {
-    round.live.fs.dead.insert(gid, round.view.now.mono);
+/// Records the daemons that may be cut off together with their clients.
+pub(crate) fn set_suspects(round: &mut Round<'_>, daemons: BTreeSet<Gid>) {
+    round.live.fs.suspects = daemons;
+}
+
+/// Records a daemon whose host has failed, for this round's upkeep, unless it must keep its rank for now.
+pub(crate) fn presume_dead(round: &mut Round<'_>, mds: &MdsInfo) {
+    let now = round.now.mono;
+    let heard = round.live.fs.last_beacon.get(&mds.gid).copied().unwrap_or(now);
+    if now.saturating_sub(heard) >= failover_delay_of(&round.view, mds) {
+        round.live.fs.dead.insert(mds.gid, now);
+    }
 }
 
 /// Records a daemon that was reported dead, and handles it in this round.
@@ -123,7 +135,10 @@ fn check_beacon_timeouts(round: &mut Round<'_>) {
     let extended = if !is_whole || since < down_grace { grace.max(down_grace) } else { grace };
     // A daemon that has sent this leader no beacon yet gets the full grace period.
     let mut late = |info: &MdsInfo| {
-        let grace = if live.unreachable.contains(&info.gid) { grace } else { extended };
+        let delay = || failover_delay_of(&round.view, info);
+        let grace =
+            if live.unreachable.contains(&info.gid) { delay().clamp(grace, extended) } else { extended };
+        let grace = if live.suspects.contains(&info.gid) { grace.max(delay()) } else { grace };
         now.saturating_sub(*live.last_beacon.entry(info.gid).or_insert(now)) >= grace
     };
     let silent: Vec<MdsInfo> =

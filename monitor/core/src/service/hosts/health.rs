@@ -4,7 +4,7 @@ use mon_options::opt;
 use mon_types::health::{HealthCheckMap, Severity};
 
 use super::verdict::TIMEOUT_MIN;
-use crate::service::{View, config, osd};
+use crate::service::{View, config, fs, osd};
 
 const DETAIL_MAX: usize = 20;
 
@@ -43,6 +43,16 @@ fn obstacles(view: &View<'_>) -> Vec<String> {
         found.push(format!(
             "osd_pool_default_read_lease_ratio is set: no host fails before its lease of {secs:.1} s"
         ));
+    }
+    for map in view.maps.fs.map.filesystems.values().map(|fs| &fs.mds_map) {
+        let (name, delay) = (&map.fs_name, fs::failover_delay(view, map));
+        if delay > timeout {
+            found.push(format!(
+                "mds_reconnect_timeout is set, and ends before the clients' caps: an MDS of fs '{name}' on a silent \
+                 host is replaced only after {:.1} s",
+                delay.as_secs_f64()
+            ));
+        }
     }
     let map = &view.maps.osd.map;
     for (id, pool) in map.pools.iter() {

@@ -128,7 +128,7 @@ fn fail_daemons(round: &mut Round<'_>, hosts: &BTreeSet<IpAddr>, osds: &BTreeSet
         round.maps.fs.map.daemons().partition(|mds| is_on(&mds.addrs, hosts));
     // Without an MDS elsewhere, the monitors may be the ones that are cut off, and nothing would be gained.
     if !others.is_empty() {
-        lost.iter().for_each(|mds| fs::presume_dead(round, mds.gid));
+        lost.iter().for_each(|mds| fs::presume_dead(round, mds));
     }
     mgr::replace_on_hosts(round, hosts);
 }

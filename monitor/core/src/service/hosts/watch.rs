@@ -52,6 +52,12 @@ impl Watch {
         self.suspects.len()
     }
 
+    /// Returns the suspects, and the failed hosts that have not returned, which may no longer be probed.
+    pub(super) fn unanswering(&self) -> BTreeSet<IpAddr> {
+        let failed = self.failed.iter().filter(|(_, failure)| !failure.has_returned).map(|(ip, _)| ip);
+        self.suspects.iter().chain(failed).copied().collect()
+    }
+
     pub(super) fn suspects(&self) -> BTreeSet<IpAddr> {
         self.suspects.clone()
     }

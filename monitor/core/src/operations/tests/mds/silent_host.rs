@@ -1,15 +1,18 @@
-//! An MDS on a silent host does not get `mds_beacon_mon_down_grace`.
+//! An MDS on a silent host does not get `mds_beacon_mon_down_grace`, but its clients are not evicted before their
+//! caps expire.
 
 use std::net::IpAddr;
 use std::time::Duration;
 
-use mon_types::fsmap::Gid;
-use mon_types::message::{HostSilence, MMonSubscribe};
+use mon_types::fsmap::{Gid, MdsState};
+use mon_types::id::Version;
+use mon_types::message::{HostSilence, MMonSubscribe, Message, SubscribeItem};
+use serde_json::json;
 
 use super::super::harness::{World, addrs};
-use super::super::health_checks::logged;
+use super::super::health_checks::{check, logged, run, set};
 use super::fast_failover::complete_probes;
-use super::{active_and_standby, map};
+use super::{Mds, active_and_standby, create_fs, map};
 use crate::effect::Effect;
 use crate::event::ProbeResult;
 use crate::host_probe::Silence;
@@ -25,7 +28,7 @@ fn watched_hosts(world: &World) -> usize {
 }
 
 #[test]
-fn an_mds_whose_host_every_member_finds_silent_gets_the_plain_beacon_grace() {
+fn an_mds_whose_host_every_member_finds_silent_gets_a_shorter_grace() {
     // Whether the leader reached the host, its probes, the peon's silence, and whether a session from there is active.
     for (case, expected) in [
         ((true, 20, 20_000, false), true),
@@ -42,7 +45,7 @@ fn an_mds_whose_host_every_member_finds_silent_gets_the_plain_beacon_grace() {
         }
         world.view.members.pop_last();
         world.form_quorum();
-        (0..5).for_each(|_| world.advance_secs(5));
+        (0..6).for_each(|_| world.advance_secs(5));
         if has_message {
             world.client_send(b.session, 0, MMonSubscribe::default());
         }
@@ -73,4 +76,81 @@ fn only_verified_addresses_are_probed_and_none_beside_a_ceph_mon() {
     world.view.all_moncluster = false;
     world.form_quorum();
     assert_eq!(watched_hosts(&world), 0);
+}
+
+/// Sets an option of the MDS daemons, of the monitors, or of the file system.
+fn configure(world: &mut World, setting: &str) {
+    let (name, value) = setting.split_once('=').unwrap();
+    match name.split_once('/') {
+        Some((who, name)) => {
+            run(world, json!({"prefix": "config set", "who": who, "name": name, "value": value}))
+        }
+        None => run(world, json!({"prefix": "fs set", "fs_name": "f", "var": name, "val": value})),
+    };
+}
+
+#[test]
+fn the_reconnect_timeout_covers_the_last_renewal_and_the_lifetime_of_caps() {
+    let (mut world, _, b) = active_and_standby();
+    let what = [("config".to_owned(), SubscribeItem { start: Version(0), flags: 0 })].into();
+    world.client_send(b.session, 0, MMonSubscribe { what, hostname: String::new() });
+    for (setting, expected) in [
+        ("mon/mon_host_failure_timeout=2", 75.0),
+        ("session_timeout=120", 135.0),
+        ("mds.a/mds_beacon_grace=40", 160.0),
+        ("mds/mds_reconnect_timeout=100", 100.0),
+    ] {
+        assert_eq!(check(&mut world, "MON_HOST_FAILURE_TIMEOUT"), [""; 0]);
+        configure(&mut world, setting);
+        world.advance_secs(5);
+        let sent = world.take_replies(b.session).into_iter().rev().find_map(|reply| match reply.message {
+            Message::Config(sent) => sent.config["mds_reconnect_timeout"].parse::<f64>().ok(),
+            _ => None,
+        });
+        assert_eq!(sent, Some(expected), "{setting}");
+    }
+    assert!(check(&mut world, "MON_HOST_FAILURE_TIMEOUT")[1].ends_with("is replaced only after 60.0 s"));
+}
+
+#[test]
+fn a_silent_mds_keeps_its_rank_for_the_time_that_the_reconnect_timeout_lacks() {
+    for (timeout, settings, expected_secs) in [
+        ("2", "", 2),
+        ("2", "session_timeout=200 mds/mds_beacon_grace=60", 2),
+        ("2", "mds/mds_reconnect_timeout=70", 5),
+        ("2", "mds.b/mds_reconnect_timeout=10 session_timeout=90", 95),
+        ("2", "mds/mds_reconnect_timeout=45 mon/mds_beacon_grace=9", 30),
+        ("0", "", 30),
+        // Without the option, no MDS is replaced later than by ceph-mon.
+        ("0", "session_timeout=200", 60),
+    ] {
+        let mut world = World::new();
+        set(&mut world, "mon_host_failure_timeout", timeout);
+        (0..10).for_each(|_| world.advance_secs(5));
+        let mut a = Mds::boot(&mut world, 11, "a");
+        create_fs(&mut world, "f");
+        a.receive(&mut world);
+        a.become_active(&mut world);
+        let b = Mds::connect(&mut world, 12, "b");
+        let session = world.services.state.sessions.find_mut(b.session).unwrap();
+        let elsewhere = std::sync::Arc::make_mut(&mut session.requester);
+        elsewhere.addrs = "v2:192.0.2.1:6800/1".parse().unwrap();
+        elsewhere.socket = elsewhere.addrs.msgr2_socket();
+        let mut b = b.start(&mut world);
+        settings.split_whitespace().for_each(|setting| configure(&mut world, setting));
+        complete_probes(&mut world, ProbeResult::Alive);
+        world.with(|services, cx| services.host_probed(cx, HOST, None));
+        world.view.members.pop_last();
+        world.form_quorum();
+        let replaced = (1..200_u32).find(|secs| {
+            world.advance_secs(1);
+            b.send_beacon(&mut world, MdsState::STANDBY);
+            let silence = Silence { duration: Duration::from_secs(u64::from(*secs)), probes: 20 };
+            world.with(|services, cx| services.host_probed(cx, HOST, Some(silence)));
+            let (epoch, ip, silent_ms) = (world.view.epoch, HOST.to_string(), secs * 1000);
+            world.peer_send(&addrs(3301), HostSilence { epoch, ip, silent_ms, probes: 20, may_fail: true });
+            map(&world).daemon(Gid(a.gid)).is_none()
+        });
+        assert_eq!(replaced, Some(expected_secs), "{timeout} {settings}");
+    }
 }
