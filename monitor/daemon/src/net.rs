@@ -54,6 +54,7 @@ use mon_wire::{GlobalSeq, Identity};
 use rustix::process::{Resource, getrlimit};
 use tokio::task::JoinHandle;
 
+use crate::config::ModeSettings;
 use crate::engine::clock::Clock;
 use crate::engine::queue::EventSender;
 use crate::engine::requests::Requests;
@@ -73,6 +74,8 @@ const RESERVED_FILES: usize = 4096;
 /// State shared by all network tasks.
 pub(crate) struct Shared {
     config: NetConfig,
+    /// The modes of new connections. `config` has those at startup.
+    modes: ArcSwap<ModeSettings>,
     auth: Arc<ArcSwap<AuthView>>,
     events: EventSender,
     requests: Requests,
@@ -133,6 +136,10 @@ pub(crate) async fn start(
         config.client_limits.sessions_max.min(sessions_within(getrlimit(Resource::Nofile).current));
     let shared = Arc::new(Shared {
         identity: ArcSwap::from_pointee(identity(&config, None)),
+        modes: ArcSwap::from_pointee(ModeSettings {
+            cluster: config.cluster_modes.clone(),
+            service: config.client_modes.clone(),
+        }),
         registry: Registry::new(config.client_limits.unauthenticated_max),
         sessions_max,
         budget: Budget::new(config.client_bytes_max, sessions_max),
@@ -245,6 +252,11 @@ impl NetHandle {
     /// Sets the features required of clients. This applies to new sessions only, as in Ceph.
     pub fn require_features(&self, features: Features) {
         self.shared.map_features.store(features.0, Ordering::Relaxed);
+    }
+
+    /// Sets the allowed connection modes. This applies to new connections only, as in Ceph.
+    pub fn set_modes(&self, modes: ModeSettings) {
+        self.shared.modes.store(modes.into());
     }
 
     /// Sets the core's status. With a hung disk, clients are refused.

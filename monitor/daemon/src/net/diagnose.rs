@@ -101,7 +101,7 @@ async fn send_large(shared: &Shared, to: SocketAddr) -> Result<(), HandshakeErro
     };
     let mut padded = request.to_vec();
     padded.resize(LARGE_BYTES, 0);
-    connection.auth_request(method, &shared.config.cluster_modes, padded.into())?;
+    connection.auth_request(method, &shared.modes.load().cluster, padded.into())?;
     handshake::next_event(&mut connection, &mut socket, shared).await.map(drop)
 }
 

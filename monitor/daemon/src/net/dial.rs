@@ -84,7 +84,7 @@ async fn authenticate(
             Event::Hello(_) => match (&proof, &shared.config.auth_none_name) {
                 (Some(authorizer), _) => {
                     let payload = authorizer.request(&mut rand::rng())?;
-                    connection.auth_request(AuthMethod::CEPHX, &shared.config.cluster_modes, payload)?;
+                    connection.auth_request(AuthMethod::CEPHX, &shared.modes.load().cluster, payload)?;
                 }
                 (None, Some(name)) => {
                     connection.auth_request(AuthMethod::NONE, &[Mode::Crc], unauthenticated_request(name))?;

@@ -132,6 +132,8 @@ pub(super) async fn accept(
 ) -> Result<Established, HandshakeError> {
     let mut server = ServerHandshake::new();
     let mut request = None;
+    // Chosen once for each request, because the allowed modes may change during the handshake.
+    let mut mode = None;
     let mut refusals = 0;
     let mut done = None;
     loop {
@@ -142,13 +144,12 @@ pub(super) async fn accept(
         let mut authenticator = Authenticator { shared, server: &mut server };
         let mut step = match event {
             Event::AuthRequest(received) => {
-                let step = authenticator.request(&connection, &received);
+                mode = choose_mode(shared, &connection, &received);
+                let step = authenticator.request(mode, &received);
                 request = Some(received);
                 step
             }
-            Event::AuthRequestMore(payload) => {
-                authenticator.more(mode(shared, &connection, request.as_ref()), &payload)
-            }
+            Event::AuthRequestMore(payload) => authenticator.more(mode, &payload),
             Event::Authenticated => {
                 let authenticated = done.ok_or(ConnectionError::OutOfTurn)?;
                 return Ok(Established { connection, authenticated });
@@ -160,7 +161,6 @@ pub(super) async fn accept(
             | Event::AuthDone(_)
             | Event::Frame(_) => return Err(ConnectionError::OutOfTurn.into()),
         };
-        let mode = mode(shared, &connection, request.as_ref());
         if let Step::NeedGlobalId = step {
             let id = shared.requests.global_id().await.map_err(|_| HandshakeError::Stopping)?;
             step = Authenticator { shared, server: &mut server }.global_id(mode, id);
@@ -197,22 +197,22 @@ pub(super) async fn accept(
 
 /// Returns the peer's preferred mode among those allowed for its entity type. Without authentication there is no
 /// key to encrypt with.
-fn mode(shared: &Shared, connection: &Connection, request: Option<&AuthRequest>) -> Option<Mode> {
-    let request = request?;
+fn choose_mode(shared: &Shared, connection: &Connection, request: &AuthRequest) -> Option<Mode> {
     let allowed = allowed_modes(shared, connection);
     match request.method {
         AuthMethod::NONE => {
             Mode::choose(&request.preferred_modes, &[Mode::Crc]).filter(|mode| allowed.contains(mode))
         }
-        _ => Mode::choose(&request.preferred_modes, allowed),
+        _ => Mode::choose(&request.preferred_modes, &allowed),
     }
 }
 
-fn allowed_modes<'a>(shared: &'a Shared, connection: &Connection) -> &'a [Mode] {
+fn allowed_modes(shared: &Shared, connection: &Connection) -> Vec<Mode> {
+    let modes = shared.modes.load();
     if connection.peer_kind() == EntityType::Mon as u8 {
-        &shared.config.cluster_modes
+        modes.cluster.clone()
     } else {
-        &shared.config.client_modes
+        modes.service.clone()
     }
 }
 
@@ -241,8 +241,7 @@ impl Authenticator<'_> {
         step(self.server, &mut context)
     }
 
-    fn request(&mut self, connection: &Connection, request: &AuthRequest) -> Step {
-        let mode = mode(self.shared, connection, Some(request));
+    fn request(&mut self, mode: Option<Mode>, request: &AuthRequest) -> Step {
         self.step(mode, |server, context| server.request(context, request.method.0, &request.payload))
     }
 

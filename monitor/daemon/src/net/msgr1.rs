@@ -26,7 +26,7 @@ use tracing::debug;
 use super::handshake::{Authenticator, HandshakeError};
 use super::socket::Socket;
 use super::throttled_log::Reason;
-use super::{NetConfig, Shared, client};
+use super::{Shared, client};
 
 /// The error code for a kernel client if msgr1 is not served.
 const NOT_SUPPORTED: i32 = -95;
@@ -82,13 +82,13 @@ pub(super) async fn serve(
 }
 
 /// Returns why this monitor does not serve msgr1, with the remedy, or `None` if it does.
-fn why_not_served(config: &NetConfig) -> Option<&'static str> {
-    if !config.client_modes.contains(&Mode::Crc) {
+fn why_not_served(shared: &Shared) -> Option<&'static str> {
+    if !shared.modes.load().service.contains(&Mode::Crc) {
         Some(
             "ms_mon_service_mode allows only secure, and msgr1 is not encrypted; use the v2 address, with ms_mode=secure for \
              kernel clients",
         )
-    } else if config.addrs.legacy().is_none() {
+    } else if shared.config.addrs.legacy().is_none() {
         Some(
             "the monmap has no v1 address for this monitor; use the v2 address, with ms_mode=prefer-crc for kernel clients, \
              or add a v1 address with `ceph mon set-addrs` and restart the monitor",
@@ -128,7 +128,7 @@ impl<'a> Login<'a> {
         }
         self.shared.admit_client()?;
         let (entity, remote) = (&hello.entity, self.remote);
-        let not_served = why_not_served(&self.shared.config);
+        let not_served = why_not_served(self.shared);
         let (reason, result, why) = match (self.authenticate(&hello, not_served.is_none()).await?, not_served)
         {
             (Ok(authenticated), None) => {

@@ -234,8 +234,9 @@ async fn serve(settings: &Settings, prepared: Prepared, logs: Logs) -> Result<Ha
     detach::report_ready();
 
     let latencies = Latencies::new(metrics);
-    let (mon_key, core_inbox) = (prepared.mon_key.clone(), events.clone());
+    let (mon_key, core_inbox, network) = (prepared.mon_key.clone(), events.clone(), net.clone());
     let apply = move |settings: &Settings| {
+        network.set_modes(settings.modes.clone());
         let changed = Event::Settings(Box::new(core_config(settings, &mon_key)));
         // This only fails if the engine has stopped, and then the settings no longer matter.
         let _ended = core_inbox.internal(changed);

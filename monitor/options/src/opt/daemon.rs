@@ -128,8 +128,8 @@ options! {
         "Key types that may authenticate regardless of the monmap, to recover from a lockout");
     AUTH_SERVICE_TICKET_TTL: Duration = ceph("auth_service_ticket_ttl", "Lifetime of a service ticket in seconds").min("1");
     AUTH_MON_TICKET_TTL: Duration = ceph("auth_mon_ticket_ttl", "Lifetime of an auth ticket in seconds").min("1");
-    MS_MON_CLUSTER_MODE: String = ceph("ms_mon_cluster_mode", "Connection modes between monitors, in order of preference: secure, crc").restart();
-    MS_MON_SERVICE_MODE: String = ceph("ms_mon_service_mode", "Connection modes that clients and daemons may use: secure, crc").restart();
+    MS_MON_CLUSTER_MODE: String = ceph("ms_mon_cluster_mode", "Connection modes between monitors, in order of preference: secure, crc");
+    MS_MON_SERVICE_MODE: String = ceph("ms_mon_service_mode", "Connection modes that clients and daemons may use: secure, crc");
 
     [Limits]
     MON_DATA_AVAIL_WARN: i64 = ceph("mon_data_avail_warn", "Percentage of free disk space at which MON_DISK_LOW is raised").of(Percent);

@@ -94,3 +94,17 @@ async fn rejected_monitor_logs_the_reason() {
     let [(Reason::Login(_), logged)] = &lines(&b)[..] else { panic!("{:?}", lines(&b)) };
     assert!(logged.starts_with("mon. from v2:127.0.0.1:"), "{logged}");
 }
+
+#[tokio::test]
+async fn a_change_of_the_modes_applies_to_the_next_connection() {
+    let mut mon = mon().await;
+    let addrs = mon.addrs.clone();
+    for (allowed, other) in [(Mode::Secure, Mode::Crc), (Mode::Crc, Mode::Secure)] {
+        mon.net.set_modes(crate::config::ModeSettings { cluster: vec![other], service: vec![allowed] });
+        assert_eq!(Client::connect(&addrs, key(1), &[other]).await.err(), Some(-95));
+        let opened =
+            mon.until(|event| matches!(event, mon_core::event::Event::ClientOpened { .. }).then_some(()));
+        let both = [other, allowed];
+        assert!(tokio::join!(Client::connect(&addrs, key(1), &both), opened).0.is_ok());
+    }
+}
