@@ -86,8 +86,27 @@ pub fn renew_with_pending_key(
     Some((renew(view, owner, &request, key, rng).ok()?, key.clone()))
 }
 
-/// Renews the AUTH ticket. The proof in the request is not needed: the session is authenticated, the old ticket is
-/// presented, and decrypting the reply requires the entity's `key`.
+/// Checks that a request to renew the AUTH ticket proves the entity's current key. Other requests pass.
+///
+/// # Errors
+/// The key was removed or replaced after the handshake with this `challenge`, or the request is malformed.
+pub fn check_current_key(
+    view: &AuthView,
+    principal: Principal<'_>,
+    challenge: u64,
+    payload: &[u8],
+) -> Result<(), Rejection> {
+    let mut input = Reader::new(payload);
+    if !view.ready || u16::decode(&mut input)? != GET_AUTH_SESSION_KEY {
+        return Ok(());
+    }
+    let request = Authenticate::decode(&mut input)?;
+    let key = &view.entity(principal.entity).ok_or(Rejection::UnknownEntity)?.key;
+    let challenges = Challenges { server: challenge, client: request.challenge };
+    proof::verify(key, challenges, request.proof)?.then_some(()).ok_or(Rejection::WrongKey)
+}
+
+/// Renews the AUTH ticket. Decrypting the reply requires the entity's `key`.
 fn renew(
     view: &AuthView,
     owner: Owner<'_>,

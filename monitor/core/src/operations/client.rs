@@ -182,7 +182,16 @@ impl Operations {
                 }
                 let now = self.state.clock.correct(cx.now);
                 let (reply, pending_key) =
-                    auth::renew(&self.state.live, &mut self.state.rng, now, &requester, &auth);
+                    match auth::renew(&self.state.live, &mut self.state.rng, now, &requester, &auth) {
+                        Ok(renewed) => renewed,
+                        // As ceph-mon 20 does (`AuthMonitor::prep_auth`).
+                        Err(why) => {
+                            let text = format!("closing the session of {}: {why}", requester.entity);
+                            cx.out.log(Level::Warn, text);
+                            self.close_session(cx, session);
+                            return Ok(());
+                        }
+                    };
                 if let Some(key) = pending_key {
                     auth::used_pending_key(&mut self.state.local_context(cx), requester.entity.clone(), key);
                 }

@@ -200,7 +200,7 @@ fn a_pending_key_becomes_the_key_when_it_is_first_used() {
 
 /// `ceph tell osd.0 rotate-key` replaces a daemon's key while its session stays open.
 #[test]
-fn a_ticket_is_renewed_with_the_pending_key_inside_a_session() {
+fn a_session_renews_its_ticket_with_the_pending_key_and_ends_with_a_revoked_one() {
     let mut world = World::new();
     let pending = with_pending_key(&mut world);
     world.run(&json!({"prefix": "auth caps", "entity": "client.x", "caps": ["mon", "allow r"]}));
@@ -230,7 +230,7 @@ fn a_ticket_is_renewed_with_the_pending_key_inside_a_session() {
 
     world.challenge = done.challenge;
     let session = world.open_session(1, "client.x", "allow r");
-    for (key, is_pending) in [(old, true), (pending, false)] {
+    for (key, is_pending) in [(old.clone(), true), (pending.clone(), false)] {
         let client = ClientHandshake::reclaim(name.clone(), key.clone(), &tickets);
         let auth_payload = client.respond_to_challenge(&challenge, &mut rng).unwrap();
         world.client_send(session, 0, MAuth { protocol: METHOD_CEPHX, auth_payload, ..Default::default() });
@@ -238,6 +238,17 @@ fn a_ticket_is_renewed_with_the_pending_key_inside_a_session() {
         let Some(Message::AuthReply(reply)) = reply else { panic!("no reply") };
         client.finish(id, &reply.result_bl).unwrap();
         assert_eq!(keys_of_x(&mut world), (key, is_pending));
+    }
+    for (key, is_removed) in [(old, false), (pending, true)] {
+        if is_removed {
+            world.open_session(1, "client.x", "allow r");
+            world.run(&json!({"prefix": "auth rm", "entity": "client.x"}));
+        }
+        let client = ClientHandshake::reclaim(name.clone(), key, &tickets);
+        let auth_payload = client.respond_to_challenge(&challenge, &mut rng).unwrap();
+        world.effects.clear();
+        world.client_send(session, 0, MAuth { protocol: METHOD_CEPHX, auth_payload, ..Default::default() });
+        assert!(world.effects.iter().any(|effect| matches!(effect, Effect::CloseSession { .. })));
     }
 }
 

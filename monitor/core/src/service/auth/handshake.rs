@@ -3,7 +3,8 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use mon_cephx::session::{Principal, handle_request, renew_with_pending_key};
+use mon_cephx::rejection::Rejection;
+use mon_cephx::session::{Principal, check_current_key, handle_request, renew_with_pending_key};
 use mon_cephx::view::AuthView;
 use mon_types::crypto_key::{CryptoKey, CryptoKind};
 use mon_types::id::{MapEpoch, Version};
@@ -79,23 +80,29 @@ fn view(from: &View<'_>, ready: bool) -> AuthView {
 }
 
 /// Issues new tickets and rotating secrets for an open session. Also returns the entity's pending key, if the request
-/// used it.
+/// used it. Fails if the key of the session is no longer valid.
 pub(crate) fn renew(
     live: &Live,
     rng: &mut ChaCha20Rng,
     now: Now,
     requester: &Requester,
     auth: &MAuth,
-) -> (MAuthReply, Option<CryptoKey>) {
-    let Some(view) = &live.auth.published.view else { return (MAuthReply::default(), None) };
+) -> Result<(MAuthReply, Option<CryptoKey>), Rejection> {
+    let Some(view) = &live.auth.published.view else { return Ok((MAuthReply::default(), None)) };
     let (global_id, request) = (requester.global_id, &auth.auth_payload);
     let principal = Principal { entity: &requester.entity, global_id };
     let (renewed, pending_key) =
         renew_with_pending_key(view, principal, requester.challenge, request, now.wall, rng).unzip();
-    let (result, result_bl, result_msg) =
-        match renewed.map_or_else(|| handle_request(view, principal, request, now.wall, rng), Ok) {
-            Ok(payload) => (0, payload, String::new()),
-            Err(refusal) => (refusal.code(), bytes::Bytes::new(), refusal.to_string()),
-        };
-    (MAuthReply { protocol: auth.protocol, result, global_id, result_bl, result_msg }, pending_key)
+    let with_current_key = || {
+        check_current_key(view, principal, requester.challenge, request)?;
+        handle_request(view, principal, request, now.wall, rng)
+    };
+    let (result, result_bl, result_msg) = match renewed.map_or_else(with_current_key, Ok) {
+        Ok(payload) => (0, payload, String::new()),
+        Err(revoked @ (Rejection::UnknownEntity | Rejection::WrongKey | Rejection::Cipher(_))) => {
+            return Err(revoked);
+        }
+        Err(refusal) => (refusal.code(), bytes::Bytes::new(), refusal.to_string()),
+    };
+    Ok((MAuthReply { protocol: auth.protocol, result, global_id, result_bl, result_msg }, pending_key))
 }
