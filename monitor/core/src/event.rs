@@ -163,6 +163,8 @@ pub enum AdminCommand {
         /// `None` for the process itself.
         caller: Option<Caller>,
     },
+    /// Records in the audit log that an HTTP client starts to watch the config keys with this prefix.
+    AuditWatch { key_prefix: String, caller: Option<Caller> },
     /// A command of the admin socket (`mon_status`, `quorum enter`, `sync_force`, `sessions`, `ops` ...).
     Socket { prefix: String, arguments: BTreeMap<String, serde_json::Value> },
 }

@@ -106,6 +106,9 @@ impl ScriptedCore {
                         let input = String::from_utf8_lossy(&input).into_owned();
                         (json["prefix"].as_str().unwrap().to_owned(), format!("{command} {input}"))
                     }
+                    AdminCommand::AuditWatch { key_prefix, .. } => {
+                        ("watch".into(), format!("watch {key_prefix}"))
+                    }
                     AdminCommand::Socket { prefix, arguments } => {
                         let text = format!("{prefix} {}", serde_json::to_string(&arguments).unwrap());
                         (prefix, text)

@@ -9,7 +9,7 @@ use mon_types::message::MMonCommand;
 use super::Operations;
 use super::operation::{Operation, Origin};
 use crate::cx::Cx;
-use crate::effect::{Halt, ReplyTarget};
+use crate::effect::{CommandReply, Effect, Halt, ReplyTarget};
 use crate::event::{AdminCommand, Caller, RequestId};
 use crate::service::request::Requester;
 
@@ -23,6 +23,11 @@ impl Operations {
         match command {
             AdminCommand::Socket { prefix, arguments } => {
                 self.socket_command(cx, ReplyTarget::Request(request), &prefix, arguments);
+                Ok(())
+            }
+            AdminCommand::AuditWatch { key_prefix, caller } => {
+                self.audit_watch(cx, &requester(caller), &key_prefix);
+                cx.out.push(Effect::AdminReply { request, reply: CommandReply::default() });
                 Ok(())
             }
             AdminCommand::Monitor { command, input, caller } => {

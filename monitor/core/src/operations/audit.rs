@@ -85,9 +85,12 @@ impl Operations {
             self.write_audit_entry(cx, text);
         }
         if changed {
-            let mut text = String::with_capacity(LINE_BYTES + audited.command.len());
+            let whole =
+                (audited.command.len() > ARGUMENT_BYTES_MAX).then(|| whole_command(operation)).flatten();
+            let command = whole.as_deref().unwrap_or(&audited.command);
+            let mut text = String::with_capacity(LINE_BYTES + command.len());
             // Writing to a string does not fail.
-            let _ = write!(text, "{} cmd='[{}]': finished", audited.from, audited.command);
+            let _ = write!(text, "{} cmd='[{command}]': finished", audited.from);
             self.write_audit_entry(cx, text);
         }
     }
@@ -100,6 +103,15 @@ impl Operations {
             let text = audited.dispatched(self.state.identity.release);
             log::report_secret_read(&mut self.state.local_context(cx), text);
         }
+    }
+
+    /// Logs the start of a subscription or an HTTP watch, which delivers the values of config keys.
+    pub(super) fn audit_watch(&mut self, cx: &mut Cx<'_>, requester: &Requester, key_prefix: &str) {
+        let command =
+            Map::from_iter([("prefix".into(), "config-key watch".into()), ("key".into(), key_prefix.into())]);
+        let text =
+            line(self.state.identity.release, &Sender(requester), &format_redacted(&command), "dispatch");
+        log::report_secret_read(&mut self.state.local_context(cx), text);
     }
 
     /// Logs an admin socket or `tell` command that changes this monitor, or at level debug one that shows its state.
@@ -181,7 +193,7 @@ impl Operations {
     ) {
         let mut arguments = sent.to_json();
         arguments.retain(|name, _| name == "prefix" || is_shown(name));
-        let command = format_redacted(&arguments);
+        let command = abbreviate(&arguments, BRIEF_BYTES_MAX);
         let text = line(self.state.identity.release, &Sender(requester), &command, " access denied");
         log::report_audit(&mut self.state.local_context(cx), priority, text);
     }
@@ -206,24 +218,53 @@ fn reveals_secrets(operation: &Operation) -> bool {
 }
 
 /// Formats a command for logs: the arguments in its signature, in the client's order, without secrets, and
-/// truncated.
+/// with huge arguments cut.
 pub(super) fn redact(call: &Call, sent: &str) -> String {
     RawCommand::parse(sent).map(|sent| redact_parsed(call, &sent)).unwrap_or_default()
 }
 
 /// Like `redact`, for a command that is already parsed.
 pub(super) fn redact_parsed(call: &Call, sent: &RawCommand) -> String {
-    truncate_command(format::spaced(&Redacted { call, sent }))
+    abbreviate(&Redacted { call, sent }, ARGUMENT_BYTES_MAX)
 }
 
-/// Formats and truncates a command whose secrets were already removed.
+/// Like `redact`, but cuts nothing.
+fn whole_command(operation: &Operation) -> Option<String> {
+    let (Some(call), Message::MonCommand(message)) = (&operation.call, &operation.message) else {
+        return None;
+    };
+    Some(format::spaced(&Redacted { call, sent: &RawCommand::parse(&message.cmd.concat()).ok()? }))
+}
+
+/// Formats a command whose secrets were already removed.
 pub(super) fn format_redacted(command: &Map<String, Value>) -> String {
-    truncate_command(format::spaced(command))
+    abbreviate(command, ARGUMENT_BYTES_MAX)
 }
 
-fn truncate_command(mut text: String) -> String {
-    if text.len() > COMMAND_BYTES_MAX {
-        text.truncate(text.floor_char_boundary(COMMAND_BYTES_MAX));
+/// Formats a command. Each argument is cut on its own, so that a long one hides no other.
+fn abbreviate(command: &impl Serialize, bytes_max: usize) -> String {
+    let text = format::spaced(command);
+    if text.len() <= bytes_max {
+        return text;
+    }
+    let Ok(Value::Object(mut arguments)) = serde_json::to_value(command) else { return cut(text, bytes_max) };
+    for value in arguments.values_mut() {
+        let text = value.as_str().map_or_else(|| format::spaced(value), String::from);
+        if text.len() > bytes_max {
+            *value = cut(text, bytes_max).into();
+        }
+    }
+    format::spaced(&arguments)
+}
+
+/// Cuts a formatted command for the debug log and the operation history.
+pub(super) fn truncate_command(text: String) -> String {
+    cut(text, BRIEF_BYTES_MAX)
+}
+
+fn cut(mut text: String, bytes_max: usize) -> String {
+    if text.len() > bytes_max {
+        text.truncate(text.floor_char_boundary(bytes_max));
         text.push_str("...");
     }
     text
@@ -249,8 +290,10 @@ const NOT_AUDITED: [&str; 6] =
     ["get_command_descriptions", "git_version", "help", "mon_status", "quorum_status", "version"];
 /// Typical length in bytes of a line, excluding its command.
 const LINE_BYTES: usize = 128;
-/// Maximum number of bytes of a command that are logged.
-const COMMAND_BYTES_MAX: usize = 1024;
+/// Maximum bytes of one argument, except in the `finished` line of a change. Every valid name is shorter.
+const ARGUMENT_BYTES_MAX: usize = 8 << 10;
+/// Maximum bytes of a command outside the audit log, and of an argument of a denied command.
+const BRIEF_BYTES_MAX: usize = 1024;
 
 #[cfg(test)]
 mod tests {
@@ -289,7 +332,7 @@ mod tests {
     #[test]
     fn long_commands_are_truncated() {
         let sent = format!(r#"{{"prefix":"log","logtext":["{}"]}}"#, "ä".repeat(2000));
-        let text = show(&sent);
-        assert!(text.len() <= COMMAND_BYTES_MAX + 3 && text.ends_with("ä..."), "{}", text.len());
+        let text = truncate_command(show(&sent));
+        assert!(text.len() <= BRIEF_BYTES_MAX + 3 && text.ends_with("ä..."), "{}", text.len());
     }
 }

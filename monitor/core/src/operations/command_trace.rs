@@ -12,7 +12,7 @@ use std::fmt::Display;
 use mon_types::message::Message;
 
 use super::Operations;
-use super::audit::redact;
+use super::audit::{redact, truncate_command};
 use super::operation::{Operation, Origin};
 use crate::command::limits::{ERROR_BYTES_MAX, command_bytes};
 use crate::command::raw::RawCommand;
@@ -69,7 +69,7 @@ fn command_text(operation: &Operation) -> String {
     }
     let sent = message.cmd.concat();
     if let Some(call) = &operation.call {
-        return redact(call, &sent);
+        return truncate_command(redact(call, &sent));
     }
     let sent = RawCommand::parse(&sent).unwrap_or_default();
     let name = sent.prefix().unwrap_or("not a command");

@@ -131,7 +131,7 @@ impl Operations {
         if !only_reads {
             self.audit_proxied(cx, &operation.requester, &shown);
         }
-        operation.redacted = Some(shown);
+        operation.redacted = Some(audit::truncate_command(shown));
         let ratio = self.state.read(cx).option(opt::MON_MGR_PROXY_CLIENT_BYTES_RATIO);
         let bytes_max = (self.state.settings.operations_bytes_max as f64 * ratio) as usize;
         let bytes = OPERATION_BYTES + operation.size_bytes() + text.len();

@@ -208,7 +208,10 @@ impl OpSummary {
 fn describe(operation: &Operation) -> String {
     match (&operation.call, &operation.message) {
         (Some(call), Message::MonCommand(message)) => {
-            format!("mon_command({} v 0)", audit::redact(call, &message.cmd.concat()))
+            format!(
+                "mon_command({} v 0)",
+                audit::truncate_command(audit::redact(call, &message.cmd.concat()))
+            )
         }
         (None, Message::MonCommand(_)) if operation.redacted.is_some() => {
             format!("mon_command({} v 0)", operation.redacted.as_deref().unwrap_or_default())

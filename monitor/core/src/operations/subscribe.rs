@@ -97,7 +97,14 @@ impl Operations {
         }
         let needs_renewal = !Features(session.requester.features).contains(Features::MON_STATEFUL_SUB)
             && subscribe.what.iter().any(|(name, item)| !item.is_onetime() && allowed.contains(name));
+        let requester = session.requester.clone();
         for name in allowed {
+            // Every manager subscribes to the keys of its modules.
+            if let Some(prefix) =
+                name.strip_prefix("kv:").filter(|_| requester.entity.kind != EntityType::Mgr)
+            {
+                self.audit_watch(cx, &requester, prefix);
+            }
             if let Some((service, _)) = topic(&name) {
                 self.state.sessions.note_subscriber(service, id);
             }

@@ -145,6 +145,7 @@ impl Service for Log {
 
     fn quorum_formed(here: &mut LocalContext<'_>, quorum: &QuorumView) {
         here.live.log.deferred.set_due(false);
+        here.live.log.deferred.forget_sent();
         if quorum.is_leader {
             report_leadership(here, quorum);
         } else {
@@ -163,7 +164,7 @@ impl Service for Log {
         let deferred = &mut here.live.log.deferred;
         deferred.set_due(true);
         if deferred.is_due(here.view.now.mono) {
-            let entries = deferred.kept().cloned().collect();
+            let entries = deferred.send_after(0);
             here.send_to_leader(MLog { fsid: here.identity.fsid, entries, ..MLog::default() });
         }
     }
@@ -296,12 +297,26 @@ fn report(here: &mut LocalContext<'_>, priority: Priority, channel: &str, text: 
 }
 
 /// Adds an audit entry for a read of a secret: committed with the next change, or after a while without one.
+/// The daemon log gets it at once, because the process may end before that.
 pub(crate) fn report_secret_read(here: &mut LocalContext<'_>, text: String) {
+    let line = format!("audit: {text}");
     let entry = entry::new_local(&here.view, &mut here.live.log.seq, Priority::INFO, CHANNEL_AUDIT, text);
-    let now = here.view.now.mono;
-    here.live.log.deferred.note_read(entry, now);
-    if here.live.log.deferred.has_many_reads() {
-        here.request_upkeep();
+    if here.live.log.deferred.note_read(entry, here.view.now.mono) {
+        here.out.log(Level::Info, line);
+    }
+    flush_many_reads(here);
+}
+
+/// Has a burst of entries committed before later ones push them out of their queue.
+fn flush_many_reads(here: &mut LocalContext<'_>) {
+    if !here.live.log.deferred.has_many_reads() {
+        return;
+    }
+    here.request_upkeep();
+    if here.quorum.is_some_and(|quorum| !quorum.is_leader)
+        && let Some(entries) = here.live.log.deferred.next_batch()
+    {
+        here.send_to_leader(MLog { fsid: here.identity.fsid, entries, ..MLog::default() });
     }
 }
 
@@ -312,9 +327,7 @@ pub(crate) fn report_audit(here: &mut LocalContext<'_>, priority: Priority, text
     if priority > Priority::DEBUG {
         here.live.log.deferred.mark_reads_urgent();
     }
-    if here.live.log.deferred.has_many_reads() {
-        here.request_upkeep();
-    }
+    flush_many_reads(here);
 }
 
 /// Logs the election result in Ceph's wording (`Monitor::win_election`).

@@ -89,6 +89,12 @@ impl CoreHandle {
         self.request(AdminCommand::Monitor { command, input, caller }, REPLY_TIMEOUT).await
     }
 
+    /// Records in the audit log that the caller starts to watch config keys.
+    pub async fn audit_watch(&self, key_prefix: &str) -> Result<(), RequestError> {
+        let command = AdminCommand::AuditWatch { key_prefix: key_prefix.into(), caller: self.caller.clone() };
+        self.request(command, REPLY_TIMEOUT).await.map(drop)
+    }
+
     /// Runs an admin socket command.
     pub async fn socket_command(
         &self,

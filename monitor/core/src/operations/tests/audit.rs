@@ -1,7 +1,7 @@
 //! Commands and their senders in the audit log.
 
-use mon_types::id::Rank;
-use mon_types::message::Message;
+use mon_types::id::{Rank, Version};
+use mon_types::message::{MMonSubscribe, Message, SubscribeItem};
 use mon_types::release::Release;
 use serde_json::json;
 
@@ -98,6 +98,45 @@ fn peon_reports_reads_of_secrets_to_the_leader() {
     assert!(!reported(&mut world).iter().any(|line| line.contains("auth get")));
     world.advance_secs(60);
     assert!(reported(&mut world).iter().any(|line| line.contains("auth get")));
+
+    // More reads within one tick than a monitor keeps.
+    let mut lines = Vec::new();
+    for number in 0..20 * 256 {
+        world.run(&json!({"prefix": "config-key get", "key": format!("k{number}")}));
+        lines.extend(reported(&mut world));
+        let is_logged =
+            |effect| matches!(effect, Effect::Log(Level::Info, text) if text.contains("config-key get"));
+        assert!(world.effects.drain(..).any(is_logged));
+    }
+    assert_eq!(lines.iter().filter(|line| line.contains("config-key get")).count(), 20 * 256);
+}
+
+#[test]
+fn a_change_is_audited_whole_and_a_long_argument_hides_no_other() {
+    for namespaces in [25, 2500] {
+        let mut world = World::new();
+        world.run(&json!({"prefix": "auth add", "entity": "client.x"}));
+        let grants = vec!["profile rbd pool=volumes namespace=project"; namespaces].join(", ");
+        let command =
+            json!({"caps": ["osd", grants, "mon", "allow *"], "entity": "client.x", "prefix": "auth caps"});
+        let reader = world.open_session(1, "client.r", "allow r");
+        assert_eq!((world.run_as(reader, &command).code, world.run(&command).code), (-13, 0));
+        let audit = world.text(&json!({"prefix": "log last", "channel": "audit"}));
+        assert_eq!(audit.matches(r#""entity": "client.x", "prefix": "auth caps""#).count(), 3);
+        let finished = audit.lines().last().unwrap();
+        assert!(finished.contains(&format!(r#""{grants}", "mon", "allow *"]"#)));
+        assert!(audit.len() - finished.len() < 12 << 10);
+    }
+}
+
+#[test]
+fn a_subscription_to_config_keys_is_audited() {
+    let mut world = World::new();
+    let session = world.open_session(1, "client.x", "allow *");
+    let what = [("kv:dm-crypt/".to_owned(), SubscribeItem { start: Version(0), flags: 0 })].into();
+    world.client_send(session, 0, MMonSubscribe { what, hostname: String::new() });
+    world.advance_secs(60);
+    assert_eq!(audit_lines(&mut world, r#"{"prefix": "config-key watch", "key": "dm-crypt/"}"#), 1);
 }
 
 #[test]

@@ -28,6 +28,8 @@ pub(crate) struct Deferred {
     reads_since: Duration,
     /// Whether the reads are due together with the events.
     are_reads_urgent: bool,
+    /// On a peon: the highest sequence number that this leader was sent.
+    sent: u64,
 }
 
 impl Deferred {
@@ -59,15 +61,21 @@ impl Deferred {
         self.events.make_contiguous().sort_by_key(|entry| entry.seq);
     }
 
-    pub(super) fn note_read(&mut self, entry: LogEntry, now: Duration) {
+    /// Returns false if an equal entry is waiting already.
+    pub(super) fn note_read(&mut self, entry: LogEntry, now: Duration) -> bool {
         if self.reads.is_empty() {
             self.reads_since = now;
-            self.read_messages.clear();
             self.are_reads_urgent = false;
         }
-        if self.read_messages.insert(entry.message.clone()) {
+        // On a busy peon the queue may never be empty.
+        if self.read_messages.len() > 2 * self.reads.len() {
+            self.read_messages = self.reads.iter().map(|entry| entry.message.clone()).collect();
+        }
+        let is_new = self.read_messages.insert(entry.message.clone());
+        if is_new {
             push(&mut self.reads, entry, READS_MAX);
         }
+        is_new
     }
 
     pub(super) fn mark_reads_urgent(&mut self) {
@@ -101,9 +109,22 @@ impl Deferred {
         self.events.iter().chain(&self.reads).cloned().chain(self.notes.drain(..)).collect()
     }
 
-    /// Returns the entries that are kept until they are seen committed.
-    pub(super) fn kept(&self) -> impl Iterator<Item = &LogEntry> {
-        self.events.iter().chain(&self.reads)
+    /// On a peon: returns the uncommitted entries after a sequence number, to be sent to the leader.
+    pub(super) fn send_after(&mut self, seq: u64) -> Vec<LogEntry> {
+        let entries: Vec<_> =
+            self.events.iter().chain(&self.reads).filter(|entry| entry.seq > seq).cloned().collect();
+        self.sent = entries.iter().map(|entry| entry.seq).fold(self.sent, u64::max);
+        entries
+    }
+
+    /// On a peon: returns the entries that were not sent yet, if they are many.
+    pub(super) fn next_batch(&mut self) -> Option<Vec<LogEntry>> {
+        let is_full = self.reads.iter().nth_back(READS_FLUSH_COUNT - 1)?.seq > self.sent;
+        is_full.then(|| self.send_after(self.sent))
+    }
+
+    pub(super) fn forget_sent(&mut self) {
+        self.sent = 0;
     }
 
     /// Drops entries that are committed.

@@ -246,6 +246,7 @@ pub(super) async fn watch(
         None => feed.newest(),
     };
     feed.after(after, 1, 1).map_err(|gone| Problem::new(StatusCode::GONE, gone.to_string()))?;
+    state.core.audit_watch(&query.prefix).await?;
     let to_events =
         move |version: &KvVersion| version.changes(&query.prefix).map(|change| kv_event(&change)).collect();
     Ok(Sse::new(stream(feed, after, to_events, |version| version.to_string()))
