@@ -4,6 +4,7 @@
 mod backup;
 mod client;
 mod doctor;
+mod escape;
 mod kv;
 mod local;
 mod members;
@@ -274,6 +275,7 @@ pub(crate) struct Guards {
 /// # Errors
 /// The endpoint rejects the request, or cannot be reached.
 pub(crate) fn run(ctl: Ctl, out: &mut impl Write) -> Result<(), CtlError> {
+    let out = &mut escape::Escaping(out);
     match ctl {
         Ctl::Status { endpoint } => show::status(&Client::new(&endpoint)?, out),
         Ctl::Doctor { endpoint } => doctor::run(&endpoint, out),
@@ -283,6 +285,10 @@ pub(crate) fn run(ctl: Ctl, out: &mut impl Write) -> Result<(), CtlError> {
         }
         Ctl::Backup { endpoint, args } => backup::run(&endpoint, &args, out),
         Ctl::RestoreMaps { endpoint, store } => backup::restore_maps(&Client::new(&endpoint)?, &store, out),
+        // A value may be binary.
+        Ctl::Kv { endpoint, action: action @ KvAction::Get { .. } } => {
+            kv::run(&Client::new(&endpoint)?, action, out.0)
+        }
         Ctl::Kv { endpoint, action } => kv::run(&Client::new(&endpoint)?, action, out),
         Ctl::Member { endpoint, action } => members::run(&Client::new(&endpoint)?, action, out),
     }

@@ -51,9 +51,9 @@ pub enum BadLine {
     /// An option before the first header.
     #[error("options must come after a [TYPE.ID] header")]
     NoSection,
-    /// An option that keyrings do not have.
-    #[error("unknown option '{0}': use key or caps SERVICE")]
-    UnknownOption(String),
+    /// An option that keyrings do not have. Without its `=`, a key up to its padding is read as the name.
+    #[error("unknown option: use key = KEY or caps SERVICE = CAPS")]
+    UnknownOption,
     /// An unclosed quote, or text after the closing quote.
     #[error("the quoted value does not end at the end of the line")]
     Quotes,
@@ -175,7 +175,7 @@ fn set_option(auth: &mut EntityAuth, name: &str, value: &str) -> Result<(), BadL
         "auid" => {}
         _ => match name.strip_prefix("caps ") {
             Some(service) => auth.set_caps(service, value),
-            None => return Err(BadLine::UnknownOption(name.into())),
+            None => return Err(BadLine::UnknownOption),
         },
     }
     Ok(())

@@ -13,6 +13,7 @@ use ureq::http::{Method, Request, Response, StatusCode};
 use ureq::{Agent, Body};
 use zeroize::Zeroizing;
 
+use super::escape::escape;
 use super::{Endpoint, Output, local};
 use mon_daemon::http::problem::Problem;
 
@@ -87,7 +88,7 @@ pub(crate) enum CtlError {
         source: io::Error,
     },
     /// The endpoint rejected the request.
-    #[error("{}", .0.detail)]
+    #[error("{}", escape(&.0.detail))]
     Rejected(Problem),
     /// The response cannot be parsed.
     #[error("{url} is not a monitor's endpoint, or has an incompatible version: {reason}")]

@@ -7,6 +7,7 @@ use serde_json::{Value, json};
 use ureq::http::{Method, StatusCode};
 
 use super::client::{Client, CtlError, percent_encode};
+use super::escape::escape;
 use super::show::{json as print_json, table};
 use super::{KvAction, Output};
 
@@ -93,7 +94,7 @@ fn list(client: &Client, prefix: &str, out: &mut impl Write) -> Result<(), CtlEr
     }
     let mut table = table(["KEY"]);
     for key in all {
-        table.add_row([key]);
+        table.add_row([escape(&key)]);
     }
     writeln!(out, "{table}")?;
     Ok(())
@@ -122,7 +123,7 @@ fn watch(client: &Client, prefix: &str, after: Option<u64>, out: &mut impl Write
         match client.output {
             Output::Json => print_json(out, &event)?,
             Output::Table => {
-                let key = event["key"].as_str().unwrap_or_default();
+                let key = escape(event["key"].as_str().unwrap_or_default());
                 let shown = match (event["value"].as_str(), event["size"].as_u64()) {
                     (Some(text), _) => format!(" = {text}"),
                     (None, Some(size)) => format!(" = {size} bytes"),

@@ -8,6 +8,7 @@ use serde::Serialize;
 
 use super::Output;
 use super::client::{Client, CtlError};
+use super::escape::escape;
 use mon_api::{MemberView, QuorumView, StatusView};
 
 pub(super) fn status(client: &Client, out: &mut impl Write) -> Result<(), CtlError> {
@@ -71,7 +72,7 @@ pub(super) fn members(out: &mut impl Write, quorum: &QuorumView) -> Result<(), C
         };
         let dash = || "-".to_owned();
         table.add_row([
-            name.clone(),
+            escape(name),
             rank.map_or_else(dash, |rank| rank.to_string()),
             role.into(),
             if *in_quorum { "yes" } else { "no" }.into(),

@@ -104,22 +104,28 @@ fn contradiction(round: &Round<'_>, fs: &MdsMap) -> Option<String> {
 }
 
 fn resume_advice(round: &Round<'_>, fs: &MdsMap) -> String {
-    let (name, pool) = (&fs.fs_name, round.osdmap().pool_name(fs.metadata_pool));
-    let pool = pool.map(ToString::to_string).unwrap_or_default();
+    let (name, pool) = (shell_word(&fs.fs_name), round.osdmap().pool_name(fs.metadata_pool));
+    let pool = pool.map(shell_word).unwrap_or_default();
     format!(
         "fs {name} may have more ranks than the backup: count them with `rados -p {pool} ls | grep -c '^mds[0-9]*_inotable$'`, \
          then run `ceph fs restore resume {name} COUNT --yes-i-really-mean-it`"
     )
 }
 
+/// Quotes a name for a command that the administrator may paste into a shell.
+fn shell_word(name: impl ToString) -> String {
+    shlex::try_quote(&name.to_string()).map_or_else(|_| "NAME".into(), String::from)
+}
+
 /// Returns what the administrator has yet to do.
 fn open_steps(round: &Round<'_>) -> Vec<String> {
     let held = current(round).filesystems.values().map(|fs| &fs.mds_map).filter(|fs| is_held(round, fs));
     let held = held.map(|fs| contradiction(round, fs).unwrap_or_else(|| resume_advice(round, fs)));
-    let pool_name = |pool| round.osdmap().pool_name(pool).map(ToString::to_string).unwrap_or_default();
+    let pool_name = |pool| round.osdmap().pool_name(pool).map(shell_word).unwrap_or_default();
     let missing = unknown_pools(round, "metadata").into_iter().map(|(pool, name)| {
         let data = tagged_pools(round.osdmap(), "data").filter(|(_, owner)| *owner == name);
         let data: Vec<String> = data.map(|(pool, _)| pool_name(pool)).collect();
+        let name = shell_word(name);
         let (pool, data) = match data.as_slice() {
             [only] => (pool_name(pool), only.as_str()),
             _ => (pool_name(pool), "<first data pool>"),
