@@ -16,6 +16,7 @@ use std::time::{Duration, Instant};
 use mon_types::log::StoredLog;
 use tracing::level_filters::LevelFilter;
 use tracing::{Level, Metadata};
+use tracing_subscriber::filter::{FilterExt, filter_fn};
 use tracing_subscriber::fmt::MakeWriter;
 use tracing_subscriber::layer::SubscriberExt;
 use tracing_subscriber::util::SubscriberInitExt;
@@ -59,12 +60,19 @@ pub(crate) fn start(settings: &LogSettings) -> Result<Logs, Failed> {
     errors.extend(logs.daemon.change(settings, LogFile::open).err());
     let layer = tracing_subscriber::fmt::layer().with_ansi(false).with_writer(Lines(logs.daemon.clone()));
     let layer: BoxedLayer = if settings.json { layer.json().boxed() } else { layer.boxed() };
+    let filter = filter_fn(may_log).with_max_level_hint(LevelFilter::TRACE).and(filter);
     let started = tracing_subscriber::registry().with(layer.with_filter(filter)).try_init();
     started.map_err(|error| Failed::new(Exit::Failure, error))?;
     for error in errors {
         tracing::warn!("{error}");
     }
     Ok(logs)
+}
+
+/// Limits dependencies to warnings, whatever the filter says. Their debug output has URLs, headers and bodies.
+fn may_log(event: &Metadata<'_>) -> bool {
+    let is_own = event.target().split([':', '_']).next() == Some("mon");
+    is_own || *event.level() <= Level::WARN
 }
 
 /// Queues bytes for standard error.
