@@ -160,7 +160,8 @@ back_up() {
     await_quorum a,b,c
     shell a "curl -fsS http://127.0.0.1:7480/ui | grep -i '<title>'; curl -fsS http://127.0.0.1:7480/v1/overview | jq -e length"
     ceph config-key set before-backup yes
-    shell a "cephadm --image $DROP_IN shell -- mon backup --to /srv/lost 2>&1 | grep -i warning"
+    [ "$(on a curl -s -o /dev/null -w '%{http_code}' http://127.0.0.1:7480/v1/kv/before-backup)" = 401 ]
+    shell a "cephadm --image $DROP_IN shell --name mon.a -- mon backup --to /srv/lost 2>&1 | grep -i warning"
     run cephadm-backup a IMAGE=$DROP_IN 2>&1 | tee "$LAB/backup.log"
     [ "$(grep -c warning "$LAB/backup.log")" = 0 ]
 }

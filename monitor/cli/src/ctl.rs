@@ -29,7 +29,7 @@ pub(crate) struct Endpoint {
     /// Name of the local monitor to query; by default any running one
     #[arg(long, value_name = "NAME", global = true, conflicts_with = "url")]
     pub(crate) mon: Option<String>,
-    /// File with the endpoint's bearer token
+    /// File with the endpoint's bearer token; by default the one that a local monitor has generated
     #[arg(long, env = "MON_TOKEN_FILE", value_name = "FILE", global = true)]
     pub(crate) token_file: Option<std::path::PathBuf>,
     /// PEM file with the endpoint's CA certificate; by default the system's CAs are used

@@ -106,6 +106,8 @@ pub struct HttpSettings {
     /// Certificate chain and key.
     pub tls: Option<(PathBuf, PathBuf)>,
     pub token_file: Option<PathBuf>,
+    /// Whether a token is generated if there is no `token_file`. With `None` the data directory decides.
+    pub generates_token: Option<bool>,
     pub read_token_file: Option<PathBuf>,
     /// File to which the endpoint's address is written.
     pub address_file: Option<PathBuf>,
@@ -378,6 +380,12 @@ fn http(options: &Options) -> Result<HttpSettings, InvalidOption> {
         listen,
         tls,
         token_file,
+        generates_token: options.parse(opt::MON_HTTP_AUTH, |text| match text {
+            "auto" => Ok(None),
+            "token" => Ok(Some(true)),
+            "uid" => Ok(Some(false)),
+            _ => Err("use auto, token or uid"),
+        })?,
         read_token_file: options.path(opt::MON_HTTP_READ_TOKEN_FILE),
         address_file: options.path(opt::MON_HTTP_ADDRESS_FILE),
         connections_max: options.integer(opt::MON_HTTP_CONNECTIONS_MAX)?,

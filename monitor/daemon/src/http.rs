@@ -14,6 +14,7 @@ mod access;
 pub mod address_file;
 mod certificate;
 mod connection_limit;
+pub mod generated_token;
 pub mod history;
 mod listen;
 pub mod metrics;
@@ -35,6 +36,7 @@ use axum::routing::get;
 
 use crate::engine::handle::CoreHandle;
 use access::Access;
+pub use access::AccessView;
 pub use listen::{Listening, serve};
 use metrics::Metrics;
 
@@ -47,6 +49,8 @@ pub struct HttpConfig {
     pub tls: Option<TlsFiles>,
     /// File with the token that `/v1` requires.
     pub token_file: Option<PathBuf>,
+    /// Whether root and the monitor's user may read the status without that token.
+    pub local_status: bool,
     /// File with a token that can only read the status.
     pub read_token_file: Option<PathBuf>,
     /// Maximum number of concurrent connections.

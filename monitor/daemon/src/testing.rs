@@ -142,6 +142,7 @@ pub fn plain_http_config() -> HttpConfig {
         listen: SocketAddr::from(([127, 0, 0, 1], 0)),
         tls: None,
         token_file: None,
+        local_status: false,
         read_token_file: None,
         connections_max: 256,
         timeout: Duration::from_secs(10),

@@ -66,7 +66,7 @@ pub(crate) enum CtlError {
     #[error("{0}")]
     Proxy(String),
     /// The endpoint requires a valid token.
-    #[error("{url} {}: pass the monitor's token file with --token-file", token_trouble(.shown))]
+    #[error("{url} {}: run this command with access to the monitor's data directory, or pass its token file with --token-file", token_trouble(.shown))]
     Token {
         /// The requested URL.
         url: String,
@@ -141,8 +141,13 @@ impl Client {
         let of_system = agent::system_ca_bundle().filter(|_| url.starts_with("https:"));
         let ca_file = endpoint.ca_file.as_deref().or(of_system.as_deref());
         let trusted = ca_file.map(|file| read_file(file, agent::parse_certificates)).transpose()?;
+        let generated = local::token_file(&endpoint.run_dir, &url);
         // A token for a local monitor must not pass through a proxy.
-        let proxy = endpoint.url.as_ref().map(|url| agent::proxy_for(url, |name| std::env::var(name).ok()));
+        let proxy = endpoint
+            .url
+            .as_ref()
+            .filter(|_| generated.is_none())
+            .map(|url| agent::proxy_for(url, |name| std::env::var(name).ok()));
         let proxy = proxy.transpose().map_err(CtlError::Proxy)?.flatten();
         let config = Agent::config_builder()
             .proxy(proxy)
@@ -150,7 +155,12 @@ impl Client {
             .timeout_connect(Some(CONNECT_TIMEOUT));
         let agent = agent::create(config.build(), trusted.unwrap_or_default());
         let token = |text: &str| Ok(Zeroizing::new(input::secret_line(text)?.to_owned()));
-        let token = endpoint.token_file.as_deref().map(|file| read_file(file, token)).transpose()?;
+        let token = endpoint
+            .token_file
+            .as_ref()
+            .or(generated.as_ref())
+            .map(|file| read_file(file, token))
+            .transpose()?;
         let url = url.trim_end_matches('/').to_owned();
         Ok(Self { agent, url, token, timeout: Some(RESPONSE_TIMEOUT), output: endpoint.output })
     }

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use mon_api::StatusView;
 use mon_daemon::doctor::{Finding, PrefixUsage};
+use mon_daemon::http::AccessView;
 use serde_json::json;
 
 use super::client::{Client, CtlError};
@@ -27,15 +28,17 @@ pub(super) fn run(endpoint: &Endpoint, out: &mut impl Write) -> Result<(), CtlEr
     let (findings, store): (_, Store) =
         (findings.map_err(explain)?, store.unwrap_or_else(|_| Err("a thread panicked".into())));
     let status: StatusView = client.get("/v1/status")?;
+    // Earlier versions lack this route.
+    let access = client.get::<AccessView>("/v1/access").ok();
     match client.output {
         Output::Json => {
             let (store, error) = (store.as_ref().ok(), store.as_ref().err());
             show::json(
                 out,
-                &json!({"status": status, "findings": findings, "store": store, "store_error": error}),
+                &json!({"status": status, "findings": findings, "store": store, "store_error": error, "access": access}),
             )?;
         }
-        Output::Table => print(out, &status, &findings, store)?,
+        Output::Table => print(out, &status, &findings, access, store)?,
     }
     match findings.len() {
         0 => Ok(()),
@@ -61,6 +64,7 @@ fn print(
     out: &mut impl Write,
     status: &StatusView,
     findings: &[Finding],
+    access: Option<AccessView>,
     store: Store,
 ) -> Result<(), CtlError> {
     let quorum =
@@ -73,6 +77,9 @@ fn print(
     }
     for Finding { monitor, detail, remedy, .. } in findings {
         writeln!(out, "mon.{monitor}: {detail}\n    -> {remedy}")?;
+    }
+    if let Some(access) = access {
+        writeln!(out, "\nhttp: {}", access.detail)?;
     }
     let (files, free) = (format_size(status.disk.bytes_store), format_size(status.disk.bytes_available));
     writeln!(out, "\nstore: {files} in files, {free} free")?;

@@ -1,11 +1,12 @@
 //! Discovery of local monitors through their endpoint address files.
 
 use std::net::{SocketAddr, TcpStream};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use super::CtlError;
 use mon_daemon::http::address_file::EXTENSION;
+use mon_daemon::http::generated_token;
 
 /// Connect timeout. A local process accepts sooner, unless it is stopped.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
@@ -28,6 +29,13 @@ pub(super) fn find(run_dir: &Path, mon: Option<&str>) -> Result<String, CtlError
     let urls = files.iter().filter_map(|path| std::fs::read_to_string(path).ok());
     // A monitor that was killed leaves its file behind.
     urls.map(|text| text.trim().to_owned()).find(|url| listens(url)).ok_or_else(none)
+}
+
+/// Returns the generated token file of the local monitor at `url`, if this user can read it.
+pub(super) fn token_file(run_dir: &Path, url: &str) -> Option<PathBuf> {
+    let files = std::fs::read_dir(run_dir).ok()?.flatten().map(|entry| entry.path());
+    let mut tokens = files.filter_map(|file| generated_token::find(&file, url.trim_end_matches('/')));
+    tokens.find(|file| std::fs::File::open(file).is_ok())
 }
 
 fn listens(url: &str) -> bool {

@@ -10,6 +10,7 @@ use tokio::task::JoinHandle;
 use crate::admin::asok::{self, AdminSocket};
 use crate::config::{HttpSettings, Settings};
 use crate::http::address_file::AddressFile;
+use crate::http::generated_token::{self, GeneratedToken};
 use crate::http::{self, AppState, HttpConfig, Listening, TlsFiles};
 
 /// Interval of the attempts to open the HTTP endpoint. Its files or its address may appear later.
@@ -27,6 +28,7 @@ pub(crate) struct Endpoints {
 struct Http {
     listening: Listening,
     _address_file: Option<AddressFile>,
+    _token: Option<GeneratedToken>,
 }
 
 /// Opens the endpoints that are configured. Only administrators need them, so the monitor runs without one that fails.
@@ -49,25 +51,31 @@ pub(crate) async fn open(settings: &Settings, state: AppState) -> Endpoints {
     }
     let address_file = settings.http.address_file.as_ref().filter(in_a_folder).cloned();
     let http = HttpSettings { address_file, ..settings.http.clone() };
-    match open_http(&http, &state).await {
+    match open_http(&http, &settings.data, &state).await {
         Ok(open) => Endpoints { _socket: socket, _http: open, retry: None },
         Err(why) => Endpoints {
             _socket: socket,
             _http: None,
-            retry: Some(tokio::spawn(retry_http(http, state, why))),
+            retry: Some(tokio::spawn(retry_http(http, settings.data.clone(), state, why))),
         },
     }
 }
 
-async fn open_http(settings: &HttpSettings, state: &AppState) -> Result<Option<Http>, String> {
+async fn open_http(settings: &HttpSettings, data: &Path, state: &AppState) -> Result<Option<Http>, String> {
     if let Some(bad) = &settings.invalid {
         return Err(format!("{bad}; correct it and restart the monitor"));
     }
     let Some(listen) = settings.listen else { return Ok(None) };
+    let generates_token = settings.token_file.is_none()
+        && settings.generates_token.unwrap_or_else(|| generated_token::is_required(data));
+    let token = generates_token.then(|| GeneratedToken::create(data)).transpose();
+    let mut token =
+        token.map_err(|error| format!("cannot write a token file in {}: {error}", data.display()))?;
     let config = HttpConfig {
         listen,
         tls: settings.tls.clone().map(|(certificate, key)| TlsFiles { certificate, key }),
-        token_file: settings.token_file.clone(),
+        token_file: token.as_ref().map(|token| &token.file).or(settings.token_file.as_ref()).cloned(),
+        local_status: generates_token,
         read_token_file: settings.read_token_file.clone(),
         connections_max: settings.connections_max,
         timeout: settings.timeout,
@@ -83,13 +91,21 @@ async fn open_http(settings: &HttpSettings, state: &AppState) -> Result<Option<H
                 path.display()
             );
         };
+        if let Some(token) = &mut token
+            && let Err(error) = token.publish(path, listening.address, config.tls.is_some())
+        {
+            tracing::warn!(
+                "cannot link {}: {error}; `mon backup` etc. need --token-file",
+                token.file.display()
+            );
+        }
         AddressFile::write(path, listening.address, config.tls.is_some()).inspect_err(warn).ok()
     });
-    Ok(Some(Http { listening, _address_file: address_file }))
+    Ok(Some(Http { listening, _address_file: address_file, _token: token }))
 }
 
 /// Keeps a health check raised until the HTTP endpoint opens.
-async fn retry_http(settings: HttpSettings, state: AppState, why: String) {
+async fn retry_http(settings: HttpSettings, data: PathBuf, state: AppState, why: String) {
     let (mut opened, mut reported) = (Err(why), String::new());
     while let Err(why) = opened {
         if why != reported {
@@ -100,7 +116,7 @@ async fn retry_http(settings: HttpSettings, state: AppState, why: String) {
             reported = why;
         }
         tokio::time::sleep(HTTP_RETRY).await;
-        opened = open_http(&settings, &state).await;
+        opened = open_http(&settings, &data, &state).await;
     }
     state.core.set_local_check(HTTP_CHECK, None);
     std::future::pending::<()>().await;

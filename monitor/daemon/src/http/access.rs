@@ -1,7 +1,8 @@
 //! Authorization for `/v1`.
 //!
 //! With a token file, clients must send the token. Without one, they must connect over loopback, which the listener
-//! ensures, and run as root or as the monitor's user, as for the admin socket. Web pages in these users' browsers
+//! ensures, and run as root or as the monitor's user, which any container on the host's network may do.
+//! With a generated token, that uid rule applies to the status only. Web pages in these users' browsers
 //! are rejected by checking `Host` and `Origin`, which pages cannot forge.
 
 use std::fs::File;
@@ -10,11 +11,13 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant, SystemTime};
 
+use axum::body::{Body, HttpBody};
 use axum::extract::{FromRequestParts, Request, State};
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, Method, StatusCode, header};
 use axum::middleware::Next;
 use axum::response::Response;
+use futures::StreamExt;
 use mon_core::event::Caller;
 use mon_types::input;
 use subtle::ConstantTimeEq;
@@ -27,6 +30,8 @@ use super::{AppState, HttpError};
 /// The credentials that `/v1` requires.
 pub enum Access {
     Token(TokenFile),
+    /// Like `Token`, but the clients that `Loopback` accepts need none for [`READABLE`].
+    TokenOrLocalStatus(TokenFile),
     /// A process of root or of the monitor's user, over loopback.
     Loopback,
     /// Also accepts a read-only token for [`READABLE`]. Other requests need what `admin` requires.
@@ -34,6 +39,15 @@ pub enum Access {
         reader: TokenFile,
         admin: Box<Self>,
     },
+}
+
+/// Who may use `/v1`.
+#[derive(Debug, Clone, serde::Serialize, serde::Deserialize, utoipa::ToSchema)]
+pub struct AccessView {
+    /// Whether changes and reads of secrets need a token.
+    pub needs_token: bool,
+    /// Whom the endpoint lets in, as text for the administrator.
+    pub detail: String,
 }
 
 /// Handler state whose commands are attributed to the client that [`check`] has authorized.
@@ -50,7 +64,8 @@ pub struct TokenFile {
 type FileVersion = (SystemTime, u64);
 
 /// The paths that the read-only token may GET. Keys, backups and the audit log contain secrets.
-const READABLE: [&str; 11] = [
+const READABLE: [&str; 12] = [
+    "/v1/access",
     "/v1/overview",
     "/v1/doctor",
     "/v1/store",
@@ -85,10 +100,34 @@ impl Access {
         }
     }
 
+    fn admin(&self) -> &Self {
+        if let Self::WithReader { admin, .. } = self { admin } else { self }
+    }
+
+    pub(super) fn describe(&self) -> AccessView {
+        let detail = match self {
+            Self::WithReader { admin, .. } => return admin.describe(),
+            Self::Token(token) => format!("keys and changes need the token in {}", token.file.display()),
+            Self::TokenOrLocalStatus(token) => format!(
+                "keys and changes need the token in {}; root and the monitor's user can read the status without it",
+                token.file.display()
+            ),
+            Self::Loopback => "every process of root or the monitor's user that reaches the port can read all keys, \
+                               also from a container on the host's network; mon_http_auth = token prevents that".into(),
+        };
+        AccessView { needs_token: !matches!(self, Self::Loopback), detail }
+    }
+
+    /// Returns whether the uid rule decides on a request, although there is a token.
+    fn is_local_status(&self, request: &Request) -> bool {
+        matches!(self.admin(), Self::TokenOrLocalStatus(_))
+            && is_readable(request)
+            && !request.headers().contains_key(header::AUTHORIZATION)
+    }
+
     /// Authorizes a request that has the read-only token. Returns `None` for any other request.
     fn authorize_reader(&self, request: &Request, peer: &Peer) -> Option<Result<Caller, Problem>> {
-        let is_readable = request.method() == Method::GET && READABLE.contains(&request.uri().path());
-        self.is_read_token(request.headers()).then(|| match is_readable {
+        self.is_read_token(request.headers()).then(|| match is_readable(request) {
             true => Ok(Caller { name: "http-read-token".into(), ip: peer.ip() }),
             false => {
                 Err(Problem::new(StatusCode::FORBIDDEN, "the read-only token does not allow this request"))
@@ -101,7 +140,7 @@ impl Access {
             Self::WithReader { reader, admin } => {
                 reader.matches_header(headers) || admin.is_read_token(headers)
             }
-            Self::Token(token) => token.matches(headers, derive_read_token),
+            Self::Token(token) | Self::TokenOrLocalStatus(token) => token.matches(headers, derive_read_token),
             Self::Loopback => false,
         }
     }
@@ -109,11 +148,8 @@ impl Access {
     fn check_headers(&self, headers: &HeaderMap) -> Result<(), Problem> {
         match self {
             Self::WithReader { admin, .. } => admin.check_headers(headers),
-            Self::Token(token) if token.matches_header(headers) => Ok(()),
-            Self::Token(_) => Err(Problem::new(
-                StatusCode::UNAUTHORIZED,
-                "send the token from the monitor's token file as 'Authorization: Bearer TOKEN'",
-            )),
+            Self::Token(token) | Self::TokenOrLocalStatus(token) if token.matches_header(headers) => Ok(()),
+            Self::Token(_) | Self::TokenOrLocalStatus(_) => Err(token_required()),
             Self::Loopback if is_local(headers) => Ok(()),
             Self::Loopback => {
                 Err(Problem::new(StatusCode::FORBIDDEN, "without a token only local programs are allowed"))
@@ -126,11 +162,22 @@ impl Access {
         self.check_headers(headers)?;
         let name = match self {
             Self::WithReader { admin, .. } => return Box::pin(admin.authorize(headers, peer)).await,
-            Self::Token(_) => "http-token".to_owned(),
+            Self::Token(_) | Self::TokenOrLocalStatus(_) => "http-token".to_owned(),
             Self::Loopback => format!("http-uid-{}", privileged_uid(peer).await?),
         };
         Ok(Caller { name, ip: peer.ip() })
     }
+}
+
+fn is_readable(request: &Request) -> bool {
+    request.method() == Method::GET && READABLE.contains(&request.uri().path())
+}
+
+fn token_required() -> Problem {
+    Problem::new(
+        StatusCode::UNAUTHORIZED,
+        "send the token from the monitor's token file as 'Authorization: Bearer TOKEN'",
+    )
 }
 
 async fn privileged_uid(peer: &Peer) -> Result<u32, Problem> {
@@ -156,10 +203,35 @@ pub(crate) async fn check(
     let peer = request.extensions().get::<Arc<Peer>>().cloned().ok_or_else(unidentified)?;
     let caller = match access.authorize_reader(&request, &peer) {
         Some(caller) => caller,
+        None if access.is_local_status(&request) => {
+            Access::Loopback.authorize(request.headers(), &peer).await.map_err(|_| token_required())
+        }
         None => access.authorize(request.headers(), &peer).await,
     };
     request.extensions_mut().insert(caller.inspect_err(|problem| warn_rejected(&peer, problem))?);
-    Ok(next.run(request).await)
+    request.extensions_mut().insert(access.clone());
+    let headers = request.headers().clone();
+    let response = next.run(request).await;
+    let is_stream = HttpBody::size_hint(response.body()).exact().is_none();
+    Ok(if is_stream { end_when_revoked(response, access, headers) } else { response })
+}
+
+/// Checks the request's token again before each part of a response. An idle event stream has keepalives.
+fn end_when_revoked(response: Response, access: Arc<Access>, headers: HeaderMap) -> Response {
+    let has_events =
+        response.headers().get(header::CONTENT_TYPE).is_some_and(|kind| kind == "text/event-stream");
+    response.map(|body| {
+        let open = Some((body.into_data_stream(), access, headers));
+        Body::from_stream(futures::stream::unfold(open, move |open| async move {
+            let (mut parts, access, headers) = open?;
+            let part = parts.next().await?;
+            Some(match access.check_headers(&headers) {
+                Ok(()) => (part, Some((parts, access, headers))),
+                Err(_) if has_events => (Ok("event: gone\ndata: the token was revoked\n\n".into()), None),
+                Err(_) => (Err(axum::Error::new("the token was revoked")), None),
+            })
+        }))
+    })
 }
 
 fn unidentified() -> Problem {

@@ -37,11 +37,16 @@ const RELOAD_INTERVAL: Duration = Duration::from_secs(10);
 
 /// Opens the endpoint and serves it in the background.
 pub async fn serve(config: &HttpConfig, state: AppState) -> Result<Listening, HttpError> {
-    let HttpConfig { listen, tls, token_file, read_token_file, connections_max, timeout } = config;
+    let HttpConfig { listen, tls, token_file, local_status, read_token_file, connections_max, timeout } =
+        config;
     if !listen.ip().is_loopback() && (tls.is_none() || token_file.is_none()) {
         return Err(HttpError::Unprotected(*listen));
     }
-    let access = Arc::new(Access::new(token_file.as_deref())?.with_reader(read_token_file.as_deref())?);
+    let access = match Access::new(token_file.as_deref())? {
+        Access::Token(token) if *local_status => Access::TokenOrLocalStatus(token),
+        access => access,
+    };
+    let access = Arc::new(access.with_reader(read_token_file.as_deref())?);
     let metrics = state.metrics.clone();
     let service = router(state, access).into_make_service();
     let bind = |source| HttpError::Bind { address: *listen, source };

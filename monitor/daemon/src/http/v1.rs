@@ -76,6 +76,7 @@ fn routes() -> OpenApiRouter<AppState> {
         .routes(routes!(cluster::overview))
         .routes(routes!(doctor::findings))
         .routes(routes!(doctor::store))
+        .routes(routes!(doctor::access))
         .routes(routes!(cluster::monmap))
         .routes(routes!(cluster::log))
         .routes(routes!(command::command))

@@ -24,12 +24,14 @@ use mon_types::time::UTime;
 
 use crate::config::{AddressSettings, Settings, address};
 use crate::exit::{Exit, Failed};
+use crate::http::generated_token;
 use crate::offline::monmap_store;
 use crate::startup::check;
 use crate::startup::host;
 use crate::startup::keyring_file;
 use crate::startup::own_address;
 use crate::startup::release;
+use crate::startup::replaced;
 
 /// The result of mkfs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -75,6 +77,9 @@ pub fn mkfs(settings: &Settings, monmap: Option<&Path>) -> Result<MkfsOutcome, F
     if let Some(mon) = keyring.entities.get(&EntityName::mon()) {
         let own = Keyring::single(EntityName::mon(), mon.clone());
         keyring_file::write(&data.join("keyring"), &own).map_err(io)?;
+    }
+    if replaced::is_detected() {
+        generated_token::require(data).map_err(io)?;
     }
     host::write_creation_info(data, settings.release).map_err(io)?;
     let store = mon_rocksdb::create(data, release::table_format(settings, release::of_monmap(&monmap)))?;

@@ -44,6 +44,11 @@ pub(crate) fn of_release(release: Release) -> Option<&'static Replaced> {
     DETECTED.get().filter(|replaced| replaced.release == release)
 }
 
+/// Returns whether [`detect`] has found that this is the drop-in image.
+pub(crate) fn is_detected() -> bool {
+    DETECTED.get().is_some()
+}
+
 fn version_of(program: &Path) -> Result<String, String> {
     let output = Command::new(program).arg("--version").env_remove("CEPH_ARGS").stdin(Stdio::null()).output();
     let output = output.map_err(|error| format!("cannot run it with --version: {error}"))?;

@@ -17,6 +17,7 @@ use mon_types::monmap::MonMap;
 use crate::config::address;
 use crate::config::{AddressSettings, Settings};
 use crate::exit::{Exit, Failed};
+use crate::http::generated_token;
 use crate::offline::mkfs;
 use crate::offline::monmap_store;
 use crate::startup::check;
@@ -113,6 +114,7 @@ pub(crate) fn open(settings: &Settings, resolve: fn(&str) -> Vec<IpAddr>) -> Res
     let enabled = monmap.enable_msgr2();
     let (addrs, addresses) = own_addrs(settings, &monmap, resolve)?;
     let (bind, legacy) = bind_addresses(&addrs, &addresses)?;
+    generated_token::require_at_takeover(&settings.data)?;
     let store = mon_rocksdb::open_with(&settings.data, table_format, settings.wal)?;
     let mut notes: Vec<String> = settings.database_warnings().cloned().chain(addresses.warnings()).collect();
     if legacy.is_empty() && addrs.legacy().is_some() {

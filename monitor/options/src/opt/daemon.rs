@@ -95,6 +95,9 @@ options! {
     MON_HTTP_TLS_CERT: String = own("mon_http_tls_cert", "", "TLS certificate chain (PEM); reloaded when the file changes").of(Path).local();
     MON_HTTP_TLS_KEY: String = own("mon_http_tls_key", "", "TLS private key (PEM)").of(Path).local();
     MON_HTTP_TOKEN_FILE: String = own("mon_http_token_file", "", "File with the bearer token that /v1 requires").of(Path).local();
+    MON_HTTP_AUTH: String = own("mon_http_auth", "auto",
+        "Access to /v1 without mon_http_token_file: token (generated in the data directory), uid (root and the monitor's user), \
+         or auto (token if the monitor took over a ceph-mon's store or was created by the drop-in image, otherwise uid)").local();
     MON_HTTP_READ_TOKEN_FILE: String = own("mon_http_read_token_file", "",
         "File with a second bearer token that can read the status and open /ui, but no keys or backups").of(Path).local();
     MON_HTTP_CONNECTIONS_MAX: i64 = own("mon_http_connections_max", "256",

@@ -1,13 +1,14 @@
 //! The findings of `mon doctor`, and the store's usage.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
-use axum::Json;
 use axum::http::StatusCode;
+use axum::{Extension, Json};
 
 use crate::doctor::{Doctor, Finding, PrefixUsage};
 use crate::http::AppState;
-use crate::http::access::Authorized;
+use crate::http::access::{Access, AccessView, Authorized};
 use crate::http::problem::Problem;
 
 /// Examine this monitor and its peers
@@ -36,6 +37,15 @@ pub(super) async fn store(
         .await
         .map(Json)
         .map_err(|why| Problem::new(StatusCode::SERVICE_UNAVAILABLE, why))
+}
+
+/// Get who may use this endpoint
+#[utoipa::path(
+    get, path = "/v1/access", tag = "cluster",
+    responses((status = OK, description = "The rule in effect.", body = AccessView), Problem)
+)]
+pub(super) async fn access(Extension(access): Extension<Arc<Access>>) -> Json<AccessView> {
+    Json(access.describe())
 }
 
 fn doctor(state: &AppState) -> Result<&Doctor, Problem> {
