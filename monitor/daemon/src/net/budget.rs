@@ -43,6 +43,13 @@ impl Budget {
 }
 
 impl Share<'_> {
+    /// Returns whether a session that does not read should be closed. Otherwise dead clients would fill the budget,
+    /// and every live one that is sent a large reply would exceed it.
+    pub(crate) fn is_needed_by_others(&self) -> bool {
+        let Budget { used, bytes_max, fair_share } = self.budget;
+        self.bytes > *fair_share && used.load(Ordering::Relaxed).saturating_sub(self.bytes) > bytes_max / 2
+    }
+
     /// Sets the number of bytes that the session buffers.
     ///
     /// # Errors
@@ -88,5 +95,16 @@ mod tests {
         assert_eq!(slow.set(0), Ok(()));
         drop((slow, fast));
         assert_eq!(budget.used.load(Ordering::Relaxed), 0);
+    }
+
+    #[test]
+    fn a_large_share_is_needed_once_the_others_have_half_of_the_budget() {
+        let budget = Budget::new(1000, 10);
+        let shares = [600, 200, 100].map(|bytes| {
+            let mut share = budget.share();
+            share.set(bytes).unwrap();
+            share
+        });
+        assert_eq!(shares.each_ref().map(Share::is_needed_by_others), [false, true, false]);
     }
 }

@@ -16,6 +16,7 @@ use mon_types::features::Features;
 use mon_types::message::{Envelope, RawMessage};
 use mon_wire::{Incoming, Policy, Session, SessionError, SessionEvent, SessionFrame};
 use tokio::sync::{Semaphore, mpsc};
+use tokio::time::Instant;
 use tracing::debug;
 
 use super::Shared;
@@ -30,6 +31,8 @@ use crate::engine::queue::Stopping;
 
 /// Maximum number of replies taken from the engine at a time.
 const BATCH: usize = 256;
+/// While buffer space is scarce, a client that reads nothing for this long is closed.
+const BLOCKED_TIME_MAX: Duration = Duration::from_secs(2);
 const DECODE_INLINE_BYTES_MAX: usize = 64 << 10;
 
 struct Client<'a, T> {
@@ -102,9 +105,13 @@ pub(super) async fn run(
         shared.throttled_log.log(remote.ip(), Reason::Full, text);
         return;
     };
+    let throttle = match authenticated.entity.kind == EntityType::Client {
+        true => shared.client_maps.clone(),
+        false => shared.daemon_maps.clone(),
+    };
     let mut client =
         Client { shared, id, session, authenticated, con_type, remote, opened: false, timeout_ms };
-    if let Err(Stopping) = client.run(&mut socket, Replies::new(replies, shared.bulk_permits.clone())).await
+    if let Err(Stopping) = client.run(&mut socket, Replies::new(replies, throttle)).await
         && let Some(bytes) = client.session.poll_transmit(shared.clock.mono())
     {
         // This may be the end of the handshake. See `NetHandle::stop`.
@@ -119,6 +126,8 @@ pub(super) async fn run(
 impl<T: Transport> Client<'_, T> {
     async fn run(&mut self, socket: &mut Socket, mut replies: Replies) -> Result<(), Stopping> {
         let mut share = self.shared.budget.share();
+        // Since when the socket has had output, and has accepted none of it.
+        let mut blocked_since: Option<Instant> = None;
         loop {
             let now = self.shared.clock.mono();
             let timeout = Duration::from_millis(self.timeout_ms.load(Ordering::Relaxed));
@@ -138,18 +147,30 @@ impl<T: Transport> Client<'_, T> {
             }
             if socket.is_written() {
                 replies.written();
+            } else if blocked_since.get_or_insert_with(Instant::now).elapsed() >= BLOCKED_TIME_MAX
+                && share.is_needed_by_others()
+            {
+                self.log_close(
+                    Reason::Budget,
+                    &"it does not read, and client buffers are close to mon_client_bytes_max",
+                );
+                return Ok(());
             }
             if self.session.is_closed() {
                 return Ok(());
             }
             let deadline = self.session.poll_timeout().map(|at| self.shared.clock.instant(at));
+            let recheck = blocked_since.map(|_| self.shared.clock.instant(now + BLOCKED_TIME_MAX));
+            let deadline = deadline.into_iter().chain(recheck).min();
             tokio::select! {
                 turn = socket.read_or_write(|bytes| self.session.handle_bytes(self.shared.clock.mono(), bytes)) => {
-                    if let Err(error) = turn {
-                        self.session.handle_lost(now, error.to_string());
+                    match turn {
+                        Ok(None) => blocked_since = None,
+                        Ok(Some(())) => {}
+                        Err(error) => self.session.handle_lost(now, error.to_string()),
                     }
                 }
-                first = replies.next() => {
+                first = replies.next(blocked_since) => {
                     if first.is_none() {
                         // The engine closed the session. Its earlier replies are still sent.
                         socket.finish(&mut self.session, now).await;
