@@ -25,6 +25,7 @@ mod daemon_watch;
 mod digest;
 mod failure_maps;
 mod failure_reports;
+mod fair_queue;
 mod forward;
 mod held_replies;
 mod mgr_client;

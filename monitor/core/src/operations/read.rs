@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, VecDeque};
 use mon_types::message::Message;
 
 use super::Operations;
+use super::fair_queue::{FairQueue, Lane};
 use super::operation::Operation;
 use crate::budget::{ITEM_WORK, MeteredStore, TURN_WORK, Task, message_bytes};
 use crate::cx::Cx;
@@ -19,11 +20,11 @@ pub(super) struct Reads {
     unrequested: Vec<Waiting>,
     requested: BTreeMap<ReadId, Vec<Waiting>>,
     /// Confirmed reads that wait for a turn with budget left.
-    confirmed: VecDeque<Waiting>,
+    confirmed: FairQueue<Waiting>,
     /// The read whose reply a job is computing. Only one runs at a time, as each may take many megabytes.
     pub(super) computing: Option<Operation>,
     /// Confirmed reads that wait for the running job.
-    pub(super) long: VecDeque<Operation>,
+    pub(super) long: FairQueue<Operation>,
     /// Confirmed `MMonGetOSDMap` requests that wait for a job to read their maps.
     pub(super) osdmaps: VecDeque<Operation>,
 }
@@ -36,6 +37,15 @@ enum Waiting {
     Answered(Box<Operation>, Answer),
     /// A check whether the values that were in flight when the quorum was lost are in the store.
     Uncertain,
+}
+
+impl Waiting {
+    fn operation(&self) -> Option<&Operation> {
+        match self {
+            Self::Query(operation) | Self::Answered(operation, _) => Some(operation),
+            Self::Uncertain => None,
+        }
+    }
 }
 
 impl Reads {
@@ -65,25 +75,22 @@ impl Reads {
             .iter()
             .chain(self.requested.values().flatten())
             .chain(&self.unrequested)
-            .filter_map(|waiting| match waiting {
-                Waiting::Query(operation) | Waiting::Answered(operation, _) => Some(&**operation),
-                Waiting::Uncertain => None,
-            });
-        self.computing.iter().chain(&self.long).chain(&self.osdmaps).chain(unconfirmed)
+            .filter_map(Waiting::operation);
+        self.computing.iter().chain(self.long.iter()).chain(&self.osdmaps).chain(unconfirmed)
     }
 
     /// Removes all operations that have not read the state yet, to be submitted again.
     pub(super) fn take_all(&mut self) -> Vec<Operation> {
         let requested = std::mem::take(&mut self.requested).into_values().flatten();
-        std::mem::take(&mut self.confirmed)
-            .into_iter()
+        self.confirmed
+            .take_all()
             .chain(requested)
             .chain(std::mem::take(&mut self.unrequested))
             .filter_map(|waiting| match waiting {
                 Waiting::Query(operation) | Waiting::Answered(operation, _) => Some(*operation),
                 Waiting::Uncertain => None,
             })
-            .chain(self.long.drain(..))
+            .chain(self.long.take_all())
             .chain(self.osdmaps.drain(..))
             .collect()
     }
@@ -113,17 +120,23 @@ impl Operations {
         let later = self.reads.requested.split_off(&ReadId(id.0 + 1));
         let ready = std::mem::replace(&mut self.reads.requested, later);
         auth::read_confirmed(&mut self.state.local_context(cx));
-        self.reads.confirmed.extend(ready.into_values().flatten());
+        for waiting in ready.into_values().flatten() {
+            let lane = waiting.operation().map_or(Lane::OWN, |operation| Lane::of(&operation.requester));
+            self.reads.confirmed.push(lane, waiting);
+        }
         self.serve_reads(cx)
     }
 
-    /// Serves confirmed reads in order, as far as the budget of the turn allows.
+    /// Serves confirmed reads, one of each requester in turn, as far as the budget of the turn allows.
     pub(super) fn serve_reads(&mut self, cx: &mut Cx<'_>) -> Result<(), Halt> {
-        while let Some(waiting) = self.reads.confirmed.pop_front_if(|_| !cx.out.budget.is_spent(Task::Read)) {
+        while !cx.out.budget.is_spent(Task::Read)
+            && let Some(waiting) = self.reads.confirmed.pop()
+        {
             let (store, before) = (MeteredStore::new(cx.store), cx.out.pending().len());
             let cx = &mut Cx { now: cx.now, store: &store, out: cx.out };
             let mut work = ITEM_WORK;
             match waiting {
+                Waiting::Query(operation) if !self.has_waiting_requester(&operation) => {}
                 Waiting::Query(operation) => {
                     work += self.read_work(&operation);
                     self.audit_read(cx, &operation);
@@ -135,7 +148,7 @@ impl Operations {
             let output: usize = cx.out.pending()[before..].iter().map(reply_bytes).sum();
             cx.out.budget.charge(Task::Read, work + store.work() + 8 * output);
         }
-        if !self.reads.confirmed.is_empty() {
+        if self.reads.confirmed.len() > 0 {
             self.resume_at = Some(cx.now.mono);
         }
         Ok(())

@@ -6,6 +6,7 @@ use mon_types::message::{
 };
 
 use super::Operations;
+use super::fair_queue::Lane;
 use super::operation::{Operation, Origin};
 use crate::command::limits::{ERROR_BYTES_MAX, command_bytes};
 use crate::cx::Cx;
@@ -52,7 +53,7 @@ impl Operations {
             }
             Run::Scan(run) => self.scan_command(cx, operation, run),
             Run::LongRead(_) if self.reads.computing.is_some() => {
-                self.reads.long.push_back(operation);
+                self.reads.long.push(Lane::of(&operation.requester), operation);
                 Ok(())
             }
             Run::LongRead(run) => {
@@ -97,7 +98,7 @@ impl Operations {
             }
         }
         while self.reads.computing.is_none()
-            && let Some(next) = self.reads.long.pop_front()
+            && let Some(next) = self.reads.long.pop()
         {
             if self.has_waiting_requester(&next) {
                 self.query(cx, next)?;

@@ -3,13 +3,14 @@
 //! Each is first tried in the event loop, because most are small. One that exceeds the budget of a turn is repeated in
 //! a job, one job at a time. The job starts after a synced write, so its store has every commit that the core has seen.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::BTreeSet;
 
 use mon_types::id::Version;
 use mon_types::kv::KvRead;
 
 use super::Operations;
-use super::operation::Operation;
+use super::fair_queue::{FairQueue, Lane};
+use super::operation::{Operation, Origin};
 use crate::budget::{MeteredStore, TURN_WORK};
 use crate::consensus::sync::make_durable;
 use crate::cx::Cx;
@@ -25,11 +26,12 @@ const ATTEMPTS: usize = 5;
 
 #[derive(Debug, Default)]
 pub(super) struct Scans {
-    queue: VecDeque<Scan>,
+    queue: FairQueue<Scan>,
     /// The subscriptions in the queue.
     subscriptions: BTreeSet<(SessionId, String)>,
-    /// While a job runs: whether it is for the first scan of the queue. Otherwise that was canceled.
-    running: Option<bool>,
+    is_job_running: bool,
+    /// The scan of that job, unless it was canceled.
+    running: Option<Scan>,
 }
 
 #[derive(Debug)]
@@ -44,7 +46,7 @@ type Reader = Box<dyn Fn(&View<'_>) -> Result<Scanned, Halt> + Send + Sync>;
 
 impl Scans {
     pub(super) fn count(&self) -> usize {
-        self.queue.len()
+        self.queue.len() + usize::from(self.running.is_some())
     }
 
     pub(super) fn has_subscriber(&self, id: SessionId) -> bool {
@@ -52,7 +54,7 @@ impl Scans {
     }
 
     pub(super) fn operations(&self) -> impl Iterator<Item = &Operation> {
-        self.queue.iter().filter_map(|scan| match scan {
+        self.running.iter().chain(self.queue.iter()).filter_map(|scan| match scan {
             Scan::Command(operation, _) => Some(&**operation),
             Scan::Subscription(..) => None,
         })
@@ -60,9 +62,8 @@ impl Scans {
 
     /// Cancels all scans, because a sync may replace the store. Returns the commands, to be submitted again.
     pub(super) fn cancel(&mut self) -> impl Iterator<Item = Operation> {
-        self.running = self.running.map(|_| false);
         self.subscriptions.clear();
-        self.queue.drain(..).filter_map(|scan| match scan {
+        self.running.take().into_iter().chain(self.queue.take_all()).filter_map(|scan| match scan {
             Scan::Command(operation, _) => Some(*operation),
             Scan::Subscription(..) => None,
         })
@@ -76,7 +77,14 @@ impl Operations {
         operation: Operation,
         run: RunScan,
     ) -> Result<(), Halt> {
-        self.scan(cx, Scan::Command(operation.into(), run))
+        let (lane, is_local) = (Lane::of(&operation.requester), matches!(operation.origin, Origin::Admin(_)));
+        let scan = Scan::Command(operation.into(), run);
+        // A client with a backlog of large scans would waste a turn on each attempt.
+        if self.scans.queue.has(lane) && !is_local {
+            self.scans.queue.push(lane, scan);
+            return Ok(());
+        }
+        self.scan(cx, lane, scan)
     }
 
     pub(super) fn scan_subscription(
@@ -85,17 +93,18 @@ impl Operations {
         id: SessionId,
         name: &str,
     ) -> Result<(), Halt> {
+        let lane = self.state.sessions.find(id).map_or(Lane::OWN, |session| Lane::of(&session.requester));
         match self.scans.subscriptions.insert((id, name.into())) {
-            true => self.scan(cx, Scan::Subscription(id, name.into())),
+            true => self.scan(cx, lane, Scan::Subscription(id, name.into())),
             false => Ok(()),
         }
     }
 
-    fn scan(&mut self, cx: &mut Cx<'_>, scan: Scan) -> Result<(), Halt> {
+    fn scan(&mut self, cx: &mut Cx<'_>, lane: Lane, scan: Scan) -> Result<(), Halt> {
         let store = MeteredStore::with_limit(cx.store, TURN_WORK);
         let result = self.read_inline(cx, &store, &scan);
         if store.is_exceeded() {
-            self.scans.queue.push_back(scan);
+            self.scans.queue.push(lane, scan);
             self.start_scan(cx);
         } else {
             self.complete_scan(cx, scan, result?);
@@ -105,9 +114,8 @@ impl Operations {
 
     /// Handles the result of the job, and starts the next one.
     pub(super) fn finish_scan(&mut self, cx: &mut Cx<'_>, result: Option<Scanned>) -> Result<(), Halt> {
-        if self.scans.running.take() == Some(true)
-            && let Some(scan) = self.scans.queue.pop_front()
-        {
+        self.scans.is_job_running = false;
+        if let Some(scan) = self.scans.running.take() {
             // Only a read in the event loop can prove damage.
             let result = if result.is_some() { result } else { self.read_inline(cx, cx.store, &scan)? };
             let is_subscription = matches!(scan, Scan::Subscription(..));
@@ -121,8 +129,8 @@ impl Operations {
     }
 
     fn start_scan(&mut self, cx: &mut Cx<'_>) {
-        while self.scans.running.is_none()
-            && let Some(scan) = self.scans.queue.pop_front()
+        while !self.scans.is_job_running
+            && let Some(scan) = self.scans.queue.pop()
         {
             let Some(read) = self.reader(&scan) else {
                 self.complete_scan(cx, scan, None);
@@ -134,8 +142,8 @@ impl Operations {
             });
             job.after = make_durable(cx);
             cx.out.push(Effect::Compute(job));
-            self.scans.queue.push_front(scan);
-            self.scans.running = Some(true);
+            self.scans.running = Some(scan);
+            self.scans.is_job_running = true;
         }
     }
 

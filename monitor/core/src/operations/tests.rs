@@ -16,6 +16,7 @@ mod config_replay;
 mod creating_pgs;
 mod duplicate_writes;
 mod failover;
+mod fairness;
 mod fresh_subscriptions;
 mod fs_replay;
 mod full_copies;
