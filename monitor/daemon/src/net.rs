@@ -91,6 +91,8 @@ pub(crate) struct Shared {
     registry: Registry,
     /// The maximum of client sessions: `mon_sessions_max`, or what the open file limit allows.
     sessions_max: usize,
+    /// Whether `MON_SESSIONS_FULL` is raised.
+    is_full: Mutex<bool>,
     budget: Budget,
     client_maps: Arc<bulk::Throttle>,
     daemon_maps: Arc<bulk::Throttle>,
@@ -111,10 +113,10 @@ pub struct NetHandle {
     mgr: Arc<Mutex<Option<mgr::Outbox>>>,
 }
 
-/// Returns the share of [`RESERVED_FILES`] that probes of hosts may take.
-fn host_sockets_max() -> usize {
+/// Limits the sockets that handshakes, probes or HTTP want, so that a low open file limit leaves some for the store.
+pub(crate) fn reserved_share(wanted: usize) -> usize {
     let limit = getrlimit(Resource::Nofile).current.and_then(|limit| usize::try_from(limit).ok());
-    (RESERVED_FILES * 5 / 8).min(limit.unwrap_or(usize::MAX) / 16)
+    wanted.min(limit.unwrap_or(usize::MAX) / 16)
 }
 
 /// Binds the configured addresses and starts to serve.
@@ -133,15 +135,17 @@ pub(crate) async fn start(
         None => None,
     };
     let wall = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-    let sessions_max =
-        config.client_limits.sessions_max.min(sessions_within(getrlimit(Resource::Nofile).current));
+    let files = getrlimit(Resource::Nofile).current;
+    let sessions_max = config.client_limits.sessions_max.min(sessions_within(files));
+    let sockets_max = sessions_within(files) + reserved_share(RESERVED_FILES / 4);
     let shared = Arc::new(Shared {
         identity: ArcSwap::from_pointee(identity(&config, None)),
         modes: ArcSwap::from_pointee(ModeSettings {
             cluster: config.cluster_modes.clone(),
             service: config.client_modes.clone(),
         }),
-        registry: Registry::new(config.client_limits.unauthenticated_max),
+        registry: Registry::new(config.client_limits.unauthenticated_max, sockets_max),
+        is_full: Mutex::default(),
         sessions_max,
         budget: Budget::new(config.client_bytes_max, sessions_max),
         client_maps: bulk::Throttle::new(config.client_bytes_max / 4),
@@ -166,7 +170,7 @@ pub(crate) async fn start(
     tasks.push(tokio::spawn(hosts::run(
         shared.host_watch.subscribe(),
         shared.events.clone(),
-        host_sockets_max(),
+        reserved_share(RESERVED_FILES * 5 / 8),
     )));
     for address in shared.config.bind.iter().skip(1) {
         tasks.push(listener::spawn(*address, shared.clone(), listener::serve));

@@ -77,10 +77,13 @@ async fn open_http(settings: &HttpSettings, data: &Path, state: &AppState) -> Re
         token_file: token.as_ref().map(|token| &token.file).or(settings.token_file.as_ref()).cloned(),
         local_status: generates_token,
         read_token_file: settings.read_token_file.clone(),
-        connections_max: settings.connections_max,
+        connections_max: crate::net::reserved_share(settings.connections_max).max(4),
         timeout: settings.timeout,
     };
     let listening = http::serve(&config, state.clone()).await.map_err(|error| error.to_string())?;
+    if config.connections_max < settings.connections_max {
+        tracing::warn!("the open file limit reduces mon_http_connections_max to {}", config.connections_max);
+    }
     tracing::info!(address = %listening.address, "serving http");
     let address_file = settings.address_file.as_ref().and_then(|path| {
         // The file only helps to find the endpoint, which works without it.

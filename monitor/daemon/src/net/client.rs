@@ -7,12 +7,13 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use mon_cephx::server::Authenticated;
-use mon_core::event::{ClientInfo, Event, SessionId};
+use mon_core::event::{ClientInfo, Event, LocalCheck, SessionId};
 use mon_core::intake;
 use mon_types::addr::AddrVec;
 use mon_types::caps::MonCap;
 use mon_types::entity::EntityType;
 use mon_types::features::Features;
+use mon_types::health::Severity;
 use mon_types::message::{Envelope, RawMessage};
 use mon_wire::{Incoming, Policy, Session, SessionError, SessionEvent, SessionFrame};
 use tokio::sync::{Semaphore, mpsc};
@@ -22,7 +23,7 @@ use tracing::debug;
 use super::Shared;
 use super::bulk::Replies;
 use super::handshake::Established;
-use super::registry::ClientEntry;
+use super::registry::{ClientEntry, lock};
 use super::socket::Socket;
 use super::throttled_log::Reason;
 use super::transport::Transport;
@@ -91,7 +92,12 @@ pub(super) async fn run(
     let (sender, replies) = mpsc::channel(replies_max);
     let max = shared.sessions_max;
     let timeout_ms = Arc::new(AtomicU64::new(0));
-    let entry = ClientEntry { replies: sender, shutdown: socket.shutdown(), timeout_ms: timeout_ms.clone() };
+    let entry = ClientEntry {
+        entity: authenticated.entity.clone(),
+        replies: sender,
+        shutdown: socket.shutdown(),
+        timeout_ms: timeout_ms.clone(),
+    };
     let Some(id) = shared.registry.add_client(max, entry) else {
         let limit = if max < shared.config.client_limits.sessions_max {
             "the open file limit"
@@ -102,6 +108,7 @@ pub(super) async fn run(
             "client {} from {remote} refused: session limit of {max} reached; raise {limit} and restart",
             authenticated.entity
         );
+        report_full(shared, Some(text.to_string()));
         shared.throttled_log.log(remote.ip(), Reason::Full, text);
         return;
     };
@@ -118,8 +125,21 @@ pub(super) async fn run(
         socket.write_last(&bytes);
     }
     shared.registry.close_client(id);
+    if shared.registry.counts().clients < max - max / 8 {
+        report_full(shared, None);
+    }
     if client.opened {
         let _stopping = shared.events.client(Event::ClientClosed { session: id }).await;
+    }
+}
+
+/// Raises the health check with the first refusal, or clears it.
+fn report_full(shared: &Shared, refusal: Option<String>) {
+    let mut is_full = lock(&shared.is_full);
+    if std::mem::replace(&mut *is_full, refusal.is_some()) != refusal.is_some() {
+        let summary = "mon%plurals% %names% %isorare% refusing clients at the session limit";
+        let check = refusal.map(|detail| LocalCheck { severity: Severity::Warning, summary, detail });
+        shared.requests.set_local_check("MON_SESSIONS_FULL", check);
     }
 }
 

@@ -121,7 +121,7 @@ pub(super) async fn run<F: Future<Output = ()> + Send + 'static>(
                 // active clients.
                 let (id, evicted, has_evicted) = shared.registry.add_handshake();
                 if has_evicted {
-                    let max = shared.config.client_limits.unauthenticated_max;
+                    let max = shared.registry.handshakes_max();
                     let text = format_args!(
                         "closing the oldest of {max} connections that have not authenticated yet, for one from \
                          {remote}; see mon_unauthenticated_max"
@@ -130,6 +130,10 @@ pub(super) async fn run<F: Future<Output = ()> + Send + 'static>(
                     shared.throttled_log.log(Ipv4Addr::UNSPECIFIED.into(), Reason::Evicted, text);
                 }
                 tokio::spawn(serve(stream, remote, id, evicted, shared.clone()));
+                if has_evicted {
+                    // The evicted task must run to close its socket.
+                    tokio::task::yield_now().await;
+                }
             }
             Err(error) => {
                 let peer = Ipv4Addr::UNSPECIFIED.into();

@@ -6,6 +6,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use mon_core::event::SessionId;
+use mon_types::entity::EntityName;
 use mon_types::message::Envelope;
 use mon_wire::SessionKey;
 use tokio::sync::{mpsc, oneshot};
@@ -23,6 +24,7 @@ pub(super) struct PeerEntry {
 
 /// The task of a client's session.
 pub(super) struct ClientEntry {
+    pub(super) entity: EntityName,
     /// Dropping the sender closes the session.
     pub(super) replies: mpsc::Sender<Box<Envelope>>,
     pub(super) shutdown: Shutdown,
@@ -45,6 +47,8 @@ pub struct Counts {
 pub(super) struct Registry {
     last: AtomicU64,
     handshakes_max: usize,
+    /// The file descriptors for handshakes and client sessions together.
+    sockets_max: usize,
     /// Oldest first. Dropping the sender aborts the handshake.
     handshakes: Mutex<BTreeMap<u64, oneshot::Sender<()>>>,
     clients: Mutex<HashMap<SessionId, ClientEntry>>,
@@ -58,10 +62,11 @@ pub(super) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 }
 
 impl Registry {
-    pub(super) fn new(handshakes_max: usize) -> Self {
+    pub(super) fn new(handshakes_max: usize, sockets_max: usize) -> Self {
         Self {
             last: AtomicU64::new(0),
             handshakes_max,
+            sockets_max,
             handshakes: Mutex::default(),
             clients: Mutex::default(),
             peers: Mutex::default(),
@@ -73,14 +78,20 @@ impl Registry {
         self.last.fetch_add(1, Ordering::Relaxed) + 1
     }
 
+    /// Returns `mon_unauthenticated_max`, or the number of file descriptors that the sessions leave.
+    pub(super) fn handshakes_max(&self) -> usize {
+        self.handshakes_max.min(self.sockets_max.saturating_sub(lock(&self.clients).len()))
+    }
+
     /// Adds a handshake, and evicts the oldest if there are too many. The receiver completes when this one is
     /// evicted, and the flag says whether another one was.
     pub(super) fn add_handshake(&self) -> (u64, oneshot::Receiver<()>, bool) {
         let (sender, evicted) = oneshot::channel();
+        let max = self.handshakes_max();
         let mut handshakes = lock(&self.handshakes);
         let id = self.next_id();
         handshakes.insert(id, sender);
-        let is_over_limit = handshakes.len() > self.handshakes_max;
+        let is_over_limit = handshakes.len() > max;
         if is_over_limit {
             handshakes.pop_first();
         }
@@ -92,10 +103,14 @@ impl Registry {
         lock(&self.handshakes).remove(&id);
     }
 
-    /// Adds a client session, unless there are too many.
+    /// Adds a client session, unless there are too many. The last sixteenth is kept for keys with few sessions, so
+    /// that one key cannot lock out daemons and the administrator.
     pub(super) fn add_client(&self, sessions_max: usize, entry: ClientEntry) -> Option<SessionId> {
         let mut clients = lock(&self.clients);
-        if clients.len() >= sessions_max {
+        let has_many =
+            || clients.values().filter(|other| other.entity == entry.entity).nth(sessions_max / 64).is_some();
+        if clients.len() >= sessions_max || (clients.len() >= sessions_max - sessions_max / 16 && has_many())
+        {
             return None;
         }
         let session = SessionId(self.next_id());
@@ -153,5 +168,27 @@ impl Registry {
             clients: lock(&self.clients).len(),
             peers: self.peers().len(),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn one_key_leaves_sessions_to_others_and_handshakes_get_the_remaining_descriptors() {
+        let registry = Registry::new(1024, 140);
+        let admitted = ["client.greedy", "client.other", "client.admin", "osd.0", "osd.1"].map(|name| {
+            let entry = || ClientEntry {
+                entity: name.parse().unwrap(),
+                replies: mpsc::channel(1).0,
+                shutdown: Shutdown::default(),
+                timeout_ms: Arc::default(),
+            };
+            std::iter::from_fn(|| registry.add_client(128, entry())).count()
+        });
+        assert_eq!(admitted, [120, 3, 3, 2, 0]);
+        (0..100).for_each(|_| drop(registry.add_handshake()));
+        assert_eq!(registry.counts().handshakes, 12);
     }
 }

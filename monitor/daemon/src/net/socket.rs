@@ -28,6 +28,7 @@ pub(crate) struct Socket {
 }
 
 /// Shuts a socket down from any thread.
+#[derive(Default)]
 pub(crate) struct Shutdown(Weak<Mutex<TcpStream>>);
 
 impl Shutdown {

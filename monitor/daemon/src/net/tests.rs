@@ -409,28 +409,6 @@ async fn idle_unauthenticated_connections_do_not_block_clients() {
     assert!(warning.ends_with("see mon_unauthenticated_max"), "{warning}");
 }
 
-#[tokio::test]
-async fn a_client_beyond_the_session_limit_is_refused_with_a_warning() {
-    let address = free_address();
-    let config = NetConfig {
-        client_limits: Arc::new(Limits { sessions_max: 1, ..limits() }),
-        ..NetConfig::new(AddrVec::msgr2(address), vec![address], Features::all(Release::Tentacle))
-    };
-    let mut mon = start_mon(config, view()).await;
-    let addrs = mon.addrs.clone();
-    let (first, _) = tokio::join!(Client::connect(&addrs, key(1), &[Mode::Crc]), mon.next());
-    assert!(first.is_ok());
-    // The monitor must hand out a global ID, and has no other event.
-    let second = tokio::select! {
-        client = Client::connect(&addrs, key(1), &[Mode::Crc]) => client,
-        event = mon.next() => panic!("unexpected {event:?}"),
-    };
-    assert!(second.is_err());
-    let logged = mon.net.shared.throttled_log.written();
-    let [(_, warning)] = &logged[..] else { panic!("{logged:?}") };
-    assert!(warning.ends_with("limit of 1 reached; raise mon_sessions_max and restart"), "{warning}");
-}
-
 #[test]
 fn sessions_leave_file_descriptors_to_the_store() {
     assert_eq!([Some(1024), Some(65_536)].map(sessions_within), [768, 61_440]);

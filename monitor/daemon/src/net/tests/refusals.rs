@@ -4,11 +4,15 @@ use std::mem::discriminant;
 use std::sync::Arc;
 
 use mon_cephx::rejection::Rejection;
+use mon_core::event::Event;
+use mon_types::addr::AddrVec;
 use mon_types::features::Features;
 use mon_types::release::Release;
+use mon_wire::Limits;
 use mon_wire::auth::Mode;
 
-use super::{CUT_OFF, Client, Mon, entity, key, mon, view};
+use super::{CUT_OFF, Client, Mon, entity, free_address, key, limits, mon, start_mon, view};
+use crate::net::NetConfig;
 use crate::net::throttled_log::Reason;
 
 fn lines(mon: &Mon) -> Vec<(Reason, String)> {
@@ -102,9 +106,29 @@ async fn a_change_of_the_modes_applies_to_the_next_connection() {
     for (allowed, other) in [(Mode::Secure, Mode::Crc), (Mode::Crc, Mode::Secure)] {
         mon.net.set_modes(crate::config::ModeSettings { cluster: vec![other], service: vec![allowed] });
         assert_eq!(Client::connect(&addrs, key(1), &[other]).await.err(), Some(-95));
-        let opened =
-            mon.until(|event| matches!(event, mon_core::event::Event::ClientOpened { .. }).then_some(()));
+        let opened = mon.until(|event| matches!(event, Event::ClientOpened { .. }).then_some(()));
         let both = [other, allowed];
         assert!(tokio::join!(Client::connect(&addrs, key(1), &both), opened).0.is_ok());
     }
+}
+
+#[tokio::test]
+async fn a_client_beyond_the_session_limit_is_refused_with_a_warning() {
+    let address = free_address();
+    let config = NetConfig {
+        client_limits: Arc::new(Limits { sessions_max: 1, ..limits() }),
+        ..NetConfig::new(AddrVec::msgr2(address), vec![address], Features::all(Release::Tentacle))
+    };
+    let mut mon = start_mon(config, view()).await;
+    let addrs = mon.addrs.clone();
+    let (first, _) = tokio::join!(Client::connect(&addrs, key(1), &[Mode::Crc]), mon.next());
+    assert!(first.is_ok());
+    let (second, event) = tokio::join!(Client::connect(&addrs, key(1), &[Mode::Crc]), mon.next());
+    assert!(second.is_err());
+    assert!(matches!(event, Event::LocalCheck { code: "MON_SESSIONS_FULL", check: Some(_) }), "{event:?}");
+    drop(first);
+    mon.until(|event| matches!(event, Event::LocalCheck { check: None, .. }).then_some(())).await;
+    let logged = mon.net.shared.throttled_log.written();
+    let [(_, warning)] = &logged[..] else { panic!("{logged:?}") };
+    assert!(warning.ends_with("limit of 1 reached; raise mon_sessions_max and restart"), "{warning}");
 }
