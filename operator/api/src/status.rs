@@ -88,6 +88,10 @@ pub struct MonClusterStatus {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 256))]
     pub fenced_nodes: Vec<FencedNode>,
+    /// StorageClass of the newest member's PVC. New members get it too, unless the spec names a class.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 253))]
+    pub storage_class_name: Option<String>,
     /// Connection details for clients.
     pub endpoints: Endpoints,
     /// Conditions.

@@ -11,7 +11,7 @@ use crate::observe::pod_fact;
 use crate::worker::Worker;
 
 impl Worker {
-    pub(crate) fn backup_facts(&self, object: &MonCluster) -> BackupFacts {
+    pub(crate) fn backup_facts(&self, object: &MonCluster, circular: bool) -> BackupFacts {
         // Administrators give their own pods these labels to pass the NetworkPolicy, so the owner decides.
         let is_backup_pod = |pod: &Pod| {
             self.owns(&pod.metadata)
@@ -26,6 +26,7 @@ impl Worker {
             request: object.annotations().get(label::BACKUP_REQUEST).cloned(),
             pods: pods.iter().map(|pod| (pod.name_any(), backup_pod_fact(pod))).collect(),
             rejected: self.state.rejected_backup.clone(),
+            circular,
         }
     }
 

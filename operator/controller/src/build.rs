@@ -198,7 +198,7 @@ mod tests {
             let now = jiff::Timestamp::UNIX_EPOCH;
             for object in [
                 json!(service(scene, &member, None, None, false)),
-                json!(claim(scene, &member, "fsid", address, None)),
+                json!(claim(scene, &member, None, "fsid", address, None)),
                 json!(mon_keyring(scene, now)),
                 stateful_set(scene, &member, role, "fsid", address),
                 json!(member_config(scene, &member, role, "fsid", address, None)),

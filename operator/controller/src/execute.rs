@@ -61,8 +61,8 @@ impl Worker {
                 let cache = self.context.watches.services.clone();
                 self.delete_if_unchanged(&cache, &self.names().member(member), target).await
             }
-            Action::CreateClaim { member, fsid, address, expose } => {
-                let claim = build::claim(scene, member, fsid, address, *expose);
+            Action::CreateClaim { member, class, fsid, address, expose } => {
+                let claim = build::claim(scene, member, class.as_deref(), fsid, address, *expose);
                 self.create_claim(member, &claim).await
             }
             Action::ProtectClaim { member, target } => {

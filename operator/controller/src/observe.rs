@@ -1,6 +1,7 @@
 //! Collects an observation from Kubernetes, from each monitor, and from the quorum.
 
 mod ceph;
+mod circular;
 mod free_volumes;
 mod missing_pods;
 pub(crate) mod node;
@@ -17,7 +18,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use moncluster_api::storage::CephStorage;
 use moncluster_api::{MemberName, Moment, MonCluster, ValidatedCluster, label};
-use moncluster_plan::{Action, Caches, ClusterFacts, Observation, RandomIds};
+use moncluster_plan::{Action, Caches, ClusterFacts, Observation, RandomIds, class_for_new_members};
 use tokio::time::Duration;
 
 use crate::build::{self, BuildContext};
@@ -46,11 +47,15 @@ impl Worker {
         let mut services = self.services();
         let claims = self.claims(cluster, &status, &pods).await?;
         let mut nodes = self.nodes(cluster, &pods).await?;
-        self.mark_nodes_without_volume(cluster, &claims, &mut nodes).await?;
+        let classes = self.class_states(cluster, &status, &claims).await?;
+        let class_for = |settings| class_for_new_members(settings, &status, &claims, &classes);
+        let are_backups_circular = self.are_backups_circular(cluster, &status).await?;
+        self.mark_nodes_without_volume(cluster, class_for(cluster), &mut nodes).await?;
         let mut alternative_nodes = BTreeMap::new();
         if let Some(alternative) = cluster.alternative() {
             alternative_nodes = self.nodes(alternative, &pods).await?;
-            self.mark_nodes_without_volume(alternative, &claims, &mut alternative_nodes).await?;
+            self.mark_nodes_without_volume(alternative, class_for(alternative), &mut alternative_nodes)
+                .await?;
         }
         let settings = (cluster.generation(), cluster.is_fallback(), cluster.target_release());
         if self.state.settings.replace(settings).is_some_and(|before| before != settings) {
@@ -155,6 +160,7 @@ impl Worker {
             ceph,
             services,
             claims,
+            classes,
             stateful_sets: sets,
             pods,
             nodes,
@@ -162,7 +168,7 @@ impl Worker {
             addresses_refused: refused.into_iter().collect(),
             claims_taken: self.state.claims_taken.iter().cloned().collect(),
             recoveries: self.recoveries(),
-            backup: self.backup_facts(object),
+            backup: self.backup_facts(object, are_backups_circular),
             refusals,
         })
     }

@@ -12,6 +12,8 @@
 
 #[path = "crash/backups.rs"]
 mod backups;
+#[path = "crash/circular.rs"]
+mod circular;
 #[path = "crash/daemons.rs"]
 mod daemons;
 #[path = "crash/documented.rs"]
@@ -293,6 +295,11 @@ fn a_deleted_mds_pod_is_reported_once() {
 #[test]
 fn a_backup_is_restored() {
     scenario("a_backup_is_restored");
+}
+
+#[test]
+fn no_store_stays_on_its_own_cluster() {
+    run_with_and_without_faults(circular::CIRCULAR);
 }
 
 #[test]

@@ -103,7 +103,12 @@ pub(crate) fn of_monitor(answer: anyhow::Result<(String, serde_json::Value)>) ->
 fn quorum(screen: &Screen) -> Finding {
     let quorum = &screen.status.quorum;
     let what = format!("quorum {}: {}", quorum.state, quorum.summary);
+    let is_circular =
+        screen.status.condition("StorageHealthy").is_some_and(|it| it.reason == "CircularStorage");
     let (grade, advice) = match quorum.state {
+        QuorumState::Full if quorum.fault_tolerance == 0 && is_circular => {
+            (Severity::Critical, "the failure of one node can stop the quorum: see StorageHealthy below")
+        }
         QuorumState::Full if quorum.fault_tolerance == 0 && screen.replicas >= 3 => {
             (Severity::Warning, "too few monitors vote yet: check what the operator is waiting for")
         }

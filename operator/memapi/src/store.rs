@@ -6,7 +6,7 @@ use std::sync::Arc;
 use serde_json::{Value, json};
 
 use crate::apply;
-use crate::kind::{Kind, PODS, STATEFUL_SETS};
+use crate::kind::{CLASSES, Kind, PODS, STATEFUL_SETS};
 use crate::object::{Key, Lookup, finalizers, is_deleted, set, text, uid};
 
 /// A change of an object.
@@ -122,6 +122,15 @@ impl Store {
         if kind.plural == "persistentvolumeclaims" {
             set(&mut object, &["metadata", "finalizers"], json!(["kubernetes.io/pvc-protection"]));
             set(&mut object, &["status", "phase"], "Pending");
+            // The admission plugin DefaultStorageClass.
+            let is_default = |class: &Value| {
+                class["metadata"]["annotations"]["storageclass.kubernetes.io/is-default-class"] == "true"
+            };
+            if object["spec"]["storageClassName"].is_null()
+                && let Some((class, _)) = self.list(CLASSES).find(|(_, class)| is_default(class))
+            {
+                set(&mut object, &["spec", "storageClassName"], class.name.as_str());
+            }
         }
         Ok(self.put(kind, key, object, ChangeKind::Added))
     }

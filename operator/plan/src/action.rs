@@ -40,9 +40,12 @@ pub enum Action {
         /// The exact object to act on.
         target: Target,
     },
-    /// Create a member's PVC, with the other fields as annotations. Fails if the name is taken.
+    /// Create a member's PVC, with the fsid and the address as annotations. Fails if the name is taken.
     CreateClaim {
         member: MemberName,
+        /// The storage class; absent for the default class.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        class: Option<String>,
         /// The cluster's fsid.
         fsid: String,
         /// The member's address, `IP:PORT`.

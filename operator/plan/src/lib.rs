@@ -27,6 +27,7 @@ mod plan;
 mod planner;
 mod report;
 mod row;
+mod storage_class;
 mod template;
 mod view;
 
@@ -34,9 +35,10 @@ pub use action::{Action, BackupTask, MonitorCall, Role, SupportKind, Target, Ver
 pub use daemons::{Daemon, DaemonChanges, DaemonPod, Daemons};
 pub use decision::{Decision, Event, EventKind, Reason, Requeue, Row};
 pub use observation::{
-    Answer, BackupFacts, BackupPodFact, BackupPodState, Caches, CephFacts, ClaimFact, ClaimPhase,
+    Answer, BackupFacts, BackupPodFact, BackupPodState, Caches, CephFacts, ClaimFact, ClaimPhase, ClassState,
     ClusterFacts, CommittedMonmap, ContainerState, MapMember, MonState, NodeFact, Observation, OsdRelease,
     PodFact, PodPhase, Probe, RandomIds, RecoveryFact, Refusal, ServiceFact, StatefulSetFact, SupportFact,
     SupportState, Voter,
 };
 pub use plan::plan;
+pub use storage_class::class_for_new_members;

@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 pub use self::backups::{BackupFacts, BackupPodFact, BackupPodState};
 pub use self::monitors::{Answer, CephFacts, CommittedMonmap, MapMember, MonState, OsdRelease, Probe, Voter};
 pub use self::objects::{
-    ClaimFact, ClaimPhase, ContainerState, NodeFact, PodFact, PodPhase, Refusal, ServiceFact,
+    ClaimFact, ClaimPhase, ClassState, ContainerState, NodeFact, PodFact, PodPhase, Refusal, ServiceFact,
     StatefulSetFact, SupportFact, SupportState,
 };
 
@@ -55,6 +55,9 @@ pub struct Observation {
     /// Members' PVCs and their volumes.
     #[serde(default)]
     pub claims: BTreeMap<MemberName, ClaimFact>,
+    /// The storage classes that the spec, the status or a PVC names.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub classes: BTreeMap<String, ClassState>,
     /// Members' StatefulSets.
     #[serde(default)]
     pub stateful_sets: BTreeMap<MemberName, StatefulSetFact>,

@@ -17,8 +17,8 @@ use moncluster_api::{
 };
 
 use crate::decision::{Event, Reason};
-use crate::placement;
 use crate::view::{View, ip_of};
+use crate::{placement, storage_class};
 
 /// Returns the status updated from the observation, and the events for its changes.
 pub(crate) fn observed(view: &View<'_>) -> (MonClusterStatus, Vec<Event>) {
@@ -34,6 +34,11 @@ pub(crate) fn observed(view: &View<'_>) -> (MonClusterStatus, Vec<Event>) {
     status.replicas = view.replicas();
     status.ready_replicas = view.in_quorum.iter().filter(|name| is_managed(view, name)).count() as u32;
     status.updated_replicas = voters.filter(|name| is_updated(view, name)).count() as u32;
+    if let Some(class) =
+        storage_class::used_classes(&view.observation.claims).next().filter(|it| !it.is_empty())
+    {
+        status.storage_class_name = Some(class.clone());
+    }
     rollout::update(view, &mut status);
     release::update(view, &mut status);
     // The key of a new or adopted cluster counts as current, and a rotation request can be withdrawn.
@@ -115,8 +120,10 @@ fn quorum(view: &View<'_>, status: &mut MonClusterStatus) {
     quorum.size = view.voters.len() as u32;
     quorum.required = majority(quorum.size);
     quorum.summary = format!("{}/{}", quorum.in_quorum.len(), quorum.size);
+    // Such a member stops with any node that has an OSD.
+    let circular = view.in_quorum.iter().filter(|name| storage_class::is_circular(view, name)).count() as u32;
     quorum.fault_tolerance = match view.quorum_source {
-        Some(_) => u32::try_from(view.slack()).unwrap_or(0),
+        Some(_) => u32::try_from(view.slack()).unwrap_or(0).saturating_sub(circular),
         None => 0,
     };
     quorum.leader = view.leader().cloned();

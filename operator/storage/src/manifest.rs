@@ -51,7 +51,7 @@ impl<'a> Manifests<'a> {
     }
 
     /// Builds an OSD's PVC. It has no owner, so that it outlives the CephStorage.
-    pub(crate) fn claim(self, id: u32, uuid: &str, fsid: &str) -> Value {
+    pub(crate) fn claim(self, id: u32, uuid: &str, fsid: &str, class: Option<&str>) -> Value {
         let daemon = Daemon::osd(id);
         json!({
             "apiVersion": "v1",
@@ -68,21 +68,21 @@ impl<'a> Manifests<'a> {
                     "argocd.argoproj.io/sync-options": "Prune=false,Delete=false",
                 },
             },
-            "spec": self.claim_spec(),
+            "spec": self.claim_spec(class),
         })
     }
 
     /// Returns the hash of the settings of new PVCs.
     pub(crate) fn claim_revision(self) -> String {
-        hash(&self.claim_spec())
+        hash(&self.claim_spec(self.storage.spec.osds.storage_class_name.as_deref()))
     }
 
-    fn claim_spec(self) -> Value {
+    fn claim_spec(self, class: Option<&str>) -> Value {
         let osds = &self.storage.spec.osds;
         json!({
             "accessModes": ["ReadWriteOnce"],
             "volumeMode": osds.volume_mode,
-            "storageClassName": osds.storage_class_name,
+            "storageClassName": class,
             "resources": {"requests": {"storage": osds.size}},
         })
     }

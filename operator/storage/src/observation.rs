@@ -190,6 +190,10 @@ pub struct ClaimFact {
     pub class: Option<String>,
     /// Whether its StorageClass allows expansion.
     pub is_expandable: bool,
+    /// Whether its volume is, or would be, stored in this Ceph cluster.
+    pub is_circular: bool,
+    /// Whether its class can still provide volumes, and does so outside of this Ceph cluster.
+    pub has_usable_class: bool,
     /// Whether the volume has been expanded, and only the step on the node is left.
     pub awaits_node_expansion: bool,
     /// The annotation [`label::OSD_BYTES`].

@@ -21,7 +21,7 @@ pub struct StorageSpec {
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct ClaimTemplate {
-    /// StorageClass of the PVCs. Defaults to the Kubernetes cluster's default class.
+    /// StorageClass of the PVCs. Defaults to that of the existing members, or else to the Kubernetes cluster's default class.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 253))]
     pub storage_class_name: Option<String>,

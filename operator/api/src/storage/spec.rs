@@ -153,7 +153,7 @@ pub struct OsdsSpec {
     pub count: u32,
     /// Volume mode of new PVCs. With Filesystem the OSD uses a file, which is meant for trials.
     pub volume_mode: VolumeMode,
-    /// StorageClass of new PVCs. Defaults to the Kubernetes cluster's default class.
+    /// StorageClass of new PVCs. Defaults to that of the existing OSDs, or else to the Kubernetes cluster's default class.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 253))]
     pub storage_class_name: Option<String>,

@@ -111,6 +111,7 @@ fn port(name: &str, port: u16, app_protocol: &str) -> ServicePort {
 pub fn claim(
     scene: &BuildContext<'_>,
     member: &MemberName,
+    class: Option<&str>,
     fsid: &str,
     address: &str,
     expose: Option<ExposeType>,
@@ -124,7 +125,7 @@ pub fn claim(
     let spec = PersistentVolumeClaimSpec {
         access_modes: Some(template.access_modes.clone()),
         resources: Some(VolumeResourceRequirements { requests: Some(requests.into()), limits: None }),
-        storage_class_name: template.storage_class_name.clone(),
+        storage_class_name: class.map(String::from),
         ..PersistentVolumeClaimSpec::default()
     };
     PersistentVolumeClaim { metadata, spec: Some(spec), status: None }

@@ -8,8 +8,8 @@ use std::sync::Arc;
 use k8s_openapi::api::core::v1::{Node, PersistentVolume};
 use k8s_openapi::api::storage::v1::StorageClass;
 use kube::api::Api;
-use moncluster_api::{MemberName, ValidatedCluster, parse_quantity};
-use moncluster_plan::{ClaimFact, ClaimPhase, NodeFact};
+use moncluster_api::{ValidatedCluster, parse_quantity};
+use moncluster_plan::NodeFact;
 use tokio::time::{Duration, Instant};
 
 use super::node::nodes_of_volume;
@@ -27,14 +27,13 @@ impl Worker {
     pub(super) async fn mark_nodes_without_volume(
         &mut self,
         cluster: &ValidatedCluster,
-        claims: &BTreeMap<MemberName, ClaimFact>,
+        class: Option<String>,
         nodes: &mut BTreeMap<String, NodeFact>,
     ) -> Result<(), Error> {
-        let Some(name) = self.class_for_new_members(cluster, claims) else { return Ok(()) };
-        let is_named = cluster.spec().storage.volume_claim_template.storage_class_name.is_some();
+        let Some(name) = class else { return Ok(()) };
         // A class that does not exist has no provisioner, but PersistentVolumes may still name it.
-        let is_static =
-            self.storage_class(&name).await?.map_or(is_named, |class| class.provisioner == NO_PROVISIONER);
+        let is_static = name.is_empty()
+            || self.storage_class(&name).await?.is_none_or(|class| class.provisioner == NO_PROVISIONER);
         if !is_static {
             return Ok(());
         }
@@ -45,22 +44,6 @@ impl Worker {
             node.no_volume = !free.iter().any(|volume| is_on(volume, name, &known));
         }
         Ok(())
-    }
-
-    /// Returns the class in the spec, or else the default class that the newest PVC was assigned.
-    fn class_for_new_members(
-        &self,
-        cluster: &ValidatedCluster,
-        claims: &BTreeMap<MemberName, ClaimFact>,
-    ) -> Option<String> {
-        let given = cluster.spec().storage.volume_claim_template.storage_class_name.clone();
-        given.or_else(|| {
-            let in_use =
-                claims.iter().filter(|(_, it)| it.phase == ClaimPhase::Bound && it.retired_until.is_none());
-            let (newest, _) = in_use.max_by_key(|(name, _)| name.index())?;
-            let claim = self.context.watches.claims.get(self.namespace(), &self.names().claim(newest))?;
-            claim.spec.as_ref()?.storage_class_name.clone().filter(|class| !class.is_empty())
-        })
     }
 
     pub(super) async fn storage_class(&mut self, name: &str) -> Result<Option<StorageClass>, Error> {
@@ -77,13 +60,14 @@ impl Worker {
     }
 }
 
-fn is_free(volume: &PersistentVolume, class: &str, wanted: u64) -> bool {
+pub(super) fn is_free(volume: &PersistentVolume, class: &str, wanted: u64) -> bool {
     let phase = volume.status.as_ref().and_then(|status| status.phase.as_deref());
     let spec = volume.spec.as_ref();
     let size = spec.and_then(|spec| parse_quantity(&spec.capacity.as_ref()?.get("storage")?.0)).unwrap_or(0);
     phase == Some("Available")
-        && spec
-            .is_some_and(|spec| spec.claim_ref.is_none() && spec.storage_class_name.as_deref() == Some(class))
+        && spec.is_some_and(|spec| {
+            spec.claim_ref.is_none() && spec.storage_class_name.as_deref().unwrap_or_default() == class
+        })
         && size >= wanted
 }
 

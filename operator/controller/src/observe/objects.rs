@@ -8,7 +8,7 @@ use moncluster_api::{
     ExposeType, MemberName, Moment, MonClusterStatus, Portability, ValidatedCluster, label, parse_quantity,
 };
 use moncluster_plan::{
-    ClaimFact, ClaimPhase, ContainerState, PodFact, PodPhase, Role, ServiceFact, StatefulSetFact,
+    ClaimFact, ClaimPhase, ClassState, ContainerState, PodFact, PodPhase, Role, ServiceFact, StatefulSetFact,
     SupportState,
 };
 
@@ -194,7 +194,7 @@ impl Worker {
         for claim in &found {
             let Some(member) = member_of(&claim.metadata) else { continue };
             if claim.metadata.name.as_deref() == Some(&self.names().claim(&member)) {
-                let fact = self.claim_fact(cluster, claim, pods.get(&member)).await?;
+                let fact = self.claim_fact(cluster, status, claim, pods.get(&member)).await?;
                 facts.insert(member, fact);
             }
         }
@@ -204,6 +204,7 @@ impl Worker {
     async fn claim_fact(
         &mut self,
         cluster: &ValidatedCluster,
+        status: &MonClusterStatus,
         claim: &PersistentVolumeClaim,
         pod: Option<&PodFact>,
     ) -> Result<ClaimFact, Error> {
@@ -238,7 +239,16 @@ impl Worker {
         let class = spec.and_then(|spec| spec.storage_class_name.clone());
         let template = &cluster.spec().storage.volume_claim_template;
         let modes = spec.and_then(|spec| spec.access_modes.as_ref());
-        let outdated = template.storage_class_name.is_some() && template.storage_class_name != class
+        let circular =
+            self.is_circular(class.as_deref().unwrap_or_default(), volume.as_ref(), status).await?;
+        let has_other_class = match &template.storage_class_name {
+            Some(wanted) => {
+                Some(wanted) != class.as_ref()
+                    && self.class_state(wanted, status).await? != ClassState::Circular
+            }
+            None => false,
+        };
+        let outdated = has_other_class
             || modes.is_some_and(|modes| {
                 BTreeSet::from_iter(modes) != BTreeSet::from_iter(&template.access_modes)
             });
@@ -247,9 +257,9 @@ impl Worker {
         // This condition means that the volume is expanded, and only the file system resize waits for the kubelet.
         let mut conditions = status.into_iter().flat_map(|status| status.conditions.iter().flatten());
         let has_grown = conditions.any(|it| it.type_ == "FileSystemResizePending" && it.status == "True");
-        let expandable = match class {
+        let expandable = match &class {
             Some(class) if requested < cluster.requested().storage_bytes() => {
-                let class = self.storage_class(&class).await?;
+                let class = self.storage_class(class).await?;
                 class.and_then(|class| class.allow_volume_expansion).unwrap_or(false)
             }
             Some(_) | None => false,
@@ -270,6 +280,8 @@ impl Worker {
             capacity,
             expanding: capacity.is_some_and(|capacity| capacity < requested) && !has_grown,
             outdated,
+            class: class.unwrap_or_default(),
+            circular,
             expandable,
             volume_missing: volume_name.is_some()
                 && phase != ClaimPhase::Pending

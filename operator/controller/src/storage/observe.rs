@@ -9,6 +9,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use kube::ResourceExt;
 use moncluster_api::storage::{CephStorage, StorageNames, VolumeMode};
 use moncluster_api::{MemberName, Moment, MonClusterStatus, PlacementSpec, label};
+use moncluster_plan::ClassState;
 use moncluster_storage::{
     Ceph, ClaimFact, ClaimState, ClientVolume, ClusterFacts, Daemon, Guard, MonitorPod, NodeFact,
     Observation, PodFact, SecretFact, SetFact, VolumeFact,
@@ -61,15 +62,18 @@ impl StorageWorker {
         let nodes = watches.nodes.filter(|_| true);
         let mut claims = BTreeMap::new();
         let volume = |claim: &PersistentVolumeClaim| {
-            let volume = watches.volumes.get("", claim.spec.as_ref()?.volume_name.as_ref()?)?;
-            Some(VolumeFact {
-                is_portable: node::is_portable(&volume),
-                nodes: node::nodes_of_volume(&volume, &nodes),
-            })
+            watches.volumes.get("", claim.spec.as_ref()?.volume_name.as_ref()?)
         };
-        for (osd, mut claim) in
-            self.by_daemon(&watches.claims, "", |it| ClaimFact { volume: volume(it), ..claim_fact(it) })
+        for (osd, (mut claim, volume)) in
+            self.by_daemon(&watches.claims, "", |it| (claim_fact(it), volume(it)))
         {
+            claim.volume = volume.as_ref().map(|it| VolumeFact {
+                is_portable: node::is_portable(it),
+                nodes: node::nodes_of_volume(it, &nodes),
+            });
+            let class = claim.class.as_deref().unwrap_or_default();
+            claim.is_circular = self.objects.is_circular(class, volume.as_deref(), &status).await?;
+            claim.has_usable_class = self.objects.class_state(class, &status).await? == ClassState::Usable;
             if let Some(class) = &claim.class {
                 claim.is_expandable =
                     self.class(class).await?.is_some_and(|it| it.allow_volume_expansion == Some(true));
@@ -272,6 +276,8 @@ fn claim_fact(claim: &PersistentVolumeClaim) -> ClaimFact {
         adopt: text(annotations, label::ADOPT) == "true",
         is_lost: claim.status.as_ref().is_some_and(|it| it.phase.as_deref() == Some("Lost")),
         is_expandable: false,
+        is_circular: false,
+        has_usable_class: false,
         volume: None,
     }
 }

@@ -44,3 +44,7 @@ pub(crate) fn every_pod(world: &World, pointer: &str) -> Vec<Value> {
         .map(|pod| pod.pointer(pointer).cloned().unwrap_or_default())
         .collect()
 }
+
+pub(crate) fn status(world: &World) -> Value {
+    world.get("monclusters", NAMESPACE, CLUSTER).unwrap_or_default()["status"].take()
+}

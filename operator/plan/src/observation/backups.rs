@@ -14,6 +14,8 @@ pub struct BackupFacts {
     pub pods: BTreeMap<String, BackupPodFact>,
     /// The name of the last backup pod that the API server rejected, and its message.
     pub rejected: Option<(String, String)>,
+    /// Whether the backups' PVC is stored in the Ceph cluster of these monitors.
+    pub circular: bool,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]

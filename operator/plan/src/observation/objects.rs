@@ -118,6 +118,12 @@ pub struct ClaimFact {
     /// Whether its storage class or access modes differ from the spec's.
     #[serde(default)]
     pub outdated: bool,
+    /// Its storage class; empty if it has no class.
+    #[serde(default)]
+    pub class: String,
+    /// Whether its volume is, or would be, stored in the Ceph cluster of these monitors.
+    #[serde(default)]
+    pub circular: bool,
     /// Whether the storage class allows volume expansion.
     #[serde(default)]
     pub expandable: bool,
@@ -138,6 +144,17 @@ pub enum ClaimPhase {
     Bound,
     /// The bound volume no longer exists.
     Lost,
+}
+
+/// Whether a storage class can hold a monitor's store.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub enum ClassState {
+    Usable,
+    /// There is no such StorageClass, and no free volume names it.
+    Missing,
+    /// Its volumes are stored in the Ceph cluster of these monitors.
+    Circular,
 }
 
 /// A member's StatefulSet. Its update strategy is OnDelete, so changes apply to the next pod.

@@ -35,7 +35,7 @@ pub(super) fn next(p: &mut Planner<'_>, operation: &Operation) -> Choice {
         return p.step(
             Step::Provision,
             "creating the PVC",
-            Action::CreateClaim { expose: new_member::expose(p, &name), member: name, fsid, address },
+            new_member::create_claim(p, &name, fsid, address),
         );
     }
     if !seen.stateful_sets.contains_key(&name) {

@@ -3,15 +3,15 @@
 use std::ops::ControlFlow::{self, Break, Continue};
 use std::time::Duration;
 
-use moncluster_api::{ExposeType, MemberName, Moment, Operation, OutageCause, Step};
+use moncluster_api::{MemberName, Moment, Operation, OutageCause, Step};
 
 use crate::action::{Action, Role, Verb};
 use crate::cause::{cause, is_volume_failure};
 use crate::observation::{ClaimPhase, MonState, ServiceFact};
 use crate::planner::{Choice, Planner, target};
 use crate::report::is_managed;
-use crate::template;
 use crate::view::ip_of;
+use crate::{storage_class, template};
 
 /// Creates the Service, the PVC, the learner entry and the StatefulSet. Then waits until the member has caught up.
 pub(super) fn provision(
@@ -28,8 +28,11 @@ pub(super) fn provision(
         return Break(p.wait(Step::Provision, "waiting for the cluster's fsid"));
     };
     if !seen.claims.contains_key(name) {
-        let action = Action::CreateClaim { member: name.clone(), fsid, address, expose: expose(p, name) };
+        let action = create_claim(p, name, fsid, address);
         return Break(p.step(Step::Provision, format!("creating the PVC of mon.{name}"), action));
+    }
+    if let Some(why) = storage_class::rejection(&p.view, name) {
+        return Break(p.wait(Step::Provision, why));
     }
     let Some(map) = p.view.map else {
         return Break(p.wait(Step::Provision, "waiting for the committed monmap"));
@@ -101,9 +104,10 @@ fn reserved_ip(p: &mut Planner<'_>, name: &MemberName) -> ControlFlow<Choice, Op
     })
 }
 
-/// Returns the type of a new member's external exposure, if any.
-pub(super) fn expose(p: &Planner<'_>, name: &MemberName) -> Option<ExposeType> {
-    p.status.member(name)?.expose
+/// Returns the action that creates a new member's PVC.
+pub(super) fn create_claim(p: &Planner<'_>, name: &MemberName, fsid: String, address: String) -> Action {
+    let (class, expose) = (storage_class::choose(&p.view), p.status.member(name).and_then(|it| it.expose));
+    Action::CreateClaim { member: name.clone(), class, fsid, address, expose }
 }
 
 /// Returns why an externally exposed member has no address.
@@ -128,7 +132,8 @@ fn waiting_message(p: &Planner<'_>, name: &MemberName) -> String {
 
 /// Returns the reason for a timeout.
 pub(crate) fn timeout_reason(p: &Planner<'_>, name: &MemberName) -> String {
-    match (no_address(p, name), template::scheduling_failure(&p.view, name)) {
+    let cause = no_address(p, name).or_else(|| storage_class::rejection(&p.view, name));
+    match (cause, template::scheduling_failure(&p.view, name)) {
         (Some(why), _) => why,
         (None, Some(why)) => format!("could not schedule mon.{name}: {why}"),
         (None, None) => format!("mon.{name} did not catch up in time"),
@@ -185,11 +190,15 @@ pub(super) fn is_claim_name_taken(p: &Planner<'_>, name: &MemberName) -> bool {
     p.view.observation.claims_taken.contains(name) && !p.view.observation.claims.contains_key(name)
 }
 
-/// Returns whether the member's PVC is pending for a volume that the spec no longer requests. A PVC cannot be
-/// corrected, so the next new member gets a new one.
+/// Returns whether the member's PVC is pending for a volume that the spec no longer requests, or is on this Ceph
+/// cluster although another class is known. A PVC cannot be corrected, so the next new member gets a new one.
 pub(super) fn has_obsolete_claim(p: &Planner<'_>, name: &MemberName) -> bool {
     p.view.observation.claims.get(name).is_some_and(|claim| {
-        claim.phase == ClaimPhase::Pending && (claim.outdated || claim.bytes > p.view.cluster.storage_bytes())
+        let has_better_class =
+            claim.circular && storage_class::choose(&p.view).is_some_and(|it| it != claim.class);
+        has_better_class
+            || claim.phase == ClaimPhase::Pending
+                && (claim.outdated || claim.bytes > p.view.cluster.storage_bytes())
     })
 }
 

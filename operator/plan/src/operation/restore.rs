@@ -19,8 +19,8 @@ use crate::decision::{Reason, Requeue, Row};
 use crate::observation::BackupPodState;
 use crate::planner::{Choice, Planner, target};
 use crate::report::backup::START_TIMEOUT;
-use crate::template;
 use crate::view::ip_of;
+use crate::{storage_class, template};
 
 /// The reason of recoveries that restore a backup.
 pub(crate) const STORES_LOST: &str = "StoresLost";
@@ -97,8 +97,11 @@ fn create_store(p: &mut Planner<'_>, operation: &Operation) -> ControlFlow<Choic
     let address = new_member::find_address(p, &member)?;
     if !seen.claims.contains_key(&member) {
         let text = format!("creating the PVC of mon.{member}");
-        let action = Action::CreateClaim { expose: new_member::expose(p, &member), member, fsid, address };
+        let action = new_member::create_claim(p, &member, fsid, address);
         return Break(p.step(Step::Provision, text, action));
+    }
+    if let Some(why) = storage_class::rejection(&p.view, &member) {
+        return Break(fail(p, &why));
     }
     run_pod(p, operation, Step::Commit, BackupTask::Restore { backup, member, fsid, address })
 }
@@ -134,7 +137,8 @@ fn start(p: &mut Planner<'_>, operation: &Operation) -> Choice {
         return p.wait(Step::Confirm, "waiting for the restore pod to be deleted");
     }
     let action = if !seen.services.contains_key(name) && !seen.addresses_refused.contains(name) {
-        let (ip, expose) = (p.address(name).as_deref().and_then(ip_of), new_member::expose(p, name));
+        let (ip, expose) =
+            (p.address(name).as_deref().and_then(ip_of), p.status.member(name).and_then(|it| it.expose));
         Some(Action::ApplyService { member: name.clone(), ip, expose, fenced: false })
     } else if !seen.stateful_sets.contains_key(name) {
         p.stateful_set(name, Role::Voter)

@@ -9,10 +9,10 @@ use moncluster_api::{
 
 use crate::decision::Reason;
 use crate::observation::{SupportFact, SupportState};
-use crate::placement;
 use crate::planner::Blocked;
 use crate::report::{backup, is_managed, pending::pending, refusal, storage};
 use crate::view::View;
+use crate::{placement, storage_class};
 
 /// A condition without its transition time and generation.
 struct ConditionValue {
@@ -68,6 +68,10 @@ fn backed_up(view: &View<'_>, status: &MonClusterStatus) -> Option<ConditionValu
     Some(match (backup::blocker(view, &backup.settings), backup.failure.as_ref(), waiting, succeeded) {
         (Some(why), ..) => condition(kind, ConditionStatus::False, "Blocked", why),
         (_, Some(why), ..) => condition(kind, ConditionStatus::False, "BackupFailed", why),
+        _ if view.observation.backup.circular => {
+            let text = "the backups' PVC is on this Ceph cluster, so no restore could read it: use another PVC, or S3";
+            condition(kind, ConditionStatus::False, storage_class::CIRCULAR, text)
+        }
         (_, _, Some(why), _) => condition(kind, ConditionStatus::Unknown, "PodPending", why),
         (.., Some(time)) => {
             condition(kind, ConditionStatus::True, "BackupSucceeded", format!("last backup at {time}"))
@@ -198,6 +202,9 @@ fn ready(view: &View<'_>, status: &MonClusterStatus, blocked: Option<&Blocked>) 
         QuorumState::Full if status.rollout.hold.is_some() => {
             let (reason, text) = held(status).unwrap_or_default();
             condition(kind, ConditionStatus::False, reason, text)
+        }
+        QuorumState::Full if let Some((reason, text)) = storage_class::problem(view, status) => {
+            condition(kind, ConditionStatus::False, reason, format!("{text}{waits}"))
         }
         // Such a monitor votes, but its pod is not ready and the operator cannot reach it.
         QuorumState::Full

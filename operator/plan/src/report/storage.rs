@@ -6,6 +6,7 @@ use crate::cause::has_full_disk;
 use crate::decision::Reason;
 use crate::observation::ClaimFact;
 use crate::planner::Planner;
+use crate::storage_class::{self, CIRCULAR};
 use crate::view::View;
 
 pub(crate) const CONDITION: &str = "StorageHealthy";
@@ -15,7 +16,8 @@ const NOT_EXPANDABLE: &str = "NotExpandable";
 
 /// Returns the worst problem, as a reason and a message.
 pub(crate) fn problem(view: &View<'_>, status: &MonClusterStatus) -> Option<(&'static str, String)> {
-    lost(status)
+    storage_class::problem(view, status)
+        .or_else(|| lost(status))
         .or_else(|| full(view, status))
         .or_else(|| low(view))
         .or_else(|| not_expandable(view))
@@ -38,11 +40,12 @@ pub(crate) fn remark(view: &View<'_>, status: &MonClusterStatus) -> Option<(&'st
     ))
 }
 
-/// Publishes an event when a disk is full or a size cannot be applied.
+/// Publishes an event when a store is on this Ceph cluster, a disk is full, or a size cannot be applied.
 pub(crate) fn emit_problem_event(p: &mut Planner<'_>) {
     let before = p.view.observation.status.condition(CONDITION).map(|condition| &condition.reason);
     let now = p.status.condition(CONDITION).filter(|now| Some(&now.reason) != before);
-    if let Some(now) = now.filter(|now| [DISK_FULL, NOT_EXPANDABLE].contains(&now.reason.as_str())) {
+    if let Some(now) = now.filter(|now| [CIRCULAR, DISK_FULL, NOT_EXPANDABLE].contains(&now.reason.as_str()))
+    {
         p.emit_event(Reason::StorageUnhealthy, None, now.message.clone());
     }
 }

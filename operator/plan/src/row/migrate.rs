@@ -1,5 +1,5 @@
-//! `Row::Migrate`: a restart cannot bring a member in line with the spec. Either its volume is on a node that the
-//! spec excludes, or the storage class has changed. It keeps running until it is replaced.
+//! `Row::Migrate`: a restart cannot bring a member in line with the spec. Its volume is on a node that the spec
+//! excludes or on this Ceph cluster, or the storage class has changed. It keeps running until it is replaced.
 
 use moncluster_api::{MemberName, OperationKind, QuorumState, UpdateStrategy};
 
@@ -7,9 +7,9 @@ use super::backoff;
 use super::replace::NEW_MEMBER_TIMEOUT;
 use crate::decision::{Reason, Row};
 use crate::operation::MIGRATE;
-use crate::placement;
 use crate::planner::{Choice, Planner, Start};
 use crate::report::is_updated;
+use crate::{placement, storage_class};
 
 pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
     p.view.map?;
@@ -49,6 +49,9 @@ pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
 /// labels or taints have changed.
 pub(crate) fn reason(p: &Planner<'_>, name: &MemberName) -> Option<&'static str> {
     let view = &p.view;
+    if storage_class::is_circular(view, name) {
+        return storage_class::choose(view).map(|_| "its store is on the Ceph cluster that it serves");
+    }
     if view.cluster.is_fallback() || view.cluster.update().strategy == UpdateStrategy::OnDelete {
         return None;
     }

@@ -23,6 +23,7 @@ pub(crate) fn cluster(spec: MonClusterSpec) -> ValidatedCluster {
 /// Returns an observation with only nodes and support objects.
 pub(crate) fn empty() -> Observation {
     Observation {
+        classes: Default::default(),
         now: "2026-01-01T12:00:00Z".parse().unwrap(),
         fresh: RandomIds { fsid: FSID.into(), operation: "op".into() },
         lease_held: true,

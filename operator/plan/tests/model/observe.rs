@@ -42,6 +42,7 @@ pub(crate) fn observe(world: &World) -> Observation {
     let cluster = cluster(world).effective(&world.status);
     let edit = Edit::of(cluster.spec());
     Observation {
+        classes: Default::default(),
         now: world.now,
         fresh: RandomIds {
             fsid: "11111111-2222-3333-4444-555555555555".into(),

@@ -82,6 +82,10 @@ impl Osd<'_> {
                 OsdState::Refused,
                 "its PVC belongs to a cluster with another fsid: restore that, or delete the PVC",
             ),
+            Some(claim) if claim.is_circular && !self.has_booted() => (
+                OsdState::Refused,
+                "its PVC would be stored on this Ceph cluster: set osds.storageClassName to another class, and delete the PVC",
+            ),
             Some(_) if self.map.is_some() => return None,
             Some(_) if self.has_booted() => {
                 (OsdState::Lost, "it is not in the OSD map: restore that, or remove the OSD")
@@ -207,8 +211,15 @@ impl Planner<'_> {
                 seen.sets.contains_key(&Daemon::osd(*id)) || seen.pods.contains_key(&Daemon::osd(*id));
             !(has_objects || self.osds.contains_key(id) || self.ceph.osds.contains_key(id))
         };
+        // The default class may have become one of this Ceph cluster since the first OSD was created.
+        let mut used =
+            seen.claims.values().rev().filter(|it| it.bound && it.has_usable_class && !it.is_circular);
+        let inherited = used
+            .find(|it| it.mode == self.spec.osds.volume_mode)
+            .map(|it| it.class.as_deref().unwrap_or_default());
+        let class = self.spec.osds.storage_class_name.as_deref().or(inherited);
         for (id, uuid) in (0..).filter(is_free).zip(&seen.uuids).take(count) {
-            let manifest = self.manifests.claim(id, uuid, &self.ceph.fsid);
+            let manifest = self.manifests.claim(id, uuid, &self.ceph.fsid, class);
             let create = Action::Apply { kind: ObjectKind::Claim, manifest };
             self.out.change("PvcCreated", format!("creating the PVC of osd.{id}"), vec![create]);
         }

@@ -178,6 +178,15 @@ impl Planner<'_> {
             ("OsdDown", format!("osd.{}: {}", osd.id, osd.message))
         } else if let Some(daemon) = status.daemons.iter().find(|it| it.state == DaemonState::Down) {
             ("DaemonDown", format!("{}: {}", daemon.name, daemon.message))
+        } else if let Some(Osd { id, .. }) =
+            self.osds.values().find(|osd| osd.is_in_service() && osd.claim.is_some_and(|it| it.is_circular))
+        {
+            (
+                "CircularStorage",
+                format!(
+                    "the volume of osd.{id} is stored on this Ceph cluster: run kubectl moncluster remove-osd {id}"
+                ),
+            )
         } else if let Some(finding) = self.why_crowded() {
             finding
         } else if clean < total {

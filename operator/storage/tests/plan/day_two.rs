@@ -293,3 +293,20 @@ fn a_deleted_pool_loses_its_key_secret_and_class() {
         assert_eq!(names(world, ObjectKind::StorageClass), ["-s-fs"]);
     });
 }
+
+#[test]
+fn no_osd_is_stored_on_its_own_cluster() {
+    let mut world = World::ready();
+    let claim = world.seen.claims.get_mut(&0).unwrap();
+    (claim.class, claim.has_usable_class) = (Some("disks".into()), true);
+    world.edit().osds.count = 5;
+    world.step();
+    assert_eq!(world.objects[&(ObjectKind::Claim, "s-osd-4".into())]["spec"]["storageClassName"], "disks");
+    for (is_circular, reason, osds) in
+        [(true, "VolumeRefused", 4), (false, "Ready", 5), (true, "CircularStorage", 5)]
+    {
+        world.seen.claims.get_mut(&4).unwrap().is_circular = is_circular;
+        world.run_until(reason);
+        assert_eq!(world.ceph.osds.values().filter(|it| it.up).count(), osds);
+    }
+}
