@@ -232,3 +232,34 @@ tests:
             exp_annotations:
               summary: "the CephStorage a/s is at least 75 % full"
               action: "kubectl moncluster doctor -c ceph -n a"
+  - name: the active operator skips objects, and the standby watches nothing
+    interval: 1m
+    input_series:
+      - {series: 'moncluster_operator_leader{pod="active"}', values: '1x10'}
+      - {series: 'moncluster_operator_synced{pod="active"}', values: '0x10'}
+      - {series: 'moncluster_operator_leader{pod="standby"}', values: '0x10'}
+      - {series: 'moncluster_operator_synced{pod="standby"}', values: '0x10'}
+      - {series: 'moncluster_operator_invalid_object{kind="MonCluster", namespace="a", name="ceph"}', values: '1x10'}
+      - {series: 'moncluster_operator_reconcile_errors_total{namespace="a", cluster="ceph", error="panic"}', values: '1+2x10'}
+    alert_rule_test:
+      - eval_time: 8m
+        alertname: MonOperatorNotSynced
+        exp_alerts:
+          - exp_labels: {severity: warning, pod: active}
+            exp_annotations:
+              summary: "the active operator cannot watch some objects, and does not reconcile what depends on them"
+              action: "look for 'cannot watch' in its log, and check its role and the CRDs"
+      - eval_time: 8m
+        alertname: MonOperatorInvalidObject
+        exp_alerts:
+          - exp_labels: {severity: warning, kind: MonCluster, namespace: a, name: ceph}
+            exp_annotations:
+              summary: "the operator cannot decode MonCluster a/ceph, and skips it"
+              action: "correct the field that its status or the operator's log names"
+      - eval_time: 8m
+        alertname: MonOperatorPanics
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: a, cluster: ceph, error: panic}
+            exp_annotations:
+              summary: "the operator fails to reconcile a/ceph because of a bug"
+              action: "revert the last change of the object, and report the panic in the operator's log"

@@ -4,6 +4,7 @@
 //! Both are needed, because an object may be older than the schema.
 
 mod address;
+mod crds;
 mod disruption_budget;
 pub mod label;
 mod moment;
@@ -25,6 +26,7 @@ pub mod storage;
 mod validated;
 
 pub use address::{addrvec, msgr1_address};
+pub use crds::crds;
 pub use disruption_budget::{disruption_budget, majority};
 pub use moment::{BadMoment, Moment};
 pub use name::{BadMemberName, MemberName, ObjectNames};

@@ -93,7 +93,7 @@ impl JsonSchema for MemberName {
     }
 
     fn json_schema(_: &mut SchemaGenerator) -> Schema {
-        json_schema!({ "type": "string", "minLength": 1, "maxLength": LENGTH_MAX })
+        json_schema!({ "type": "string", "minLength": 1, "maxLength": LENGTH_MAX, "pattern": "^[-._a-zA-Z0-9]+$" })
     }
 }
 

@@ -10,13 +10,14 @@
     reason = "helpers of tests are tests"
 )]
 
+#[path = "corpus/decoding.rs"]
+mod decoding;
 #[path = "corpus/schema.rs"]
 mod schema;
 
 use std::path::{Path, PathBuf};
 
-use kube::CustomResourceExt;
-use moncluster_api::{MonCluster, ValidatedCluster};
+use moncluster_api::{MonCluster, ValidatedCluster, crds};
 use serde_json::Value;
 
 struct Case {
@@ -40,7 +41,7 @@ fn cases(kind: &str) -> Vec<Case> {
 
 /// Returns the validation errors of an object, without transition rules.
 fn validation_errors(object: &Value) -> Vec<String> {
-    let mut wrong = schema::validation_errors(&schema::of(&MonCluster::crd()), object);
+    let mut wrong = schema::validation_errors(&schema::of(&crds()[0]), object);
     if wrong.is_empty() {
         let mut cluster: MonCluster = serde_json::from_value(object.clone()).unwrap();
         cluster.metadata.namespace = Some("default".into());
@@ -62,7 +63,7 @@ fn good_objects_are_accepted() {
 
 #[test]
 fn bad_objects_are_rejected_with_the_expected_message() {
-    let crd = serde_json::to_string(&MonCluster::crd()).unwrap();
+    let crd = serde_json::to_string(&crds()[0]).unwrap();
     let cases = cases("bad");
     assert!(cases.len() >= 30);
     for Case { path, expect, documents } in cases {
@@ -89,7 +90,7 @@ fn bad_objects_are_rejected_with_the_expected_message() {
 
 #[test]
 fn every_rule_has_a_message_and_a_bad_object() {
-    let crd = serde_json::to_value(MonCluster::crd()).unwrap();
+    let crd = serde_json::to_value(&crds()[0]).unwrap();
     let mut messages = Vec::new();
     schema::rules(&crd, &mut messages);
     let expected: Vec<_> = cases("bad").into_iter().filter_map(|case| case.expect).collect();
@@ -104,7 +105,7 @@ fn every_rule_has_a_message_and_a_bad_object() {
 
 #[test]
 fn strings_and_lists_of_the_spec_are_bounded() {
-    let schema = schema::of(&MonCluster::crd());
+    let schema = schema::of(&crds()[0]);
     let mut loose = Vec::new();
     schema::unbounded("spec", &schema["properties"]["spec"], &mut loose);
     // Built-in Kubernetes types are unbounded; no rule inspects them.

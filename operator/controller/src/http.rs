@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use axum::Router;
 use axum::extract::State;
+use axum::http::StatusCode;
 use axum::http::header::CONTENT_TYPE;
 use axum::response::IntoResponse;
 use axum::routing::get;
@@ -38,15 +39,21 @@ fn ipv4_fallback(listen: SocketAddr, error: &std::io::Error) -> Option<SocketAdd
         .then(|| SocketAddr::from((Ipv4Addr::UNSPECIFIED, listen.port())))
 }
 
-/// The probes always succeed: a standby is as ready as the active operator, whose metrics show its health.
 fn router(metrics: Arc<Metrics>) -> Router {
     let ok = get(async || "ok");
     Router::new()
         .route("/livez", ok.clone())
-        .route("/healthz", ok.clone())
-        .route("/readyz", ok)
+        .route("/healthz", ok)
+        .route("/readyz", get(get_readiness))
         .route("/metrics", get(get_metrics))
         .with_state(metrics)
+}
+
+async fn get_readiness(State(metrics): State<Arc<Metrics>>) -> impl IntoResponse {
+    match metrics.is_ready() {
+        true => (StatusCode::OK, "ok"),
+        false => (StatusCode::SERVICE_UNAVAILABLE, "cannot use the Lease or watch objects: see the log"),
+    }
 }
 
 async fn get_metrics(State(metrics): State<Arc<Metrics>>) -> impl IntoResponse {

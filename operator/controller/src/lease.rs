@@ -51,10 +51,12 @@ impl Election {
         }
     }
 
-    /// Waits until this operator holds the lease.
-    pub(crate) async fn acquire(&mut self) {
+    /// Waits until this operator holds the lease. `report` learns after each attempt whether another one does.
+    pub(crate) async fn acquire(&mut self, report: impl Fn(bool)) {
         loop {
-            match self.try_acquire_or_renew().await {
+            let holder = self.try_acquire_or_renew().await;
+            report(matches!(holder, Ok(LeaseHolder::OtherOperator | LeaseHolder::Unknown)));
+            match holder {
                 Ok(LeaseHolder::ThisOperator) => return,
                 Ok(LeaseHolder::OtherOperator | LeaseHolder::Unknown) => {}
                 Err(error) => tracing::warn!(%error, "cannot acquire the lease, will retry"),
@@ -231,7 +233,7 @@ mod tests {
         for ms in [0, 1100, 2500, 4900] {
             let (mut holder, latency_ms) = election(&World::new(), "a");
             latency_ms.store(ms, Ordering::Relaxed);
-            timeout(LEASE_DURATION, holder.acquire()).await.unwrap();
+            timeout(LEASE_DURATION, holder.acquire(drop)).await.unwrap();
             assert!(timeout(LONG_RUN, holder.renew_until_lost()).await.is_err(), "lost at {ms} ms");
         }
     }
@@ -244,7 +246,7 @@ mod tests {
             sleep(duration).await;
             latency_ms.store(0, Ordering::Relaxed);
         };
-        let acquire = timeout(LEASE_DURATION, holder.acquire());
+        let acquire = timeout(LEASE_DURATION, holder.acquire(drop));
         tokio::join!(biased; hang_requests(Duration::from_secs(1)), acquire).1.unwrap();
         let renew = timeout(LONG_RUN, holder.renew_until_lost());
         assert!(tokio::join!(biased; hang_requests(Duration::from_secs(6)), renew).1.is_err());
@@ -256,7 +258,7 @@ mod tests {
         let (mut holder, latency_ms) = election(&World::new(), "a");
         let reply_delay = Duration::from_secs(4);
         latency_ms.store(4000, Ordering::Relaxed);
-        holder.acquire().await;
+        holder.acquire(drop).await;
         let written = Instant::now() - reply_delay;
         latency_ms.store(HOUR_MS, Ordering::Relaxed);
         holder.renew_until_lost().await;
@@ -267,7 +269,7 @@ mod tests {
     async fn a_holder_stops_if_its_lease_is_taken_but_not_if_it_is_edited_or_deleted() {
         let world = World::new();
         let (mut holder, _) = election(&world, "a");
-        holder.acquire().await;
+        holder.acquire(drop).await;
         world.set("leases", "operator", "lease", &["metadata", "labels"], json!({"edited": "true"}));
         assert!(timeout(LONG_RUN, holder.renew_until_lost()).await.is_err());
         world.destroy("leases", "operator", "lease");

@@ -26,6 +26,7 @@ pub mod tls;
 pub mod watches;
 
 mod daemons;
+mod decoded;
 mod error;
 mod events;
 mod execute;
@@ -36,6 +37,7 @@ mod reconcile;
 mod refusals;
 mod secrets;
 mod storage;
+mod undecodable;
 mod worker;
 mod write;
 

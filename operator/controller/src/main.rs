@@ -5,9 +5,6 @@ use std::sync::Arc;
 
 use anyhow::Context;
 use clap::Parser;
-use kube::CustomResourceExt;
-use moncluster_api::storage::CephStorage;
-use moncluster_api::{MonCluster, MonRecovery};
 use moncluster_controller::args::{Cli, Command, LogFormat, RunArgs};
 use moncluster_controller::clock::Clock;
 use moncluster_controller::defaults::Defaults;
@@ -23,13 +20,10 @@ fn main() -> ExitCode {
     let done = match command.unwrap_or(Command::Run) {
         Command::Run => start(run),
         Command::Check { url } => in_runtime(check::check(&url)),
-        Command::Crd => {
-            let all = [MonCluster::crd(), MonRecovery::crd(), CephStorage::crd()];
-            all.iter().try_for_each(|one| {
-                print!("---\n{}", serde_yaml::to_string(one)?);
-                Ok(())
-            })
-        }
+        Command::Crd => moncluster_api::crds().iter().try_for_each(|one| {
+            print!("---\n{}", serde_yaml::to_string(one)?);
+            Ok(())
+        }),
         Command::Version => {
             println!("moncluster-operator {}", env!("CARGO_PKG_VERSION"));
             Ok(())

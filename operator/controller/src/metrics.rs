@@ -6,6 +6,7 @@ mod storages;
 use std::sync::Arc;
 use std::time::Duration;
 
+use kube::api::ObjectMeta;
 use moncluster_api::storage::{CephStorageSpec, CephStorageStatus};
 use moncluster_api::{FinishedOperation, MonClusterStatus};
 use prometheus_client::collector::Collector;
@@ -25,6 +26,8 @@ pub struct Metrics {
     registry: Registry,
     leader: Gauge,
     synced: Gauge,
+    ready: Gauge,
+    undecodable: Family<Labels, Gauge>,
     reconcile_durations: Histogram,
     errors: Family<Labels, Counter>,
     operations: Family<Labels, Counter>,
@@ -45,6 +48,8 @@ impl Metrics {
         let metrics = Self {
             leader: Gauge::default(),
             synced: Gauge::default(),
+            ready: Gauge::default(),
+            undecodable: Family::default(),
             reconcile_durations: Histogram::new(exponential_buckets(0.001, 4.0, 8)),
             errors: Family::default(),
             operations: Family::default(),
@@ -59,6 +64,16 @@ impl Metrics {
             metrics.leader.clone(),
         );
         registry.register("moncluster_operator_synced", "1 while all watches work", metrics.synced.clone());
+        registry.register(
+            "moncluster_operator_ready",
+            "1 while this operator reconciles, or stands by for another",
+            metrics.ready.clone(),
+        );
+        registry.register(
+            "moncluster_operator_invalid_object",
+            "1 for each object that cannot be decoded",
+            metrics.undecodable.clone(),
+        );
         registry.register(
             "moncluster_operator_reconcile_seconds",
             "duration of reconciles",
@@ -91,6 +106,25 @@ impl Metrics {
     /// Records whether this operator holds the lease.
     pub fn set_leader(&self, leads: bool) {
         self.leader.set(i64::from(leads));
+    }
+
+    /// Returns whether this operator reconciles, or stands by for another.
+    pub fn is_ready(&self) -> bool {
+        self.ready.get() == 1
+    }
+
+    pub(crate) fn set_ready(&self, is_ready: bool) {
+        self.ready.set(i64::from(is_ready));
+    }
+
+    pub(crate) fn set_undecodable<'a>(&self, objects: impl Iterator<Item = (&'a str, &'a ObjectMeta)>) {
+        self.undecodable.clear();
+        for (kind, meta) in objects {
+            let [namespace, name] = [&meta.namespace, &meta.name].map(|it| it.clone().unwrap_or_default());
+            self.undecodable
+                .get_or_create(&vec![("kind", kind.into()), ("namespace", namespace), ("name", name)])
+                .set(1);
+        }
     }
 
     pub(crate) fn set_synced(&self, synced: bool) {

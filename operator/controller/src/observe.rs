@@ -183,7 +183,9 @@ impl Worker {
         };
         // The cache may still be empty: startup does not wait for this watch.
         Ok(!self.context.watches.storages.filter(is_for_cluster).is_empty()
-            || self.list_live().await?.iter().any(is_for_cluster))
+            || self.list_live().await?.iter().any(|it| {
+                it.0.as_ref().map_or_else(|it| it.json["spec"]["cluster"] == self.name(), is_for_cluster)
+            }))
     }
 
     pub(crate) fn now(&self) -> Moment {

@@ -1,9 +1,10 @@
 //! The operator's main loop: acquires the lease, runs the watches, and starts a worker for each resource.
 
 use std::collections::BTreeSet;
+use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 
-use futures::future::BoxFuture;
+use futures::future::{BoxFuture, FutureExt};
 use futures::stream::{FuturesUnordered, StreamExt};
 use kube::{Client, ResourceExt};
 use tokio::time::{Duration, sleep};
@@ -15,6 +16,7 @@ use crate::metrics::Metrics;
 use crate::monitors::Monitors;
 use crate::object_cache::Key;
 use crate::storage::{StorageWorker, is_running};
+use crate::undecodable;
 use crate::watches::{Watches, storage_key};
 use crate::worker::{Worker, WorkerContext};
 
@@ -42,6 +44,10 @@ pub enum ExitReason {
 
 /// Interval of the scan for new clusters, in case a notification was lost.
 const RESYNC_INTERVAL: Duration = Duration::from_secs(10);
+/// The active operator is not ready once a watch has failed for this long.
+const READY_LAG_MAX: Duration = Duration::from_secs(30);
+/// Delay before a worker that has panicked is started again.
+const PANIC_BACKOFF: Duration = Duration::from_secs(30);
 
 /// Runs until `stop` completes or the lease is lost.
 pub async fn run(
@@ -57,12 +63,13 @@ pub async fn run(
     tokio::pin!(stop);
     tracing::info!(identity = config.identity, "waiting for the lease");
     tokio::select! {
-        () = election.acquire() => {}
+        () = election.acquire(|is_standby| metrics.set_ready(is_standby)) => {}
         () = &mut stop => return ExitReason::StopRequested,
     }
     tracing::info!(identity = config.identity, "holding the lease");
     clock::measure_skew(&client).await;
     metrics.set_leader(true);
+    metrics.set_ready(false);
     let tools = WorkerContext {
         client,
         monitors,
@@ -92,7 +99,7 @@ fn boxed_leader(tools: WorkerContext, namespaces: &[String]) -> BoxFuture<'_, ()
 /// Runs the watches and a worker for every cluster. Never returns.
 async fn run_as_leader(tools: WorkerContext, namespaces: &[String]) {
     let follow = tools.watches.run(&tools.client, namespaces);
-    let metrics = tools.metrics.clone();
+
     let watches = tools.watches.clone();
     let report = async {
         loop {
@@ -101,7 +108,7 @@ async fn run_as_leader(tools: WorkerContext, namespaces: &[String]) {
             for error in watches.errors() {
                 tracing::warn!("{error}; check the operator's role, and that the CRD is installed");
             }
-            metrics.set_synced(watches.lag().is_some_and(|behind| behind.is_zero()));
+            undecodable::report(&tools).await;
         }
     };
     tokio::join!(follow, run_workers(&tools), report);
@@ -112,28 +119,28 @@ async fn run_workers(tools: &WorkerContext) {
     let mut busy: BTreeSet<Key> = BTreeSet::new();
     let another = tools.watches.wakers().clusters();
     loop {
+        let lag = tools.watches.lag();
+        tools.metrics.set_synced(lag.is_some() && tools.watches.errors().is_empty());
+        tools.metrics.set_ready(lag.is_some_and(|lag| lag < READY_LAG_MAX));
         // Until all initial lists are complete, decisions would be based on partial state.
-        if tools.watches.lag().is_some() {
-            tools.metrics.set_synced(true);
+        if lag.is_some() {
             for cluster in tools.watches.clusters.filter(|_| true) {
                 let meta = &cluster.metadata;
                 let key = (meta.namespace.clone().unwrap_or_default(), meta.name.clone().unwrap_or_default());
                 if busy.insert(key.clone()) {
                     let worker = Worker::new(tools.clone(), key.clone());
-                    workers.push(Box::pin(async move {
-                        worker.run().await;
-                        key
-                    }));
+                    workers.push(Box::pin(isolate(Box::pin(worker.run()), key, tools.metrics.clone())));
                 }
             }
             for storage in tools.watches.storages.filter(is_running) {
                 let key = (storage.namespace().unwrap_or_default(), storage.name_any());
                 if busy.insert(storage_key(&key)) {
                     let worker = StorageWorker::new(tools.clone(), key.clone(), storage.spec.cluster.clone());
-                    workers.push(Box::pin(async move {
-                        worker.run().await;
-                        storage_key(&key)
-                    }));
+                    workers.push(Box::pin(isolate(
+                        Box::pin(worker.run()),
+                        storage_key(&key),
+                        tools.metrics.clone(),
+                    )));
                 }
             }
         }
@@ -146,5 +153,27 @@ async fn run_workers(tools: &WorkerContext) {
             () = another.notified() => {}
             () = sleep(pause) => {}
         }
+    }
+}
+
+/// Runs a worker, and returns its key. A panic would otherwise end the workers of all other objects.
+async fn isolate(worker: BoxFuture<'static, ()>, key: Key, metrics: Arc<Metrics>) -> Key {
+    if AssertUnwindSafe(worker).catch_unwind().await.is_err() {
+        tracing::error!(namespace = key.0, name = key.1, "reconcile panicked, will retry: report this bug");
+        metrics.record_error(&key, "panic");
+        sleep(PANIC_BACKOFF).await;
+    }
+    key
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_panic_ends_only_its_worker() {
+        let metrics = Arc::new(Metrics::new(Clock::System));
+        isolate(Box::pin(async { panic!("a bug") }), Key::default(), metrics.clone()).await;
+        assert!(metrics.text().contains(r#"error="panic"} 1"#));
     }
 }

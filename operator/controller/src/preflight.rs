@@ -4,6 +4,7 @@ use kube::api::{Api, ListParams};
 use kube::{Client, Resource};
 use moncluster_api::MonCluster;
 
+use crate::decoded::Decoded;
 use crate::error::is_status;
 
 /// A missing prerequisite.
@@ -34,8 +35,8 @@ pub enum NotReady {
 pub async fn preflight(client: &Client, namespaces: &[String]) -> Result<(), NotReady> {
     let one = ListParams::default().limit(1);
     let listed = match namespaces.first() {
-        Some(namespace) => Api::<MonCluster>::namespaced(client.clone(), namespace).list(&one).await,
-        None => Api::<MonCluster>::all(client.clone()).list(&one).await,
+        Some(namespace) => Api::<Decoded<MonCluster>>::namespaced(client.clone(), namespace).list(&one).await,
+        None => Api::<Decoded<MonCluster>>::all(client.clone()).list(&one).await,
     };
     match listed {
         Ok(_) => Ok(()),

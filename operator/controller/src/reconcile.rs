@@ -8,9 +8,7 @@
 use std::time::Duration;
 
 use kube::api::PostParams;
-use moncluster_api::{
-    Condition, ConditionStatus, Invalid, MonCluster, MonClusterSpec, MonClusterStatus, ValidatedCluster,
-};
+use moncluster_api::{Condition, Invalid, MonCluster, MonClusterSpec, MonClusterStatus, ValidatedCluster};
 use moncluster_plan::{Requeue, plan};
 use tokio::time::{Instant, sleep};
 
@@ -175,20 +173,8 @@ impl Worker {
         let before = object.status.clone().unwrap_or_default();
         let mut status = before.clone();
         let generation = object.metadata.generation.unwrap_or(0);
-        let condition = Condition {
-            kind: "Ready".into(),
-            status: ConditionStatus::False,
-            observed_generation: generation,
-            last_transition_time: match before.condition("Ready") {
-                Some(known) if known.status == ConditionStatus::False => known.last_transition_time,
-                Some(_) | None => self.now(),
-            },
-            reason: reason.into(),
-            message: message.chars().take(1024).collect(),
-        };
         status.observed_generation = generation;
-        status.conditions.retain(|known| known.kind != condition.kind);
-        status.conditions.push(condition);
+        Condition::set_not_ready(&mut status.conditions, generation, self.now(), reason, &message);
         if status != before {
             self.write_status(object, &status).await?;
         }

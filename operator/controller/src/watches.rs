@@ -12,6 +12,7 @@ use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::core::v1::{ConfigMap, Node, PersistentVolume, PersistentVolumeClaim, Pod, Service};
 use k8s_openapi::api::networking::v1::NetworkPolicy;
 use k8s_openapi::api::policy::v1::PodDisruptionBudget;
+use kube::api::ObjectMeta;
 use kube::runtime::utils::Backoff;
 use kube::runtime::{WatchStreamExt, watcher};
 use kube::{Api, Client, Resource};
@@ -21,6 +22,7 @@ use serde::de::DeserializeOwned;
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
+use crate::decoded::{Decoded, Undecodable};
 use crate::object_cache::{Key, ObjectCache};
 use crate::observe::node;
 
@@ -48,7 +50,13 @@ pub struct Watches {
     pub storages: ObjectCache<CephStorage>,
     wakers: Wakers,
     health: Health,
+    undecodable: Skipped,
 }
+
+/// The objects that cannot be decoded and their kinds, by watch and UID.
+#[derive(Clone, Default)]
+struct Skipped(Arc<Mutex<SkippedObjects>>);
+type SkippedObjects = BTreeMap<(usize, String), (String, Undecodable)>;
 
 /// The workers to wake when something changes.
 #[derive(Clone, Default)]
@@ -60,6 +68,8 @@ struct Health(Arc<Mutex<BTreeMap<usize, State>>>);
 
 #[derive(Debug, Clone)]
 struct State {
+    /// Whether the workers wait for this watch.
+    is_required: bool,
     listed: bool,
     failing: Option<(Instant, Instant, String)>,
 }
@@ -69,16 +79,22 @@ const BACKOFF_MAX: Duration = Duration::from_secs(4);
 /// A watch counts as healthy after this long without an error.
 const HEALTHY_AFTER: Duration = Duration::from_secs(10);
 
+/// A ConfigMap can have 1 MiB, and any user can give it the label.
+const CONFIG_MAPS_PER_PAGE: u32 = 10;
+/// Twice the size of the largest `spec.config`.
+const CONFIG_MAP_BYTES_MAX: usize = 140 << 10;
+
 impl Watches {
     /// Runs all watches. An empty `namespaces` means all namespaces.
     pub fn run(&self, client: &Client, namespaces: &[String]) -> impl Future<Output = ()> + Send + use<> {
         let mut all: FuturesUnordered<BoxFuture<'static, ()>> = FuturesUnordered::new();
         let mut number = 0;
-        let mut next = || {
+        let mut register = |is_required| {
             number += 1;
-            self.health.register(number);
+            self.health.register(number, is_required);
             number
         };
+        let mut next = || register(true);
         let labelled = watcher::Config::default().labels(label::CLUSTER);
         let scopes: Vec<Option<&String>> =
             if namespaces.is_empty() { vec![None] } else { namespaces.iter().map(Some).collect() };
@@ -89,7 +105,15 @@ impl Watches {
             all.push(self.watch(next(), api(client, scope), labelled.clone(), &self.pods));
             all.push(self.watch(next(), api(client, scope), labelled.clone(), &self.claims));
             all.push(self.watch(next(), api(client, scope), labelled.clone(), &self.services));
-            all.push(self.watch(next(), api(client, scope), labelled.clone(), &self.config_maps));
+            let (paged, cache) = (labelled.clone().page_size(CONFIG_MAPS_PER_PAGE), &self.config_maps);
+            all.push(self.watch_filtered(
+                next(),
+                api(client, scope),
+                paged,
+                cache,
+                |_, _| true,
+                strip_config_map,
+            ));
             all.push(self.watch(next(), api(client, scope), labelled.clone(), &self.budgets));
             all.push(self.watch(next(), api(client, scope), labelled.clone(), &self.policies));
         }
@@ -114,15 +138,15 @@ impl Watches {
         ));
         // An older chart does not install these CRDs. Everything else works without them, so startup does not wait
         // for these watches. So only the API server can confirm that such an object does not exist.
-        for (count, scope) in scopes.into_iter().enumerate() {
-            all.push(self.watch(usize::MAX - count, api(client, scope), anything(), &self.recoveries));
+        for scope in scopes {
+            all.push(self.watch(register(false), api(client, scope), anything(), &self.recoveries));
             let is_relevant = |old: &CephStorage, new: &CephStorage| {
                 old.spec != new.spec
                     || old.metadata.annotations != new.metadata.annotations
                     || old.metadata.deletion_timestamp != new.metadata.deletion_timestamp
             };
             let (api, cache) = (api(client, scope), &self.storages);
-            all.push(self.watch_filtered(usize::MAX - count, api, anything(), cache, is_relevant, |_| {}));
+            all.push(self.watch_filtered(register(false), api, anything(), cache, is_relevant, |_| {}));
         }
         async move { while all.next().await.is_some() {} }
     }
@@ -141,10 +165,15 @@ impl Watches {
         self.health.errors()
     }
 
+    /// Returns the objects that cannot be decoded, each with its kind.
+    pub(crate) fn undecodable(&self) -> Vec<(String, Undecodable)> {
+        self.undecodable.lock().values().cloned().collect()
+    }
+
     fn watch<K>(
         &self,
         number: usize,
-        api: Api<K>,
+        api: Api<Decoded<K>>,
         config: watcher::Config,
         cache: &ObjectCache<K>,
     ) -> BoxFuture<'static, ()>
@@ -158,7 +187,7 @@ impl Watches {
     fn watch_filtered<K>(
         &self,
         number: usize,
-        api: Api<K>,
+        api: Api<Decoded<K>>,
         config: watcher::Config,
         cache: &ObjectCache<K>,
         is_relevant: fn(&K, &K) -> bool,
@@ -168,15 +197,19 @@ impl Watches {
         K: Resource<DynamicType = ()> + Clone + DeserializeOwned + Debug + Send + Sync + 'static,
     {
         let (cache, wakers, health) = (cache.clone(), self.wakers.clone(), self.health.clone());
+        let skipped = self.undecodable.clone();
         Box::pin(async move {
             let mut events = watcher(api, config).backoff(WatchBackoff::default()).boxed();
             while let Some(event) = events.next().await {
                 match event {
-                    Ok(mut event) => {
-                        health.record_success(number, matches!(event, watcher::Event::InitDone));
+                    Ok(event) => {
+                        // `Init` precedes each attempt to list, also one that fails.
+                        if !matches!(event, watcher::Event::Init) {
+                            health.record_success(number, matches!(event, watcher::Event::InitDone));
+                        }
+                        let Some(mut event) = skipped.filter(number, event, &cache) else { continue };
                         let gone = matches!(event, watcher::Event::Delete(_));
                         if let Some(object) = object_of(&mut event) {
-                            object.meta_mut().managed_fields = None;
                             strip(object);
                             let known = cache.get_like(object);
                             if gone || known.is_none_or(|known| is_relevant(&known, object)) {
@@ -219,6 +252,57 @@ fn object_of<K>(event: &mut watcher::Event<K>) -> Option<&mut K> {
     }
 }
 
+/// Drops content that the operator cannot have written.
+fn strip_config_map(map: &mut ConfigMap) {
+    map.binary_data = None;
+    map.data.take_if(|all| {
+        all.iter().map(|(key, text)| key.len() + text.len()).sum::<usize>() > CONFIG_MAP_BYTES_MAX
+    });
+}
+
+impl Skipped {
+    /// Returns the event if its object is valid, and otherwise records the object.
+    fn filter<K>(
+        &self,
+        watch: usize,
+        event: watcher::Event<Decoded<K>>,
+        cache: &ObjectCache<K>,
+    ) -> Option<watcher::Event<K>>
+    where
+        K: Resource<DynamicType = ()> + Clone,
+    {
+        use watcher::Event::{Apply, Delete, Init, InitApply, InitDone};
+        let is_deleted = matches!(event, Delete(_));
+        let (object, rebuild): (_, fn(K) -> _) = match event {
+            Init => {
+                self.lock().retain(|(of, _), _| *of != watch);
+                return Some(Init);
+            }
+            InitDone => return Some(InitDone),
+            Apply(object) => (object, Apply),
+            InitApply(object) => (object, InitApply),
+            Delete(object) => (object, Delete),
+        };
+        let key = (watch, object.meta().uid.clone().unwrap_or_default());
+        self.lock().remove(&key);
+        match object.0 {
+            Ok(object) => return Some(rebuild(object)),
+            Err(_) if is_deleted => cache.record_deletion(&key.1),
+            Err(object) => {
+                let (kind, ObjectMeta { namespace, name, .. }) =
+                    (K::kind(&()).into_owned(), &object.metadata);
+                tracing::warn!(kind, namespace, name, error = object.error, "skipping an invalid object");
+                self.lock().insert(key, (kind, *object));
+            }
+        }
+        None
+    }
+
+    fn lock(&self) -> MutexGuard<'_, SkippedObjects> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
 impl Wakers {
     /// Returns the signal that wakes a cluster's worker.
     pub fn for_cluster(&self, key: &Key) -> Arc<Notify> {
@@ -235,7 +319,7 @@ impl Wakers {
         self.lock().remove(key);
     }
 
-    fn wake_for(&self, meta: &kube::api::ObjectMeta) {
+    fn wake_for(&self, meta: &ObjectMeta) {
         let namespace = meta.namespace.clone().unwrap_or_default();
         let cluster = meta.labels.as_ref().and_then(|labels| labels.get(label::CLUSTER));
         let known = self.lock();
@@ -272,8 +356,8 @@ impl Wakers {
 }
 
 impl Health {
-    fn register(&self, number: usize) {
-        self.lock().insert(number, State { listed: false, failing: None });
+    fn register(&self, number: usize, is_required: bool) {
+        self.lock().insert(number, State { is_required, listed: false, failing: None });
     }
 
     fn record_success(&self, number: usize, listed: bool) {
@@ -293,10 +377,11 @@ impl Health {
 
     fn lag(&self) -> Option<Duration> {
         let states = self.lock();
-        if states.values().any(|state| !state.listed) {
+        let required = || states.values().filter(|state| state.is_required);
+        if required().any(|state| !state.listed) {
             return None;
         }
-        let failing = states.values().filter_map(State::failing_since);
+        let failing = required().filter_map(State::failing_since);
         Some(failing.map(|since| since.elapsed()).max().unwrap_or_default())
     }
 

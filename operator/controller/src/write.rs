@@ -15,6 +15,7 @@ use serde_json::{Value, json};
 use tokio::time::Instant;
 
 use crate::build;
+use crate::decoded::Decoded;
 use crate::error::{Error, api_error, is_status};
 use crate::execute::Object;
 use crate::object_cache::ObjectCache;
@@ -157,8 +158,8 @@ impl Worker {
     }
 
     /// Lists the custom resources of a kind in this namespace from the API server. Without their CRD there are none.
-    pub(crate) async fn list_live<K: Object>(&self) -> Result<Vec<K>, Error> {
-        match self.api::<K>().list(&ListParams::default()).await {
+    pub(crate) async fn list_live<K: Object>(&self) -> Result<Vec<Decoded<K>>, Error> {
+        match self.api::<Decoded<K>>().list(&ListParams::default()).await {
             Ok(list) => Ok(list.items),
             Err(error) if is_status(&error, 404) => Ok(Vec::new()),
             Err(error) => Err(api_error(format!("cannot list {}", K::plural(&())))(error)),

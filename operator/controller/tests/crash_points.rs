@@ -26,6 +26,8 @@ mod external;
 mod hibernation;
 #[path = "crash/interrupted.rs"]
 mod interrupted;
+#[path = "crash/invalid.rs"]
+mod invalid;
 #[path = "crash/lab.rs"]
 mod lab;
 #[path = "crash/lookups.rs"]

@@ -29,6 +29,23 @@ pub struct Condition {
     pub message: String,
 }
 
+impl Condition {
+    /// Sets `Ready` to False, and keeps the other conditions.
+    pub fn set_not_ready(all: &mut Vec<Self>, generation: i64, now: Moment, reason: &str, message: &str) {
+        let same = all.iter().find(|it| it.kind == "Ready" && it.status == ConditionStatus::False);
+        let ready = Self {
+            kind: "Ready".into(),
+            status: ConditionStatus::False,
+            observed_generation: generation,
+            last_transition_time: same.map_or(now, |it| it.last_transition_time),
+            reason: reason.into(),
+            message: message.chars().take(1024).collect(),
+        };
+        all.retain(|it| it.kind != ready.kind);
+        all.push(ready);
+    }
+}
+
 /// Status of a condition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum ConditionStatus {

@@ -45,7 +45,7 @@ fn check(path: &str, schema: &Value, value: &Value, wrong: &mut Vec<String>) {
         require(bound("maxLength", "maxItems").is_none_or(|most| length <= most), "too long");
     }
     if let (Some(pattern), Some(text)) = (schema["pattern"].as_str(), value.as_str()) {
-        require(matches(pattern, text), "does not match");
+        require(regex_lite::Regex::new(pattern).unwrap().is_match(text), "does not match");
     }
     for name in schema["required"].as_array().into_iter().flatten().filter_map(Value::as_str) {
         let there = value.get(name).is_some();
@@ -63,21 +63,6 @@ fn check(path: &str, schema: &Value, value: &Value, wrong: &mut Vec<String>) {
     }
     for (index, item) in value.as_array().into_iter().flatten().enumerate() {
         check(&format!("{path}[{index}]"), &schema["items"], item, wrong);
-    }
-}
-
-/// Approximates the few regex patterns in the schema. A new pattern panics until it is added here.
-fn matches(pattern: &str, text: &str) -> bool {
-    match pattern.as_bytes() {
-        pattern if pattern.starts_with(b"^([0-9]{1,5}h)") => text.parse::<moncluster_api::Span>().is_ok(),
-        pattern if pattern.starts_with(b"^sha(256") => {
-            let hex = |rest: &str| rest.chars().all(|letter| letter.is_ascii_hexdigit());
-            text.strip_prefix("sha256:").is_some_and(|rest| rest.len() == 64 && hex(rest))
-        }
-        pattern if pattern.starts_with(b"^[0-9]{1,12}") => {
-            text.starts_with(|digit: char| digit.is_ascii_digit())
-        }
-        _ => panic!("no meaning is known for {pattern}"),
     }
 }
 

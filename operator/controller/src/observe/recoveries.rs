@@ -39,7 +39,8 @@ impl Worker {
         let cache = &self.context.watches.recoveries;
         let is_running = |one: &MonRecovery| one.metadata.uid.as_ref() == Some(&running.id);
         if cache.filter(is_running).is_empty()
-            && let Some(live) = self.list_live().await?.into_iter().find(is_running)
+            && let Some(live) =
+                self.list_live().await?.into_iter().filter_map(|it| it.0.ok()).find(is_running)
         {
             cache.record_write(live);
         }

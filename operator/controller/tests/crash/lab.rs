@@ -246,6 +246,10 @@ impl Outcome {
 
 /// Runs one operator until it crashes or loses its lease.
 async fn run_operator(world: &World, proxy: &FaultProxy) {
+    run_operator_with(world, proxy, Arc::new(Metrics::new(Clock::simulated(world.now())))).await;
+}
+
+pub(crate) async fn run_operator_with(world: &World, proxy: &FaultProxy, metrics: Arc<Metrics>) {
     let clock = Clock::simulated(world.now());
     let monitors = Arc::new(Simulated { world: world.clone(), proxy: proxy.clone() });
     let config = Config {
@@ -255,7 +259,7 @@ async fn run_operator(world: &World, proxy: &FaultProxy) {
         identity: "operator-0".into(),
         defaults: Defaults { image: "moncluster:test".into(), ..Defaults::default() },
     };
-    let metrics = Arc::new(Metrics::new(clock));
+
     operator::run(world.faulty_client(proxy), monitors, clock, config, metrics, std::future::pending()).await;
 }
 

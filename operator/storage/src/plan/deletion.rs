@@ -12,9 +12,11 @@ pub(super) fn plan_guards(seen: &Observation, out: &mut Output<'_>) {
     let meta = &seen.storage.metadata;
     let own =
         Guard::of(meta.finalizers.as_ref(), meta.annotations.as_ref(), meta.deletion_timestamp.is_some());
+    // The MonCluster may be missing or invalid.
+    let fsid = seen.cluster.fsid.as_ref().or_else(|| seen.claims.values().map(|it| &it.fsid).next());
     let is_stored_here = |it: &&ClientVolume| {
         out.status.storage_classes.contains(&it.class)
-            || (it.cluster_id.is_some() && it.cluster_id == seen.cluster.fsid)
+            || (it.cluster_id.is_some() && it.cluster_id.as_ref() == fsid)
     };
     let volumes: Vec<_> = seen.client_volumes.iter().filter(is_stored_here).collect();
     // A deleted namespace takes the OSDs' PVCs with it. A guard would then only keep it in Terminating.
