@@ -42,6 +42,10 @@ rbac:
   aggregateRoles: true
   # Let the operator create and delete StorageClasses and VolumeSnapshotClasses. Without it, set csi.storageClasses to false in each CephStorage.
   storageClasses: true
+  # CSI drivers, beside ceph-csi's, that the classes of any CephStorage may name.
+  extraCsiDrivers: []
+  # Namespaces, beside its own, whose Secrets the classes of any CephStorage may name.
+  extraSecretNamespaces: []
 
 priorityClass:
   # Create the PriorityClass RELEASE-monitors, for placement.priorityClassName of MonClusters. Uninstalling the chart keeps it.

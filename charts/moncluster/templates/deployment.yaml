@@ -61,6 +61,14 @@ spec:
             - name: MONCLUSTER_MONITOR_ANY_USER
               value: "true"
             {{- end }}
+            {{- with .Values.rbac.extraCsiDrivers }}
+            - name: MONCLUSTER_EXTRA_CSI_DRIVERS
+              value: {{ join "," . | quote }}
+            {{- end }}
+            {{- with .Values.rbac.extraSecretNamespaces }}
+            - name: MONCLUSTER_EXTRA_SECRET_NAMESPACES
+              value: {{ join "," . | quote }}
+            {{- end }}
             - name: MONCLUSTER_WATCH_NAMESPACES
               value: {{ join "," .Values.watchNamespaces | quote }}
             - name: MONCLUSTER_LOG

@@ -20,3 +20,6 @@ nodeSelector: {kubernetes.io/os: linux}
 tolerations: [{key: storage, operator: Exists}]
 affinity: {nodeAffinity: {}}
 topologySpreadConstraints: [{maxSkew: 1, topologyKey: zone, whenUnsatisfiable: ScheduleAnyway}]
+rbac:
+  extraCsiDrivers: [rbd.example.com]
+  extraSecretNamespaces: [keys, "${pvc.namespace}"]

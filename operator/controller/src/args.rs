@@ -74,6 +74,12 @@ pub struct RunArgs {
     /// Do not set the user and groups of monitor pods, so that the namespace assigns them, as OpenShift requires
     #[arg(long, env = "MONCLUSTER_MONITOR_ANY_USER", global = true)]
     pub monitor_any_user: bool,
+    /// Comma-separated CSI drivers, beside ceph-csi's, that the classes of a CephStorage may name
+    #[arg(long, env = "MONCLUSTER_EXTRA_CSI_DRIVERS", value_delimiter = ',', global = true)]
+    pub extra_csi_drivers: Vec<String>,
+    /// Comma-separated namespaces, beside its own, whose Secrets the classes of a CephStorage may name
+    #[arg(long, env = "MONCLUSTER_EXTRA_SECRET_NAMESPACES", value_delimiter = ',', global = true)]
+    pub extra_secret_namespaces: Vec<String>,
     /// Name of the leader election Lease
     #[arg(long, env = "MONCLUSTER_LEASE", default_value = "moncluster-operator", global = true)]
     pub lease: String,

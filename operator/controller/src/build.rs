@@ -223,6 +223,7 @@ mod tests {
                 pull_secrets: vec!["registry".into()],
                 architecture: Some("arm64".into()),
                 any_user: true,
+                ..Defaults::default()
             };
             let scene = BuildContext { defaults: &defaults, ..*scene };
             let role = moncluster_plan::Role::Voter;

@@ -1,6 +1,7 @@
-//! Defaults for unset spec fields, configured through the chart.
+//! Defaults for unset spec fields, and limits of the specs, configured through the chart.
 
 use moncluster_api::PullPolicy;
+use moncluster_storage::ClassPolicy;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Defaults {
@@ -13,4 +14,6 @@ pub struct Defaults {
     pub architecture: Option<String>,
     /// Whether the namespace assigns the pods' user and groups and rejects others, as on OpenShift.
     pub any_user: bool,
+    /// What the classes of a CephStorage may name.
+    pub class_policy: ClassPolicy,
 }

@@ -12,6 +12,7 @@ use moncluster_controller::metrics::Metrics;
 use moncluster_controller::monitors::Https;
 use moncluster_controller::operator::{self, Config, ExitReason};
 use moncluster_controller::{NotReady, check, http, preflight};
+use moncluster_storage::ClassPolicy;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::time::{Duration, sleep};
 
@@ -72,6 +73,10 @@ async fn run(args: RunArgs) -> anyhow::Result<()> {
             pull_policy: args.monitor_pull_policy,
             pull_secrets: args.monitor_pull_secrets.into_iter().filter(|name| !name.is_empty()).collect(),
             any_user: args.monitor_any_user,
+            class_policy: ClassPolicy {
+                drivers: args.extra_csi_drivers,
+                secret_namespaces: args.extra_secret_namespaces,
+            },
             architecture: Some(args.monitor_architecture).filter(|name| !name.is_empty()),
         },
     };

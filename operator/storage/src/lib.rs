@@ -7,6 +7,7 @@
 //! docs/reference/storage.md has the rules.
 
 mod ceph;
+mod class_policy;
 mod daemon;
 mod decision;
 mod manifest;
@@ -14,6 +15,7 @@ mod observation;
 mod plan;
 
 pub use ceph::{Bucket, Ceph, Ciphers, Filesystem, KeyFact, MapOsd, Pool, Registered, Version};
+pub use class_policy::ClassPolicy;
 pub use daemon::{Daemon, DaemonKind};
 pub use decision::{Action, Decision, Event, Guarded, KeyFormat, ObjectKind, Query, Task};
 pub use observation::{

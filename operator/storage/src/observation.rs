@@ -4,8 +4,9 @@ use std::collections::BTreeMap;
 
 use moncluster_api::storage::{CephStorage, VolumeMode};
 use moncluster_api::{Moment, label};
+use serde_json::Value;
 
-use crate::{Ceph, Daemon, Query};
+use crate::{Ceph, ClassPolicy, Daemon, Query};
 
 /// Everything that a decision depends on.
 #[derive(Debug, Clone)]
@@ -33,10 +34,11 @@ pub struct Observation {
     pub nodes: BTreeMap<String, NodeFact>,
     /// The PersistentVolumes that have a class of `status.storageClasses`, or a ceph-csi `clusterID`.
     pub client_volumes: Vec<ClientVolume>,
-    /// Those of `status.storageClasses` that exist and belong to this CephStorage.
-    pub storage_classes: Vec<String>,
-    /// Those of `status.snapshotClasses` that exist and belong to this CephStorage.
-    pub snapshot_classes: Vec<String>,
+    /// The existing StorageClasses of this CephStorage, by name.
+    pub storage_classes: BTreeMap<String, Value>,
+    /// The existing VolumeSnapshotClasses of this CephStorage, by name.
+    pub snapshot_classes: BTreeMap<String, Value>,
+    pub class_policy: ClassPolicy,
     /// Names of the existing NetworkPolicies.
     pub policies: Vec<String>,
     /// Ceph's answers to the queries of this reconcile: yes, or why not.

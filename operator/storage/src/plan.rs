@@ -200,7 +200,7 @@ impl<'a> Planner<'a> {
     fn plan_policies(&mut self) {
         let all = self.manifests.network_policies(&self.seen.cluster.ports);
         let wanted = if self.spec.network.policies { all.into() } else { Vec::new() };
-        self.keep_exactly(ObjectKind::NetworkPolicy, wanted, &self.seen.policies);
+        self.out.keep_exactly(ObjectKind::NetworkPolicy, wanted, &self.seen.policies);
     }
 
     /// Enables the managers' Prometheus module. One that an administrator has enabled is not disabled.

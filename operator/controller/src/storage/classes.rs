@@ -1,10 +1,13 @@
 //! Reads and writes StorageClasses. They have no namespace, so labels name their CephStorage.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use k8s_openapi::api::storage::v1::StorageClass;
 use kube::ResourceExt;
 use kube::api::{Api, DeleteParams, PostParams, Preconditions};
 use moncluster_api::label;
-use serde_json::Value;
+use moncluster_api::storage::{CephStorage, StorageNames};
+use serde_json::{Value, json};
 use tokio::time::{Duration, Instant};
 
 use super::StorageWorker;
@@ -15,6 +18,31 @@ use crate::write::name_of;
 pub(super) const CACHE_TTL: Duration = Duration::from_secs(30);
 
 impl StorageWorker {
+    /// Returns the StorageClasses and VolumeSnapshotClasses that the status lists or the spec asks for. The latter may
+    /// be left from an earlier CephStorage of this name.
+    pub(super) async fn own_classes(
+        &mut self,
+        storage: &CephStorage,
+        names: StorageNames<'_>,
+    ) -> Result<[BTreeMap<String, Value>; 2], Error> {
+        let (spec, status) = (&storage.spec, storage.status.clone().unwrap_or_default());
+        let candidates = |mut listed: Vec<String>, is_wanted: bool| {
+            let pools = spec.pools.iter().chain(&spec.filesystem).filter(|_| is_wanted);
+            listed.extend(pools.map(|it| names.storage_class(&it.name)));
+            BTreeSet::from_iter(listed)
+        };
+        let (mut classes, mut snapshot_classes) = (BTreeMap::new(), BTreeMap::new());
+        for name in candidates(status.storage_classes, spec.csi.storage_classes) {
+            classes.extend(self.own_class(&name).await?.map(|class| (name, json!(class))));
+        }
+        for name in candidates(status.snapshot_classes, spec.csi.snapshot_classes) {
+            if self.has_snapshot_class(&name).await? {
+                snapshot_classes.insert(name.clone(), self.snapshot_class(&name).await?);
+            }
+        }
+        Ok([classes, snapshot_classes])
+    }
+
     /// Returns a StorageClass of this CephStorage. A foreign one counts as missing.
     pub(super) async fn own_class(&mut self, name: &str) -> Result<Option<StorageClass>, Error> {
         Ok(self.class(name).await?.filter(|class| self.owns_class(class)))

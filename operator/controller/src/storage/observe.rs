@@ -51,14 +51,8 @@ impl StorageWorker {
                 SecretFact { fingerprint, stale_pod: text(secret.annotations(), label::STALE_POD) },
             );
         }
-        let mut storage_classes = Vec::new();
-        for class in storage.status.iter().flat_map(|status| &status.storage_classes) {
-            storage_classes.extend(self.own_class(class).await?.map(|_| class.clone()));
-        }
-        let mut snapshot_classes = Vec::new();
-        for class in storage.status.iter().flat_map(|status| &status.snapshot_classes) {
-            snapshot_classes.extend(self.has_snapshot_class(class).await?.then(|| class.clone()));
-        }
+        let names = StorageNames { namespace: &namespace, storage: &name };
+        let [storage_classes, snapshot_classes] = self.own_classes(&storage, names).await?;
         let nodes = watches.nodes.filter(|_| true);
         let mut claims = BTreeMap::new();
         let volume = |claim: &PersistentVolumeClaim| {
@@ -101,7 +95,7 @@ impl StorageWorker {
             None => Err(format!("the MonCluster {} does not exist", storage.spec.cluster)),
         };
         let config = watches.config_maps.get(&namespace, &self.objects.names().client_config());
-        let names = StorageNames { namespace: &namespace, storage: &name };
+
         let own_pod = |name: String| {
             watches.pods.get(&namespace, &name).filter(|pod| self.owns(&**pod)).map(|pod| pod_fact(&pod))
         };
@@ -148,6 +142,7 @@ impl StorageWorker {
             client_volumes,
             storage_classes,
             snapshot_classes,
+            class_policy: self.objects.context.defaults.class_policy.clone(),
             policies: watches.policies.filter(|it| self.owns(it)).iter().map(|it| it.name_any()).collect(),
             answers: BTreeMap::new(),
             errors: self.errors.clone(),

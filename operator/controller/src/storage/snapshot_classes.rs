@@ -41,7 +41,7 @@ impl StorageWorker {
     }
 
     /// A class that the operator may not read counts as missing, so that only its creation fails.
-    async fn snapshot_class(&mut self, name: &str) -> Result<Value, Error> {
+    pub(super) async fn snapshot_class(&mut self, name: &str) -> Result<Value, Error> {
         if let Some((_, class)) = self.snapshot_classes.get(name).filter(|(at, _)| at.elapsed() < CACHE_TTL) {
             return Ok(class.clone());
         }

@@ -1,9 +1,12 @@
 //! Provides a key, a Secret and the classes for each pool and for the file system.
 
+use std::collections::BTreeMap;
+
 use serde_json::{Value, json};
 
 use super::Planner;
 use super::keys::Caps;
+use crate::class_policy::has_same_settings;
 use crate::manifest::Volumes;
 use crate::{Action, KeyFormat, ObjectKind, Query};
 
@@ -36,38 +39,49 @@ impl Planner<'_> {
             snapshot_classes
                 .extend(csi.snapshot_classes.then(|| self.manifests.snapshot_class(volumes, &name, fsid)));
         }
-        let seen = self.seen;
-        self.out.status.storage_classes =
-            self.keep_exactly(ObjectKind::StorageClass, classes, &seen.storage_classes);
-        self.out.status.snapshot_classes =
-            self.keep_exactly(ObjectKind::SnapshotClass, snapshot_classes, &seen.snapshot_classes);
+        let (seen, before) = (self.seen, self.out.status.clone());
+        self.out.status.storage_classes = self.keep_classes(
+            ObjectKind::StorageClass,
+            classes,
+            &seen.storage_classes,
+            &before.storage_classes,
+        );
+        self.out.status.snapshot_classes = self.keep_classes(
+            ObjectKind::SnapshotClass,
+            snapshot_classes,
+            &seen.snapshot_classes,
+            &before.snapshot_classes,
+        );
         self.remove_keys_of_deleted_pools();
     }
 
-    /// Applies the wanted objects, and deletes the other existing ones. Returns the names of both.
-    pub(super) fn keep_exactly(
+    /// A class that the policy forbids is not written. One that already exists under its name is kept as it is.
+    fn keep_classes(
         &mut self,
         kind: ObjectKind,
-        wanted: Vec<Value>,
-        existing: &[String],
+        mut wanted: Vec<Value>,
+        existing: &BTreeMap<String, Value>,
+        listed: &[String],
     ) -> Vec<String> {
-        let mut names = Vec::new();
-        for manifest in wanted {
-            names.extend(manifest["metadata"]["name"].as_str().map(String::from));
-            self.out.act(Action::Apply { kind, manifest });
-        }
-        for name in existing {
-            if !names.contains(name) {
-                let delete = Action::delete(kind, name.clone(), "");
-                self.out.change(
-                    &format!("{kind:?}Deleted"),
-                    format!("deleting {kind:?} {name}"),
-                    vec![delete],
-                );
-                names.push(name.clone());
+        let mut kept = Vec::new();
+        wanted.retain(|class| {
+            let Some((what, value)) = self.seen.class_policy.violation(class, self.manifests.names.namespace)
+            else {
+                return true;
+            };
+            let name = class["metadata"]["name"].as_str().unwrap_or_default();
+            let present = existing.get(name);
+            if !present.is_some_and(|it| has_same_settings(it, class)) {
+                let advice = format!("change spec.csi, or add it to the chart value {value}");
+                self.out.block("ClassForbidden", format!("{kind:?} {name} must not name {what}: {advice}"));
             }
-        }
-        names
+            kept.extend(present.map(|_| name.to_owned()));
+            false
+        });
+        // A class that the status does not list is left from an earlier CephStorage, and its pool may be found later.
+        let others: Vec<_> =
+            existing.keys().filter(|name| listed.contains(name) && !kept.contains(name)).cloned().collect();
+        [self.out.keep_exactly(kind, wanted, &others), kept].concat()
     }
 
     /// The key of a file system stays, because its recovery removes it from the FSMap for a while.

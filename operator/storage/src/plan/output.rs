@@ -102,6 +102,28 @@ impl<'a> Output<'a> {
         }
     }
 
+    /// Applies the wanted objects, and deletes the other existing ones. Returns the names of both.
+    pub(super) fn keep_exactly(
+        &mut self,
+        kind: ObjectKind,
+        wanted: Vec<Value>,
+        existing: &[String],
+    ) -> Vec<String> {
+        let mut names = Vec::new();
+        for manifest in wanted {
+            names.extend(manifest["metadata"]["name"].as_str().map(String::from));
+            self.act(Action::Apply { kind, manifest });
+        }
+        for name in existing {
+            if !names.contains(name) {
+                let delete = Action::delete(kind, name.clone(), "");
+                self.change(&format!("{kind:?}Deleted"), format!("deleting {kind:?} {name}"), vec![delete]);
+                names.push(name.clone());
+            }
+        }
+        names
+    }
+
     pub(super) fn finish(mut self) -> Decision {
         let failed = self.seen.errors.first().map(|error| ("ActionFailed", error.clone()));
         let blocked = self.blocked.first().cloned().or(failed);

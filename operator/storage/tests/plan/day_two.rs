@@ -2,7 +2,7 @@
 
 use moncluster_api::storage::OsdState;
 use moncluster_api::{ConditionStatus, label};
-use moncluster_storage::{ClientVolume, Daemon, DaemonKind, ObjectKind};
+use moncluster_storage::{ClassPolicy, ClientVolume, Daemon, DaemonKind, ObjectKind};
 use serde_json::{Value, json};
 
 use crate::with_every_crash;
@@ -308,5 +308,35 @@ fn no_osd_is_stored_on_its_own_cluster() {
         world.seen.claims.get_mut(&4).unwrap().is_circular = is_circular;
         world.run_until(reason);
         assert_eq!(world.ceph.osds.values().filter(|it| it.up).count(), osds);
+    }
+}
+
+#[test]
+fn a_class_names_other_drivers_and_namespaces_only_if_the_chart_allows_it() {
+    let mut start = World::ready();
+    start.edit().csi.rbd_driver = "rook-ceph.rbd.csi.ceph.com".into();
+    start.run_until("Ready");
+    for csi in [
+        json!({"rbdDriver": "other"}),
+        json!({"cephfsDriver": "other", "snapshotClasses": true, "storageClasses": false}),
+        json!({"rbdParameters": {"csi.storage.k8s.io/node-publish-secret-namespace": "other"}}),
+        json!({"cephfsParameters": {"csiProvisionerSecretNamespace": "other"}}),
+    ] {
+        let mut world = start.clone();
+        let is_named =
+            |world: &World| world.objects.values().any(|it| it.to_string().contains(r#":"other""#));
+        world.edit().csi = serde_json::from_value(csi).unwrap();
+        world.run_until("ClassForbidden");
+        assert!(!is_named(&world));
+        assert_eq!(world.seen.storage_classes.len(), if world.edit().csi.storage_classes { 2 } else { 0 });
+        world.seen.class_policy =
+            ClassPolicy { drivers: vec!["other".into()], secret_namespaces: vec!["other".into()] };
+        world.run_until("Ready");
+        // An existing class stays, also for a new CephStorage, but cannot be changed.
+        (world.seen.class_policy, world.seen.storage.status) = (ClassPolicy::default(), None);
+        world.run_until("Ready");
+        world.edit().csi.retain_volumes = true;
+        world.run_until("ClassForbidden");
+        assert!(is_named(&world));
     }
 }

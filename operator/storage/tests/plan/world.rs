@@ -64,8 +64,9 @@ impl World {
             import_pod: None,
             client_volumes: Vec::new(),
             nodes: (0..3).map(|number| (format!("n{number}"), node.clone())).collect(),
-            storage_classes: Vec::new(),
-            snapshot_classes: Vec::new(),
+            storage_classes: BTreeMap::new(),
+            snapshot_classes: BTreeMap::new(),
+            class_policy: ClassPolicy::default(),
             policies: Vec::new(),
             answers: BTreeMap::new(),
             errors: Vec::new(),
@@ -130,12 +131,16 @@ impl World {
         self.seen.ceph = Ok(self.ceph.clone());
         self.seen.uuids = (0..8).map(|_| self.uid()).collect();
         self.seen.answers.clear();
-        let names = |kind| self.objects.keys().filter(|it| it.0 == kind).map(|it| it.1.clone()).collect();
-        (self.seen.storage_classes, self.seen.snapshot_classes, self.seen.policies) = (
-            names(ObjectKind::StorageClass),
-            names(ObjectKind::SnapshotClass),
-            names(ObjectKind::NetworkPolicy),
-        );
+        let all = |kind| -> BTreeMap<_, _> {
+            self.objects
+                .iter()
+                .filter(|(it, _)| it.0 == kind)
+                .map(|(it, object)| (it.1.clone(), object.clone()))
+                .collect()
+        };
+        self.seen.storage_classes = all(ObjectKind::StorageClass);
+        self.seen.snapshot_classes = all(ObjectKind::SnapshotClass);
+        self.seen.policies = all(ObjectKind::NetworkPolicy).into_keys().collect();
         let mut decision = plan(&self.seen);
         if !decision.queries.is_empty() {
             let answer = |it: Query| (it.clone(), if self.answer(&it) { Ok(()) } else { Err("no".into()) });
