@@ -6,7 +6,7 @@ fullnameOverride: mons
 watchNamespaces: [rook-ceph, other]
 crds: {install: false}
 serviceAccount: {create: true, name: operator, annotations: {example.org/role: mons}}
-rbac: {aggregateRoles: false}
+rbac: {aggregateRoles: false, extraCsiDrivers: [rbd.example.com], extraSecretNamespaces: [keys, "${pvc.namespace}"]}
 networkPolicy: {metricsFrom: [monitoring]}
 metrics: {port: 9090, podMonitor: {enabled: true, interval: 15s, labels: {release: prometheus}}}
 prometheusRule: {enabled: true, labels: {release: prometheus}}
@@ -20,6 +20,3 @@ nodeSelector: {kubernetes.io/os: linux}
 tolerations: [{key: storage, operator: Exists}]
 affinity: {nodeAffinity: {}}
 topologySpreadConstraints: [{maxSkew: 1, topologyKey: zone, whenUnsatisfiable: ScheduleAnyway}]
-rbac:
-  extraCsiDrivers: [rbd.example.com]
-  extraSecretNamespaces: [keys, "${pvc.namespace}"]

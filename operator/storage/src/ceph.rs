@@ -33,6 +33,7 @@ pub struct Ceph {
     /// Managers and MDS daemons, by entity name.
     pub daemons: BTreeMap<String, Registered>,
     pub osds: BTreeMap<u32, MapOsd>,
+    pub buckets: Buckets,
     /// The flags of the OSD map, such as `pausewr`.
     pub flags: BTreeSet<String>,
     /// Names of the CRUSH rules.
@@ -101,6 +102,9 @@ impl MapOsd {
         self.location.iter().find(|bucket| bucket.kind == kind.as_str()).map(|bucket| bucket.name.as_str())
     }
 }
+
+/// Each CRUSH bucket by its name, followed by the buckets above it.
+pub(crate) type Buckets = BTreeMap<String, Vec<Bucket>>;
 
 /// A CRUSH bucket.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -139,6 +139,8 @@ pub struct PodFact {
     pub crush_host: String,
     /// The annotation [`label::OSD_BYTES`], or 0.
     pub osd_bytes: u64,
+    /// The container's limit, which a LimitRange may have set.
+    pub memory_limit_bytes: Option<u64>,
     pub created: Option<Moment>,
     /// For a terminating pod, the end of its grace period.
     pub deleted: Option<Moment>,

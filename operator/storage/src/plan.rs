@@ -12,6 +12,7 @@ mod maintenance;
 mod osds;
 mod output;
 mod pools;
+mod rejoin;
 mod removal;
 mod report;
 mod restore;

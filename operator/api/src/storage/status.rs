@@ -109,6 +109,9 @@ pub struct OsdStatus {
     /// When the operator set `noout` for the OSD, because its node was drained.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub noout_since: Option<Moment>,
+    /// While its CRUSH host runs on several nodes: the pod that the operator may evict to rejoin them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rejoin_pod_uid: Option<String>,
     /// What the OSD waits for, or why it does not run.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub message: String,

@@ -7,7 +7,7 @@ use k8s_openapi::api::core::v1::{Node, PersistentVolume, PersistentVolumeClaim, 
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use kube::ResourceExt;
-use moncluster_api::storage::{CephStorage, StorageNames, VolumeMode};
+use moncluster_api::storage::{CephStorage, Memory, StorageNames, VolumeMode};
 use moncluster_api::{MemberName, Moment, MonClusterStatus, PlacementSpec, label};
 use moncluster_plan::ClassState;
 use moncluster_storage::{
@@ -211,10 +211,7 @@ fn pod_fact(pod: &Pod) -> PodFact {
             .flatten()
             .find_map(|it| it.state.as_ref()?.terminated.as_ref().filter(|it| it.exit_code != 0))
     });
-    let command = pod
-        .spec
-        .as_ref()
-        .and_then(|spec| spec.containers.iter().find(|it| it.name == name)?.command.as_ref());
+    let spec = pod.spec.as_ref().and_then(|spec| spec.containers.iter().find(|it| it.name == name));
     let ended = container.and_then(|it| {
         [&it.state, &it.last_state].into_iter().flatten().find_map(|it| it.terminated.as_ref())
     });
@@ -222,7 +219,8 @@ fn pod_fact(pod: &Pod) -> PodFact {
     PodFact {
         uid: common.uid,
         revision: common.revision,
-        script: command.and_then(|it| it.last().cloned()).unwrap_or_default(),
+        memory_limit_bytes: Memory::of(spec.and_then(|it| it.resources.as_ref())).limit_bytes,
+        script: spec.and_then(|it| it.command.as_ref()?.last().cloned()).unwrap_or_default(),
         spread: text(pod.labels(), label::SPREAD),
         crush_host: text(pod.labels(), label::CRUSH_HOST),
         osd_bytes: text(pod.annotations(), label::OSD_BYTES).parse().unwrap_or(0),

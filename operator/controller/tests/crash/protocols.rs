@@ -50,10 +50,6 @@ pub(crate) const PROTOCOLS: &[Scenario] = &[
     },
 ];
 
-fn status(world: &World) -> Value {
-    world.get("monclusters", NAMESPACE, CLUSTER).unwrap()["status"].clone()
-}
-
 fn admin_key(world: &World) -> Value {
     world.get("secrets", NAMESPACE, "test-admin-keyring").unwrap()["data"]["adminKey"].clone()
 }

@@ -20,6 +20,7 @@ pub(crate) fn problem(view: &View<'_>, status: &MonClusterStatus) -> Option<(&'s
         .or_else(|| lost(status))
         .or_else(|| full(view, status))
         .or_else(|| low(view))
+        .or_else(|| slow(view))
         .or_else(|| not_expandable(view))
         .or_else(|| expanding(view))
 }
@@ -88,6 +89,11 @@ fn full(view: &View<'_>, status: &MonClusterStatus) -> Option<(&'static str, Str
     let volumes: Vec<_> = members.map(|member| volume(view, &member.name)).collect();
     let advice = "free space there, or raise the size in spec.storage.volumeClaimTemplate";
     (!volumes.is_empty()).then(|| (DISK_FULL, format!("no space left on {}: {advice}", volumes.join(", "))))
+}
+
+fn slow(view: &View<'_>) -> Option<(&'static str, String)> {
+    view.answers()
+        .find_map(|(_, answer)| Some(("DiskSlow", answer.health_checks.get("MON_DISK_SLOW")?.clone())))
 }
 
 fn low(view: &View<'_>) -> Option<(&'static str, String)> {

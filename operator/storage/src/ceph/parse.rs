@@ -66,6 +66,11 @@ impl Ceph {
             daemons,
             osds: each(osdmap, "/osds", |it| parse_osd(it, &tree))?,
             pools: each(osdmap, "/pools", |it| parse_pool(it, &rules))?,
+            buckets: tree
+                .buckets
+                .iter()
+                .map(|(id, it)| (it.name.clone(), [vec![it.clone()], tree.location(*id)].concat()))
+                .collect(),
             flags: get(osdmap, "/flags_set")?,
             rules: rules.into_values().collect(),
             filesystems: each(fsmap, "/filesystems", parse_filesystem)?,
@@ -109,11 +114,12 @@ fn parse_pgs(status: &Value, osdmap: &Value) -> Parsed<PgStatus> {
 struct Tree {
     parents: BTreeMap<i64, (i64, Bucket)>,
     weights: BTreeMap<i64, f64>,
+    buckets: Vec<(i64, Bucket)>,
 }
 
 impl Tree {
     fn parse(output: &Value) -> Parsed<Self> {
-        let mut tree = Self { parents: BTreeMap::new(), weights: BTreeMap::new() };
+        let mut tree = Self { parents: BTreeMap::new(), weights: BTreeMap::new(), buckets: Vec::new() };
         for node in list(output, "/nodes")? {
             let id: i64 = get(node, "/id")?;
             if id >= 0 {
@@ -123,6 +129,7 @@ impl Tree {
             let bucket = Bucket { kind: get(node, "/type")?, name: get(node, "/name")? };
             let children: Vec<i64> = get(node, "/children")?;
             tree.parents.extend(children.into_iter().map(|child| (child, (id, bucket.clone()))));
+            tree.buckets.push((id, bucket));
         }
         Ok(tree)
     }

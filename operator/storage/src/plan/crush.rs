@@ -7,6 +7,7 @@ use serde_json::json;
 
 use super::Planner;
 use super::osds::Osd;
+use crate::ceph::Buckets;
 use crate::{Bucket, MapOsd, NodeFact};
 
 /// CRUSH types above the host, lowest first, and their node labels. They are Rook's too.
@@ -26,6 +27,8 @@ pub(super) const ROOT: &str = "default";
 impl Planner<'_> {
     pub(super) fn plan_crush(&mut self) {
         let (mut moved, mut new_hosts) = (BTreeSet::new(), BTreeMap::new());
+        // The commands of this decision create buckets too.
+        let mut tree = self.ceph.buckets.clone();
         let stray = self.osds.values().find(|osd| self.is_stray(osd)).map(|osd| osd.id);
         // An OSD gets its weight only once it is up, so that a refused volume never gets PGs.
         for osd in self.osds.clone().values().filter(|osd| !osd.removal_requested) {
@@ -34,26 +37,33 @@ impl Planner<'_> {
             let (Some((name, node)), Some(map), Some(weight)) = (node, osd.map, osd.weight()) else {
                 continue;
             };
-            let mut wanted = location(name, node);
+            let mut wanted = location(name, node, &tree);
+            let note = self.drop_ambiguous(&mut wanted, &map.location, &tree);
             let Some(host) = osd.host().filter(|_| stray != Some(osd.id)) else {
                 let host = new_hosts.entry(name).or_insert_with(|| self.host_for(osd, name, &wanted[0].name));
                 wanted[0].name.clone_from(host);
+                add_buckets(&mut tree, &wanted);
                 let args = arguments(&wanted);
                 let place = json!({"prefix": "osd crush create-or-move", "id": osd.id, "weight": weight, "args": args});
-                self.command("OsdPlaced", format!("placing osd.{} at {}", osd.id, args.join(" ")), place);
+                self.command(
+                    "OsdPlaced",
+                    format!("placing osd.{} at {}{note}", osd.id, args.join(" ")),
+                    place,
+                );
                 continue;
             };
             wanted[0].name = host.into();
             // The labels of a portable OSD's node count only until it has the level that the spec needs.
             let follows_labels = match osd.is_portable() {
-                true => map.domain(self.spec.failure_domain).is_none(),
+                true => map.domain(self.spec.failure_domain).is_none() || self.is_bound_to_other_zone(osd),
                 false => stray.is_none(),
             };
             if let Some((bucket, above)) = misplaced(&wanted, &map.location).filter(|_| follows_labels)
                 && moved.insert(bucket.name.clone())
             {
+                add_buckets(&mut tree, above);
                 let args = arguments(above);
-                let message = format!("moving {} {} to {}", bucket.kind, bucket.name, args.join(" "));
+                let message = format!("moving {} {} to {}{note}", bucket.kind, bucket.name, args.join(" "));
                 self.command(
                     "BucketMoved",
                     message,
@@ -61,6 +71,34 @@ impl Planner<'_> {
                 );
             }
         }
+    }
+
+    /// Leaves out the buckets that CRUSH has under another parent than the node's labels say, as when two zones have a
+    /// rack of the same name. A host leaves such a bucket only to reach its failure domain, because that moves data.
+    /// Returns a remark for the event.
+    pub(super) fn drop_ambiguous(
+        &self,
+        wanted: &mut Vec<Bucket>,
+        present: &[Bucket],
+        tree: &Buckets,
+    ) -> String {
+        let domains = [self.spec.failure_domain, self.failure_domain()].map(FailureDomain::as_str);
+        let (labelled, mut note) = (wanted.clone(), String::new());
+        let contradicts =
+            |parent: &&Bucket| labelled.iter().any(|it| it.kind == parent.kind && it != *parent);
+        for bucket in labelled.iter().skip(1).filter(|it| !domains.contains(&it.kind.as_str())) {
+            let mut parents = tree.get(&bucket.name).into_iter().flatten().skip(1).filter(contradicts);
+            if let Some(parent) =
+                parents.find(|it| domains.contains(&it.kind.as_str()) || !present.contains(bucket))
+            {
+                note = format!(
+                    "; {} {} is left out, because it is in {} {}: make that label unique",
+                    bucket.kind, bucket.name, parent.kind, parent.name
+                );
+                wanted.retain(|it| it != bucket);
+            }
+        }
+        note
     }
 
     /// Returns the CRUSH host for an OSD that is new on a node: that of the node's other OSDs, or a new one.
@@ -144,16 +182,24 @@ pub(super) fn label_of(kind: FailureDomain) -> Option<&'static str> {
 }
 
 /// Returns the buckets of a node, from the host upwards, without the root.
-pub(super) fn location(name: &str, node: &NodeFact) -> Vec<Bucket> {
+pub(super) fn location(name: &str, node: &NodeFact, tree: &Buckets) -> Vec<Bucket> {
     let labelled = LEVELS.iter().filter_map(|(kind, label)| Some((*kind, node.labels.get(*label)?.as_str())));
     let mut buckets: Vec<Bucket> = Vec::new();
     for (kind, name) in [("host", name)].into_iter().chain(labelled).filter(|(_, name)| !name.is_empty()) {
         // Names are unique across CRUSH types, and a zone may be named like its region.
-        let is_taken = name == ROOT || buckets.iter().any(|bucket| bucket.name == name);
+        let is_taken = name == ROOT
+            || buckets.iter().any(|bucket| bucket.name == name)
+            || tree.get(name).and_then(|it| it.first()).is_some_and(|it| it.kind != kind);
         let name = if is_taken { format!("{kind}-{name}") } else { name.to_owned() };
         buckets.push(Bucket { kind: kind.into(), name });
     }
     buckets
+}
+
+fn add_buckets(tree: &mut Buckets, location: &[Bucket]) {
+    for (index, bucket) in location.iter().enumerate() {
+        tree.entry(bucket.name.clone()).or_insert_with(|| location[index..].to_vec());
+    }
 }
 
 /// Returns the lowest bucket that is not under its labelled parent, and where it belongs. Above the host, a bucket

@@ -2,7 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use moncluster_api::storage::{DaemonState, DaemonStatus, OsdState, OsdStatus, PgStatus};
+use moncluster_api::storage::{
+    DaemonState, DaemonStatus, OSD_MEMORY_TARGET_MIN, OsdState, OsdStatus, PgStatus,
+};
 
 use super::Planner;
 use super::budget::SETTLE_TIME;
@@ -61,6 +63,12 @@ impl Planner<'_> {
                 format!("node {name} is cordoned")
             }
             _ if pod.deleted.is_some() => "its pod is terminating".into(),
+            _ if daemon.kind == DaemonKind::Osd
+                && pod.start_error.is_none()
+                && self.ceph.flags.contains("noup") =>
+            {
+                "the OSD map has the flag noup: run ceph osd unset noup".into()
+            }
             _ if pod.ready => "its pod runs, but Ceph does not list it as up".into(),
             _ => pod.problem().unwrap_or_else(|| "its pod is starting".into()),
         }
@@ -93,6 +101,24 @@ impl Planner<'_> {
         let (state, mut message) = match (&osd.finding, exit) {
             (Some(finding), _) => finding.clone(),
             (None, Some((EXIT_REFUSED, why))) => (OsdState::Refused, why.clone()),
+            _ if self.is_up(daemon) && self.is_split(osd) => (
+                OsdState::Up,
+                "its CRUSH host runs on several nodes, and may leave none for another host".into(),
+            ),
+            _ if self.is_up(daemon)
+                && self
+                    .seen
+                    .pods
+                    .get(&daemon)
+                    .and_then(|pod| pod.memory_limit_bytes)
+                    .is_some_and(|it| it / 5 * 4 < OSD_MEMORY_TARGET_MIN) =>
+            {
+                (
+                    OsdState::Up,
+                    "its memory limit, perhaps from a LimitRange, is below 1120Mi: set osds.resources.limits"
+                        .into(),
+                )
+            }
             _ if self.is_up(daemon) && self.keeps_old_claim(osd) => (
                 OsdState::Up,
                 "it keeps the size, class and mode of its PVC: remove the OSD to replace it".into(),
@@ -111,7 +137,15 @@ impl Planner<'_> {
             message += "a removal request for this ID names another UUID, and is ignored";
         }
         let (node, noout_since) = (self.node_name(daemon).cloned(), self.noout_since(osd));
-        OsdStatus { id: osd.id, uuid: osd.uuid.into(), state, node, noout_since, message }
+        OsdStatus {
+            id: osd.id,
+            uuid: osd.uuid.into(),
+            state,
+            node,
+            noout_since,
+            rejoin_pod_uid: self.rejoin_pod_uid(osd),
+            message,
+        }
     }
 
     fn report_osd(&mut self, osd: &OsdStatus) {
@@ -143,6 +177,11 @@ impl Planner<'_> {
         let filesystem = self.out.status.filesystem.as_ref().map(|it| &it.name);
         let rule = self.rule();
         let own_pools = || ceph.pools.iter().filter(|(_, pool)| pool.rule == rule);
+        let is_served = |name: &String| {
+            let of_filesystem = name.strip_suffix("-data").or_else(|| name.strip_suffix("-metadata"));
+            self.out.status.pools.contains(name)
+                || filesystem.is_some_and(|it| Some(it.as_str()) == of_filesystem)
+        };
         // Ceph lists OSDs as up while too few others are left to report them. Kubernetes notices their nodes.
         let is_up =
             |id: &u32| self.osds.get(id).is_none_or(|osd| osd.map.is_none() || self.is_up(osd.daemon()));
@@ -157,7 +196,9 @@ impl Planner<'_> {
             ("OsdsPaused", "the OSD map has the flag pause: run ceph osd unpause".into())
         } else if ceph.checks.contains("OSD_FULL") {
             ("Full", "an OSD is full, which blocks writes: raise osds.size".into())
-        } else if let Some((name, _)) = own_pools().find(|(_, pool)| pool.is_full) {
+        } else if let Some((name, _)) =
+            ceph.pools.iter().find(|(name, pool)| pool.is_full && (pool.rule == rule || is_served(name)))
+        {
             ("PoolFull", format!("pool {name} is full or has reached its quota: see ceph df detail"))
         } else if let Some((name, _)) = own_pools().find(|(_, pool)| domains_up < pool.min_size as usize) {
             (

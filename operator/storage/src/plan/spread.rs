@@ -4,7 +4,7 @@
 //! different CRUSH hosts on different nodes, and each OSD in its rack or zone. What it did not prevent is reported,
 //! and repaired when a node is free.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use moncluster_api::storage::FailureDomain;
 use serde_json::json;
@@ -78,7 +78,7 @@ impl<'a> Planner<'a> {
         let Some(daemon) =
             next.min_by_key(|osd| (self.count_in_host(osd), u32::MAX - osd.id)).map(Osd::daemon)
         else {
-            return false;
+            return self.rejoin_host();
         };
         let Some(pod) = self.seen.pods.get(&daemon) else { return false };
         let evict = Action::Evict { name: self.pod_name(daemon), uid: pod.uid.clone() };
@@ -95,6 +95,12 @@ impl<'a> Planner<'a> {
         let kind = self.failure_domain();
         if let Some(why) = self.osds.values().find_map(|osd| self.misplacement(osd)) {
             return Some(("SharedFailureDomain", format!("{why}: add or uncordon a node")));
+        }
+        if let Some(why) = self.shared_domain() {
+            return Some((
+                "SharedFailureDomain",
+                format!("{why}: compare ceph osd tree with the nodes' labels"),
+            ));
         }
         let (count, needed) = (self.count_domains(kind), self.replicas_max());
         let message = format!(
@@ -120,6 +126,33 @@ impl<'a> Planner<'a> {
         ))
     }
 
+    /// Finds two OSDs, on any kind of volume, that CRUSH takes for apart although they run in one rack or zone.
+    fn shared_domain(&self) -> Option<String> {
+        let kind = self.failure_domain();
+        let (label, mut first) = (label_of(kind)?, BTreeMap::new());
+        self.osds.values().find_map(|osd| {
+            let (node, bucket) = (self.running_on(osd)?, osd.map?.domain(kind)?);
+            let value = self.seen.nodes.get(node)?.labels.get(label).filter(|it| !it.is_empty());
+            let place = value.map_or_else(|| format!("node {node}"), |it| format!("{} {it}", kind.as_str()));
+            let (other, of_other) = *first.entry(place.clone()).or_insert((osd.id, bucket));
+            (of_other != bucket).then(|| {
+                format!(
+                    "osd.{other} and osd.{} share {place}, but CRUSH has them in {of_other} and {bucket}",
+                    osd.id
+                )
+            })
+        })
+    }
+
+    /// Returns whether the OSD's volume cannot be attached in the zone that CRUSH has for it.
+    pub(super) fn is_bound_to_other_zone(&self, osd: &Osd<'_>) -> bool {
+        let spread = self.spread(osd.daemon());
+        let attachable = osd.claim.and_then(|claim| claim.volume.as_ref()?.nodes.as_ref());
+        let is_outside = |name| self.seen.nodes.get(name).is_some_and(|node| !is_in_domain(&spread, node));
+        self.failure_domain() == FailureDomain::Zone
+            && attachable.is_some_and(|names| names.iter().all(is_outside))
+    }
+
     /// Returns the node of an OSD that is up and has a weight.
     pub(super) fn running_on(&self, osd: &Osd<'_>) -> Option<&'a String> {
         let is_used = osd.is_placed() && osd.map?.crush_weight > 0.0 && self.is_up(osd.daemon());
@@ -132,14 +165,14 @@ impl<'a> Planner<'a> {
     }
 
     /// Returns the nodes on which the OSD's pod could start now, if there were no other OSDs.
-    fn nodes_for(&self, osd: &Osd<'a>) -> impl Iterator<Item = (&'a String, &'a NodeFact)> {
+    pub(super) fn nodes_for(&self, osd: &Osd<'a>) -> impl Iterator<Item = (&'a String, &'a NodeFact)> {
         let attachable = osd.claim.and_then(|claim| claim.volume.as_ref()?.nodes.as_ref());
         let all =
             self.seen.nodes.iter().filter(|(_, node)| node.ready && node.fits_osds && !node.is_draining());
         all.filter(move |(name, _)| attachable.is_none_or(|names| names.contains(name)))
     }
 
-    fn may_move_to(&self, osd: &Osd<'_>, name: &String, node: &NodeFact) -> bool {
+    pub(super) fn may_move_to(&self, osd: &Osd<'_>, name: &String, node: &NodeFact) -> bool {
         let spread = self.spread(osd.daemon());
         let is_foreign = |other: &Osd<'_>| other.host() != osd.host();
         is_in_domain(&spread, node)
@@ -178,7 +211,7 @@ impl<'a> Planner<'a> {
         let nodes_in_use: BTreeSet<_> = staying.iter().filter_map(|osd| self.running_on(osd)).collect();
         // CRUSH hosts that share a node still need a free one each.
         let promised = (self.count_domains(FailureDomain::Host) as usize).saturating_sub(nodes_in_use.len());
-        let is_free = |(name, node): &(&String, &NodeFact)| match location(name, node)
+        let is_free = |(name, node): &(&String, &NodeFact)| match location(name, node, &self.ceph.buckets)
             .iter()
             .find(|it| it.kind == kind.as_str())
         {
@@ -196,11 +229,12 @@ impl<'a> Planner<'a> {
         let Some(((id, weight, (name, node)), uuid)) = found.zip(self.seen.uuids.first()) else {
             return false;
         };
-        let mut buckets = location(name, node);
+        let mut buckets = location(name, node, &self.ceph.buckets);
+        let note = self.drop_ambiguous(&mut buckets, &[], &self.ceph.buckets);
         buckets[0] = Bucket { kind: "host".into(), name: self.portable_host(uuid) };
         let args = arguments(&buckets);
         let message =
-            format!("moving osd.{id} to {}, because the pools lack a failure domain", args.join(" "));
+            format!("moving osd.{id} to {}, because the pools lack a failure domain{note}", args.join(" "));
         self.command(
             "OsdPlaced",
             message,

@@ -340,3 +340,16 @@ fn a_class_names_other_drivers_and_namespaces_only_if_the_chart_allows_it() {
         assert!(is_named(&world));
     }
 }
+
+#[test]
+fn causes_outside_of_the_spec_are_named() {
+    let mut world = World::ready();
+    let pool = world.ceph.pools.get_mut("fs-data").unwrap();
+    (pool.rule, pool.is_full) = ("ssd".into(), true);
+    world.seen.pods.get_mut(&Daemon::osd(0)).unwrap().memory_limit_bytes = Some(512 << 20);
+    world.ceph.flags.insert("noup".into());
+    world.ceph.osds.get_mut(&1).unwrap().up = false;
+    world.run_until("PoolFull");
+    let osds = &world.status().osds;
+    assert!(osds[0].message.contains("LimitRange") && osds[1].message.contains("noup"), "{osds:?}");
+}

@@ -4,6 +4,7 @@
 mod day_two;
 mod portable;
 mod scheduler;
+mod topology;
 mod world;
 
 use std::collections::BTreeMap;

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use moncluster_api::storage::FailureDomain;
 use moncluster_storage::{Bucket, Daemon, DaemonKind, NodeFact, VolumeFact};
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use crate::with_every_crash;
 use crate::world::World;
@@ -245,4 +245,48 @@ fn a_local_disk_in_another_node_follows_it_unless_a_failure_domain_would_be_lost
         world.run_until(reason);
         assert_eq!(world.ceph.osds[&id].location[0].name, host);
     }
+}
+
+/// Six OSDs run on three of four nodes, and a drain of n0 ends after its first OSD.
+fn interrupt_drain() -> World {
+    let mut world = create(portable, FailureDomain::Host, (3, 6), 0);
+    add_node(&mut world, 3);
+    world.seen.nodes.get_mut("n0").unwrap().cordoned = true;
+    assert!(world.evict(osds_on(&world, "n0")[0]));
+    step_until(&mut world, |world| osds_on(world, "n3").len() == 1);
+    world.seen.nodes.get_mut("n0").unwrap().cordoned = false;
+    world.log.clear();
+    world
+}
+
+#[test]
+fn a_host_that_an_interrupted_drain_has_split_is_rejoined() {
+    let mut world = with_every_crash(&interrupt_drain(), |world| assert_ne!(osds_on(world, "n3").len(), 1));
+    drain(&mut world, "n1");
+    wait_ready(&mut world);
+    assert!(!has_moved_data(&world));
+}
+
+#[test]
+fn a_host_that_fits_on_no_single_node_is_not_restarted_forever() {
+    let mut world = interrupt_drain();
+    let nodes: Vec<_> = world.seen.pods.iter().map(|(daemon, pod)| (*daemon, pod.node.clone())).collect();
+    for _ in 0..60 {
+        for (daemon, node) in &nodes {
+            let term = json!({"matchFields": [{"key": "metadata.name", "operator": "In", "values": [node]}]});
+            let required =
+                json!({"requiredDuringSchedulingIgnoredDuringExecution": {"nodeSelectorTerms": [term]}});
+            world.affinities.insert(*daemon, json!({"nodeAffinity": required}));
+        }
+        world.step();
+    }
+    assert_eq!(world.log.iter().filter(|it| it.starts_with("evict")).count(), 2);
+}
+
+#[test]
+fn a_split_from_before_an_upgrade_is_only_reported() {
+    let mut world = interrupt_drain();
+    world.seen.storage.status.as_mut().unwrap().osds.iter_mut().for_each(|it| it.rejoin_pod_uid = None);
+    world.run_until("Ready");
+    assert_eq!(world.status().osds.iter().filter(|it| it.message.contains("several nodes")).count(), 2);
 }

@@ -8,6 +8,8 @@ use moncluster_api::{CephRelease, Moment, label};
 use moncluster_storage::*;
 use serde_json::{Value, json};
 
+use crate::topology::{create_buckets, move_bucket};
+
 #[derive(Clone)]
 pub(crate) struct World {
     pub(crate) seen: Observation,
@@ -410,16 +412,12 @@ impl World {
             "mgr module disable" => assert!(ceph.modules.remove(&get("module"))),
             "auth caps" => ceph.keys.get_mut(&get("entity")).unwrap().caps = caps,
             "osd crush create-or-move" | "osd crush reweight" => {
+                let location = create_buckets(ceph, &it["args"]);
                 let osd = ceph.osds.get_mut(&id).unwrap();
-                let pairs =
-                    it["args"].as_array().into_iter().flatten().filter_map(|it| it.as_str()?.split_once('='));
-                let location: Vec<_> =
-                    pairs.map(|(kind, name)| Bucket { kind: kind.into(), name: name.into() }).collect();
-                if !location.is_empty() {
-                    osd.location = location;
-                }
+                osd.location = location.unwrap_or_else(|| osd.location.clone());
                 (osd.crush_weight, self.recovery) = (it["weight"].as_f64().unwrap(), 3);
             }
+            "osd crush move" => move_bucket(ceph, &get("name"), &it["args"]),
             "osd crush rule create-replicated" => assert!(ceph.rules.insert(get("name"))),
             "osd pool create" => {
                 let pool =
