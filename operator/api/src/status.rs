@@ -114,7 +114,7 @@ impl MonClusterStatus {
     }
 }
 
-/// An address of a node that is out of service. It is recorded before it is blocklisted.
+/// An address of a node that is out of service. It is recorded in Ceph before it is blocklisted.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct FencedNode {
@@ -126,6 +126,9 @@ pub struct FencedNode {
     pub address: String,
     /// Whether the address is in Ceph's blocklist.
     pub blocklisted: bool,
+    /// Whether another node has taken the address. It is then not blocklisted again for this taint.
+    #[serde(skip_serializing_if = "is_default")]
+    pub address_reused: bool,
 }
 
 /// Versions of the monitors.

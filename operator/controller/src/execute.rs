@@ -16,14 +16,12 @@ use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 use std::fmt::Debug;
 use tokio::time::Instant;
-use zeroize::Zeroizing;
 
 use crate::build::{self, BuildContext};
 use crate::error::{Error, api_error, is_status};
-use crate::keyring;
-use crate::monitors::{Request, Response};
+use crate::monitors::Request;
 use crate::object_cache::ObjectCache;
-use crate::observe::AdminKey;
+use crate::observe::FENCES_KEY;
 use crate::tls::Certificates;
 use crate::worker::Worker;
 
@@ -114,9 +112,12 @@ impl Worker {
                     true => json!({"prefix": "node fence", "ip": address, "yes_i_really_mean_it": true}),
                     false => json!({"prefix": "node unfence", "ip": address}),
                 };
-                let done = self.call_monitor(scene, via, &Request::command(&command, "")).await;
-                self.state.fence_failed_at = done.is_err().then(Instant::now);
-                done.map(drop)
+                self.change_fences(scene, via, &command).await
+            }
+            Action::RecordFences { via, fences } => {
+                let command =
+                    json!({"prefix": "config-key set", "key": FENCES_KEY, "val": json!(fences).to_string()});
+                self.change_fences(scene, via, &command).await
             }
             Action::RotateAdminKey { via } => self.rotate_admin_key(scene, via).await,
             Action::CreateBackupPod { pod, task } => self.create_backup_pod(scene, pod, task).await,
@@ -337,40 +338,6 @@ impl Worker {
             .await
             .map_err(api_error(format!("cannot evict pod {name}")))?;
         self.refresh_cached(cache, name).await
-    }
-
-    async fn call_monitor(
-        &mut self,
-        scene: &BuildContext<'_>,
-        via: &MemberName,
-        request: &Request,
-    ) -> Result<Response, Error> {
-        let access = self.credentials().await?.ok_or_else(|| Error::Unknown("the monitors' token".into()))?;
-        let endpoint = self
-            .endpoint(scene.cluster, &access, via)
-            .ok_or_else(|| Error::Unknown(format!("the address of mon.{via}")))?;
-        let answer = self.context.monitors.send_request(&endpoint, request).await;
-        let answer = answer.map_err(|error| Error::MonitorUnreachable(via.clone(), error))?;
-        match answer.status {
-            200..300 => Ok(answer),
-            _ => Err(Error::MonitorRejected(via.clone(), answer.problem())),
-        }
-    }
-
-    /// Reimports the entity's keyring with a new key, because only Ceph 20 has `auth rotate`.
-    async fn rotate_admin_key(&mut self, scene: &BuildContext<'_>, via: &MemberName) -> Result<(), Error> {
-        let get = Request::command(&json!({"prefix": "auth get", "entity": "client.admin"}), "");
-        let answer = self.call_monitor(scene, via, &get).await?;
-        let text = answer.body["output"].as_str().unwrap_or_default();
-        let old = keyring::parse_admin_key(text);
-        let old = old.ok_or_else(|| Error::Unknown("the key of client.admin".into()))?;
-        let new = Zeroizing::new(
-            text.replace(old.as_str(), &keyring::new_key_like(&old, self.context.clock.now())),
-        );
-        self.state.admin_key = AdminKey::default();
-        self.call_monitor(scene, via, &Request::command(&json!({"prefix": "auth import"}), &new))
-            .await
-            .map(drop)
     }
 
     pub(crate) async fn delete_secret(&mut self, name: &str) -> Result<(), Error> {

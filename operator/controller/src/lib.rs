@@ -25,6 +25,7 @@ pub mod operator;
 pub mod tls;
 pub mod watches;
 
+mod commands;
 mod daemons;
 mod decoded;
 mod error;

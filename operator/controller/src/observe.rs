@@ -2,6 +2,7 @@
 
 mod ceph;
 mod circular;
+mod fences;
 mod free_volumes;
 mod missing_pods;
 pub(crate) mod node;
@@ -11,6 +12,7 @@ mod recoveries;
 mod support;
 
 pub(crate) use self::ceph::AdminKey;
+pub(crate) use self::fences::{FENCES_KEY, Fences};
 pub(crate) use self::missing_pods::MissingPod;
 pub(crate) use self::objects::{pod_fact, pod_fact_of_container};
 
@@ -67,7 +69,7 @@ impl Worker {
         let to_probe =
             status.members.iter().map(|member| member.name.clone()).chain(services.keys().cloned());
         self.probe(cluster, to_probe.collect()).await?;
-        let ceph = self.ceph_facts(cluster, &status).await?;
+        let ceph = self.ceph_facts(cluster, &status, &nodes).await?;
         let voters = self.voters(&status);
         let msgr1 = self.msgr1_members(&status);
         let defaults = self.context.defaults.clone();

@@ -17,7 +17,7 @@ use crate::error::{Error, api_error};
 use crate::metrics::Metrics;
 use crate::monitors::Monitors;
 use crate::object_cache::Key;
-use crate::observe::{AdminKey, MissingPod};
+use crate::observe::{AdminKey, Fences, MissingPod};
 use crate::refusals::Refusals;
 use crate::watches::Watches;
 use crate::write::Applied;
@@ -66,8 +66,7 @@ pub(crate) struct WorkerState {
     pub(crate) mon_key: Option<zeroize::Zeroizing<String>>,
     /// The last backup pod that the API server rejected, and its message.
     pub(crate) rejected_backup: Option<(String, String)>,
-    /// When `node fence` or `node unfence` last failed.
-    pub(crate) fence_failed_at: Option<Instant>,
+    pub(crate) fences: Fences,
     /// The managers and MDS daemons whose pods were seen.
     pub(crate) daemons: Daemons,
     /// Published events, with their time.

@@ -22,6 +22,8 @@ mod documented;
 mod exposed;
 #[path = "crash/external.rs"]
 mod external;
+#[path = "crash/fences.rs"]
+mod fences;
 #[path = "crash/hibernation.rs"]
 mod hibernation;
 #[path = "crash/interrupted.rs"]
@@ -302,6 +304,11 @@ fn a_backup_is_restored() {
 #[test]
 fn no_store_stays_on_its_own_cluster() {
     run_with_and_without_faults(circular::CIRCULAR);
+}
+
+#[test]
+fn fences_end_with_their_reason() {
+    run_with_and_without_faults(fences::FENCES);
 }
 
 #[test]

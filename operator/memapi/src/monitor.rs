@@ -16,6 +16,12 @@ pub type MonitorResponse = (u16, Value);
 pub struct Unreachable;
 
 impl World {
+    /// Returns whether `node fence` is in effect for an IP address.
+    #[must_use]
+    pub fn is_blocklisted(&self, ip: &str) -> bool {
+        self.change(|state| state.quorum.blocklist.contains(ip))
+    }
+
     /// Sends a request to the monitor at a pod's address.
     ///
     /// # Errors
@@ -38,7 +44,8 @@ impl World {
             CallOutcome::Done | CallOutcome::AnswerLost | CallOutcome::DiesAfter => {}
         }
         let shown = format!("{method} monitor {path}");
-        let method = if text(body, "/command/format") == "json" { "GET" } else { method };
+        let is_read = matches!(text(body, "/command/prefix"), "config-key get" | "osd blocklist ls");
+        let method = if text(body, "/command/format") == "json" || is_read { "GET" } else { method };
         let carry_out = |state: &mut State| {
             if method != "GET" {
                 state.calls.push(format!("{shown} {body}"));
@@ -120,6 +127,23 @@ fn command(quorum: &mut Quorum, body: &Value) -> MonitorResponse {
         "auth get" => format!("[client.admin]\n\tkey = {key}\n"),
         "auth import" => {
             quorum.admin_key = text(body, "/input").split_whitespace().nth(3).map(String::from);
+            String::new()
+        }
+        "config-key get" => match quorum.config_keys.get(text(body, "/command/key")) {
+            Some(value) => value.clone(),
+            None => return problem(404, "no such key"),
+        },
+        "config-key set" => {
+            quorum.config_keys.insert(text(body, "/command/key").into(), text(body, "/command/val").into());
+            String::new()
+        }
+        "osd blocklist ls" => quorum.blocklist.iter().map(|ip| ip.clone() + ":0/0 2036\n").collect(),
+        "node fence" => {
+            quorum.blocklist.insert(text(body, "/command/ip").into());
+            String::new()
+        }
+        "node unfence" => {
+            quorum.blocklist.remove(text(body, "/command/ip"));
             String::new()
         }
         "mon set-addrs" => {

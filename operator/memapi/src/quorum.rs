@@ -23,6 +23,9 @@ pub(crate) struct Quorum {
     pub(crate) admin_key: Option<String>,
     /// The key of `mon.`, once it was rotated.
     pub(crate) mon_key: Option<String>,
+    pub(crate) config_keys: BTreeMap<String, String>,
+    /// The blocklisted IP addresses.
+    pub(crate) blocklist: BTreeSet<String>,
     /// Backups by file name.
     pub(crate) backups: BTreeMap<String, crate::backups::Backup>,
     pub(crate) ever_voted: BTreeSet<String>,

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use moncluster_api::{ExposeType, MemberName, Moment};
+use moncluster_api::{ExposeType, FencedNode, MemberName, Moment};
 use serde::{Deserialize, Serialize};
 
 /// One change.
@@ -153,6 +153,12 @@ pub enum Action {
         pod: String,
         /// The exact object to act on.
         target: Target,
+    },
+    /// Store the list of fences in Ceph, where it outlives the MonCluster like the blocklist does.
+    RecordFences {
+        /// The monitor that receives the command.
+        via: MemberName,
+        fences: Vec<FencedNode>,
     },
     /// Blocklist all clients at a node's IP address, or lift that.
     SetFence {

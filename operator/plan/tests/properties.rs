@@ -281,7 +281,9 @@ fn check_events(seen: &Observation, decision: &Decision) -> Result<(), TestCaseE
         Action::RemoveFinalizer | Action::DeleteSupport { .. } => (None, &[Reason::ObjectDeleted]),
         Action::SetFence { .. } => (None, &[Reason::NodeFenced, Reason::NodeUnfenced]),
         Action::RotateAdminKey { .. } => (None, &[Reason::AdminKeyRotation]),
-        Action::CreateBackupPod { .. } | Action::DeleteBackupPod { .. } => return Ok(()),
+        Action::CreateBackupPod { .. } | Action::RecordFences { .. } | Action::DeleteBackupPod { .. } => {
+            return Ok(());
+        }
         _ if decision.row == Row::Operation => return Ok(()),
         Action::SetMsgr1 { member, .. } => (Some(member), &[Reason::Msgr1Changed]),
         Action::ApplyService { member, .. } => {
@@ -413,6 +415,7 @@ fn check_action(
         Action::AddFinalizer
         | Action::ApplySupport { .. }
         | Action::ApplyService { .. }
+        | Action::RecordFences { .. }
         | Action::SetFence { .. }
         | Action::RotateAdminKey { .. } => {}
     }

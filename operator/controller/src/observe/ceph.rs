@@ -1,10 +1,10 @@
 //! Facts read through monitor commands: the keys of `client.admin` and `mon.`, the OSDs' release before an upgrade, and
-//! the blocklist while nodes are fenced.
+//! the fences.
 
-use std::net::IpAddr;
+use std::collections::BTreeMap;
 
 use moncluster_api::{CephRelease, MonClusterStatus, ValidatedCluster};
-use moncluster_plan::{CephFacts, OsdRelease};
+use moncluster_plan::{CephFacts, NodeFact, OsdRelease};
 use serde_json::{Value, json};
 use tokio::time::{Duration, Instant};
 use zeroize::Zeroizing;
@@ -17,8 +17,6 @@ use crate::worker::Worker;
 /// Polling interval of the key, and so the delay until the Secret follows `ceph auth rotate`. Each read adds a line
 /// to the audit log.
 const KEY_POLL_INTERVAL: Duration = Duration::from_secs(30);
-/// Delay before a failed `node fence` or `node unfence` is repeated.
-const FENCE_RETRY_INTERVAL: Duration = Duration::from_secs(15);
 
 /// The last read of the key of `client.admin`.
 #[derive(Default)]
@@ -33,6 +31,7 @@ impl Worker {
         &mut self,
         cluster: &ValidatedCluster,
         status: &MonClusterStatus,
+        nodes: &BTreeMap<String, NodeFact>,
     ) -> Result<CephFacts, Error> {
         self.state.mon_key = None;
         let mut facts = CephFacts { no_commands: self.state.admin_key.no_commands, ..CephFacts::default() };
@@ -44,6 +43,8 @@ impl Worker {
         let Some(endpoint) =
             map.zip(access).and_then(|(map, access)| self.endpoint(cluster, &access, &map.via))
         else {
+            // The next quorum may come from a backup.
+            self.state.fences.forget_record();
             return Ok(facts);
         };
         let monitors = self.context.monitors.clone();
@@ -77,29 +78,9 @@ impl Worker {
                 Some(OsdRelease { count: map["osds"].as_array()?.len(), required })
             });
         }
-        // Without this fact the planner does not repeat a command that has just failed.
-        let may_retry = self.state.fence_failed_at.is_none_or(|at| at.elapsed() >= FENCE_RETRY_INTERVAL);
-        if !status.fenced_nodes.is_empty() && may_retry {
-            let list = Request::plain_query(&json!({"prefix": "osd blocklist ls"}));
-            let answer = monitors.send_request(&endpoint, &list).await.ok().filter(|it| it.status == 200);
-            facts.blocklisted_hosts =
-                answer.and_then(|it| Some(parse_blocklisted_hosts(it.body["output"].as_str()?)));
+        if !facts.no_commands {
+            self.read_fences(&endpoint, status, nodes, &mut facts).await;
         }
         Ok(facts)
-    }
-}
-
-/// Returns the entries of `osd blocklist ls` that have neither port nor nonce.
-fn parse_blocklisted_hosts(list: &str) -> Vec<String> {
-    let host = |line: &str| line.split_once(":0/0 ")?.0.trim_matches(['[', ']']).parse::<IpAddr>().ok();
-    list.lines().filter_map(host).map(|ip| ip.to_string()).collect()
-}
-
-#[cfg(test)]
-mod tests {
-    #[test]
-    fn single_clients_and_ranges_are_not_hosts() {
-        let list = "10.0.0.1:0/0 2036\n10.0.0.2:0/7 2026\n[fd00::1]:0/0 2036\ncidr:10.0.0.0:0/8 2026\n";
-        assert_eq!(super::parse_blocklisted_hosts(list), ["10.0.0.1", "fd00::1"]);
     }
 }

@@ -129,6 +129,7 @@ pub(crate) fn fact(node: &Node, placement: &PlacementSpec) -> NodeFact {
     let addresses = addresses.filter(|it| matches!(it.type_.as_str(), "InternalIP" | "ExternalIP"));
     NodeFact {
         ready: is_ready(node),
+        created: node.metadata.creation_timestamp.as_ref().map(|time| time.0.into()),
         cordoned: spec.and_then(|spec| spec.unschedulable).unwrap_or(false)
             || taints.iter().any(|taint| AUTOSCALER_TAINTS.contains(&taint.key.as_str())),
         out_of_service: taints.iter().any(|taint| taint.key == OUT_OF_SERVICE),

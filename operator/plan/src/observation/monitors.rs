@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use moncluster_api::{CephRelease, MemberName, Moment};
+use moncluster_api::{CephRelease, FencedNode, MemberName, Moment};
 use serde::{Deserialize, Serialize};
 
 /// The last status probe of a monitor (`GET /v1/status`).
@@ -137,8 +137,10 @@ pub struct CephFacts {
     pub admin_key: Option<String>,
     /// Read only while `spec.release` waits to be accepted.
     pub osds: Option<OsdRelease>,
-    /// The IP addresses whose clients are all blocklisted. Read only while `status.fencedNodes` has an entry.
+    /// The IP addresses whose clients are all blocklisted. Absent unless this observation has read them.
     pub blocklisted_hosts: Option<Vec<String>>,
+    /// The fences that [`crate::Action::RecordFences`] has stored. Valid only with `blocklisted_hosts`.
+    pub recorded_fences: Vec<FencedNode>,
 }
 
 /// The facts from the OSD map that constrain upgrades.

@@ -276,6 +276,9 @@ pub struct NodeFact {
     /// Whether it has the taint `node.kubernetes.io/out-of-service`.
     #[serde(default)]
     pub out_of_service: bool,
+    /// Creation time of the Node object.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub created: Option<Moment>,
     /// Its internal and external IP addresses.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub addresses: Vec<String>,

@@ -16,6 +16,8 @@ pub(crate) fn event(row: Row, action: &Action) -> Option<Event> {
         Action::DeleteSupport { kind } => (Reason::ObjectDeleted, None, format!("{kind:?} is deleted")),
         // A backup has one event, with its result.
         Action::CreateBackupPod { .. } | Action::DeleteBackupPod { .. } => return None,
+        // The change of the blocklist has the event.
+        Action::RecordFences { .. } => return None,
         Action::SetFence { node, address, enabled: true, .. } => (
             Reason::NodeFenced,
             None,
@@ -109,6 +111,7 @@ fn member_event(row: Row, action: &Action) -> Option<(Reason, &MemberName, Strin
             | Verb::StepDown => return None,
         },
         Action::ShrinkMonmap { .. }
+        | Action::RecordFences { .. }
         | Action::SetFence { .. }
         | Action::RotateAdminKey { .. }
         | Action::CreateBackupPod { .. }

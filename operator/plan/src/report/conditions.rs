@@ -57,7 +57,23 @@ fn running(view: &View<'_>, status: &MonClusterStatus, blocked: Option<&Blocked>
         storage(view, status),
         objects(view),
     ];
-    always.into_iter().chain(backed_up(view, status)).collect()
+    always.into_iter().chain(backed_up(view, status)).chain(blocklisted_node(view)).collect()
+}
+
+/// Returns `None` unless a node in service is blocklisted. Not every observation reads the blocklist.
+fn blocklisted_node(view: &View<'_>) -> Option<ConditionValue> {
+    let (kind, seen) = ("NodesAllowed", view.observation);
+    let message = match &seen.ceph.blocklisted_hosts {
+        None => seen.status.condition(kind)?.message.clone(),
+        Some(listed) => {
+            let mut nodes = seen.nodes.iter().filter(|(_, node)| node.ready && !node.out_of_service);
+            let (name, ip) = nodes.find_map(|(name, node)| {
+                Some((name, node.addresses.iter().find(|it| listed.contains(it))?))
+            })?;
+            format!("node {name} is ready, but Ceph rejects its clients: run ceph node unfence {ip}")
+        }
+    };
+    Some(condition(kind, ConditionStatus::False, "Blocklisted", message))
 }
 
 /// Returns `None` without `spec.backup`. A failed backup does not affect `Ready`.

@@ -17,6 +17,10 @@ observation:
       blocklisted: true
   ceph:
     blocklistedHosts: []
+    recordedFences:
+    - node: worker
+      address: 192.0.2.9
+      blocklisted: false
 expect:
   row: FenceNode
   action:

@@ -10,6 +10,12 @@ observation:
       outOfService: true
       addresses:
       - 192.0.2.9
+  ceph:
+    blocklistedHosts: []
+    recordedFences:
+    - node: worker
+      address: 192.0.2.9
+      blocklisted: false
 expect:
   row: FenceNode
   action:

@@ -18,6 +18,10 @@ observation:
   ceph:
     blocklistedHosts:
     - 192.0.2.9
+    recordedFences:
+    - node: worker
+      address: 192.0.2.9
+      blocklisted: true
 expect:
   row: FenceNode
   action:

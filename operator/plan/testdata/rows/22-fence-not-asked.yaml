@@ -10,6 +10,8 @@ observation:
       outOfService: true
       addresses:
       - 192.0.2.9
+  ceph:
+    blocklistedHosts: []
 expect:
   row: Idle
   requeue: 5s

@@ -83,6 +83,7 @@ pub(crate) fn check(before: &World, decision: &Decision, after: &World) {
         | Action::ReaddressClaim { .. }
         | Action::ResizeClaim { .. }
         | Action::SetMsgr1 { .. }
+        | Action::RecordFences { .. }
         | Action::SetFence { .. }
         | Action::RotateAdminKey { .. }
         | Action::Monitor(_) => {}

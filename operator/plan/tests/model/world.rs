@@ -436,6 +436,7 @@ impl World {
             | Action::CreateBackupPod { .. }
             | Action::DeleteBackupPod { .. }
             | Action::SetMsgr1 { .. }
+            | Action::RecordFences { .. }
             | Action::SetFence { .. }
             | Action::RotateAdminKey { .. }
             | Action::ResizeClaim { .. } => {

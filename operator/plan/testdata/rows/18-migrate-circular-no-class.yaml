@@ -1,0 +1,4 @@
+about: Every store is on this Ceph cluster, and no other class is known.
+base: three
+
+observation: {claims: {a: {circular: true}, b: {circular: true}, c: {circular: true}}}

@@ -1,0 +1,4 @@
+about: A monitor reports a slow disk.
+base: three
+
+observation: {probes: {a: {answer: {healthChecks: {MON_DISK_SLOW: mon.b has a slow disk}}}}}
