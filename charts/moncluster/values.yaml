@@ -24,7 +24,7 @@ fullnameOverride: ""
 watchNamespaces: []
 
 crds:
-  # Install and upgrade the CustomResourceDefinitions, and the admission policy of the deletion guard. Uninstalling the chart keeps the CRDs and all MonClusters.
+  # Install and upgrade the CustomResourceDefinitions, and the admission policy of the deletion guard. Uninstalling the chart keeps both, and all MonClusters.
   install: true
 
 serviceAccount:
@@ -72,6 +72,8 @@ networkPolicy:
   enabled: true
   # Namespaces from which metrics may be read; all when empty.
   metricsFrom: []
+  # Allow all egress of the operator, which needs the API server and the monitors. Set this if its namespace has a default-deny policy.
+  allowEgress: false
 
 podDisruptionBudget:
   # Create a PodDisruptionBudget that keeps one operator replica during drains, if there are several.

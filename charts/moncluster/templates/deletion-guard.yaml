@@ -4,6 +4,8 @@ apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
   name: {{ include "moncluster.operator" . }}-{{ .Release.Namespace }}-volumes-in-use
+  annotations:
+    helm.sh/resource-policy: keep
   labels:
     {{- include "moncluster.labels" . | nindent 4 }}
 spec:
@@ -23,6 +25,8 @@ apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata:
   name: {{ include "moncluster.operator" . }}-{{ .Release.Namespace }}-volumes-in-use
+  annotations:
+    helm.sh/resource-policy: keep
   labels:
     {{- include "moncluster.labels" . | nindent 4 }}
 spec:

@@ -12,7 +12,12 @@ spec:
       {{- include "moncluster.selector" . | nindent 6 }}
   # Egress, to the API server and the monitors of any namespace, is not restricted: the address of an API
   # server is not known to a chart.
+  {{- if .Values.networkPolicy.allowEgress }}
+  policyTypes: [Ingress, Egress]
+  egress: [{}]
+  {{- else }}
   policyTypes: [Ingress]
+  {{- end }}
   ingress:
     - ports:
         - port: metrics

@@ -7,7 +7,7 @@ watchNamespaces: [rook-ceph, other]
 crds: {install: false}
 serviceAccount: {create: true, name: operator, annotations: {example.org/role: mons}}
 rbac: {aggregateRoles: false, extraCsiDrivers: [rbd.example.com], extraSecretNamespaces: [keys, "${pvc.namespace}"]}
-networkPolicy: {metricsFrom: [monitoring]}
+networkPolicy: {metricsFrom: [monitoring], allowEgress: true}
 metrics: {port: 9090, podMonitor: {enabled: true, interval: 15s, labels: {release: prometheus}}}
 prometheusRule: {enabled: true, labels: {release: prometheus}}
 dashboards: {enabled: true}

@@ -173,7 +173,12 @@ impl ObjectNames<'_> {
         format!("{}-mon", self.cluster)
     }
 
-    /// The NetworkPolicy.
+    /// The NetworkPolicy for the egress of the pods `mon`, `backup` or `cli`.
+    pub fn egress_policy(self, pods: &str) -> String {
+        format!("{}-{pods}-egress", self.cluster)
+    }
+
+    /// The NetworkPolicy for the monitors' ingress.
     pub fn network_policy(self) -> String {
         format!("{}-mon", self.cluster)
     }

@@ -21,7 +21,7 @@ pub use config::{member_config, mon_config};
 pub use labels::{can_be_pruned, no_prune_patch, owned_by_cluster, selector};
 pub use member::{claim, service, shrink_monmap_stateful_set, stateful_set};
 pub use pod::node_selector;
-pub use policy::{disruption_budget, network_policy};
+pub use policy::{disruption_budget, egress_policies, network_policy};
 pub use revision::revision;
 pub use secret::{
     CertificateSecret, client_key_of, client_keyring, keyring_of, mon_keyring, read_certificates, read_token,

@@ -179,6 +179,14 @@ impl Worker {
             SupportKind::NetworkPolicy => {
                 self.apply(&watches.policies, &build::network_policy(scene, self.admin_ports())).await
             }
+            SupportKind::MonEgress | SupportKind::BackupEgress | SupportKind::CliEgress => {
+                for (_, policy) in
+                    build::egress_policies(scene, self.admin_ports()).iter().filter(|it| it.0 == kind)
+                {
+                    self.apply(&watches.policies, policy).await?;
+                }
+                Ok(())
+            }
             SupportKind::DisruptionBudget => {
                 match build::disruption_budget(
                     scene,
@@ -219,6 +227,14 @@ impl Worker {
             }
             SupportKind::NetworkPolicy => {
                 self.delete_if_owned(&watches.policies, &names.network_policy()).await
+            }
+            SupportKind::MonEgress | SupportKind::BackupEgress | SupportKind::CliEgress => {
+                for (_, policy) in
+                    build::egress_policies(scene, self.admin_ports()).iter().filter(|it| it.0 == kind)
+                {
+                    self.delete_if_owned(&watches.policies, &policy.name_any()).await?;
+                }
+                Ok(())
             }
             SupportKind::DisruptionBudget => self.delete_if_owned(&watches.budgets, &names.budget()).await,
             SupportKind::ClientService => {

@@ -42,6 +42,7 @@ impl Worker {
         cluster: &ValidatedCluster,
     ) -> Result<Observation, Error> {
         let status = object.status.clone().unwrap_or_default();
+        self.state.is_terminating = object.metadata.deletion_timestamp.is_some();
         let stateful_sets = self.stateful_sets();
         let pods = self.pods();
         self.confirm_running_recovery(&status).await?;
@@ -106,7 +107,7 @@ impl Worker {
                     Some((_, revision)) => revision.clone(),
                     None => build::revision(&scene, &name, &of.2, &of.3),
                 };
-                fact.configured = self.is_configured(&scene, &name, &fact, &of.3, claims.get(&name));
+                fact.configured &= self.is_configured(&scene, &name, &fact, &of.3, claims.get(&name));
                 self.state.revisions.insert(name.clone(), (of, fact.revision_wanted.clone()));
             }
             sets.insert(name, fact);

@@ -67,6 +67,8 @@ pub(crate) struct WorkerState {
     /// The last backup pod that the API server rejected, and its message.
     pub(crate) rejected_backup: Option<(String, String)>,
     pub(crate) fences: Fences,
+    /// Whether the MonCluster or CephStorage of this worker is being deleted.
+    pub(crate) is_terminating: bool,
     /// The managers and MDS daemons whose pods were seen.
     pub(crate) daemons: Daemons,
     /// Published events, with their time.

@@ -31,6 +31,24 @@ impl Worker {
         meta.namespace.as_deref() == Some(self.namespace()) && build::owned_by_cluster(meta, self.name())
     }
 
+    /// Returns whether an object was orphaned by an earlier owner, and is to be adopted.
+    pub(crate) fn needs_owner(&self, meta: &ObjectMeta) -> bool {
+        !self.state.is_terminating && is_orphan(meta)
+    }
+
+    /// Returns the manifest for an existing object. A terminating owner does not take back what
+    /// `kubectl delete --cascade=orphan` has released, because that would be deleted with it.
+    pub(crate) fn manifest_for(&self, wanted: &impl Serialize, present: &ObjectMeta) -> Value {
+        let mut wanted = json!(wanted);
+        if self.state.is_terminating
+            && is_orphan(present)
+            && let Some(metadata) = wanted["metadata"].as_object_mut()
+        {
+            metadata.retain(|key, _| key != "ownerReferences");
+        }
+        wanted
+    }
+
     /// Creates or updates an object of a watched kind.
     pub(crate) async fn apply<K: Object>(
         &mut self,
@@ -84,6 +102,7 @@ impl Worker {
             return Err(Error::NameTaken(format!("{} {name}", K::kind(&()))));
         }
         let version = present.resource_version().unwrap_or_default();
+        let wanted = &self.manifest_for(wanted, present.meta());
         let made: K = self.server_side_apply(wanted, &version).await.map_err(api_error(what()))?;
         if !build::can_be_pruned(made.meta(), self.name()) {
             return Ok(made);
@@ -182,6 +201,10 @@ impl Applied {
         let known = self.0.get(&key_of(wanted));
         known.is_some_and(|(of, version)| *of == digest(wanted) && *version == present.resource_version)
     }
+}
+
+fn is_orphan(meta: &ObjectMeta) -> bool {
+    meta.owner_references.as_ref().is_none_or(Vec::is_empty)
 }
 
 fn key_of(object: &Value) -> String {

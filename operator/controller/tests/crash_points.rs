@@ -36,6 +36,8 @@ mod lab;
 mod lookups;
 #[path = "crash/neighbours.rs"]
 mod neighbours;
+#[path = "crash/ownership.rs"]
+mod ownership;
 #[path = "crash/protocols.rs"]
 mod protocols;
 #[path = "crash/role.rs"]
@@ -309,6 +311,11 @@ fn no_store_stays_on_its_own_cluster() {
 #[test]
 fn fences_end_with_their_reason() {
     run_with_and_without_faults(fences::FENCES);
+}
+
+#[test]
+fn objects_outlive_their_owners_where_needed() {
+    run_with_and_without_faults(ownership::OWNERSHIP);
 }
 
 #[test]

@@ -296,6 +296,12 @@ pub enum SupportKind {
     MonConfig,
     /// NetworkPolicy.
     NetworkPolicy,
+    /// NetworkPolicy: the egress of the monitors.
+    MonEgress,
+    /// NetworkPolicy: the egress of the pods that take and restore backups, or import maps.
+    BackupEgress,
+    /// NetworkPolicy: the egress of the plugin's pods.
+    CliEgress,
     /// PodDisruptionBudget; see [`moncluster_api::disruption_budget`].
     DisruptionBudget,
     ClientService,
@@ -316,6 +322,9 @@ impl SupportKind {
             | Self::ReadToken
             | Self::MonConfig
             | Self::NetworkPolicy
+            | Self::MonEgress
+            | Self::BackupEgress
+            | Self::CliEgress
             | Self::DisruptionBudget
             | Self::ClientService
             | Self::ClientConfig

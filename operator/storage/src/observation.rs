@@ -123,6 +123,8 @@ pub struct SetFact {
     pub spread: String,
     pub image: String,
     pub replicas: i32,
+    /// Whether an earlier CephStorage has orphaned it.
+    pub needs_owner: bool,
 }
 
 /// A pod.

@@ -49,6 +49,15 @@ pub fn plan(seen: &Observation) -> Decision {
     if let Some(config) = &seen.cluster.csi_config {
         out.maintain(ObjectKind::ConfigMap, manifests.csi_config(config));
     }
+    // Running daemons need their policies also while the monitors do not answer. The ports are the MonCluster's.
+    if seen.cluster.guard.is_some() {
+        let wanted = if spec.network.policies {
+            manifests.network_policies(&seen.cluster.ports).into()
+        } else {
+            Vec::new()
+        };
+        out.keep_exactly(ObjectKind::NetworkPolicy, wanted, &seen.policies);
+    }
     if seen.cluster.hibernated {
         for (daemon, set) in &seen.sets {
             let name = daemon.object_name(manifests.names.storage);
@@ -104,7 +113,6 @@ impl<'a> Planner<'a> {
         self.find_pools();
         self.plan_budgets();
         self.plan_noout();
-        self.plan_policies();
         self.check_image();
         self.plan_removals();
         if let Some(image) = self.target()
@@ -196,12 +204,6 @@ impl<'a> Planner<'a> {
     /// Adds a task of one command.
     fn command(&mut self, reason: &str, message: String, command: Value) {
         self.out.change(reason, message, vec![Action::Command(command)]);
-    }
-
-    fn plan_policies(&mut self) {
-        let all = self.manifests.network_policies(&self.seen.cluster.ports);
-        let wanted = if self.spec.network.policies { all.into() } else { Vec::new() };
-        self.out.keep_exactly(ObjectKind::NetworkPolicy, wanted, &self.seen.policies);
     }
 
     /// Enables the managers' Prometheus module. One that an administrator has enabled is not disabled.

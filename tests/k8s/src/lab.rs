@@ -21,6 +21,7 @@ mod leftovers;
 mod network;
 mod node;
 mod pki;
+mod policies;
 mod process;
 
 use std::fs::{self, File};
@@ -119,6 +120,7 @@ impl Lab {
         })?;
         disk::create(self, nodes)?;
         control_plane::route_services(self)?;
+        policies::start(self)?;
         self.wait_for_nodes(nodes)
     }
 

@@ -135,6 +135,9 @@ enum Command {
         #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
         arguments: Vec<String>,
     },
+    /// Enforce NetworkPolicies. `up` starts this.
+    #[command(hide = true, after_help = "Examples:\n  cargo xtask k8s enforce-policies")]
+    EnforcePolicies,
     /// Run helm as the administrator.
     #[command(after_help = "Examples:\n  \
         cargo xtask k8s helm list -A")]
@@ -191,6 +194,7 @@ fn run(places: &Places, command: Command) -> Result<ExitCode> {
         Command::Test { filter, exclude, list: false } => {
             return test(&kube, places, &Selection { filter, exclude });
         }
+        Command::EnforcePolicies => require_lab(&kube)?.enforce_policies(),
         Command::Demo => run_demo(&kube)?,
         Command::Kubectl { arguments } => return run_and_forward_exit_code(kube.kubectl().args(arguments)),
         Command::Helm { arguments } => return run_and_forward_exit_code(kube.helm().args(arguments)),

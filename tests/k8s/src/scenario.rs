@@ -89,6 +89,7 @@ pub(crate) const ALL: &[Scenario] = &[
     on_nodes("lost::two_of_three", lost::two_of_three),
     on_nodes("lost::two_for_good", lost::two_for_good),
     Scenario { needs_ceph_cli: true, ..on_nodes("lost::the_addresses", lost::the_addresses) },
+    on_nodes("lost::under_default_deny", storage::denied::monitors_alone),
     on_nodes("neighbours::names_are_taken", neighbours::names_are_taken),
     on_nodes("neighbours::nothing_is_pruned", neighbours::nothing_is_pruned),
     on_nodes("neighbours::services_come_back_elsewhere", neighbours::services_come_back_elsewhere),

@@ -27,6 +27,10 @@ pub struct NetworkSpec {
     /// one by one, because a member's address cannot change.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub expose: Option<ExposeSpec>,
+    /// Create NetworkPolicies for the egress of the monitors, the backup pods and the plugin's pods, as a default-deny
+    /// policy requires. If unset, this follows `network.policies` of the CephStorage, and stays when that is deleted.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub policies: Option<bool>,
 }
 
 /// Exposes the monitors to clients outside the Kubernetes cluster.
@@ -111,7 +115,7 @@ pub struct SecretRef {
 
 impl Default for NetworkSpec {
     fn default() -> Self {
-        Self { msgr2_port: 3300, msgr1: None, ip_family: IpFamily::Auto, expose: None }
+        Self { msgr2_port: 3300, msgr1: None, ip_family: IpFamily::Auto, expose: None, policies: None }
     }
 }
 

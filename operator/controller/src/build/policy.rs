@@ -1,14 +1,16 @@
-//! The PodDisruptionBudget and the NetworkPolicy.
+//! The PodDisruptionBudget and the NetworkPolicies.
 
 use std::collections::BTreeSet;
 
 use k8s_openapi::api::networking::v1::{
-    NetworkPolicy, NetworkPolicyIngressRule, NetworkPolicyPeer, NetworkPolicyPort, NetworkPolicySpec,
+    NetworkPolicy, NetworkPolicyEgressRule, NetworkPolicyIngressRule, NetworkPolicyPeer, NetworkPolicyPort,
+    NetworkPolicySpec,
 };
 use k8s_openapi::api::policy::v1::{PodDisruptionBudget, PodDisruptionBudgetSpec};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{LabelSelector, LabelSelectorRequirement};
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 use moncluster_api::{MSGR1_PORT, MemberName, PdbMode, label};
+use moncluster_plan::SupportKind;
 
 use super::BuildContext;
 use super::labels::{self, COMPONENT, map, matching};
@@ -73,11 +75,6 @@ pub fn disruption_budget(
 /// still listen on.
 pub fn network_policy(scene: &BuildContext<'_>, mut admin_ports: BTreeSet<u16>) -> NetworkPolicy {
     admin_ports.insert(scene.cluster.spec().admin.port);
-    let tcp = |port: u16| NetworkPolicyPort {
-        port: Some(IntOrString::Int(port.into())),
-        protocol: Some("TCP".into()),
-        end_port: None,
-    };
     let ceph_ports =
         [Some(scene.cluster.network().msgr2_port), scene.opens_msgr1(None).then_some(MSGR1_PORT)];
     let local =
@@ -107,5 +104,60 @@ pub fn network_policy(scene: &BuildContext<'_>, mut admin_ports: BTreeSet<u16>) 
             ]),
             egress: None,
         }),
+    }
+}
+
+/// Builds the policies that let the cluster's pods work under a default-deny policy. None depends on a quorum.
+pub fn egress_policies(
+    context: &BuildContext<'_>,
+    mut admin_ports: BTreeSet<u16>,
+) -> [(SupportKind, NetworkPolicy); 3] {
+    let cluster = context.cluster;
+    admin_ports.insert(cluster.spec().admin.port);
+    let monitors = labels::match_labels(context, None);
+    let anywhere = |ports| NetworkPolicyEgressRule { ports: Some(ports), to: None };
+    // An external member may have another port.
+    let of_voters = context.voters.values().filter_map(|address| address.rsplit(':').next()?.parse().ok());
+    let mon_ports: BTreeSet<_> = of_voters.chain([cluster.network().msgr2_port, MSGR1_PORT]).collect();
+    // Ceph's defaults of `ms_bind_port_min` and `ms_bind_port_max`.
+    let daemons = NetworkPolicyPort { end_port: Some(7568), ..tcp(6800) };
+    let ceph = anywhere(mon_ports.into_iter().map(tcp).chain([daemons]).collect());
+    let http = NetworkPolicyEgressRule {
+        ports: Some(admin_ports.into_iter().map(tcp).collect()),
+        to: Some(vec![NetworkPolicyPeer {
+            pod_selector: Some(matching(monitors.clone())),
+            ..NetworkPolicyPeer::default()
+        }]),
+    };
+    // OpenShift's DNS pods listen on 5353.
+    let dns =
+        [53, 5353].map(|port| [tcp(port), NetworkPolicyPort { protocol: Some("UDP".into()), ..tcp(port) }]);
+    let mut of_backups = vec![http.clone(), anywhere(dns.concat())];
+    if cluster.spec().backup.as_ref().is_some_and(|it| it.s3.is_some()) {
+        // The endpoint and the source of its credentials are in a Secret that the operator does not read.
+        of_backups.push(anywhere(vec![NetworkPolicyPort { port: None, ..tcp(0) }]));
+    }
+    let backups = map([(label::CLUSTER, cluster.name()), (COMPONENT, super::BACKUP_COMPONENT)]);
+    let build = |name, pods, rules| NetworkPolicy {
+        metadata: labels::metadata(context, &cluster.names().egress_policy(name), None, true),
+        spec: Some(NetworkPolicySpec {
+            pod_selector: Some(matching(pods)),
+            policy_types: Some(vec!["Egress".into()]),
+            ingress: None,
+            egress: Some(rules),
+        }),
+    };
+    [
+        (SupportKind::MonEgress, build("mon", monitors, vec![ceph.clone(), http])),
+        (SupportKind::BackupEgress, build("backup", backups, of_backups)),
+        (SupportKind::CliEgress, build("cli", map([(label::CLI, cluster.name())]), vec![ceph])),
+    ]
+}
+
+fn tcp(port: u16) -> NetworkPolicyPort {
+    NetworkPolicyPort {
+        port: Some(IntOrString::Int(port.into())),
+        protocol: Some("TCP".into()),
+        end_port: None,
     }
 }

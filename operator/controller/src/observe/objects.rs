@@ -36,7 +36,7 @@ impl Worker {
                 revision: annotation(&set.metadata, label::REVISION).unwrap_or_default().to_owned(),
                 revision_wanted: String::new(),
                 replicas: replicas.and_then(|replicas| u32::try_from(replicas).ok()).unwrap_or(1),
-                configured: true,
+                configured: !self.needs_owner(&set.metadata),
                 deleting: set.metadata.deletion_timestamp.is_some(),
             };
             Some((member, fact))

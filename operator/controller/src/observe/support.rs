@@ -2,7 +2,7 @@
 
 use k8s_openapi::api::core::v1::Secret;
 use k8s_openapi::api::policy::v1::PodDisruptionBudget;
-use kube::Resource;
+use kube::{Resource, ResourceExt};
 use moncluster_plan::{Action, SupportFact, SupportKind, SupportState};
 use serde::Serialize;
 use serde_json::json;
@@ -55,6 +55,7 @@ impl Worker {
             SupportKind::NetworkPolicy,
             self.compare_with_desired(&build::network_policy(scene, self.admin_ports()), policy.as_deref()),
         );
+        self.egress_states(scene).into_iter().for_each(|(kind, state)| put(kind, state));
         let budget = watches.budgets.get(here, &names.budget());
         let owned = |budget: &PodDisruptionBudget| build::owned_by_cluster(&budget.metadata, self.name());
         match build::disruption_budget(
@@ -100,6 +101,29 @@ impl Worker {
             fact.refused = self.state.refusals.is_recent(&Action::ApplySupport { kind: fact.kind });
         }
         Ok(facts)
+    }
+
+    /// An egress policy blocks all other egress of its pods, so it exists only on request.
+    fn egress_states(&self, context: &BuildContext<'_>) -> Vec<(SupportKind, SupportState)> {
+        let (watches, spec) = (&self.context.watches, context.cluster.spec());
+        let find =
+            |name: &str| watches.policies.get(self.namespace(), name).filter(|it| self.owns(&it.metadata));
+        let storages = watches.storages.filter(|it| {
+            it.metadata.namespace == context.object.metadata.namespace && it.spec.cluster == self.name()
+        });
+        let of_storage = storages.iter().map(|it| it.spec.network.policies).max();
+        let is_implied = of_storage.unwrap_or_else(|| find(&self.names().egress_policy("mon")).is_some());
+        let has_s3 = spec.backup.as_ref().is_some_and(|it| it.s3.is_some());
+        let states = build::egress_policies(context, self.admin_ports()).map(|(kind, policy)| {
+            // The policy for S3 is wide, and must not override an administrator's own without being asked for.
+            let is_wide = kind == SupportKind::BackupEgress && has_s3;
+            let present = find(&policy.name_any());
+            match spec.network.policies.unwrap_or(is_implied && !is_wide) {
+                true => Some((kind, self.compare_with_desired(&policy, present.as_deref()))),
+                false => present.map(|_| (kind, SupportState::Unwanted)),
+            }
+        });
+        states.into_iter().flatten().collect()
     }
 
     /// Returns the key for the client Secret: the cluster's current key. Until that is read, the Secret keeps its
@@ -153,7 +177,9 @@ impl Worker {
                 present[field] = value.clone();
             }
         }
-        match build::differs(wanted, &present) && !self.state.applied.is_result(wanted, object.meta()) {
+        match build::differs(&self.manifest_for(wanted, object.meta()), &present)
+            && !self.state.applied.is_result(wanted, object.meta())
+        {
             true => SupportState::Differs,
             false => SupportState::Current,
         }

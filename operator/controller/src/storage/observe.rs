@@ -36,7 +36,9 @@ impl StorageWorker {
         }
         let cluster = watches.clusters.get(&namespace, &storage.spec.cluster);
         let status = cluster.as_ref().and_then(|it| it.status.clone()).unwrap_or_default();
-        let sets = self.by_daemon(&watches.stateful_sets, "", set_fact);
+        self.objects.state.is_terminating = storage.metadata.deletion_timestamp.is_some();
+        let sets = self
+            .by_daemon(&watches.stateful_sets, "", |it| set_fact(it, self.objects.needs_owner(&it.metadata)));
         let mut secrets = BTreeMap::new();
         for daemon in sets.keys() {
             let Some(secret) = self.objects.own_secret(&daemon.object_name(&name)).await? else { continue };
@@ -185,10 +187,11 @@ impl StorageWorker {
     }
 }
 
-fn set_fact(set: &StatefulSet) -> SetFact {
+fn set_fact(set: &StatefulSet, needs_owner: bool) -> SetFact {
     let spec = set.spec.as_ref();
     let labels = spec.and_then(|it| it.template.metadata.as_ref()?.labels.as_ref());
     SetFact {
+        needs_owner,
         uid: set.uid().unwrap_or_default(),
         revision: labels.map(|labels| text(labels, label::REVISION)).unwrap_or_default(),
         spread: labels.map(|labels| text(labels, label::SPREAD)).unwrap_or_default(),

@@ -17,8 +17,8 @@ pub(super) const METRICS_PORT: u16 = 9283;
 const DAEMON_PORTS: [(&str, u16); 2] = [("ms_bind_port_min", 6800), ("ms_bind_port_max", 7568)];
 
 impl Manifests<'_> {
-    /// Builds the policies of the daemons and monitors, and of the plugin's pods. Backup pods are left out, because
-    /// they need their own target.
+    /// Builds the policies of the daemons and monitors, and of the plugin's pods. The MonCluster has its own, but
+    /// does not know the daemons' ports.
     pub(crate) fn network_policies(self, monitor_ports: &[u16]) -> [Value; 2] {
         let spec = &self.storage.spec;
         let [first, last] = DAEMON_PORTS

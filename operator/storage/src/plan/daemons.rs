@@ -93,7 +93,7 @@ impl Planner<'_> {
             }
             // The rollout writes a new template when it is this daemon's turn.
             Some(_) if !has_revision && !self.has_template(daemon, image) => {}
-            Some(_) | None if !has_revision || set.spread != spread => {
+            Some(_) | None if !has_revision || set.spread != spread || set.needs_owner => {
                 self.out.act(self.apply_set(daemon, image))
             }
             Some(_) | None => {}

@@ -38,7 +38,8 @@ pub(super) fn plan_guards(seen: &Observation, out: &mut Output<'_>) {
         if is_set && guard.deleting {
             let object = format!("{kind}/{}", name.map_or("", String::as_str));
             blocked = Some(format!(
-                "the deletion of {object} waits for the PersistentVolumes {}: delete them, or run kubectl annotate {object} {}=true",
+                "the deletion of {object} waits for the PersistentVolumes {}: delete them, or run kubectl annotate {object} {}=true, \
+                 which stops the daemons. To keep them, see docs/guides/runbook.md, \"Take back a deletion\"",
                 describe(&volumes),
                 label::FORCE_DELETE
             ));

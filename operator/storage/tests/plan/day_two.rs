@@ -353,3 +353,14 @@ fn causes_outside_of_the_spec_are_named() {
     let osds = &world.status().osds;
     assert!(osds[0].message.contains("LimitRange") && osds[1].message.contains("noup"), "{osds:?}");
 }
+
+#[test]
+fn a_new_storage_owns_orphaned_daemons_without_a_restart() {
+    let mut world = World::ready();
+    (world.seen.storage.metadata.uid, world.seen.storage.status) = (Some("new".into()), None);
+    world.seen.sets.values_mut().for_each(|set| set.needs_owner = true);
+    let before = format!("{:?}", world.seen.pods);
+    world.run_until("Ready");
+    assert!(world.seen.sets.values().all(|set| !set.needs_owner));
+    assert_eq!(format!("{:?}", world.seen.pods), before);
+}

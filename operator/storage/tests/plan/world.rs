@@ -355,7 +355,10 @@ impl World {
             (text(&pod["metadata"]["labels"][label::REVISION]), text(&pod["spec"]["containers"][0]["image"]));
         if kind == ObjectKind::StatefulSet {
             let spread = pod["metadata"]["labels"][label::SPREAD].as_str().unwrap_or_default().into();
-            self.seen.sets.insert(daemon_of(&name), SetFact { uid, revision, spread, image, replicas: 1 });
+            self.seen.sets.insert(
+                daemon_of(&name),
+                SetFact { uid, revision, spread, image, replicas: 1, needs_owner: false },
+            );
         } else if name == "s-import-maps" {
             assert!(!self.seen.pods.contains_key(&Daemon::osd(revision.parse().unwrap())), "the OSD runs");
             let code = if revision == "1" { 1 } else { 0 };

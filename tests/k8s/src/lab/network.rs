@@ -20,7 +20,7 @@ fn address(number: usize) -> String {
 }
 
 /// Returns the IPv4 range of a node's pods.
-fn pods(number: usize) -> String {
+pub(super) fn pods(number: usize) -> String {
     format!("10.88.{number}.0/24")
 }
 
@@ -162,7 +162,7 @@ fn run_ip(namespace: &str, words: &str) -> Result<()> {
     run(ip().args(["-n", namespace]).args(words.split(' ')))
 }
 
-fn enter(namespace: &str) -> Command {
+pub(super) fn enter(namespace: &str) -> Command {
     let mut command = Command::new("nsenter");
     command.arg(format!("--net=/run/netns/{namespace}"));
     command

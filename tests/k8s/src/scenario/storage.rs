@@ -2,6 +2,7 @@
 
 pub(super) mod changes;
 pub(super) mod day_two;
+pub(super) mod denied;
 pub(super) mod nodes;
 pub(super) mod portable;
 pub(super) mod previous;

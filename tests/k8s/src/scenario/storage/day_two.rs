@@ -9,7 +9,7 @@ use super::portable::with_portable;
 use super::{RESTART_GAP, record_gaps};
 use crate::cluster::condition;
 use crate::kube;
-use crate::storage::{TIMEOUT, Writer, text};
+use crate::storage::{Sample, Storage, TIMEOUT, Writer, text};
 use crate::world::World;
 
 /// A crash reaches `ceph crash`, an OSD is stopped and started, a pause is reported, and the CSI keys can unfence.
@@ -51,7 +51,8 @@ pub(crate) fn crash_and_maintenance(world: &World) -> Result<()> {
     })
 }
 
-/// Both objects are deleted while a PV uses the storage. Clients keep writing until the PV is gone.
+/// Both objects are deleted while a PV uses the storage. That is taken back, and repeated. Clients keep writing until
+/// the PV is gone.
 pub(crate) fn deletion_guard(world: &World) -> Result<()> {
     with_portable(world, |storage| {
         let cluster = &storage.cluster;
@@ -91,6 +92,8 @@ pub(crate) fn deletion_guard(world: &World) -> Result<()> {
             ])?;
             storage.wait_ready()?;
             cluster.wait_idle(3, TIMEOUT)?;
+            take_back_deletion(storage, &objects)?;
+            cluster.run(&["delete", "moncluster/ceph", "cephstorage/ceph", "--wait=false"])?;
             writer.wait_for_writes()?;
             written = Some(writer.stop()?);
             Ok(())
@@ -102,4 +105,31 @@ pub(crate) fn deletion_guard(world: &World) -> Result<()> {
         super::create(storage, &objects)?;
         written.context("the writer has not stopped")?.verify()
     })
+}
+
+/// Follows the runbook. No pod or Secret may be replaced.
+fn take_back_deletion(storage: &Storage, objects: &Sample) -> Result<()> {
+    let run = |line: &str| storage.cluster.run(&line.split(' ').collect::<Vec<_>>());
+    let uids = || {
+        run(
+            "get pods,secrets -l moncluster.io/cluster,app.kubernetes.io/component!=version -o jsonpath={..metadata.uid}",
+        )
+    };
+    let wait_for_owners = |count: usize| {
+        wait::until("the StatefulSets' owners", TIMEOUT, || {
+            let owners =
+                run("get statefulset -l moncluster.io/cluster=ceph -o jsonpath={..ownerReferences}")?;
+            Ok((owners.matches("uid").count() == count).then_some(()))
+        })
+    };
+    let before = uids()?;
+    storage.cluster.patch(json!({"deletionPolicy": "Retain"}))?;
+    run("delete moncluster/ceph cephstorage/ceph --cascade=orphan --wait=false")?;
+    wait_for_owners(0)?;
+    run("annotate cephstorage/ceph moncluster.io/force-delete=true")?;
+    run("wait --for=delete --timeout=5m moncluster/ceph cephstorage/ceph")?;
+    super::create(storage, objects)?;
+    wait_for_owners(storage.pods()?.len() + 3)?;
+    ensure!(uids()? == before, "a pod or Secret was replaced");
+    Ok(())
 }

@@ -3,6 +3,7 @@
 use anyhow::{Result, ensure};
 use serde_json::{Value, json};
 
+use super::denied::{allow_by_default, deny_by_default};
 use super::portable::with_portable;
 use super::s3::S3;
 use super::{create, read_objects, with_operator};
@@ -70,7 +71,7 @@ fn resume(storage: &Storage) -> Result<()> {
 }
 
 /// The namespace is deleted, and recovered into another from the volumes. That is deleted too, and recovered from a
-/// backup in S3 and the OSDs' volumes. A third time the backup is on a PVC.
+/// backup in S3 and the OSDs' volumes. A third time the backup is on a PVC. Each new namespace denies all traffic.
 pub(crate) fn namespace_deleted(world: &World) -> Result<()> {
     with_portable(world, |storage| {
         let others = ["recovered", "restored"].map(|namespace| Storage::new(&world.kube, namespace));
@@ -85,6 +86,7 @@ pub(crate) fn namespace_deleted(world: &World) -> Result<()> {
             "--timeout=300s",
         ])?;
         world.create_namespaces()?;
+        allow_by_default(storage)?;
         // The next scenario deletes all volumes, which the backups' PVC would prevent.
         storage.cluster.run(&["label", "pvc", "--all", "--overwrite", "moncluster.io/cluster=ceph"])?;
         result
@@ -92,7 +94,9 @@ pub(crate) fn namespace_deleted(world: &World) -> Result<()> {
 }
 
 fn recover_thrice(world: &World, first: &Storage, [second, third]: &[Storage; 2]) -> Result<()> {
-    let objects = read_objects(first)?;
+    let mut objects = read_objects(first)?;
+    // The MonCluster follows this, until S3 needs its own field.
+    objects.storage["spec"]["network"]["policies"] = true.into();
     let written = Writer::start(first, None)?.stop()?;
     let image = format!("--image=localhost/ceph:{SAMPLE_RELEASE}");
     move_volumes(world, first, second, &[&image])?;
@@ -100,6 +104,8 @@ fn recover_thrice(world: &World, first: &Storage, [second, third]: &[Storage; 2]
     written.verify_in(second)?;
 
     let _server = S3::start()?;
+    second.cluster.patch(json!({"network": {"policies": true}}))?;
+    objects.monitors["spec"]["network"]["policies"] = true.into();
     second.apply(&[&S3::secret()])?;
     let s3 = json!({"interval": "0s", "s3": {"url": "s3://ceph/mon", "configSecretRef": {"name": "s3"}}});
     restore_elsewhere(second, third, objects.clone(), s3, || {
@@ -149,6 +155,7 @@ fn move_volumes(world: &World, from: &Storage, to: &Storage, flags: &[&str]) -> 
     let old = &from.cluster.namespace;
     from.cluster.run(&["delete", "namespace", old, "--timeout=300s"])?;
     world.create_namespace(&to.cluster.namespace)?;
+    deny_by_default(to)?;
     let adopt = |more: &[&str]| {
         kube::ok(to.cluster.plugin().args(["adopt", "-c", "ceph", "--from", old]).args(flags).args(more))
     };

@@ -85,7 +85,7 @@ fn scrape(storage: &Storage) -> Result<String> {
     Ok(all)
 }
 
-/// The lab enforces no policy, so this compares it with the daemons' sockets.
+/// Without a default-deny policy the lab enforces none, so this compares it with the daemons' sockets.
 fn check_policy(world: &World, storage: &Storage) -> Result<()> {
     let policy = storage.cluster.run(&["get", "networkpolicy", "ceph-daemons", "-o", "jsonpath={.spec}"])?;
     let policy: Value = serde_json::from_str(&policy)?;
