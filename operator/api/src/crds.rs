@@ -1,7 +1,7 @@
 //! The CustomResourceDefinitions: the derived schemas, narrowed to what the types can hold.
 
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::{
-    CustomResourceDefinition, JSONSchemaProps, JSONSchemaPropsOrArray, JSONSchemaPropsOrBool,
+    CustomResourceDefinition, JSON, JSONSchemaProps, JSONSchemaPropsOrArray, JSONSchemaPropsOrBool,
 };
 use kube::CustomResourceExt;
 
@@ -14,6 +14,13 @@ pub fn crds() -> [CustomResourceDefinition; 3] {
     let versions = all.iter_mut().flat_map(|crd| &mut crd.spec.versions);
     for schema in versions.filter_map(|it| it.schema.as_mut()?.open_api_v3_schema.as_mut()) {
         bound_integers(schema);
+        // kstatus takes an object without `observedGeneration` for reconciled.
+        let status = schema.properties.as_mut().and_then(|all| all.get_mut("status"));
+        if let Some(status) = status
+            .filter(|it| it.properties.as_ref().is_some_and(|all| all.contains_key("observedGeneration")))
+        {
+            status.default = Some(JSON(serde_json::json!({"observedGeneration": 0})));
+        }
     }
     all
 }

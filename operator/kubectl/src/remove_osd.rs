@@ -77,7 +77,10 @@ pub(crate) async fn follow(access: &ClusterClient, removal: &Removal) -> Result<
     let mut last = String::new();
     loop {
         let (storage, obstacle) = with_api_timeout(read(access)).await?;
-        ensure!(storage.status.is_some(), "the CephStorage was recreated: run the command again");
+        ensure!(
+            storage.status.as_ref().is_some_and(|it| *it != Default::default()),
+            "the CephStorage was recreated: run the command again"
+        );
         // By UUID, because a new OSD may have the ID by now.
         let Some(osd) = osds(&storage).find(|osd| osd.uuid == removal.osd.uuid) else {
             ensure!(!removal.cancel, "too late to cancel: osd.{id} is removed");

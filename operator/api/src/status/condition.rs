@@ -29,7 +29,28 @@ pub struct Condition {
     pub message: String,
 }
 
+/// The reasons of `Ready=False` that last until an administrator changes a spec or the chart's values.
+const STALLED_REASONS: [&str; 7] = [
+    "ClassForbidden",
+    "Conflict",
+    "FilesystemExists",
+    "InvalidSpec",
+    "NotExpandable",
+    "ReleaseRefused",
+    "RolledBack",
+];
+
 impl Condition {
+    /// Derives kstatus's condition `Stalled` from `Ready`. It is present only while it is true.
+    pub fn update_stalled(all: &mut Vec<Self>) {
+        all.retain(|it| it.kind != "Stalled");
+        if let Some(ready) =
+            all.iter().find(|it| it.kind == "Ready" && STALLED_REASONS.contains(&it.reason.as_str()))
+        {
+            all.push(Self { kind: "Stalled".into(), status: ConditionStatus::True, ..ready.clone() });
+        }
+    }
+
     /// Sets `Ready` to False, and keeps the other conditions.
     pub fn set_not_ready(all: &mut Vec<Self>, generation: i64, now: Moment, reason: &str, message: &str) {
         let same = all.iter().find(|it| it.kind == "Ready" && it.status == ConditionStatus::False);
@@ -43,6 +64,7 @@ impl Condition {
         };
         all.retain(|it| it.kind != ready.kind);
         all.push(ready);
+        Self::update_stalled(all);
     }
 }
 

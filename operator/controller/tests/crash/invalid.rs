@@ -58,8 +58,10 @@ fn an_invalid_object_affects_only_itself() {
 
         patch_spec(world, objects[0].1.clone());
         wait_for_message(world, "Ready", objects[0].2).await;
+        assert_eq!(condition(world, "Stalled")["status"], "True");
         patch_spec(world, json!({"auth": null}));
         wait_until_settled(world).await;
+        assert!(condition(world, "Stalled").is_null());
         objects.iter().for_each(|(kind, ..)| world.delete(kind, "a", "bad"));
         wait_until("one invalid object", 30, || count() == 1).await;
     });

@@ -40,7 +40,9 @@ pub(crate) fn conditions(
             message: now.message.chars().take(1024).collect(),
         }
     };
-    all.into_iter().map(|now| mask_on_split_brain(now, blocked)).map(dated).collect()
+    let mut all = all.into_iter().map(|now| mask_on_split_brain(now, blocked)).map(dated).collect();
+    Condition::update_stalled(&mut all);
+    all
 }
 
 fn running(view: &View<'_>, status: &MonClusterStatus, blocked: Option<&Blocked>) -> Vec<ConditionValue> {

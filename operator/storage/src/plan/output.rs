@@ -159,7 +159,10 @@ impl<'a> Output<'a> {
 
     pub(super) fn finish_without_ceph(mut self, reason: &str, message: &str) -> Decision {
         (self.status.health, self.status.clean_since, self.status.failing_since) = (None, None, None);
-        self.set_condition("Ready", ConditionStatus::False, reason, message);
+        match self.blocked.iter().find(|(reason, _)| *reason == "InvalidSpec").cloned() {
+            Some((reason, message)) => self.set_condition("Ready", ConditionStatus::False, reason, &message),
+            None => self.set_condition("Ready", ConditionStatus::False, reason, message),
+        }
         for kind in ["Available", "Degraded", "UpToDate"] {
             self.set_condition(kind, ConditionStatus::Unknown, reason, message);
         }
@@ -186,7 +189,8 @@ impl<'a> Output<'a> {
         self.status.conditions.push(condition);
     }
 
-    fn into_decision(self) -> Decision {
+    fn into_decision(mut self) -> Decision {
+        Condition::update_stalled(&mut self.status.conditions);
         Decision { status: self.status, tasks: self.tasks, queries: self.queries, events: self.events }
     }
 }

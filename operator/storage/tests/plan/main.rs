@@ -111,6 +111,8 @@ fn every_typo_keeps_the_daemons_up_and_can_be_taken_back() {
         world.run_until(reason);
         assert!(start.seen.pods.keys().all(|daemon| world.seen.pods[daemon].ready), "{reason}");
         assert_eq!(world.ceph.pools, start.ceph.pools);
+        let is_final = ["InvalidSpec", "RolledBack", "FilesystemExists"].contains(&reason);
+        assert_eq!(world.status().condition("Stalled").is_some(), is_final, "{reason}");
         *world.edit() = start.seen.storage.spec.clone();
         world.run_until("Ready");
         assert!(world.objects.keys().eq(start.objects.keys()), "{reason}");

@@ -51,6 +51,16 @@ fn corpus(world: &World) -> Result<()> {
             rejection(world, &fs::read_to_string(file)?).with_context(|| file.display().to_string())?;
         ensure!(refused.is_none(), "{} was rejected: {}", file.display(), refused.unwrap_or_default());
     }
+    let create = [
+        "create",
+        "--dry-run=server",
+        "-f",
+        crate::storage::SAMPLE,
+        "-o",
+        "jsonpath={.status.observedGeneration}",
+    ];
+    let observed = kube::ok(world.kube.kubectl().args(create))?;
+    ensure!(observed == "00", "kstatus would take a new object for reconciled: '{observed}'");
     let bad = files("bad")?;
     for file in &bad {
         let text = fs::read_to_string(file)?;
