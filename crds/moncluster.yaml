@@ -96,6 +96,7 @@ spec:
                   adminKeyGeneration:
                     description: Increase this number to rotate the key of `client.admin`. The old key stops working for new logins.
                     format: uint32
+                    maximum: 4294967295.0
                     minimum: 0.0
                     nullable: true
                     type: integer
@@ -268,6 +269,7 @@ spec:
                 items:
                   maxLength: 63
                   minLength: 1
+                  pattern: ^[-._a-zA-Z0-9]+$
                   type: string
                 maxItems: 4
                 type: array
@@ -496,6 +498,12 @@ spec:
                     maximum: 65535.0
                     minimum: 1024.0
                     type: integer
+                  policies:
+                    description: |-
+                      Create NetworkPolicies for the egress of the monitors, the backup pods and the plugin's pods, as a default-deny
+                      policy requires. If unset, this follows `network.policies` of the CephStorage, and stays when that is deleted.
+                    nullable: true
+                    type: boolean
                 type: object
               paused:
                 default: false
@@ -569,6 +577,8 @@ spec:
                                 weight:
                                   description: Weight associated with matching the corresponding nodeSelectorTerm, in the range 1-100.
                                   format: int32
+                                  maximum: 2147483647.0
+                                  minimum: -2147483648.0
                                   type: integer
                               required:
                               - preference
@@ -726,6 +736,8 @@ spec:
                                 weight:
                                   description: weight associated with matching the corresponding podAffinityTerm, in the range 1-100.
                                   format: int32
+                                  maximum: 2147483647.0
+                                  minimum: -2147483648.0
                                   type: integer
                               required:
                               - podAffinityTerm
@@ -915,6 +927,8 @@ spec:
                                 weight:
                                   description: weight associated with matching the corresponding podAffinityTerm, in the range 1-100.
                                   format: int32
+                                  maximum: 2147483647.0
+                                  minimum: -2147483648.0
                                   type: integer
                               required:
                               - podAffinityTerm
@@ -1107,6 +1121,8 @@ spec:
                         maxSkew:
                           description: 'MaxSkew describes the degree to which pods may be unevenly distributed. When `whenUnsatisfiable=DoNotSchedule`, it is the maximum permitted difference between the number of matching pods in the target topology and the global minimum. The global minimum is the minimum number of matching pods in an eligible domain or zero if the number of eligible domains is less than MinDomains. For example, in a 3-zone cluster, MaxSkew is set to 1, and pods with the same labelSelector spread as 2/2/1: In this case, the global minimum is 1. | zone1 | zone2 | zone3 | |  P P  |  P P  |   P   | - if MaxSkew is 1, incoming pod can only be scheduled to zone3 to become 2/2/2; scheduling it onto zone1(zone2) would make the ActualSkew(3-1) on zone1(zone2) violate MaxSkew(1). - if MaxSkew is 2, incoming pod can be scheduled onto any zone. When `whenUnsatisfiable=ScheduleAnyway`, it is used to give higher precedence to topologies that satisfy it. It''s a required field. Default value is 1 and 0 is not allowed.'
                           format: int32
+                          maximum: 2147483647.0
+                          minimum: -2147483648.0
                           type: integer
                         minDomains:
                           description: |-
@@ -1114,6 +1130,8 @@ spec:
 
                             For example, in a 3-zone cluster, MaxSkew is set to 2, MinDomains is set to 5 and pods with the same labelSelector spread as 2/2/2: | zone1 | zone2 | zone3 | |  P P  |  P P  |  P P  | The number of domains is less than 5(MinDomains), so "global minimum" is treated as 0. In this situation, new pod with the same labelSelector cannot be scheduled, because computed skew will be 3(3 - 0) if new Pod is scheduled to any of the three zones, it will violate MaxSkew.
                           format: int32
+                          maximum: 2147483647.0
+                          minimum: -2147483648.0
                           type: integer
                         nodeAffinityPolicy:
                           description: |-
@@ -1443,7 +1461,7 @@ spec:
                             type: object
                         type: object
                       storageClassName:
-                        description: StorageClass of the PVCs. Defaults to the Kubernetes cluster's default class.
+                        description: StorageClass of the PVCs. Defaults to that of the existing members, or else to the Kubernetes cluster's default class.
                         maxLength: 253
                         minLength: 1
                         nullable: true
@@ -1530,6 +1548,8 @@ spec:
             - message: 'config: write names of options with lowercase letters, digits and underscores, as in mon_lease'
               rule: self.config.all(name, name.matches('^[a-z][a-z0-9_]{0,63}$'))
           status:
+            default:
+              observedGeneration: 0
             description: Observed state of the cluster, and the operator's current and past operations.
             nullable: true
             properties:
@@ -1540,6 +1560,7 @@ spec:
                     default: 0
                     description: The last `spec.auth.adminKeyGeneration` whose rotation completed.
                     format: uint32
+                    maximum: 4294967295.0
                     minimum: 0.0
                     type: integer
                   replacingAdminKey:
@@ -1732,13 +1753,16 @@ spec:
               fencedNodes:
                 description: The node addresses that the operator blocklists because of `spec.hostFailure.fenceOutOfService`.
                 items:
-                  description: An address of a node that is out of service. It is recorded before it is blocklisted.
+                  description: An address of a node that is out of service. It is recorded in Ceph before it is blocklisted.
                   properties:
                     address:
                       default: ''
                       description: The node's IP address.
                       maxLength: 64
                       type: string
+                    addressReused:
+                      description: Whether another node has taken the address. It is then not blocklisted again for this taint.
+                      type: boolean
                     blocklisted:
                       default: false
                       description: Whether the address is in Ceph's blocklist.
@@ -1771,6 +1795,7 @@ spec:
                     default: 0
                     description: Number of consecutive failed replacements.
                     format: uint32
+                    maximum: 4294967295.0
                     minimum: 0.0
                     type: integer
                   noSpareNode:
@@ -1788,6 +1813,7 @@ spec:
                           description: The member to be replaced.
                           maxLength: 63
                           minLength: 1
+                          pattern: ^[-._a-zA-Z0-9]+$
                           type: string
                         reason:
                           description: Reason for the replacement.
@@ -1838,6 +1864,7 @@ spec:
                       maxLength: 63
                       minLength: 1
                       nullable: true
+                      pattern: ^[-._a-zA-Z0-9]+$
                       type: string
                     result:
                       description: Result of the operation.
@@ -1853,6 +1880,7 @@ spec:
                       description: The member that the operation applied to.
                       maxLength: 63
                       minLength: 1
+                      pattern: ^[-._a-zA-Z0-9]+$
                       type: string
                     type:
                       description: Type of the operation.
@@ -1928,6 +1956,7 @@ spec:
                       description: Name of the monitor.
                       maxLength: 63
                       minLength: 1
+                      pattern: ^[-._a-zA-Z0-9]+$
                       type: string
                     nodeName:
                       description: Node that the member runs on, or last ran on.
@@ -1998,6 +2027,7 @@ spec:
                     rank:
                       description: Rank in the monmap. Absent for a non-voting member.
                       format: uint32
+                      maximum: 4294967295.0
                       minimum: 0.0
                       nullable: true
                       type: integer
@@ -2052,6 +2082,7 @@ spec:
                 default: 0
                 description: Index of the next new member. It never decreases.
                 format: uint32
+                maximum: 4294967295.0
                 minimum: 0.0
                 type: integer
               observedGeneration:
@@ -2095,6 +2126,7 @@ spec:
                     maxLength: 63
                     minLength: 1
                     nullable: true
+                    pattern: ^[-._a-zA-Z0-9]+$
                     type: string
                   startedTime:
                     description: Start time of the operation.
@@ -2130,6 +2162,7 @@ spec:
                     items:
                       maxLength: 63
                       minLength: 1
+                      pattern: ^[-._a-zA-Z0-9]+$
                       type: string
                     maxItems: 9
                     type: array
@@ -2137,6 +2170,7 @@ spec:
                     description: The member that the operation applies to.
                     maxLength: 63
                     minLength: 1
+                    pattern: ^[-._a-zA-Z0-9]+$
                     type: string
                   type:
                     description: Type of the operation.
@@ -2178,12 +2212,14 @@ spec:
                     default: 0
                     description: Election epoch.
                     format: uint32
+                    maximum: 4294967295.0
                     minimum: 0.0
                     type: integer
                   faultTolerance:
                     default: 0
                     description: Number of additional member failures that the quorum tolerates.
                     format: uint32
+                    maximum: 4294967295.0
                     minimum: 0.0
                     type: integer
                   inQuorum:
@@ -2192,6 +2228,7 @@ spec:
                     items:
                       maxLength: 63
                       minLength: 1
+                      pattern: ^[-._a-zA-Z0-9]+$
                       type: string
                     maxItems: 32
                     type: array
@@ -2211,6 +2248,7 @@ spec:
                     maxLength: 63
                     minLength: 1
                     nullable: true
+                    pattern: ^[-._a-zA-Z0-9]+$
                     type: string
                   leaderlessSince:
                     description: Time since which no leader has been observed.
@@ -2221,6 +2259,7 @@ spec:
                     default: 0
                     description: Epoch of the committed monmap.
                     format: uint32
+                    maximum: 4294967295.0
                     minimum: 0.0
                     type: integer
                   observedTime:
@@ -2232,12 +2271,14 @@ spec:
                     default: 0
                     description: Number of voters required for a quorum.
                     format: uint32
+                    maximum: 4294967295.0
                     minimum: 0.0
                     type: integer
                   size:
                     default: 0
                     description: Number of voters in the monmap.
                     format: uint32
+                    maximum: 4294967295.0
                     minimum: 0.0
                     type: integer
                   state:
@@ -2260,6 +2301,7 @@ spec:
                 default: 0
                 description: Number of members in quorum.
                 format: uint32
+                maximum: 4294967295.0
                 minimum: 0.0
                 type: integer
               recovery:
@@ -2286,6 +2328,7 @@ spec:
                           description: Name of the member.
                           maxLength: 63
                           minLength: 1
+                          pattern: ^[-._a-zA-Z0-9]+$
                           type: string
                         reachable:
                           description: Whether the member currently answers probes.
@@ -2331,6 +2374,7 @@ spec:
                 default: 0
                 description: Number of voting members.
                 format: uint32
+                maximum: 4294967295.0
                 minimum: 0.0
                 type: integer
               request:
@@ -2413,10 +2457,16 @@ spec:
                 default: ''
                 description: Selector of the members' pods, for the scale subresource.
                 type: string
+              storageClassName:
+                description: StorageClass of the newest member's PVC. New members get it too, unless the spec names a class.
+                maxLength: 253
+                nullable: true
+                type: string
               updatedReplicas:
                 default: 0
                 description: Number of members whose pods match the spec.
                 format: uint32
+                maximum: 4294967295.0
                 minimum: 0.0
                 type: integer
               version:
@@ -2511,6 +2561,7 @@ spec:
                 items:
                   maxLength: 63
                   minLength: 1
+                  pattern: ^[-._a-zA-Z0-9]+$
                   type: string
                 maxItems: 9
                 type: array
@@ -2562,6 +2613,7 @@ spec:
                       description: Name of the member.
                       maxLength: 63
                       minLength: 1
+                      pattern: ^[-._a-zA-Z0-9]+$
                       type: string
                     reachable:
                       description: Whether the member currently answers probes.
@@ -3193,12 +3245,13 @@ spec:
                     description: IDs of OSDs to stop for maintenance, once `osd ok-to-stop` agrees. Their PVCs can then be used by other pods.
                     items:
                       format: uint32
+                      maximum: 4294967295.0
                       minimum: 0.0
                       type: integer
                     maxItems: 256
                     type: array
                   storageClassName:
-                    description: StorageClass of new PVCs. Defaults to the Kubernetes cluster's default class.
+                    description: StorageClass of new PVCs. Defaults to that of the existing OSDs, or else to the Kubernetes cluster's default class.
                     maxLength: 253
                     minLength: 1
                     nullable: true
@@ -3424,6 +3477,8 @@ spec:
             - message: set image.tag or image.digest, not both
               rule: '!(has(self.image.tag) && has(self.image.digest))'
           status:
+            default:
+              observedGeneration: 0
             description: Observed state of a CephStorage. While `Available` is Unknown, the values from Ceph are the last known ones.
             nullable: true
             properties:
@@ -3440,6 +3495,7 @@ spec:
                   epoch:
                     description: The last OSD map epoch in which an OSD started or stopped.
                     format: uint32
+                    maximum: 4294967295.0
                     minimum: 0.0
                     type: integer
                   time:
@@ -3452,7 +3508,7 @@ spec:
                 type: object
               conditions:
                 default: []
-                description: Ready, Available, Degraded and UpToDate; and Deletable while a deletion waits.
+                description: Ready, Available, Degraded and UpToDate; Deletable while a deletion waits; and Stalled while the spec cannot be applied.
                 items:
                   description: One aspect of the cluster's state; `metav1.Condition`.
                   properties:
@@ -3629,6 +3685,7 @@ spec:
                 description: 'While the OSD map is paused after a restore: IDs of the OSDs whose maps the operator has imported, or tried to.'
                 items:
                   format: uint32
+                  maximum: 4294967295.0
                   minimum: 0.0
                   type: integer
                 type: array
@@ -3660,6 +3717,7 @@ spec:
                     id:
                       description: The OSD's ID.
                       format: uint32
+                      maximum: 4294967295.0
                       minimum: 0.0
                       type: integer
                     message:
@@ -3672,6 +3730,10 @@ spec:
                     nooutSince:
                       description: When the operator set `noout` for the OSD, because its node was drained.
                       format: date-time
+                      nullable: true
+                      type: string
+                    rejoinPodUid:
+                      description: 'While its CRUSH host runs on several nodes: the pod that the operator may evict to rejoin them.'
                       nullable: true
                       type: string
                     state:
@@ -3706,18 +3768,21 @@ spec:
                     default: 0
                     description: PGs that serve I/O.
                     format: uint32
+                    maximum: 4294967295.0
                     minimum: 0.0
                     type: integer
                   clean:
                     default: 0
                     description: PGs that are active and have all their replicas in place.
                     format: uint32
+                    maximum: 4294967295.0
                     minimum: 0.0
                     type: integer
                   total:
                     default: 0
                     description: All PGs.
                     format: uint32
+                    maximum: 4294967295.0
                     minimum: 0.0
                     type: integer
                 type: object
@@ -3757,6 +3822,7 @@ spec:
                 default: 0
                 description: Used raw capacity in percent.
                 format: uint32
+                maximum: 4294967295.0
                 minimum: 0.0
                 type: integer
             type: object

@@ -100,6 +100,7 @@ spec:
                   adminKeyGeneration:
                     description: Increase this number to rotate the key of `client.admin`. The old key stops working for new logins.
                     format: uint32
+                    maximum: 4294967295.0
                     minimum: 0.0
                     nullable: true
                     type: integer
@@ -272,6 +273,7 @@ spec:
                 items:
                   maxLength: 63
                   minLength: 1
+                  pattern: ^[-._a-zA-Z0-9]+$
                   type: string
                 maxItems: 4
                 type: array
@@ -500,6 +502,12 @@ spec:
                     maximum: 65535.0
                     minimum: 1024.0
                     type: integer
+                  policies:
+                    description: |-
+                      Create NetworkPolicies for the egress of the monitors, the backup pods and the plugin's pods, as a default-deny
+                      policy requires. If unset, this follows `network.policies` of the CephStorage, and stays when that is deleted.
+                    nullable: true
+                    type: boolean
                 type: object
               paused:
                 default: false
@@ -573,6 +581,8 @@ spec:
                                 weight:
                                   description: Weight associated with matching the corresponding nodeSelectorTerm, in the range 1-100.
                                   format: int32
+                                  maximum: 2147483647.0
+                                  minimum: -2147483648.0
                                   type: integer
                               required:
                               - preference
@@ -730,6 +740,8 @@ spec:
                                 weight:
                                   description: weight associated with matching the corresponding podAffinityTerm, in the range 1-100.
                                   format: int32
+                                  maximum: 2147483647.0
+                                  minimum: -2147483648.0
                                   type: integer
                               required:
                               - podAffinityTerm
@@ -919,6 +931,8 @@ spec:
                                 weight:
                                   description: weight associated with matching the corresponding podAffinityTerm, in the range 1-100.
                                   format: int32
+                                  maximum: 2147483647.0
+                                  minimum: -2147483648.0
                                   type: integer
                               required:
                               - podAffinityTerm
@@ -1111,6 +1125,8 @@ spec:
                         maxSkew:
                           description: 'MaxSkew describes the degree to which pods may be unevenly distributed. When `whenUnsatisfiable=DoNotSchedule`, it is the maximum permitted difference between the number of matching pods in the target topology and the global minimum. The global minimum is the minimum number of matching pods in an eligible domain or zero if the number of eligible domains is less than MinDomains. For example, in a 3-zone cluster, MaxSkew is set to 1, and pods with the same labelSelector spread as 2/2/1: In this case, the global minimum is 1. | zone1 | zone2 | zone3 | |  P P  |  P P  |   P   | - if MaxSkew is 1, incoming pod can only be scheduled to zone3 to become 2/2/2; scheduling it onto zone1(zone2) would make the ActualSkew(3-1) on zone1(zone2) violate MaxSkew(1). - if MaxSkew is 2, incoming pod can be scheduled onto any zone. When `whenUnsatisfiable=ScheduleAnyway`, it is used to give higher precedence to topologies that satisfy it. It''s a required field. Default value is 1 and 0 is not allowed.'
                           format: int32
+                          maximum: 2147483647.0
+                          minimum: -2147483648.0
                           type: integer
                         minDomains:
                           description: |-
@@ -1118,6 +1134,8 @@ spec:
 
                             For example, in a 3-zone cluster, MaxSkew is set to 2, MinDomains is set to 5 and pods with the same labelSelector spread as 2/2/2: | zone1 | zone2 | zone3 | |  P P  |  P P  |  P P  | The number of domains is less than 5(MinDomains), so "global minimum" is treated as 0. In this situation, new pod with the same labelSelector cannot be scheduled, because computed skew will be 3(3 - 0) if new Pod is scheduled to any of the three zones, it will violate MaxSkew.
                           format: int32
+                          maximum: 2147483647.0
+                          minimum: -2147483648.0
                           type: integer
                         nodeAffinityPolicy:
                           description: |-
@@ -1447,7 +1465,7 @@ spec:
                             type: object
                         type: object
                       storageClassName:
-                        description: StorageClass of the PVCs. Defaults to the Kubernetes cluster's default class.
+                        description: StorageClass of the PVCs. Defaults to that of the existing members, or else to the Kubernetes cluster's default class.
                         maxLength: 253
                         minLength: 1
                         nullable: true
@@ -1534,6 +1552,8 @@ spec:
             - message: 'config: write names of options with lowercase letters, digits and underscores, as in mon_lease'
               rule: self.config.all(name, name.matches('^[a-z][a-z0-9_]{0,63}$'))
           status:
+            default:
+              observedGeneration: 0
             description: Observed state of the cluster, and the operator's current and past operations.
             nullable: true
             properties:
@@ -1544,6 +1564,7 @@ spec:
                     default: 0
                     description: The last `spec.auth.adminKeyGeneration` whose rotation completed.
                     format: uint32
+                    maximum: 4294967295.0
                     minimum: 0.0
                     type: integer
                   replacingAdminKey:
@@ -1736,13 +1757,16 @@ spec:
               fencedNodes:
                 description: The node addresses that the operator blocklists because of `spec.hostFailure.fenceOutOfService`.
                 items:
-                  description: An address of a node that is out of service. It is recorded before it is blocklisted.
+                  description: An address of a node that is out of service. It is recorded in Ceph before it is blocklisted.
                   properties:
                     address:
                       default: ''
                       description: The node's IP address.
                       maxLength: 64
                       type: string
+                    addressReused:
+                      description: Whether another node has taken the address. It is then not blocklisted again for this taint.
+                      type: boolean
                     blocklisted:
                       default: false
                       description: Whether the address is in Ceph's blocklist.
@@ -1775,6 +1799,7 @@ spec:
                     default: 0
                     description: Number of consecutive failed replacements.
                     format: uint32
+                    maximum: 4294967295.0
                     minimum: 0.0
                     type: integer
                   noSpareNode:
@@ -1792,6 +1817,7 @@ spec:
                           description: The member to be replaced.
                           maxLength: 63
                           minLength: 1
+                          pattern: ^[-._a-zA-Z0-9]+$
                           type: string
                         reason:
                           description: Reason for the replacement.
@@ -1842,6 +1868,7 @@ spec:
                       maxLength: 63
                       minLength: 1
                       nullable: true
+                      pattern: ^[-._a-zA-Z0-9]+$
                       type: string
                     result:
                       description: Result of the operation.
@@ -1857,6 +1884,7 @@ spec:
                       description: The member that the operation applied to.
                       maxLength: 63
                       minLength: 1
+                      pattern: ^[-._a-zA-Z0-9]+$
                       type: string
                     type:
                       description: Type of the operation.
@@ -1932,6 +1960,7 @@ spec:
                       description: Name of the monitor.
                       maxLength: 63
                       minLength: 1
+                      pattern: ^[-._a-zA-Z0-9]+$
                       type: string
                     nodeName:
                       description: Node that the member runs on, or last ran on.
@@ -2002,6 +2031,7 @@ spec:
                     rank:
                       description: Rank in the monmap. Absent for a non-voting member.
                       format: uint32
+                      maximum: 4294967295.0
                       minimum: 0.0
                       nullable: true
                       type: integer
@@ -2056,6 +2086,7 @@ spec:
                 default: 0
                 description: Index of the next new member. It never decreases.
                 format: uint32
+                maximum: 4294967295.0
                 minimum: 0.0
                 type: integer
               observedGeneration:
@@ -2099,6 +2130,7 @@ spec:
                     maxLength: 63
                     minLength: 1
                     nullable: true
+                    pattern: ^[-._a-zA-Z0-9]+$
                     type: string
                   startedTime:
                     description: Start time of the operation.
@@ -2134,6 +2166,7 @@ spec:
                     items:
                       maxLength: 63
                       minLength: 1
+                      pattern: ^[-._a-zA-Z0-9]+$
                       type: string
                     maxItems: 9
                     type: array
@@ -2141,6 +2174,7 @@ spec:
                     description: The member that the operation applies to.
                     maxLength: 63
                     minLength: 1
+                    pattern: ^[-._a-zA-Z0-9]+$
                     type: string
                   type:
                     description: Type of the operation.
@@ -2182,12 +2216,14 @@ spec:
                     default: 0
                     description: Election epoch.
                     format: uint32
+                    maximum: 4294967295.0
                     minimum: 0.0
                     type: integer
                   faultTolerance:
                     default: 0
                     description: Number of additional member failures that the quorum tolerates.
                     format: uint32
+                    maximum: 4294967295.0
                     minimum: 0.0
                     type: integer
                   inQuorum:
@@ -2196,6 +2232,7 @@ spec:
                     items:
                       maxLength: 63
                       minLength: 1
+                      pattern: ^[-._a-zA-Z0-9]+$
                       type: string
                     maxItems: 32
                     type: array
@@ -2215,6 +2252,7 @@ spec:
                     maxLength: 63
                     minLength: 1
                     nullable: true
+                    pattern: ^[-._a-zA-Z0-9]+$
                     type: string
                   leaderlessSince:
                     description: Time since which no leader has been observed.
@@ -2225,6 +2263,7 @@ spec:
                     default: 0
                     description: Epoch of the committed monmap.
                     format: uint32
+                    maximum: 4294967295.0
                     minimum: 0.0
                     type: integer
                   observedTime:
@@ -2236,12 +2275,14 @@ spec:
                     default: 0
                     description: Number of voters required for a quorum.
                     format: uint32
+                    maximum: 4294967295.0
                     minimum: 0.0
                     type: integer
                   size:
                     default: 0
                     description: Number of voters in the monmap.
                     format: uint32
+                    maximum: 4294967295.0
                     minimum: 0.0
                     type: integer
                   state:
@@ -2264,6 +2305,7 @@ spec:
                 default: 0
                 description: Number of members in quorum.
                 format: uint32
+                maximum: 4294967295.0
                 minimum: 0.0
                 type: integer
               recovery:
@@ -2290,6 +2332,7 @@ spec:
                           description: Name of the member.
                           maxLength: 63
                           minLength: 1
+                          pattern: ^[-._a-zA-Z0-9]+$
                           type: string
                         reachable:
                           description: Whether the member currently answers probes.
@@ -2335,6 +2378,7 @@ spec:
                 default: 0
                 description: Number of voting members.
                 format: uint32
+                maximum: 4294967295.0
                 minimum: 0.0
                 type: integer
               request:
@@ -2417,10 +2461,16 @@ spec:
                 default: ''
                 description: Selector of the members' pods, for the scale subresource.
                 type: string
+              storageClassName:
+                description: StorageClass of the newest member's PVC. New members get it too, unless the spec names a class.
+                maxLength: 253
+                nullable: true
+                type: string
               updatedReplicas:
                 default: 0
                 description: Number of members whose pods match the spec.
                 format: uint32
+                maximum: 4294967295.0
                 minimum: 0.0
                 type: integer
               version:
@@ -2517,6 +2567,7 @@ spec:
                 items:
                   maxLength: 63
                   minLength: 1
+                  pattern: ^[-._a-zA-Z0-9]+$
                   type: string
                 maxItems: 9
                 type: array
@@ -2568,6 +2619,7 @@ spec:
                       description: Name of the member.
                       maxLength: 63
                       minLength: 1
+                      pattern: ^[-._a-zA-Z0-9]+$
                       type: string
                     reachable:
                       description: Whether the member currently answers probes.
@@ -3201,12 +3253,13 @@ spec:
                     description: IDs of OSDs to stop for maintenance, once `osd ok-to-stop` agrees. Their PVCs can then be used by other pods.
                     items:
                       format: uint32
+                      maximum: 4294967295.0
                       minimum: 0.0
                       type: integer
                     maxItems: 256
                     type: array
                   storageClassName:
-                    description: StorageClass of new PVCs. Defaults to the Kubernetes cluster's default class.
+                    description: StorageClass of new PVCs. Defaults to that of the existing OSDs, or else to the Kubernetes cluster's default class.
                     maxLength: 253
                     minLength: 1
                     nullable: true
@@ -3432,6 +3485,8 @@ spec:
             - message: set image.tag or image.digest, not both
               rule: '!(has(self.image.tag) && has(self.image.digest))'
           status:
+            default:
+              observedGeneration: 0
             description: Observed state of a CephStorage. While `Available` is Unknown, the values from Ceph are the last known ones.
             nullable: true
             properties:
@@ -3448,6 +3503,7 @@ spec:
                   epoch:
                     description: The last OSD map epoch in which an OSD started or stopped.
                     format: uint32
+                    maximum: 4294967295.0
                     minimum: 0.0
                     type: integer
                   time:
@@ -3460,7 +3516,7 @@ spec:
                 type: object
               conditions:
                 default: []
-                description: Ready, Available, Degraded and UpToDate; and Deletable while a deletion waits.
+                description: Ready, Available, Degraded and UpToDate; Deletable while a deletion waits; and Stalled while the spec cannot be applied.
                 items:
                   description: One aspect of the cluster's state; `metav1.Condition`.
                   properties:
@@ -3637,6 +3693,7 @@ spec:
                 description: 'While the OSD map is paused after a restore: IDs of the OSDs whose maps the operator has imported, or tried to.'
                 items:
                   format: uint32
+                  maximum: 4294967295.0
                   minimum: 0.0
                   type: integer
                 type: array
@@ -3668,6 +3725,7 @@ spec:
                     id:
                       description: The OSD's ID.
                       format: uint32
+                      maximum: 4294967295.0
                       minimum: 0.0
                       type: integer
                     message:
@@ -3680,6 +3738,10 @@ spec:
                     nooutSince:
                       description: When the operator set `noout` for the OSD, because its node was drained.
                       format: date-time
+                      nullable: true
+                      type: string
+                    rejoinPodUid:
+                      description: 'While its CRUSH host runs on several nodes: the pod that the operator may evict to rejoin them.'
                       nullable: true
                       type: string
                     state:
@@ -3714,18 +3776,21 @@ spec:
                     default: 0
                     description: PGs that serve I/O.
                     format: uint32
+                    maximum: 4294967295.0
                     minimum: 0.0
                     type: integer
                   clean:
                     default: 0
                     description: PGs that are active and have all their replicas in place.
                     format: uint32
+                    maximum: 4294967295.0
                     minimum: 0.0
                     type: integer
                   total:
                     default: 0
                     description: All PGs.
                     format: uint32
+                    maximum: 4294967295.0
                     minimum: 0.0
                     type: integer
                 type: object
@@ -3765,6 +3830,7 @@ spec:
                 default: 0
                 description: Used raw capacity in percent.
                 format: uint32
+                maximum: 4294967295.0
                 minimum: 0.0
                 type: integer
             type: object

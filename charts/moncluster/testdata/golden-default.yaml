@@ -406,6 +406,8 @@ apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
   name: release-moncluster-operator-mons-volumes-in-use
+  annotations:
+    helm.sh/resource-policy: keep
   labels:
     app.kubernetes.io/name: moncluster
     app.kubernetes.io/instance: release
@@ -431,6 +433,8 @@ apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata:
   name: release-moncluster-operator-mons-volumes-in-use
+  annotations:
+    helm.sh/resource-policy: keep
   labels:
     app.kubernetes.io/name: moncluster
     app.kubernetes.io/instance: release

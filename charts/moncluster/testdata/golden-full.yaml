@@ -40,7 +40,8 @@ spec:
       app.kubernetes.io/component: operator
   # Egress, to the API server and the monitors of any namespace, is not restricted: the address of an API
   # server is not known to a chart.
-  policyTypes: [Ingress]
+  policyTypes: [Ingress, Egress]
+  egress: [{}]
   ingress:
     - ports:
         - port: metrics
@@ -766,6 +767,10 @@ spec:
               value: IfNotPresent
             - name: MONCLUSTER_MONITOR_PULL_SECRETS
               value: registry
+            - name: MONCLUSTER_EXTRA_CSI_DRIVERS
+              value: "rbd.example.com"
+            - name: MONCLUSTER_EXTRA_SECRET_NAMESPACES
+              value: "keys,${pvc.namespace}"
             - name: MONCLUSTER_WATCH_NAMESPACES
               value: "rook-ceph,other"
             - name: MONCLUSTER_LOG
@@ -1008,6 +1013,27 @@ spec:
           annotations:
             summary: "no operator is active: monitors keep running, but nothing heals or scales"
             action: "kubectl get pods -A -l app.kubernetes.io/component=operator"
+        - alert: MonOperatorNotSynced
+          expr: moncluster_operator_synced == 0 and moncluster_operator_leader == 1
+          for: 5m
+          labels: {severity: warning}
+          annotations:
+            summary: "the active operator cannot watch some objects, and does not reconcile what depends on them"
+            action: "look for 'cannot watch' in its log, and check its role and the CRDs"
+        - alert: MonOperatorInvalidObject
+          expr: moncluster_operator_invalid_object == 1
+          for: 5m
+          labels: {severity: warning}
+          annotations:
+            summary: "the operator cannot decode {{ $labels.kind }} {{ $labels.namespace }}/{{ $labels.name }}, and skips it"
+            action: "correct the field that its status or the operator's log names"
+        - alert: MonOperatorPanics
+          expr: increase(moncluster_operator_reconcile_errors_total{error="panic"}[5m]) > 0
+          for: 5m
+          labels: {severity: warning}
+          annotations:
+            summary: "the operator fails to reconcile {{ $labels.namespace }}/{{ $labels.cluster }} because of a bug"
+            action: "revert the last change of the object, and report the panic in the operator's log"
         - alert: CephStorageUnavailable
           expr: max without (reason, condition, status) (moncluster_storage_condition{condition="Available", status="False"}) == 1
           for: 5m

@@ -196,12 +196,13 @@ pub(crate) fn evict(state: &mut State, namespace: &str, name: &str, body: &Value
 /// Returns whether a PodDisruptionBudget selects a pod. `NotIn` is the only supported expression.
 fn selects(budget: &Value, pod: &Value) -> bool {
     let labels = budget.lookup("/spec/selector/matchLabels").and_then(Value::as_object);
-    let not_in = object::array(budget, "/spec/selector/matchExpressions").iter().all(|term| {
-        assert_eq!(text(term, "/operator"), "NotIn", "not simulated");
+    let matches = object::array(budget, "/spec/selector/matchExpressions").iter().all(|term| {
+        let operator = text(term, "/operator");
+        assert!(matches!(operator, "In" | "NotIn"), "not simulated");
         let label = object::label(pod, text(term, "/key"));
-        object::array(term, "/values").iter().all(|value| value.as_str() != Some(label))
+        object::array(term, "/values").iter().any(|value| value == label) == (operator == "In")
     });
-    not_in
+    matches
         && labels.is_some_and(|labels| {
             labels.iter().all(|(key, value)| value.as_str() == Some(object::label(pod, key)))
         })

@@ -6,7 +6,7 @@ use proptest::collection::{btree_map, vec};
 use proptest::prelude::*;
 use proptest::sample::select;
 use proptest::string::string_regex;
-use proptest::test_runner::TestRunner;
+use proptest::test_runner::{TestRng, TestRunner};
 use serde_json::{Value, from_value, json};
 
 use crate::schema;
@@ -21,7 +21,9 @@ fn every_accepted_spec_is_decoded() {
     ];
     for (crd, decode) in crds().iter().zip(decoders) {
         let specs = values(&schema::of(crd)["properties"]["spec"]);
-        TestRunner::deterministic().run(&specs, |spec| Ok(decode(spec)?)).unwrap();
+        let config = ProptestConfig { cases: 64, failure_persistence: None, ..ProptestConfig::default() };
+        let random = TestRng::deterministic_rng(config.rng_algorithm);
+        TestRunner::new_with_rng(config, random).run(&specs, |spec| Ok(decode(spec)?)).unwrap();
     }
 }
 

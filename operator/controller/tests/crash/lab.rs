@@ -260,7 +260,20 @@ pub(crate) async fn run_operator_with(world: &World, proxy: &FaultProxy, metrics
         defaults: Defaults { image: "moncluster:test".into(), ..Defaults::default() },
     };
 
+    let _check = NoPanic(metrics.clone());
     operator::run(world.faulty_client(proxy), monitors, clock, config, metrics, std::future::pending()).await;
+}
+
+/// The operator survives the panic of a worker, but a test must not.
+struct NoPanic(Arc<Metrics>);
+
+impl Drop for NoPanic {
+    fn drop(&mut self) {
+        assert!(
+            std::thread::panicking() || !self.0.text().contains(r#"error="panic""#),
+            "a worker has panicked"
+        );
+    }
 }
 
 struct Simulated {

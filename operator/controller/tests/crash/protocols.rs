@@ -3,7 +3,7 @@
 use moncluster_memapi::World;
 use serde_json::{Value, json};
 
-use crate::lab::{CLUSTER, NAMESPACE, Origin};
+use crate::lab::{NAMESPACE, Origin};
 use crate::scenario::*;
 use crate::typos::is_settled_with_original_members;
 use crate::waiting::{wait_for_message, wait_until};

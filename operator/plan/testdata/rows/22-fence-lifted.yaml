@@ -30,6 +30,8 @@ expect:
     node: worker
     address: 192.0.2.9
     enabled: false
+  conditions:
+    NodesAllowed: False Blocklisted
   events:
   - NodeUnfenced
   requeue: 1s
