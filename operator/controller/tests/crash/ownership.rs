@@ -49,10 +49,15 @@ pub(crate) const OWNERSHIP: &[Scenario] = &[
                 // An invalid CephStorage holds the deletion too, and does not release it.
                 world.put("cephstorages", NAMESPACE, "s", json!({"spec": {"cluster": CLUSTER}}));
                 metadata(json!({"finalizers": ["moncluster.io/cleanup", "moncluster.io/volumes-in-use"]}));
-                let api = kube::Api::<moncluster_api::MonCluster>::namespaced(world.client(), NAMESPACE);
-                api.delete(CLUSTER, &kube::api::DeleteParams::orphan()).await.unwrap();
-                patch_spec(&world, json!({"network": {"policies": true}}));
-                wait_until("reconciles", 300, || world.list("networkpolicies", NAMESPACE).len() == 4).await;
+                let wait_for_reconciles = async |policies: bool, count: usize| {
+                    patch_spec(&world, json!({"network": {"policies": policies}}));
+                    wait_until("reconciles", 300, || world.list("networkpolicies", NAMESPACE).len() == count)
+                        .await;
+                };
+                world.delete("monclusters", NAMESPACE, CLUSTER);
+                wait_for_reconciles(true, 4).await;
+                orphan_dependents(&world);
+                wait_for_reconciles(false, 1).await;
                 metadata(json!({"finalizers": ["moncluster.io/cleanup"]}));
                 wait_until("the deletion", 300, || status(&world).is_null()).await;
                 world.put("monclusters", NAMESPACE, CLUSTER, cluster(3));
@@ -81,4 +86,20 @@ fn uids(world: &World) -> Vec<Value> {
         .flat_map(|kind| world.list(kind, NAMESPACE))
         .map(|it| it["metadata"]["uid"].clone())
         .collect()
+}
+
+/// Does what the garbage collector does for `kubectl delete --cascade=orphan`.
+fn orphan_dependents(world: &World) {
+    for kind in ["statefulsets", "secrets", "configmaps"] {
+        for meta in world.list(kind, NAMESPACE).iter().map(|it| &it["metadata"]) {
+            if meta["ownerReferences"][0]["kind"] == "MonCluster" {
+                world.put(
+                    kind,
+                    NAMESPACE,
+                    meta["name"].as_str().unwrap(),
+                    json!({"metadata": {"ownerReferences": null}}),
+                );
+            }
+        }
+    }
 }
