@@ -10,6 +10,7 @@
 //!           electing ---> leader | peon            (learner: probing ---> learner)
 //! ```
 
+mod accessors;
 mod bootstrap;
 mod disks;
 mod divergence;
@@ -29,6 +30,7 @@ mod ping;
 mod probe;
 mod quorum;
 mod reelection;
+mod rivals;
 mod round_trips;
 mod route;
 mod scrub;
@@ -44,10 +46,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use mon_types::addr::AddrVec;
-use mon_types::connection_tracker::ConnectionTracker;
-use mon_types::id::{Epoch, Fsid, Rank, Version};
+use mon_types::id::Fsid;
 use mon_types::kv::{KvRead, Transaction};
-use mon_types::monmap::MonMap;
 use rand::SeedableRng;
 use rand_chacha::ChaCha12Rng;
 
@@ -66,7 +66,7 @@ use crate::cx::Cx;
 use crate::effect::{Halt, WriteId};
 use crate::quorum::{ConsensusCommand, QuorumView, ReadId};
 
-pub use self::fence::request_fence;
+pub use self::fence::{is_fenced, request_fence};
 pub use self::timecheck::ClockReport;
 pub use crate::quorum::Outcome;
 pub use crate::role::Role;
@@ -101,6 +101,7 @@ pub struct Consensus {
     pub(crate) forced_sync: ForcedSync,
     pub(crate) histories: Histories,
     pub(crate) fence: fence::Fence,
+    pub(crate) rivals: rivals::Rivals,
     pub(crate) timecheck: Timecheck,
     pub(crate) scrub: Scrub,
     pub(crate) view: Option<QuorumView>,
@@ -165,6 +166,7 @@ impl Consensus {
             forced_sync: ForcedSync::default(),
             histories: Histories::default(),
             fence: fence::Fence::load(store)?,
+            rivals: rivals::Rivals::default(),
             timecheck: Timecheck::default(),
             scrub: Scrub::default(),
             map_from_cluster: known,
@@ -209,6 +211,7 @@ impl Consensus {
         if self.joined && self.map_from_cluster && self.members.me().is_none() && !is_learner {
             self.start_leaving(cx, "the newest monmap in the local store");
         }
+        self.drop_seeds();
         self.publish_peers(cx);
         self.bootstrap(cx, "started")
     }
@@ -297,147 +300,6 @@ impl Consensus {
     pub fn terminate(&mut self, cx: &mut Cx<'_>) -> Result<(), Halt> {
         self.step_down(cx, AfterStepDown::Terminate)?;
         self.run_until_idle(cx)
-    }
-
-    /// Returns this monitor's role.
-    #[must_use]
-    pub fn role(&self) -> Role {
-        self.role
-    }
-
-    /// Returns the current quorum, or `None` outside a quorum.
-    #[must_use]
-    pub fn view(&self) -> Option<&QuorumView> {
-        self.view.as_ref()
-    }
-
-    /// Returns the leader of the current quorum.
-    #[must_use]
-    pub fn leader(&self) -> Option<Rank> {
-        self.view.as_ref().map(|view| view.leader)
-    }
-
-    /// Returns the election epoch.
-    #[must_use]
-    pub fn epoch(&self) -> Epoch {
-        match &self.view {
-            Some(view) if view.learner => view.epoch,
-            _ => self.elector.epoch(),
-        }
-    }
-
-    /// Returns this monitor's rank, or `None` if it is not in the monmap.
-    #[must_use]
-    pub fn rank(&self) -> Option<Rank> {
-        self.members.me()
-    }
-
-    /// Returns the monmap in use. It may be newer than the store's during catch-up.
-    #[must_use]
-    pub fn monmap(&self) -> &MonMap {
-        self.members.monmap()
-    }
-
-    /// Returns the oldest retained Paxos version.
-    #[must_use]
-    pub fn first_committed(&self) -> Version {
-        self.paxos.first_committed()
-    }
-
-    /// Returns the newest version known to be chosen. The store view may lag briefly.
-    #[must_use]
-    pub fn last_committed(&self) -> Version {
-        self.paxos.last_committed()
-    }
-
-    /// Returns the newest version that the store view shows.
-    #[must_use]
-    pub fn last_applied(&self) -> Version {
-        self.paxos.applied()
-    }
-
-    /// Returns the version that this leader has proposed and that is not yet chosen.
-    #[must_use]
-    pub fn in_flight(&self) -> Option<Version> {
-        self.paxos.in_flight()
-    }
-
-    /// Returns Ceph's name for the Paxos state.
-    #[must_use]
-    pub fn paxos_state(&self) -> &'static str {
-        self.paxos.state_name()
-    }
-
-    /// Returns the monmap members found while probing, including this monitor.
-    #[must_use]
-    pub fn outside_quorum(&self) -> BTreeSet<String> {
-        self.probe.found_names(&self.members)
-    }
-
-    /// Returns the connection scores used by the `connectivity` election strategy.
-    pub(crate) fn connection_scores(&self) -> &ConnectionTracker {
-        self.elector.scores.tracker()
-    }
-
-    /// Returns the progress of a running store sync.
-    #[must_use]
-    pub fn sync_status(&self) -> Option<crate::status::SyncStatus> {
-        self.sync.as_ref().map(Requester::status)
-    }
-
-    /// Returns the cookie and start version of a running store sync.
-    pub(crate) fn sync_session(&self) -> Option<(u64, Version)> {
-        self.sync.as_ref().map(Requester::session)
-    }
-
-    /// Returns the highest proposal number that this monitor has promised.
-    #[must_use]
-    pub fn accepted_pn(&self) -> mon_types::id::Pn {
-        self.paxos.accepted_pn()
-    }
-
-    /// Returns the leader's latest clock check of the quorum.
-    #[must_use]
-    pub fn clock_report(&self) -> &ClockReport {
-        self.timecheck.report()
-    }
-
-    /// Returns the learners (non-voting monitors) recorded in the store.
-    #[must_use]
-    pub fn learners(&self) -> &BTreeMap<String, AddrVec> {
-        &self.learners
-    }
-
-    /// Returns the reason for the last quorum change.
-    pub(crate) fn election_cause(&self) -> &str {
-        self.election_cause.text()
-    }
-
-    /// Returns how many committed values each member lacked at its last heartbeat. Empty except on a leader without
-    /// ceph-mon peons.
-    #[must_use]
-    pub fn peon_lags(&self) -> BTreeMap<Rank, u64> {
-        let Some(view) = self.view.as_ref().filter(|view| view.is_leader && view.all_moncluster) else {
-            return BTreeMap::new();
-        };
-        view.members.iter().map(|rank| (*rank, self.paxos.peon_lag(*rank))).collect()
-    }
-
-    /// Returns the learners that follow this leader, each with its last committed version.
-    pub fn following_learners(&self) -> impl Iterator<Item = (&str, Version)> {
-        self.paxos.learners()
-    }
-
-    /// Whether this monitor has left the quorum because of `quorum exit`.
-    #[must_use]
-    pub fn has_exited(&self) -> bool {
-        self.exited
-    }
-
-    /// Whether this monitor has ever been in a quorum.
-    #[must_use]
-    pub fn has_ever_joined(&self) -> bool {
-        self.joined
     }
 
     /// Dispatches Paxos and election events until none are left.

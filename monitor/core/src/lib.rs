@@ -32,7 +32,7 @@ pub mod mkfs;
 pub mod now;
 pub mod restore;
 
-pub use consensus::request_fence;
 pub use consensus::sync::force_sync;
+pub use consensus::{is_fenced, request_fence};
 pub use service::auth::stored_mon_key;
 pub use service::config::stored_options;

@@ -120,6 +120,7 @@ fn route(
         Event::Started => {
             operations.refresh(cx)?;
             consensus.set_monmap(cx, operations.monmap(), operations.learners())?;
+            consensus.set_served_at(crate::restore::last_activity(cx.store).unwrap_or_default());
             consensus.start(cx)
         }
         Event::Deadline => {

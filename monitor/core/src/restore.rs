@@ -11,12 +11,13 @@ use mon_types::entity::EntityType;
 use mon_types::fsmap::FsMap;
 use mon_types::id::{MapEpoch, Version};
 use mon_types::kv::{KvRead, Transaction};
+use mon_types::time::UTime;
 
 pub use self::salvage::{replay_log, trim_to_gaps};
 use crate::consensus::{request_fence, sync};
 use crate::effect::Halt;
 use crate::service::versions::{FIRST_COMMITTED, LAST_COMMITTED, OWN_PREFIX, Versions, read_required};
-use crate::service::{Maps, Service, auth, fs, nvmeof, osd};
+use crate::service::{Maps, Service, auth, fs, log, nvmeof, osd};
 use crate::status::BackupDigest;
 
 /// An OSD acknowledges a write without applying it if its PG log has the same client ID and transaction ID. A
@@ -27,6 +28,11 @@ const FSMAP_EPOCHS_SKIPPED: u64 = 1_000_000;
 /// Returns the store prefixes that a backup contains: all replicated state, and the identity of the store.
 pub fn prefixes() -> impl Iterator<Item = &'static str> {
     sync::PREFIXES.iter().copied().chain(["monitor"])
+}
+
+/// Returns the time of the newest entry in the cluster log. The store was in use until then.
+pub fn last_activity(store: &dyn KvRead) -> Option<UTime> {
+    log::last_entry_time(store)
 }
 
 /// Returns the write that completes a restore. `value` has further changes, such as a new monmap.

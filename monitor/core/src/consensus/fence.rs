@@ -3,6 +3,7 @@
 //! A monitor adopts any newer monmap, and copies the store of any peer that is far ahead (`Monitor::handle_probe_reply`).
 //! So a lost monitor that returns would overwrite the new quorum. That quorum therefore moves both numbers beyond all
 //! that were ever issued, and the same two rules make the old monitor yield, also if it is a ceph-mon.
+//! `rivals.rs` keeps them from applying to old monitors that still have a quorum.
 //!
 //! ```text
 //! offline         moncluster/fence = 0        a store that finds no majority still yields to its peers
@@ -30,6 +31,8 @@ const KEY: (&str, &str) = ("moncluster", "fence");
 const EPOCH_ORIGIN_SECS: u32 = 1_735_689_600;
 /// The lowest epoch of a fence, and the step that is taken if the clock is behind.
 const EPOCHS_SKIPPED: u32 = 100_000;
+/// More monmap changes than a member misses.
+const EPOCHS_MISSED_MAX: u32 = 60;
 /// More than a quorum commits in a second.
 const VERSIONS_PER_EPOCH: u64 = 1_000_000;
 
@@ -37,6 +40,8 @@ const VERSIONS_PER_EPOCH: u64 = 1_000_000;
 pub(crate) struct Fence {
     /// Whether the store was changed offline, and no quorum has set the fence yet.
     pub(super) is_due: bool,
+    /// The epoch of the store's fence, or 0 if it has none.
+    pub(super) epoch: MapEpoch,
     /// The committed monmap epoch at which the store was last checked for a fence.
     checked: MapEpoch,
     /// The pending write that restarts the log.
@@ -50,8 +55,38 @@ pub fn request_fence(write: &mut Transaction) {
 
 impl Fence {
     pub(super) fn load(store: &dyn KvRead) -> Result<Self, StoreError> {
-        Ok(Self { is_due: store.read_u64(KEY.0, KEY.1)? == Some(0), ..Self::default() })
+        // Only a fence trims monmaps.
+        let first = u32::try_from(store.read_version("monmap", "first_committed")?.0).unwrap_or(0);
+        let epoch = MapEpoch(if is_fenced(MapEpoch(first)) { first } else { 0 });
+        Ok(Self { is_due: store.read_u64(KEY.0, KEY.1)? == Some(0), epoch, ..Self::default() })
     }
+
+    /// Whether this store has fenced off a store that ends at `last`, or is about to.
+    pub(super) fn supersedes(&self, last: Version) -> bool {
+        self.is_due || last < first_version(self.epoch)
+    }
+}
+
+/// Whether a monmap with this epoch follows a fence.
+#[must_use]
+pub fn is_fenced(epoch: MapEpoch) -> bool {
+    epoch.0 >= EPOCHS_SKIPPED
+}
+
+/// Whether two monmap epochs are so far apart that a fence lies between them.
+pub(super) fn lies_between(old: MapEpoch, new: MapEpoch) -> bool {
+    is_fenced(new) && new.0.saturating_sub(old.0) > EPOCHS_MISSED_MAX
+}
+
+/// Whether two Paxos versions are so far apart that a fence may lie between them.
+pub(super) fn skips_versions(old: Version, new: Version) -> bool {
+    new.0.saturating_sub(old.0) > VERSIONS_PER_EPOCH
+}
+
+/// Returns the latest time at which the fence of a monmap can have been set.
+pub(super) fn time_of(map: &MonMap) -> UTime {
+    let by_epoch = UTime { sec: map.epoch.0.saturating_add(EPOCH_ORIGIN_SECS + 1), nsec: 0 };
+    if is_fenced(map.epoch) { map.changed.min(by_epoch) } else { map.changed }
 }
 
 fn first_version(epoch: MapEpoch) -> Version {
@@ -60,7 +95,9 @@ fn first_version(epoch: MapEpoch) -> Version {
 
 fn next_epoch(epoch: MapEpoch, now: UTime) -> MapEpoch {
     let secs = now.sec.saturating_sub(EPOCH_ORIGIN_SECS);
-    MapEpoch(if secs > epoch.0.max(EPOCHS_SKIPPED) { secs } else { epoch.0.saturating_add(EPOCHS_SKIPPED) })
+    // Even a wrong clock tells two restores of one backup apart.
+    let stepped = epoch.0.saturating_add(EPOCHS_SKIPPED + now.sec % EPOCHS_SKIPPED);
+    MapEpoch(if secs > epoch.0.max(EPOCHS_SKIPPED) { secs } else { stepped })
 }
 
 impl Consensus {
@@ -92,12 +129,12 @@ impl Consensus {
 
     /// Restarts the log if the last committed value is the fence. `epoch` is that of the committed monmap.
     pub(super) fn restart_log_at_fence(&mut self, cx: &mut Cx<'_>, epoch: MapEpoch) -> Result<(), Halt> {
-        if epoch.0 < EPOCHS_SKIPPED || epoch == self.fence.checked || self.marks.is_half_filled() {
+        if !is_fenced(epoch) || epoch == self.fence.checked || self.marks.is_half_filled() {
             return Ok(());
         }
         self.fence = Fence { checked: epoch, ..Fence::load(cx.store)? };
         let (last, first) = (self.last_committed(), first_version(epoch));
-        if cx.store.read_version(KEY.0, KEY.1)? != last || last >= first {
+        if cx.store.read_u64(KEY.0, KEY.1)? != Some(last.0) || self.fence.is_due || last >= first {
             return Ok(());
         }
         let text = format!("fencing off the old monitors: monmap epoch {epoch}, Paxos version {first}");
@@ -151,6 +188,6 @@ mod tests {
         let at = |epoch, sec| next_epoch(MapEpoch(epoch), UTime { sec, nsec: 0 }).0;
         let now = EPOCH_ORIGIN_SECS + 60_000_000;
         assert_eq!([at(70, now), at(3, now + 1)], [60_000_000, 60_000_001]);
-        assert_eq!([at(3, 0), at(60_000_000, now)], [100_003, 60_100_000]);
+        assert_eq!([at(3, 0), at(3, 7), at(60_000_000, now)], [100_003, 100_010, 60_189_600]);
     }
 }

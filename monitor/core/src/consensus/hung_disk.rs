@@ -36,6 +36,8 @@ pub(crate) struct HungDisk {
     /// When to check whether they are overdue.
     next_check: Option<Duration>,
     are_reads_hung: bool,
+    /// The timeout of writes when this monitor left. Its peers stop their pings later, and then look dead.
+    timeout: Duration,
 }
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -115,12 +117,21 @@ impl Consensus {
 
     fn leave_with_hung_disk(&mut self, cx: &mut Cx<'_>, why: &str) -> Result<(), Halt> {
         cx.out.log(Level::Error, format!("the disk is hung: {why}; leaving the quorum until it responds"));
-        self.hung_disk.state = State::Hung;
+        (self.hung_disk.state, self.hung_disk.timeout) = (State::Hung, self.write_timeout(cx.now.mono));
         for (_, info) in self.members.others() {
             self.send_disk_status(cx, &info.addrs);
         }
         self.bootstrap(cx, "the disk is hung")?;
         self.finish_step_down(cx)
+    }
+
+    /// Returns the time within which the test sync must complete: as long as a write could take without a new exit.
+    fn test_timeout(&self) -> Duration {
+        let connected = self.members.others().filter(|(_, info)| self.liveness.is_connected(&info.addrs));
+        match connected.count() < self.members.majority() {
+            true => self.config.sync_time_max * LAST_RESORT_FACTOR,
+            false => self.hung_disk.timeout,
+        }
     }
 
     /// Starts a test sync once nothing is pending, and rejoins if that has completed in time.
@@ -130,7 +141,7 @@ impl Consensus {
         }
         match self.hung_disk.state {
             State::Healthy => {}
-            State::Testing(since) if cx.now.mono < since + self.config.sync_time_max => {
+            State::Testing(since) if cx.now.mono < since + self.test_timeout() => {
                 self.hung_disk.state = State::Healthy;
                 self.bootstrap(cx, "the disk responds again")?;
             }

@@ -161,6 +161,7 @@ impl Consensus {
         check_name(&self.identity, self.joined, &map)?;
         let before = std::mem::replace(&mut self.members, Members::new(map, &self.identity));
         self.map_from_cluster = true;
+        self.drop_seeds();
         self.warn_if_moved(cx, &before);
         // Regardless of its start options, a former voter is a learner only if the cluster lists it as one.
         if self.members.me().is_some() || self.learners.contains_key(&self.identity.name) {
@@ -179,6 +180,15 @@ impl Consensus {
             self.publish_peers(cx);
         }
         Ok(())
+    }
+
+    /// Forgets the addresses from `mon_host` once this monitor is a member. After a restore they may be those of another
+    /// quorum. Members that this monitor does not know connect to it by themselves.
+    pub(super) fn drop_seeds(&mut self) {
+        if self.members.me().is_some() && self.map_from_cluster {
+            let seeds = std::mem::take(&mut self.identity.extra_probe_peers);
+            self.extra_peers.retain(|peer| !seeds.contains(peer));
+        }
     }
 
     /// Warns if the monmap has moved this monitor: it still listens on the old address, while peers connect to the

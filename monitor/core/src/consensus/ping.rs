@@ -21,6 +21,7 @@ impl Consensus {
         if now < self.next_ping {
             return Ok(());
         }
+        self.tick_rivals(cx)?;
         let is_first = self.next_ping.is_zero();
         self.next_ping = now + self.config.ping_interval;
         let tracker = self.elector.scores.tracker().to_bytes();

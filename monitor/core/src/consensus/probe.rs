@@ -16,7 +16,7 @@ use crate::bug::{self, Bug};
 use crate::consensus::election::PeerInfo;
 use crate::consensus::members::Members;
 use crate::consensus::sync::Kind;
-use crate::consensus::{Consensus, Role};
+use crate::consensus::{Consensus, Role, fence};
 use crate::cx::Cx;
 use crate::effect::{Halt, Level};
 
@@ -248,7 +248,11 @@ impl Consensus {
         }
         self.send_probe_reply(cx, from, m.has_ever_joined, m.paxos_last_version)?;
         let behind = m.paxos_first_version > self.paxos.last_committed().next();
+        let may_be_rival = self.is_outsider(from)
+            || fence::skips_versions(self.paxos.last_committed(), m.paxos_first_version);
         match self.role {
+            // Its reply has its monmap. If this quorum is over, it times out by itself.
+            Role::Leader | Role::Peon if behind && may_be_rival => Ok(self.send_probe(cx, from)?),
             Role::Leader | Role::Peon | Role::Electing if behind => {
                 if self.can_propose() || self.role == Role::Peon {
                     self.note_overtaken(cx, &m.name);
@@ -293,7 +297,6 @@ impl Consensus {
         let Ok(other) = self.members.decode_if_different(&m.monmap) else { return Ok(()) };
         let epoch = other.as_ref().unwrap_or_else(|| self.members.monmap()).epoch;
         if let Some(map) = other
-            && map.fsid == self.identity.fsid
             && self.should_adopt(&map, m)
         {
             self.adopt_monmap(cx, map)?;
@@ -365,9 +368,10 @@ impl Consensus {
     }
 
     /// Whether a peer's monmap supersedes the local one.
-    fn should_adopt(&self, map: &MonMap, m: &MMonProbe) -> bool {
+    pub(super) fn should_adopt(&self, map: &MonMap, m: &MMonProbe) -> bool {
         let current = self.members.monmap();
         m.has_ever_joined
+            && map.fsid == self.identity.fsid
             && map.epoch > MapEpoch(0)
             && (map.epoch > current.epoch || (!self.joined && !self.map_from_cluster && map != current))
     }

@@ -26,6 +26,9 @@ impl Consensus {
         envelope: Envelope,
     ) -> Result<Option<Envelope>, Halt> {
         let from = &self.canonical(from);
+        if !self.is_disk_hung() && self.screen_message(cx, from, &envelope.message)? {
+            return self.run_until_idle(cx).map(|()| None);
+        }
         self.liveness.record_message(from, cx.now.mono);
         self.measure_delay(cx, from);
         match envelope.message {
@@ -91,7 +94,10 @@ impl Consensus {
             Role::Electing => {
                 self.with_elector(cx, |elector, cx, input| elector.resend_to(cx, input, peer));
             }
-            Role::Leader | Role::Peon | Role::Learner => self.paxos.peer_connected(cx, peer),
+            Role::Leader | Role::Peon | Role::Learner => {
+                self.paxos.peer_connected(cx, peer);
+                self.probe_for_rival(cx, peer)?;
+            }
             Role::Synchronizing => self.sync_peer_connected(cx, peer)?,
         }
         self.run_until_idle(cx)
@@ -152,7 +158,7 @@ impl Consensus {
             self.log_foreign_monitor(cx, from, "a monitor", m.fsid);
             return Ok(());
         }
-        if self.stays_out() || self.is_dropped(from) {
+        if self.stays_out() {
             return Ok(());
         }
         self.record_peer_monmap(from, &m.monmap);

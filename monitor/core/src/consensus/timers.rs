@@ -102,7 +102,7 @@ impl Consensus {
 
     fn ping_deadline(&self) -> Option<Duration> {
         let has_peers = self.members.others().next().is_some() || !self.extra_peers.is_empty();
-        (has_peers || self.role == Role::Learner).then_some(self.next_ping)
+        (has_peers || !self.rivals.is_empty() || self.role == Role::Learner).then_some(self.next_ping)
     }
 
     fn probe_or_election_deadline(&self) -> Option<Duration> {

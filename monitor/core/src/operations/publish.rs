@@ -45,6 +45,7 @@ impl Operations {
         if !urgent && cx.now.mono < self.published_at + PUBLISH_INTERVAL {
             return;
         }
+        self.state.live.health.second_quorum = consensus.second_quorum().cloned().collect();
         let mut status = Status { state: role, election_epoch: consensus.epoch(), ..Status::default() };
         if status.state == Role::Electing && status.election_epoch != self.published.election_epoch {
             self.count("election_call");

@@ -93,6 +93,8 @@ pub(crate) struct LocalState {
     raised: BTreeMap<&'static str, LocalCheck>,
     /// Sync latency while the disk is slow.
     pub(crate) slow_sync: Option<std::time::Duration>,
+    /// The monitors that are in another quorum of this fsid.
+    pub(crate) second_quorum: Vec<AddrVec>,
     pub(crate) skews: ClockSkews,
     pub(crate) links: netsplit::Links,
     logged: changes::Logged,

@@ -24,6 +24,7 @@ use std::sync::Arc;
 
 use mon_types::addr::AddrVec;
 use mon_types::caps::Access;
+use mon_types::entity::EntityType;
 use mon_types::id::{Rank, Version};
 use mon_types::kv::{KvRead, Transaction, format_key};
 use mon_types::log::{
@@ -31,6 +32,7 @@ use mon_types::log::{
 };
 use mon_types::message::{MLog, MLogAck, Message};
 use mon_types::text::{from_bytes, to_bytes};
+use mon_types::time::UTime;
 use rpds::{RedBlackTreeSetSync, VectorSync};
 
 pub(crate) use self::lease_factors::report_bad_lease_factors;
@@ -212,6 +214,17 @@ fn write_backlog(cx: &mut Cx<'_>, written: Version, versions: Versions) -> Resul
     }
     backlog.into_iter().rev().for_each(|log| cx.out.push(Effect::ClusterLog(log)));
     Ok(())
+}
+
+/// Returns the time of the newest entry of a monitor or manager in the newest versions. Clients' clocks are less reliable.
+pub(crate) fn last_entry_time(store: &dyn KvRead) -> Option<UTime> {
+    const VERSIONS_SEARCHED: usize = 50;
+    let Versions { first, last } = Versions::read(store, Log::NAME).ok()?;
+    (first.0.max(1)..=last.0).rev().take(VERSIONS_SEARCHED).find_map(|version| {
+        let log = stored_version(store, version).ok()?;
+        let entries = log.iter().filter(|it| matches!(it.name.0, EntityType::Mon | EntityType::Mgr));
+        entries.map(|it| it.key.stamp).max()
+    })
 }
 
 fn stored_version(store: &dyn KvRead, version: u64) -> Result<StoredLog, Halt> {

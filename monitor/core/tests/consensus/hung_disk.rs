@@ -68,6 +68,17 @@ fn a_disk_on_which_every_sync_is_overdue_causes_no_elections() {
 }
 
 #[test]
+fn a_single_monitor_returns_from_a_stall_although_its_disk_stays_slow() {
+    let mut c = Cluster::up(1, 1);
+    c.run(ms(100));
+    set_sync_time(&mut c, 0, ms(17_000));
+    c.try_write();
+    c.run_until("the verdict", ms(16_500), |c| is_hung(c, 0));
+    set_sync_time(&mut c, 0, ms(5500));
+    c.run_until("its return", ms(60_000), |c| !is_hung(c, 0));
+}
+
+#[test]
 fn a_quorum_waits_while_all_disks_stall() {
     let mut c = Cluster::up(1, 3);
     c.run(ms(40_000));

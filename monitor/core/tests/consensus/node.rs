@@ -89,6 +89,12 @@ pub(crate) struct Node {
     pub(crate) scrubs: Vec<ScrubReport>,
     /// This disk's fsync latency range in microseconds, if it differs from the cluster's.
     pub(crate) sync_us: Option<(u64, u64)>,
+    /// Whether this node belongs to a second quorum, which the oracle does not see.
+    pub(crate) is_unchecked: bool,
+    /// The addresses in `mon_host`.
+    pub(crate) seeds: Vec<AddrVec>,
+    /// The time of the last commit, which a whole monitor takes from its cluster log.
+    committed_at: UTime,
 }
 
 impl Node {
@@ -121,6 +127,9 @@ impl Node {
             kept_copy: None,
             scrubs: Vec::new(),
             sync_us: None,
+            is_unchecked: false,
+            seeds: Vec::new(),
+            committed_at: UTime::default(),
         }
     }
 
@@ -142,8 +151,9 @@ impl Node {
         self.halted = None;
         self.paused = false;
         self.inbox.clear();
-        self.consensus =
-            Some(Consensus::new(identity(self.index), self.config.clone(), seed, &self.store).unwrap());
+        let identity = Identity { extra_probe_peers: self.seeds.clone(), ..identity(self.index) };
+        let consensus = Consensus::new(identity, self.config.clone(), seed, &self.store).unwrap();
+        self.consensus.insert(consensus).set_served_at(self.committed_at);
     }
 
     /// kill -9 and a power cut at once: the disk keeps the first `kept` of the writes that were not synced.
@@ -230,6 +240,7 @@ impl Node {
         oracle: &mut Oracle,
         outcome: Outcome,
     ) -> Result<(), Halt> {
+        let oracle = if self.is_unchecked { &mut Oracle::default() } else { oracle };
         match outcome {
             Outcome::QuorumFormed(view) => {
                 self.in_flight = None;
@@ -246,7 +257,7 @@ impl Node {
             }
             Outcome::Committed { version } => {
                 oracle.committed(self.index, cx.store, version.0);
-                self.committed = version.0;
+                (self.committed, self.committed_at) = (version.0, cx.now.wall);
                 if let Some(serial) = self.in_flight.take() {
                     assert!(
                         cx.store.read("kv", &format!("w{serial}")).unwrap().is_some(),

@@ -6,6 +6,7 @@ mod fence;
 mod forced_sync;
 mod leaving;
 mod ranks;
+mod rivals;
 mod scores;
 mod sync;
 

@@ -46,7 +46,7 @@ pub(crate) struct Prepared {
     pub warnings: Vec<String>,
 }
 
-/// How long a monitor that is in the monmap waits for DNS. It needs `mon_host` only if all its peers have moved.
+/// How long a monitor that is in the monmap waits for DNS. It uses `mon_host` only until it has the cluster's monmap.
 const RESOLVE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The PID file, which is removed on drop.

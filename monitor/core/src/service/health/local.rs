@@ -58,6 +58,16 @@ fn local_checks(here: &LocalContext<'_>) -> HealthCheckMap {
         let detail = format!("mon.{name} takes {:.1} s to sync its store", sync.as_secs_f64());
         checks.add("MON_DISK_SLOW", Severity::Warning, summary).detail.push(detail);
     }
+    if !here.live.health.second_quorum.is_empty() {
+        let summary = "mon%plurals% %names% %hasorhave% found a second quorum with this cluster's fsid";
+        let line = |addrs| {
+            format!(
+                "mon.{name} ignores the quorum of the monitor at {addrs}: stop the quorum that the OSDs do not use"
+            )
+        };
+        checks.add("MON_SECOND_QUORUM", Severity::Error, summary).detail =
+            here.live.health.second_quorum.iter().map(line).collect();
+    }
     let size_max = u64::try_from(here.option(opt::MON_DATA_SIZE_WARN)).unwrap_or(u64::MAX);
     if disk.bytes_store > 0 && disk.bytes_store >= size_max {
         let summary = "mon%plurals% %names% %isorare% using a lot of disk space";

@@ -1,0 +1,206 @@
+//! Keeps apart two sets of monitors with one fsid, so that a serving quorum never yields to a recovered or copied store.
+//!
+//! A recovery assumes that the old quorum is lost. If it is not, Ceph's rules make its members adopt the newer monmap, exit,
+//! or copy the other store. So the two sides are *rivals*: each drops the other's messages, and sends only notices. A notice
+//! is a probe request with the sender's monmap and quorum, which ceph-mon and earlier versions ignore in a request.
+//! Their replies, like the notices, show whether the peer is still a rival, and whether it has a quorum.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use mon_types::addr::AddrVec;
+use mon_types::id::Version;
+use mon_types::kv::StoreError;
+use mon_types::message::{MMonProbe, Message, ProbeOp};
+use mon_types::monmap::MonMap;
+use mon_types::time::UTime;
+
+use crate::consensus::{Consensus, Role, fence};
+use crate::cx::Cx;
+use crate::effect::{Halt, Level};
+
+/// A rival that is silent for this long is forgotten.
+const SILENCE_MAX: Duration = Duration::from_secs(10);
+/// A rival's quorum is reported after this long. A monitor that was suspended claims its old quorum for a moment.
+const REPORT_DELAY: Duration = Duration::from_secs(2);
+/// Maximum number of rivals outside the monmap that get notices.
+const RIVALS_MAX: usize = 32;
+
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Rivals {
+    peers: BTreeMap<AddrVec, Rival>,
+    /// The last time at which this monitor is known to have been in a quorum.
+    served_at: UTime,
+}
+
+#[derive(Debug, Clone)]
+struct Rival {
+    heard_at: Duration,
+    in_quorum_since: Option<Duration>,
+}
+
+/// What a message says about its sender.
+struct Claim<'a> {
+    map: &'a MonMap,
+    has_quorum: bool,
+    last_committed: Version,
+    is_notice: bool,
+}
+
+impl Rivals {
+    pub(super) fn is_empty(&self) -> bool {
+        self.peers.is_empty()
+    }
+}
+
+impl Consensus {
+    /// Records that this monitor was in a quorum at that time. The consensus does not store it.
+    pub fn set_served_at(&mut self, wall: UTime) {
+        self.rivals.served_at = wall;
+    }
+
+    /// Returns the monitors that are in another quorum of this fsid.
+    pub fn second_quorum(&self) -> impl Iterator<Item = &AddrVec> {
+        let serves = |it: &Rival| it.in_quorum_since.is_some_and(|since| it.heard_at >= since + REPORT_DELAY);
+        self.rivals.peers.iter().filter(move |(_, rival)| serves(rival)).map(|(addrs, _)| addrs)
+    }
+
+    /// Decides whether the sender of a message is a rival. Returns true if the message needs no further handling.
+    pub(super) fn screen_message(
+        &mut self,
+        cx: &mut Cx<'_>,
+        from: &AddrVec,
+        message: &Message,
+    ) -> Result<bool, Halt> {
+        let was_rival = self.rivals.peers.contains_key(from);
+        let (encoded, probe) = match message {
+            Message::Probe(m) if m.fsid == self.identity.fsid => (&m.monmap, Some(m)),
+            Message::Election(m) if m.fsid == self.identity.fsid => (&m.monmap, None),
+            _ => return Ok(was_rival),
+        };
+        let is_notice = probe
+            .is_some_and(|m| m.op == ProbeOp::Probe && m.paxos_first_version.0 == 0 && !encoded.is_empty());
+        let has_quorum = probe.is_some_and(|m| !m.quorum.is_empty());
+        let last_committed = probe.map_or(Version(0), |m| m.paxos_last_version);
+        let map = self.members.decode_if_different(encoded).ok().flatten();
+        let is_rival = match &map {
+            _ if probe.is_some_and(|m| !m.has_ever_joined) || self.members.me().is_none() => false,
+            Some(map) => {
+                let claim = Claim { map, has_quorum, last_committed, is_notice };
+                self.would_displace(from, &claim) || self.would_be_displaced(from, &claim)
+            }
+            // A probe request has no monmap. That of a ceph-mon has no version either.
+            None if encoded.is_empty() => {
+                was_rival || self.is_outsider(from) && self.fence.supersedes(last_committed)
+            }
+            None => false,
+        };
+        if is_rival {
+            self.record_rival(cx, from, has_quorum)?;
+            return Ok(true);
+        }
+        self.rivals.peers.remove(from);
+        if is_notice || was_rival {
+            self.send_probe_reply(cx, from, false, self.paxos.last_committed())?;
+        }
+        if is_notice
+            && matches!(self.role, Role::Probing | Role::Electing)
+            && let Some(map) = map.filter(|map| probe.is_some_and(|m| self.should_adopt(map, m)))
+        {
+            self.adopt_monmap(cx, map)?;
+            self.bootstrap(cx, "a peer's monmap is newer")?;
+        }
+        Ok(is_notice)
+    }
+
+    /// After a recovery, probes a peer outside the quorum that has connected. One with a quorum of its own does not probe.
+    pub(super) fn probe_for_rival(&mut self, cx: &mut Cx<'_>, peer: &AddrVec) -> Result<(), StoreError> {
+        let rank = self.members.rank_of(peer);
+        let is_absent = self.view.as_ref().zip(rank).is_none_or(|(view, rank)| !view.members.contains(&rank));
+        if is_absent && self.fence.supersedes(Version(0)) { self.send_probe(cx, peer) } else { Ok(()) }
+    }
+
+    /// Whether a peer is neither a member nor a learner.
+    pub(super) fn is_outsider(&self, peer: &AddrVec) -> bool {
+        self.members.rank_of(peer).is_none() && !self.learners.values().any(|learner| learner == peer)
+    }
+
+    /// On the recovered side: whether the peer has the old history, and may be serving it. A member without a quorum is no
+    /// rival: it is meant to copy the recovered store.
+    fn would_displace(&self, from: &AddrVec, claim: &Claim<'_>) -> bool {
+        if self.fence.is_due {
+            let has_served = claim.has_quorum || self.rivals.peers.contains_key(from);
+            return self.is_outsider(from) || has_served && claim.map.epoch < self.members.monmap().epoch;
+        }
+        claim.map.epoch < self.fence.epoch && (claim.has_quorum || self.is_outsider(from))
+    }
+
+    /// On the old side: whether the peer's monmap was made without this monitor's quorum, and that quorum was not lost.
+    fn would_be_displaced(&self, from: &AddrVec, claim: &Claim<'_>) -> bool {
+        let (own, theirs) = (self.members.monmap(), claim.map);
+        let is_newer = theirs.epoch > own.epoch;
+        let is_ahead = is_newer || claim.has_quorum || claim.last_committed > self.paxos.last_committed();
+        if !self.joined || self.fence.is_due || !is_ahead {
+            return false;
+        }
+        let lacks = |addrs: &AddrVec| theirs.rank_of_addrs(addrs).is_none();
+        let is_fenced = fence::lies_between(own.epoch, theirs.epoch) || is_newer && claim.is_notice;
+        // A commit renews the time of the last change.
+        let is_edited = is_newer
+            && theirs.changed == own.changed
+            && !own.changed.is_zero()
+            && own.ranks.iter().any(|name| theirs.rank_of(name).is_none());
+        let is_disjoint = lacks(&self.identity.addrs)
+            && own.mons.values().filter(|info| lacks(&info.addrs)).count() >= own.majority();
+        if !is_fenced && !is_edited && !is_disjoint {
+            return false;
+        }
+        let made_at = if is_fenced { fence::time_of(theirs) } else { theirs.changed };
+        let has_served_since = !made_at.is_zero() && self.rivals.served_at > made_at;
+        let is_unrelated = is_fenced && lacks(&self.identity.addrs) && self.is_outsider(from);
+        // Once a majority of the members has changed sides, the old quorum cannot return.
+        let is_loyal = |addrs: &AddrVec| addrs != from && !self.rivals.peers.contains_key(addrs);
+        own.mons.values().filter(|info| is_loyal(&info.addrs)).count() >= own.majority()
+            && (self.view.is_some() || is_unrelated || has_served_since && !self.marks.must_sync())
+    }
+
+    fn record_rival(&mut self, cx: &mut Cx<'_>, peer: &AddrVec, has_quorum: bool) -> Result<(), StoreError> {
+        let (now, known) = (cx.now.mono, self.rivals.peers.get(peer));
+        if known.is_none() && self.rivals.peers.len() >= RIVALS_MAX && self.is_outsider(peer) {
+            return Ok(());
+        }
+        let in_quorum_since = has_quorum.then(|| known.and_then(|it| it.in_quorum_since).unwrap_or(now));
+        if self.rivals.peers.insert(peer.clone(), Rival { heard_at: now, in_quorum_since }).is_some() {
+            return Ok(());
+        }
+        cx.out.log(
+            Level::Warn,
+            format!(
+                "ignoring the monitor at {peer}: its store or this one was restored, shrunk or copied, and both are \
+                 kept. Stop the monitors that the OSDs do not use, and recreate them"
+            ),
+        );
+        self.liveness.suspect(peer);
+        self.send_notice(cx, peer)
+    }
+
+    /// Sends each rival a notice. Runs with every ping.
+    pub(super) fn tick_rivals(&mut self, cx: &mut Cx<'_>) -> Result<(), StoreError> {
+        // After a suspension the timer is late, and the quorum may have ended long ago.
+        if self.view.is_some() && cx.now.mono < self.next_ping + self.config.ping_interval {
+            self.rivals.served_at = cx.now.wall;
+        }
+        self.rivals.peers.retain(|_, rival| cx.now.mono < rival.heard_at + SILENCE_MAX);
+        self.rivals.peers.keys().try_for_each(|peer| self.send_notice(cx, peer))
+    }
+
+    /// A notice has no versions, because a ceph-mon that is behind them would leave its quorum.
+    fn send_notice(&self, cx: &mut Cx<'_>, to: &AddrVec) -> Result<(), StoreError> {
+        let none = Version(0);
+        let reply = self.probe_reply(cx, none)?;
+        let notice =
+            MMonProbe { op: ProbeOp::Probe, paxos_first_version: none, paxos_last_version: none, ..reply };
+        cx.out.send(to, notice, None);
+        Ok(())
+    }
+}
