@@ -149,6 +149,7 @@ pub(crate) trait Service {
 #[derive(Clone, Copy)]
 pub(crate) struct View<'a> {
     pub(crate) now: Now,
+    pub(crate) other_times: clock::OtherTimes,
     pub(crate) store: &'a dyn KvRead,
     pub(crate) identity: &'a Identity,
     pub(crate) settings: &'a Settings,

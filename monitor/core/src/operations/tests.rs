@@ -8,6 +8,7 @@ mod batched_osd_commands;
 mod batched_writes;
 mod caps;
 mod ceph_mon_leader;
+mod clock_jump;
 mod cluster_queries;
 mod commands;
 mod config;

@@ -2,6 +2,7 @@
 
 use mon_types::kv::KvRead;
 
+use super::clock::OtherTimes;
 use super::request::{Call, Errno, Failure, rejection_to_reply};
 use super::{Maps, View};
 use crate::config::{Identity, Settings};
@@ -13,6 +14,7 @@ use crate::quorum::QuorumView;
 /// A [`View`] without its store. It shares the maps.
 pub(crate) struct OwnedView {
     now: Now,
+    other_times: OtherTimes,
     identity: Identity,
     settings: Settings,
     quorum: Option<QuorumView>,
@@ -23,6 +25,7 @@ impl OwnedView {
     pub(crate) fn new(view: &View<'_>) -> Self {
         Self {
             now: view.now,
+            other_times: view.other_times,
             identity: view.identity.clone(),
             settings: view.settings.clone(),
             quorum: view.quorum.cloned(),
@@ -31,8 +34,16 @@ impl OwnedView {
     }
 
     pub(crate) fn with_store<'a>(&'a self, store: &'a dyn KvRead) -> View<'a> {
-        let Self { now, identity, settings, quorum, maps } = self;
-        View { now: *now, store, identity, settings, quorum: quorum.as_ref(), maps }
+        let Self { now, other_times, identity, settings, quorum, maps } = self;
+        View {
+            now: *now,
+            other_times: *other_times,
+            store,
+            identity,
+            settings,
+            quorum: quorum.as_ref(),
+            maps,
+        }
     }
 }
 

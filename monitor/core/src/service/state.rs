@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use mon_options::Stored;
-use mon_options::{Key, Value, opt};
+use mon_options::{Key, Value};
 use mon_types::addr::AddrVec;
 use mon_types::kv::Transaction;
 use mon_types::message::Message;
@@ -53,6 +53,7 @@ macro_rules! view {
     ($state:ident, $cx:ident) => {
         View {
             now: $state.clock.correct($cx.now),
+            other_times: $state.clock.other_times($cx.now),
             store: $cx.store,
             identity: &$state.identity,
             settings: &$state.settings,
@@ -99,10 +100,11 @@ impl State {
 
     /// Records the host's clock, before any other use of it in a turn.
     pub(crate) fn observe_clock(&mut self, cx: &mut Cx<'_>) {
-        let Self { clock, settings, identity, maps, .. } = self;
-        let key = opt::MON_CLOCK_JUMP_HOLD;
-        let hold = || key.find(&settings.options).unwrap_or_else(|| key.default(identity.release));
-        if let Some(change) = clock.observe(cx.now, &maps.monmap.map, hold) {
+        let Self { clock, identity, maps, .. } = self;
+        let change = clock.observe(cx.now, &maps.monmap.map);
+        // The rotating secrets must follow before tickets are issued with the new time.
+        self.upkeep_due |= clock.has_jumped_at(cx.now.mono);
+        if let Some(change) = change {
             let text = format!("mon.{} {change}", identity.name);
             log::report_clock(&mut self.local_context(cx), text);
         }

@@ -34,7 +34,7 @@ options! {
         "Seconds between clock checks during a skew, multiplied by the number of failed checks").min("1");
     MON_CLOCK_DRIFT_ALLOWED: Duration = ceph("mon_clock_drift_allowed", "Clock skew in seconds above which MON_CLOCK_SKEW is raised");
     MON_CLOCK_JUMP_HOLD: Duration = own("mon_clock_jump_hold", "60",
-        "Seconds for which a majority of the monitors' clocks must agree after a jump, before keys and blocklist entries expire by them");
+        "Seconds for which blocklist entries and health mutes are kept after a majority of the monitors' clocks has jumped past their expiry");
 
     [Paxos]
     PAXOS_MIN: i64 = ceph("paxos_min", "Minimum number of Paxos versions to keep").min("1");

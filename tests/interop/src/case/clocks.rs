@@ -48,7 +48,8 @@ pub(crate) fn jump_does_no_harm(world: &World) -> Result<()> {
     let warning = format!("mon.{leader} does not trust its clock, which is off by +28");
     cluster.ceph(&["log", "last", "100", "warn"])?.prints(&warning)?.ok()?;
     set_clocks(&cluster, &MONS, "+8h")?;
-    wait::until("the correction to be accepted", DAEMON_TIMEOUT, || Ok((!is_blocklisted()?).then_some(())))
+    wait::until("the correction to be accepted", DAEMON_TIMEOUT, || Ok((!is_blocklisted()?).then_some(())))?;
+    write().map(drop)
 }
 
 fn set_clocks(cluster: &Cluster, names: &[&str], offset: &str) -> Result<()> {

@@ -5,6 +5,7 @@ use std::time::Duration;
 use mon_cephx::rotating::{SERVICES, is_rotation_due, rotate};
 use mon_types::entity::EntityType;
 use mon_types::key_server::{KeyServerChange, Rotating};
+use mon_types::time::UTime;
 
 use super::{commands, keys, policy};
 use crate::effect::CommandReply;
@@ -18,6 +19,9 @@ pub(super) const COMMANDS: &[Command] = &[write(
     wipe,
 )
 .xml(commands::XML)];
+
+/// For this long after a jump of the clocks, secrets are extended instead of replaced. It spans an election.
+const JUMP_WINDOW: Duration = Duration::from_secs(30);
 
 /// Creates new secrets for services whose secret expires soon.
 pub(super) fn rotate_if_due(round: &mut Round<'_>) {
@@ -35,6 +39,16 @@ pub(super) fn rotate_if_due(round: &mut Round<'_>) {
     for service in SERVICES {
         let secrets = rotating.entry(service).or_default();
         let ttl = if service == EntityType::Auth { ttl.auth } else { ttl.service };
+        // Tickets that were issued a moment ago need these secrets, and a daemon whose clock has not jumped would not
+        // request new ones.
+        if let Some(jump) =
+            round.clock_jump_within(JUMP_WINDOW).filter(|jump| is_rotation_due(secrets, jump.at.wall))
+        {
+            for secret in secrets.secrets.values_mut() {
+                secret.expires = UTime::from_duration(secret.expires.to_duration() + jump.by);
+                changed = true;
+            }
+        }
         changed |= rotate(secrets, kind, ttl, wall, round.rng);
     }
     if changed {

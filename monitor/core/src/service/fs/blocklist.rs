@@ -22,6 +22,6 @@ pub(super) fn fail(round: &mut Round<'_>, gid: Gid) -> Option<MdsInfo> {
 /// Blocklists a daemon. Returns the OSD map epoch in which that takes effect.
 fn blocklist_mds(round: &mut Round<'_>, info: &MdsInfo) -> u32 {
     let interval = round.option(opt::MON_MDS_BLOCKLIST_INTERVAL);
-    let until = UTime::from_duration(round.now.wall.to_duration().saturating_add(interval));
+    let until = UTime::from_duration(round.blocklist_start().to_duration().saturating_add(interval));
     osd::blocklist_addrs(round, info.addrs.0.iter().copied(), until).0
 }

@@ -44,7 +44,7 @@ pub(super) fn evaluate_health(round: &mut Round<'_>) -> Result<(), Halt> {
     let logged = check::merge(round.monmap(), &current.quorum, &current.leader, &current.services);
     let mut wanted = Pending { quorum: members, leader, services, mutes: current.mutes.clone() };
     let all = check::merge(round.monmap(), &wanted.quorum, &wanted.leader, &wanted.services);
-    for line in mute::expire(&mut wanted.mutes, &all, round.now.wall) {
+    for line in mute::expire(&mut wanted.mutes, &all, &round.view) {
         log::write(round, Priority::INFO, CHANNEL_CLUSTER, line);
     }
     let changed = committed.versions.last.0 == 0 || !current.is_equivalent(&wanted);

@@ -7,8 +7,8 @@ use mon_types::time::UTime;
 use super::{Pending, check};
 use crate::command::timestamp;
 use crate::effect::CommandReply;
-use crate::service::Round;
 use crate::service::request::{Call, Errno, Failure, Prepared};
+use crate::service::{Round, View};
 
 pub(super) fn unmute(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     let mut pending = Pending::of(round);
@@ -57,11 +57,11 @@ fn stage_mutes(round: &mut Round<'_>, pending: Pending) -> Prepared {
 /// Removes expired mutes, and non-sticky mutes whose check has cleared or worsened. Returns a cluster log line for
 /// each. A check without a count has worsened when its summary changes. When the count of a muted check falls, the
 /// limit falls with it, so that the check reappears when it worsens again. Ceph does the same.
-pub(super) fn expire(mutes: &mut HealthMutes, checks: &HealthCheckMap, wall: UTime) -> Vec<String> {
+pub(super) fn expire(mutes: &mut HealthMutes, checks: &HealthCheckMap, view: &View<'_>) -> Vec<String> {
     let mut lines = Vec::new();
     mutes.0.retain(|code, mute| {
         let reason = match checks.0.get(code) {
-            _ if !mute.ttl.is_zero() && mute.ttl <= wall => {
+            _ if !mute.ttl.is_zero() && mute.ttl <= view.now.wall && !view.is_expiry_held(mute.ttl) => {
                 format!("passed TTL {}", timestamp::text(mute.ttl))
             }
             _ if mute.sticky => return true,

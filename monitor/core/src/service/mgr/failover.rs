@@ -100,7 +100,8 @@ fn replace_unresponsive(round: &mut Round<'_>, successor: Option<u64>) {
 /// Drops and blocklists the active manager. The map records the OSD epoch of the blocklist entry.
 pub(super) fn drop_active(round: &mut Round<'_>) {
     let now = round.now.wall;
-    let until = now.to_duration().saturating_add(round.settings.manager.blocklist_interval);
+    let until =
+        round.blocklist_start().to_duration().saturating_add(round.settings.manager.blocklist_interval);
     let map = current(round);
     let (gid, name) = (map.active_gid, map.active_name.clone());
     let clients = map.clients.iter().map(|(_, addrs)| addrs);

@@ -37,7 +37,8 @@ pub(super) fn run<T>(round: &mut Round<'_>, key: &GroupKey, change: impl FnOnce(
         round.live.nvmeof.groups.insert(key.clone(), tracked);
     }
     if !blocklist.is_empty() {
-        let until = osd::add_secs(round.now.wall, round.option(opt::MON_OSD_BLOCKLIST_DEFAULT_EXPIRE));
+        let until =
+            osd::add_secs(round.blocklist_start(), round.option(opt::MON_OSD_BLOCKLIST_DEFAULT_EXPIRE));
         osd::blocklist_addrs(round, blocklist, until);
     }
     if group == *before {

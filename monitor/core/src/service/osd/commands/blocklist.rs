@@ -96,7 +96,7 @@ fn add_or_remove(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure
 fn add(round: &mut Round<'_>, call: &Call, target: &BlocklistTarget) -> Result<Prepared, Failure> {
     let secs =
         call.arguments.float("expire").unwrap_or_else(|| round.option(opt::MON_OSD_BLOCKLIST_DEFAULT_EXPIRE));
-    let until = add_secs(round.now.wall, secs);
+    let until = add_secs(round.blocklist_start(), secs);
     let key = BlocklistKey(target.addr);
     let next = round.next_osdmap().next;
     let (new, old) = match target.is_range {

@@ -201,7 +201,10 @@ fn expire_blocklist(round: &mut Round<'_>) {
     let now = UTime { sec: round.now.wall.sec.saturating_sub(LATE_SECS), ..round.now.wall };
     let map = round.osdmap();
     let expired = |list: &mon_osdmap::blocklist::Blocklist| -> Vec<_> {
-        list.iter().filter(|(_, until)| **until < now).map(|(addr, _)| addr.0).collect()
+        list.iter()
+            .filter(|(_, until)| **until < now && !round.is_expiry_held(**until))
+            .map(|(addr, _)| addr.0)
+            .collect()
     };
     let (addresses, ranges) = (expired(&map.blocklist), expired(&map.range_blocklist));
     if addresses.is_empty() && ranges.is_empty() {
