@@ -125,9 +125,9 @@ pub(crate) enum Command {
     },
     /// Remove all but the surviving monitors from a stopped monitor's monmap, after a majority is permanently lost
     ///
-    /// The survivors then form a quorum by themselves. Updates that only the removed monitors had are lost. A
-    /// removed monitor exits when it reaches a survivor; several that reach none could form a second quorum. Run this on
-    /// every survivor, with the same names.
+    /// The survivors then form a quorum by themselves. Updates that only the removed monitors had are lost. If an OSD
+    /// has a newer map than the survivors, the OSD map pauses as after `mon restore`. Run this on every survivor, with the
+    /// same names. It is refused while the cluster has a quorum.
     #[command(after_help = "Examples:\n  \
         mon shrink-monmap --name a --data /var/lib/ceph/mon/ceph-a --keep a    only a is left\n  \
         mon shrink-monmap --name a --ceph-conf /etc/ceph/ceph.conf --keep a,d    two of five are left\n  \
@@ -145,7 +145,7 @@ pub(crate) enum Command {
     /// Create the data directory of a monitor from a backup, when all stores are lost
     ///
     /// Run it for every monitor, with the same backup and the same --member flags. The OSD map then stays paused until every
-    /// OSD has reported; see `mon restore-maps`.
+    /// OSD has reported; see `mon restore-maps`. It is refused while the cluster has a quorum.
     #[command(after_help = "Examples:\n  \
         mon restore --name a --ceph-conf /etc/ceph/ceph.conf /srv/backups/NAME.backup\n  \
         mon restore --name d --member d=10.1.0.1 NAME.backup    one monitor, at a new address")]

@@ -1,14 +1,9 @@
 //! Dispatch of the parsed command line.
 
 use std::io::{ErrorKind, Write};
-use std::net::SocketAddr;
 use std::path::Path;
 
 use clap::{CommandFactory, Parser};
-use mon_store::KvStore;
-use mon_types::encode::{Decode, Encode};
-use mon_types::features::MonFeatures;
-use mon_types::monmap::MonMap;
 use mon_types::release::Release;
 
 use crate::args::{Action, Cli, Command, Invocation, ceph_mon};
@@ -17,15 +12,13 @@ use crate::changes;
 use crate::ctl;
 use crate::ctl::CtlError;
 use crate::dev;
+use crate::recovery;
 use mon_daemon::config::Settings;
 use mon_daemon::exit::{Exit, Failed};
 use mon_daemon::offline::mkfs;
 use mon_daemon::offline::mkfs::MkfsOutcome;
-use mon_daemon::offline::monmap_store;
-use mon_daemon::startup::check;
 use mon_daemon::startup::detach;
 use mon_daemon::startup::host;
-use mon_daemon::startup::release;
 use mon_daemon::startup::run;
 use mon_daemon::startup::user;
 use mon_options::Options;
@@ -175,127 +168,12 @@ fn perform(action: Action, options: &Options) -> Result<Exit, Failed> {
                 }
             }
         }
-        Action::Restore { backup, members } => {
-            let (summary, monmap) = mon_daemon::offline::restore::restore(&settings, &backup, &members)?;
-            let (name, data, all) = (&settings.name, settings.data.display(), monmap.ranks.join(", "));
-            println!("restored mon.{name} of cluster {} in {data}, with monitors {all}", monmap.fsid);
-            println!("backup checksum {:.16}: it must be the same on every monitor", summary.checksum);
-            let epoch = summary.manifest.osdmap_epoch;
-            println!(
-                "the OSD map is paused at epoch {epoch}: start the monitors, then see `ceph health detail`"
-            );
-        }
+        Action::Restore { backup, members } => recovery::restore(&settings, &backup, &members)?,
         Action::ReportCrash(signal) => mon_daemon::startup::crash::report_exit(&settings, &signal)?,
-        Action::Salvage => salvage(&settings)?,
-        Action::ExtractMonmap(path) => extract_monmap(&settings, &path)?,
-        Action::InjectMonmap(path) => inject_monmap(&settings, &path)?,
-        Action::ShrinkMonmap { keep, moved } => shrink_monmap(&settings, &keep, &moved)?,
+        Action::Salvage => recovery::salvage(&settings)?,
+        Action::ExtractMonmap(path) => recovery::extract_monmap(&settings, &path)?,
+        Action::InjectMonmap(path) => recovery::inject_monmap(&settings, &path)?,
+        Action::ShrinkMonmap { keep, moved } => recovery::shrink_monmap(&settings, &keep, &moved)?,
     }
     Ok(Exit::Success)
-}
-
-fn salvage(settings: &Settings) -> Result<(), Failed> {
-    let Some(salvaged) = mon_daemon::offline::salvage::salvage(settings)? else {
-        println!("the store is intact: left unchanged");
-        return Ok(());
-    };
-    println!("the damaged store is kept as {}: {}", salvaged.original.display(), salvaged.damage);
-    let (version, epoch) = (salvaged.paxos_version, salvaged.osdmap_epoch);
-    println!("salvaged up to Paxos version {version} and OSD map epoch {epoch}: any later change is lost");
-    if salvaged.method == mon_rocksdb::SalvageMethod::Repair {
-        println!(
-            "files were missing or unusable: keys outside the Paxos log may be lost, or have older values"
-        );
-    }
-    for (start, end) in &salvaged.lost {
-        println!(
-            "unreadable: the keys between {start:?} and {end:?}; they are lost unless the Paxos log had them"
-        );
-    }
-    if salvaged.monmap.size() > 1 {
-        println!(
-            "the monmap has {}: remove the lost ones with `mon shrink-monmap`",
-            salvaged.monmap.ranks.join(", ")
-        );
-    }
-    println!("the OSD map is paused as after a restore: start the monitor, then see `ceph health detail`");
-    Ok(())
-}
-
-fn stored_monmap(settings: &Settings) -> Result<MonMap, Failed> {
-    let store = mon_rocksdb::peek(&settings.data)?;
-    check::check(&store, settings.fsid, settings.release)?;
-    monmap_store::newest(&store)?.ok_or_else(|| {
-        Failed::new(
-            Exit::StoreDamaged,
-            format!("the store holds no monmap; {}", mon_types::kv::DAMAGE_ADVICE),
-        )
-    })
-}
-
-fn extract_monmap(settings: &Settings, path: &Path) -> Result<(), Failed> {
-    let monmap = stored_monmap(settings)?;
-    std::fs::write(path, monmap.to_bytes()).map_err(|error| {
-        Failed::new(Exit::Failure, format!("cannot write {}: {error}; choose another file", path.display()))
-    })?;
-    println!("wrote monmap epoch {} to {}", monmap.epoch, path.display());
-    Ok(())
-}
-
-fn inject_monmap(settings: &Settings, path: &Path) -> Result<(), Failed> {
-    let bad = |why: String| Failed::new(Exit::Configuration, format!("monmap {}: {why}", path.display()));
-    let bytes =
-        std::fs::File::open(path).and_then(mon_types::input::read).map_err(|error| bad(error.to_string()))?;
-    let mut monmap = MonMap::from_bytes(&bytes)
-        .map_err(|error| bad(format!("{error}; expected a file from `ceph mon getmap` or monmaptool")))?;
-    monmap.enable_msgr2();
-    let peeked = mon_rocksdb::peek(&settings.data)?;
-    let fsid = check::check(&peeked, settings.fsid, settings.release)?;
-    drop(peeked);
-    if monmap.fsid != fsid {
-        return Err(Failed::new(
-            Exit::WrongFsid,
-            format!(
-                "the monmap belongs to cluster {}, but the store to {fsid}; extract it from a monitor of the same cluster",
-                monmap.fsid
-            ),
-        ));
-    }
-    inject(settings, monmap)
-}
-
-fn shrink_monmap(
-    settings: &Settings,
-    survivors: &[String],
-    moved: &[(String, SocketAddr)],
-) -> Result<(), Failed> {
-    let monmap = stored_monmap(settings)?;
-    let smaller = monmap_store::shrink(&monmap, &settings.name, survivors, moved);
-    match smaller.map_err(|why| Failed::new(Exit::Failure, why))? {
-        Some(smaller) => inject(settings, smaller),
-        // For example a retry after an attempt whose result was not seen.
-        None => {
-            println!("the monmap is already shrunk: left unchanged at epoch {}", monmap.epoch);
-            Ok(())
-        }
-    }
-}
-
-fn inject(settings: &Settings, mut monmap: MonMap) -> Result<(), Failed> {
-    let cluster = release::of_cluster(&mon_rocksdb::peek(&settings.data)?, &settings.data)?;
-    mon_daemon::http::generated_token::require_at_takeover(&settings.data)?;
-    let store = mon_rocksdb::open(&settings.data, release::table_format(settings, cluster))?;
-    // `monmaptool --create` enters a release and features of its own choice.
-    if let Some(release) = cluster.and_then(Release::from_number)
-        && monmap.min_mon_release != release.number()
-    {
-        println!("the monmap gets the cluster's release {release} instead of {}", monmap.min_mon_release);
-        monmap.min_mon_release = release.number();
-        let current = monmap_store::newest(&store)?.unwrap_or_default().persistent_features;
-        monmap.persistent_features = current | (monmap.persistent_features & MonFeatures::all(release));
-    }
-    let (injected, transaction) = monmap_store::inject_transaction(&store, monmap)?;
-    store.apply(&[transaction], true)?;
-    println!("injected as monmap epoch {}, with {}", injected.epoch, injected.ranks.join(", "));
-    Ok(())
 }

@@ -6,6 +6,7 @@ mod changes;
 mod command;
 mod ctl;
 mod dev;
+mod recovery;
 mod takeover;
 
 use std::process::ExitCode;

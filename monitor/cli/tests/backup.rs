@@ -49,6 +49,13 @@ fn a_backup_taken_during_writes_restores_a_quorum() {
     assert!(mon(&dev, "backup list copies").unwrap().contains("encrypted"));
     assert!(mon(&dev, &format!("backup verify {path}")).unwrap_err().contains("is encrypted"));
 
+    let spare = format!("restore --name x --data mon.x --member x=127.0.0.1 --backup-key-file key {path}");
+    assert!(mon(&dev, &spare).unwrap_err().contains("still has a quorum") && !dev.path("mon.x").exists());
+    dev.run(&["kill", "--mon", "c"]);
+    dev.wait_for_quorum(&["a", "b"]);
+    let shrink = mon(&dev, "shrink-monmap --name c --ceph-conf ceph.conf --keep c");
+    assert!(shrink.unwrap_err().contains("still has a quorum"));
+
     dev.run(&["down"]);
     fs::rename(dev.path("mon.c/store.db"), dev.path("old.db")).unwrap();
     let restore = |name: &str, rest: &str| {
@@ -80,6 +87,8 @@ fn a_backup_taken_during_writes_restores_a_quorum() {
     dev.expect(0..10);
     let status = &dev.commands(&[json!({"prefix": "osd restore status"}).to_string()])[0];
     assert!(status.starts_with("paused"), "{status}");
+    // The restored quorum does not count as the old one.
+    assert!(restore("c", &format!("{path} --data late.c")).unwrap().contains("the backup is from 20"));
 
     // The old store of mon.c returns, and is replaced.
     dev.put(100..101);

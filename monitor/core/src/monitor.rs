@@ -239,7 +239,7 @@ fn run_until_idle(
             consensus.execute(cx, command)?;
             busy = true;
         }
-        busy |= consensus.propose_fence(cx)?;
+        busy |= consensus.propose_fence(cx, crate::restore::finish)?;
         if consensus.can_propose() {
             let last = consensus.last_committed().0;
             let lag = |(name, has): (&str, Version)| (name.to_owned(), last.saturating_sub(has.0));

@@ -1,8 +1,8 @@
-//! Turns the content of a backup into a store that is safe to run.
+//! Makes a restored, salvaged or shrunk store safe to run.
 //!
-//! The cluster continued after the backup, so OSDs have seen IDs and epochs that the backup has not issued yet. The
-//! changes here keep them from being issued twice. They depend only on the backup, so all monitors restored from it
-//! have the same store.
+//! The cluster may have continued after that store's last commit, so OSDs and clients have seen IDs and epochs that the
+//! store has not issued yet. All three recoveries request a fence, and [`finish`] is committed with it. A store that is
+//! known to be behind also gets [`complete`], before it runs.
 
 mod salvage;
 
@@ -14,7 +14,7 @@ use mon_types::kv::{KvRead, Transaction};
 use mon_types::time::UTime;
 
 pub use self::salvage::{replay_log, trim_to_gaps};
-use crate::consensus::{request_fence, sync};
+use crate::consensus::{is_fenced, request_fence, sync};
 use crate::effect::Halt;
 use crate::service::versions::{FIRST_COMMITTED, LAST_COMMITTED, OWN_PREFIX, Versions, read_required};
 use crate::service::{Maps, Service, auth, fs, log, nvmeof, osd};
@@ -22,8 +22,13 @@ use crate::status::BackupDigest;
 
 /// An OSD acknowledges a write without applying it if its PG log has the same client ID and transaction ID. A
 /// client's ID is its global ID, and that of an MDS is its rank and the FSMap epoch in which it got the rank.
+///
+/// These counts are skipped offline, for a quorum with a ceph-mon, which sets no fence.
 const GLOBAL_IDS_SKIPPED: u64 = 1_000_000_000;
 const FSMAP_EPOCHS_SKIPPED: u64 = 1_000_000;
+/// More FSMap epochs than a cluster creates per second on average. An MDS keeps one in 31 bits, which last until 2056.
+const FSMAP_EPOCHS_PER_SECOND: u64 = 2;
+const FSMAP_EPOCH_MAX: u64 = 2_000_000_000;
 
 /// Returns the store prefixes that a backup contains: all replicated state, and the identity of the store.
 pub fn prefixes() -> impl Iterator<Item = &'static str> {
@@ -45,8 +50,12 @@ pub fn last_activity(store: &dyn KvRead) -> Option<UTime> {
 pub fn complete(store: &dyn KvRead, mut value: Transaction) -> Result<Transaction, Halt> {
     request_fence(&mut value);
     osd::restore::pause(&mut value);
-    auth::skip_global_ids(store, GLOBAL_IDS_SKIPPED, &mut value)?;
-    renew_fsmap(store, &mut value)?;
+    // Numbers that come from the clock must not overtake it, or the next restore would repeat them.
+    let skips = u64::from(!is_fenced(MapEpoch(Versions::read(store, "monmap")?.last.0 as u32)));
+    auth::skip_global_ids(store, |max| max + skips * GLOBAL_IDS_SKIPPED, &mut value)?;
+    let osdmap = osd::restore::newest_map(store)?;
+    let epoch = Versions::read(store, "mdsmap")?.last.0 + skips * FSMAP_EPOCHS_SKIPPED;
+    renew_fsmap(store, epoch, &mut value, |map, value| fs::restore::hold(map, &osdmap, value))?;
     value.erase(OWN_PREFIX, crate::service::monmap::KEY_LEARNERS);
 
     let version = store.read_version("paxos", LAST_COMMITTED)?.next();
@@ -59,8 +68,39 @@ pub fn complete(store: &dyn KvRead, mut value: Transaction) -> Result<Transactio
     // These describe the monitor that took the backup.
     write.erase("monitor", "connectivity_scores");
     write.erase("monitor", "leases_about");
+    write.put_u64("monitor", "joined", 1);
     write.append(value);
     Ok(write)
+}
+
+/// Returns the changes that the first quorum after any recovery commits with its fence. The fence's `epoch` comes from
+/// the clock, so the IDs exceed those of every earlier recovery, whichever store it started from. Pool IDs, snapshot IDs
+/// and OSD map epochs cannot be skipped: the OSD map is paused until the OSDs have shown that it is the newest.
+///
+/// # Errors
+/// When the store is damaged.
+pub fn finish(store: &dyn KvRead, epoch: MapEpoch) -> Result<Transaction, Halt> {
+    let mut value = Transaction::new();
+    // A store that `ceph-monstore-tool` has rebuilt lacks some services.
+    let has = |service| Versions::read(store, service).map(|versions| versions.last.0 > 0);
+    if has("auth")? {
+        auth::skip_global_ids(store, |max| max.max(auth::global_ids_before(epoch.0.into())), &mut value)?;
+    }
+    if !has("osdmap")? {
+        return Ok(value);
+    }
+    let osdmap = osd::restore::newest_map(store)?;
+    let is_paused = osd::restore::pause_until_confirmed(store, &osdmap, &mut value)?;
+    if has("mdsmap")? {
+        let epoch = (u64::from(epoch.0) * FSMAP_EPOCHS_PER_SECOND).min(FSMAP_EPOCH_MAX);
+        let needs_hold = is_paused && !fs::restore::has_hold(store)?;
+        renew_fsmap(store, epoch, &mut value, |map, value| {
+            if needs_hold {
+                fs::restore::prepare_hold(map, &osdmap, value);
+            }
+        })?;
+    }
+    Ok(value)
 }
 
 /// Returns the checksum of what a restore needs but cannot take from the OSD map: the file systems with their ranks and
@@ -92,13 +132,18 @@ pub(crate) fn backup_digest(maps: &Maps, known: BackupDigest) -> BackupDigest {
     BackupDigest { versions, value: crc32c::crc32c(&bytes) }
 }
 
-fn renew_fsmap(store: &dyn KvRead, value: &mut Transaction) -> Result<(), Halt> {
+/// Replaces all FSMaps by the newest one, with at least this epoch.
+fn renew_fsmap(
+    store: &dyn KvRead,
+    epoch_min: u64,
+    value: &mut Transaction,
+    change: impl FnOnce(&mut FsMap, &mut Transaction),
+) -> Result<(), Halt> {
     let Versions { first, last } = Versions::read(store, "mdsmap")?;
     let mut map: FsMap = read_required(store, "mdsmap", &last.to_string())?;
-    let next = Version(last.0 + FSMAP_EPOCHS_SKIPPED);
+    let next = last.next().max(Version(epoch_min));
     map.epoch = MapEpoch(next.0 as u32);
-    let osdmap = osd::restore::newest_map(store)?;
-    fs::restore::hold(&mut map, &osdmap, value);
+    change(&mut map, value);
     (first.0..=last.0).for_each(|version| value.erase("mdsmap", version.to_string()));
     value.put_version("mdsmap", next, map.to_bytes());
     value.put_u64("mdsmap", FIRST_COMMITTED, next.0);

@@ -1,5 +1,6 @@
 //! Commands on the data directory of a stopped monitor.
 
+pub mod live_quorum;
 pub mod mkfs;
 pub mod monmap_store;
 pub mod rehearsal;

@@ -102,19 +102,24 @@ fn next_epoch(epoch: MapEpoch, now: UTime) -> MapEpoch {
 
 impl Consensus {
     /// Proposes the fence if it is due, and returns whether it did. A ceph-mon would not restart its log, so a mixed
-    /// quorum sets no fence.
+    /// quorum sets no fence. `changes` returns the rest of the value, for the fence's epoch.
     ///
     /// # Errors
     /// When the store is damaged.
-    pub fn propose_fence(&mut self, cx: &mut Cx<'_>) -> Result<bool, Halt> {
+    pub fn propose_fence(
+        &mut self,
+        cx: &mut Cx<'_>,
+        changes: impl FnOnce(&dyn KvRead, MapEpoch) -> Result<Transaction, Halt>,
+    ) -> Result<bool, Halt> {
         let is_native = || self.view.as_ref().is_some_and(|view| view.all_moncluster);
         if !self.fence.is_due || !self.can_propose() || !is_native() || self.last_committed().0 == 0 {
             return Ok(false);
         }
-        let (old, mut value) = (self.members.monmap(), Transaction::new());
+        let old = self.members.monmap();
         let mut map =
             MonMap { epoch: next_epoch(old.epoch, cx.now.wall), changed: cx.now.wall, ..old.clone() };
         map.removed_ranks.clear();
+        let mut value = changes(cx.store, map.epoch)?;
         let epoch = u64::from(map.epoch.0);
         let first = cx.store.read_version("monmap", "first_committed")?;
         let last = cx.store.read_version("monmap", "last_committed")?;

@@ -38,7 +38,9 @@ use mon_types::message::Message;
 use mon_types::monmap::CipherPolicy;
 use mon_types::release::Release;
 
-pub(crate) use self::global_id::{forget_global_ids, needs_read, read_confirmed, request_global_id};
+pub(crate) use self::global_id::{
+    forget_global_ids, global_ids_before, needs_read, read_confirmed, request_global_id,
+};
 pub(crate) use self::handshake::{force_publish, renew};
 pub(crate) use self::pending_key::used_pending_key;
 pub(crate) use self::redact::{redact_keys, restore_keys};

@@ -95,6 +95,8 @@ pub(crate) struct Committed {
     counts: OnceLock<(u32, u32)>,
     /// Set after a restore, until no OSD has a newer map.
     pause: Option<restore::Pause>,
+    /// Set during a pause for which no OSD has shown a reason yet.
+    unconfirmed: Option<restore::Unconfirmed>,
 }
 
 impl Committed {

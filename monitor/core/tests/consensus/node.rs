@@ -224,7 +224,7 @@ impl Node {
     ) -> Result<(), Halt> {
         loop {
             let outcomes = consensus.take_outcomes();
-            if outcomes.is_empty() && !consensus.propose_fence(cx)? {
+            if outcomes.is_empty() && !consensus.propose_fence(cx, |_, _| Ok(Transaction::new()))? {
                 return Ok(());
             }
             for outcome in outcomes {

@@ -9,11 +9,12 @@ use mon_backup::{Reader, Summary, Target};
 use mon_rocksdb::{RocksStore, TableFormat};
 use mon_store::KvStore;
 use mon_types::addr::AddrVec;
+use mon_types::entity::EntityName;
 use mon_types::keyring::Keyring;
 use mon_types::kv::{KvRead, Op, Transaction};
 use mon_types::monmap::{MonInfo, MonMap};
 
-use super::monmap_store;
+use super::{live_quorum, monmap_store};
 use crate::backup::KEYRING;
 use crate::config::Settings;
 use crate::exit::{Exit, Failed};
@@ -68,7 +69,7 @@ pub fn restore(
     Ok((summary, monmap))
 }
 
-/// Verifies the whole backup. Returns the monmap to inject, if the members change.
+/// Verifies the whole backup, and that its quorum is lost. Returns the monmap to inject, if the members change.
 fn verify_backup(
     reader: Reader<impl io::Read>,
     settings: &Settings,
@@ -76,7 +77,8 @@ fn verify_backup(
 ) -> Result<(Summary, Option<MonMap>), Failed> {
     let identity = mon_store::MemoryStore::new();
     let summary = reader.read_all::<Failed>(|transaction| {
-        let kept = filtered(&transaction, |prefix| matches!(prefix, "monitor" | "monmap"));
+        let kept =
+            filtered(&transaction, |prefix| matches!(prefix, "monitor" | "monmap") || prefix == KEYRING.0);
         Ok(identity.apply(&[kept], true)?)
     })?;
     check::check(&identity, settings.fsid, settings.release)?;
@@ -88,6 +90,11 @@ fn verify_backup(
             format!("mon.{name} is not among the monitors to restore ({all}): correct --name or --member");
         return Err(Failed::new(Exit::Usage, message));
     }
+    let key =
+        keyring(&identity)?.and_then(|ring| ring.key_of(&EntityName::mon()).cloned()).unwrap_or_default();
+    let advice =
+        "to try a backup, run `mon backup verify --rehearse`; to replace one store, recreate its monitor";
+    live_quorum::ensure_lost(settings, &key, (&old, &new), advice)?;
     Ok((summary, Some(new).filter(|new| *new != old)))
 }
 
@@ -108,13 +115,10 @@ fn build<R: io::Read>(
     if summary != *verified {
         return Err(Failed::new(Exit::Failure, "the backup changed while it was being read"));
     }
-    let keyring = store.read(KEYRING.0, KEYRING.1)?;
+    let keyring = keyring(&store)?;
     let monmap = complete(&store, monmap)?;
     drop(store);
-    if let Some(text) = keyring {
-        let keyring: Keyring = String::from_utf8_lossy(&text).parse().map_err(|error| {
-            Failed::new(Exit::Keyring, format!("the keyring in the backup is invalid: {error}"))
-        })?;
+    if let Some(keyring) = keyring {
         keyring_file::write(&data.join("keyring"), &keyring).map_err(io)?;
     }
     host::write_creation_info(data, settings.release).map_err(io)?;
@@ -123,6 +127,15 @@ fn build<R: io::Read>(
         File::open(data).and_then(|directory| directory.sync_all()).map_err(io)?;
     }
     Ok(monmap)
+}
+
+/// Returns the keyring file that a backup has, with the key of `mon.`.
+pub(super) fn keyring(store: &dyn KvRead) -> Result<Option<Keyring>, Failed> {
+    let parsed =
+        store.read(KEYRING.0, KEYRING.1)?.map(|text| String::from_utf8_lossy(&text).parse::<Keyring>());
+    parsed
+        .transpose()
+        .map_err(|error| Failed::new(Exit::Keyring, format!("the keyring in the backup is invalid: {error}")))
 }
 
 fn complete(store: &RocksStore, monmap: Option<MonMap>) -> Result<MonMap, Failed> {

@@ -4,17 +4,19 @@ use bytes::Bytes;
 use mon_osdmap::osd::OsdState;
 use mon_osdmap::{OsdId, PgId, PoolId};
 use mon_store::KvStore;
-use mon_types::id::MapEpoch;
+use mon_types::encode::Encode;
+use mon_types::id::{MapEpoch, Version};
 use mon_types::kv::{KvRead, Transaction};
 use mon_types::message::osd::Superblock;
-use mon_types::message::{MOSDBoot, MOSDPGCreated};
+use mon_types::message::{MOSDBeacon, MOSDBoot, MOSDPGCreated, PaxosServiceMessage};
+use mon_types::monmap::MonMap;
 use serde_json::{Value, json};
 
 use super::harness::{World, fsid};
 use super::prime_pg_temp::with_data;
 use super::stretch::run_all;
 use crate::effect::Effect;
-use crate::event::SessionId;
+use crate::event::{RequestId, SessionId};
 
 const EPERM: i32 = -1;
 const EBUSY: i32 = -16;
@@ -34,6 +36,22 @@ pub(super) fn restore(mut world: World) -> World {
     world
 }
 
+/// Commits what a fence with this epoch does, as after `mon shrink-monmap`.
+pub(super) fn fence(mut world: World, epoch: u32) -> World {
+    let mut write = crate::restore::finish(&world.store, MapEpoch(epoch)).unwrap();
+    let monmap = MonMap { epoch: MapEpoch(epoch), ..world.services.monmap().clone() };
+    write.put("monmap", epoch.to_string(), monmap.to_bytes());
+    write.put_u64("monmap", "first_committed", epoch.into());
+    write.put_u64("monmap", "last_committed", epoch.into());
+    world.store.apply(&[write], true).unwrap();
+    world.with(|services, cx| services.refresh(cx).unwrap());
+    world.lose_quorum();
+    world.form_quorum();
+    world
+}
+
+pub(super) const FENCE: u32 = 63_000_000;
+
 /// Returns a cluster that continued after the backup, and the restored one. Equal worlds have equal histories.
 fn lost_and_restored() -> (World, World) {
     let mut lost = with_data();
@@ -46,7 +64,7 @@ fn lost_and_restored() -> (World, World) {
     (lost, restore(with_data()))
 }
 
-fn report(world: &mut World, osd: i32, newest: u32) -> SessionId {
+pub(super) fn report(world: &mut World, osd: i32, newest: u32) -> SessionId {
     let session = world.open_session(400 + osd as u64, &format!("osd.{osd}"), "allow profile osd");
     let superblock = Superblock {
         cluster: fsid(),
@@ -165,4 +183,76 @@ fn a_backup_without_osds_waits_for_the_administrator() {
     run_all(&mut world, &[json!({"prefix": "osd restore resume", "yes_i_really_mean_it": true})]);
     assert_eq!(check(&mut world), Value::Null);
     assert!(world.json(json!({"prefix": "fs dump"}))["epoch"].as_u64() > Some(1_000_000));
+}
+
+fn beacon(world: &mut World, osd: u64, epoch: u32) {
+    let session = world.open_session(500 + osd, &format!("osd.{osd}"), "allow profile osd");
+    let paxos = PaxosServiceMessage::at(Version(epoch.into()));
+    world.client_send(session, 0, MOSDBeacon { paxos, ..MOSDBeacon::default() });
+}
+
+fn is_paused_after(world: &mut World, secs: u64) -> bool {
+    (0..secs / 5).for_each(|_| world.advance_secs(5));
+    world.run(&json!({"prefix": "osd set", "key": "nodown"})).code == EBUSY
+}
+
+#[test]
+fn a_later_recovery_issues_higher_ids_whichever_store_it_starts_from() {
+    let next_ids = |mut world: World| {
+        world.effects.clear();
+        world.with(|services, cx| services.request_global_id(cx, RequestId(1)));
+        world.settle();
+        let id =
+            world.effects.iter().find_map(|it| if let Effect::GlobalId { id, .. } = it { *id } else { None });
+        (id.unwrap().0, world.json(json!({"prefix": "fs dump"}))["epoch"].as_u64().unwrap())
+    };
+    let recovered = || fence(restore(with_data()), FENCE);
+    let ids = [
+        with_data(),
+        recovered(),
+        fence(restore(with_data()), FENCE + 20),
+        fence(restore(recovered()), FENCE + 40),
+        fence(restore(recovered()), FENCE + 60),
+        fence(with_data(), FENCE + 80),
+    ]
+    .map(next_ids);
+    assert!(ids.is_sorted_by(|old, new| old.0 + 1_000_000 < new.0 && old.1 + 30 < new.1), "{ids:?}");
+}
+
+#[test]
+fn a_current_survivor_continues_without_the_administrator() {
+    assert!(!is_paused_after(&mut fence(World::new(), FENCE), 0), "there are no OSDs");
+    for (running, restarted, wait) in [(4, 0, 0), (0, 4, 0), (1, 0, 30), (0, 3, 30)] {
+        let mut world = fence(with_data(), FENCE);
+        let newest = epoch(&world);
+        assert!(is_paused_after(&mut world, 100) && check(&mut world).is_null());
+        (0..running).for_each(|osd| beacon(&mut world, osd, newest));
+        (0..restarted).for_each(|osd| _ = report(&mut world, osd, newest));
+        assert_eq!([0, wait].map(|secs| is_paused_after(&mut world, secs)), [wait > 0, false]);
+    }
+}
+
+#[test]
+fn a_stale_survivor_pauses_until_the_newer_maps_are_imported() {
+    let (lost, mut world) = (lost_and_restored().0, fence(with_data(), FENCE));
+    let (stale, newest) = (epoch(&world), epoch(&lost));
+    report(&mut world, 0, stale);
+    assert!(is_paused_after(&mut world, 600), "this OSD was down together with the survivor");
+    beacon(&mut world, 1, stale);
+    beacon(&mut world, 2, newest);
+    assert!(is_paused_after(&mut world, 600) && check(&mut world)["severity"] == "HEALTH_ERR");
+    (stale..=newest).for_each(|epoch| assert_eq!(import(&mut world, &stored(&lost, epoch), false), 0));
+    assert!(is_paused_after(&mut world, 600), "osd.3 may have still newer maps");
+    assert!(world.text(&json!({"prefix": "osd restore status"})).contains("`ceph osd restore resume 3`"));
+    report(&mut world, 3, newest);
+    assert!(!is_paused_after(&mut world, 0));
+}
+
+#[test]
+fn the_pause_lasts_while_a_second_quorum_serves() {
+    let mut world = fence(with_data(), FENCE);
+    world.services.state.live.health.second_quorum.push(super::harness::addrs(3309));
+    let newest = epoch(&world);
+    (0..4).for_each(|osd| beacon(&mut world, osd, newest));
+    assert!(is_paused_after(&mut world, 100));
 }

@@ -30,12 +30,22 @@ pub(super) struct Ids {
 /// Maximum number of handshakes waiting for a global ID.
 const WAITING_MAX: usize = 4096;
 
+/// Returns the highest ID that may have been allocated before a fence with this monmap epoch, which counts seconds.
+pub(crate) fn global_ids_before(fence_epoch: u64) -> u64 {
+    fence_epoch.saturating_mul(1_000_000)
+}
+
 /// Serves waiting handshakes after a block was committed or the rank changed.
 pub(super) fn serve_waiting(here: &mut LocalContext<'_>) {
     let (map, max) = (here.monmap(), here.view.maps.auth.max_global_id);
     let rank = map.rank_of(&here.identity.name);
     let ids = &mut here.live.auth.ids;
     ids.share.update(max, rank, map.size());
+    // Only a fence trims monmaps. That of an earlier version has skipped no IDs.
+    let first = here.view.maps.monmap.versions.first.0;
+    if first > 1 && global_ids_before(first) <= max {
+        ids.share.skip_to(global_ids_before(first));
+    }
     while let Some(request) = ids.waiting.pop_front() {
         match ids.share.take() {
             Some(id) => here.out.push(Effect::GlobalId { request, id: Some(id) }),

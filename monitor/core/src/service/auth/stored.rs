@@ -129,12 +129,16 @@ pub(super) fn encode(round: &mut Round<'_>, changes: Vec<AuthChange>, value: &mu
     map.put_version(changes, value);
 }
 
-/// Adds a version to a value that reserves `count` global IDs, and a full copy.
-pub(crate) fn skip_global_ids(store: &dyn KvRead, count: u64, value: &mut Transaction) -> Result<(), Halt> {
+/// Adds a version to a value that raises the highest reserved global ID, and a full copy.
+pub(crate) fn skip_global_ids(
+    store: &dyn KvRead,
+    raise: impl FnOnce(u64) -> u64,
+    value: &mut Transaction,
+) -> Result<(), Halt> {
     let mut map = Committed::default();
     map.load(store, Versions::read(store, Auth::NAME)?)?;
     map.put_full(map.keys.clone(), value);
-    map.put_version(vec![AuthChange::MaxGlobalId(map.max_global_id + count)], value);
+    map.put_version(vec![AuthChange::MaxGlobalId(raise(map.max_global_id))], value);
     Ok(())
 }
 

@@ -16,7 +16,7 @@ use mon_types::time::UTime;
 
 use super::blocklist::fail;
 use super::pending::{current, edit, touch};
-use super::ranks;
+use super::{ranks, restore};
 use crate::service::request::{Answer, Prepared, Requester};
 use crate::service::{Round, View, log};
 
@@ -43,6 +43,13 @@ pub(super) fn handle_beacon(round: &mut Round<'_>, requester: &Requester, beacon
     // An MDS that exits sends one last beacon, which counts whatever map it has seen.
     let is_exiting = beacon.state == MdsState::DNE;
     let epoch = epoch_of(committed, gid);
+    // The MDS has an epoch that a recovery has skipped.
+    let is_skipped =
+        (u64::from(epoch.0) + 1..round.maps.fs.versions.first.0).contains(&beacon.paxos.version.0);
+    if is_skipped && round.maps.monmap.versions.first.0 > 1 {
+        restore::hold_all(round);
+        return Prepared::Changed(Answer::Nothing);
+    }
     let is_outdated = beacon.paxos.version.0 != u64::from(epoch.0) && !is_exiting;
     // An MDS repeats its boot beacon until it has a map that lists it.
     if (beacon.state == MdsState::BOOT && !is_outdated) || (beacon.seq < known.state_seq && !is_exiting) {

@@ -1,4 +1,4 @@
-//! Keeps file systems not joinable after a restore from a backup.
+//! Keeps file systems not joinable after a recovery from a store that lacks changes.
 //!
 //! The backup's FSMap may lack ranks that exist on disk, or name pools that were deleted since. Every MDS crashes on such
 //! a map, and one that creates an existing rank overwrites its journal. Pools are compared with the imported OSD map. No
@@ -45,17 +45,50 @@ pub(super) struct Hold {
     settled: BTreeSet<PoolId>,
 }
 
+impl Hold {
+    /// Returns a hold of no file system, for the maps as the recovered store has them.
+    fn new(map: &FsMap, osdmap: &OsdMap) -> Self {
+        let tagged = tagged_pools(osdmap, "metadata").chain(tagged_pools(osdmap, "data"));
+        let mut hold = Self { settled: tagged.map(|(pool, _)| pool).collect(), ..Self::default() };
+        for fs in map.filesystems.values().map(|fs| &fs.mds_map) {
+            hold.settled.retain(|pool| *pool != fs.metadata_pool && !fs.data_pools.contains(pool));
+        }
+        hold
+    }
+
+    fn add_all(&mut self, map: &mut FsMap) {
+        for fs in map.filesystems.values_mut().map(|fs| &mut fs.mds_map) {
+            fs.flags.set(FsFlags::NOT_JOINABLE, true);
+            fs.epoch = map.epoch;
+            self.filesystems.extend(fs.data_pools.first().map(|data| (fs.metadata_pool, *data)));
+        }
+    }
+}
+
 /// Marks all file systems of a restored store not joinable.
 pub(crate) fn hold(map: &mut FsMap, osdmap: &OsdMap, value: &mut Transaction) {
-    let tagged = tagged_pools(osdmap, "metadata").chain(tagged_pools(osdmap, "data"));
-    let mut hold = Hold { settled: tagged.map(|(pool, _)| pool).collect(), ..Hold::default() };
-    for fs in map.filesystems.values_mut().map(|fs| &mut fs.mds_map) {
-        fs.flags.set(FsFlags::NOT_JOINABLE, true);
-        fs.epoch = map.epoch;
-        hold.filesystems.extend(fs.data_pools.first().map(|data| (fs.metadata_pool, *data)));
-        hold.settled.retain(|pool| *pool != fs.metadata_pool && !fs.data_pools.contains(pool));
-    }
+    let mut hold = Hold::new(map, osdmap);
+    hold.add_all(map);
     value.put(OWN_PREFIX, KEY, hold.to_bytes());
+}
+
+/// Records the pools of a store that may be current, before an import changes them. The file systems are held only if
+/// a daemon turns out to be ahead.
+pub(crate) fn prepare_hold(map: &FsMap, osdmap: &OsdMap, value: &mut Transaction) {
+    value.put(OWN_PREFIX, KEY, Hold::new(map, osdmap).to_bytes());
+}
+
+pub(crate) fn has_hold(store: &dyn KvRead) -> Result<bool, Halt> {
+    Ok(load(store)?.is_some())
+}
+
+/// Marks all file systems not joinable, because a daemon has a map that the store lacks.
+pub(super) fn hold_all(round: &mut Round<'_>) {
+    let mut hold = current_hold(round).cloned().unwrap_or_else(|| Hold::new(current(round), round.osdmap()));
+    let map = edit(round);
+    hold.add_all(map);
+    map.standby_epochs.values_mut().for_each(|epoch| *epoch = map.epoch);
+    round.next.fs.hold = Some(hold);
 }
 
 pub(super) fn load(store: &dyn KvRead) -> Result<Option<Hold>, Halt> {
@@ -158,7 +191,14 @@ pub(super) fn upkeep(round: &mut Round<'_>) {
     }
 }
 
-pub(super) fn encode(round: &Round<'_>, value: &mut Transaction) {
+pub(super) fn encode(round: &mut Round<'_>, value: &mut Transaction) {
+    // Not in the upkeep, which the pause rolls back whenever it would fail an MDS.
+    if round.maps.osd.is_behind()
+        && current_hold(round).is_some_and(|hold| hold.filesystems.is_empty())
+        && current(round).filesystems.values().any(|fs| !fs.mds_map.data_pools.is_empty())
+    {
+        hold_all(round);
+    }
     match &round.next.fs.hold {
         Some(_) if is_complete(round) => value.erase(OWN_PREFIX, KEY),
         Some(hold) => value.put(OWN_PREFIX, KEY, hold.to_bytes()),

@@ -1,4 +1,4 @@
-//! Pauses the OSD map after a restore from a backup.
+//! Pauses the OSD map after a restore, a salvage or a shrink of the monmap.
 //!
 //! OSDs may have newer maps than the backup. A second, different map under one of their epochs would make them disagree on
 //! where data is. So no epoch is created until every OSD in the map has reported, and none of them is ahead. The missing
@@ -8,6 +8,7 @@
 //! moncluster/osdmap_paused   the newest epoch of each OSD that has reported; absent in normal operation
 //! ```
 
+mod confirm;
 mod import;
 
 use std::collections::BTreeMap;
@@ -23,6 +24,8 @@ use mon_types::log::{CHANNEL_CLUSTER, Priority};
 use mon_types::message::Message;
 use serde_json::json;
 
+pub(super) use self::confirm::Unconfirmed;
+pub(crate) use self::confirm::pause_until_confirmed;
 use super::daemons::beacon::sender_osd;
 use super::epoch::load::read_full_map;
 use super::epoch::pending::request_epoch;
@@ -58,6 +61,8 @@ pub(super) struct Changes {
     /// The writes of an imported epoch.
     imported: Option<Arc<Transaction>>,
     resumes: bool,
+    /// Whether an OSD has reported that was running before the pause.
+    has_running_osd: bool,
 }
 
 impl Pause {
@@ -89,6 +94,7 @@ impl Pause {
 /// Adds the pause to a restored store.
 pub(crate) fn pause(value: &mut Transaction) {
     value.put(OWN_PREFIX, KEY, Pause::default().to_bytes());
+    value.erase(OWN_PREFIX, confirm::KEY);
 }
 
 /// Returns the newest map in a restored store.
@@ -100,6 +106,11 @@ impl Committed {
     pub(crate) fn is_paused(&self) -> bool {
         self.pause.is_some()
     }
+
+    /// Whether the map is paused, and the store is known to lack changes.
+    pub(crate) fn is_behind(&self) -> bool {
+        self.is_paused() && self.unconfirmed.is_none()
+    }
 }
 
 fn is_paused(round: &Round<'_>) -> bool {
@@ -108,9 +119,14 @@ fn is_paused(round: &Round<'_>) -> bool {
 
 pub(super) fn refresh(map: &mut Arc<Committed>, cx: &Cx<'_>) -> Result<bool, Halt> {
     let stored = read_optional(cx.store, OWN_PREFIX, KEY)?;
-    let has_changed = stored != map.pause;
+    let unconfirmed = match stored {
+        Some(_) => read_optional(cx.store, OWN_PREFIX, confirm::KEY)?,
+        None => None,
+    };
+    let has_changed = stored != map.pause || unconfirmed != map.unconfirmed;
     if has_changed {
-        Arc::make_mut(map).pause = stored;
+        let map = Arc::make_mut(map);
+        (map.pause, map.unconfirmed) = (stored, unconfirmed);
     }
     Ok(has_changed)
 }
@@ -156,9 +172,10 @@ pub(in crate::service) fn prepare(
         Message::OsdFull(full) => full.map_epoch,
         _ => return dropped,
     };
-    if let Some(id) = sender_osd(requester) {
+    if let Some(id) = sender_osd(requester).filter(|_| round.live.health.second_quorum.is_empty()) {
         let reported = round.next.osd.restore.reported.entry(id).or_default();
         *reported = epoch.max(*reported);
+        round.next.osd.restore.has_running_osd |= matches!(message, Message::OsdBeacon(_));
     }
     dropped
 }
@@ -177,14 +194,18 @@ fn current(round: &Round<'_>) -> Option<Pause> {
 /// Writes the changes of the round. Returns whether the round may create an epoch.
 pub(super) fn encode(round: &mut Round<'_>, value: &mut Transaction) -> Result<bool, Halt> {
     let Some(pause) = current(round) else { return Ok(true) };
-    let Changes { imported, resumes, .. } = std::mem::take(&mut round.next.osd.restore);
+    let Changes { imported, resumes, has_running_osd, .. } = std::mem::take(&mut round.next.osd.restore);
     if round.next.osd.needs_epoch && !resumes {
         return Err(Halt::Invariant("a new osdmap epoch while the map is paused after a restore".into()));
     }
     // An imported epoch may add OSDs to wait for.
     let is_complete =
         imported.is_none() && !pause.reported.is_empty() && pause.awaited(round.osdmap()).is_empty();
-    if resumes || is_complete {
+    let is_confirmed = confirm::update(round, &pause, imported.is_some(), has_running_osd, value);
+    // OSDs that have strayed from a quorum that still serves prove nothing.
+    let is_only_quorum = round.live.health.second_quorum.is_empty();
+    if resumes || is_only_quorum && (is_complete || is_confirmed) {
+        value.erase(OWN_PREFIX, confirm::KEY);
         value.erase(OWN_PREFIX, KEY);
         let text = format!("Restore complete: the OSD map continues from epoch {}", round.osdmap().epoch);
         log::write(round, Priority::INFO, CHANNEL_CLUSTER, text);
@@ -204,8 +225,14 @@ pub(super) fn check(osdmap: &Committed, checks: &mut HealthCheckMap) {
         Some(newest) => format!("; OSDs have epoch {newest}"),
         None => String::new(),
     };
-    let summary = format!("OSD map is paused at epoch {} after a restore{ahead}", map.epoch);
-    let check = checks.add("OSDMAP_RESTORE_PAUSED", Severity::Error, summary);
+    let epoch = map.epoch;
+    let check = if osdmap.is_behind() {
+        let summary = format!("OSD map is paused at epoch {epoch} after a restore{ahead}");
+        checks.add("OSDMAP_RESTORE_PAUSED", Severity::Error, summary)
+    } else {
+        let summary = format!("OSD map is paused until the OSDs confirm that epoch {epoch} is the newest");
+        checks.add("OSDMAP_UNCONFIRMED", Severity::Warning, summary)
+    };
     check.count = detail.len() as i64;
     detail.truncate(DETAIL_MAX);
     check.detail = detail;
@@ -214,7 +241,19 @@ pub(super) fn check(osdmap: &Committed, checks: &mut HealthCheckMap) {
 fn status(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
     let (map, pause) = (&read.maps.osd.map, read.maps.osd.pause.as_ref());
     let text = || match pause {
-        Some(pause) => format!("paused at epoch {}\n{}\n", map.epoch, pause.describe(map).join("\n")),
+        Some(pause) => {
+            let silent =
+                pause.awaited(map).into_iter().map(|(id, epoch)| epoch.is_none().then(|| id.to_string()));
+            let way_on = silent.collect::<Option<Vec<_>>>().filter(|ids| !ids.is_empty()).map(|ids| {
+                format!("if these OSDs are lost, run `ceph osd restore resume {}`\n", ids.join(" "))
+            });
+            format!(
+                "paused at epoch {}\n{}\n{}",
+                map.epoch,
+                pause.describe(map).join("\n"),
+                way_on.unwrap_or_default()
+            )
+        }
         None => format!("not paused, at epoch {}\n", map.epoch),
     };
     let json = || {

@@ -103,3 +103,13 @@ fn a_member_that_is_restored_late_joins_the_restored_quorum() {
     c.heal_and_check();
     assert!(c.nodes.iter().all(|node| has(&node.store, "since")));
 }
+
+/// It took the missing key of the fence for version 0, which is the end of its empty log.
+#[test]
+fn an_empty_store_with_a_fenced_monmap_sets_no_fence() {
+    let mut c = Cluster::new(0, 3, 3, &trimming());
+    c.start(0);
+    c.call(0, |consensus, cx| consensus.set_monmap(cx, &monmap(63_000_000, &[0, 1, 2]), &Default::default()));
+    c.run(ms(100));
+    assert_eq!(c.nodes[0].consensus().last_committed().0, 0);
+}

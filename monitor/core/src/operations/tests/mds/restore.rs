@@ -6,7 +6,8 @@ use mon_types::kv::KvRead;
 use serde_json::{Value, json};
 
 use super::super::harness::World;
-use super::super::restore::restore;
+use super::super::prime_pg_temp::with_data;
+use super::super::restore::{FENCE, fence, report, restore};
 use super::{Mds, active_and_standby, create_fs, fs, map, ok};
 
 const EPERM: i32 = -1;
@@ -113,4 +114,24 @@ fn the_backup_digest_follows_ranks_and_osd_keys_but_not_failovers() {
     assert!(!changes(json!({"prefix": "auth add", "entity": "client.x"})));
     assert!(changes(json!({"prefix": "auth add", "entity": "osd.7"})));
     assert!(changes(json!({"prefix": "fs set", "fs_name": "f", "var": "max_mds", "val": "2"})));
+}
+
+#[test]
+fn after_a_shrink_file_systems_are_held_only_if_a_daemon_is_ahead() {
+    for (osd_lead, mds_lead) in [(0, 0), (1, 0), (0, 1)] {
+        let mut world = with_data();
+        let mut mds = Mds::boot(&mut world, 11, "a");
+        create_fs(&mut world, "f");
+        mds.receive(&mut world);
+        mds.become_active(&mut world);
+        let mut world = fence(world, FENCE);
+        mds.epoch += mds_lead;
+        mds.send_beacon(&mut world, MdsState::ACTIVE);
+        let newest = world.services.osdmap().epoch.0 + osd_lead;
+        (0..4).for_each(|osd| _ = report(&mut world, osd, newest));
+        world.advance_secs(5);
+        let is_current = osd_lead + mds_lead == 0;
+        assert_eq!((fs(&world).is_joinable(), is_released(&mut world)), (is_current, is_current));
+        assert!(fs(&world).holder(MdsRank(0)).is_some());
+    }
 }

@@ -36,6 +36,11 @@ impl GlobalIds {
         }
     }
 
+    /// Allocates no ID up to this one.
+    pub(super) fn skip_to(&mut self, id: u64) {
+        self.used = self.used.max(id);
+    }
+
     pub(super) fn is_confirmed(&self) -> bool {
         self.confirmed
     }
