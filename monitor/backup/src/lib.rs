@@ -14,6 +14,10 @@ pub use name::Name;
 pub use retention::Retention;
 pub use target::{Entry, Listed, Target, Upload};
 
+/// The free space that a copy leaves on a file system that a monitor may use. Below it, a monitor with the default
+/// `mon_data_avail_crit` rejects writes.
+pub const SHARED_DISK_PERCENT: u8 = 6;
+
 /// Why a backup cannot be written or read.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {

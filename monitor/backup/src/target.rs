@@ -7,6 +7,7 @@ mod s3_http;
 mod web_identity;
 
 use std::io::{Read, Write};
+use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
@@ -92,7 +93,35 @@ impl Target {
         }
     }
 
-    /// Starts a new backup. A directory is created if needed, and must have `available_percent_min` of its file system free.
+    /// Whether the target is a directory on the file system of `other`.
+    #[must_use]
+    pub fn shares_file_system(&self, other: &Path) -> bool {
+        let device = |path: &Path| {
+            Some(std::path::absolute(path).ok()?.ancestors().find_map(|it| it.metadata().ok())?.dev())
+        };
+        matches!(&self.backend, Backend::Directory(path) if device(path) == device(other))
+    }
+
+    /// Returns the backups of a monitor that may be deleted to make room, oldest first: those before its newest one that
+    /// was taken in a quorum and is intact.
+    pub fn dispensable(
+        &self,
+        fsid: &str,
+        monitor: &str,
+        secret: Option<&Secret>,
+    ) -> Result<Vec<Name>, Error> {
+        let all = self.list()?.into_iter().map(|entry| entry.name);
+        let mut own: Vec<Name> = all.filter(|name| name.fsid == fsid && name.monitor == monitor).collect();
+        let is_good = |name: &Name| {
+            self.open(&name.to_string())
+                .and_then(|file| verify(file, secret))
+                .is_ok_and(|it| it.manifest.in_quorum)
+        };
+        own.truncate(own.iter().rposition(is_good).unwrap_or(0));
+        Ok(own)
+    }
+
+    /// Starts a new backup. A directory is created if needed, and must keep `available_percent_min` of its file system free.
     ///
     /// # Errors
     /// Returns the errors of the file system or the S3 server, as do the other methods.

@@ -14,6 +14,7 @@ use crate::bench::BenchArgs;
 use crate::ctl::Ctl;
 use mon_daemon::config::ceph_conf::CephConf;
 use mon_daemon::exit::Failed;
+use mon_daemon::offline::salvage::LostMaps;
 use mon_daemon::startup::host;
 use mon_options::{BadYaml, Group, Kind, MonName, Options, Row, Source, Update, YamlConf, flag_name};
 use mon_types::release::Release;
@@ -50,7 +51,7 @@ pub(crate) enum Action {
     /// Create the data directory from a backup.
     Restore { backup: String, members: Vec<(String, AddrVec)> },
     /// Replace a damaged store by its readable part.
-    Salvage,
+    Salvage(LostMaps),
     /// Write a crash report for the signal that has ended the monitor.
     ReportCrash(String),
     /// Keep only these members in the store's newest monmap, optionally at new addresses.
@@ -168,7 +169,14 @@ pub(crate) enum Command {
     Salvage {
         #[command(flatten)]
         monitor: MonitorArgs,
+        /// Directory from `ceph-objectstore-tool --op update-mon-db`, from which lost OSD maps are taken
+        #[arg(long, value_name = "DIR")]
+        maps: Option<PathBuf>,
+        /// Drop all OSD maps up to a lost one. An OSD that has missed them must be wiped before it starts
+        #[arg(long)]
+        yes_i_really_mean_it: bool,
     },
+    ExportKeys(crate::export_keys::ExportKeysArgs),
     /// List what would not work if a running Ceph cluster moved to moncluster
     ///
     /// Changes nothing. Exits with 1 if there is a problem, or if the cluster or the store cannot be read.

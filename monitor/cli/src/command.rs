@@ -17,6 +17,7 @@ use mon_daemon::config::Settings;
 use mon_daemon::exit::{Exit, Failed};
 use mon_daemon::offline::mkfs;
 use mon_daemon::offline::mkfs::MkfsOutcome;
+use mon_daemon::offline::salvage::LostMaps;
 use mon_daemon::startup::detach;
 use mon_daemon::startup::host;
 use mon_daemon::startup::run;
@@ -41,7 +42,10 @@ pub(crate) fn main() -> Result<Exit, Failed> {
         Command::ShrinkMonmap { monitor, keep, moved } => {
             perform(Action::ShrinkMonmap { keep, moved }, &monitor.options()?)
         }
-        Command::Salvage { monitor } => perform(Action::Salvage, &monitor.options()?),
+        Command::Salvage { monitor, maps: source, yes_i_really_mean_it: may_drop } => {
+            perform(Action::Salvage(LostMaps { source, may_drop }), &monitor.options()?)
+        }
+        Command::ExportKeys(args) => crate::export_keys::run(&args),
         Command::Restore { monitor, backup, member } => {
             perform(Action::Restore { backup, members: member }, &monitor.options()?)
         }
@@ -170,7 +174,7 @@ fn perform(action: Action, options: &Options) -> Result<Exit, Failed> {
         }
         Action::Restore { backup, members } => recovery::restore(&settings, &backup, &members)?,
         Action::ReportCrash(signal) => mon_daemon::startup::crash::report_exit(&settings, &signal)?,
-        Action::Salvage => recovery::salvage(&settings)?,
+        Action::Salvage(maps) => recovery::salvage(&settings, &maps)?,
         Action::ExtractMonmap(path) => recovery::extract_monmap(&settings, &path)?,
         Action::InjectMonmap(path) => recovery::inject_monmap(&settings, &path)?,
         Action::ShrinkMonmap { keep, moved } => recovery::shrink_monmap(&settings, &keep, &moved)?,

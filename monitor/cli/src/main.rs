@@ -6,6 +6,7 @@ mod changes;
 mod command;
 mod ctl;
 mod dev;
+mod export_keys;
 mod recovery;
 mod takeover;
 

@@ -6,6 +6,7 @@ use std::path::Path;
 use jiff::{SignedDuration, Timestamp};
 use mon_daemon::config::Settings;
 use mon_daemon::exit::{Exit, Failed};
+use mon_daemon::offline::salvage::LostMaps;
 use mon_daemon::offline::{live_quorum, monmap_store};
 use mon_daemon::startup::{check, keyring_file, release};
 use mon_store::KvStore;
@@ -55,8 +56,8 @@ fn print_age(what: &str, unix_secs: i64) {
     );
 }
 
-pub(crate) fn salvage(settings: &Settings) -> Result<(), Failed> {
-    let Some(salvaged) = mon_daemon::offline::salvage::salvage(settings)? else {
+pub(crate) fn salvage(settings: &Settings, maps: &LostMaps) -> Result<(), Failed> {
+    let Some(salvaged) = mon_daemon::offline::salvage::salvage(settings, maps)? else {
         println!("the store is intact: left unchanged");
         return Ok(());
     };
@@ -73,6 +74,9 @@ pub(crate) fn salvage(settings: &Settings) -> Result<(), Failed> {
         println!(
             "unreadable: the keys between {start:?} and {end:?}; they are lost unless the Paxos log had them"
         );
+    }
+    for (service, first) in &salvaged.trimmed {
+        println!("dropped: the versions of {service} before {first}, because one of them is lost");
     }
     if salvaged.monmap.size() > 1 {
         println!(

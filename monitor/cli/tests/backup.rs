@@ -49,6 +49,8 @@ fn a_backup_taken_during_writes_restores_a_quorum() {
     assert!(mon(&dev, "backup list copies").unwrap().contains("encrypted"));
     assert!(mon(&dev, &format!("backup verify {path}")).unwrap_err().contains("is encrypted"));
 
+    let rehearsed = json(&dev, &format!("backup verify {path} --rehearse --backup-key-file key"));
+    assert!(rehearsed["rehearsed"].as_array().unwrap().contains(&json!("osdmap")), "{rehearsed}");
     let spare = format!("restore --name x --data mon.x --member x=127.0.0.1 --backup-key-file key {path}");
     assert!(mon(&dev, &spare).unwrap_err().contains("still has a quorum") && !dev.path("mon.x").exists());
     dev.run(&["kill", "--mon", "c"]);
@@ -261,6 +263,42 @@ fn scheduled_backups_expire_and_the_read_only_token_gets_no_secrets() {
         assert_eq!(status(Method::GET, path, "read"), 403, "{path}");
     }
     assert_eq!(["read", "admin"].map(|who| status(Method::POST, "/v1/backups", who)), [403, 200]);
+    monitor.kill().unwrap();
+    monitor.wait().unwrap();
+}
+
+#[test]
+fn keys_are_exported_from_a_backup_and_from_a_damaged_store() {
+    let dev = Dev::up("1", &[]);
+    let set = |key| json!({"prefix": "config-key set", "key": key, "val": "passphrase"}).to_string();
+    let create = json!({"prefix": "auth get-or-create-key", "entity": "osd.7"}).to_string();
+    let key = dev.commands(&[create, set("dm-crypt/osd/1/luks")]).remove(0);
+    let backup = mon_a(&dev, "backup --to copies").unwrap().lines().next().unwrap().to_owned();
+    dev.commands(&[set("dm-crypt/../../escaped")]);
+    assert!(mon(&dev, "export-keys mon.a --to running").is_err() && !dev.path("running").exists());
+    dev.run(&["down"]);
+    fs::remove_file(dev.path("mon.a/store.db/CURRENT")).unwrap();
+    assert!(mon(&dev, &format!("export-keys {backup} --to one")).unwrap().contains("1 dm-crypt keys"));
+    assert!(mon(&dev, "export-keys mon.a --to two").unwrap_err().contains("not a plain path"));
+    for to in ["one", "two"].map(|name| dev.path(name)) {
+        assert!(fs::read_to_string(to.join("keyring")).unwrap().contains(key.trim()));
+        assert_eq!(fs::read(to.join("dm-crypt/osd/1/luks")).unwrap(), b"passphrase");
+        assert_eq!(to.metadata().unwrap().permissions().mode() & 0o777, 0o700);
+    }
+    assert!(!dev.path("escaped").exists() && !dev.path("mon.a/store.db/CURRENT").exists());
+}
+
+#[test]
+fn a_full_target_keeps_the_last_good_backup_and_becomes_overdue() {
+    let dev = Dev::up("1", &[]);
+    let take = |_| dev.path(mon_a(&dev, "backup --to backups/mon.a").unwrap().lines().next().unwrap());
+    let files: [PathBuf; 3] = std::array::from_fn(take);
+    dev.run(&["down"]);
+    fs::write(&files[2], "damaged").unwrap();
+    let mut monitor = start(&dev, "--backup-interval 0.2 --backup-min-avail 100");
+    wait_for_check(&dev, "MON_BACKUP_FAILED", true);
+    wait_for_check(&dev, "MON_BACKUP_OVERDUE", true);
+    assert_eq!(files.map(|file| file.exists()), [false, true, true]);
     monitor.kill().unwrap();
     monitor.wait().unwrap();
 }

@@ -4,6 +4,7 @@
 //! store has not issued yet. All three recoveries request a fence, and [`finish`] is committed with it. A store that is
 //! known to be behind also gets [`complete`], before it runs.
 
+mod keys;
 mod salvage;
 
 use mon_types::encode::Encode;
@@ -13,9 +14,11 @@ use mon_types::id::{MapEpoch, Version};
 use mon_types::kv::{KvRead, Transaction};
 use mon_types::time::UTime;
 
+pub use self::keys::{ReadableKeys, readable_keys};
 pub use self::salvage::{replay_log, trim_to_gaps};
 use crate::consensus::{is_fenced, request_fence, sync};
 use crate::effect::Halt;
+pub use crate::service::osd::restore::{DroppedEpochs, rebuild_osdmaps};
 use crate::service::versions::{FIRST_COMMITTED, LAST_COMMITTED, OWN_PREFIX, Versions, read_required};
 use crate::service::{Maps, Service, auth, fs, log, nvmeof, osd};
 use crate::status::BackupDigest;

@@ -5,15 +5,18 @@ mod content;
 mod record;
 mod schedule;
 
-use std::io::Write;
+use std::io::{ErrorKind, Write};
+use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use bytes::Bytes;
 use mon_backup::{Manifest, Name, Secret, Summary, Target, Writer};
+use mon_core::event::DiskUse;
 use mon_rocksdb::RocksStore;
 use mon_types::crypto_key::CryptoKey;
+use mon_types::id::Fsid;
 use mon_types::kv::{KvRead, StoreError};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -32,6 +35,9 @@ pub struct Backups {
     pub(crate) settings: BackupSettings,
     pub(crate) record: Record,
     name: String,
+    data: PathBuf,
+    /// `mon_data_avail_crit`
+    critical_percent: u64,
     /// Weak, so that an upload never keeps the store of a stopping monitor open.
     store: Weak<RocksStore>,
     mon_key: CryptoKey,
@@ -59,6 +65,8 @@ pub(crate) struct BackupPermit {
     in_quorum: bool,
     /// The cluster's digest, from before the snapshot.
     digest: u32,
+    fsid: Fsid,
+    disk: DiskUse,
     _running: OwnedMutexGuard<()>,
 }
 
@@ -88,12 +96,15 @@ impl Backups {
             settings: settings.backup.clone(),
             record: Record::new(settings.backup.interval, core.clone()),
             name: settings.name.clone(),
+            data: settings.data.clone(),
+            critical_percent: settings.core.services.disk_error_percent,
             store: Arc::downgrade(store),
             mon_key: mon_key.clone(),
             running: Arc::default(),
             is_stopping: AtomicBool::new(false),
         });
         tokio::spawn(schedule::run(backups.clone(), core.clone()));
+        tokio::spawn(schedule::watch_age(backups.clone(), core.clone()));
         BackupGuard(backups)
     }
 
@@ -118,7 +129,8 @@ impl Backups {
             }
             sleep(POLL_INTERVAL).await;
         }
-        Ok(BackupPermit { in_quorum: version.is_some(), digest, _running: running })
+        let (fsid, disk) = (core.status().fsid, core.status().disk);
+        Ok(BackupPermit { in_quorum: version.is_some(), digest, fsid, disk, _running: running })
     }
 
     /// Writes a backup to `mon_backup_path`, verifies it, and applies the retention.
@@ -143,9 +155,17 @@ impl Backups {
 
     fn store_blocking(&self, permit: &BackupPermit) -> Result<Stored, BackupError> {
         let (target, secret) = (self.settings.target()?, self.settings.secret()?);
-        let create =
-            |manifest: &Manifest| target.create(&Name::of(manifest), self.settings.available_percent_min);
-        let (upload, summary) = self.write(permit, secret.as_ref(), create)?;
+        let percent_min = self.available_percent_min(&target, permit.disk);
+        let create = |manifest: &Manifest| target.create(&Name::of(manifest), percent_min);
+        let (upload, summary) = loop {
+            match self.write(permit, secret.as_ref(), create) {
+                Err(BackupError::Archive(mon_backup::Error::Io(error)))
+                    if error.kind() == ErrorKind::StorageFull
+                        && permit.in_quorum
+                        && self.delete_oldest(&target, permit.fsid, secret.as_ref())? => {}
+                written => break written?,
+            }
+        };
         target.commit(upload, &summary, secret.as_ref())?;
         let name = Name::of(&summary.manifest);
         if permit.in_quorum
@@ -154,6 +174,33 @@ impl Backups {
             warn!("cannot delete expired backups: {error}");
         }
         Ok(Stored { path: target.path_of(&name.to_string()), summary, warning: target.warning() })
+    }
+
+    /// Returns the free space that a backup must leave. On its own file system, the store needs room for a compaction
+    /// above the level at which the monitor rejects writes.
+    fn available_percent_min(&self, target: &Target, disk: DiskUse) -> u8 {
+        let store_percent = disk.bytes_store.saturating_mul(100).checked_div(disk.bytes_total).unwrap_or(0);
+        let needed =
+            if target.shares_file_system(&self.data) { self.critical_percent + 1 + store_percent } else { 0 };
+        self.settings.available_percent_min.max(needed.min(100) as u8)
+    }
+
+    /// Makes room for a new backup. Returns false if only the last good one is left.
+    fn delete_oldest(
+        &self,
+        target: &Target,
+        fsid: Fsid,
+        secret: Option<&Secret>,
+    ) -> Result<bool, mon_backup::Error> {
+        let Some(oldest) = target.dispensable(&fsid.to_string(), &self.name, secret)?.into_iter().next()
+        else {
+            return Ok(false);
+        };
+        warn!(
+            "deleting {} before it expires, to make room for a new backup",
+            target.path_of(&oldest.to_string())
+        );
+        target.remove(&oldest).map(|()| true)
     }
 
     fn delete_expired(&self, target: &Target, new: &Name) -> Result<(), mon_backup::Error> {

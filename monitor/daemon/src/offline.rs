@@ -3,6 +3,7 @@
 pub mod live_quorum;
 pub mod mkfs;
 pub mod monmap_store;
+pub mod private_copy;
 pub mod rehearsal;
 pub mod restore;
 pub mod salvage;

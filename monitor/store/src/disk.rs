@@ -39,6 +39,13 @@ impl Default for DiskLimits {
 }
 
 impl DiskSpace {
+    /// Whether less than `percent` would be free after a write of `bytes`.
+    #[must_use]
+    pub fn leaves_less_than(&self, percent: u8, bytes: u64) -> bool {
+        Self { bytes_available: self.bytes_available.saturating_sub(bytes), ..*self }.available_percent()
+            < percent
+    }
+
     /// Measures the file system that holds `path`.
     ///
     /// # Errors

@@ -17,8 +17,15 @@ struct Partial {
     file: NamedTempFile,
     directory: PathBuf,
     name: String,
+    available_percent_min: u8,
+    /// How many more bytes the last check of the free space covers.
+    bytes_allowed: usize,
 }
 
+/// The free space is checked again after this many bytes.
+const CHECK_BYTES: usize = 1 << 20;
+/// Space above the limit for what the store and other monitors' backups write between two checks.
+const HEADROOM_BYTES: usize = 8 << 20;
 const PARTIAL_PREFIX: &str = ".partial-backup-";
 /// A partial file that was not written to for this long belongs to a process that was killed.
 const ABANDONED_AFTER: Duration = Duration::from_secs(3600);
@@ -31,15 +38,28 @@ pub(super) fn create(
     let cannot = |error| failed("write to", directory, &error);
     DirBuilder::new().recursive(true).mode(0o700).create(directory).map_err(cannot)?;
     remove_abandoned(directory).map_err(cannot)?;
-    let available = DiskSpace::measure(directory).map_err(cannot)?.available_percent();
-    if available < available_percent_min {
-        return Err(Error::Target(format!(
-            "{} has {available}% of its file system free, and mon_backup_min_avail is {available_percent_min}",
-            directory.display()
-        )));
-    }
+    check_space(directory, available_percent_min, 0)?;
     let file = NamedTempFile::with_prefix_in(PARTIAL_PREFIX, directory).map_err(cannot)?;
-    Ok(Box::new(Partial { file, directory: directory.into(), name: name.into() }))
+    Ok(Box::new(Partial {
+        file,
+        directory: directory.into(),
+        name: name.into(),
+        available_percent_min,
+        bytes_allowed: 0,
+    }))
+}
+
+/// Fails with [`io::ErrorKind::StorageFull`] if `bytes` more would leave too little space.
+fn check_space(directory: &Path, percent_min: u8, bytes: usize) -> io::Result<()> {
+    if !DiskSpace::measure(directory)?.leaves_less_than(percent_min, (bytes + HEADROOM_BYTES) as u64) {
+        return Ok(());
+    }
+    let why = format!(
+        "a backup in {} would leave less than {percent_min}% of its file system free, which mon_backup_min_avail or a \
+         monitor's store needs: free up space, or use another disk",
+        directory.display()
+    );
+    Err(io::Error::new(io::ErrorKind::StorageFull, why))
 }
 
 /// Warns of a directory in memory, or in the root file system of a container.
@@ -74,6 +94,11 @@ fn remove_abandoned(directory: &Path) -> io::Result<()> {
 
 impl Write for Partial {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        if self.bytes_allowed < bytes.len() {
+            check_space(&self.directory, self.available_percent_min, bytes.len())?;
+            self.bytes_allowed = bytes.len().max(CHECK_BYTES);
+        }
+        self.bytes_allowed -= bytes.len();
         self.file.write(bytes)
     }
 
@@ -127,6 +152,19 @@ mod tests {
     fn a_directory_in_memory_gets_a_warning() {
         assert!(warning(Path::new("/dev/shm")).unwrap().contains("tmpfs"));
         assert_eq!(warning(Path::new("/proc")), None);
+    }
+
+    #[test]
+    fn free_space_is_checked_while_writing_and_a_rejected_backup_leaves_nothing() {
+        let root = tempfile::tempdir().unwrap();
+        let (file, directory) = (NamedTempFile::new_in(&root).unwrap(), root.path().to_owned());
+        let mut upload =
+            Partial { file, directory, name: "a".into(), available_percent_min: 0, bytes_allowed: 0 };
+        upload.write_all(b"abc").unwrap();
+        upload.available_percent_min = 100;
+        assert_eq!(upload.write_all(&vec![0; CHECK_BYTES]).unwrap_err().kind(), io::ErrorKind::StorageFull);
+        drop(upload);
+        assert_eq!(list(root.path()).unwrap(), []);
     }
 
     #[test]

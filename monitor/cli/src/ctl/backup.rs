@@ -7,6 +7,8 @@ use clap::{Args, Subcommand};
 use comfy_table::Table;
 use mon_backup::{Listed, Name, Reader, Retention, Secret, Target, Writer};
 use mon_daemon::backup::Stored;
+use mon_daemon::exit::Failed;
+use mon_daemon::offline::private_copy::PrivateCopy;
 use mon_types::kv::KvRead;
 use serde_json::{Value, json};
 use ureq::http::Method;
@@ -52,11 +54,15 @@ enum Action {
     },
     /// Read a whole backup and check that it is intact
     #[command(after_help = "Examples:\n  \
-        mon backup verify /srv/backups/NAME.backup\n  \
+        mon backup verify /srv/backups/NAME.backup --rehearse\n  \
         mon backup verify s3://ceph/mon/NAME.backup --backup-s3-config-file s3.conf")]
     Verify {
         /// Path or S3 URL of the backup
         backup: String,
+        /// Also restore it into a temporary store under TMPDIR, load every service, and commit a change of each. No
+        /// monitor is contacted, and no port is opened
+        #[arg(long)]
+        rehearse: bool,
     },
 }
 
@@ -76,7 +82,10 @@ pub(super) fn run(endpoint: &Endpoint, args: &BackupArgs, out: &mut impl Write) 
             };
             return print_list(&listed, endpoint.output, out);
         }
-        (Some(Action::Verify { backup }), None) => {
+        (Some(Action::Verify { backup, rehearse: true }), None) => {
+            return rehearse(backup, s3_config, secret()?.as_ref(), endpoint.output, out);
+        }
+        (Some(Action::Verify { backup, rehearse: false }), None) => {
             let (target, file) = Target::of_file(backup, s3_config)?;
             Stored {
                 path: backup.clone(),
@@ -103,6 +112,27 @@ pub(super) fn run(endpoint: &Endpoint, args: &BackupArgs, out: &mut impl Write) 
     print_backup(&stored, endpoint.output, out)
 }
 
+fn rehearse(
+    backup: &str,
+    s3_config: Option<&Path>,
+    secret: Option<&Secret>,
+    output: Output,
+    out: &mut impl Write,
+) -> Result<(), CtlError> {
+    let failed = |failed: Failed| mon_backup::Error::Target(failed.message);
+    let ((target, file), copy) = (Target::of_file(backup, s3_config)?, PrivateCopy::new().map_err(failed)?);
+    let summary = copy.load_backup(Reader::new(target.open(file)?, secret)?).map_err(failed)?;
+    let services = copy.rehearse().map_err(failed)?;
+    let stored = Stored { path: backup.into(), summary, warning: target.warning() };
+    if output == Output::Json {
+        let mut report = json!(stored);
+        report["rehearsed"] = services.into();
+        return Ok(writeln!(out, "{report:#}")?);
+    }
+    print_backup(&stored, output, out)?;
+    Ok(writeln!(out, "rehearsed: a restored monitor started, and changed {}", services.join(", "))?)
+}
+
 fn download(client: &Client, target: &Target, secret: Option<&Secret>) -> Result<Stored, CtlError> {
     // The monitor can only end the download early: its status line is already sent.
     let aborted = |error| match error {
@@ -114,7 +144,7 @@ fn download(client: &Client, target: &Target, secret: Option<&Secret>) -> Result
     let reader = Reader::new(client.request(Method::GET, "/v1/snapshot", &[], None)?.reader(), None)
         .map_err(aborted)?;
     let name = Name::of(reader.manifest());
-    let mut upload = target.create(&name, 0)?;
+    let mut upload = target.create(&name, mon_backup::SHARED_DISK_PERCENT)?;
     let mut writer = Writer::new(&mut upload, reader.manifest(), secret)?;
     reader.read_all(|transaction| writer.write(&transaction)).map_err(aborted)?;
     let summary = writer.finish()?;

@@ -64,6 +64,7 @@ mod purged_snaps;
 mod releases;
 mod restore;
 mod rights_and_status;
+mod salvage;
 mod snapshots;
 mod squid;
 mod stored_values;

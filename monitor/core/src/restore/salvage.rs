@@ -5,7 +5,6 @@ use mon_types::id::Version;
 use mon_types::kv::{KvRead, StoreError, Transaction};
 
 use crate::consensus::paxos::log::append_changes;
-use crate::service::osd::restore::MANIFEST;
 use crate::service::versions::{FIRST_COMMITTED, LAST_COMMITTED};
 
 /// Returns the write that replays the newest Paxos values. It brings back every lost key that they have changed.
@@ -31,31 +30,36 @@ pub fn replay_log(store: &dyn KvRead) -> Result<Transaction, StoreError> {
     Ok(write)
 }
 
-/// Returns the write that trims each service to its newest versions without a gap, so that no client asks for a lost one.
+/// Returns the write that trims services to their newest versions without a gap, so that no client asks for a lost one.
+/// No daemon needs their older versions. Also returns the trimmed services, each with its new first version.
 ///
 /// # Errors
 /// When the store cannot be read.
-pub fn trim_to_gaps(store: &dyn KvRead) -> Result<Transaction, StoreError> {
-    let mut write = Transaction::new();
-    for service in ["kv", "logm", "mdsmap", "mgr", "mgrstat", "monmap", "nvmeofgw", "osdmap"] {
+pub fn trim_to_gaps(store: &dyn KvRead) -> Result<(Transaction, Vec<(&'static str, u64)>), StoreError> {
+    let (mut write, mut trimmed) = (Transaction::new(), Vec::new());
+    for service in ["kv", "logm", "mdsmap", "mgr", "mgrstat", "monmap", "nvmeofgw"] {
         let versions = stored_versions(store, service, "")?;
-        let full = if service == "osdmap" { stored_versions(store, service, "full_")? } else { Vec::new() };
-        let has = |all: &[u64], version| all.binary_search(&version).is_ok();
         let last = store.read_version(service, LAST_COMMITTED)?.0;
-        let first = run_start(last, |it| has(&versions, it) && (service != "osdmap" || has(&full, it)));
+        let first = run_start(last, |it| versions.binary_search(&it).is_ok());
         if first > last || store.read_u64(service, FIRST_COMMITTED)? >= Some(first) {
             continue;
         }
         versions.iter().filter(|it| **it < first).for_each(|old| write.erase(service, old.to_string()));
-        full.iter().filter(|it| **it < first).for_each(|old| write.erase(service, format!("full_{old}")));
         write.put_u64(service, FIRST_COMMITTED, first);
-        write.erase(service, MANIFEST);
+        trimmed.push((service, first));
     }
-    Ok(write)
+    // `rebuild_osdmaps` needs both ends of the range.
+    let epochs = stored_versions(store, "osdmap", "")?;
+    for (key, epoch) in [(FIRST_COMMITTED, epochs.first()), (LAST_COMMITTED, epochs.last())] {
+        if let (None, Some(epoch)) = (store.read_u64("osdmap", key)?, epoch) {
+            write.put_u64("osdmap", key, *epoch);
+        }
+    }
+    Ok((write, trimmed))
 }
 
 /// Returns the sorted numbers of the keys that are `stem` and a number.
-fn stored_versions(store: &dyn KvRead, prefix: &str, stem: &str) -> Result<Vec<u64>, StoreError> {
+pub(super) fn stored_versions(store: &dyn KvRead, prefix: &str, stem: &str) -> Result<Vec<u64>, StoreError> {
     let (mut versions, mut start) = (Vec::new(), stem.to_owned());
     while let Some((key, _)) = store.scan(prefix, &start, 1)?.pop() {
         versions.extend(key.strip_prefix(stem).and_then(|number| number.parse::<u64>().ok()));

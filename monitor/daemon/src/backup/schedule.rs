@@ -3,7 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::time::{sleep, timeout};
+use mon_core::event::LocalCheck;
+use mon_types::health::Severity;
+use tokio::time::{Instant, sleep, timeout};
 
 use super::{BackupError, Backups};
 use crate::engine::handle::CoreHandle;
@@ -13,6 +15,11 @@ const RETRY_INTERVAL_MAX: Duration = Duration::from_secs(300);
 const CHANGE_DELAY: Duration = Duration::from_secs(5);
 /// The minimum time between two backups that changes cause.
 const CHANGE_INTERVAL: Duration = Duration::from_secs(60);
+/// A backup is overdue after two intervals and this time.
+const OVERDUE_SLACK: Duration = Duration::from_secs(10);
+/// How long a monitor that has joined its quorum gets to make up for a missed backup.
+const OVERDUE_GRACE: Duration = Duration::from_secs(300);
+const OVERDUE_CHECK_INTERVAL: Duration = Duration::from_secs(2);
 
 pub(super) async fn run(backups: Arc<Backups>, core: CoreHandle) {
     if backups.settings.invalid.is_some()
@@ -59,6 +66,29 @@ pub(super) async fn run(backups: Arc<Backups>, core: CoreHandle) {
         };
         delay = if is_done { interval } else { interval.min(RETRY_INTERVAL_MAX) };
         change_delay = if is_done { CHANGE_INTERVAL * u32::from(is_for_change) } else { delay };
+    }
+}
+
+/// Raises a health check while the last good backup is too old. A target that hangs blocks [`run`], and reports no error.
+pub(super) async fn watch_age(backups: Arc<Backups>, core: CoreHandle) {
+    let (interval, started) = (backups.settings.interval, Instant::now());
+    let limit = interval.saturating_mul(2).saturating_add(OVERDUE_SLACK);
+    let (mut joined, mut was_overdue) = (started, false);
+    while !interval.is_zero() {
+        sleep(OVERDUE_CHECK_INTERVAL).await;
+        if !core.status().ready {
+            joined = Instant::now();
+        }
+        let age = backups.record.view().age().unwrap_or_else(|| started.elapsed().as_secs_f64());
+        let is_overdue =
+            age > limit.as_secs_f64() && (was_overdue || joined.elapsed() > limit.min(OVERDUE_GRACE));
+        if std::mem::replace(&mut was_overdue, is_overdue) != is_overdue {
+            let summary = "backups of mon%plurals% %names% are overdue";
+            let (path, secs) = (&backups.settings.path, limit.as_secs());
+            let detail = format!("no backup to {path} has completed for {secs} s: check that it responds");
+            let check = LocalCheck { severity: Severity::Warning, summary, detail };
+            core.set_local_check("MON_BACKUP_OVERDUE", is_overdue.then_some(check));
+        }
     }
 }
 

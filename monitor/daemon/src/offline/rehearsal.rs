@@ -203,7 +203,7 @@ impl<'a> Trial<'a> {
         Ok(parse_output(&self.query("fs dump")?)?["feature_flags"]["enable_multiple"] != true)
     }
 
-    fn run(&mut self, command: &Value) -> Result<CommandReply, String> {
+    pub(super) fn run(&mut self, command: &Value) -> Result<CommandReply, String> {
         match self.command(command, Bytes::new())? {
             reply if reply.code == 0 => Ok(reply),
             reply => Err(format!("`ceph {}` failed: {}", words(command), reply.message)),

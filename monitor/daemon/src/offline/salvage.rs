@@ -11,6 +11,7 @@ use mon_core::monitor::Monitor;
 use mon_core::now::Now;
 use mon_rocksdb::{LostRange, OpenError, RocksStore, SalvageMethod, TableFormat};
 use mon_store::KvStore;
+use mon_types::id::Fsid;
 use mon_types::kv::{KvRead, Transaction};
 use mon_types::monmap::MonMap;
 use mon_types::release::Release;
@@ -29,6 +30,8 @@ pub struct Salvaged {
     pub damage: String,
     pub method: SalvageMethod,
     pub lost: Vec<LostRange>,
+    /// The services whose older versions were dropped, each with its first remaining version.
+    pub trimmed: Vec<(&'static str, u64)>,
     pub paxos_version: u64,
     pub osdmap_epoch: u64,
     pub monmap: MonMap,
@@ -36,11 +39,20 @@ pub struct Salvaged {
     pub original: PathBuf,
 }
 
+/// What to do about OSD maps that cannot be rebuilt from the store.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct LostMaps {
+    /// A directory with the maps that `ceph-objectstore-tool` has collected from the OSDs.
+    pub source: Option<PathBuf>,
+    /// Whether to continue without those that are still missing, and all before them.
+    pub may_drop: bool,
+}
+
 /// Replaces a damaged store. Returns `None` for one that is intact.
 ///
 /// # Errors
 /// If too much is lost. The damaged store then stays in place.
-pub fn salvage(settings: &Settings) -> Result<Option<Salvaged>, Failed> {
+pub fn salvage(settings: &Settings, maps: &LostMaps) -> Result<Option<Salvaged>, Failed> {
     let Some(damage) = find_damage(settings)? else { return Ok(None) };
     let (data, staging) = (&settings.data, settings.data.join(STAGING));
     let io = |error| Failed::new(Exit::ReadOnly, format!("cannot write to {}: {error}", data.display()));
@@ -50,7 +62,7 @@ pub fn salvage(settings: &Settings) -> Result<Option<Salvaged>, Failed> {
             std::fs::remove_dir_all(&staging).map_err(io)?;
         }
         std::fs::create_dir(&staging).map_err(io)?;
-        let built = build(settings, &staging, method).and_then(|salvaged| {
+        let built = build(settings, &staging, method, maps).and_then(|salvaged| {
             let free = (1..).map(|n| data.join(format!("store.db.damaged-{n}"))).find(|path| !path.exists());
             let original = free.unwrap_or_default();
             std::fs::rename(data.join("store.db"), &original).map_err(io)?;
@@ -65,7 +77,9 @@ pub fn salvage(settings: &Settings) -> Result<Option<Salvaged>, Failed> {
             Err(failed) => return Err(failed),
         }
     }
-    let message = format!("too much of the store is lost ({reason}): it is unchanged; restore a backup");
+    let message = format!(
+        "too much of the store is lost ({reason}): it is unchanged; save its keys with `mon export-keys`, and restore a backup"
+    );
     Err(Failed::new(Exit::StoreDamaged, message))
 }
 
@@ -92,7 +106,12 @@ fn find_damage(settings: &Settings) -> Result<Option<String>, Failed> {
     }
 }
 
-fn build(settings: &Settings, staging: &Path, method: SalvageMethod) -> Result<Salvaged, Failed> {
+fn build(
+    settings: &Settings,
+    staging: &Path,
+    method: SalvageMethod,
+    maps: &LostMaps,
+) -> Result<Salvaged, Failed> {
     // Every release reads this format. The monitor picks its own for later files.
     let store: RocksStore = mon_rocksdb::create(staging, TableFormat::Pacific)?;
     let lost = mon_rocksdb::salvage(&settings.data, &staging.join("damaged.db"), method, &store)?;
@@ -100,18 +119,42 @@ fn build(settings: &Settings, staging: &Path, method: SalvageMethod) -> Result<S
         return Err(Failed::new(Exit::StoreDamaged, "a sync had not filled it yet"));
     }
     store.apply(&[mon_core::restore::replay_log(&store)?], false)?;
-    store.apply(&[mon_core::restore::trim_to_gaps(&store)?], false)?;
+    let (write, mut trimmed) = mon_core::restore::trim_to_gaps(&store)?;
+    store.apply(&[write], false)?;
     // The identity of the store is in no Paxos value.
     let (monmap, mut identity) = (stored_monmap(&store)?, Transaction::new());
     identity.put("monitor", "magic", mon_core::mkfs::MAGIC);
     identity.put("monitor", "cluster_uuid", format!("{}\n", monmap.fsid));
     store.apply(&[identity], false)?;
+    trimmed.extend(rebuild_osdmaps(&store, monmap.fsid, maps)?.map(|first| ("osdmap", first)));
     let last = |service| store.read_version(service, "last_committed").map(|version| version.0);
     let (paxos_version, osdmap_epoch) = (last("paxos")?, last("osdmap")?);
     store.apply(&[mon_core::restore::complete(&store, Default::default()).map_err(damaged)?], true)?;
     let monmap = load_services(settings, &store)?;
     let (damage, original) = Default::default();
-    Ok(Salvaged { damage, method, lost, paxos_version, osdmap_epoch, monmap, original })
+    Ok(Salvaged { damage, method, lost, trimmed, paxos_version, osdmap_epoch, monmap, original })
+}
+
+/// Returns the first remaining epoch if older ones were dropped.
+fn rebuild_osdmaps(store: &RocksStore, fsid: Fsid, maps: &LostMaps) -> Result<Option<u64>, Failed> {
+    const COLLECT: &str = "`ceph-objectstore-tool --op update-mon-db --mon-store-path DIR`";
+    let collected = maps.source.as_deref().map(mon_rocksdb::peek).transpose().map_err(|error| {
+        Failed::new(Exit::Usage, format!("--maps: {}; create it with {COLLECT}", cause(&error.into())))
+    })?;
+    let collected = collected.as_ref().map(|maps| maps as &dyn KvRead);
+    let apply = |write| store.apply(&[write], false);
+    match mon_core::restore::rebuild_osdmaps(store, (fsid, collected), apply).map_err(damaged)? {
+        Some(dropped) if dropped.may_be_needed && !maps.may_drop => {
+            let (first, last) = dropped.epochs.into_inner();
+            let message = format!(
+                "OSD map epoch {last} is lost, and an OSD that has missed it could delete newer objects: the store is \
+                 unchanged; collect the OSDs' maps with {COLLECT} and pass --maps DIR, or drop epochs {first} to {last} \
+                 with --yes-i-really-mean-it"
+            );
+            Err(Failed::new(Exit::Usage, message))
+        }
+        dropped => Ok(dropped.map(|it| it.epochs.end() + 1)),
+    }
 }
 
 /// Starts a core on the store, and drops its effects. Returns the monmap.

@@ -10,6 +10,7 @@
 
 mod confirm;
 mod import;
+mod rebuild;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -26,10 +27,10 @@ use serde_json::json;
 
 pub(super) use self::confirm::Unconfirmed;
 pub(crate) use self::confirm::pause_until_confirmed;
+pub use self::rebuild::{DroppedEpochs, rebuild_osdmaps};
 use super::daemons::beacon::sender_osd;
 use super::epoch::load::read_full_map;
 use super::epoch::pending::request_epoch;
-pub(crate) use super::epoch::prune::MANIFEST;
 use super::{Committed, Osd};
 use crate::command::format;
 use crate::cx::Cx;

@@ -21,8 +21,8 @@ pub(crate) const MANIFEST: &str = "osdmap_manifest";
 
 #[derive(Debug, Default, Encode, Decode)]
 #[denc(version = 1, compat = 1)]
-struct Manifest {
-    pinned: BTreeSet<u64>,
+pub(in crate::service::osd) struct Manifest {
+    pub(in crate::service::osd) pinned: BTreeSet<u64>,
 }
 
 /// Returns the pinned epochs. The set is empty while nothing is pruned.

@@ -71,7 +71,7 @@ pub(super) fn import(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Fai
 }
 
 /// Wraps a full map in an incremental, which every stored epoch needs.
-fn wrap_full_map(bytes: &Bytes) -> Result<Incremental, Failure> {
+pub(super) fn wrap_full_map(bytes: &Bytes) -> Result<Incremental, Failure> {
     let map = OsdMap::from_bytes(bytes).map_err(|error| invalid(format!("not an OSD map: {error}")))?;
     Ok(Incremental {
         fsid: map.fsid,
