@@ -24,6 +24,7 @@ mod members;
 mod membership;
 mod netsplit;
 mod old_leases;
+mod participation;
 pub(crate) mod paxos;
 mod peer_liveness;
 mod ping;
@@ -40,6 +41,7 @@ mod step_down;
 pub(crate) mod sync;
 mod sync_times;
 mod timecheck;
+mod timeouts;
 mod timers;
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -13,6 +13,7 @@
 //! | one vote per epoch, and a victory has the votes it claims | ElectionLogic.h | [`votes`] |
 //! | a read sees all earlier acknowledged writes, and a store contains the writes it acknowledges | Paxos.h: is_readable; Raft 6.4 | [`fresh_reads`] |
 //! | in-memory state is not older than the disk | | [`memory`] |
+//! | the states of the consensus form a legal combination | | [`states`] |
 //! | stores are equal at equal versions | Monitor.cc: scrub | [`digests`] |
 //! | a monitor outside of the monmap has no vote | PaxosService over MonMap ranks | [`learners`] |
 //! | a monitor after `quorum exit` has no vote | Elector::stop, Monitor::exited_quorum | [`exits`] |
@@ -65,6 +66,7 @@ pub mod promises;
 pub mod ranks;
 pub mod served;
 pub mod service_versions;
+pub mod states;
 pub mod syncs;
 pub mod trims;
 pub mod votes;
@@ -230,6 +232,7 @@ impl Invariants {
             Box::<exits::Exits>::default(),
             Box::<leavers::Leavers>::default(),
             Box::<digests::Digests>::default(),
+            Box::<states::States>::default(),
             Box::new(trims::Trims::new(config)),
             Box::new(syncs::Syncs::new(config.paxos_max_join_drift)),
         ];

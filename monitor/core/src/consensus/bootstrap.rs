@@ -26,7 +26,7 @@ impl Consensus {
         if self.is_alone() {
             if self.marks.forced {
                 self.cancel_forced_sync(cx, "this monitor is the only member");
-            } else if !self.exited {
+            } else if self.may_vote() {
                 self.with_elector(cx, |elector, cx, input| elector.win_alone(cx, input));
                 return self.run_until_idle(cx);
             }

@@ -13,18 +13,13 @@ use mon_types::id::Rank;
 use mon_types::message::DiskStatus;
 
 use super::sync_times::SyncTimes;
+use super::timeouts::{self, Latencies, SLOW_SYNC_MIN};
 use crate::bug::{self, Bug};
 use crate::consensus::{AfterStepDown, Consensus, Role};
 use crate::cx::Cx;
 use crate::effect::{Halt, Level, WriteId};
 use crate::quorum::QuorumView;
 
-/// Fsyncs shorter than this need no timeout extension.
-const SLOW_SYNC_MIN: Duration = Duration::from_millis(100);
-/// Maximum consecutive fsyncs within one timeout: epoch and promise, on the leader and then on a peon.
-const SYNCS_PER_TIMEOUT: u32 = 4;
-/// Maximum consecutive round trips within one timeout: a proposal, the counter-proposal, and its ack.
-const ROUND_TRIPS_PER_TIMEOUT: u32 = 2;
 /// Number of ping intervals for which a peer's disk status and round-trip time stay valid.
 pub(super) const STATUS_TTL_PINGS: u32 = 3;
 /// A slow leader hands over only to a peer whose disk is faster by this factor.
@@ -74,23 +69,19 @@ impl Consensus {
     pub(super) fn adapt_timeouts(&mut self, cx: &Cx<'_>) {
         let now = cx.now.mono;
         self.disks.own.started(now, cx.out.last_sync());
-        let own = self.slack_for(self.disks.own.expected(now));
-        let of_peer = |addrs| self.slack_for(sync_time(self.peer_disk(addrs, now)));
-        let all = self.disks.peers.keys().map(of_peer).fold(own, Duration::max);
+        let sync_of = |addrs| sync_time(self.peer_disk(addrs, now));
         let leader = self.view.as_ref().filter(|view| !view.is_leader).map(|view| &view.leader_addrs);
-        let rtt = self.round_trips.longest(now);
-        let all = all + rtt * ROUND_TRIPS_PER_TIMEOUT;
-        let stalls = self.stall_slack(now);
-        let leader_stalls = leader.map(|addrs| self.liveness.stall_slack(addrs, now));
-        // Distance delays a leader's heartbeats, but does not widen the gaps between them.
-        self.paxos.set_slack(leader.map_or(all, of_peer), leader_stalls.unwrap_or(stalls), rtt);
-        // A ceph-mon that has voted waits no longer than its own election timeout.
-        let most = self.config.election_timeout_ceph_mon.saturating_sub(self.config.election_timeout);
-        self.elector.slack = all.max(stalls.min(most));
-        // Half of the slack is the two fsyncs that a better candidate needs to answer a proposal with its own.
-        let syncs = if own.is_zero() { own } else { (own + self.config.election_timeout) / 2 };
-        // Between distant sites its proposal can also arrive up to a round trip after another one.
-        self.elector.vote_delay = syncs + rtt;
+        let round_trip = self.round_trips.longest(now);
+        let seen = Latencies {
+            own_sync: self.disks.own.expected(now),
+            peer_syncs: self.disks.peers.keys().map(sync_of),
+            round_trip,
+            stalls: self.stall_slack(now),
+            leader: leader.map(|addrs| (sync_of(addrs), self.liveness.stall_slack(addrs, now))),
+        };
+        let slack = timeouts::slack(&self.config, seen);
+        self.paxos.set_slack(slack.paxos, slack.stalls, round_trip);
+        (self.elector.slack, self.elector.vote_delay) = (slack.election, slack.vote_delay);
         self.review_reelection(now);
     }
 
@@ -100,13 +91,6 @@ impl Consensus {
         !own.is_persisted(write)
             && own.expected(now) < self.config.sync_time_max
             && !bug::is_on(Bug::SlowDisksTimeOut)
-    }
-
-    /// Returns the timeout extension for an fsync latency. A disk slower than `sync_time_max` counts as hung and
-    /// gets none.
-    fn slack_for(&self, sync: Duration) -> Duration {
-        let counts = (SLOW_SYNC_MIN..=self.config.sync_time_max).contains(&sync);
-        if counts && !bug::is_on(Bug::SlowDisksTimeOut) { sync * SYNCS_PER_TIMEOUT } else { Duration::ZERO }
     }
 
     /// Sends the disk status and checks whether to yield leadership. Called with each ping.

@@ -337,7 +337,7 @@ impl Consensus {
         from: &AddrVec,
         m: &MMonProbe,
     ) -> Result<(), Halt> {
-        let is_probing = self.role == Role::Probing && self.leaving.is_none() && !self.exited;
+        let is_probing = self.role == Role::Probing && self.seeks_quorum();
         if !is_probing || self.forced_sync.rejected_recently(from, cx.now.mono, self.config.probe_interval) {
             return Ok(());
         }

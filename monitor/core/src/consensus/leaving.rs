@@ -159,7 +159,7 @@ impl Consensus {
     /// lease.
     pub(super) fn survivor_deadline(&self) -> Option<Duration> {
         // A forced sync that has not begun would wait for the removed member forever.
-        let out = self.role == Role::Probing && !self.exited && !self.marks.is_half_filled();
+        let out = self.role == Role::Probing && self.seeks_quorum() && !self.marks.is_half_filled();
         let (Some(since), Some(me), true) = (self.out_of_quorum_since, self.members.me(), out) else {
             return None;
         };

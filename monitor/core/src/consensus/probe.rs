@@ -326,7 +326,7 @@ impl Consensus {
             let has = values && epoch >= self.members.monmap().epoch;
             return self.note_informed(self.members.rank_of(from).filter(|_| has));
         }
-        if self.exited {
+        if !self.seeks_quorum() {
             return Ok(());
         }
         if !m.quorum.is_empty() {
@@ -410,7 +410,7 @@ impl Consensus {
             && !self.histories.has_diverged(from)
             && m.monmap == *self.members.encoded()
             && self.sync_needed(from, m) == Some(Kind::Recent);
-        is_searching && !syncs && !self.exited && self.leaving.is_none()
+        is_searching && !syncs && self.seeks_quorum()
     }
 
     /// Reacts to an existing quorum: calls an election, follows as a learner, or requests to join the monmap.

@@ -48,7 +48,7 @@ impl Consensus {
 
     /// Starts an election as soon as the election backoff allows.
     pub(crate) fn want_election(&mut self, cx: &mut Cx<'_>) {
-        if self.exited || self.marks.must_sync() || self.members.me().is_none() {
+        if !self.may_vote() {
             return;
         }
         if cx.now.mono < self.elector.not_before() {
@@ -256,7 +256,7 @@ impl Consensus {
     }
 
     fn bootstrap_to_election(&mut self, cx: &mut Cx<'_>) -> Result<(), Halt> {
-        if self.exited || cx.now.mono < self.elector.not_before() {
+        if !self.may_vote() || cx.now.mono < self.elector.not_before() {
             return self.bootstrap(cx, "the last election was a moment ago");
         }
         self.want_election(cx);

@@ -5,7 +5,6 @@ use mon_types::features::Features;
 use mon_types::id::{Epoch, Fsid};
 use mon_types::message::{ElectionOp, Envelope, MMonElection, MMonPaxos, Message};
 
-use crate::bug::{self, Bug};
 use crate::consensus::election::PeerInfo;
 use crate::consensus::{Consensus, Role, sync};
 use crate::cx::Cx;
@@ -158,7 +157,7 @@ impl Consensus {
             self.log_foreign_monitor(cx, from, "a monitor", m.fsid);
             return Ok(());
         }
-        if self.stays_out() {
+        if !self.reads_elections() {
             return Ok(());
         }
         self.record_peer_monmap(from, &m.monmap);
@@ -176,12 +175,6 @@ impl Consensus {
         self.dispatch_election(cx, from, m)
     }
 
-    /// Whether this monitor must not take part in elections.
-    fn stays_out(&self) -> bool {
-        let exited = self.exited && !bug::is_on(Bug::ExitedVotes);
-        self.role == Role::Synchronizing || self.marks.must_sync() || exited
-    }
-
     /// Handles an election message from a peer whose history matches, as far as it can be compared. The local state
     /// may have changed during the comparison.
     pub(crate) fn dispatch_election(
@@ -190,7 +183,7 @@ impl Consensus {
         from: &AddrVec,
         m: MMonElection,
     ) -> Result<(), Halt> {
-        if self.stays_out() || self.compare_maps(cx, from, &m)? {
+        if !self.reads_elections() || self.compare_maps(cx, from, &m)? {
             return Ok(());
         }
         let (Some(rank), Some(_)) = (self.members.rank_of(from), self.members.me()) else { return Ok(()) };

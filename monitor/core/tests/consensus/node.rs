@@ -225,6 +225,7 @@ impl Node {
         loop {
             let outcomes = consensus.take_outcomes();
             if outcomes.is_empty() && !consensus.propose_fence(cx, |_, _| Ok(Transaction::new()))? {
+                assert_eq!(consensus.check_invariants(), Ok(()), "{:?}", consensus.role());
                 return Ok(());
             }
             for outcome in outcomes {
