@@ -219,6 +219,8 @@ bugs! {
     FailbackWithoutRelease,
     /// `service/clock.rs`: the services follow a jump of the host's clock.
     ClockJumpTrusted,
+    /// `consensus/rivals.rs`: a monitor of a serving quorum adopts the monmap of a shrunk store.
+    ServingQuorumYields,
     /// `service/fs/blocklist.rs`: an MDS that loses its rank before it is active is not blocklisted and can keep
     /// writing.
     RecoveringMdsNotBlocklisted,
@@ -302,6 +304,7 @@ impl Bug {
                 | Self::OnlyVoterReplaced
                 | Self::GlobalIdsGivenAgain
                 | Self::LeaseNeverEnds
+                | Self::ServingQuorumYields
         )
     }
 

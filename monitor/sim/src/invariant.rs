@@ -210,6 +210,8 @@ pub struct Invariants {
     list: Vec<Box<dyn Invariant>>,
     disks: Disks,
     committed: CommittedLog,
+    /// Whether all stores continue one Paxos log.
+    has_one_history: bool,
 }
 
 impl Invariants {
@@ -263,7 +265,15 @@ impl Invariants {
         if services && !ceph_mon_rule {
             list.push(Box::<applied_once::Twice>::default());
         }
-        Self { list, disks: Disks::default(), committed: CommittedLog::default() }
+        Self { list, disks: Disks::default(), committed: CommittedLog::default(), has_one_history: true }
+    }
+
+    /// Creates the invariants that still hold after a recovery has started another history.
+    #[must_use]
+    pub fn of_several_histories() -> Self {
+        let list: Vec<Box<dyn Invariant>> =
+            vec![Box::<states::States>::default(), Box::<served::Served>::default()];
+        Self { list, disks: Disks::default(), committed: CommittedLog::default(), has_one_history: false }
     }
 
     /// Returns everything committed so far. Empty without services.
@@ -314,7 +324,7 @@ impl Invariants {
         let before = self.disks.of(node);
         self.disks.wrote(node, &nodes[node].store, transaction, sync);
         self.each(nodes, node, |invariant, at| invariant.wrote(at, &before))?;
-        match P::SERVICES {
+        match P::SERVICES && self.has_one_history {
             true => self.read_new_values(nodes, node),
             false => Ok(()),
         }

@@ -67,6 +67,7 @@ fn run_world<P: Process>(world: &mut World<P>) -> usize {
     }
     if world.violation.is_none() {
         world.heal_and_check();
+        world.drill_second_cluster();
     }
     if world.violation.is_some() {
         return 0;

@@ -15,6 +15,7 @@ use mon_types::message::{MMonProbe, Message, ProbeOp};
 use mon_types::monmap::MonMap;
 use mon_types::time::UTime;
 
+use crate::bug::{self, Bug};
 use crate::consensus::{Consensus, Role, fence};
 use crate::cx::Cx;
 use crate::effect::{Halt, Level};
@@ -140,7 +141,7 @@ impl Consensus {
         let (own, theirs) = (self.members.monmap(), claim.map);
         let is_newer = theirs.epoch > own.epoch;
         let is_ahead = is_newer || claim.has_quorum || claim.last_committed > self.paxos.last_committed();
-        if !self.joined || self.fence.is_due || !is_ahead {
+        if !self.joined || self.fence.is_due || !is_ahead || bug::is_on(Bug::ServingQuorumYields) {
             return false;
         }
         let lacks = |addrs: &AddrVec| theirs.rank_of_addrs(addrs).is_none();
