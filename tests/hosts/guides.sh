@@ -104,6 +104,7 @@ back_up_and_restore() {
     run backup a
     backup=$(shell a 'echo /srv/backups/*.backup')
     run verify a BACKUP=$backup
+    run rehearse-backup a BACKUP=$backup
     key=$(ceph auth get-key mon.)
     for host in "${HOSTS[@]}"; do shell $host "systemctl stop moncluster@$host; rm -r /var/lib/ceph/mon/*"; done
     for host in b c; do copy a $host $backup /etc/ceph/backup.key; done
