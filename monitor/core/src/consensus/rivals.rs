@@ -24,14 +24,19 @@ use crate::effect::{Halt, Level};
 const SILENCE_MAX: Duration = Duration::from_secs(10);
 /// A rival's quorum is reported after this long. A monitor that was suspended claims its old quorum for a moment.
 const REPORT_DELAY: Duration = Duration::from_secs(2);
+/// A quorum counts as serving after this long, the time of ceph-mon's election without all members. Lost monitors that
+/// return together may find each other a moment before they find the recovered ones.
+const SERVING_AFTER: Duration = Duration::from_secs(5);
 /// Maximum number of rivals outside the monmap that get notices.
 const RIVALS_MAX: usize = 32;
 
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Rivals {
     peers: BTreeMap<AddrVec, Rival>,
-    /// The last time at which this monitor is known to have been in a quorum.
+    /// The last time at which this monitor is known to have been in a serving quorum.
     served_at: UTime,
+    /// When this process last joined a quorum.
+    pub(super) joined_at: Option<Duration>,
 }
 
 #[derive(Debug, Clone)]
@@ -57,7 +62,7 @@ impl Rivals {
 impl Consensus {
     /// Records that this monitor was in a quorum at that time. The consensus does not store it.
     pub fn set_served_at(&mut self, wall: UTime) {
-        self.rivals.served_at = wall;
+        self.rivals.served_at = wall.max(self.rivals.served_at);
     }
 
     /// Returns the monitors that are in another quorum of this fsid.
@@ -88,7 +93,7 @@ impl Consensus {
             _ if probe.is_some_and(|m| !m.has_ever_joined) || self.members.me().is_none() => false,
             Some(map) => {
                 let claim = Claim { map, has_quorum, last_committed, is_notice };
-                self.would_displace(from, &claim) || self.would_be_displaced(from, &claim)
+                self.would_displace(from, &claim) || self.would_be_displaced(cx.now.mono, from, &claim)
             }
             // A probe request has no monmap. That of a ceph-mon has no version either.
             None if encoded.is_empty() => {
@@ -97,6 +102,10 @@ impl Consensus {
             None => false,
         };
         if is_rival {
+            // This quorum has outlived that fence, even if the rival's clock is ahead.
+            if let Some(map) = map.filter(|map| fence::is_fenced(map.epoch) && self.is_serving(cx.now.mono)) {
+                self.set_served_at(fence::time_of(&map));
+            }
             self.record_rival(cx, from, has_quorum)?;
             return Ok(true);
         }
@@ -105,7 +114,7 @@ impl Consensus {
             self.send_probe_reply(cx, from, false, self.paxos.last_committed())?;
         }
         if is_notice
-            && matches!(self.role, Role::Probing | Role::Electing)
+            && !matches!(self.role, Role::Synchronizing | Role::Learner)
             && let Some(map) = map.filter(|map| probe.is_some_and(|m| self.should_adopt(map, m)))
         {
             self.adopt_monmap(cx, map)?;
@@ -121,6 +130,10 @@ impl Consensus {
         if is_absent && self.fence.supersedes(Version(0)) { self.send_probe(cx, peer) } else { Ok(()) }
     }
 
+    fn is_serving(&self, now: Duration) -> bool {
+        self.view.is_some() && self.rivals.joined_at.is_some_and(|at| now >= at + SERVING_AFTER)
+    }
+
     /// Whether a peer is neither a member nor a learner.
     pub(super) fn is_outsider(&self, peer: &AddrVec) -> bool {
         self.members.rank_of(peer).is_none() && !self.learners.values().any(|learner| learner == peer)
@@ -131,13 +144,15 @@ impl Consensus {
     fn would_displace(&self, from: &AddrVec, claim: &Claim<'_>) -> bool {
         if self.fence.is_due {
             let has_served = claim.has_quorum || self.rivals.peers.contains_key(from);
-            return self.is_outsider(from) || has_served && claim.map.epoch < self.members.monmap().epoch;
+            // A quorum with a ceph-mon leaves the fence due, and commits monmaps that a member may miss.
+            let lacks_edit = self.rivals.joined_at.is_none() && claim.map.epoch < self.members.monmap().epoch;
+            return self.is_outsider(from) || has_served && lacks_edit;
         }
         claim.map.epoch < self.fence.epoch && (claim.has_quorum || self.is_outsider(from))
     }
 
     /// On the old side: whether the peer's monmap was made without this monitor's quorum, and that quorum was not lost.
-    fn would_be_displaced(&self, from: &AddrVec, claim: &Claim<'_>) -> bool {
+    fn would_be_displaced(&self, now: Duration, from: &AddrVec, claim: &Claim<'_>) -> bool {
         let (own, theirs) = (self.members.monmap(), claim.map);
         let is_newer = theirs.epoch > own.epoch;
         let is_ahead = is_newer || claim.has_quorum || claim.last_committed > self.paxos.last_committed();
@@ -157,12 +172,12 @@ impl Consensus {
             return false;
         }
         let made_at = if is_fenced { fence::time_of(theirs) } else { theirs.changed };
-        let has_served_since = !made_at.is_zero() && self.rivals.served_at > made_at;
+        let has_served_since = !made_at.is_zero() && self.rivals.served_at >= made_at;
         let is_unrelated = is_fenced && lacks(&self.identity.addrs) && self.is_outsider(from);
         // Once a majority of the members has changed sides, the old quorum cannot return.
         let is_loyal = |addrs: &AddrVec| addrs != from && !self.rivals.peers.contains_key(addrs);
         own.mons.values().filter(|info| is_loyal(&info.addrs)).count() >= own.majority()
-            && (self.view.is_some() || is_unrelated || has_served_since && !self.marks.must_sync())
+            && (self.is_serving(now) || is_unrelated || has_served_since && !self.marks.must_sync())
     }
 
     fn record_rival(&mut self, cx: &mut Cx<'_>, peer: &AddrVec, has_quorum: bool) -> Result<(), StoreError> {
@@ -188,8 +203,8 @@ impl Consensus {
     /// Sends each rival a notice. Runs with every ping.
     pub(super) fn tick_rivals(&mut self, cx: &mut Cx<'_>) -> Result<(), StoreError> {
         // After a suspension the timer is late, and the quorum may have ended long ago.
-        if self.view.is_some() && cx.now.mono < self.next_ping + self.config.ping_interval {
-            self.rivals.served_at = cx.now.wall;
+        if self.is_serving(cx.now.mono) && cx.now.mono < self.next_ping + self.config.ping_interval {
+            self.set_served_at(cx.now.wall);
         }
         self.rivals.peers.retain(|_, rival| cx.now.mono < rival.heard_at + SILENCE_MAX);
         self.rivals.peers.keys().try_for_each(|peer| self.send_notice(cx, peer))

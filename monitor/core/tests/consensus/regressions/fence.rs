@@ -113,3 +113,22 @@ fn an_empty_store_with_a_fenced_monmap_sets_no_fence() {
     c.run(ms(100));
     assert_eq!(c.nodes[0].consensus().last_committed().0, 0);
 }
+
+#[test]
+fn dropped_members_exit_although_they_find_each_other_first() {
+    let (mut c, backup) = far_ahead_of_backup(1);
+    (0..3).for_each(|node| c.kill(node));
+    let mut shrink = Transaction::new();
+    put_map(&mut shrink, &monmap(2, &[0]));
+    c.nodes[0].is_unchecked = true;
+    restore(&mut c, 0, &backup, shrink);
+    c.run_until("the fence", ms(10_000), is_fenced);
+    c.isolate(0);
+    (1..3).for_each(|node| c.start(node));
+    c.run_until("their quorum", ms(5000), |c| c.nodes[1].consensus().view().is_some());
+    c.run(ms(2000));
+    c.heal();
+    c.run_until("their exit", ms(30_000), |c| {
+        c.nodes[1..].iter().all(|node| node.halted == Some(Halt::Removed))
+    });
+}
