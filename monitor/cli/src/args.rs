@@ -1,6 +1,7 @@
 //! Command-line parsing: `mon COMMAND ...`, and the `ceph-mon` syntax when the binary is invoked under that name.
 
 pub(crate) mod ceph_mon;
+pub(crate) mod groups;
 
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
@@ -264,8 +265,8 @@ pub(crate) struct MonitorArgs {
     /// YAML configuration file
     #[arg(long, short = 'c', env = "MON_CONFIG", value_name = "FILE")]
     config: Option<PathBuf>,
-    /// Also read this ceph.conf; the YAML file overrides it
-    #[arg(long, env = "MON_CEPH_CONF", value_name = "FILE")]
+    /// Also read this ceph.conf; the YAML file overrides it. Also named --conf
+    #[arg(long, alias = "conf", env = "MON_CEPH_CONF", value_name = "FILE")]
     ceph_conf: Option<PathBuf>,
     /// Cluster name, as used in paths
     #[arg(long, env = "MON_CLUSTER", value_name = "NAME")]
@@ -322,7 +323,9 @@ fn read_yaml(path: &Path) -> Result<YamlConf, BadYaml> {
         path: path.into(),
         why: format!("cannot be read: {error}; check the path and the file's permissions"),
     })?;
-    YamlConf::parse(path, &text)
+    let is_ini = text.lines().any(|line| line.trim() == "[global]");
+    let advice = if is_ini { "; it looks like a ceph.conf, which --conf takes" } else { "" };
+    YamlConf::parse(path, &text).map_err(|bad| BadYaml { why: bad.why + advice, ..bad })
 }
 
 /// Searches Ceph's default locations for the configuration file.

@@ -3,10 +3,10 @@
 use std::io::{ErrorKind, Write};
 use std::path::Path;
 
-use clap::{CommandFactory, Parser};
+use clap::{CommandFactory, FromArgMatches};
 use mon_types::release::Release;
 
-use crate::args::{Action, Cli, Command, Invocation, ceph_mon};
+use crate::args::{Action, Cli, Command, Invocation, ceph_mon, groups};
 use crate::bench::{self, BenchArgs};
 use crate::changes;
 use crate::ctl;
@@ -32,7 +32,9 @@ pub(crate) fn main() -> Result<Exit, Failed> {
     if Path::new(&program).file_name().is_some_and(|name| name == "ceph-mon") {
         return ceph_mon(arguments);
     }
-    match Cli::parse().command {
+    let cli =
+        Cli::from_arg_matches_mut(&mut groups::parser().get_matches()).unwrap_or_else(|error| error.exit());
+    match cli.command {
         Command::Run { monitor, background } => {
             perform(Action::Run { foreground: !background, force_sync: false }, &monitor.options()?)
         }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use mon_options::{Group, Kind, Row, Table, Update, rows, without_effect};
+use mon_options::{Kind, Row, Table, Update, rows, without_effect};
 use mon_types::release::Release;
 
 const INTRODUCTION: &str = "\
@@ -13,7 +13,7 @@ const INTRODUCTION: &str = "\
 All options of the monitor. [Configuration](configuration.md) explains the sources and their precedence.
 
 * Options marked * exist only in moncluster. All others are Ceph's and have Ceph's meaning. `mon run --help` and
-  `ceph tell mon.a config help NAME` also describe those that are only named here.
+  `ceph tell mon.a config help NAME` also describe them.
 * The flag of `mon run` is the name with dashes, with or without the prefix `mon_`: `--mon-lease` or `--lease`.
 * The environment variable is `MON_` and the name without the prefix `mon_`, in upper case: `MON_LEASE`, `MON_PAXOS_MIN`.
 * A new value applies at once, from any source. With *(restart)* it applies at the next start, also from the config database. With
@@ -21,30 +21,6 @@ All options of the monitor. [Configuration](configuration.md) explains the sourc
 
 See also [defaults that differ from Ceph's](#defaults-that-differ-from-cephs) and [options without effect](#options-without-effect).
 ";
-
-/// Groups whose options set Ceph's policies for a cluster, which Ceph's manual explains.
-const POLICIES: [Group; 9] = [
-    Group::Health,
-    Group::Manager,
-    Group::Mds,
-    Group::Nvmeof,
-    Group::Osd,
-    Group::OsdMap,
-    Group::Pools,
-    Group::CacheTier,
-    Group::Stretch,
-];
-/// Options of those groups whose description says more than Ceph's manual.
-const EXTENDED: [&str; 8] = [
-    "mds_reconnect_timeout",
-    "mon_client_ping_interval",
-    "mon_client_ping_timeout",
-    "mon_mgr_proxy_client_bytes_ratio",
-    "mon_osd_report_timeout",
-    "osd_pool_default_read_lease_ratio",
-    "paxos_min_wait",
-    "paxos_propose_interval",
-];
 
 #[test]
 fn the_reference_page_is_current() {
@@ -58,7 +34,7 @@ fn the_reference_page_is_current() {
 }
 
 fn honored() -> String {
-    let mut groups = BTreeMap::<_, (String, Vec<String>)>::new();
+    let mut groups = BTreeMap::<_, String>::new();
     for row in rows() {
         let star = if row.is_cephs { "" } else { " *" };
         let applies = match row.update {
@@ -66,15 +42,6 @@ fn honored() -> String {
             Update::Restart => " (restart)",
             Update::Local => " (local)",
         };
-        let (lines, names) = groups.entry(row.group).or_default();
-        if POLICIES.contains(&row.group)
-            && row.is_cephs
-            && row.default_reason.is_none()
-            && !EXTENDED.contains(&row.name)
-        {
-            names.push(format!("`{}`{applies}", row.name));
-            continue;
-        }
         let alias = row.alias.map(|alias| format!(". Also named `{alias}`")).unwrap_or_default();
         let line = format!(
             "| `{}`{star}{applies} | {} | {} | {}{alias} |\n",
@@ -83,16 +50,10 @@ fn honored() -> String {
             default(row),
             row.help
         );
-        lines.push_str(&line);
+        groups.entry(row.group).or_default().push_str(&line);
     }
-    groups.iter().map(|(group, (lines, names))| section(*group, lines, names)).collect()
-}
-
-fn section(group: Group, lines: &str, names: &[String]) -> String {
     let header = "| Option | Type | Default | Description |\n|---|---|---|---|\n";
-    let table = (!lines.is_empty()).then(|| format!("{header}{lines}"));
-    let list = (!names.is_empty()).then(|| format!("As in Ceph: {}.\n", names.join(", ")));
-    format!("\n## {}\n{}", group.heading(), table.into_iter().chain(list).collect::<Vec<_>>().join("\n"))
+    groups.iter().map(|(group, lines)| format!("\n## {}\n{header}{lines}", group.heading())).collect()
 }
 
 fn kind(row: &Row) -> String {

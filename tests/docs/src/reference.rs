@@ -1,6 +1,5 @@
 //! Generates a command-line reference from an argument parser.
 
-use std::collections::BTreeMap;
 use std::fmt::Write;
 use std::fs;
 
@@ -21,7 +20,7 @@ pub fn check_reference(file: &str, program: &str, introduction: &str, parser: &C
          {introduction}\n\n\
          A subcommand also takes the flags of its parent, and its `--help` has examples.\n"
     );
-    write_command(&mut page, program, parser, &mut BTreeMap::new())?;
+    write_command(&mut page, program, parser)?;
     let path = crate::root().join("docs/reference").join(file);
     if std::env::var_os("MON_UPDATE_DOCS").is_some() {
         return Ok(fs::write(path, page)?);
@@ -31,13 +30,7 @@ pub fn check_reference(file: &str, program: &str, introduction: &str, parser: &C
     Ok(())
 }
 
-/// `described` has the flags that the page has so far, each with its first command. Later commands refer to that one.
-fn write_command(
-    page: &mut String,
-    path: &str,
-    command: &Command,
-    described: &mut BTreeMap<String, String>,
-) -> Result<()> {
+fn write_command(page: &mut String, path: &str, command: &Command) -> Result<()> {
     // Flags under a heading of their own are the monitor's options, which have their own page.
     let (options, arguments): (Vec<&Arg>, Vec<&Arg>) = command
         .get_arguments()
@@ -45,19 +38,8 @@ fn write_command(
         .partition(|arg| arg.get_help_heading().is_some());
     writeln!(page, "\n## {}\n{}", synopsis(path, &arguments), about(command))?;
 
-    let mut repeated = BTreeMap::<String, Vec<String>>::new();
     for argument in arguments {
-        let line = format!("* `{}`: {}", syntax(argument), describe(argument));
-        let first = described.entry(line.clone()).or_insert_with(|| path.to_owned());
-        match argument.get_long() {
-            Some(long) if first != path => {
-                repeated.entry(first.clone()).or_default().push(format!("`--{long}`"));
-            }
-            _ => writeln!(page, "{line}")?,
-        }
-    }
-    for (first, flags) in repeated {
-        writeln!(page, "* {}: see `{first}`", flags.join(", "))?;
+        writeln!(page, "* `{}`: {}", syntax(argument), describe(argument))?;
     }
     if !options.is_empty() {
         writeln!(page, "* any [option](options.md)")?;
@@ -66,7 +48,7 @@ fn write_command(
     for below in command.get_subcommands().filter(|below| !below.is_hide_set()) {
         match DEVELOPER_TOOLS.contains(&path) {
             true => writeln!(page, "* `{}`: {}", below.get_name(), below.get_about().unwrap_or_default())?,
-            false => write_command(page, &format!("{path} {}", below.get_name()), below, described)?,
+            false => write_command(page, &format!("{path} {}", below.get_name()), below)?,
         }
     }
     Ok(())
