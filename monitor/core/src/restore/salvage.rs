@@ -48,11 +48,20 @@ pub fn trim_to_gaps(store: &dyn KvRead) -> Result<(Transaction, Vec<(&'static st
         write.put_u64(service, FIRST_COMMITTED, first);
         trimmed.push((service, first));
     }
-    // `rebuild_osdmaps` needs both ends of the range.
-    let epochs = stored_versions(store, "osdmap", "")?;
-    for (key, epoch) in [(FIRST_COMMITTED, epochs.first()), (LAST_COMMITTED, epochs.last())] {
-        if let (None, Some(epoch)) = (store.read_u64("osdmap", key)?, epoch) {
-            write.put_u64("osdmap", key, *epoch);
+    // Without these keys a service would take itself for new, and start empty.
+    for service in ["auth", "osdmap"] {
+        let (versions, full) =
+            (stored_versions(store, service, "")?, stored_versions(store, service, "full_")?);
+        if versions.is_empty() {
+            return Err(StoreError::Damaged { what: service.into(), why: "all versions are lost".into() });
+        }
+        let last = versions.last().max(full.last());
+        for (key, version) in
+            [(FIRST_COMMITTED, versions.first()), (LAST_COMMITTED, last), ("full_latest", full.last())]
+        {
+            if let (None, Some(version)) = (store.read_u64(service, key)?, version) {
+                write.put_u64(service, key, *version);
+            }
         }
     }
     Ok((write, trimmed))

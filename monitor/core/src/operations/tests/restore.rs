@@ -222,7 +222,7 @@ fn a_later_recovery_issues_higher_ids_whichever_store_it_starts_from() {
 #[test]
 fn a_current_survivor_continues_without_the_administrator() {
     assert!(!is_paused_after(&mut fence(World::new(), FENCE), 0), "there are no OSDs");
-    for (running, restarted, wait) in [(4, 0, 0), (0, 4, 0), (1, 0, 30), (0, 3, 30)] {
+    for (running, restarted, wait) in [(4, 0, 0), (0, 4, 0), (3, 0, 30), (0, 3, 30)] {
         let mut world = fence(with_data(), FENCE);
         let newest = epoch(&world);
         assert!(is_paused_after(&mut world, 100) && check(&mut world).is_null());
@@ -239,6 +239,7 @@ fn a_stale_survivor_pauses_until_the_newer_maps_are_imported() {
     report(&mut world, 0, stale);
     assert!(is_paused_after(&mut world, 600), "this OSD was down together with the survivor");
     beacon(&mut world, 1, stale);
+    assert!(is_paused_after(&mut world, 600), "this OSD was cut off together with the survivor");
     beacon(&mut world, 2, newest);
     assert!(is_paused_after(&mut world, 600) && check(&mut world)["severity"] == "HEALTH_ERR");
     (stale..=newest).for_each(|epoch| assert_eq!(import(&mut world, &stored(&lost, epoch), false), 0));

@@ -7,7 +7,7 @@ use serde_json::json;
 use super::harness::{World, fsid};
 use super::prime_pg_temp::with_data;
 use super::stretch::run_all;
-use crate::restore::{readable_keys, rebuild_osdmaps};
+use crate::restore::{readable_keys, rebuild_osdmaps, trim_to_gaps};
 
 /// Returns a cluster that keeps the full maps of epochs 1, 11, 21, 31 and of its newest ones.
 fn pruned() -> World {
@@ -71,4 +71,14 @@ fn a_lost_version_of_the_auth_database_costs_only_its_own_key() {
     let keys = readable_keys(&store).unwrap();
     let has = ["osd.1", "osd.2", "osd.3"].map(|name| keys.keyring.key_of(&name.parse().unwrap()).is_some());
     assert_eq!((has, keys.versions_lost), ([true, false, true], 1));
+}
+
+#[test]
+fn the_auth_database_survives_the_loss_of_its_version_numbers() {
+    let mut world = World::new();
+    run_all(&mut world, &[json!({"prefix": "auth add", "entity": "osd.1"})]);
+    world.store = without(&world.store, "auth", &["first_committed", "last_committed", "full_latest"]);
+    world.store.apply(&[trim_to_gaps(&world.store).unwrap().0], true).unwrap();
+    world.services = world.restarted().unwrap();
+    assert!(world.keys().secrets.iter().any(|(name, _)| name.to_string() == "osd.1"));
 }

@@ -62,8 +62,6 @@ pub(super) struct Changes {
     /// The writes of an imported epoch.
     imported: Option<Arc<Transaction>>,
     resumes: bool,
-    /// Whether an OSD has reported that was running before the pause.
-    has_running_osd: bool,
 }
 
 impl Pause {
@@ -176,7 +174,6 @@ pub(in crate::service) fn prepare(
     if let Some(id) = sender_osd(requester).filter(|_| round.live.health.second_quorum.is_empty()) {
         let reported = round.next.osd.restore.reported.entry(id).or_default();
         *reported = epoch.max(*reported);
-        round.next.osd.restore.has_running_osd |= matches!(message, Message::OsdBeacon(_));
     }
     dropped
 }
@@ -195,14 +192,14 @@ fn current(round: &Round<'_>) -> Option<Pause> {
 /// Writes the changes of the round. Returns whether the round may create an epoch.
 pub(super) fn encode(round: &mut Round<'_>, value: &mut Transaction) -> Result<bool, Halt> {
     let Some(pause) = current(round) else { return Ok(true) };
-    let Changes { imported, resumes, has_running_osd, .. } = std::mem::take(&mut round.next.osd.restore);
+    let Changes { imported, resumes, .. } = std::mem::take(&mut round.next.osd.restore);
     if round.next.osd.needs_epoch && !resumes {
         return Err(Halt::Invariant("a new osdmap epoch while the map is paused after a restore".into()));
     }
     // An imported epoch may add OSDs to wait for.
     let is_complete =
         imported.is_none() && !pause.reported.is_empty() && pause.awaited(round.osdmap()).is_empty();
-    let is_confirmed = confirm::update(round, &pause, imported.is_some(), has_running_osd, value);
+    let is_confirmed = confirm::update(round, &pause, imported.is_some(), value);
     // OSDs that have strayed from a quorum that still serves prove nothing.
     let is_only_quorum = round.live.health.second_quorum.is_empty();
     if resumes || is_only_quorum && (is_complete || is_confirmed) {

@@ -55,15 +55,8 @@ pub(crate) fn pause_until_confirmed(
 
 /// Returns whether the OSDs have confirmed the map. If they have a newer one, the pause becomes that of a restore.
 ///
-/// Running OSDs pass new maps to each other, so one speaks for all. An OSD that has just started may have been down for
-/// as long as the surviving monitor, so only most of them do.
-pub(super) fn update(
-    round: &Round<'_>,
-    pause: &Pause,
-    has_imported: bool,
-    has_running_osd: bool,
-    value: &mut Transaction,
-) -> bool {
+/// It takes a majority of the OSDs: a few may have been down or cut off together with the surviving monitor.
+pub(super) fn update(round: &Round<'_>, pause: &Pause, has_imported: bool, value: &mut Transaction) -> bool {
     let (Some(state), map, now) = (round.maps.osd.unconfirmed, round.osdmap(), round.now.wall) else {
         return false;
     };
@@ -72,7 +65,7 @@ pub(super) fn update(
         return false;
     }
     let silent = witnesses(map).filter(|id| !pause.reported.contains_key(id)).count();
-    if state.enough_since.is_zero() && (has_running_osd || silent < pause.reported.len()) {
+    if state.enough_since.is_zero() && silent < pause.reported.len() {
         value.put(OWN_PREFIX, KEY, Unconfirmed { enough_since: now }.to_bytes());
     }
     silent == 0 || !state.enough_since.is_zero() && now.sec.abs_diff(state.enough_since.sec) >= GRACE_SECS
