@@ -156,6 +156,7 @@ pub(crate) fn shrink_monmap(
 
 fn inject(settings: &Settings, mut monmap: MonMap) -> Result<(), Failed> {
     let cluster = release::of_cluster(&mon_rocksdb::peek(&settings.data)?, &settings.data)?;
+    mon_daemon::http::generated_token::require_at_takeover(&settings.data)?;
     let store = mon_rocksdb::open(&settings.data, release::table_format(settings, cluster))?;
     // `monmaptool --create` enters a release and features of its own choice.
     if let Some(release) = cluster.and_then(Release::from_number)
