@@ -36,7 +36,8 @@ pub(crate) fn run(world: &World, choice: &Selection) -> bool {
         }
         println!("--> {}", scenario.name);
         let start = Instant::now();
-        let result = (scenario.run)(world).and(world.timings.check());
+        let (result, timings) = ((scenario.run)(world), world.timings.check());
+        let result = result.and(timings);
         let seconds = start.elapsed().as_secs_f64();
         in_a_row = if result.is_ok() { 0 } else { in_a_row + 1 };
         match result {

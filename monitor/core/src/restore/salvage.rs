@@ -7,6 +7,9 @@ use mon_types::kv::{KvRead, StoreError, Transaction};
 use crate::consensus::paxos::log::append_changes;
 use crate::service::versions::{FIRST_COMMITTED, LAST_COMMITTED};
 
+/// A service with its new first version.
+type Trimmed = (&'static str, u64);
+
 /// Returns the write that replays the newest Paxos values. It brings back every lost key that they have changed.
 ///
 /// # Errors
@@ -35,7 +38,7 @@ pub fn replay_log(store: &dyn KvRead) -> Result<Transaction, StoreError> {
 ///
 /// # Errors
 /// When the store cannot be read.
-pub fn trim_to_gaps(store: &dyn KvRead) -> Result<(Transaction, Vec<(&'static str, u64)>), StoreError> {
+pub fn trim_to_gaps(store: &dyn KvRead) -> Result<(Transaction, Vec<Trimmed>), StoreError> {
     let (mut write, mut trimmed) = (Transaction::new(), Vec::new());
     for service in ["kv", "logm", "mdsmap", "mgr", "mgrstat", "monmap", "nvmeofgw"] {
         let versions = stored_versions(store, service, "")?;

@@ -67,7 +67,7 @@ pub(super) enum Slip {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Order {
     /// The maps are imported first, as in the guide.
-    MapsFirst,
+    ByTheGuide,
     /// All daemons start first, in any order.
     DaemonsFirst,
     /// The maps are imported, and the cluster resumes with only the OSD that may be stale.
@@ -98,7 +98,7 @@ impl Disaster {
             daemons_run: rng.random_bool(0.3),
             old_monitor_runs: rng.random_bool(0.3),
             slip: pick(rng, [None, Some(Slip::Repeated), Some(Slip::Interrupted), Some(Slip::StartedOver)]),
-            order: pick(rng, [Order::MapsFirst, Order::DaemonsFirst, Order::StaleOsdFirst]),
+            order: pick(rng, [Order::ByTheGuide, Order::DaemonsFirst, Order::StaleOsdFirst]),
             seed: rng.random::<u16>().into(),
         }
     }
