@@ -55,7 +55,8 @@ fn every_released_store_keeps_its_content() {
             monmap.mons.get_mut(name).unwrap().addrs = format!("v2:127.0.0.1:{port}").parse().unwrap();
             fs::write(dev.path("monmap"), monmap.to_bytes()).unwrap();
             mon(&dev, &format!("inject-monmap --name {name} --data mon.{name} monmap"));
-            start_and_compare(&dev, &EXPIRED);
+            // Dropping the peers is a recovery, which skips FSMap epochs.
+            start_and_compare(&dev, &[EXPIRED.as_slice(), &["fs-dump/epoch"]].concat());
         }
     }
 }
