@@ -51,9 +51,9 @@ pub enum BadLine {
     /// An option before the first header.
     #[error("options must come after a [TYPE.ID] header")]
     NoSection,
-    /// An option that keyrings do not have. Without its `=`, a key up to its padding is read as the name.
-    #[error("unknown option: use key = KEY or caps SERVICE = CAPS")]
-    UnknownOption,
+    /// An option that keyrings do not have.
+    #[error("unknown option '{0}': use key or caps SERVICE")]
+    UnknownOption(String),
     /// An unclosed quote, or text after the closing quote.
     #[error("the quoted value does not end at the end of the line")]
     Quotes,
@@ -175,7 +175,9 @@ fn set_option(auth: &mut EntityAuth, name: &str, value: &str) -> Result<(), BadL
         "auid" => {}
         _ => match name.strip_prefix("caps ") {
             Some(service) => auth.set_caps(service, value),
-            None => return Err(BadLine::UnknownOption),
+            // Without its `=`, a key up to its padding is read as the name. Every key has capitals.
+            None if name.contains(char::is_uppercase) => return Err(BadLine::UnknownOption("...".into())),
+            None => return Err(BadLine::UnknownOption(name.into())),
         },
     }
     Ok(())
@@ -240,6 +242,7 @@ mod tests {
             ("[x]\n", 1, "'x' is not"),
             ("[mon.]\n\nnonsense\n", 3, "expected"),
             ("[mon.]\ncolour = red\n", 2, "unknown option 'colour'"),
+            ("[mon.]\nkey AQDsecret==\n", 2, "unknown option '...'"),
             ("[mon.]\ncaps mon = \"allow\n", 2, "the quoted"),
         ] {
             let error = text.parse::<Keyring>().unwrap_err();
