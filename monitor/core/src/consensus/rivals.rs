@@ -24,9 +24,11 @@ use crate::effect::{Halt, Level};
 const SILENCE_MAX: Duration = Duration::from_secs(10);
 /// A rival's quorum is reported after this long. A monitor that was suspended claims its old quorum for a moment.
 const REPORT_DELAY: Duration = Duration::from_secs(2);
-/// A quorum counts as serving after this long, the time of ceph-mon's election without all members. Lost monitors that
-/// return together may find each other a moment before they find the recovered ones.
+/// A quorum that has lasted this long protects its members also after they have left it.
 const SERVING_AFTER: Duration = Duration::from_secs(5);
+/// How long a monitor looks for its own quorum before it yields to a fence. After a restart, an idle cluster log may not
+/// show that this quorum has served since.
+const REJOIN_TIME: Duration = Duration::from_secs(2);
 /// Maximum number of rivals outside the monmap that get notices.
 const RIVALS_MAX: usize = 32;
 
@@ -174,10 +176,14 @@ impl Consensus {
         let made_at = if is_fenced { fence::time_of(theirs) } else { theirs.changed };
         let has_served_since = !made_at.is_zero() && self.rivals.served_at >= made_at;
         let is_unrelated = is_fenced && lacks(&self.identity.addrs) && self.is_outsider(from);
+        let may_rejoin = is_fenced && self.out_of_quorum_since.is_none_or(|since| now < since + REJOIN_TIME);
         // Once a majority of the members has changed sides, the old quorum cannot return.
         let is_loyal = |addrs: &AddrVec| addrs != from && !self.rivals.peers.contains_key(addrs);
         own.mons.values().filter(|info| is_loyal(&info.addrs)).count() >= own.majority()
-            && (self.is_serving(now) || is_unrelated || has_served_since && !self.marks.must_sync())
+            && (self.is_serving(now)
+                || may_rejoin
+                || is_unrelated
+                || has_served_since && !self.marks.must_sync())
     }
 
     fn record_rival(&mut self, cx: &mut Cx<'_>, peer: &AddrVec, has_quorum: bool) -> Result<(), StoreError> {

@@ -115,7 +115,7 @@ fn an_empty_store_with_a_fenced_monmap_sets_no_fence() {
 }
 
 #[test]
-fn dropped_members_exit_although_they_find_each_other_first() {
+fn dropped_members_that_find_each_other_first_are_reported_as_a_second_quorum() {
     let (mut c, backup) = far_ahead_of_backup(1);
     (0..3).for_each(|node| c.kill(node));
     let mut shrink = Transaction::new();
@@ -128,7 +128,6 @@ fn dropped_members_exit_although_they_find_each_other_first() {
     c.run_until("their quorum", ms(5000), |c| c.nodes[1].consensus().view().is_some());
     c.run(ms(2000));
     c.heal();
-    c.run_until("their exit", ms(30_000), |c| {
-        c.nodes[1..].iter().all(|node| node.halted == Some(Halt::Removed))
-    });
+    c.run(ms(15_000));
+    assert!(c.nodes.iter().all(|node| node.is_running() && node.consensus().second_quorum().count() > 0));
 }
