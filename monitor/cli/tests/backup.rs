@@ -110,6 +110,20 @@ fn start(dev: &Dev, options: &str) -> Child {
     command.args(format!("run --name a --ceph-conf ceph.conf {options}").split_whitespace()).spawn().unwrap()
 }
 
+#[test]
+fn a_restore_is_refused_beside_a_quorum_without_cephx() {
+    let dev = Dev::up("1", &[]);
+    let backup = json(&dev, "backup --to copies");
+    dev.run(&["down"]);
+    let mut monitor = start(&dev, "--auth-cluster-required none --auth-service-required none");
+    wait_for_check(&dev, "AUTH_NOT_REQUIRED", true);
+    let spare =
+        format!("restore --name x --data mon.x --member x=127.0.0.1 {}", backup["path"].as_str().unwrap());
+    assert!(mon(&dev, &spare).unwrap_err().contains("still has a quorum"));
+    monitor.kill().unwrap();
+    monitor.wait().unwrap();
+}
+
 fn wait_for_check(dev: &Dev, code: &str, is_raised: bool) {
     let has = || {
         mon_a(dev, "status -o json")

@@ -48,7 +48,7 @@ impl Hunt {
         for monitor in self.connect_order() {
             match Link::open(monitor, &self.target, self.daemon, self.session.as_ref()).await {
                 Ok((link, session)) => {
-                    self.session = Some(session);
+                    self.session = session;
                     self.previous = Some(monitor);
                     self.backoff = BACKOFF_MIN;
                     return Ok(link);

@@ -61,7 +61,7 @@ impl Link {
         target: &Target,
         daemon: Option<EntityAddr>,
         earlier: Option<&ClientSession>,
-    ) -> Result<(Self, ClientSession), LinkError> {
+    ) -> Result<(Self, Option<ClientSession>), LinkError> {
         let waited = target.connect_timeout;
         match tokio::time::timeout(waited, Self::open_without_timeout(monitor, target, daemon, earlier)).await
         {
@@ -75,7 +75,7 @@ impl Link {
         target: &Target,
         daemon: Option<EntityAddr>,
         earlier: Option<&ClientSession>,
-    ) -> Result<(Self, ClientSession), LinkError> {
+    ) -> Result<(Self, Option<ClientSession>), LinkError> {
         let socket_error = |error| LinkError::Socket { monitor, error: Arc::new(error) };
         let protocol_error = |error| LinkError::Protocol { monitor, error: Box::new(error) };
         let clock = Clock(Instant::now());
@@ -90,9 +90,10 @@ impl Link {
         let mut received = BytesMut::with_capacity(READ_BYTES);
         let auth = loop {
             if let Some(event) = connection.poll_event().map_err(protocol_error)? {
-                if let Some(session) = handshake.handle(&mut connection, event)? {
-                    break session;
+                if matches!(event, Event::Authenticated) {
+                    break handshake.cephx.take().and_then(|(_, session)| session);
                 }
+                handshake.handle(&mut connection, event)?;
                 continue;
             }
             while let Some(bytes) = connection.poll_transmit() {
@@ -257,12 +258,7 @@ struct Handshake<'a> {
 }
 
 impl Handshake<'_> {
-    /// Handles an event. Returns the cephx session once both sides have signed.
-    fn handle(
-        &mut self,
-        connection: &mut Connection,
-        event: Event,
-    ) -> Result<Option<ClientSession>, LinkError> {
+    fn handle(&mut self, connection: &mut Connection, event: Event) -> Result<(), LinkError> {
         let monitor = self.monitor;
         let protocol = |error| LinkError::Protocol { monitor, error: Box::new(error) };
         let cephx = |error| LinkError::Cephx { monitor, error };
@@ -288,6 +284,9 @@ impl Handshake<'_> {
                 let answer = handshake.respond_to_challenge(&payload, &mut rand::rng()).map_err(cephx)?;
                 connection.auth_request_more(&answer).map_err(protocol)?;
             }
+            Event::AuthDone(_) if self.target.key.is_empty() => {
+                connection.auth_complete(&Secret::default(), &Secret::default()).map_err(protocol)?;
+            }
             Event::AuthDone(done) => {
                 let Some((handshake, session)) = &mut self.cephx else {
                     return Err(protocol(ConnectionError::OutOfTurn));
@@ -297,13 +296,12 @@ impl Handshake<'_> {
                 connection.auth_complete(&Secret::from(key), &Secret::from(secret)).map_err(protocol)?;
                 *session = Some(got);
             }
-            Event::Authenticated => return Ok(self.cephx.take().and_then(|(_, session)| session)),
             Event::AuthRequest(_) | Event::AuthRequestMore(_) | Event::Frame(_) => {
                 return Err(protocol(ConnectionError::OutOfTurn));
             }
-            Event::Alive => {}
+            Event::Alive | Event::Authenticated => {}
         }
-        Ok(None)
+        Ok(())
     }
 
     fn request(&mut self, connection: &mut Connection) -> Result<(), ConnectionError> {
@@ -313,6 +311,9 @@ impl Handshake<'_> {
             None => ClientHandshake::new(entity, key),
         };
         let payload = handshake.request();
+        if self.target.key.is_empty() {
+            return connection.auth_request(AuthMethod::NONE, &self.target.modes, payload);
+        }
         self.cephx = Some((handshake, None));
         connection.auth_request(AuthMethod::CEPHX, &self.target.modes, payload)
     }

@@ -23,7 +23,7 @@ pub struct Target {
     pub fsid: Option<Fsid>,
     /// The entity name to authenticate as.
     pub entity: EntityName,
-    /// The entity's cephx key.
+    /// The entity's cephx key. With an empty one, the client logs in to a cluster without cephx.
     pub key: CryptoKey,
     /// The connection modes to offer, in order of preference.
     pub modes: Vec<Mode>,

@@ -8,6 +8,7 @@ use mon_client::{Client, ClientError, LinkError, Target};
 use mon_types::crypto_key::CryptoKey;
 use mon_types::entity::EntityName;
 use mon_types::monmap::MonMap;
+use mon_wire::auth::{AuthMethod, Mode};
 
 use crate::config::{AddressSettings, Settings, address};
 use crate::exit::{Exit, Failed};
@@ -57,7 +58,14 @@ async fn ask(socket: SocketAddr, key: &CryptoKey, old: &MonMap) -> Result<MonMap
     let target = Target::new(vec![socket], EntityName::mon(), key.clone());
     let target =
         Target { fsid: Some(old.fsid), connect_timeout: TIMEOUT, open_timeout: Duration::ZERO, ..target };
-    let client = Client::open(target).await?;
+    let client = match Client::open(target.clone()).await {
+        Err(ClientError::Refused(LinkError::Refused { allowed, .. }))
+            if allowed.contains(&AuthMethod::NONE) =>
+        {
+            Client::open(Target { key: CryptoKey::default(), modes: vec![Mode::Crc], ..target }).await?
+        }
+        opened => opened?,
+    };
     match client.command(r#"{"prefix": "mon dump"}"#, Default::default()).await?.code {
         0 => client.monmap().await,
         _ => Err(ClientError::Closed),
