@@ -116,6 +116,8 @@ pub(crate) enum Command {
         file: PathBuf,
     },
     /// Inject a monmap into the store of a stopped monitor
+    ///
+    /// If the monmap drops a monitor, the OSD map pauses until the OSDs have confirmed it, as after `mon shrink-monmap`.
     #[command(after_help = "Examples:\n  \
         mon inject-monmap --name a --ceph-conf /etc/ceph/ceph.conf monmap\n  \
         mon inject-monmap --name a --data /var/lib/ceph/mon/ceph-a monmap    to recover quorum")]

@@ -79,9 +79,7 @@ fn load(copy: &PrivateCopy, args: &ExportKeysArgs) -> Result<(), Failed> {
         return Err(Failed::new(Exit::Usage, message));
     }
     match copy.load_store(data)? {
-        Some(lost) => lost
-            .iter()
-            .for_each(|(start, end)| println!("unreadable: the keys between {start:?} and {end:?}")),
+        Some(lost) => crate::recovery::print_lost(&lost),
         None => {
             println!("files of the store are missing or unusable: keys may be lost, or have older values")
         }

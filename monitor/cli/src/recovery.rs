@@ -9,6 +9,7 @@ use mon_daemon::exit::{Exit, Failed};
 use mon_daemon::offline::salvage::LostMaps;
 use mon_daemon::offline::{live_quorum, monmap_store};
 use mon_daemon::startup::{check, keyring_file, release};
+use mon_rocksdb::LostRange;
 use mon_store::KvStore;
 use mon_types::addr::AddrVec;
 use mon_types::encode::{Decode, Encode};
@@ -70,11 +71,7 @@ pub(crate) fn salvage(settings: &Settings, maps: &LostMaps) -> Result<(), Failed
             "files were missing or unusable: keys outside the Paxos log may be lost, or have older values"
         );
     }
-    for (start, end) in &salvaged.lost {
-        println!(
-            "unreadable: the keys between {start:?} and {end:?}; they are lost unless the Paxos log had them"
-        );
-    }
+    print_lost(&salvaged.lost);
     for (service, first) in &salvaged.trimmed {
         println!("dropped: the versions of {service} before {first}, because one of them is lost");
     }
@@ -86,6 +83,22 @@ pub(crate) fn salvage(settings: &Settings, maps: &LostMaps) -> Result<(), Failed
     }
     println!("the OSD map is paused as after a restore: start the monitor, then see `ceph health detail`");
     Ok(())
+}
+
+/// Prints the unreadable ranges of a store.
+pub(crate) fn print_lost(ranges: &[LostRange]) {
+    for (start, end) in ranges {
+        println!(
+            "unreadable: the keys between {start:?} and {end:?}; they are lost unless the Paxos log had them"
+        );
+    }
+    let (first, after) = ("mon_config_key/dm-crypt/", "mon_config_key/dm-crypt0");
+    if ranges.iter().any(|(start, end)| start.as_str() < after && (end.is_empty() || end.as_str() > first)) {
+        println!(
+            "dm-crypt keys may be lost: keep the hosts of encrypted OSDs running, and export the keys of a backup with \
+             `mon export-keys`"
+        );
+    }
 }
 
 fn stored_monmap(settings: &Settings) -> Result<MonMap, Failed> {

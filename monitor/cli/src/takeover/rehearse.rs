@@ -1,6 +1,5 @@
 //! The check of a stopped monitor, on a private copy of its store.
 
-use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
 use mon_daemon::config::Settings;
@@ -18,12 +17,9 @@ use super::{Report, TakeoverArgs, host, maps};
 
 pub(super) fn run(args: &TakeoverArgs, data: &Path, report: &mut Report) -> Result<(), Failed> {
     let data = &data.canonicalize().unwrap_or_else(|_| data.into());
-    // /tmp is often in memory.
-    let parent = std::env::var_os("TMPDIR").map_or_else(|| PathBuf::from("/var/tmp"), PathBuf::from);
     let failed = |why: &dyn std::fmt::Display| Failed::new(Exit::Failure, format!("cannot rehearse: {why}"));
-    let mut private = tempfile::Builder::new();
-    private.prefix("mon-rehearsal-").permissions(std::fs::Permissions::from_mode(0o700));
-    let copy = private.tempdir_in(parent).map_err(|error| failed(&format!("{error}; set TMPDIR")))?;
+    let copy = mon_daemon::offline::private_copy::private_directory("mon-rehearsal-")
+        .map_err(|error| failed(&error))?;
     rehearsal::copy_data(data, copy.path()).map_err(|error| match error.exit {
         Exit::StoreLocked => failed(&"a monitor runs on this store: stop it, or check without --rehearse"),
         Exit::NoSpace => {

@@ -42,7 +42,19 @@ pub fn trim_to_gaps(store: &dyn KvRead) -> Result<(Transaction, Vec<Trimmed>), S
     let (mut write, mut trimmed) = (Transaction::new(), Vec::new());
     for service in ["kv", "logm", "mdsmap", "mgr", "mgrstat", "monmap", "nvmeofgw"] {
         let versions = stored_versions(store, service, "")?;
-        let last = store.read_version(service, LAST_COMMITTED)?.0;
+        let last = match (store.read_u64(service, LAST_COMMITTED)?, versions.last()) {
+            (None, Some(newest)) => {
+                write.put_u64(service, LAST_COMMITTED, *newest);
+                *newest
+            }
+            (last, _) => last.unwrap_or(0),
+        };
+        if matches!(service, "monmap" | "mdsmap") && versions.binary_search(&last).is_err() {
+            return Err(StoreError::Damaged {
+                what: service.into(),
+                why: "the newest version is lost".into(),
+            });
+        }
         let first = run_start(last, |it| versions.binary_search(&it).is_ok());
         if first > last || store.read_u64(service, FIRST_COMMITTED)? >= Some(first) {
             continue;

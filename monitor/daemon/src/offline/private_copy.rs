@@ -30,15 +30,18 @@ pub struct PrivateCopy {
     directory: TempDir,
 }
 
+/// Creates a directory that only its owner can read under `TMPDIR`, by default in /var/tmp, because /tmp is often in memory.
+pub fn private_directory(prefix: &str) -> Result<TempDir, Failed> {
+    let parent = std::env::var_os("TMPDIR").map_or_else(|| PathBuf::from("/var/tmp"), PathBuf::from);
+    let created =
+        tempfile::Builder::new().prefix(prefix).permissions(Permissions::from_mode(0o700)).tempdir_in(parent);
+    created.map_err(|error| Failed::new(Exit::Failure, format!("{error}; set TMPDIR")))
+}
+
 impl PrivateCopy {
-    /// Creates an empty store under `TMPDIR`, by default in /var/tmp, because /tmp is often in memory.
+    /// Creates an empty store in a [`private_directory`].
     pub fn new() -> Result<Self, Failed> {
-        let parent = std::env::var_os("TMPDIR").map_or_else(|| PathBuf::from("/var/tmp"), PathBuf::from);
-        let mut builder = tempfile::Builder::new();
-        let directory =
-            builder.prefix("mon-copy-").permissions(Permissions::from_mode(0o700)).tempdir_in(parent);
-        let directory =
-            directory.map_err(|error| Failed::new(Exit::Failure, format!("{error}; set TMPDIR")))?;
+        let directory = private_directory("mon-copy-")?;
         Ok(Self { store: mon_rocksdb::create(directory.path(), TableFormat::Pacific)?, directory })
     }
 

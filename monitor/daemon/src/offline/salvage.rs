@@ -56,7 +56,8 @@ pub fn salvage(settings: &Settings, maps: &LostMaps) -> Result<Option<Salvaged>,
     let Some(damage) = find_damage(settings)? else { return Ok(None) };
     let (data, staging) = (&settings.data, settings.data.join(STAGING));
     let io = |error| Failed::new(Exit::ReadOnly, format!("cannot write to {}: {error}", data.display()));
-    let mut reason = String::new();
+    // A repair drops damaged files whole, so its reason may name more than is lost.
+    let mut reasons = Vec::new();
     for method in [SalvageMethod::TruncateWal, SalvageMethod::Repair] {
         if staging.exists() {
             std::fs::remove_dir_all(&staging).map_err(io)?;
@@ -73,10 +74,12 @@ pub fn salvage(settings: &Settings, maps: &LostMaps) -> Result<Option<Salvaged>,
         std::fs::remove_dir_all(&staging).map_err(io)?;
         match built {
             Ok(salvaged) => return Ok(Some(salvaged)),
-            Err(failed) if is_damage(&failed) => reason = cause(&failed),
+            Err(failed) if is_damage(&failed) => reasons.push(cause(&failed)),
             Err(failed) => return Err(failed),
         }
     }
+    reasons.dedup();
+    let reason = reasons.join(", and after a RocksDB repair: ");
     let message = format!(
         "too much of the store is lost ({reason}): it is unchanged; save its keys with `mon export-keys`, and restore a backup"
     );

@@ -82,3 +82,16 @@ fn the_auth_database_survives_the_loss_of_its_version_numbers() {
     world.services = world.restarted().unwrap();
     assert!(world.keys().secrets.iter().any(|(name, _)| name.to_string() == "osd.1"));
 }
+
+#[test]
+fn a_map_survives_the_loss_of_its_version_numbers_and_a_lost_one_is_named() {
+    let world = World::new();
+    for service in ["monmap", "mdsmap"] {
+        let store = without(&world.store, service, &["first_committed", "last_committed"]);
+        store.apply(&[trim_to_gaps(&store).unwrap().0], true).unwrap();
+        let last = world.store.read_version(service, "last_committed").unwrap();
+        assert_eq!(store.read_version(service, "last_committed"), Ok(last));
+        let error = trim_to_gaps(&without(&store, service, &[&last.to_string()])).unwrap_err().to_string();
+        assert!(error.contains(service) && error.contains("is lost"), "{error}");
+    }
+}
