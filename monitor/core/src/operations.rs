@@ -38,6 +38,7 @@ mod operation;
 mod overview;
 mod pacing;
 mod parse_and_authorize;
+mod pause;
 mod peer;
 mod peering;
 mod pending_bytes;
@@ -260,15 +261,10 @@ impl Operations {
     pub fn refresh(&mut self, cx: &mut Cx<'_>) -> Result<(), Halt> {
         let is_first = self.started.is_none();
         self.started.get_or_insert(cx.now.mono);
-        let was_paused = self.state.maps.osd.is_paused();
+        let keyless = self.keyless_sessions();
         let was_taken_over = self.state.stored.is_taken_over;
         let changed = self.state.refresh(cx)?;
-        if was_paused && !self.state.maps.osd.is_paused() {
-            // Daemons and clients repeat the messages that the pause dropped only when they reconnect.
-            for session in self.state.sessions.iter().map(|(id, _)| id).collect::<Vec<_>>() {
-                self.close_session(cx, session);
-            }
-        }
+        self.close_sessions_of_pause(cx, keyless);
         if is_first || changed.contains(&ConfigDb::NAME) || was_taken_over != self.state.stored.is_taken_over
         {
             cx.out.push(Effect::PublishOptions(self.state.stored.clone()));

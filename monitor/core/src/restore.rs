@@ -7,11 +7,12 @@
 mod keys;
 mod salvage;
 
-use mon_types::encode::Encode;
+use mon_types::encode::{Decode, Encode};
 use mon_types::entity::EntityType;
 use mon_types::fsmap::FsMap;
 use mon_types::id::{MapEpoch, Version};
 use mon_types::kv::{KvRead, Transaction};
+use mon_types::mgrmap::MgrMap;
 use mon_types::time::UTime;
 
 pub use self::keys::{ReadableKeys, readable_keys};
@@ -58,7 +59,10 @@ pub fn complete(store: &dyn KvRead, mut value: Transaction) -> Result<Transactio
     auth::skip_global_ids(store, |max| max + skips * GLOBAL_IDS_SKIPPED, &mut value)?;
     let osdmap = osd::restore::newest_map(store)?;
     let epoch = Versions::read(store, "mdsmap")?.last.0 + skips * FSMAP_EPOCHS_SKIPPED;
-    renew_fsmap(store, epoch, &mut value, |map, value| fs::restore::hold(map, &osdmap, value))?;
+    renew_map(store, ("mdsmap", epoch), &mut value, |map: &mut FsMap, epoch, value| {
+        map.epoch = epoch;
+        fs::restore::hold(map, &osdmap, value);
+    })?;
     value.erase(OWN_PREFIX, crate::service::monmap::KEY_LEARNERS);
 
     let version = store.read_version("paxos", LAST_COMMITTED)?.next();
@@ -89,15 +93,19 @@ pub fn finish(store: &dyn KvRead, epoch: MapEpoch) -> Result<Transaction, Halt> 
     if has("auth")? {
         auth::skip_global_ids(store, |max| max.max(auth::global_ids_before(epoch.0.into())), &mut value)?;
     }
+    let map_epoch = (u64::from(epoch.0) * FSMAP_EPOCHS_PER_SECOND).min(FSMAP_EPOCH_MAX);
+    if has("mgr")? {
+        renew_map(store, ("mgr", map_epoch), &mut value, |map: &mut MgrMap, epoch, _| map.epoch = epoch)?;
+    }
     if !has("osdmap")? {
         return Ok(value);
     }
     let osdmap = osd::restore::newest_map(store)?;
     let is_paused = osd::restore::pause_until_confirmed(store, &osdmap, &mut value)?;
     if has("mdsmap")? {
-        let epoch = (u64::from(epoch.0) * FSMAP_EPOCHS_PER_SECOND).min(FSMAP_EPOCH_MAX);
         let needs_hold = is_paused && !fs::restore::has_hold(store)?;
-        renew_fsmap(store, epoch, &mut value, |map, value| {
+        renew_map(store, ("mdsmap", map_epoch), &mut value, |map: &mut FsMap, epoch, value| {
+            map.epoch = epoch;
             if needs_hold {
                 fs::restore::prepare_hold(map, &osdmap, value);
             }
@@ -135,21 +143,20 @@ pub(crate) fn backup_digest(maps: &Maps, known: BackupDigest) -> BackupDigest {
     BackupDigest { versions, value: crc32c::crc32c(&bytes) }
 }
 
-/// Replaces all FSMaps by the newest one, with at least this epoch.
-fn renew_fsmap(
+/// Replaces all maps of a service by the newest one, with at least this epoch. `change` enters the epoch in the map.
+fn renew_map<Map: Decode + Encode>(
     store: &dyn KvRead,
-    epoch_min: u64,
+    (service, epoch_min): (&'static str, u64),
     value: &mut Transaction,
-    change: impl FnOnce(&mut FsMap, &mut Transaction),
+    change: impl FnOnce(&mut Map, MapEpoch, &mut Transaction),
 ) -> Result<(), Halt> {
-    let Versions { first, last } = Versions::read(store, "mdsmap")?;
-    let mut map: FsMap = read_required(store, "mdsmap", &last.to_string())?;
+    let Versions { first, last } = Versions::read(store, service)?;
+    let mut map: Map = read_required(store, service, &last.to_string())?;
     let next = last.next().max(Version(epoch_min));
-    map.epoch = MapEpoch(next.0 as u32);
-    change(&mut map, value);
-    (first.0..=last.0).for_each(|version| value.erase("mdsmap", version.to_string()));
-    value.put_version("mdsmap", next, map.to_bytes());
-    value.put_u64("mdsmap", FIRST_COMMITTED, next.0);
-    value.put_u64("mdsmap", LAST_COMMITTED, next.0);
+    change(&mut map, MapEpoch(next.0 as u32), value);
+    (first.0..=last.0).for_each(|version| value.erase(service, version.to_string()));
+    value.put_version(service, next, map.to_bytes());
+    value.put_u64(service, FIRST_COMMITTED, next.0);
+    value.put_u64(service, LAST_COMMITTED, next.0);
     Ok(())
 }

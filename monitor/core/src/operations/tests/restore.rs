@@ -204,7 +204,8 @@ fn a_later_recovery_issues_higher_ids_whichever_store_it_starts_from() {
         world.settle();
         let id =
             world.effects.iter().find_map(|it| if let Effect::GlobalId { id, .. } = it { *id } else { None });
-        (id.unwrap().0, world.json(json!({"prefix": "fs dump"}))["epoch"].as_u64().unwrap())
+        let mut epoch = |dump| world.json(json!({"prefix": dump}))["epoch"].as_u64().unwrap();
+        (id.unwrap().0, epoch("fs dump"), epoch("mgr dump"))
     };
     let recovered = || fence(restore(with_data()), FENCE);
     let ids = [
@@ -216,7 +217,10 @@ fn a_later_recovery_issues_higher_ids_whichever_store_it_starts_from() {
         fence(with_data(), FENCE + 80),
     ]
     .map(next_ids);
-    assert!(ids.is_sorted_by(|old, new| old.0 + 1_000_000 < new.0 && old.1 + 30 < new.1), "{ids:?}");
+    assert!(
+        ids.is_sorted_by(|old, new| old.0 + 1_000_000 < new.0 && old.1 + 30 < new.1 && old.2 + 30 < new.2),
+        "{ids:?}"
+    );
 }
 
 #[test]
@@ -256,4 +260,14 @@ fn the_pause_lasts_while_a_second_quorum_serves() {
     let newest = epoch(&world);
     (0..4).for_each(|osd| beacon(&mut world, osd, newest));
     assert!(is_paused_after(&mut world, 100));
+}
+
+/// Its ticket is still valid, so it gets a session, but no caps.
+#[test]
+fn an_osd_that_is_newer_than_the_store_reconnects_when_its_key_is_added() {
+    let mut world = restore(with_data());
+    let sessions = [7, 8].map(|id| world.open_session(id, &format!("osd.{id}"), ""));
+    run_all(&mut world, &[json!({"prefix": "auth add", "entity": "osd.7"})]);
+    let is_open = |session| world.services.state.sessions.iter().any(|(id, _)| id == session);
+    assert_eq!(sessions.map(is_open), [false, true]);
 }

@@ -2,7 +2,7 @@
 //!
 //! OSDs may have newer maps than the backup. A second, different map under one of their epochs would make them disagree on
 //! where data is. So no epoch is created until every OSD in the map has reported, and none of them is ahead. The missing
-//! epochs are imported from the OSDs' stores meanwhile.
+//! epochs are imported from the OSDs' stores meanwhile. After a shrink, most OSDs suffice (`confirm.rs`).
 //!
 //! ```text
 //! moncluster/osdmap_paused   the newest epoch of each OSD that has reported; absent in normal operation
