@@ -195,8 +195,7 @@ bugs! {
     GlobalIdsGivenAgain,
     /// `paxos/lease.rs`: reads continue after the lease has expired. Ceph's `is_readable` compares the time.
     LeaseNeverEnds,
-    /// `paxos/lease.rs`, `paxos/lease_wait.rs`: leases expire by their wall-clock timestamp, both on a peon whose
-    /// clock may have been set back and on a new leader that waits for that peon.
+    /// `paxos/lease.rs`: a lease expires only by its wall-clock timestamp, also on a peon whose clock was set back.
     LeaseByWallClock,
     /// `paxos/lease_wait.rs`: a new leader does not wait for members that may still read under an old lease.
     OldLeasesIgnored,

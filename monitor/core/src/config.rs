@@ -55,8 +55,6 @@ pub struct Config {
     /// Time that the leader waits for a lease acknowledgement, and a peon for the next lease, before probing again.
     /// Default 10 s (`mon_lease` * `mon_lease_ack_timeout_factor`).
     pub lease_ack_timeout: Duration,
-    /// Longest time that a lease could remain in use under earlier settings of this process. Default 0.
-    pub previous_lease_max: Duration,
     /// Time that a leader waits for replies to a collect or begin in a quorum with ceph-mon. Default 10 s
     /// (`mon_lease` * `mon_accept_timeout_factor`).
     pub accept_timeout: Duration,
@@ -127,7 +125,7 @@ impl Config {
     /// leader renews leases until acknowledgements time out, and that timeout only starts at the next renewal.
     #[must_use]
     pub fn old_lease_max(&self) -> Duration {
-        (self.lease_renew_interval + self.lease_ack_timeout + self.lease).max(self.previous_lease_max)
+        self.lease_renew_interval + self.lease_ack_timeout + self.lease
     }
 }
 
@@ -151,7 +149,6 @@ impl Default for Config {
             lease: sec(5),
             lease_renew_interval: sec(3),
             lease_ack_timeout: sec(10),
-            previous_lease_max: Duration::ZERO,
             accept_timeout: sec(10),
             resend_interval: ms(500),
             paxos_min: 500,

@@ -119,6 +119,7 @@ fn route(
     match event {
         Event::Started => {
             operations.refresh(cx)?;
+            consensus.set_paused(cx, operations.is_paused());
             consensus.set_monmap(cx, operations.monmap(), operations.learners())?;
             consensus.set_served_at(crate::restore::last_activity(cx.store).unwrap_or_default());
             consensus.start(cx)
@@ -299,11 +300,13 @@ fn apply(
             if std::mem::take(proposed) {
                 operations.committed(cx);
             }
+            consensus.set_paused(cx, operations.is_paused());
             consensus.set_monmap(cx, operations.monmap(), operations.learners())
         }
         Outcome::StoreReplaced { anew } => {
             operations.forget_maps(anew);
             operations.refresh(cx)?;
+            consensus.set_paused(cx, operations.is_paused());
             consensus.set_monmap(cx, operations.monmap(), operations.learners())
         }
         Outcome::ReadReady(id) => operations.read_ready(cx, id),

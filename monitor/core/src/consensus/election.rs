@@ -103,6 +103,8 @@ pub(crate) struct Elected {
     pub(crate) all_read_packed: bool,
     /// Whether a monitor may still serve reads under a lease of an earlier quorum. Set only on the leader.
     pub(crate) leases: bool,
+    /// When the last vote arrived. Set only on the leader.
+    pub(crate) voted_at: Duration,
     /// Last committed version of each moncluster member. Set only on the leader.
     pub(crate) last_committed_by_rank: BTreeMap<Rank, Version>,
 }
@@ -123,9 +125,17 @@ pub(crate) struct ElectionInput<'a> {
     pub(crate) all_moncluster: bool,
     /// Whether this monitor knows of leases from earlier quorums.
     pub(crate) leases: bool,
+    /// Whether the store was restored, salvaged or shrunk at some time.
+    pub(crate) is_recovered: bool,
 }
 
 impl ElectionInput<'_> {
+    /// Whether a member may be a ceph-mon in a quorum with the old history. It would adopt the monmap of a proposal.
+    /// A rival's messages are dropped, so it never shows its monmap.
+    fn may_be_rival(&self, peer: &AddrVec) -> bool {
+        self.is_recovered && !self.liveness.lists_this_monitor(peer) && !self.liveness.is_moncluster(peer)
+    }
+
     fn me(&self) -> Option<Rank> {
         self.members.me()
     }
@@ -192,6 +202,7 @@ struct Candidacy {
     behind: BTreeSet<Rank>,
     /// Members to which this candidate has resent its proposal in reply to theirs.
     reminded: BTreeSet<Rank>,
+    voted_at: Duration,
     deadline: Duration,
 }
 
@@ -327,6 +338,7 @@ impl Elector {
             voters: [(me, self.own_vote(input))].into(),
             behind: BTreeSet::new(),
             reminded: BTreeSet::new(),
+            voted_at: cx.now.mono,
             deadline: cx.now.mono,
         });
         self.declare_victory(cx, input);

@@ -14,10 +14,13 @@
 //! then. A member that misses `v` does a full sync. The epoch comes from the clock, so that a second restore also
 //! overtakes the first, whatever the age of its backup.
 
+use std::collections::BTreeSet;
+
 use mon_types::addr::AddrVec;
 use mon_types::encode::Encode;
 use mon_types::id::{MapEpoch, Version};
 use mon_types::kv::{KvRead, StoreError, Transaction};
+use mon_types::message::{MMonSync, SyncOp};
 use mon_types::monmap::MonMap;
 use mon_types::time::UTime;
 
@@ -46,6 +49,8 @@ pub(crate) struct Fence {
     checked: MapEpoch,
     /// The pending write that restarts the log.
     pub(super) write: Option<WriteId>,
+    /// While the OSD map is paused: the ceph-mons that wait for a full sync.
+    held_back: Option<BTreeSet<AddrVec>>,
 }
 
 /// Makes the next quorum of this store fence off all other histories.
@@ -137,7 +142,8 @@ impl Consensus {
         if !is_fenced(epoch) || epoch == self.fence.checked || self.marks.is_half_filled() {
             return Ok(());
         }
-        self.fence = Fence { checked: epoch, ..Fence::load(cx.store)? };
+        self.fence =
+            Fence { checked: epoch, held_back: self.fence.held_back.take(), ..Fence::load(cx.store)? };
         let (last, first) = (self.last_committed(), first_version(epoch));
         if cx.store.read_u64(KEY.0, KEY.1)? != Some(last.0) || self.fence.is_due || last >= first {
             return Ok(());
@@ -156,6 +162,35 @@ impl Consensus {
         write.erase(KEY.0, KEY.1);
         self.fence.write = Some(cx.out.persist(write, true));
         Ok(())
+    }
+
+    /// Records whether the OSD map is paused after a recovery. When the pause ends, waiting ceph-mons retry their sync.
+    pub fn set_paused(&mut self, cx: &mut Cx<'_>, is_paused: bool) {
+        if is_paused {
+            self.fence.held_back.get_or_insert_default();
+            return;
+        }
+        for peer in self.fence.held_back.take().into_iter().flatten() {
+            cx.out.send(&peer, MMonSync::new(SyncOp::NoCookie, 0), None);
+        }
+    }
+
+    /// Returns whether a ceph-mon must wait for its full sync, without which it cannot join. As the leader it would ignore
+    /// the pause. It may sync if this monitor needs it for a quorum, and outranks it.
+    pub(super) fn holds_back_ceph_mon(&mut self, cx: &mut Cx<'_>, peer: &AddrVec) -> bool {
+        let reachable =
+            self.members.others().filter(|(_, it)| self.liveness.is_confirmed_moncluster(&it.addrs));
+        let is_needed = self.view.is_none()
+            && reachable.count() + 1 < self.members.majority()
+            && self.members.rank_of(peer) > self.members.me();
+        let Some(waiting) = self.fence.held_back.as_mut().filter(|_| !is_needed) else { return false };
+        waiting.insert(peer.clone());
+        let text = format!(
+            "the ceph-mon at {peer} cannot join while the OSD map is paused after a recovery: see `ceph osd restore \
+             status`, or run this version of moncluster there"
+        );
+        cx.out.log(Level::Warn, text);
+        true
     }
 
     /// Whether the administrator has dropped a peer from the monmap. Until the fence, its monmap and its store may look

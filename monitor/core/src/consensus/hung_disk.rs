@@ -156,7 +156,6 @@ impl Consensus {
     /// Handles a peer that has left the quorum because its disk is hung.
     pub(super) fn peer_disk_hung(&mut self, cx: &mut Cx<'_>, peer: &AddrVec) -> Result<(), Halt> {
         self.liveness.suspect(peer);
-        self.paxos.peer_departed(peer);
         self.lost_peer(cx, peer, "its disk is hung")
     }
 }

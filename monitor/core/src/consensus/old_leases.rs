@@ -15,6 +15,7 @@ use std::time::Duration;
 use mon_types::addr::AddrVec;
 use mon_types::id::MapEpoch;
 use mon_types::kv::{KvRead, StoreError, Transaction};
+use mon_types::message::DiskStatus;
 
 use super::Consensus;
 use crate::consensus::paxos::Term;
@@ -46,12 +47,16 @@ impl OldLeases {
 impl Consensus {
     /// Returns the members whose leases a new leader must wait out. `may_be_held` is true if any voter knows of
     /// leases.
-    pub(crate) fn lease_holders(&self, term: &Term, may_be_held: bool) -> BTreeSet<AddrVec> {
+    pub(crate) fn lease_holders(&self, now: Duration, term: &Term, may_be_held: bool) -> BTreeSet<AddrVec> {
         // No reads are served before the first monmap is committed.
         if !may_be_held || self.members.monmap().epoch == MapEpoch(0) {
             return BTreeSet::new();
         }
-        let missing = term.addrs.iter().filter(|(rank, _)| !term.quorum.contains(rank));
+        // A monitor leaves its quorum before it reports a hung disk.
+        let missing = term
+            .addrs
+            .iter()
+            .filter(|(rank, _)| !term.quorum.contains(rank) && self.disk_of(**rank, now) != DiskStatus::HUNG);
         missing.map(|(_, addrs)| addrs.clone()).collect()
     }
 

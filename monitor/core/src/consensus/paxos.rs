@@ -48,7 +48,8 @@ use collect::Collect;
 use follower::Followers;
 use heartbeats::Heartbeats;
 use lease::Lease;
-use lease_wait::{LastWait, LeaseHolders, Phase1Result, TermLeases};
+pub(crate) use lease_wait::LeaseHolders;
+use lease_wait::Phase1Result;
 use log::Log;
 use read_index::Reads;
 use requirement::Requirement;
@@ -89,8 +90,8 @@ pub(crate) struct Paxos {
     promised_in: Option<(mon_types::id::Epoch, Pn)>,
     lease: Lease,
     lease_holders: LeaseHolders,
-    last_lease_wait: Option<LastWait>,
-    term_leases: Option<TermLeases>,
+    /// The last leader that this monitor followed under leases, and the time of its last message.
+    last_lease_leader: Option<(AddrVec, Duration)>,
     /// The encoded `FeatureMap` of this monitor's sessions, for lease acknowledgements.
     pub(super) feature_map: Bytes,
     reads: Reads,
@@ -171,8 +172,7 @@ impl Paxos {
             promised_in: None,
             lease: Lease::default(),
             lease_holders: LeaseHolders::default(),
-            last_lease_wait: None,
-            term_leases: None,
+            last_lease_leader: None,
             feature_map: Bytes::new(),
             reads: Reads::default(),
             heartbeats: Heartbeats::default(),
@@ -298,10 +298,10 @@ impl Paxos {
         cx: &mut Cx<'_>,
         term: Term,
         first_value_extra: Option<Transaction>,
-        readers: BTreeSet<AddrVec>,
+        readers: LeaseHolders,
     ) -> Result<(), Halt> {
         self.stop();
-        self.start_term_leases(cx.now.mono, &term, readers);
+        self.lease_holders = readers;
         self.heartbeats.start(cx.now.mono, term.others().map(|(rank, _)| rank));
         self.term = Some(term);
         self.first_value_extra = first_value_extra;
@@ -313,7 +313,6 @@ impl Paxos {
         self.stop();
         self.heartbeats.start(cx.now.mono, std::iter::empty());
         self.lease.follow(cx.now.mono, &self.config);
-        self.start_term_leases(cx.now.mono, &term, BTreeSet::new());
         self.term = Some(term);
         self.phase = Phase::Following;
     }
@@ -339,9 +338,8 @@ impl Paxos {
         let from_leader = rank == Some(term.leader) && !leading;
         if from_leader {
             self.heartbeats.record_leader_message(cx.now.mono);
-            self.record_ack(cx.now.mono);
-            if m.op == PaxosOp::Lease {
-                self.record_phase_1_done();
+            if term.rule == Rule::CephMon {
+                self.last_lease_leader = Some((from.clone(), cx.now.mono));
             }
         }
         match (m.op, rank) {
@@ -369,8 +367,6 @@ impl Paxos {
                 break;
             }
             self.writes.pop_front();
-            // A promise or an accept leaves now.
-            self.record_ack(cx.now.mono);
             match what {
                 Write::Promise(pn) => self.self_promised(cx, pn)?,
                 Write::Accept(version, pn) => self.self_accepted(cx, version, pn)?,

@@ -11,7 +11,7 @@ use mon_types::metadata::LastMetadata;
 
 use crate::bug::{self, Bug};
 use crate::consensus::election::{Elected, ElectionEvent, ElectionInput, Elector};
-use crate::consensus::paxos::{Rule, Term};
+use crate::consensus::paxos::{LeaseHolders, Rule, Term};
 use crate::consensus::{Consensus, Outcome, Role};
 use crate::cx::Cx;
 use crate::effect::{Halt, Level};
@@ -37,6 +37,7 @@ impl Consensus {
             leader_alive: lives,
             all_moncluster: view.is_some_and(|view| view.all_moncluster),
             leases: self.old_leases.may_be_held(),
+            is_recovered: self.fence.supersedes(Version(0)),
         };
         run(&mut self.elector, cx, &mut input)
     }
@@ -124,7 +125,8 @@ impl Consensus {
         }
         if we_lead {
             let first_value_extra = self.first_value_extra(cx, &view.metadata)?;
-            let readers = self.lease_holders(&term, elected.leases);
+            let readers =
+                LeaseHolders::new(self.lease_holders(cx.now.mono, &term, elected.leases), elected.voted_at);
             self.paxos.lead(cx, term, first_value_extra, readers)?;
         } else {
             self.paxos.follow(cx, term);

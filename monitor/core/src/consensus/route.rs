@@ -92,6 +92,7 @@ impl Consensus {
             Role::Probing => self.send_probe(cx, peer)?,
             Role::Electing => {
                 self.with_elector(cx, |elector, cx, input| elector.resend_to(cx, input, peer));
+                self.probe_for_rival(cx, peer)?;
             }
             Role::Leader | Role::Peon | Role::Learner => {
                 self.paxos.peer_connected(cx, peer);

@@ -12,8 +12,6 @@ impl Consensus {
             learner: before.learner,
             ceph_mon_rule: before.ceph_mon_rule,
             connection_score_halflife: before.connection_score_halflife,
-            // Leases granted under the old settings keep their duration.
-            previous_lease_max: before.old_lease_max(),
             ..config.clone()
         };
         let now = cx.now.mono;

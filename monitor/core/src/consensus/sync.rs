@@ -31,6 +31,9 @@ use marks::{PREFIX, Preserved};
 use provider::SyncRequest;
 use requester::Stage;
 
+/// Marks a sync request, in a field that ceph-mon leaves empty and ignores (`Monitor::handle_sync_get_cookie`).
+const FROM_MONCLUSTER: &str = "moncluster";
+
 impl Consensus {
     /// Starts a sync from a provider whose log begins at `first`.
     pub(crate) fn start_sync(
@@ -57,6 +60,9 @@ impl Consensus {
             self.wipe(cx)?;
         }
         let mut ask = MMonSync::new(op, 0);
+        if !self.config.ceph_mon_rule {
+            ask.last_prefix = FROM_MONCLUSTER.into();
+        }
         ask.last_committed = match kind {
             Kind::Full => self.paxos.last_committed(),
             Kind::Recent => overlap_start(self.paxos.last_committed(), first),
@@ -102,6 +108,9 @@ impl Consensus {
 
     pub(crate) fn handle_sync(&mut self, cx: &mut Cx<'_>, from: &AddrVec, m: MMonSync) -> Result<(), Halt> {
         match m.op {
+            SyncOp::CookieFull if m.last_prefix != FROM_MONCLUSTER && self.holds_back_ceph_mon(cx, from) => {
+                Ok(())
+            }
             SyncOp::CookieFull => self.open_provider(cx, from, Kind::Full, &m),
             SyncOp::CookieRecent => self.open_provider(cx, from, Kind::Recent, &m),
             SyncOp::GetChunk => self.provide_chunk(cx, from, m.cookie),

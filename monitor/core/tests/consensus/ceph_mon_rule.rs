@@ -1,6 +1,7 @@
 //! The rule for quorums with a ceph-mon (leases, and every member accepts), tested with moncluster emulating
 //! ceph-mon.
 
+use std::ops::Range;
 use std::time::Duration;
 
 use mon_core::config::Config;
@@ -130,43 +131,60 @@ fn a_quorum_with_one_ceph_mon_uses_the_ceph_mon_rule() {
     }
 }
 
+/// Proposes at `writer` and reads at `reader` until a write is acked. Returns how long after `since` that was.
+fn stall(c: &mut Cluster, since: Duration, writer: usize, reader: usize) -> Duration {
+    let before = c.oracle.acked_count();
+    while c.oracle.acked_count() == before {
+        assert!(c.time < since + ms(60_000), "{}", c.describe());
+        c.propose_at(writer);
+        c.read_at(reader);
+        c.run(ms(10));
+    }
+    c.time - since
+}
+
+/// The time in which ceph-mon replaces a silent leader: the lease timeout and the election timeout.
+const LEADER_REPLACED: Range<Duration> = Duration::from_secs(15)..Duration::from_millis(15_500);
+
 /// A ceph-mon leader renews its own lease, and serves reads under it, until it misses its peons' acks.
 #[test]
 fn successors_of_a_leader_that_is_cut_off_commit_nothing_while_it_may_read() {
-    let mut c = up(3);
-    let config = config();
-    let leads =
-        |c: &Cluster, node: usize| c.nodes[node].consensus().view().is_some_and(|view| view.is_leader);
-    let cut_off = (0..3).find(|node| leads(&c, *node)).unwrap();
-    // The commit is followed by a lease, which is the last one that is acked.
-    let leased = c.time;
-    c.write();
-    c.run(ms(50));
-    c.isolate(cut_off);
-    let successor = |c: &Cluster| (0..3).find(|node| *node != cut_off && leads(c, *node));
-    c.run_until("a successor", ms(30_000), |c| successor(c).is_some());
-    let (successor, before) = (successor(&c).unwrap(), c.oracle.acked_count());
-    while c.oracle.acked_count() == before {
-        // ceph-mon takes 15 s: the lease timeout and the election timeout.
-        assert!(c.time < leased + ms(15_000), "{}", c.describe());
-        c.propose_at(successor);
-        c.run(ms(10));
+    for closes_connections in [false, true] {
+        let mut c = up(3);
+        // The commit is followed by a lease, which is the last one that is acked.
+        let leased = c.time;
+        c.write();
+        c.run(ms(50));
+        c.isolate(0);
+        for node in (1..3).filter(|_| closes_connections) {
+            c.feed(node, Event::PeerDown { peer: addrs(0), refused: false });
+        }
+        let stall = stall(&mut c, leased, 1, 0);
+        assert!(LEADER_REPLACED.contains(&stall), "{stall:?}");
     }
-    assert!(
-        c.time >= leased + config.lease_renew_interval + config.lease_ack_timeout,
-        "{:?}",
-        c.time - leased
-    );
 }
 
-/// Regression: after failed elections the wait started anew, and writes stalled for 24 s instead of ceph-mon's 15 s.
+/// Regression: the first step of a takeover stalled writes for 19 s, and a restart of ceph-mon for 7 s.
+#[test]
+fn a_restarted_leader_waits_for_a_dead_member_as_long_as_ceph_mon() {
+    let mut c = up_with(3, 5);
+    c.isolate(4);
+    c.run(ms(30_000));
+    c.kill(0);
+    c.start(0);
+    let started = c.time;
+    let stall = stall(&mut c, started, 0, 4);
+    assert!((ms(5000)..ms(5500)).contains(&stall), "{stall:?}");
+}
+
+/// Regression: after failed elections writes stalled for another 18 s, where ceph-mon's election takes 5 s.
 #[test]
 fn skipped_epochs_and_reelections_do_not_prolong_the_wait_for_old_leases() {
     // Node 2 restarts after failed elections, during phase 1, or during the wait.
     for restart_after in [None, Some(ms(0)), Some(ms(100))] {
         let mut c = up(3);
         let epoch = |c: &Cluster| c.nodes[1].consensus().view().map(|view| view.epoch.0);
-        let (leased, first) = (c.time, epoch(&c).unwrap());
+        let first = epoch(&c).unwrap();
         c.write();
         c.run(ms(50));
         c.isolate(0);
@@ -188,13 +206,9 @@ fn skipped_epochs_and_reelections_do_not_prolong_the_wait_for_old_leases() {
         }
         c.restore_link(1, 2);
         c.start(2);
-        let before = c.oracle.acked_count();
-        while c.oracle.acked_count() == before {
-            assert!(c.time < leased + ms(15_000), "{restart_after:?}: {}", c.describe());
-            c.propose_at(1);
-            c.read_at(0);
-            c.run(ms(10));
-        }
+        let restarted = c.time;
+        let stall = stall(&mut c, restarted, 1, 0);
+        assert!(stall < ms(6000), "{restart_after:?}: {stall:?}");
         assert!(epoch(&c) > Some(first + 2), "{restart_after:?}: {}", c.describe());
     }
 }
@@ -215,37 +229,26 @@ fn stall_after_monmap_change(members: &[usize], after: Duration) -> Duration {
     c.isolate(4);
     let changed = c.time;
     c.run(ms(50));
-    let before = c.oracle.acked_count();
-    while c.oracle.acked_count() == before {
-        assert!(c.time < changed + ms(30_000), "{}", c.describe());
-        c.propose_at(0);
-        c.read_at(4);
-        c.run(ms(10));
-    }
-    c.time - changed
+    stall(&mut c, changed, 0, 4)
 }
 
 /// Regression: writes stalled for 18 s instead of ceph-mon's 5 s (simulator, `wire` seed 303592972).
 #[test]
-fn adding_or_removing_a_monitor_does_not_repeat_the_wait_for_old_leases() {
+fn a_monmap_change_beside_an_absent_member_costs_one_election_timeout() {
     // A member whose rank changes reconnects. It may miss the election, and calls another after its timeout.
-    for (members, stall_max_ms) in
-        [(&[0, 1, 2, 3, 4, 5][..], 2000), (&[0, 1, 2, 4], 2000), (&[0, 2, 1, 3, 4], 8000)]
-    {
-        let stall = stall_after_monmap_change(members, ms(30_000));
-        assert!(stall < ms(stall_max_ms), "{members:?}: {stall:?}");
-        let stall = stall_after_monmap_change(members, ms(0));
-        assert!(stall >= config().lease, "{members:?}: {stall:?} although node 4 may have a lease");
+    for (members, stall_max_ms) in [
+        (&[0, 1, 2, 3, 4, 5][..], 5500),
+        (&[0, 1, 2, 4], 5500),
+        (&[0, 1, 2, 5, 4], 5500),
+        (&[0, 2, 1, 3, 4], 13_000),
+    ] {
+        for after in [ms(0), ms(30_000)] {
+            let stall = stall_after_monmap_change(members, after);
+            assert!((config().lease..ms(stall_max_ms)).contains(&stall), "{members:?}: {stall:?}");
+        }
     }
 }
 
-/// Majorities of these two monmaps need not overlap, so consecutive epochs do not rule out another quorum.
-#[test]
-fn replacing_a_monitor_repeats_the_wait_for_old_leases() {
-    assert!(stall_after_monmap_change(&[0, 1, 2, 5, 4], ms(30_000)) >= config().old_lease_max());
-}
-
-/// The new leader's previous term says nothing about the leases of a quorum that formed without it.
 #[test]
 fn a_leader_that_missed_a_quorum_waits_for_its_leases() {
     let mut c = up(3);
@@ -254,53 +257,36 @@ fn a_leader_that_missed_a_quorum_waits_for_its_leases() {
     assert_eq!(c.quorum_size(), 2);
     c.isolate(1);
     c.restore_link(0, 2);
-    let (cut, before) = (c.time, c.oracle.acked_count());
-    while c.oracle.acked_count() == before {
-        assert!(c.time < cut + ms(60_000), "{}", c.describe());
-        c.propose_at(0);
-        c.read_at(1);
-        c.run(ms(10));
-    }
-    assert!(c.time >= cut + ms(18_000), "{:?}", c.time - cut);
+    let cut = c.time;
+    assert!(stall(&mut c, cut, 0, 1) >= config().lease);
 }
 
-/// Its peon reads for one lease longer.
 #[test]
 fn successors_wait_for_a_peon_that_is_cut_off_with_the_leader() {
     let mut c = up_with(3, 5);
-    let (config, leased) = (config(), c.time);
+    let leased = c.time;
     c.write();
     c.run(ms(50));
     [0, 1].into_iter().for_each(|old| (2..5).for_each(|other| c.cut(old, other)));
-    let before = c.oracle.acked_count();
-    while c.oracle.acked_count() == before {
-        assert!(c.time < leased + ms(19_000), "{}", c.describe());
-        c.propose_at(2);
-        c.read_at(1);
-        c.run(ms(10));
-    }
-    assert!(c.time >= leased + config.lease_renew_interval + config.lease_ack_timeout + config.lease);
+    assert!(LEADER_REPLACED.contains(&stall(&mut c, leased, 2, 1)));
+    // The oracle rejects a stale read.
+    c.read_at(1);
+    c.run(ms(100));
 }
 
 /// ceph-mon takes 15 s: the accept timeout and the election timeout.
 #[test]
-fn a_leader_does_not_wait_for_a_lease_that_has_expired_by_the_time_of_the_election() {
+fn a_silent_peon_stalls_writes_no_longer_than_with_ceph_mon() {
     let mut c = up(3);
     c.isolate(2);
-    let (cut, before) = (c.time, c.oracle.acked_count());
-    while c.oracle.acked_count() == before {
-        assert!(c.time < cut + ms(12_000), "{}", c.describe());
-        c.propose_at(0);
-        c.read_at(2);
-        c.run(ms(10));
-    }
+    let cut = c.time;
+    assert!(stall(&mut c, cut, 0, 2) < LEADER_REPLACED.end);
     c.heal_and_check();
 }
 
 #[test]
 fn a_leader_that_loses_a_member_during_its_wait_grants_no_leases_after_it() {
     let mut c = up_with(3, 5);
-    // After a restart the leader does not know when the leases expire.
     [3, 4].into_iter().for_each(|node| c.isolate(node));
     c.kill(0);
     c.start(0);
@@ -319,7 +305,7 @@ fn a_leader_that_loses_a_member_during_its_wait_grants_no_leases_after_it() {
     assert!(c.oracle.acked_count() > before);
 }
 
-/// The elections follow each other faster than a lease expires (simulator, `monitor` seed 1246).
+/// An election every 8 s once prevented all commits (simulator, `monitor` seed 1246).
 #[test]
 fn frequent_elections_do_not_prolong_the_wait_for_old_leases() {
     let mut c = up(3);

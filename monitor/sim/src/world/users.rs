@@ -80,7 +80,7 @@ impl<P: Process> World<P> {
         if self.faults_ended {
             // Without one of its ceph-mons, a quorum waits for old leases again after each spare has joined.
             let waits = if self.plan.config.ceph_mon_rule { self.plan.spares as u32 } else { 0 };
-            let timeout = HEALTHY_REPLY_TIMEOUT + self.plan.config.old_lease_max() * waits;
+            let timeout = HEALTHY_REPLY_TIMEOUT + self.plan.config.lease * waits;
             if waited.is_some_and(|since| self.now > since + timeout) {
                 let asked = format!("{:?}", this.open.values().next().map(|asked| &asked.op));
                 return self.violate("liveness: answers", format!("user {user} has no answer to {asked}"));

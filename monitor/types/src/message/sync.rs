@@ -36,7 +36,7 @@ pub struct MMonSync {
     pub cookie: u64,
     /// From the requester, its last committed version. From the provider, the version that the chunk leads to.
     pub last_committed: Version,
-    /// Unused, empty.
+    /// In a request, moncluster identifies itself here. Otherwise unused.
     pub last_prefix: String,
     /// Unused, empty.
     pub last_key: String,

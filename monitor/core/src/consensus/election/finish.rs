@@ -70,6 +70,7 @@ impl Elector {
             last: peer_info.map(|peer_info| peer_info.last).unwrap_or_default(),
         };
         candidacy.voters.insert(from, voter);
+        candidacy.voted_at = cx.now.mono;
         self.maybe_declare_victory(cx, input);
     }
 
@@ -148,6 +149,7 @@ impl Elector {
             all_moncluster,
             all_read_packed,
             leases,
+            voted_at: candidacy.voted_at,
             last_committed_by_rank: lasts,
         }));
     }
@@ -183,6 +185,7 @@ impl Elector {
             all_moncluster: peer_info.is_some_and(|peer_info| peer_info.all_moncluster),
             all_read_packed: false,
             leases: false,
+            voted_at: cx.now.mono,
             last_committed_by_rank: BTreeMap::new(),
         }));
     }

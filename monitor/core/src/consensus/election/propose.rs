@@ -47,11 +47,12 @@ impl Elector {
             voters: [(me, self.own_vote(input))].into(),
             behind: BTreeSet::new(),
             reminded: BTreeSet::new(),
+            voted_at: now,
             deadline: now + timeout,
         });
         let m = self.proposal(now, input);
         for (_, info) in input.members.others() {
-            if input.liveness.may_enqueue(&info.addrs, now) {
+            if !input.may_be_rival(&info.addrs) && input.liveness.may_enqueue(&info.addrs, now) {
                 send(cx, &info.addrs, m.clone(), self.epoch_write);
             }
         }
@@ -61,7 +62,7 @@ impl Elector {
     /// Resends a message that a member may have missed: the proposal, if this monitor is a candidate that the
     /// member has not acked, or the ack, if the member is the candidate.
     pub(crate) fn resend_to(&mut self, cx: &mut Cx<'_>, input: &ElectionInput<'_>, to: &AddrVec) {
-        let Some(rank) = input.members.rank_of(to) else { return };
+        let Some(rank) = input.members.rank_of(to).filter(|_| !input.may_be_rival(to)) else { return };
         if self.candidacy.as_ref().is_some_and(|candidacy| !candidacy.voters.contains_key(&rank)) {
             send(cx, to, self.proposal(cx.now.mono, input), self.epoch_write);
         }

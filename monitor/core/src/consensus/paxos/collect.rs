@@ -44,10 +44,6 @@ impl Paxos {
             since: cx.now.mono,
             sent: cx.now.mono,
         });
-        if above == Pn(0) {
-            // Without the write it would overtake the VICTORY.
-            self.ask_for_last_promises(cx, write);
-        }
         let Some(m) = self.collect_message(cx) else { return Ok(()) };
         self.broadcast(cx, &m, Some(write).filter(|_| !bug::is_on(Bug::CollectBeforeSync)));
         Ok(())
@@ -142,9 +138,6 @@ impl Paxos {
 
     /// Handles LAST on the leader: stores the peon's values and counts its promise.
     pub(super) fn handle_last(&mut self, cx: &mut Cx<'_>, from: Rank, mut m: MMonPaxos) -> Result<(), Halt> {
-        if self.record_last_promise(from, m.pn) {
-            return Ok(());
-        }
         if m.first_committed > self.log.last().next() {
             self.bootstrap(format!("peon {from} has trimmed versions that this monitor lacks"));
             return Ok(());

@@ -73,15 +73,13 @@ impl Paxos {
     pub(super) fn extend_lease(&mut self, cx: &mut Cx<'_>) {
         let Some(mut m) = self.message(cx, PaxosOp::Lease) else { return };
         let now = cx.now.mono;
-        m.lease_timestamp = UTime::from_duration(cx.now.wall.to_duration() + self.config.lease);
+        // If the acks time out, the silent peons may elect another leader.
+        let left = self.lease.ack_deadline.map_or(Duration::MAX, |deadline| deadline.saturating_sub(now));
+        m.lease_timestamp = UTime::from_duration(cx.now.wall.to_duration() + self.config.lease.min(left));
         self.lease.overlaps = self.lease.ack_deadline.is_some();
         self.lease.given_at = now;
         self.lease.renew_at = now + self.config.lease_renew_interval;
         self.expect_lease_acks(now);
-        if let Some(leases) = &mut self.term_leases {
-            // A lease may be delayed on its way, and a ceph-mon peon measures it by its own wall clock.
-            leases.granted_until = leases.granted_until.max(now + self.config.lease * 2);
-        }
         self.broadcast(cx, &m, None);
         // A lone leader receives no other acks.
         self.note_acked(cx);

@@ -38,12 +38,6 @@ impl Term {
         self.addrs.len() / 2 + 1
     }
 
-    /// Whether the two monmaps differ in at most one address, so that any two of their majorities share a member.
-    pub(crate) fn majorities_overlap(&self, other: &Self) -> bool {
-        let [own, others] = [self, other].map(|term| term.addrs.values().collect::<BTreeSet<_>>());
-        own.symmetric_difference(&others).count() <= 1
-    }
-
     pub(crate) fn is_leader(&self) -> bool {
         self.me == Some(self.leader)
     }

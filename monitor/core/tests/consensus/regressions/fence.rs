@@ -131,3 +131,29 @@ fn dropped_members_that_find_each_other_first_are_reported_as_a_second_quorum() 
     c.run(ms(15_000));
     assert!(c.nodes.iter().all(|node| node.is_running() && node.consensus().second_quorum().count() > 0));
 }
+
+/// As the leader it would issue the epochs that the OSDs already have.
+#[test]
+fn a_ceph_mon_joins_only_after_the_pause() {
+    for is_ceph_mon in [false, true] {
+        let (mut c, backup) = far_ahead_of_backup(0);
+        let set_paused = |c: &mut Cluster, is_paused| {
+            for node in 1..3 {
+                c.call(node, |consensus, cx| {
+                    consensus.set_paused(cx, is_paused);
+                    Ok(())
+                });
+            }
+        };
+        (0..3).for_each(|node| c.kill(node));
+        (1..3).for_each(|node| restore(&mut c, node, &backup, Transaction::new()));
+        set_paused(&mut c, true);
+        c.run_until("the fence", ms(10_000), is_fenced);
+        c.nodes[0].config.ceph_mon_rule = is_ceph_mon;
+        c.start(0);
+        c.run(ms(20_000));
+        assert_eq!(c.quorum_size(), if is_ceph_mon { 2 } else { 3 });
+        set_paused(&mut c, false);
+        c.run_until("a quorum of three", ms(8000), |c| c.quorum_size() == 3);
+    }
+}

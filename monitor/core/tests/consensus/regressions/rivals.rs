@@ -1,8 +1,11 @@
 //! A recovery whose premise is false: the old quorum still serves.
 
 use mon_core::config::Config;
+use mon_core::effect::Effect;
+use mon_core::event::Event;
 use mon_store::KvStore;
 use mon_types::kv::{KvRead, Transaction};
+use mon_types::message::Message;
 
 use super::divergence::{has, mark};
 use crate::cluster::{Cluster, monmap, ms, put_map, seeds};
@@ -98,4 +101,21 @@ fn a_monitor_that_was_shrunk_by_mistake_rejoins_with_an_empty_store() {
     c.nodes[2].committed = 0;
     c.start(2);
     c.run_until("a quorum of three", ms(5000), |c| c.quorum_size() == 3 && has(&c.nodes[2].store, "new"));
+}
+
+/// A ceph-mon adopts the monmap of any proposal, also while it is in a quorum.
+#[test]
+fn a_member_that_serves_the_old_history_gets_no_proposal() {
+    let mut c = recover_beside(0, (5, 5), &[0, 1], &[0, 1, 2]);
+    assert_both_serve(&mut c, &[0, 1]);
+    let leader = usize::from(c.nodes[1].consensus().view().unwrap().is_leader);
+    let (time, event) = (c.time, Event::PeerDown { peer: addrs(leader), refused: true });
+    let effects = c.nodes[1 - leader].handle(time, event, &mut c.oracle);
+    let proposes_to = |peer| {
+        effects.iter().any(|effect| {
+            matches!(effect, Effect::Send { to, message, .. }
+                if *to == addrs(peer) && matches!(message.message, Message::Election(_)))
+        })
+    };
+    assert_eq!([leader, 2].map(proposes_to), [true, false]);
 }
