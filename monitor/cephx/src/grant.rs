@@ -77,6 +77,17 @@ pub(crate) fn issue_ticket(
     like: &CryptoKey,
     rng: &mut dyn CryptoRng,
 ) -> Result<Ticket, Rejection> {
+    issue_with_caps(view, owner, (service, caps(view, owner.entity, service)), like, rng)
+}
+
+/// Issues a ticket with other caps than the owner's.
+pub(crate) fn issue_with_caps(
+    view: &AuthView,
+    owner: Owner<'_>,
+    (service, caps): (EntityType, TicketCaps),
+    like: &CryptoKey,
+    rng: &mut dyn CryptoRng,
+) -> Result<Ticket, Rejection> {
     let secrets = view.rotating.get(&service).ok_or(Rejection::NoServiceSecret)?;
     let (secret_id, secret) = secrets.current(owner.wall).ok_or(Rejection::NoServiceSecret)?;
     // Services drop a secret when the next one expires. If the TTL was just raised, that is sooner than one TTL
@@ -93,7 +104,7 @@ pub(crate) fn issue_ticket(
             global_id: owner.global_id,
             created: owner.wall,
             expires: expiry(owner.wall, validity),
-            caps: caps(view, owner.entity, service),
+            caps,
         },
         session_key: session_key.clone(),
     };

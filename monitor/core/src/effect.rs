@@ -20,7 +20,7 @@ use mon_types::message::{DaemonProbe, Envelope};
 use crate::budget::Budget;
 pub use crate::command::reply::CommandReply;
 pub use crate::halt::Halt;
-use crate::host_probe::HostWatch;
+use crate::host_probe::{HostWatch, LeaseProbe};
 pub use crate::ids::WriteId;
 use crate::ids::{RequestId, SessionId};
 use crate::job::Job;
@@ -79,6 +79,8 @@ pub enum Effect {
     ProbeDaemon(DaemonProbe),
     /// From now on, probe exactly these hosts, and report `Event::HostProbed`.
     WatchHosts(Arc<HostWatch>),
+    /// Ask these OSDs, then report one `Event::LeasesProbed`.
+    ProbeLeases(Vec<LeaseProbe>),
     /// The reply to `Event::GlobalIdRequested`.
     GlobalId {
         request: RequestId,

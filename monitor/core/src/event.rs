@@ -15,7 +15,7 @@ use mon_types::release::Release;
 
 use crate::command::parsed::Parsed;
 use crate::config::Config;
-use crate::host_probe::Silence;
+use crate::host_probe::{LeaseState, Silence};
 use crate::ids::WriteId;
 pub use crate::ids::{RequestId, SessionId};
 use crate::job::Computed;
@@ -71,6 +71,8 @@ pub enum Event {
     /// A host of `Effect::WatchHosts` has answered (`None`), or is silent. Silence is reported from 1 s on, at least
     /// twice a second.
     HostProbed { ip: IpAddr, silence: Option<Silence> },
+    /// The greatest answer to an `Effect::ProbeLeases`.
+    LeasesProbed(LeaseState),
 
     /// A handshake needs a new global ID. The reply is `Effect::GlobalId`.
     GlobalIdRequested { request: RequestId },

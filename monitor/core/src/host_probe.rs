@@ -4,6 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::time::Duration;
 
+use mon_osdmap::placement::PgMember;
+use mon_types::addr::AddrVec;
+use mon_types::id::MapEpoch;
+
 /// The hosts to probe. A host is one IP address.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct HostWatch {
@@ -20,4 +24,22 @@ pub struct Silence {
     pub duration: Duration,
     /// The number of new connections that were tried in it.
     pub probes: u32,
+}
+
+/// The question to an OSD whether the read lease of a PG is still renewed. That takes all acting OSDs.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct LeaseProbe {
+    pub member: PgMember,
+    /// The OSD's public addresses.
+    pub addrs: AddrVec,
+    pub epoch: MapEpoch,
+}
+
+/// An OSD's answer to a [`LeaseProbe`]. Of several answers, the greatest counts.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub enum LeaseState {
+    #[default]
+    Unknown,
+    Expired,
+    Renewed,
 }

@@ -47,8 +47,8 @@ pub enum Computed {
     PgIndex(Arc<PgsByOsd>),
     /// Whether every PG has `min_size` OSDs in the map of this epoch.
     AllPgsMapped(MapEpoch, bool),
-    /// Whether every PG keeps `min_size` OSDs without those of the silent hosts.
-    MinSizeKept(bool),
+    /// What the loss of the silent hosts does to the PGs.
+    HostLoss(mon_osdmap::placement::Loss),
     /// The remainder of the next Paxos value: the epoch of a large OSD map, and the full copy of many keys.
     ValueRemainder(Result<Transaction, Halt>),
     /// The answers to the first queries for old OSD maps, in their order. `None` if the store lacked a map.

@@ -127,6 +127,9 @@ fn route(
         Event::Deadline => {
             consensus.deadline(cx)?;
             operations.tick(cx);
+            if operations.take_due_shutdown(cx) {
+                consensus.terminate(cx)?;
+            }
             operations.send_backlogs(cx)
         }
         Event::Persisted(id) => consensus.persisted(cx, id),
@@ -165,6 +168,10 @@ fn route(
             operations.daemon_probed(cx, probe, result);
             Ok(())
         }
+        Event::LeasesProbed(state) => {
+            operations.leases_probed(cx, state);
+            Ok(())
+        }
         Event::HostProbed { ip, silence } => {
             operations.host_probed(cx, ip, silence);
             Ok(())
@@ -188,6 +195,7 @@ fn route(
             operations.set_config(cx, &config);
             Ok(())
         }
+        Event::Terminate if operations.delay_shutdown(cx) => Ok(()),
         Event::Terminate => consensus.terminate(cx),
     }
 }

@@ -409,7 +409,7 @@ impl Operations {
             Some(_) => self.state.upkeep_due = true,
             None => self.expire_waiting_operations(cx),
         }
-        self.watch_daemons(cx);
+        self.probe_daemons_again(cx);
         self.trim_failure_reports();
         self.update_client_timeouts(cx);
         self.state.tick(cx);
@@ -436,6 +436,7 @@ impl Operations {
             self.peering.deadline(),
             self.next_backlog,
             self.resume_at,
+            self.daemon_watch.shutdown_at,
             self.mgr.deadline(),
         ]
         .into_iter()

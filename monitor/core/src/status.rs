@@ -78,6 +78,17 @@ pub struct Overview {
     pub osds: OsdCounts,
     /// PG counts, as the manager last reported them.
     pub pgs_by_state: BTreeMap<String, i32>,
+    /// The hosts of the daemons, while `mon_host_failure_timeout` applies.
+    pub hosts: std::sync::Arc<Vec<HostStatus>>,
+}
+
+#[derive(Debug, Clone, PartialEq, Serialize)]
+pub struct HostStatus {
+    pub ip: std::net::IpAddr,
+    /// The CRUSH host of its OSDs.
+    pub name: Option<String>,
+    /// Why I/O would not resume within `mon_host_failure_timeout` if the host died now.
+    pub obstacles: Vec<String>,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize)]

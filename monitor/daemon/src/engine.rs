@@ -266,6 +266,7 @@ impl Driver for Engine {
             Effect::RenewPeer { peer } => self.net.renew_peer(&peer),
             Effect::Mgr(effect) => self.apply_mgr_effect(*effect),
             Effect::ProbeDaemon(probe) => self.net.probe_daemon(probe),
+            Effect::ProbeLeases(probes) => self.net.probe_leases(probes),
             Effect::WatchHosts(watch) => self.net.watch_hosts(watch),
             Effect::GlobalId { request, id } => self.requests.complete_global_id(request, id),
             Effect::AdminReply { request, reply } => self.requests.complete_command(request, reply),

@@ -21,6 +21,7 @@ mod dial;
 mod dial_msgr1;
 mod handshake;
 mod hosts;
+mod lease_probe;
 mod listener;
 mod mgr;
 mod msgr1;
@@ -41,7 +42,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use arc_swap::ArcSwap;
 use mon_cephx::server::AuthView;
 use mon_core::event::SessionId;
-use mon_core::host_probe::HostWatch;
+use mon_core::host_probe::{HostWatch, LeaseProbe};
 use mon_core::mgr_client::ConnectionId;
 use mon_core::status::Status;
 use mon_types::addr::AddrVec;
@@ -304,6 +305,11 @@ impl NetHandle {
     /// Connects to a manager or MDS, and reports the result as an event.
     pub fn probe_daemon(&self, probe: DaemonProbe) {
         tokio::spawn(probe::run(self.shared.clone(), probe));
+    }
+
+    /// Asks OSDs for the state of read leases, and reports `Event::LeasesProbed`.
+    pub fn probe_leases(&self, probes: Vec<LeaseProbe>) {
+        tokio::spawn(lease_probe::run(self.shared.clone(), probes));
     }
 
     /// Makes a client reconnect after this time without a keepalive ack.

@@ -10,11 +10,13 @@
 
 mod all_pgs;
 mod by_map;
+mod loss;
 
 use crate::crush::{Mapper, NONE, RuleMapper, hash2};
 
 pub use self::all_pgs::PgsByOsd;
 pub use self::by_map::{Compiled, Placement, PoolPgs};
+pub use self::loss::{Loss, PgMember};
 
 /// The state bit of an OSD that exists.
 pub(crate) const EXISTS: u32 = 1;

@@ -94,6 +94,7 @@ impl Process for Registers {
                 | Event::LocalCheck { .. }
                 | Event::DaemonProbed { .. }
                 | Event::HostProbed { .. }
+                | Event::LeasesProbed(_)
                 | Event::Mgr { .. }
                 | Event::ReadsHung(_)
                 | Event::Settings(_) => {}

@@ -33,6 +33,7 @@ pub mod nvmeof;
 pub(crate) mod op;
 pub mod opaque;
 pub mod osd;
+pub mod osd_op;
 pub mod osdmap;
 pub mod own;
 pub mod paxos;
@@ -77,8 +78,8 @@ pub use osd::{
 };
 pub use osdmap::{MMonGetOSDMap, MOSDMap};
 pub use own::{
-    DaemonProbe, DaemonProbeOp, DiskStatus, Follow, Heartbeat, HeartbeatAck, HostSilence, ReadIndex,
-    ReadIndexOp, SessionFeatures, StepDown,
+    DaemonProbe, DaemonProbeOp, DiskStatus, Follow, Heartbeat, HeartbeatAck, HostReport, HostSilence,
+    ReadIndex, ReadIndexOp, SessionFeatures, StepDown,
 };
 pub use paxos::{MMonPaxos, PaxosOp};
 pub use paxos_service::PaxosServiceMessage;
@@ -401,6 +402,8 @@ messages! {
     DiskStatus(DiskStatus), PRIORITY_MON;
     /// moncluster only: a host does not answer the sender.
     HostSilence(HostSilence), PRIORITY_MON;
+    /// moncluster only: the sender's knowledge of hosts.
+    HostReport(HostReport), PRIORITY_MON;
     /// moncluster only: a learner's request for commits.
     Follow(Follow), PRIORITY_MON;
     /// moncluster only: the leader's heartbeat.

@@ -124,7 +124,8 @@ impl Cluster {
         commands.iter().try_for_each(|command| self.admin.run(command).map(drop))
     }
 
-    fn enable_stretch_mode(&mut self) -> Result<()> {
+    /// Enables stretch mode, with mon.e as the tiebreaker.
+    pub(crate) fn enable_stretch_mode(&mut self) -> Result<()> {
         self.admin.run(&json!({"prefix": "mon set election_strategy", "strategy": "connectivity"}))?;
         for (index, monitor) in self.monitors.iter().enumerate() {
             let location = format!("datacenter=dc{}", site_of(index));
@@ -193,7 +194,7 @@ impl Cluster {
     }
 }
 
-fn ensure_osds_up(status: &Value) -> Result<()> {
+pub(crate) fn ensure_osds_up(status: &Value) -> Result<()> {
     ensure!(status["osdmap"]["num_up_osds"] == OSDS, "{}", status["osdmap"]);
     Ok(())
 }

@@ -52,7 +52,7 @@ pub(crate) struct Arguments {
     /// Number of rounds of the mixed part, instead of a duration.
     #[arg(long, conflicts_with = "seconds")]
     rounds: Option<usize>,
-    /// Number of runs of the host part for each configuration.
+    /// Number of runs of the parts host and host-domains for each configuration.
     #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u8).range(1..=20))]
     runs: u8,
     /// Run five monitors in stretch mode, instead of three.
@@ -76,6 +76,8 @@ enum Part {
     Host,
     /// Pauses, packet loss and partitions with `mon_host_failure_timeout`: no false verdict, no stale read; fencing.
     HostGuards,
+    /// A host of a degraded cluster, a rack and a site die: the stalls with `mon_host_failure_timeout` and with ceph-mon.
+    HostDomains,
     /// Saturated OSDs with and without `mon_host_failure_timeout`: verdicts, laggy PGs, throughput and latency.
     HostLoad,
     /// The disaster drill: one to three losses of the quorum, recovered by the guides with mistakes. No data may be lost.
@@ -118,6 +120,7 @@ pub(crate) fn run(arguments: &Arguments, out: &Path, tools: &Tools) -> Result<bo
             Part::Drill => drill::run(plan, seed),
             Part::Host => host::stalls::run(plan, arguments.runs),
             Part::HostGuards => host::guards::run(plan),
+            Part::HostDomains => host::domains::run(plan, arguments.runs),
             Part::HostLoad => host::load::run(plan, Duration::from_secs(arguments.seconds)),
         };
         match &result {

@@ -19,7 +19,7 @@ use crate::event::{ClientInfo, IdOrigin, SessionId};
 use crate::service::cluster::features::session_opened;
 use crate::service::handler::find_handler;
 use crate::service::request::{Answer, Errno, Requester};
-use crate::service::{auth, config, osd};
+use crate::service::{auth, config, hosts, osd};
 
 /// The counter of dropped messages: `moncluster_unhandled_messages_total`.
 pub(super) const UNHANDLED: &str = "unhandled_messages";
@@ -54,6 +54,7 @@ impl Operations {
             cx.out.reply(session, self.monmap_for(&requester), None);
         }
         self.daemon_watch.opened(session, &requester);
+        hosts::session_opened(&mut self.state.local_context(cx), &requester);
         self.state.sessions.open(session, requester, cx.now.mono);
         self.count("session_add");
         self.start_client_timeout(cx, session);
@@ -67,6 +68,7 @@ impl Operations {
     pub fn client_alive(&mut self, cx: &mut Cx<'_>, session: SessionId) {
         if let Some(found) = self.state.sessions.find_mut(session) {
             found.last_seen = cx.now.mono;
+            self.client_timeouts.record_ping(found.requester.global_id);
         }
     }
 

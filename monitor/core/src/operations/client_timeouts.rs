@@ -20,6 +20,8 @@ use crate::service::{Service, fs};
 /// A client that reconnects to this monitor this often gets plain acks. Its own timeout may be shorter than Ceph's
 /// default, or its link too slow.
 const RECONNECTS_MAX: u8 = 3;
+/// A client checks its timeout whenever it pings. One that stays for this many pings is in no reconnect loop.
+const STABLE_PINGS: u8 = 4;
 /// The time after a client's last reconnect for which its reconnects count.
 const RECONNECTS_TTL: Duration = Duration::from_secs(600);
 
@@ -31,13 +33,31 @@ pub(super) struct ClientTimeouts {
     mds_reconnect: Option<Duration>,
     /// The timeout that the sessions get.
     timeout: Option<Duration>,
-    /// The number of each client's reconnects, the time of the last one, and its session.
-    reconnects: BTreeMap<GlobalId, (u8, Duration, SessionId)>,
+    reconnects: BTreeMap<GlobalId, Reconnects>,
+}
+
+/// A client's consecutive short sessions.
+#[derive(Debug)]
+struct Reconnects {
+    count: u8,
+    last_at: Duration,
+    session: SessionId,
+    /// The keepalives in that session.
+    pings: u8,
 }
 
 impl ClientTimeouts {
     fn is_exempt(&self, gid: GlobalId) -> bool {
-        self.reconnects.get(&gid).is_some_and(|(count, ..)| *count >= RECONNECTS_MAX)
+        self.reconnects.get(&gid).is_some_and(|it| it.count >= RECONNECTS_MAX)
+    }
+
+    pub(super) fn record_ping(&mut self, gid: GlobalId) {
+        if let Some(reconnects) = self.reconnects.get_mut(&gid).filter(|it| it.count < RECONNECTS_MAX) {
+            reconnects.pings += 1;
+            if reconnects.pings >= STABLE_PINGS {
+                self.reconnects.remove(&gid);
+            }
+        }
     }
 }
 
@@ -50,8 +70,8 @@ impl Operations {
         };
         let gid = found.requester.global_id;
         if !matches!(found.requester.id_origin, IdOrigin::New | IdOrigin::NewToLegacy) {
-            let count = timeouts.reconnects.get(&gid).map_or(0, |(count, ..)| *count);
-            timeouts.reconnects.insert(gid, (count.saturating_add(1), cx.now.mono, session));
+            let count = timeouts.reconnects.get(&gid).map_or(0, |it| it.count).saturating_add(1);
+            timeouts.reconnects.insert(gid, Reconnects { count, last_at: cx.now.mono, session, pings: 0 });
         }
         if !timeouts.is_exempt(gid) {
             cx.out.push(Effect::ClientTimeout { session, timeout: timeouts.timeout });
@@ -70,10 +90,12 @@ impl Operations {
         // A client checks its timeout when it pings, four times per timeout. The fourth check must find it expired.
         let timeout = option.filter(|_| !is_chosen()).map(|option| option.mul_f64(0.9));
         let timeouts = &mut self.client_timeouts;
-        let expired = timeouts.reconnects.extract_if(.., |_, (_, at, _)| cx.now.mono >= *at + RECONNECTS_TTL);
-        for (_, (_, _, session)) in expired.filter(|(_, (count, ..))| *count >= RECONNECTS_MAX) {
-            cx.out.push(Effect::ClientTimeout { session, timeout });
+        let expired = timeouts.reconnects.extract_if(.., |_, it| cx.now.mono >= it.last_at + RECONNECTS_TTL);
+        for (_, it) in expired.filter(|(_, it)| it.count >= RECONNECTS_MAX) {
+            cx.out.push(Effect::ClientTimeout { session: it.session, timeout });
         }
+        let exempt = timeouts.reconnects.values().filter(|it| it.count >= RECONNECTS_MAX);
+        self.state.live.hosts.slow_sessions = exempt.map(|it| it.session).collect();
         if std::mem::replace(&mut timeouts.timeout, timeout) != timeout {
             let sessions = self.state.sessions.iter();
             for (session, _) in sessions.filter(|(_, it)| !timeouts.is_exempt(it.requester.global_id)) {

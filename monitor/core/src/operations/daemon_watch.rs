@@ -26,7 +26,7 @@ use crate::bug::{self, Bug};
 use crate::cx::Cx;
 use crate::effect::{Effect, Level};
 use crate::event::{ProbeResult, SessionId};
-use crate::host_probe::Silence;
+use crate::host_probe::{LeaseState, Silence};
 use crate::quorum::QuorumView;
 use crate::service::request::Requester;
 use crate::service::{fs, hosts, mgr};
@@ -36,8 +36,10 @@ const WATCH_INTERVAL: Duration = Duration::from_secs(20);
 const REACHED_TTL: Duration = Duration::from_secs(45);
 /// The connections of all members must be refused within this time.
 const REFUSAL_TTL: Duration = Duration::from_secs(3);
-/// A session that closed this recently is announced again to a new quorum.
-const LOST_TTL: Duration = Duration::from_secs(10);
+/// A session that closed this recently is announced again at each tick, and to a new quorum.
+const LOST_TTL: Duration = Duration::from_secs(12);
+/// How long a monitor keeps serving after SIGTERM, if an MDS on its host uses it.
+const SHUTDOWN_DELAY: Duration = Duration::from_secs(1);
 
 /// Probe state, keyed by the daemon's global ID. Only daemons in a map are tracked.
 #[derive(Debug, Default)]
@@ -49,6 +51,8 @@ pub(super) struct DaemonWatch {
     reached: BTreeMap<GlobalId, (AddrVec, Duration)>,
     /// On the leader: the time at which each member's connection was refused.
     refusals: BTreeMap<GlobalId, BTreeMap<Rank, Duration>>,
+    /// When a delayed shutdown begins.
+    pub(super) shutdown_at: Option<Duration>,
 }
 
 /// The session of a manager or MDS with this monitor.
@@ -74,7 +78,8 @@ impl Operations {
     pub(super) fn watch_daemons(&mut self, cx: &mut Cx<'_>) {
         let now = cx.now.mono;
         let watch = &mut self.daemon_watch;
-        watch.lost.retain(|_, (_, at)| now < *at + LOST_TTL);
+        // An entry outlasts the announcements of all members, which would otherwise renew each other.
+        watch.lost.retain(|_, (_, at)| now < *at + LOST_TTL * 3);
         watch.reached.retain(|_, (_, at)| now < *at + REACHED_TTL);
         watch.refusals.retain(|_, members| members.values().any(|at| now < *at + REFUSAL_TTL));
         if self.watching_quorum().is_none() {
@@ -96,9 +101,15 @@ impl Operations {
     pub(super) fn restart_daemon_watch(&mut self, cx: &mut Cx<'_>) {
         self.daemon_watch.refusals.clear();
         self.daemon_watch.sessions.values_mut().for_each(|local| local.next_watch = Duration::ZERO);
+        self.probe_daemons_again(cx);
+    }
+
+    /// Repeats the probes that are due, and those of daemons whose session has closed: one that exits keeps its port
+    /// for some seconds.
+    pub(super) fn probe_daemons_again(&mut self, cx: &mut Cx<'_>) {
         self.watch_daemons(cx);
-        for (gid, (addrs, _)) in self.daemon_watch.lost.clone() {
-            if self.addrs_in_map(gid) == Some(&addrs) {
+        for (gid, (addrs, at)) in self.daemon_watch.lost.clone() {
+            if cx.now.mono < at + LOST_TTL && self.addrs_in_map(gid) == Some(&addrs) {
                 self.announce(cx, DaemonProbeOp::Lost, gid, addrs);
             }
         }
@@ -165,6 +176,30 @@ impl Operations {
     /// A result of `Effect::WatchHosts`.
     pub fn host_probed(&mut self, cx: &mut Cx<'_>, ip: IpAddr, silence: Option<Silence>) {
         hosts::host_probed(&mut self.state.local_context(cx), ip, silence);
+    }
+
+    /// The result of an `Effect::ProbeLeases`.
+    pub fn leases_probed(&mut self, cx: &mut Cx<'_>, state: LeaseState) {
+        hosts::leases_probed(&mut self.state.local_context(cx), state);
+    }
+
+    /// Returns whether the shutdown waits for the last beacon of an MDS on this host. In a reboot, systemd stops both at
+    /// once. A second signal does not wait.
+    pub fn delay_shutdown(&mut self, cx: &Cx<'_>) -> bool {
+        let own = self.state.identity.addrs.msgr2_socket().map(|socket| socket.ip().to_canonical());
+        let is_local_mds = |it: &DaemonSession| {
+            Some(it.ip.to_canonical()) == own && self.state.maps.fs.map.daemon(Gid(it.gid.0)).is_some()
+        };
+        let waits = self.state.quorum.is_some()
+            && self.daemon_watch.shutdown_at.is_none()
+            && self.daemon_watch.sessions.values().any(is_local_mds);
+        self.daemon_watch.shutdown_at = waits.then(|| cx.now.mono + SHUTDOWN_DELAY);
+        waits
+    }
+
+    /// Returns whether a delayed shutdown begins now.
+    pub fn take_due_shutdown(&mut self, cx: &Cx<'_>) -> bool {
+        self.daemon_watch.shutdown_at.take_if(|at| cx.now.mono >= *at).is_some()
     }
 
     fn count_refusals(&mut self, cx: &mut Cx<'_>, gid: GlobalId) {

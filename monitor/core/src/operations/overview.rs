@@ -35,6 +35,7 @@ impl Operations {
             osdmap_epoch: maps.osd.map.epoch,
             untrimmed: osd::untrimmed(&self.state.read(cx)),
             osds,
+            hosts: self.state.live.hosts.readiness.hosts.clone(),
             pgs_by_state: mgrstat::summary::pgs_by_state(&maps.mgrstat.stat.digest),
         }
     }

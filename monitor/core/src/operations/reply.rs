@@ -84,8 +84,8 @@ impl Operations {
             Computed::AllPgsMapped(epoch, has_min_size) => {
                 osd::all_pgs_mapped(&mut self.state.local_context(cx), epoch, has_min_size);
             }
-            Computed::MinSizeKept(is_kept) => {
-                crate::service::hosts::min_size_checked(&mut self.state.local_context(cx), is_kept)
+            Computed::HostLoss(loss) => {
+                crate::service::hosts::loss_computed(&mut self.state.local_context(cx), loss)
             }
             Computed::ValueRemainder(rest) => self.complete_value(rest?),
             Computed::OldMaps(answers) => self.send_old_maps(cx, answers)?,

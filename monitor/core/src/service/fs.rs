@@ -42,7 +42,7 @@ pub(crate) use self::eviction::{default_reconnect_timeout, failover_delay};
 pub(crate) use self::filter::visible;
 pub(crate) use self::metadata::{by_host, by_name as all_metadata, count as count_metadata};
 pub(crate) use self::pending::{edit, exists};
-pub(crate) use self::upkeep::{presume_dead, proven_dead, set_suspects, set_unreachable};
+pub(crate) use self::upkeep::{presume_dead, proven_dead, record_dead, set_suspects, set_unreachable};
 
 use super::command::Command;
 use super::handler::Handler;

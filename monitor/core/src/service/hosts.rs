@@ -3,6 +3,7 @@
 //! ```text
 //!  each member of the quorum                                              leader
 //!  watch.rs: probes the hosts in the maps --- silent, reached before ---> votes.rs: from every member?
+//!                                                                         witness.rs: have the OSDs lost it too?
 //!                                                                         verdict.rs: guards, then failover
 //! ```
 //! The probes are answered by a host's kernel, so a daemon that is slow or paused is not silent. Silence is no proof of
@@ -10,9 +11,12 @@
 
 mod fence;
 mod health;
+mod readiness;
+mod reports;
 mod verdict;
 mod votes;
 mod watch;
+mod witness;
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
@@ -24,12 +28,14 @@ use mon_types::log::{CHANNEL_CLUSTER, Priority};
 use mon_types::message::Message;
 
 pub(crate) use self::health::check;
-pub(crate) use self::verdict::min_size_checked;
+pub(crate) use self::reports::session_opened;
 pub(crate) use self::watch::{daemon_reached, host_probed};
+pub(crate) use self::witness::{leases_probed, loss_computed};
 
 use super::command::Command;
 use super::{Changed, LocalContext, Round, Service, fs, log, mgr, osd};
 use crate::effect::Halt;
+use crate::event::SessionId;
 use crate::quorum::QuorumView;
 
 /// More silent addresses than one host has, even with a pod for each daemon.
@@ -42,7 +48,12 @@ pub(crate) struct Hosts;
 pub(crate) struct Live {
     watch: watch::Watch,
     votes: votes::Votes,
-    verdicts: verdict::Verdicts,
+    verdicts: verdict::Logged,
+    witnesses: witness::Witnesses,
+    reports: reports::Reports,
+    pub(crate) readiness: readiness::Readiness,
+    /// The sessions that keep Ceph's timeout for a dead monitor.
+    pub(crate) slow_sessions: Vec<SessionId>,
     /// On the leader: the hosts whose silence is in the cluster log.
     logged: BTreeSet<IpAddr>,
     /// On the leader: the earliest time at which to count the votes again.
@@ -51,7 +62,7 @@ pub(crate) struct Live {
 
 impl Service for Hosts {
     const NAME: &'static str = "hosts";
-    const COMMANDS: &'static [&'static [Command]] = &[fence::COMMANDS];
+    const COMMANDS: &'static [&'static [Command]] = &[fence::COMMANDS, readiness::COMMANDS];
     type Map = ();
     type Next = ();
     type Live = Live;
@@ -66,16 +77,22 @@ impl Service for Hosts {
     fn quorum_formed(here: &mut LocalContext<'_>, _: &QuorumView) {
         here.live.hosts.votes = votes::Votes::default();
         watch::update(here);
+        reports::update(here, true);
     }
 
     fn tick(here: &mut LocalContext<'_>) {
         here.live.hosts.votes.expire(here.view.now.mono);
         watch::update(here);
+        reports::update(here, false);
+        readiness::update(here);
     }
 
     fn handle_peer_message(here: &mut LocalContext<'_>, from: &AddrVec, message: &Message) -> bool {
-        let Message::HostSilence(vote) = message else { return false };
-        votes::record(here, here.monmap().rank_of_addrs(from), vote);
+        match message {
+            Message::HostSilence(vote) => votes::record(here, here.monmap().rank_of_addrs(from), vote),
+            Message::HostReport(report) => reports::record(here, from, report),
+            _ => return false,
+        }
         true
     }
 
@@ -83,6 +100,7 @@ impl Service for Hosts {
         waive_mon_down_grace(round);
         mark_suspect_mds(round);
         verdict::upkeep(round);
+        fence::upkeep(round);
         Ok(())
     }
 }
@@ -92,8 +110,8 @@ fn schedule_count(here: &mut LocalContext<'_>) {
     let (live, now) = (&mut here.live.hosts, here.view.now.mono);
     if now >= live.next_count {
         let hosts = live.votes.hosts().max(live.watch.suspect_count());
-        live.next_count = now + Duration::from_millis(if hosts > MANY_HOSTS { 1000 } else { 40 });
-        verdict::check_min_size(here);
+        live.next_count = now + Duration::from_millis(if hosts > MANY_HOSTS { 250 } else { 40 });
+        verdict::prepare(here);
         if here.live.hosts.votes.hosts() > 0 {
             here.request_upkeep();
         }

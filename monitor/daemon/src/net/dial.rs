@@ -1,4 +1,4 @@
-//! Outgoing connections to another monitor or the mgr, authenticated as `mon.`.
+//! Outgoing connections to another monitor, the mgr or an OSD, authenticated as `mon.`.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -45,9 +45,20 @@ pub(super) async fn dial_mgr(
 ) -> Result<(Connection, Socket), HandshakeError> {
     let proof = mgr_authorizer(shared)?;
     let timeout = limits.handshake_timeout;
-    tokio::time::timeout(timeout, authenticate(shared, to, limits, proof))
+    tokio::time::timeout(timeout, authenticate(shared, EntityType::Mon, to, limits, proof))
         .await
         .map_err(|_| HandshakeError::TimedOut)?
+}
+
+/// Connects to an OSD as a client, and authenticates.
+pub(super) async fn dial_osd(
+    shared: &Shared,
+    to: SocketAddr,
+    limits: Arc<Limits>,
+) -> Result<(Connection, Socket), HandshakeError> {
+    let create = || Authorizer::for_osd(&shared.auth.load(), shared.wall(), &mut rand::rng());
+    let proof = shared.config.auth_none_name.is_none().then(create).transpose();
+    authenticate(shared, EntityType::Client, to, limits, proof.map_err(HandshakeError::Unavailable)?).await
 }
 
 /// Returns the authorizer for the manager, or `None` without cephx.
@@ -66,19 +77,19 @@ async fn connect(
         Some(_) => None,
         None => Some(Authorizer::for_monitor(key, ttl, shared.wall(), &mut rand::rng())?),
     };
-    authenticate(shared, to, shared.config.peer_limits.clone(), proof).await
+    authenticate(shared, EntityType::Mon, to, shared.config.peer_limits.clone(), proof).await
 }
 
 async fn authenticate(
     shared: &Shared,
+    kind: EntityType,
     to: SocketAddr,
     limits: Arc<Limits>,
     proof: Option<Authorizer>,
 ) -> Result<(Connection, Socket), HandshakeError> {
     let mut socket = Socket::new(TcpStream::connect(to).await?)?;
     let remote = EntityAddr::msgr2(to);
-    let mut connection =
-        Connection::new(Side::Connector, EntityType::Mon, remote, limits, shared.clock.mono());
+    let mut connection = Connection::new(Side::Connector, kind, remote, limits, shared.clock.mono());
     loop {
         match handshake::next_event(&mut connection, &mut socket, shared).await? {
             Event::Hello(_) => match (&proof, &shared.config.auth_none_name) {

@@ -23,7 +23,7 @@ use crate::engine::clock::sleep_until;
 pub(super) type Outbox = mpsc::UnboundedSender<Box<Envelope>>;
 
 /// The reason that a connection closed, for the debug log.
-type Failure = Box<dyn std::error::Error + Send + Sync>;
+pub(super) type Failure = Box<dyn std::error::Error + Send + Sync>;
 
 pub(super) fn connect(shared: Arc<Shared>, connection: ConnectionId, addrs: AddrVec) -> Outbox {
     let (outbox, messages) = mpsc::unbounded_channel();
@@ -120,7 +120,7 @@ async fn exchange(
 }
 
 /// Returns the identity that ceph-mon uses: this monitor's rank, but a client address with port 0 and a nonce.
-fn identity(shared: &Shared) -> Identity {
+pub(super) fn identity(shared: &Shared) -> Identity {
     let socket = shared.config.addrs.msgr2_socket().map(|socket| (socket.ip(), 0).into());
     let addr = EntityAddr { kind: AddrType::Any, nonce: rand::random(), socket };
     Identity { addrs: AddrVec([addr].into()), ..Identity::clone(&shared.identity.load()) }

@@ -94,6 +94,21 @@ impl Step {
 }
 
 impl Rule {
+    /// Returns the bucket types over which the rule spreads replicas.
+    pub fn failure_domains(&self) -> impl Iterator<Item = i32> {
+        let chooses = [
+            Op::CHOOSE_FIRSTN,
+            Op::CHOOSE_INDEP,
+            Op::CHOOSELEAF_FIRSTN,
+            Op::CHOOSELEAF_INDEP,
+            Op::CHOOSE_MSR,
+        ];
+        self.steps
+            .iter()
+            .filter(move |step| chooses.contains(&step.op) && step.arg1 != 1)
+            .map(|step| step.arg2)
+    }
+
     /// Returns the items of the rule's `take` steps.
     pub fn take_roots(&self) -> impl Iterator<Item = i32> {
         self.steps.iter().filter(|step| step.op == Op::TAKE).map(|step| step.arg1)

@@ -1,6 +1,6 @@
 //! Maps all PGs of a map in parallel, on rayon's current thread pool.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use mon_types::osd::{OsdId, PgId, PoolId};
 use rayon::prelude::*;
@@ -40,10 +40,10 @@ impl Placement<'_> {
         self.map_pgs(id, self.map.pool(id).map_or(0, |pool| pool.pg_num), |pgs, seed| pgs.place(seed))
     }
 
-    /// Whether every PG has `min_size` acting OSDs beside `lost`. It is false if there are more than four million PGs.
+    /// Whether every PG has `min_size` acting OSDs. It is false if there are more than four million PGs.
     #[must_use]
-    pub fn has_min_size_without(&self, lost: &BTreeSet<OsdId>) -> bool {
-        let remains = |osd: &&i32| self.map.is_up(OsdId(**osd)) && !lost.contains(&OsdId(**osd));
+    pub fn has_min_size(&self) -> bool {
+        let remains = |osd: &&i32| self.map.is_up(OsdId(**osd));
         self.map.pools.iter().all(|(id, pool)| {
             let sizes = self
                 .map_pgs(*id, pool.pg_num, |pgs, seed| pgs.place(seed).acting.iter().filter(remains).count());

@@ -86,6 +86,7 @@ impl<P: Process> World<P> {
                 let at = self.now + self.random_duration(self.plan.latencies.delay);
                 self.schedule(at, SimEvent::Reply { id: request.0, reply: Box::new(reply) });
             }
+            Effect::ProbeLeases(_) => self.probe_leases(node),
             Effect::ProbeDaemon(probe) => self.probe_daemon(node, probe),
             Effect::Halt(halt) => self.halted(node, halt),
             Effect::Log(level, text) => {

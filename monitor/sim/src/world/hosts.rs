@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use mon_core::event::Event;
-use mon_core::host_probe::Silence;
+use mon_core::host_probe::{LeaseState, Silence};
 use mon_core::quorum::ConsensusCommand;
 use mon_osdmap::pool::PoolOption;
 use mon_osdmap::{OsdId, OsdMap};
@@ -81,6 +81,13 @@ impl<P: Process> World<P> {
         if let Some(lack) = self.wait_for(SLACK * 2, has_lease) {
             self.violate("short lease", lack);
         }
+    }
+
+    /// The drill's silent hosts are cut off from the other OSDs too.
+    pub(super) fn probe_leases(&mut self, node: usize) {
+        let (incarnation, event) =
+            (self.nodes[node].incarnation, Event::LeasesProbed(LeaseState::Expired).into());
+        self.schedule(self.now, SimEvent::Session { node, incarnation, event });
     }
 
     pub(super) fn osdmap(&self) -> Option<&OsdMap> {

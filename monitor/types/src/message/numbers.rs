@@ -89,4 +89,5 @@ numbers! {
     DaemonProbe = 0x6d20, 1/1;
     DiskStatus = 0x6d21, 1/1;
     HostSilence = 0x6d22, 1/1;
+    HostReport = 0x6d23, 1/1;
 }

@@ -3,7 +3,7 @@
 //! Their type numbers are in a range that Ceph does not use. They are sent only to peers that advertise support for
 //! them, so a ceph-mon never receives one.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::op::wire_enum;
 use crate::addr::AddrVec;
@@ -141,6 +141,20 @@ pub struct HostSilence {
     pub probes: u32,
     /// Whether the sender agrees that the daemons of the host are failed now.
     pub may_fail: bool,
+}
+
+/// To the other members: what the sender knows about hosts from its own sessions and probes. Hosts are IP addresses.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Encode, Decode)]
+#[denc(version = 1, compat = 1)]
+pub struct HostReport {
+    /// Whether this only adds to `active` of the sender's last report.
+    pub is_addition: bool,
+    /// The hosts whose sessions have recently sent a message.
+    pub active: BTreeSet<String>,
+    /// The fenced hosts that have sent a message since they were fenced.
+    pub fenced: BTreeSet<String>,
+    /// Why I/O would not resume within `mon_host_failure_timeout` if a host died now.
+    pub obstacles: BTreeMap<String, String>,
 }
 
 /// The state of the sender's disk. The default value means healthy.

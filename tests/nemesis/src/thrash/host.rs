@@ -1,5 +1,7 @@
 //! The parts for `mon_host_failure_timeout`, and the cluster that they share.
 
+mod client;
+pub(super) mod domains;
 pub(super) mod guards;
 mod kernel;
 pub(super) mod load;

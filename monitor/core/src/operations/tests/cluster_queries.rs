@@ -81,7 +81,9 @@ fn a_peon_reports_new_features_at_once_and_forwards_the_command() {
         features.add(EntityType::Client, Features::all(Release::Tentacle));
         assert_eq!(world.services.take_feature_map(), Some(features.to_bytes()));
         let expected = all_moncluster.then(|| Message::from(SessionFeatures { features }));
-        assert_eq!(world.sent_to(&addrs(3301)), Vec::from_iter(expected));
+        let mut sent = world.sent_to(&addrs(3301));
+        sent.retain(|it| !all_moncluster || !matches!(it, Message::HostReport(_)));
+        assert_eq!(sent, Vec::from_iter(expected));
         world.client_send(session, 1, command_message(&json!({"prefix": "features"})));
         assert!(matches!(world.sent_to(&addrs(3301))[..], [Message::Forward(_)]));
     }

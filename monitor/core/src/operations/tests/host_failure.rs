@@ -1,5 +1,8 @@
 //! `mon_host_failure_timeout`: verdicts on silent hosts and their guards, read leases, the clients' timeouts, fencing.
 
+mod domains;
+mod random_outages;
+
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -7,7 +10,7 @@ use std::time::Duration;
 use mon_osdmap::OsdId;
 use mon_types::id::{GlobalId, Version};
 use mon_types::message::{
-    DaemonProbe, DaemonProbeOp, HostSilence, MMgrBeacon, MMonSubscribe, Message, SubscribeItem,
+    DaemonProbe, DaemonProbeOp, HostReport, HostSilence, MMgrBeacon, MMonSubscribe, Message, SubscribeItem,
 };
 use serde_json::json;
 
@@ -31,6 +34,14 @@ fn open_on(world: &mut World, id: u64, entity: &str, on: i32) -> SessionId {
     let session = world.open_session(id, entity, "allow *");
     let requester = Arc::make_mut(&mut world.services.state.sessions.find_mut(session).unwrap().requester);
     requester.addrs = format!("v2:{}:{}/1", host(on), 6800 + id).parse().unwrap();
+    session
+}
+
+/// Opens a session whose messages count as signs of life of its host.
+fn connect_from(world: &mut World, id: u64, entity: &str, on: i32) -> SessionId {
+    let session = open_on(world, id, entity, on);
+    Arc::make_mut(&mut world.services.state.sessions.find_mut(session).unwrap().requester).socket =
+        Some((host(on), 1).into());
     session
 }
 
@@ -61,6 +72,7 @@ fn just_enabled() -> World {
 
 fn enabled() -> World {
     let mut world = just_enabled();
+    BOTH.iter().for_each(|port| world.peer_send(&addrs(*port), HostReport::default()));
     world.advance_secs(40);
     world
 }
@@ -110,11 +122,10 @@ fn a_host_fails_when_every_member_finds_it_silent_but_is_not_dead() {
 fn guards_leave_a_silent_host_to_the_timeouts_of_ceph() {
     for (command, hosts, reason) in [
         (json!({"prefix": "osd set", "key": "nodown"}), &[3][..], "nodown"),
-        (json!({"prefix": "osd pool set", "pool": "data", "var": "min_size", "val": "3"}), &[3], "min_size"),
         (
             json!({"prefix": "osd pool set", "pool": "data", "var": "min_size", "val": "1"}),
             &[2, 3],
-            "one host",
+            "one failure domain",
         ),
         (
             json!({"prefix": "osd pool set", "pool": "data", "var": "read_lease_interval", "val": "9"}),
@@ -301,4 +312,79 @@ fn fencing_blocklists_a_host_that_is_down_until_it_is_lifted() {
     run(&mut world, json!({"prefix": "node unfence", "ip": "192.0.2.13"}));
     run(&mut world, json!({"prefix": "node fence", "ip": "127.0.0.1", "yes_i_really_mean_it": true}));
     assert!(listed(&mut world).starts_with("127.0.0.1:0/0 "));
+}
+
+#[test]
+fn a_client_that_stays_between_its_reconnects_keeps_the_short_timeout() {
+    let mut world = enabled();
+    world.id_origin = IdOrigin::Reclaimed;
+    for _ in 0..5 {
+        world.effects.clear();
+        let session = client(&mut world, 1);
+        assert_eq!(ping(&world, session).1, Some(1.8));
+        (0..4).for_each(|_| world.with(|services, cx| services.client_alive(cx, session)));
+    }
+}
+
+#[test]
+fn a_client_of_a_peon_is_a_sign_of_life() {
+    let (mut leader, mut peon) = (enabled(), World::new());
+    become_peon(&mut peon);
+    let mut relay_and_fence = |peon: &mut World| {
+        peon.advance_secs(5);
+        let reports =
+            peon.sent_to(&addrs(3301)).into_iter().filter(|it| matches!(it, Message::HostReport(_)));
+        reports.for_each(|report| leader.peer_send(&addrs(3302), report));
+        leader.run(&json!({"prefix": "node fence", "ip": host(7)}))
+    };
+    connect_from(&mut peon, 1, "client.vm", 7);
+    assert!(relay_and_fence(&mut peon).message.contains("has just sent mon.c a message"));
+    peon.advance_secs(10);
+    assert_eq!(relay_and_fence(&mut peon).code, 0);
+}
+
+#[test]
+fn a_fenced_host_that_returns_is_a_health_warning_and_provides_no_manager() {
+    let mut world = enabled();
+    run(&mut world, json!({"prefix": "node fence", "ip": host(7)}));
+    assert_eq!(check(&mut world, "HOST_FENCED"), [""; 0]);
+    let session = connect_from(&mut world, 11, "mgr.x", 7);
+    let run_manager = |world: &mut World| {
+        for _ in 0..2 {
+            world.advance_secs(5);
+            world.client_send(session, 0, MMgrBeacon { available: false, ..available("x", 11) });
+        }
+        (check(world, "HOST_FENCED").len(), world.services.state.maps.mgr.map.active_gid)
+    };
+    assert_eq!(run_manager(&mut world), (2, 0));
+    run(&mut world, json!({"prefix": "node unfence", "ip": host(7)}));
+    assert_eq!(run_manager(&mut world), (0, 11));
+}
+
+#[test]
+fn node_status_names_each_obstacle_and_health_warns_when_it_lasts() {
+    let mut world = enabled();
+    run(&mut world, json!({"prefix": "osd set-group", "flags": "nodown", "who": ["h1"]}));
+    let obstacles = [(host(2).to_string(), "mon.b has not reached it yet".to_owned())].into();
+    world.peer_send(&addrs(3301), HostReport { obstacles, ..HostReport::default() });
+    assert_eq!(
+        world.text(&json!({"prefix": "node status"})),
+        "127.0.0.1        slow: the quorum needs its monitor\n\
+         192.0.2.10 (h0)  fast: fails after 2 s\n\
+         192.0.2.11 (h1)  slow: nodown is set\n\
+         192.0.2.12 (h2)  slow: mon.b has not reached it yet\n\
+         192.0.2.13 (h3)  fast: fails after 2 s\n"
+    );
+    assert_eq!(check(&mut world, CHECK), [""; 0]);
+    world.advance_secs(120);
+    assert_eq!(check(&mut world, CHECK)[2], "host 192.0.2.11 would not fail quickly: nodown is set");
+}
+
+#[test]
+fn no_host_is_called_fast_before_it_is_probed() {
+    let mut world = enabled();
+    set(&mut world, OPTION, "0");
+    world.advance_secs(10);
+    set(&mut world, OPTION, "2");
+    assert!(!world.text(&json!({"prefix": "node status"})).contains("fast"));
 }

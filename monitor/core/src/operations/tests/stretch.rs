@@ -20,7 +20,7 @@ use super::manager::{available, report};
 use crate::effect::Effect;
 use crate::event::SessionId;
 
-fn uuid(osd: i32) -> String {
+pub(super) fn uuid(osd: i32) -> String {
     format!("0000000{osd}-0000-4000-8000-00000000000{osd}")
 }
 

@@ -165,6 +165,7 @@ fn the_log_is_followed() {
 #[test]
 fn peers_that_only_pass_through_are_not_sessions() {
     let mut world = World::new();
+    world.effects.clear();
     world.with(|services, cx| services.client_closed(cx, SessionId(99)));
     assert_eq!(world.sent_to(&addrs(3301)), []);
 }

@@ -28,7 +28,7 @@ fn is_allowed(round: &Round<'_>, requester: &Requester, beacon: &MMDSBeacon) -> 
 
 pub(super) fn handle_beacon(round: &mut Round<'_>, requester: &Requester, beacon: &MMDSBeacon) -> Prepared {
     let nothing = Prepared::Unchanged(Answer::Nothing);
-    if !is_allowed(round, requester, beacon) {
+    if !is_allowed(round, requester, beacon) || round.is_on_fenced_host(requester) {
         return nothing;
     }
     let gid = beacon.gid;

@@ -89,13 +89,18 @@ pub(crate) fn presume_dead(round: &mut Round<'_>, mds: &MdsInfo) {
     let now = round.now.mono;
     let heard = round.live.fs.last_beacon.get(&mds.gid).copied().unwrap_or(now);
     if now.saturating_sub(heard) >= failover_delay_of(&round.view, mds) {
-        round.live.fs.dead.insert(mds.gid, now);
+        record_dead(round, mds.gid);
     }
+}
+
+/// Records a daemon that this round's upkeep is to replace.
+pub(crate) fn record_dead(round: &mut Round<'_>, gid: Gid) {
+    round.live.fs.dead.insert(gid, round.view.now.mono);
 }
 
 /// Records a daemon that was reported dead, and handles it in this round.
 pub(super) fn reported_dead(round: &mut Round<'_>, gid: Gid) {
-    round.live.fs.dead.insert(gid, round.view.now.mono);
+    record_dead(round, gid);
     check_beacon_timeouts(round);
 }
 

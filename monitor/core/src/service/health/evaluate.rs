@@ -37,7 +37,7 @@ pub(super) fn evaluate_health(round: &mut Round<'_>) -> Result<(), Halt> {
         leader.0.insert(code.clone(), check.clone());
     }
     stretch::check(&round.view, &mut leader);
-    hosts::check(&round.view, &mut leader);
+    hosts::check(&round.view, round.live, &mut leader);
     netsplit::check(round, quorum, &mut leader);
     old_version::check(round, &mut leader)?;
     filestore::check(round, &mut leader)?;

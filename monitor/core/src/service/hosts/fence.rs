@@ -10,12 +10,13 @@ use mon_osdmap::blocklist::BlocklistKey;
 use mon_types::addr::{AddrType, EntityAddr};
 use mon_types::time::UTime;
 
+use super::reports::SIGN_OF_LIFE;
 use super::{ips, is_on};
 use crate::command::timestamp;
 use crate::effect::CommandReply;
 use crate::service::command::{Command, write};
-use crate::service::request::{Call, Errno, Failure, Prepared};
-use crate::service::{Round, osd};
+use crate::service::request::{Call, Errno, Failure, Prepared, Requester};
+use crate::service::{Round, View, fs, mgr, osd};
 
 pub(super) const COMMANDS: &[Command] = &[
     write(
@@ -32,15 +33,30 @@ pub(super) const COMMANDS: &[Command] = &[
 
 /// The entry must not expire while the host may still come back with its old state.
 const TEN_YEARS: Duration = Duration::from_secs(10 * 365 * 86_400);
-/// Clients ping their monitor every 10 s.
-const SIGN_OF_LIFE: Duration = Duration::from_secs(12);
+
+impl View<'_> {
+    /// Whether all clients of a host are blocklisted for over a year, as by `node fence`.
+    pub(crate) fn is_fenced(&self, ip: IpAddr) -> bool {
+        let expiry = self.maps.osd.map.blocklist.get(&BlocklistKey(all_clients(ip)));
+        expiry.is_some_and(|at| at.to_duration() >= self.now.wall.to_duration() + TEN_YEARS / 10)
+    }
+
+    /// Whether a manager or MDS is on a fenced host. It cannot reach RADOS, so its beacons are dropped.
+    pub(crate) fn is_on_fenced_host(&self, daemon: &Requester) -> bool {
+        ips(&daemon.addrs).any(|ip| self.is_fenced(ip))
+    }
+}
+
+fn all_clients(ip: IpAddr) -> EntityAddr {
+    EntityAddr { kind: AddrType::Any, nonce: 0, socket: Some((ip, 0).into()) }
+}
 
 /// Returns the host, and the address that stands for all of its clients.
 fn parse_host(call: &Call) -> Result<(IpAddr, EntityAddr), Failure> {
     let text = call.arguments.text("ip").unwrap_or_default();
     let ip = text.parse::<IpAddr>().ok().map(|ip| ip.to_canonical()).filter(|ip| !ip.is_unspecified());
     let ip = ip.ok_or_else(|| Failure::refused(Errno::EINVAL, format!("invalid IP address '{text}'")))?;
-    Ok((ip, EntityAddr { kind: AddrType::Any, nonce: 0, socket: Some((ip, 0).into()) }))
+    Ok((ip, all_clients(ip)))
 }
 
 fn fence(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
@@ -82,8 +98,25 @@ fn sign_of_life(round: &Round<'_>, ip: IpAddr) -> Option<String> {
     if let Some((_, info)) = members.find(|(_, info)| ips(&info.addrs).any(|own| own == ip)) {
         return Some(format!("mon.{} is in the quorum", info.name));
     }
-    let silent_for = super::watch::since_last_message(round.sessions, round.now.mono, ip);
-    (silent_for < SIGN_OF_LIFE).then(|| "one of its clients has just sent a message".into())
+    round.live.hosts.reports.of_quorum(&round.view).into_iter().find_map(|(name, report)| {
+        let is_active = match report {
+            _ if name == round.identity.name => {
+                super::watch::since_last_message(round.sessions, round.now.mono, ip) < SIGN_OF_LIFE
+            }
+            Some(report) => report.active.contains(&ip.to_string()),
+            None => return Some(format!("mon.{name} has not reported its clients")),
+        };
+        is_active.then(|| format!("one of its clients has just sent mon.{name} a message"))
+    })
+}
+
+/// Replaces the managers and MDS daemons of fenced hosts.
+pub(super) fn upkeep(round: &mut Round<'_>) {
+    let view = round.view;
+    for mds in view.maps.fs.map.daemons().filter(|mds| ips(&mds.addrs).any(|ip| view.is_fenced(ip))) {
+        fs::record_dead(round, mds.gid);
+    }
+    mgr::replace_on_hosts(round, |ip| view.is_fenced(ip));
 }
 
 fn unfence(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {

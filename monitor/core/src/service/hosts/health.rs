@@ -1,27 +1,44 @@
-//! The health check for settings that keep `mon_host_failure_timeout` from working.
+//! The health checks for what keeps `mon_host_failure_timeout` from working, and for fenced hosts that run.
+
+use std::collections::BTreeSet;
 
 use mon_options::opt;
 use mon_types::health::{HealthCheckMap, Severity};
 
 use super::verdict::TIMEOUT_MIN;
-use crate::service::{View, config, fs, osd};
+use crate::service::{Live, View, config, fs, osd};
 
 const DETAIL_MAX: usize = 20;
 
-pub(crate) fn check(view: &View<'_>, checks: &mut HealthCheckMap) {
-    if view.option(opt::MON_HOST_FAILURE_TIMEOUT).is_zero() {
-        return;
-    }
-    let detail = obstacles(view);
+pub(crate) fn check(view: &View<'_>, live: &Live, checks: &mut HealthCheckMap) {
+    let mut detail = conflicting_settings(view);
+    detail.extend(live.hosts.readiness.warnings(view.now.mono));
+    let summary = "mon_host_failure_timeout does not take full effect".into();
+    add_warning(checks, "MON_HOST_FAILURE_TIMEOUT", summary, detail);
+
+    let reports = live.hosts.reports.of_quorum(view).into_iter().filter_map(|(_, report)| report);
+    let fenced: BTreeSet<_> = reports.flat_map(|report| &report.fenced).collect();
+    let line = |ip| {
+        format!(
+            "host {ip} is fenced, so its clients, MDS daemons and managers cannot work: once it has been restarted, run `ceph node unfence {ip}`"
+        )
+    };
+    let summary = format!("{} fenced host(s) are running", fenced.len());
+    add_warning(checks, "HOST_FENCED", summary, fenced.into_iter().map(line).collect());
+}
+
+fn add_warning(checks: &mut HealthCheckMap, code: &str, summary: String, detail: Vec<String>) {
     if !detail.is_empty() {
-        let summary = "mon_host_failure_timeout does not take full effect";
-        let check = checks.add("MON_HOST_FAILURE_TIMEOUT", Severity::Warning, summary.to_owned());
+        let check = checks.add(code, Severity::Warning, summary);
         check.count = i64::try_from(detail.len()).unwrap_or(i64::MAX);
         check.detail = detail.into_iter().take(DETAIL_MAX).collect();
     }
 }
 
-fn obstacles(view: &View<'_>) -> Vec<String> {
+pub(super) fn conflicting_settings(view: &View<'_>) -> Vec<String> {
+    if view.option(opt::MON_HOST_FAILURE_TIMEOUT).is_zero() {
+        return Vec::new();
+    }
     let Some(timeout) = view.host_failure_timeout() else {
         return vec!["Ceph's timeouts apply while a ceph-mon is in the quorum".into()];
     };

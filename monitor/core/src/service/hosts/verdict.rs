@@ -1,5 +1,5 @@
-//! Fails the daemons of a host that has been silent for `mon_host_failure_timeout`, unless a guard leaves them to
-//! Ceph's timeouts.
+//! Fails the daemons of the hosts in one failure domain that have been silent for `mon_host_failure_timeout`, unless a
+//! guard leaves them to Ceph's timeouts.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -9,56 +9,48 @@ use mon_options::opt;
 use mon_osdmap::OsdId;
 use mon_types::log::{CHANNEL_CLUSTER, Priority};
 
-use super::{MANY_HOSTS, ips, is_on};
+use super::{MANY_HOSTS, ips, is_on, watch, witness};
 use crate::bug::{self, Bug};
-use crate::effect::Effect;
-use crate::job::{Computed, Job};
-use crate::service::{LocalContext, Round, View, fs, log, mgr, osd};
+use crate::host_probe::LeaseState;
+use crate::service::{Live, LocalContext, Round, View, fs, log, mgr, osd};
 
-/// The leader's state while hosts are silent.
-#[derive(Debug, Default)]
-pub(super) struct Verdicts {
-    /// The OSDs for which a job checks `min_size`, the number of up OSDs at that time, and the result.
-    min_size: Option<(BTreeSet<OsdId>, u32, Option<bool>)>,
-    /// For each host, whether the cluster log has its failure (true), or a guard that has prevented it.
-    logged: BTreeMap<IpAddr, bool>,
+/// For each silent host, the outcomes that the cluster log has.
+pub(super) type Logged = BTreeMap<IpAddr, BTreeSet<String>>;
+
+/// Returns the up OSDs at these addresses, each with its CRUSH host.
+fn up_osds_on(view: &View<'_>, live: &Live, hosts: &BTreeSet<IpAddr>) -> BTreeMap<OsdId, i32> {
+    let up = view.maps.osd.map.existing().filter(|(_, osd)| osd.is_up() && is_on(&osd.addrs.client, hosts));
+    up.map(|(id, _)| (id, osd::reporter_subtree(view, live, id))).collect()
 }
 
-fn up_osds_on(view: &View<'_>, hosts: &BTreeSet<IpAddr>) -> BTreeSet<OsdId> {
-    let up = view.maps.osd.map.existing().filter(|(_, osd)| osd.is_up());
-    up.filter(|(_, osd)| is_on(&osd.addrs.client, hosts)).map(|(id, _)| id).collect()
+fn is_one_host(osds: &BTreeMap<OsdId, i32>) -> bool {
+    osds.values().min() == osds.values().max()
 }
 
-/// Starts to map all PGs as soon as a host misses a probe, so that the result is there at the timeout.
-pub(super) fn check_min_size(here: &mut LocalContext<'_>) {
-    let (view, suspects) = (here.view, here.live.hosts.watch.suspects());
-    if view.host_failure_timeout().is_none() || suspects.len() > MANY_HOSTS {
-        return;
+/// Whether the OSDs are on one host, or in one bucket of a type over which a pool spreads its replicas.
+fn is_one_domain(view: &View<'_>, live: &Live, osds: &BTreeMap<OsdId, i32>) -> bool {
+    if is_one_host(osds) || bug::is_on(Bug::SeveralHostsFail) {
+        return true;
     }
-    let (lost, (_, up)) = (up_osds_on(&view, &suspects), view.maps.osd.counts());
-    let check = &mut here.live.hosts.verdicts.min_size;
-    check.take_if(|(osds, then, result)| result.is_some() && (&*osds, *then) != (&lost, up));
-    if check.is_none() && !lost.is_empty() {
-        *check = Some((lost.clone(), up, None));
-        let map = view.maps.osd.map.clone();
-        let job = move || Computed::MinSizeKept(map.placement().has_min_size_without(&lost));
-        here.out.push(Effect::Compute(Job::new(job)));
+    let (map, mut types) = (&view.maps.osd.map, BTreeSet::new());
+    for rule in map.pools.iter().filter_map(|(_, pool)| map.crush.rule(pool.crush_rule.into())) {
+        types.extend(rule.failure_domains());
     }
+    // The rule of a stretch cluster often names each site instead.
+    types.extend(map.stretch.enabled.then_some(map.stretch.bucket));
+    let ancestors = |id: &OsdId| live.config.crush.ancestors(id.0);
+    let is_domain = |item: &i32| map.crush.bucket(*item).is_some_and(|it| types.contains(&it.type_id.into()));
+    let mut domains = osds.keys().take(1).flat_map(ancestors).filter(is_domain);
+    domains.any(|domain| osds.keys().all(|id| ancestors(id).any(|item| item == domain)))
 }
 
-/// Handles the result of the job.
-pub(crate) fn min_size_checked(here: &mut LocalContext<'_>, is_kept: bool) {
-    if let Some((_, _, result)) = &mut here.live.hosts.verdicts.min_size {
-        *result = Some(is_kept);
-    }
-    here.request_upkeep();
-}
-
-impl Verdicts {
-    /// Forgets what was found about the hosts that answer again.
-    pub(super) fn retain(&mut self, suspects: &BTreeSet<IpAddr>) {
-        self.logged.retain(|ip, _| suspects.contains(ip));
-        self.min_size.take_if(|(_, _, result)| result.is_some() && suspects.is_empty());
+/// Collects the evidence that a verdict on the suspects may need.
+pub(super) fn prepare(here: &mut LocalContext<'_>) {
+    if here.host_failure_timeout().is_some() {
+        let lost = up_osds_on(&here.view, here.live, &here.live.hosts.watch.suspects());
+        if is_one_domain(&here.view, here.live, &lost) {
+            witness::advance(here, lost);
+        }
     }
 }
 
@@ -71,11 +63,11 @@ pub(super) fn upkeep(round: &mut Round<'_>) {
     if silent.is_empty() {
         return;
     }
-    let osds = up_osds_on(&round.view, &suspects);
+    let osds = up_osds_on(&round.view, round.live, &suspects);
     match check_guards(round, &silent, &suspects, &osds) {
         Ok(true) => fail_daemons(round, &silent, &osds),
         Ok(false) => {}
-        Err(reason) => log_once(round, &silent, false, &format!("Ceph's timeouts apply, because {reason}")),
+        Err(reason) => log_once(round, &silent, &format!("Ceph's timeouts apply, because {reason}")),
     }
 }
 
@@ -84,40 +76,47 @@ fn check_guards(
     round: &mut Round<'_>,
     silent: &BTreeSet<IpAddr>,
     suspects: &BTreeSet<IpAddr>,
-    osds: &BTreeSet<OsdId>,
+    osds: &BTreeMap<OsdId, i32>,
 ) -> Result<bool, String> {
-    let domains: BTreeSet<i32> = osds.iter().map(|id| osd::reporter_subtree(round, *id)).collect();
-    if (domains.len() > 1 || suspects.len() > MANY_HOSTS) && !bug::is_on(Bug::SeveralHostsFail) {
-        let level = round.option(opt::MON_OSD_REPORTER_SUBTREE_LEVEL);
-        return Err(format!("more than one {level} does not answer"));
-    }
     let live = &*round.live;
-    let agreed = live.hosts.votes.unanimous(&round.view, |vote| vote.may_fail);
-    if let Some(ip) = silent.difference(&agreed).next() {
-        let silence = live.hosts.votes.shortest(*ip);
-        let own = super::watch::objection(&round.view, live, *ip, silence);
-        return Err(own.unwrap_or_else(|| {
-            "another monitor knows of a longer lease or timeout, or a recent failure".into()
-        }));
+    if !is_one_domain(&round.view, live, osds) || suspects.len() > osds.len() + MANY_HOSTS {
+        return Err("more than one failure domain does not answer".into());
     }
-    if !osds.iter().all(|id| osd::can_mark_down(round, *id)) {
+    let agreed = live.hosts.votes.unanimous(&round.view, |vote| vote.may_fail);
+    let mut own = silent
+        .iter()
+        .filter_map(|ip| watch::objection(&round.view, live, *ip, live.hosts.votes.shortest(*ip)));
+    if let Some(objection) = own.next() {
+        return Err(objection);
+    }
+    if !silent.is_subset(&agreed) {
+        return Err("another monitor knows of a longer lease or timeout, or a recent outage".into());
+    }
+    if !osds.keys().all(|id| osd::can_mark_down(round, *id)) {
         return Err("nodown or mon_osd_min_up_ratio keeps an OSD up".into());
     }
-    let (_, up) = round.maps.osd.counts();
-    let checked =
-        round.live.hosts.verdicts.min_size.as_ref().filter(|(lost, then, _)| (lost, *then) == (osds, up));
-    match if osds.is_empty() { Some(true) } else { checked.and_then(|(_, _, result)| *result) } {
-        Some(false) => Err("a PG would have fewer than min_size OSDs".into()),
-        // The addresses of one host's pods go silent up to a second apart, and fail together.
-        Some(true) => Ok(silent == suspects),
+    // The hosts of a rack, or the pods of a host, go silent up to a second apart, and fail together.
+    if silent != suspects || osds.is_empty() {
+        return Ok(silent == suspects);
+    }
+    let Some(case) = round.live.hosts.witnesses.case(&round.view, osds) else { return Ok(false) };
+    let Some(loss) = &case.loss else { return Ok(false) };
+    if is_one_host(osds) && !loss.stops_pgs {
+        return Ok(true);
+    }
+    case.probe_at.get_or_insert(round.view.now.mono);
+    match case.leases {
         None => Ok(false),
+        Some(LeaseState::Expired) => Ok(true),
+        Some(LeaseState::Renewed) => Err("other OSDs still reach it".into()),
+        Some(LeaseState::Unknown) => Err("no other OSD has confirmed that it is cut off".into()),
     }
 }
 
 /// Marks the OSDs down but not dead. The MDS and manager services replace their daemons in the same round.
-fn fail_daemons(round: &mut Round<'_>, hosts: &BTreeSet<IpAddr>, osds: &BTreeSet<OsdId>) {
-    log_once(round, hosts, true, "its daemons are failed after mon_host_failure_timeout");
-    for id in osds {
+fn fail_daemons(round: &mut Round<'_>, hosts: &BTreeSet<IpAddr>, osds: &BTreeMap<OsdId, i32>) {
+    log_once(round, hosts, "its daemons are failed after mon_host_failure_timeout");
+    for id in osds.keys() {
         if osd::can_mark_down(round, *id) {
             let at = round.osdmap().addrs(*id).and_then(|addrs| ips(&addrs.client).next());
             let cause = at.map(|ip| format!("host {ip} is silent")).unwrap_or_default();
@@ -130,14 +129,12 @@ fn fail_daemons(round: &mut Round<'_>, hosts: &BTreeSet<IpAddr>, osds: &BTreeSet
     if !others.is_empty() {
         lost.iter().for_each(|mds| fs::presume_dead(round, mds));
     }
-    mgr::replace_on_hosts(round, hosts);
+    mgr::replace_on_hosts(round, |ip| hosts.contains(&ip));
 }
 
-fn log_once(round: &mut Round<'_>, hosts: &BTreeSet<IpAddr>, is_failed: bool, outcome: &str) {
+fn log_once(round: &mut Round<'_>, hosts: &BTreeSet<IpAddr>, outcome: &str) {
     for ip in hosts.iter().take(MANY_HOSTS) {
-        let logged = round.live.hosts.verdicts.logged.get(ip);
-        if logged.is_none_or(|was_failed| is_failed && !was_failed) {
-            round.live.hosts.verdicts.logged.insert(*ip, is_failed);
+        if round.live.hosts.verdicts.entry(*ip).or_default().insert(outcome.to_owned()) {
             let evidence = round.live.hosts.votes.evidence(&round.view, *ip);
             log::write(
                 round,

@@ -22,6 +22,8 @@ const HOSTS_MAX: usize = 2048;
 const PROBES_MIN: u32 = 16;
 /// A host that has come back from a failure is left to Ceph's timeouts for this long.
 const FLAPPING_TIME: Duration = Duration::from_secs(600);
+/// A daemon may be reached before this monitor has the map that lists it.
+const MAP_DELAY_MAX: Duration = Duration::from_secs(10);
 
 #[derive(Debug, Default)]
 pub(super) struct Watch {
@@ -30,12 +32,16 @@ pub(super) struct Watch {
     /// The addresses of managers and MDS daemons that are on the host of their session. Others are not probed: a daemon
     /// must not be able to direct monitors to any host.
     verified: BTreeMap<GlobalId, AddrVec>,
+    /// Until when the newest of them may be missing from the maps.
+    awaits_map_until: Duration,
     /// The hosts that have answered. One that never did may be behind a firewall.
     reached: BTreeSet<IpAddr>,
     /// The hosts that this monitor has voted on since their last answer.
     voted: BTreeSet<IpAddr>,
     /// The reached hosts that have not answered for a second or more.
     suspects: BTreeSet<IpAddr>,
+    /// The suspects that were silent together with a host that answers again. Their ports are probably about to return.
+    stragglers: BTreeSet<IpAddr>,
     /// The hosts whose daemons were failed while they were silent. Every member keeps them, so an election loses nothing.
     failed: BTreeMap<IpAddr, Failure>,
 }
@@ -58,6 +64,19 @@ impl Watch {
         self.suspects.iter().chain(failed).copied().collect()
     }
 
+    pub(super) fn probes(&self, ip: IpAddr) -> bool {
+        self.current.ports.contains_key(&ip)
+    }
+
+    pub(super) fn has_reached(&self, ip: IpAddr) -> bool {
+        self.reached.contains(&ip)
+    }
+
+    /// Whether a host has recently come back from a failure.
+    pub(super) fn has_returned(&self, ip: IpAddr) -> bool {
+        self.failed.get(&ip).is_some_and(|failure| failure.has_returned)
+    }
+
     pub(super) fn suspects(&self) -> BTreeSet<IpAddr> {
         self.suspects.clone()
     }
@@ -66,13 +85,17 @@ impl Watch {
 /// Records that a manager or MDS was reached at the address that its session comes from.
 pub(crate) fn daemon_reached(here: &mut LocalContext<'_>, gid: GlobalId, addrs: &AddrVec) {
     if here.live.hosts.watch.verified.insert(gid, addrs.clone()).as_ref() != Some(addrs) {
+        here.live.hosts.watch.awaits_map_until = here.view.now.mono + MAP_DELAY_MAX;
         update(here);
     }
 }
 
 /// Notices at once that the daemons of a silent host have been failed: it may answer again before the next tick.
 pub(super) fn maps_changed(here: &mut LocalContext<'_>) {
-    if here.host_failure_timeout().is_some() && !here.live.hosts.watch.voted.is_empty() {
+    let watch = &here.live.hosts.watch;
+    if here.view.now.mono < watch.awaits_map_until
+        || here.host_failure_timeout().is_some() && !watch.voted.is_empty()
+    {
         update(here);
     }
 }
@@ -86,11 +109,14 @@ pub(super) fn update(here: &mut LocalContext<'_>) {
     let mds = view.maps.fs.map.daemons().map(|mds| (GlobalId(mds.gid.0), &mds.addrs));
     let in_map: BTreeMap<_, _> =
         mds.chain(timeout.map(|_| (GlobalId(manager.active_gid), &manager.active_addrs))).collect();
-    watch.verified.retain(|gid, addrs| in_map.get(gid) == Some(&&*addrs));
+    let is_listed = |gid: &GlobalId, addrs: &AddrVec| in_map.get(gid) == Some(&addrs);
+    watch.verified.retain(|gid, addrs| view.now.mono < watch.awaits_map_until || is_listed(gid, addrs));
     watch.failed.retain(|_, failure| view.now.mono < failure.at + FLAPPING_TIME);
     let mut wanted = HostWatch::default();
     if quorum.all_moncluster && !quorum.learner {
-        let others = watch.verified.values().filter(|_| view.option(opt::MON_FAST_FAILOVER));
+        let others =
+            watch.verified.iter().filter(|(gid, addrs)| is_listed(gid, addrs)).map(|(_, addrs)| addrs);
+        let others = others.filter(|_| view.option(opt::MON_FAST_FAILOVER));
         let osds = timeout.into_iter().flat_map(|_| view.maps.osd.map.existing());
         let osds = osds.filter(|(_, osd)| osd.is_up()).map(|(_, osd)| &osd.addrs.client);
         for socket in others.chain(osds).flat_map(|addrs| addrs.0.iter()).filter_map(|addr| addr.socket) {
@@ -107,12 +133,13 @@ pub(super) fn update(here: &mut LocalContext<'_>) {
         for ip in watch.voted.iter().filter(|ip| wanted.ports.get(ip) != watch.current.ports.get(ip)) {
             watch.failed.insert(*ip, Failure { at: view.now.mono, has_returned: false });
         }
-        for hosts in [&mut watch.reached, &mut watch.suspects, &mut watch.voted] {
+        for hosts in [&mut watch.reached, &mut watch.suspects, &mut watch.stragglers, &mut watch.voted] {
             hosts.retain(|ip| wanted.ports.contains_key(ip));
         }
         watch.current = wanted.into();
         here.out.push(Effect::WatchHosts(watch.current.clone()));
-        here.live.hosts.verdicts.retain(&watch.suspects);
+        here.live.hosts.verdicts.retain(|ip, _| watch.suspects.contains(ip));
+        here.live.hosts.witnesses.forget();
     }
 }
 
@@ -128,7 +155,11 @@ pub(crate) fn host_probed(here: &mut LocalContext<'_>, ip: IpAddr, silence: Opti
             *failure = Failure { at: now, has_returned: true };
         }
         if watch.suspects.remove(&ip) {
-            here.live.hosts.verdicts.retain(&watch.suspects);
+            if !watch.stragglers.remove(&ip) {
+                watch.stragglers.clone_from(&watch.suspects);
+            }
+            here.live.hosts.verdicts.remove(&ip);
+            here.live.hosts.witnesses.forget();
         }
         if watch.voted.remove(&ip) {
             votes::cast(here, ip, Silence::default(), false);
@@ -152,12 +183,14 @@ pub(crate) fn host_probed(here: &mut LocalContext<'_>, ip: IpAddr, silence: Opti
 
 /// Returns why this member does not agree to fail a host, although it has been silent for the timeout.
 pub(super) fn objection(view: &View<'_>, live: &Live, ip: IpAddr, silence: Duration) -> Option<String> {
-    let has_returned = live.hosts.watch.failed.get(&ip).is_some_and(|failure| failure.has_returned);
-    if has_returned && !bug::is_on(Bug::FlappingHostFails) {
+    if live.hosts.watch.has_returned(ip) && !bug::is_on(Bug::FlappingHostFails) {
         return Some(format!(
             "it came back from a failure in the last {} minutes",
             FLAPPING_TIME.as_secs() / 60
         ));
+    }
+    if live.hosts.watch.stragglers.contains(&ip) {
+        return Some("a host that was silent at the same time answers again".into());
     }
     let lease = osd::longest_lease(live, view.now.mono);
     (silence < lease && !bug::is_on(Bug::HostFailsWithinLease))

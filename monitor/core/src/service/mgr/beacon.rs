@@ -28,6 +28,9 @@ pub(super) fn prepare(round: &mut Round<'_>, requester: &Requester, beacon: &MMg
         let map = MgrMap { epoch: MapEpoch(u32::MAX), ..MgrMap::default() };
         return Prepared::Unchanged(Answer::Message(Box::new(MMgrMap { map: Rest(map.to_bytes()) }.into())));
     }
+    if round.is_on_fenced_host(requester) {
+        return Prepared::Unchanged(Answer::Nothing);
+    }
     // A manager that this round dropped must see that map. Its beacon could otherwise make it active again in the
     // same epoch, and it would keep its blocklisted clients (`MgrMonitor::drop_active`).
     if round.view.maps.mgr.map.active_gid == beacon.gid && current(round).active_gid != beacon.gid {

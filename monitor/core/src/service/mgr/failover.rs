@@ -1,6 +1,5 @@
 //! Replaces managers whose beacons stop, or whose death is proven.
 
-use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 use mon_options::opt;
@@ -70,12 +69,11 @@ fn is_dead_with_standby(round: &Round<'_>, active: u64) -> bool {
 
 /// Drops the standbys on failed hosts. Replaces the active manager there once a standby has sent a beacon from another
 /// host: after an election, a standby that has sent none may be on the failed host too.
-pub(crate) fn replace_on_hosts(round: &mut Round<'_>, failed: &BTreeSet<IpAddr>) {
+pub(crate) fn replace_on_hosts(round: &mut Round<'_>, is_failed: impl Fn(IpAddr) -> bool) {
     let (map, hosts) = (current(round), &round.live.mgr.hosts);
-    let is_lost = |gid: &u64| hosts.get(gid).map(|ip| failed.contains(ip));
+    let is_lost = |gid: &u64| hosts.get(gid).map(|ip| is_failed(*ip));
     let in_map = map.active_addrs.0.iter().find_map(|addr| Some(addr.socket?.ip().to_canonical()));
-    let is_active_lost =
-        in_map.map(|ip| failed.contains(&ip)).or_else(|| is_lost(&map.active_gid)) == Some(true);
+    let is_active_lost = in_map.map(&is_failed).or_else(|| is_lost(&map.active_gid)) == Some(true);
     let successor = map.standbys.keys().copied().find(|gid| is_active_lost && is_lost(gid) == Some(false));
     let lost: Vec<u64> = map.standbys.keys().copied().filter(|gid| is_lost(gid) == Some(true)).collect();
     lost.into_iter().for_each(|gid| drop_standby(round, gid));

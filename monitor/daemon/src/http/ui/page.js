@@ -143,6 +143,10 @@ function showChecks({ status, severities, overview }) {
   const pgs = Object.entries(overview.pgs_by_state).map(([state, count]) =>
     [`${count} PGs`, [state, `wrap ${state.startsWith("active+clean") ? "ok" : state.includes("active") ? "warn" : "bad"}`]]);
   show("checks", table(null, [...checks, ...pgs], "No failed checks and no PGs"));
+  const hosts = overview.hosts.toSorted((a, b) => b.obstacles.length - a.obstacles.length).map(({ ip, name, obstacles }) =>
+    [ip, name ?? "", obstacles.length ? [`slow: ${obstacles.join("; ")}`, "wrap warn"] : ["fast", "ok"]]);
+  show("hosts", table(["Address", "Host", "Failover if it died now"], hosts, ""));
+  byId("failover").hidden = hosts.length === 0;
 }
 
 function banner(text) {

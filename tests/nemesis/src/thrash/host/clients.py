@@ -34,6 +34,17 @@ def read(pool, name):
         time.sleep(0.02)
 
 
+def sweep(pool, *names):
+    """Writes each object and reads it back, again and again. Prints the time at which each pass has ended."""
+    pool = cluster.open_ioctx(pool)
+    for value in itertools.count():
+        for name in names:
+            pool.write_full(name, b"%d" % value)
+            assert int(pool.read(name)) == value, f"{name} is stale"
+        print("at", time.monotonic(), value)
+        time.sleep(0.1)
+
+
 def hold(pool):
     """Takes the exclusive lock of an image and the write caps of a file, and keeps them."""
     pool = cluster.open_ioctx(pool)

@@ -1,18 +1,16 @@
 //! `mon_host_failure_timeout = 2` on a cluster with a cluster network: no false verdict, no stale read, and fencing.
 
-use std::fs;
-use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
-use mon_interop::process::Process;
 use moncluster_wait as wait;
 use rustix::process::Signal;
 use serde_json::json;
 
+use super::client::Client;
 use super::{LEASES_SHORT_AFTER, wait_for_io};
 use crate::admin::items;
-use crate::cluster::{Cluster, Kind, Plan, RECOVERY_TIMEOUT, new_process};
+use crate::cluster::{Cluster, Kind, Plan, RECOVERY_TIMEOUT};
 use crate::daemons::{OSDS, REPLICATED};
 use crate::thrash::clients::Clients;
 use crate::thrash::daemon_fault::{active_manager, active_mds};
@@ -209,42 +207,5 @@ impl Lab {
         self.cluster.admin.run(&json!({"prefix": "node unfence", "ip": ip}))?;
         self.repair(0)?;
         Client::start(&self.cluster, self.hosts[0], &["write", REPLICATED, "unfenced"]).map(drop)
-    }
-}
-
-/// A function of `clients.py` that prints records.
-struct Client {
-    _process: Process,
-    output: PathBuf,
-}
-
-impl Client {
-    /// Starts it, and waits for its first record.
-    fn start(cluster: &Cluster, slot: usize, arguments: &[&str]) -> Result<Self> {
-        let name = format!("{}.{}", arguments[0], uuid::Uuid::new_v4());
-        let output = cluster.folder.join(format!("log/{name}.out"));
-        let mut process = new_process(&cluster.folder, name);
-        cluster.network.namespace(slot).start(&mut process, cluster.python(arguments)?)?;
-        let client = Self { _process: process, output };
-        client.wait_for(1)?;
-        Ok(client)
-    }
-
-    /// Returns the time and the value of each record.
-    fn records(&self) -> Result<Vec<(f64, u64)>> {
-        let parse = |line: &str| {
-            let (time, value) = line.strip_prefix("at ")?.strip_suffix('\n')?.split_once(' ')?;
-            Some((time.parse().ok()?, value.parse().ok()?))
-        };
-        Ok(fs::read_to_string(&self.output)?.split_inclusive('\n').filter_map(parse).collect())
-    }
-
-    fn wait_for_more(&self, count: usize) -> Result<()> {
-        self.wait_for(self.records()?.len() + count)
-    }
-
-    fn wait_for(&self, count: usize) -> Result<()> {
-        let what = format!("{count} records in {}", self.output.display());
-        wait::until(&what, RECOVERY_TIMEOUT, || Ok((self.records()?.len() >= count).then_some(())))
     }
 }

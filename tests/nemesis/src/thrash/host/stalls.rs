@@ -19,7 +19,7 @@ use crate::thrash::daemon_fault::active_manager;
 use crate::thrash::probe::{lock, longest_gap};
 
 /// ceph-mon with timeouts of about 5 s. It fails daemons that pause for as long.
-const TUNED: &str = "osd_heartbeat_grace=5 osd_heartbeat_interval=1 osd_mon_report_interval=1 mon_lease=2 \
+pub(super) const TUNED: &str = "osd_heartbeat_grace=5 osd_heartbeat_interval=1 osd_mon_report_interval=1 mon_lease=2 \
     mon_election_timeout=2 mon_tick_interval=1 mon_client_ping_interval=1 mon_client_ping_timeout=3 \
     mon_client_hunt_interval=1 mon_client_hunt_interval_max_multiple=2 mds_beacon_interval=1 mds_beacon_grace=5 \
     mds_beacon_mon_down_grace=0 mon_mgr_beacon_grace=6 mgr_tick_period=1 objecter_timeout=2 objecter_tick_interval=1";

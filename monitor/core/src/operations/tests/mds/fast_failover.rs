@@ -162,3 +162,32 @@ fn a_report_must_name_the_process() {
     enable(&mut world, true);
     assert_eq!((world.run(&report).code, active(&world)), (0, "y"));
 }
+
+#[test]
+fn an_mds_that_exits_some_seconds_after_its_session_has_closed_is_probed_again() {
+    let (mut world, a, _) = active_and_standby();
+    complete_probes(&mut world, ProbeResult::Alive);
+    lose_session(&mut world, a.session, ProbeResult::Alive, &[]);
+    let probed = [(); 3].map(|()| {
+        world.advance_secs(5);
+        complete_probes(&mut world, ProbeResult::Alive).iter().any(|it| it.op == DaemonProbeOp::Lost)
+    });
+    assert_eq!(probed, [true, true, false]);
+}
+
+#[test]
+fn a_shutdown_waits_a_second_for_the_last_beacon_of_a_local_mds() {
+    assert!(!World::new().with(|services, cx| services.delay_shutdown(cx)));
+    let (mut world, ..) = active_and_standby();
+    assert!(world.with(|services, cx| services.delay_shutdown(cx) && !services.take_due_shutdown(cx)));
+    world.advance_secs(1);
+    assert!(world.with(|services, cx| services.take_due_shutdown(cx)));
+}
+
+#[test]
+fn an_mds_on_a_fenced_host_is_no_standby() {
+    let mut world = World::new();
+    ok(&mut world, json!({"prefix": "node fence", "ip": "127.0.0.1", "yes_i_really_mean_it": true}));
+    super::Mds::connect(&mut world, 11, "a").send_beacon(&mut world, MdsState::BOOT);
+    assert_eq!(map(&world).daemons().count(), 0);
+}

@@ -139,14 +139,22 @@ pub(in crate::service::osd) fn has_flag(
     all: MapFlags,
     own: OsdState,
 ) -> bool {
-    if round.next_osdmap().flags().contains(all) || osd.state.contains(own) {
-        return true;
-    }
-    let map = round.osdmap();
+    round.next_osdmap().flags().contains(all)
+        || osd.state.contains(own)
+        || inherits_flag(&round.view, round.live, id, own)
+}
+
+/// Whether a flag is set on an OSD's device class or on an ancestor bucket.
+pub(crate) fn inherits_flag(
+    view: &crate::service::View<'_>,
+    live: &crate::service::Live,
+    id: OsdId,
+    own: OsdState,
+) -> bool {
+    let map = &view.maps.osd.map;
     let (nodes, classes, crush) = (&map.crush_node_flags, &map.device_class_flags, &map.crush);
     let of_class = crush.item_classes.get(&id.0).and_then(|class| classes.get(class));
-    let mut flags =
-        round.live.config.crush.ancestors(id.0).filter_map(|item| nodes.get(&item)).chain(of_class);
+    let mut flags = live.config.crush.ancestors(id.0).filter_map(|item| nodes.get(&item)).chain(of_class);
     flags.any(|flags| flags.contains(own))
 }
 

@@ -7,7 +7,7 @@
 //! the `wait` state until it has ended (`PeeringState::Active::react(AllReplicasActivated)`). So an OSD is dead when
 //! every PG is active without it, and none waits. See docs/internals/host-failure.md.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use mon_options::opt;
@@ -99,8 +99,7 @@ pub(in crate::service::osd) fn tick(here: &mut LocalContext<'_>) {
     {
         proof.stage = Stage::MapsPgs(map.epoch);
         let map = map.clone();
-        let check =
-            move || Computed::AllPgsMapped(map.epoch, map.placement().has_min_size_without(&BTreeSet::new()));
+        let check = move || Computed::AllPgsMapped(map.epoch, map.placement().has_min_size());
         here.out.push(Effect::Compute(Job::new(check)));
     }
 }

@@ -127,8 +127,12 @@ fn check_failure(round: &mut Round<'_>, target: OsdId) -> bool {
     if failed_for.as_secs_f64() < grace {
         return false;
     }
-    let reporter_subtrees: BTreeSet<i32> =
-        reports.since.keys().filter(|id| map.exists(**id)).map(|id| reporter_subtree(round, *id)).collect();
+    let reporter_subtrees: BTreeSet<i32> = reports
+        .since
+        .keys()
+        .filter(|id| map.exists(**id))
+        .map(|id| reporter_subtree(&round.view, round.live, *id))
+        .collect();
     if round.option(opt::MON_OSD_ADJUST_HEARTBEAT_GRACE) {
         let since_down = |osd: &Osd| {
             Duration::from_secs(round.now.wall.sec.saturating_sub(osd.xinfo.down_stamp.sec).into())
@@ -159,11 +163,11 @@ fn check_failure(round: &mut Round<'_>, target: OsdId) -> bool {
 }
 
 /// Returns the OSD's ancestor of the type `mon_osd_reporter_subtree_level`, or the OSD if it has none.
-pub(crate) fn reporter_subtree(round: &Round<'_>, id: OsdId) -> i32 {
-    let crush = &round.osdmap().crush;
-    let level = crush.type_named(&round.option(opt::MON_OSD_REPORTER_SUBTREE_LEVEL));
+pub(crate) fn reporter_subtree(view: &View<'_>, live: &crate::service::Live, id: OsdId) -> i32 {
+    let crush = &view.maps.osd.map.crush;
+    let level = crush.type_named(&view.option(opt::MON_OSD_REPORTER_SUBTREE_LEVEL));
     let is_level = |item: &i32| crush.bucket(*item).map(|bucket| i32::from(bucket.type_id)) == level;
-    round.live.config.crush.ancestors(id.0).find(is_level).unwrap_or(id.0)
+    live.config.crush.ancestors(id.0).find(is_level).unwrap_or(id.0)
 }
 
 /// Marks an OSD down, and logs the cause.

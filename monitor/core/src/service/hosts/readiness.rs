@@ -1,0 +1,157 @@
+//! Says for each host whether it would be failed within `mon_host_failure_timeout` if it died now, or why not.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use mon_options::opt;
+use mon_osdmap::OsdId;
+use mon_osdmap::map::MapFlags;
+use mon_osdmap::osd::OsdState;
+use mon_types::entity::EntityType;
+use serde_json::json;
+
+use super::{ips, watch};
+use crate::command::format;
+use crate::effect::CommandReply;
+use crate::service::command::{Command, read};
+use crate::service::request::{Call, Failure};
+use crate::service::{Live, LocalContext, Read, View, osd};
+use crate::status::HostStatus;
+
+pub(super) const COMMANDS: &[Command] = &[read(
+    "node status",
+    "show for each host whether mon_host_failure_timeout would apply to it now",
+    status,
+)];
+
+/// An obstacle is a health warning after this long. The long leases after a monitor's start end sooner.
+const WARN_AFTER: Duration = Duration::from_secs(120);
+
+/// The hosts as of the last tick. There are none while the option is off.
+#[derive(Debug, Default)]
+pub(crate) struct Readiness {
+    pub(crate) hosts: Arc<Vec<HostStatus>>,
+    slow_since: BTreeMap<IpAddr, Duration>,
+}
+
+impl Readiness {
+    /// Returns a line for each host that has had an obstacle for a while.
+    pub(super) fn warnings(&self, now: Duration) -> impl Iterator<Item = String> {
+        let lasts =
+            move |host: &&HostStatus| self.slow_since.get(&host.ip).is_some_and(|at| now >= *at + WARN_AFTER);
+        self.hosts
+            .iter()
+            .filter(lasts)
+            .map(|it| format!("host {} would not fail quickly: {}", it.ip, it.obstacles.join("; ")))
+    }
+}
+
+pub(super) fn update(here: &mut LocalContext<'_>) {
+    let hosts = here.host_failure_timeout().map(|_| examine(&here.view, here.live)).unwrap_or_default();
+    let live = &mut here.live.hosts;
+    // The time after a host's return is no fault, and ends by itself.
+    let slow = hosts.iter().filter(|host| !host.obstacles.is_empty() && !live.watch.has_returned(host.ip));
+    let since = |ip| live.readiness.slow_since.get(&ip).copied().unwrap_or(here.view.now.mono);
+    let slow_since = slow.map(|host| (host.ip, since(host.ip))).collect();
+    live.readiness = Readiness { hosts: hosts.into(), slow_since };
+}
+
+/// Returns the hosts of the up OSDs, the MDS daemons and the active manager, each with its OSDs.
+fn daemon_hosts(view: &View<'_>) -> BTreeMap<IpAddr, BTreeSet<OsdId>> {
+    let others = view.maps.fs.map.daemons().map(|mds| &mds.addrs).chain([&view.maps.mgr.map.active_addrs]);
+    let mut hosts: BTreeMap<_, BTreeSet<_>> = others.flat_map(ips).map(|ip| (ip, BTreeSet::new())).collect();
+    for (id, osd) in view.maps.osd.map.existing().filter(|(_, osd)| osd.is_up()) {
+        ips(&osd.addrs.client).for_each(|ip| _ = hosts.entry(ip).or_default().insert(id));
+    }
+    hosts
+}
+
+/// Returns why this monitor would not vote to fail a daemon's host at the timeout.
+fn voting_obstacle(view: &View<'_>, live: &Live, ip: IpAddr) -> Option<String> {
+    let (timeout, name) = (view.host_failure_timeout()?, &view.identity.name);
+    match (live.hosts.watch.probes(ip), live.hosts.watch.has_reached(ip)) {
+        (false, _) => Some(format!("mon.{name} does not probe it")),
+        (true, false) => Some(format!("mon.{name} has not reached it yet")),
+        (true, true) => watch::objection(view, live, ip, timeout),
+    }
+}
+
+/// Returns the obstacles that only this monitor knows, by host.
+pub(super) fn own_obstacles(here: &LocalContext<'_>) -> BTreeMap<String, String> {
+    if here.host_failure_timeout().is_none() {
+        return BTreeMap::new();
+    }
+    let (view, live, name) = (&here.view, &*here.live, &here.view.identity.name);
+    let obstacle = |ip: IpAddr| Some((ip.to_string(), voting_obstacle(view, live, ip)?));
+    let mut found: BTreeMap<_, _> = daemon_hosts(view).into_keys().filter_map(obstacle).collect();
+    let slow = live.hosts.slow_sessions.iter().filter_map(|id| here.sessions.find(*id));
+    if let Some(daemon) = slow.map(|it| &it.requester.entity).find(|it| it.kind != EntityType::Client) {
+        let text = format!("{daemon} keeps reconnecting, and would take 30 s to leave mon.{name}");
+        found.extend(ips(&view.identity.addrs).map(|ip| (ip.to_string(), text.clone())));
+    }
+    found
+}
+
+fn examine(view: &View<'_>, live: &Live) -> Vec<HostStatus> {
+    let (map, monmap, reports) = (&view.maps.osd.map, view.monmap(), live.hosts.reports.of_quorum(view));
+    let members: Vec<_> = reports.iter().filter_map(|(name, _)| monmap.mons.get(*name)).collect();
+    let with_daemons = daemon_hosts(view);
+    let mut hosts = with_daemons.clone();
+    members.iter().flat_map(|it| ips(&it.addrs)).for_each(|ip| _ = hosts.entry(ip).or_default());
+    let is_kept_up = |id: &OsdId| {
+        map.flags.contains(MapFlags::NODOWN)
+            || map.osd(*id).is_some_and(|osd| osd.state.contains(OsdState::NODOWN))
+            || osd::inherits_flag(view, live, *id, OsdState::NODOWN)
+    };
+    let ((all, up), is_off) = (view.maps.osd.counts(), view.option(opt::MON_HOST_FAILURE_TIMEOUT).is_zero());
+    let is_active = view.host_failure_timeout().is_some();
+    let examine = |(ip, osds): (IpAddr, BTreeSet<OsdId>)| {
+        let monitors_left = members.iter().filter(|it| ips(&it.addrs).all(|own| own != ip)).count();
+        let ratio_at_last = f64::from((up + 1).saturating_sub(osds.len() as u32)) / f64::from(all.max(1));
+        let of_maps = [
+            (is_off, "mon_host_failure_timeout is not set"),
+            (!is_off && !is_active, "a ceph-mon is in the quorum"),
+            (monitors_left < monmap.majority(), "the quorum needs its monitor"),
+            (osds.iter().any(is_kept_up), "nodown is set"),
+            (
+                !osds.is_empty() && ratio_at_last < view.option(opt::MON_OSD_MIN_UP_RATIO),
+                "mon_osd_min_up_ratio keeps its OSDs up",
+            ),
+        ];
+        let mut obstacles: BTreeSet<String> =
+            of_maps.into_iter().filter(|it| it.0).map(|it| it.1.into()).collect();
+        obstacles.extend(reports.iter().filter(|_| is_active).filter_map(|(name, report)| match report {
+            Some(report) => report.obstacles.get(&ip.to_string()).cloned(),
+            None => Some(format!("mon.{name} has sent no report")),
+        }));
+        // The reports may be older than the option or the host.
+        if obstacles.is_empty() && with_daemons.contains_key(&ip) {
+            obstacles.extend(voting_obstacle(view, live, ip));
+        }
+        let bucket = osds.first().and_then(|id| live.config.crush.ancestors(id.0).next());
+        let name = bucket.and_then(|item| map.crush.type_and_name(item)).map(|(_, name)| name.to_string());
+        HostStatus { ip, name, obstacles: obstacles.into_iter().collect() }
+    };
+    hosts.into_iter().map(examine).collect()
+}
+
+fn status(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
+    let (hosts, timeout) = (examine(&read.view, read.live), read.host_failure_timeout().unwrap_or_default());
+    let warnings = super::health::conflicting_settings(&read.view);
+    let text = || {
+        let label = |host: &HostStatus| match &host.name {
+            Some(name) => format!("{} ({name})", host.ip),
+            None => host.ip.to_string(),
+        };
+        let width = hosts.iter().map(|host| label(host).len()).max().unwrap_or_default();
+        let line = |host: &HostStatus| match host.obstacles.is_empty() {
+            true => format!("{:width$}  fast: fails after {} s\n", label(host), timeout.as_secs_f64()),
+            false => format!("{:width$}  slow: {}\n", label(host), host.obstacles.join("; ")),
+        };
+        hosts.iter().map(line).chain(warnings.iter().map(|it| format!("warning: {it}\n"))).collect()
+    };
+    let json = || json!({"timeout": timeout.as_secs_f64(), "hosts": hosts, "warnings": warnings});
+    Ok(CommandReply::output(format::text_or_json(call.arguments.format(), text, json)))
+}

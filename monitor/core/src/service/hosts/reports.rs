@@ -1,0 +1,92 @@
+//! Shares what each member knows about hosts from its own sessions and probes. A report is sent when it has changed.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
+use std::time::Duration;
+
+use mon_types::addr::AddrVec;
+use mon_types::message::HostReport;
+
+use super::readiness;
+use crate::service::request::Requester;
+use crate::service::{LocalContext, View};
+
+/// Clients ping their monitor every 10 s.
+pub(super) const SIGN_OF_LIFE: Duration = Duration::from_secs(12);
+
+#[derive(Debug, Default)]
+pub(super) struct Reports {
+    /// The last report of each monitor by name, including this one's.
+    by_monitor: BTreeMap<String, HostReport>,
+    /// When this monitor first saw the fence of each host that has a session.
+    fenced_at: BTreeMap<IpAddr, Duration>,
+}
+
+impl Reports {
+    /// Returns each quorum member with its report. ceph-mon and earlier versions send none.
+    pub(super) fn of_quorum<'a>(&'a self, view: &View<'a>) -> Vec<(&'a str, Option<&'a HostReport>)> {
+        let Some(quorum) = view.quorum else { return Vec::new() };
+        let names = quorum.members.iter().filter_map(|rank| view.monmap().name_of(*rank));
+        let is_current = |name: &str| quorum.all_moncluster || name == view.identity.name;
+        names.map(|name| (name, self.by_monitor.get(name).filter(|_| is_current(name)))).collect()
+    }
+}
+
+/// Renews this monitor's report. A new quorum gets it in any case.
+pub(super) fn update(here: &mut LocalContext<'_>, is_new_quorum: bool) {
+    let (view, now) = (here.view, here.view.now.mono);
+    let mut last_seen = BTreeMap::<IpAddr, Duration>::new();
+    for (_, session) in here.sessions.iter().filter(|(_, it)| now < it.last_seen + SIGN_OF_LIFE) {
+        if let Some(ip) = session.requester.ip() {
+            let seen = last_seen.entry(ip.to_canonical()).or_default();
+            *seen = session.last_seen.max(*seen);
+        }
+    }
+    let fenced_at = &mut here.live.hosts.reports.fenced_at;
+    fenced_at.retain(|ip, _| view.is_fenced(*ip));
+    let fenced = last_seen
+        .iter()
+        .filter(|(ip, seen)| view.is_fenced(**ip) && **seen > *fenced_at.entry(**ip).or_insert(now));
+    let report = HostReport {
+        is_addition: false,
+        fenced: fenced.map(|(ip, _)| ip.to_string()).collect(),
+        active: last_seen.keys().map(ToString::to_string).collect(),
+        obstacles: readiness::own_obstacles(here),
+    };
+    let by_monitor = &mut here.live.hosts.reports.by_monitor;
+    by_monitor.retain(|name, _| view.monmap().mons.contains_key(name));
+    if is_new_quorum || by_monitor.get(&view.identity.name) != Some(&report) {
+        send(here, &report);
+        here.live.hosts.reports.by_monitor.insert(view.identity.name.clone(), report);
+    }
+}
+
+/// Reports the host of a new session at once.
+pub(crate) fn session_opened(here: &mut LocalContext<'_>, client: &Requester) {
+    let own = here.live.hosts.reports.by_monitor.get_mut(&here.view.identity.name);
+    let (Some(own), Some(ip)) = (own, client.ip()) else { return };
+    let ip = ip.to_canonical().to_string();
+    if own.active.insert(ip.clone()) {
+        send(here, &HostReport { is_addition: true, active: BTreeSet::from([ip]), ..HostReport::default() });
+    }
+}
+
+fn send(here: &mut LocalContext<'_>, report: &HostReport) {
+    let view = here.view;
+    let Some(quorum) = view.quorum.filter(|quorum| quorum.all_moncluster && !quorum.learner) else { return };
+    for (rank, info) in view.monmap().by_rank() {
+        if quorum.members.contains(&rank) && info.name != view.identity.name {
+            here.out.send(&info.addrs, report.clone(), None);
+        }
+    }
+}
+
+pub(super) fn record(here: &mut LocalContext<'_>, from: &AddrVec, report: &HostReport) {
+    let (monmap, by_monitor) = (here.view.monmap(), &mut here.live.hosts.reports.by_monitor);
+    let Some(name) = monmap.rank_of_addrs(from).and_then(|rank| monmap.name_of(rank)) else { return };
+    if !report.is_addition {
+        by_monitor.insert(name.to_owned(), report.clone());
+    } else if let Some(known) = by_monitor.get_mut(name) {
+        known.active.extend(report.active.iter().cloned());
+    }
+}

@@ -1,0 +1,100 @@
+//! The OSDs' evidence for a wide verdict: one that fails several hosts, or leaves a PG below `min_size`.
+//!
+//! If only the monitors have lost those hosts, such a verdict would cause an outage. A PG renews its read lease only
+//! while all its OSDs reach each other, so the leader asks surviving OSDs whether the leases have expired.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use mon_osdmap::OsdId;
+use mon_osdmap::placement::{Loss, PgMember};
+
+use crate::effect::Effect;
+use crate::host_probe::{LeaseProbe, LeaseState};
+use crate::job::{Computed, Job};
+use crate::service::{LocalContext, View};
+
+const PROBES_MAX: usize = 32;
+/// The pause before OSDs that gave no answer are asked again.
+const RETRY_INTERVAL: Duration = Duration::from_millis(500);
+
+/// The leader's findings about the OSDs of the suspect hosts.
+#[derive(Debug, Default)]
+pub(super) struct Witnesses {
+    case: Option<Case>,
+    /// Whether a job or a probe is running. No case begins meanwhile, so that it gets no result of an earlier one.
+    is_busy: bool,
+}
+
+#[derive(Debug)]
+pub(super) struct Case {
+    /// The OSDs with their CRUSH hosts, and the number of all up OSDs.
+    lost: BTreeMap<OsdId, i32>,
+    up: u32,
+    pub(super) loss: Option<Loss>,
+    /// When to ask the OSDs. The verdict sets it once nothing else is missing.
+    pub(super) probe_at: Option<Duration>,
+    pub(super) leases: Option<LeaseState>,
+}
+
+impl Witnesses {
+    /// Returns the findings, if they are about these OSDs.
+    pub(super) fn case(&mut self, view: &View<'_>, lost: &BTreeMap<OsdId, i32>) -> Option<&mut Case> {
+        self.case.take_if(|case| (&case.lost, case.up) != (lost, view.maps.osd.counts().1));
+        self.case.as_mut()
+    }
+
+    pub(super) fn forget(&mut self) {
+        self.case = None;
+    }
+}
+
+/// Maps all PGs as soon as a host misses a probe, so that the result is there at the timeout. Later asks the OSDs.
+pub(super) fn advance(here: &mut LocalContext<'_>, lost: BTreeMap<OsdId, i32>) {
+    let (view, witnesses) = (here.view, &mut here.live.hosts.witnesses);
+    if witnesses.is_busy || lost.is_empty() {
+        return;
+    }
+    let map = &view.maps.osd.map;
+    let effect = match witnesses.case(&view, &lost) {
+        None => {
+            let (map, (_, up)) = (map.clone(), view.maps.osd.counts());
+            witnesses.case = Some(Case { lost: lost.clone(), up, loss: None, probe_at: None, leases: None });
+            Effect::Compute(Job::new(move || Computed::HostLoss(map.placement().loss(&lost))))
+        }
+        Some(Case {
+            loss: Some(loss), probe_at: Some(at), leases: None | Some(LeaseState::Unknown), ..
+        }) if view.now.mono >= *at => {
+            *at = view.now.mono + RETRY_INTERVAL;
+            let probe = |member: &PgMember| {
+                Some(LeaseProbe {
+                    member: *member,
+                    addrs: map.addrs(member.osd)?.client.clone(),
+                    epoch: map.epoch,
+                })
+            };
+            Effect::ProbeLeases(loss.witnesses.iter().filter_map(probe).take(PROBES_MAX).collect())
+        }
+        Some(_) => return,
+    };
+    witnesses.is_busy = true;
+    here.out.push(effect);
+}
+
+/// Handles the result of the job.
+pub(crate) fn loss_computed(here: &mut LocalContext<'_>, loss: Loss) {
+    record(here, |case| case.loss = Some(loss));
+}
+
+/// Handles the OSDs' answer.
+pub(crate) fn leases_probed(here: &mut LocalContext<'_>, state: LeaseState) {
+    record(here, |case| case.leases = Some(state));
+}
+
+fn record(here: &mut LocalContext<'_>, change: impl FnOnce(&mut Case)) {
+    here.live.hosts.witnesses.is_busy = false;
+    if let Some(case) = &mut here.live.hosts.witnesses.case {
+        change(case);
+    }
+    here.request_upkeep();
+}
