@@ -133,7 +133,9 @@ impl ElectionInput<'_> {
     /// Whether a member may be a ceph-mon in a quorum with the old history. It would adopt the monmap of a proposal.
     /// A rival's messages are dropped, so it never shows its monmap.
     fn may_be_rival(&self, peer: &AddrVec) -> bool {
-        self.is_recovered && !self.liveness.lists_this_monitor(peer) && !self.liveness.is_moncluster(peer)
+        self.is_recovered
+            && !self.liveness.lists_this_monitor(peer)
+            && !self.liveness.is_confirmed_moncluster(peer)
     }
 
     fn me(&self) -> Option<Rank> {

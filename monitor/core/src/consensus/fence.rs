@@ -66,6 +66,11 @@ impl Fence {
         Ok(Self { is_due: store.read_u64(KEY.0, KEY.1)? == Some(0), epoch, ..Self::default() })
     }
 
+    /// Whether the store was restored, salvaged or shrunk at some time.
+    pub(super) fn is_recovered(&self) -> bool {
+        self.supersedes(Version(0))
+    }
+
     /// Whether this store has fenced off a store that ends at `last`, or is about to.
     pub(super) fn supersedes(&self, last: Version) -> bool {
         self.is_due || last < first_version(self.epoch)

@@ -77,8 +77,8 @@ impl Consensus {
         if let Ok(view) = ConnectionTracker::from_bytes(&m.tracker) {
             self.elector.scores.merge(view);
         }
-        if m.op == MonPingOp::Ping {
-            // A monitor pings only the members of its monmap.
+        if m.op == MonPingOp::Ping && !self.fence.is_recovered() {
+            // A monitor pings only the members of its monmap. After a recovery, that may be the old one.
             self.liveness.set_lists_this_monitor(from, true);
         }
         match m.op {

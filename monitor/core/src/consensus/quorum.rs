@@ -37,7 +37,7 @@ impl Consensus {
             leader_alive: lives,
             all_moncluster: view.is_some_and(|view| view.all_moncluster),
             leases: self.old_leases.may_be_held(),
-            is_recovered: self.fence.supersedes(Version(0)),
+            is_recovered: self.fence.is_recovered(),
         };
         run(&mut self.elector, cx, &mut input)
     }

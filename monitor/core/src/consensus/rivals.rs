@@ -29,6 +29,11 @@ const SERVING_AFTER: Duration = Duration::from_secs(5);
 /// How long a monitor looks for its own quorum before it yields to a fence. After a restart, an idle cluster log may not
 /// show that this quorum has served since.
 const REJOIN_TIME: Duration = Duration::from_secs(2);
+/// A member with the old history is left alone for this long, in which ceph-mon completes an election. Its first messages
+/// may be from before its quorum formed, because ceph-mon queues them for a peer that is down.
+const OBSERVATION: Duration = Duration::from_secs(12);
+/// The same after the other side was last seen with a quorum. One of its hosts may be rebooting.
+const QUORUM_MEMORY: Duration = Duration::from_secs(900);
 /// Maximum number of rivals outside the monmap that get notices.
 const RIVALS_MAX: usize = 32;
 
@@ -39,10 +44,14 @@ pub(crate) struct Rivals {
     served_at: UTime,
     /// When this process last joined a quorum.
     pub(super) joined_at: Option<Duration>,
+    /// When a rival last claimed a quorum.
+    quorum_seen_at: Option<Duration>,
 }
 
 #[derive(Debug, Clone)]
 struct Rival {
+    since: Duration,
+    is_logged: bool,
     heard_at: Duration,
     in_quorum_since: Option<Duration>,
 }
@@ -95,11 +104,13 @@ impl Consensus {
             _ if probe.is_some_and(|m| !m.has_ever_joined) || self.members.me().is_none() => false,
             Some(map) => {
                 let claim = Claim { map, has_quorum, last_committed, is_notice };
-                self.would_displace(from, &claim) || self.would_be_displaced(cx.now.mono, from, &claim)
+                self.would_displace(cx.now.mono, from, &claim)
+                    || self.would_be_displaced(cx.now.mono, from, &claim)
             }
             // A probe request has no monmap. That of a ceph-mon has no version either.
             None if encoded.is_empty() => {
-                was_rival || self.is_outsider(from) && self.fence.supersedes(last_committed)
+                let is_unknown = !self.fence.is_due && !self.liveness.lists_this_monitor(from);
+                was_rival || (is_unknown || self.is_outsider(from)) && self.fence.supersedes(last_committed)
             }
             None => false,
         };
@@ -108,11 +119,12 @@ impl Consensus {
             if let Some(map) = map.filter(|map| fence::is_fenced(map.epoch) && self.is_serving(cx.now.mono)) {
                 self.set_served_at(fence::time_of(&map));
             }
-            self.record_rival(cx, from, has_quorum)?;
+            self.record_rival(cx, from, (!encoded.is_empty()).then_some(has_quorum))?;
             return Ok(true);
         }
         self.rivals.peers.remove(from);
         if is_notice || was_rival {
+            self.record_peer_monmap(from, encoded);
             self.send_probe_reply(cx, from, false, self.paxos.last_committed())?;
         }
         if is_notice
@@ -125,11 +137,9 @@ impl Consensus {
         Ok(is_notice)
     }
 
-    /// After a recovery, probes a peer outside the quorum that has connected. One with a quorum of its own does not probe.
+    /// After a recovery, probes a peer that has connected. One with a quorum of its own does not probe.
     pub(super) fn probe_for_rival(&mut self, cx: &mut Cx<'_>, peer: &AddrVec) -> Result<(), StoreError> {
-        let rank = self.members.rank_of(peer);
-        let is_absent = self.view.as_ref().zip(rank).is_none_or(|(view, rank)| !view.members.contains(&rank));
-        if is_absent && self.fence.supersedes(Version(0)) { self.send_probe(cx, peer) } else { Ok(()) }
+        if self.fence.is_recovered() { self.send_probe(cx, peer) } else { Ok(()) }
     }
 
     fn is_serving(&self, now: Duration) -> bool {
@@ -141,16 +151,28 @@ impl Consensus {
         self.members.rank_of(peer).is_none() && !self.learners.values().any(|learner| learner == peer)
     }
 
-    /// On the recovered side: whether the peer has the old history, and may be serving it. A member without a quorum is no
-    /// rival: it is meant to copy the recovered store.
-    fn would_displace(&self, from: &AddrVec, claim: &Claim<'_>) -> bool {
+    /// On the recovered side: whether the peer has the old history, and may be serving it. A member that stays without a
+    /// quorum is no rival: it is meant to copy the recovered store.
+    fn would_displace(&self, now: Duration, from: &AddrVec, claim: &Claim<'_>) -> bool {
         if self.fence.is_due {
             let has_served = claim.has_quorum || self.rivals.peers.contains_key(from);
             // A quorum with a ceph-mon leaves the fence due, and commits monmaps that a member may miss.
             let lacks_edit = self.rivals.joined_at.is_none() && claim.map.epoch < self.members.monmap().epoch;
             return self.is_outsider(from) || has_served && lacks_edit;
         }
-        claim.map.epoch < self.fence.epoch && (claim.has_quorum || self.is_outsider(from))
+        let is_in_this_quorum = |addrs: &AddrVec| {
+            self.view
+                .as_ref()
+                .zip(self.members.rank_of(addrs))
+                .is_some_and(|(view, rank)| view.members.contains(&rank))
+        };
+        let others = claim.map.mons.values().filter(|info| !is_in_this_quorum(&info.addrs));
+        // A peer that was released has shown its monmap.
+        let is_new = || !self.liveness.lists_this_monitor(from);
+        let is_observed = self.rivals.peers.get(from).map_or_else(is_new, |it| now < it.since + OBSERVATION)
+            || self.rivals.quorum_seen_at.is_some_and(|at| now < at + QUORUM_MEMORY);
+        let may_serve = claim.has_quorum || is_observed && others.count() >= claim.map.majority();
+        claim.map.epoch < self.fence.epoch && (may_serve || self.is_outsider(from))
     }
 
     /// On the old side: whether the peer's monmap was made without this monitor's quorum, and that quorum was not lost.
@@ -186,24 +208,34 @@ impl Consensus {
                 || has_served_since && !self.marks.must_sync())
     }
 
-    fn record_rival(&mut self, cx: &mut Cx<'_>, peer: &AddrVec, has_quorum: bool) -> Result<(), StoreError> {
-        let (now, known) = (cx.now.mono, self.rivals.peers.get(peer));
-        if known.is_none() && self.rivals.peers.len() >= RIVALS_MAX && self.is_outsider(peer) {
+    /// `has_quorum` is `None` if the peer's message had no monmap, so that its answer to the notice decides.
+    fn record_rival(
+        &mut self,
+        cx: &mut Cx<'_>,
+        peer: &AddrVec,
+        has_quorum: Option<bool>,
+    ) -> Result<(), StoreError> {
+        let (now, is_new) = (cx.now.mono, !self.rivals.peers.contains_key(peer));
+        if is_new && self.rivals.peers.len() >= RIVALS_MAX && self.is_outsider(peer) {
             return Ok(());
         }
-        let in_quorum_since = has_quorum.then(|| known.and_then(|it| it.in_quorum_since).unwrap_or(now));
-        if self.rivals.peers.insert(peer.clone(), Rival { heard_at: now, in_quorum_since }).is_some() {
-            return Ok(());
+        let new = Rival { since: now, is_logged: false, heard_at: now, in_quorum_since: None };
+        let rival = self.rivals.peers.entry(peer.clone()).or_insert(new);
+        rival.heard_at = now;
+        rival.in_quorum_since = (has_quorum == Some(true)).then(|| rival.in_quorum_since.unwrap_or(now));
+        if has_quorum == Some(true) {
+            self.rivals.quorum_seen_at = Some(now);
         }
-        cx.out.log(
-            Level::Warn,
-            format!(
+        if has_quorum.is_some() && !std::mem::replace(&mut rival.is_logged, true) {
+            let text = format!(
                 "ignoring the monitor at {peer}: its store or this one was restored, shrunk or copied, and both are \
-                 kept. Stop the monitors that the OSDs do not use, and recreate them"
-            ),
-        );
+                 kept. If this lasts, stop the monitors that the OSDs do not use, and recreate them"
+            );
+            cx.out.log(Level::Warn, text);
+        }
         self.liveness.suspect(peer);
-        self.send_notice(cx, peer)
+        self.liveness.set_lists_this_monitor(peer, false);
+        if is_new { self.send_notice(cx, peer) } else { Ok(()) }
     }
 
     /// Sends each rival a notice. Runs with every ping.

@@ -78,7 +78,7 @@ impl Pause {
             Some(epoch) => {
                 format!("osd.{id} has epoch {epoch}: import the missing maps with `mon restore-maps`")
             }
-            None => format!("osd.{id} has not reported its epoch: start it"),
+            None => format!("osd.{id} has not reported its epoch: start or restart it"),
         };
         let mut lines: Vec<String> = self.awaited(map).into_iter().map(line).collect();
         if lines.is_empty() && self.reported.is_empty() {

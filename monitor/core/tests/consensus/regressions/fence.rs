@@ -2,14 +2,19 @@
 
 use std::time::Duration;
 
-use mon_core::effect::Halt;
+use mon_core::effect::{Effect, Halt};
+use mon_core::event::Event;
 use mon_store::{KvStore, MemoryStore};
+use mon_types::encode::Encode;
+use mon_types::id::{Epoch, Rank};
 use mon_types::kv::{KvRead, Transaction};
+use mon_types::message::{ElectionOp, MMonElection, MMonProbe, Message, ProbeOp};
 
 use super::divergence::{has, mark, others, writes};
 use super::propose_map;
 use super::sync::{three_of_which_c_is_behind, trimming};
 use crate::cluster::{Cluster, monmap, ms, put_map};
+use crate::node::addrs;
 use crate::oracle::Oracle;
 
 /// Returns a running cluster that has trimmed every value of its backup and has a newer monmap, and that backup.
@@ -155,5 +160,38 @@ fn a_ceph_mon_joins_only_after_the_pause() {
         assert_eq!(c.quorum_size(), if is_ceph_mon { 2 } else { 3 });
         set_paused(&mut c, false);
         c.run_until("a quorum of three", ms(8000), |c| c.quorum_size() == 3);
+    }
+}
+
+/// A ceph-mon adopts the monmap of an election message or a probe reply, and then wipes its store. When a peer returns, it
+/// first delivers what it has queued since before its election.
+#[test]
+fn a_forgotten_restored_monitor_shows_its_monmap_only_to_a_ceph_mon_that_stays_without_a_quorum() {
+    for has_quorum in [true, false] {
+        let (mut c, backup) = far_ahead_of_backup(0);
+        (0..3).for_each(|node| c.kill(node));
+        (0..2).for_each(|node| restore(&mut c, node, &backup, Transaction::new()));
+        c.run_until("the fence", ms(10_000), is_fenced);
+        c.kill(0);
+        c.run(ms(3000));
+        let old = monmap(7, &[0, 1, 2]);
+        let probe = MMonProbe { has_ever_joined: true, ..MMonProbe::new(old.fsid, ProbeOp::Probe, "c") };
+        let alone = MMonProbe { op: ProbeOp::Reply, monmap: old.to_bytes(), ..probe.clone() };
+        let serving = MMonProbe { quorum: [Rank(0), Rank(2)].into(), ..alone.clone() };
+        let proposal = MMonElection {
+            monmap: old.to_bytes(),
+            ..MMonElection::new(old.fsid, ElectionOp::Propose, Epoch(9))
+        };
+        let mut gets_monmap = |message: Message| {
+            c.run(ms(1000));
+            let event = Event::PeerMessage { peer: addrs(2), message: Box::new(message.with_tid(0)) };
+            c.nodes[1].handle(c.time, event, &mut c.oracle).iter().any(|effect| {
+                matches!(effect, Effect::Send { message, .. }
+                    if matches!(message.message, Message::Election(_) | Message::Probe(MMonProbe { op: ProbeOp::Reply, .. })))
+            })
+        };
+        assert!(!gets_monmap(probe.into()) && !gets_monmap(proposal.into()));
+        assert!(!has_quorum || !gets_monmap(serving.into()));
+        assert_eq!((0..60).any(|_| gets_monmap(alone.clone().into())), !has_quorum);
     }
 }

@@ -117,5 +117,5 @@ fn a_member_that_serves_the_old_history_gets_no_proposal() {
                 if *to == addrs(peer) && matches!(message.message, Message::Election(_)))
         })
     };
-    assert_eq!([leader, 2].map(proposes_to), [true, false]);
+    assert!(c.nodes[1 - leader].consensus().epoch().is_electing() && !proposes_to(2));
 }
