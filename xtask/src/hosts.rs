@@ -15,11 +15,12 @@ pub(crate) struct Scenario {
     releases: &'static [u8],
 }
 
-pub(crate) const SCENARIOS: [Scenario; 5] = [
+pub(crate) const SCENARIOS: [Scenario; 6] = [
     Scenario { part: "hosts-16", script: "guides", releases: &[16] },
     Scenario { part: "hosts-18", script: "guides", releases: &[18] },
     Scenario { part: "hosts-20", script: "guides", releases: &[20] },
     Scenario { part: "hosts-upgrade", script: "upgrade", releases: &[18, 20] },
+    Scenario { part: "hosts-reboot", script: "reboot", releases: &[18] },
     Scenario { part: "hosts-cephadm", script: "cephadm", releases: &[20] },
 ];
 
