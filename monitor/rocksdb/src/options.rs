@@ -32,7 +32,7 @@ impl Default for WalWriter {
 /// The format of new SST files. All formats can be read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum TableFormat {
-    /// Readable by RocksDB 6.8 (Ceph 16): format 2, CRC-32C.
+    /// Readable by RocksDB 6.8 (Ceph 16) and that of Ceph 17: format 2, CRC-32C.
     Pacific,
     /// As written by RocksDB 7.9 (Ceph 18 and 20): format 5, XXH3.
     Reef,
@@ -42,7 +42,7 @@ impl TableFormat {
     /// Returns the format for a cluster that may include daemons of this Ceph release (16 to 20).
     #[must_use]
     pub fn for_release(release: u8) -> Self {
-        if release <= 16 { Self::Pacific } else { Self::Reef }
+        if release <= 17 { Self::Pacific } else { Self::Reef }
     }
 
     fn options_text(self) -> &'static str {

@@ -78,7 +78,9 @@ fn round_trips<T: Decode + Encode + PartialEq>(
         let Some(map) = decode::<T>(&stored, epoch, last)? else { continue };
         // The encodings of early point releases are written with the fields that came later.
         let again = map.to_bytes();
-        if again != stored && (again.len() <= stored.len() || T::from_bytes(&again).ok() != Some(map)) {
+        // A monmap from before Nautilus has longer addresses. The first byte is the version of the encoding.
+        let is_older = again.len() > stored.len() || again.first() > stored.first();
+        if again != stored && (!is_older || T::from_bytes(&again).ok() != Some(map)) {
             return Err(Fault::at(epoch, "changes when moncluster encodes it"));
         }
         checked += 1;

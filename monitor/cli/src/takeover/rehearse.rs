@@ -37,6 +37,7 @@ pub(super) fn run(args: &TakeoverArgs, data: &Path, report: &mut Report) -> Resu
 
 fn rehearse(args: &TakeoverArgs, data: &Path, copy: &Path, report: &mut Report) -> Result<(), Failed> {
     let peeked = mon_rocksdb::peek(copy)?;
+    peeked.verify()?;
     let monmap = monmap_store::newest(&peeked)?.unwrap_or_default();
     if peeked.read("mon_sync", "in_sync")?.is_some()
         || peeked.read_version("monmap", "last_committed")?.0 == 0
