@@ -6,12 +6,15 @@
 mod audit;
 mod clients;
 mod cluster;
+mod coverage;
 mod history;
 mod impact;
+mod peering;
 mod sandbox;
 mod show;
 mod words;
 
+use std::collections::BTreeSet;
 use std::io::{IsTerminal, Write};
 use std::path::{Path, PathBuf};
 
@@ -59,6 +62,9 @@ pub(crate) struct PreviewArgs {
     /// Write the resulting OSD map to this file, for osdmaptool
     #[arg(long, value_name = "FILE")]
     save_map: Option<PathBuf>,
+    /// Exit with 1 if the change would do harm, or if a part of its effect was not checked
+    #[arg(long)]
+    strict: bool,
     /// Ceph command as for the `ceph` CLI, with -i FILE for its input
     #[arg(last = true, required_unless_present = "file")]
     command: Vec<String>,
@@ -86,6 +92,8 @@ struct Preview {
     changes: Vec<ChangeView>,
     #[serde(flatten)]
     impact: Impact,
+    /// What may stop I/O although the impact does not show it.
+    not_checked: BTreeSet<String>,
     /// What could not be read from the cluster.
     notes: Vec<String>,
 }
@@ -108,6 +116,11 @@ pub(crate) fn preview(args: &PreviewArgs) -> Result<Exit, Failed> {
     match args.access.output {
         Output::Json => show::json(&preview)?,
         Output::Table => show::text(&(show::preview(&preview) + "Nothing was changed.\n"))?,
+    }
+    if args.strict
+        && (preview.impact.is_harmful() || !preview.not_checked.is_empty() || !preview.notes.is_empty())
+    {
+        return Err(failure("the change would do harm, or was not checked in full"));
     }
     Ok(Exit::Success)
 }
@@ -159,6 +172,11 @@ fn run_in_sandbox(cluster: &Cluster, requests: &[Request]) -> Result<(Preview, O
         replies,
         changes: before.changes_to(&after).into_iter().map(ChangeView::from).collect(),
         impact: Impact::between(before, &after, &facts),
+        not_checked: requests
+            .iter()
+            .filter_map(|it| coverage::unchecked_effect(&it.command))
+            .chain(cluster.unsettled_pgs()?)
+            .collect(),
         notes,
     };
     Ok((preview, after))

@@ -94,7 +94,8 @@ impl ClientsArgs {
     fn selects(&self, session: &Session, by: Release) -> bool {
         let is_older = |release| {
             !session.entity.starts_with("osd.")
-                && !Features(session.features).contains(Features::of_client_release(release, by))
+                && !super::impact::true_features(Features(session.features))
+                    .contains(Features::of_client_release(release, by))
         };
         self.older_than.is_none_or(is_older)
             && self.protocol.is_none_or(|protocol| protocol == session.protocol)

@@ -18,7 +18,7 @@ use mon_types::release::Release;
 use serde_json::{Value, json};
 use tokio::runtime::Runtime;
 
-use super::impact::{Facts, OsdUsage, PeerGroup};
+use super::impact::{Facts, OsdUsage, PeerGroup, true_features};
 use super::{Access, failure};
 
 /// A session with the monitors.
@@ -147,9 +147,43 @@ impl Cluster {
         Ok(all)
     }
 
+    /// Returns the OSDs' limit of PGs by the config database. The sandbox reports it if that cannot be read.
+    fn osd_pgs_max(&self) -> u32 {
+        let dump = self.query(json!({"prefix": "config dump"})).unwrap_or_default();
+        let option = |name: &str, default: f64| {
+            let in_section = |section| items(&dump).find(|it| it["name"] == name && it["section"] == section);
+            in_section("osd")
+                .or_else(|| in_section("global"))
+                .and_then(|it| it["value"].as_str()?.parse().ok())
+                .unwrap_or(default)
+        };
+        (option("mon_max_pg_per_osd", 250.0) * option("osd_max_pg_per_osd_hard_ratio", 3.0)) as u32
+    }
+
+    /// Returns a doubt unless the manager reports that every PG is active and has all objects on its acting OSDs.
+    pub(super) fn unsettled_pgs(&self) -> Result<Option<String>, Failed> {
+        let status = self.query(json!({"prefix": "status"}))?;
+        if status["mgrmap"]["available"] != true {
+            return Ok(Some("the PGs' present states, because no manager is available".into()));
+        }
+        let is_unsettled = |state: &&Value| {
+            state["state_name"]
+                .as_str()
+                .is_none_or(|name| !name.starts_with("active") || name.contains("recover"))
+        };
+        let count: u64 = items(&status["pgmap"]["pgs_by_state"])
+            .filter(is_unsettled)
+            .filter_map(|it| it["count"].as_u64())
+            .sum();
+        Ok((count > 0).then(|| {
+            format!("{count} PGs are inactive or recovering now, and may need other OSDs than the map shows")
+        }))
+    }
+
     /// Reads the usage and the connected clients. The usage comes from the manager, so it may be missing.
     pub(super) fn facts(&self, notes: &mut Vec<String>) -> Result<Facts, Failed> {
         let mut facts = Facts::new(self.release);
+        facts.osd_pgs_max = self.osd_pgs_max();
         for (kind, groups) in self.query(json!({"prefix": "features"}))?.as_object().into_iter().flatten() {
             for group in items(groups).filter(|_| ["client", "mds", "mgr"].contains(&kind.as_str())) {
                 let bits = group["features"].as_str().and_then(|text| text.strip_prefix("0x"));
@@ -157,7 +191,11 @@ impl Cluster {
                 let (bits, count) = bits
                     .zip(group["num"].as_u64())
                     .ok_or_else(|| failure(format!("invalid features: {group}")))?;
-                facts.peers.push(PeerGroup { kind: kind.clone(), features: Features(bits), count });
+                facts.peers.push(PeerGroup {
+                    kind: kind.clone(),
+                    features: true_features(Features(bits)),
+                    count,
+                });
             }
         }
         if self.query(json!({"prefix": "mgr stat"}))?["available"] != true {

@@ -2,10 +2,11 @@
 //!
 //! Sizes are estimates: every replica or shard of a pool counts with the same share of the pool's raw usage.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use mon_osdmap::crush::NONE;
+use mon_osdmap::osd::OsdState;
 use mon_osdmap::placement::{PgMapping, PoolShape};
 use mon_osdmap::pool::{Pool, PoolType};
 use mon_osdmap::shared::SharedMap;
@@ -13,6 +14,11 @@ use mon_osdmap::{OsdId, OsdMap, PgId, PoolId};
 use mon_types::features::Features;
 use mon_types::release::Release;
 use serde::Serialize;
+
+use super::peering::Peering;
+
+/// `SERVER_REEF` without the bits that mark its generation.
+const REEF_BIT: u64 = Features::SERVER_REEF.0 & !Features::SERVER_QUINCY.0;
 
 /// What the cluster reports beside its maps.
 #[derive(Debug)]
@@ -22,6 +28,8 @@ pub(super) struct Facts {
     pub(super) pool_bytes: Option<BTreeMap<PoolId, u64>>,
     pub(super) osds: BTreeMap<i32, OsdUsage>,
     pub(super) peers: Vec<PeerGroup>,
+    /// An OSD with this many PGs creates no further one (`OSD::maybe_wait_for_max_pg`).
+    pub(super) osd_pgs_max: u32,
 }
 
 /// An OSD's capacity and usage in bytes.
@@ -52,7 +60,9 @@ pub(super) struct Impact {
     pub(super) bytes_deleted: Option<u64>,
     /// The PGs that lose an OSD and then have fewer than `size`.
     pub(super) undersized: Vec<String>,
-    /// The PGs that fall below `min_size`.
+    /// The PGs that get two replicas or shards on one host, or a smaller `size`.
+    pub(super) less_redundant: Vec<String>,
+    /// The PGs that stop serving I/O.
     pub(super) inactive: Vec<String>,
     pub(super) upmaps_dropped: usize,
     /// The OSDs, the fullest afterwards first.
@@ -88,7 +98,7 @@ pub(super) struct LockedOut {
 
 impl Facts {
     pub(super) fn new(release: Release) -> Self {
-        Self { release, pool_bytes: None, osds: BTreeMap::new(), peers: Vec::new() }
+        Self { release, pool_bytes: None, osds: BTreeMap::new(), peers: Vec::new(), osd_pgs_max: u32::MAX }
     }
 }
 
@@ -111,6 +121,9 @@ impl Impact {
         };
         let (after, mut traffic) = (&settle(before, after), Traffic::default());
         let (old, new) = (before.placement(), after.placement());
+        let peering = &[before, after].map(Peering::new);
+        let counts = new.count_up_pgs().into_iter();
+        let overloaded = &counts.filter(|(_, pgs)| *pgs > facts.osd_pgs_max).map(|(osd, _)| osd).collect();
         let created = after.pools.keys().filter(|id| before.pool(**id).is_none());
         for id in before.pools.keys().chain(created).copied() {
             let bytes =
@@ -120,7 +133,7 @@ impl Impact {
                 scope.spawn(|| old_pgs = old.place_pool(id));
                 new.place_pool(id)
             });
-            let pool = PoolChange { id, before, after, old_pgs, new_pgs };
+            let pool = PoolChange { id, before, after, peering, overloaded, old_pgs, new_pgs };
             pool.add_to(&mut impact, bytes as f64, &mut traffic);
         }
         let known = |bytes: f64| facts.pool_bytes.is_some().then(|| bytes.round() as u64);
@@ -128,19 +141,31 @@ impl Impact {
         impact.osds = fullness(after, facts, &traffic);
         impact
     }
+
+    /// Whether I/O stops, or data or redundancy is lost.
+    pub(super) fn is_harmful(&self) -> bool {
+        [&self.inactive, &self.undersized, &self.less_redundant].iter().any(|pgs| !pgs.is_empty())
+            || !self.clients_locked_out.is_empty()
+            || self.osds.iter().any(|osd| matches!(osd.state, Some("full" | "backfillfull")))
+    }
 }
 
 fn dropped<T: Clone>(before: &SharedMap<PgId, T>, after: &SharedMap<PgId, T>) -> usize {
     before.keys().filter(|pg| !after.contains_key(pg)).count()
 }
 
-/// Returns the map once the manager has reached the PG counts that the change sets as targets.
+/// Returns the map once new OSDs have started, and the manager has reached the PG counts that the change sets as targets.
 fn settle(before: &OsdMap, after: &OsdMap) -> OsdMap {
     let (mut settled, targets) = (after.clone(), |pool: &Pool| (pool.pg_num_target, pool.pgp_num_target));
     for (id, pool) in after.pools.iter() {
         if before.pool(*id).is_some_and(|old| targets(old) != targets(pool)) {
             let (pg_num, pgp_num) = (pool.pg_num_target, pool.pgp_num_target.min(pool.pg_num_target));
             settled.pools.insert(*id, Arc::new(Pool { pg_num, pgp_num, ..Pool::clone(pool) }));
+        }
+    }
+    for (id, _) in after.existing().filter(|(id, _)| !before.exists(*id)) {
+        if let Some(osd) = id.index().and_then(|index| settled.osds.get_mut(index)) {
+            osd.state = osd.state.with(OsdState::UP);
         }
     }
     settled
@@ -151,6 +176,10 @@ struct PoolChange<'a> {
     id: PoolId,
     before: &'a OsdMap,
     after: &'a OsdMap,
+    /// Before and after.
+    peering: &'a [Peering; 2],
+    /// The OSDs that would have more PGs than they accept.
+    overloaded: &'a BTreeSet<i32>,
     old_pgs: Vec<PgMapping>,
     new_pgs: Vec<PgMapping>,
 }
@@ -193,6 +222,7 @@ impl PoolChange<'_> {
             if (seed as usize) < self.new_pgs.len() {
                 let (is_undersized, is_inactive) = self.degradation(pool, old, new);
                 impact.undersized.extend(is_undersized.then(pgid));
+                impact.less_redundant.extend(self.loses_redundancy(pool, old, new).then(pgid));
                 impact.inactive.extend(is_inactive.then(pgid));
             }
         }
@@ -200,18 +230,34 @@ impl PoolChange<'_> {
 
     /// Returns whether the change makes a PG undersized, or more so, and whether it makes it inactive.
     fn degradation(&self, pool: &Pool, old: &PgMapping, new: &PgMapping) -> (bool, bool) {
-        let mapped = present(&new.up).count();
-        let missing = usize::from(pool.size).saturating_sub(mapped);
+        let (mapped, [before, after]) = (present(&new.up).collect::<Vec<_>>(), self.peering);
+        let missing = usize::from(pool.size).saturating_sub(mapped.len());
+        let is_withheld = mapped
+            .iter()
+            .any(|osd| self.overloaded.contains(osd) && !old.up.contains(osd) && !old.acting.contains(osd));
         let Some(old_pool) = self.before.pool(self.id) else {
-            return (missing > 0, mapped < pool.min_size.into());
+            return (missing > 0, is_withheld || !after.activates(pool, &mapped));
         };
         let were_missing = usize::from(old_pool.size).saturating_sub(present(&old.up).count());
-        // New OSDs do not count until they are backfilled.
-        let serving = present(&old.acting).filter(|osd| self.after.is_up(OsdId(*osd))).count().min(mapped);
-        let was_serving = present(&old.acting).count().min(present(&old.up).count());
-        let is_inactive = serving < pool.min_size.into() && was_serving >= old_pool.min_size.into();
-        (missing > were_missing, is_inactive)
+        // The OSDs with the data keep serving, also outside the up set. New ones do not count until they are backfilled.
+        let acting: Vec<i32> = present(&old.acting).collect();
+        let serving: Vec<i32> = acting.iter().copied().filter(|osd| self.after.is_up(OsdId(*osd))).collect();
+        let has_no_primary = mapped.is_empty() && present(&old.up).next().is_some();
+        let stops = is_withheld || has_no_primary || !after.activates(pool, &serving);
+        (missing > were_missing, stops && before.activates(old_pool, &acting))
     }
+
+    fn loses_redundancy(&self, pool: &Pool, old: &PgMapping, new: &PgMapping) -> bool {
+        let [before, after] = self.peering;
+        self.before.pool(self.id).is_some_and(|was| {
+            pool.size < was.size || after.share_a_host(&new.up) && !before.share_a_host(&old.up)
+        })
+    }
+}
+
+/// Returns a client's features without Reef's bit if it has the older meaning, as up to Ceph 16.
+pub(super) fn true_features(features: Features) -> Features {
+    if features.contains(Features::SERVER_QUINCY) { features } else { Features(features.0 & !REEF_BIT) }
 }
 
 fn fullness(after: &OsdMap, facts: &Facts, traffic: &Traffic) -> Vec<Fullness> {

@@ -81,23 +81,31 @@ pub(super) fn preview(preview: &Preview) -> String {
         lines.extend(shortened(preview.replies.iter().cloned()));
     }
     lines.extend(changes(&preview.changes));
-    lines.extend(impact(&preview.impact).into_iter().map(|(label, value)| format!("{label:<20}{value}")));
+    let none = if preview.not_checked.is_empty() { "none" } else { "none as far as checked" };
+    lines.extend(
+        impact(&preview.impact, none).into_iter().map(|(label, value)| format!("{label:<20}{value}")),
+    );
+    lines.extend(preview.not_checked.iter().map(|what| format!("{:<20}{what}", "not checked")));
     lines.extend(preview.notes.iter().map(|note| format!("note: {note}")));
     join(&lines)
 }
 
-fn impact(impact: &Impact) -> Vec<(&'static str, String)> {
+fn impact(impact: &Impact, none: &str) -> Vec<(&'static str, String)> {
     let Impact { pgs, pgs_moved, .. } = impact;
     let bytes =
         impact.bytes_moved.filter(|bytes| *bytes > 0).map(|bytes| format!(", about {}", format_size(bytes)));
     let mut rows = vec![("PGs that move", format!("{pgs_moved} of {pgs}{}", bytes.unwrap_or_default()))];
     let deleted = impact.bytes_deleted.filter(|bytes| *bytes > 0);
     rows.extend(deleted.map(|bytes| ("data deleted", format!("{}, with all replicas", format_size(bytes)))));
-    for (label, pgs) in [("undersized PGs", &impact.undersized), ("inactive PGs", &impact.inactive)] {
+    let less_redundant = Some(("less redundant PGs", &impact.less_redundant)).filter(|it| !it.1.is_empty());
+    for (label, pgs) in [("undersized PGs", &impact.undersized), ("inactive PGs", &impact.inactive)]
+        .into_iter()
+        .chain(less_redundant)
+    {
         let first =
             pgs.iter().take(LISTED_MAX).map(String::as_str).chain((pgs.len() > LISTED_MAX).then_some("..."));
         let names = format!("{}: {}", pgs.len(), first.collect::<Vec<_>>().join(" "));
-        rows.push((label, if pgs.is_empty() { "none".into() } else { names }));
+        rows.push((label, if pgs.is_empty() { none.into() } else { names }));
     }
     rows.push((
         "upmaps dropped",
@@ -111,6 +119,6 @@ fn impact(impact: &Impact) -> Vec<(&'static str, String)> {
     let clients = impact.clients_locked_out.iter();
     let clients: Vec<_> =
         clients.map(|it| format!("{} {} of {}: {}", it.count, it.kind, it.release, it.reason)).collect();
-    rows.push(("clients locked out", if clients.is_empty() { "none".into() } else { clients.join("; ") }));
+    rows.push(("clients locked out", if clients.is_empty() { none.into() } else { clients.join("; ") }));
     rows
 }

@@ -28,13 +28,50 @@ const STRETCH: [&str; 4] =
 /// Splits a file into the words of its commands, each with its place.
 pub(super) fn split_lines(bytes: &[u8]) -> Result<Vec<(String, Vec<String>)>, String> {
     let text = std::str::from_utf8(bytes).map_err(|error| format!("the commands are not UTF-8: {error}"))?;
-    let mut lines = Vec::new();
-    for (number, line) in (1..).zip(text.trim_start_matches('\u{feff}').lines()) {
-        let place = format!("line {number}: ");
-        let words = shlex::split(line).ok_or_else(|| format!("{place}a quote or an escape is not closed"))?;
-        lines.extend((!words.is_empty()).then_some((place, words)));
+    let (mut lines, mut rest) = (Vec::new(), (1..).zip(text.trim_start_matches('\u{feff}').lines()));
+    while let Some((number, first)) = rest.next() {
+        let (place, mut line) = (format!("line {number}: "), first.to_owned());
+        while line.ends_with('\\')
+            && !line.contains('#')
+            && let Some((_, next)) = rest.next()
+        {
+            line.pop();
+            line += next;
+        }
+        for command in split_commands(&line).map_err(|why| format!("{place}{why}"))? {
+            let mut words =
+                shlex::split(command).ok_or_else(|| format!("{place}a quote or an escape is not closed"))?;
+            if words.first().is_some_and(|word| word == "sudo") {
+                words.remove(0);
+            }
+            if words.first().is_some_and(|word| !matches!(word.as_str(), "set" | "wait" | "sleep" | "echo")) {
+                lines.push((place.clone(), words));
+            }
+        }
     }
     if lines.is_empty() { Err("the file has no command".into()) } else { Ok(lines) }
+}
+
+/// Splits a line at `;`, `&` and `&&` outside quotes and comments. Rejects what only a shell could evaluate.
+fn split_commands(line: &str) -> Result<Vec<&str>, String> {
+    let (mut commands, mut start, mut quote, mut chars) = (Vec::new(), 0, None, line.char_indices());
+    while let Some((at, c)) = chars.next() {
+        match (quote, c) {
+            (Some(open), _) if open == c => quote = None,
+            (None | Some('"'), '\\') => _ = chars.next(),
+            (None, '"' | '\'') => quote = Some(c),
+            (None, '#') if at == start || line[..at].ends_with([' ', '\t']) => break,
+            (None, ';' | '&') => commands.push(&line[std::mem::replace(&mut start, at + 1)..at]),
+            (None, '|' | '<' | '>') | (None | Some('"'), '$' | '`') => {
+                return Err(format!(
+                    "`{c}` needs a shell: write the command out, or put the argument in single quotes"
+                ));
+            }
+            _ => {}
+        }
+    }
+    commands.push(&line[start..]);
+    Ok(commands)
 }
 
 impl Request {
@@ -267,5 +304,16 @@ mod tests {
         assert_eq!(lines, [("line 3: ".into(), vec!["osd".into(), "out".into(), "1".into()])]);
         assert_eq!(split_lines(b"\nosd out '1").unwrap_err(), "line 2: a quote or an escape is not closed");
         assert_eq!(split_lines(b"# nothing").unwrap_err(), "the file has no command");
+    }
+
+    #[test]
+    fn a_shell_script_is_split_into_its_commands_or_rejected() {
+        let script = b"set -e\nsudo a 1; b ';' && c \\\n 2 & # d; e\nwait";
+        let found: Vec<_> =
+            split_lines(script).unwrap().into_iter().map(|(place, words)| place + &words.join(" ")).collect();
+        assert_eq!(found, ["line 2: a 1", "line 2: b ;", "line 2: c 2"]);
+        for line in ["a || b", "a \"$ID\"", "a >log"] {
+            assert!(split_lines(line.as_bytes()).unwrap_err().contains("needs a shell"), "{line}");
+        }
     }
 }

@@ -1,6 +1,6 @@
 use mon_osdmap::crush::{CrushMap, Location};
 use mon_osdmap::osd::{FixedWeight, Osd, OsdState};
-use mon_osdmap::pool::PoolFlags;
+use mon_osdmap::pool::{PeeringCrush, PoolFlags};
 use mon_types::release::ReleaseNumber;
 
 use super::*;
@@ -134,4 +134,38 @@ fn an_upmap_locks_old_clients_out() {
     assert_eq!(clients, [("client", "jewel", "the map needs features of luminous")]);
     let removed = impact(&upmapped, &plain);
     assert_eq!((added.upmaps_dropped, removed.upmaps_dropped, removed.clients_locked_out.len()), (0, 1, 0));
+}
+
+#[test]
+fn drained_osds_serve_until_they_stop() {
+    let original = map(3);
+    let mut drained = with_osds(&original, &[0, 1], |osd| osd.weight = FixedWeight::ZERO);
+    assert_eq!(impact(&original, &drained).inactive.len(), 0);
+    (0..64).for_each(|seed| _ = drained.pg_temp.insert(PgId::new(POOL, seed), [2, 0, 1].map(OsdId).into()));
+    assert_eq!(
+        impact(&drained, &with_osds(&drained, &[0, 1], |osd| osd.state = OsdState::EXISTS)).inactive.len(),
+        64
+    );
+}
+
+#[test]
+fn a_pg_is_inactive_on_an_osd_with_too_many_or_in_too_few_sites() {
+    let (before, facts) = (map(4), Facts { osd_pgs_max: 63, ..Facts::new(Release::Tentacle) });
+    let after = with_osds(&before, &[0], |osd| osd.weight = FixedWeight::ZERO);
+    assert_eq!(Impact::between(&before, &after, &facts).inactive.len(), pgs_on(&before, &[0]));
+    for (bucket_count, inactive) in [(3, 0), (4, 64)] {
+        let sites =
+            PeeringCrush { bucket_count, bucket_target: 4, bucket_barrier: 1, mandatory_member: NONE };
+        assert_eq!(
+            impact(&before, &with_pool(&before, |pool| pool.peering_crush = Some(sites))).inactive.len(),
+            inactive
+        );
+    }
+}
+
+#[test]
+fn a_new_osd_counts_as_up_and_a_smaller_size_is_harm() {
+    let grown = impact(&map(4), &with_osds(&map(5), &[4], |osd| osd.state = OsdState::EXISTS));
+    assert!(grown.pgs_moved >= pgs_on(&map(5), &[4]) && !grown.is_harmful(), "{grown:?}");
+    assert_eq!(impact(&map(4), &with_pool(&map(4), |pool| pool.size = 2)).less_redundant.len(), 64);
 }

@@ -92,7 +92,10 @@ fn check(world: &mut World) -> Value {
 fn no_epoch_is_issued_until_the_maps_of_all_osds_are_imported() {
     let (lost, mut world) = lost_and_restored();
     let (backup, newest) = (epoch(&world), epoch(&lost));
-    assert_eq!(check(&mut world)["detail"][3]["message"], "osd.3 has not reported its epoch: start or restart it");
+    assert_eq!(
+        check(&mut world)["detail"][3]["message"],
+        "osd.3 has not reported its epoch: start or restart it"
+    );
     for osd in 0..3 {
         report(&mut world, osd, backup);
     }
