@@ -79,7 +79,13 @@ pub struct Overview {
     /// PG counts, as the manager last reported them.
     pub pgs_by_state: BTreeMap<String, i32>,
     /// The hosts of the daemons, while `mon_host_failure_timeout` applies.
+    #[serde(serialize_with = "serialize_hosts")]
     pub hosts: std::sync::Arc<Vec<HostStatus>>,
+}
+
+/// serde supports `Arc` only with a further feature.
+fn serialize_hosts<S: serde::Serializer>(hosts: &[HostStatus], serializer: S) -> Result<S::Ok, S::Error> {
+    hosts.serialize(serializer)
 }
 
 #[derive(Debug, Clone, PartialEq, Serialize)]
