@@ -274,3 +274,18 @@ fn an_osd_that_is_newer_than_the_store_reconnects_when_its_key_is_added() {
     let is_open = |session| world.services.state.sessions.iter().any(|(id, _)| id == session);
     assert_eq!(sessions.map(is_open), [false, true]);
 }
+
+#[test]
+fn a_silent_osd_that_can_have_served_alone_keeps_the_pause() {
+    for (min_size, is_paused) in [("2", false), ("1", true)] {
+        let mut world = with_data();
+        run_all(
+            &mut world,
+            &[json!({"prefix": "osd pool set", "pool": "data", "var": "min_size", "val": min_size})],
+        );
+        let mut world = fence(world, FENCE);
+        let (newest, osds) = (epoch(&world), world.services.osdmap().existing().count());
+        (1..osds as u64).for_each(|osd| beacon(&mut world, osd, newest));
+        assert_eq!(is_paused_after(&mut world, 60), is_paused);
+    }
+}

@@ -55,7 +55,8 @@ pub(crate) fn pause_until_confirmed(
 
 /// Returns whether the OSDs have confirmed the map. If they have a newer one, the pause becomes that of a restore.
 ///
-/// It takes a majority of the OSDs: a few may have been down or cut off together with the surviving monitor.
+/// It takes a majority of the OSDs: a few may have been down or cut off together with the surviving monitor. It takes all
+/// if a single OSD can have served a pool without the others.
 pub(super) fn update(round: &Round<'_>, pause: &Pause, has_imported: bool, value: &mut Transaction) -> bool {
     let (Some(state), map, now) = (round.maps.osd.unconfirmed, round.osdmap(), round.now.wall) else {
         return false;
@@ -65,7 +66,8 @@ pub(super) fn update(round: &Round<'_>, pause: &Pause, has_imported: bool, value
         return false;
     }
     let silent = witnesses(map).filter(|id| !pause.reported.contains_key(id)).count();
-    if state.enough_since.is_zero() && silent < pause.reported.len() {
+    let needs_all = map.pools.iter().any(|(_, pool)| pool.min_size <= 1);
+    if state.enough_since.is_zero() && !needs_all && silent < pause.reported.len() {
         value.put(OWN_PREFIX, KEY, Unconfirmed { enough_since: now }.to_bytes());
     }
     silent == 0 || !state.enough_since.is_zero() && now.sec.abs_diff(state.enough_since.sec) >= GRACE_SECS
