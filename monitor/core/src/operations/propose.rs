@@ -21,9 +21,6 @@ use crate::service::{auth, log, osd};
 /// map epoch, and new pools send one per PG.
 const PG_REPORTS_PER_OPERATION: usize = 32;
 
-/// A starting OSD sends these, and exits if they fail (`OSD::init`). Like its boot, they pass on a nearly full disk.
-const OSD_START_COMMANDS: [&str; 2] = ["osd crush set-device-class", "osd crush create-or-move"];
-
 /// A value that was proposed, with the operations that wait for it.
 #[derive(Debug)]
 pub(super) struct InFlight {
@@ -267,7 +264,7 @@ impl Operations {
             return self.state.prepare(cx, &operation.requester, &operation.message);
         };
         if let Some(reply) = self.disk_full_reply()
-            && !OSD_START_COMMANDS.contains(&call.name())
+            && !crate::service::osd::START_COMMANDS.contains(&call.name())
         {
             return Ok(Prepared::unchanged(reply));
         }

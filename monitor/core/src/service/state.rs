@@ -270,9 +270,8 @@ impl State {
         }
         // Frequent commands need no rollback copy: they validate everything before they change anything.
         let before = (!call.command.is_frequent).then(|| self.next.clone());
-        let result = restore::guard(&mut self.round(cx), |round| run(round, call));
-        let prepared =
-            rejection_to_reply(result.unwrap_or_else(|| Err(restore::rejection())), Prepared::unchanged)?;
+        let result = restore::prepare_command(&mut self.round(cx), run, call);
+        let prepared = rejection_to_reply(result, Prepared::unchanged)?;
         if let (Prepared::Unchanged(_), Some(before)) = (&prepared, before) {
             self.next = before;
         }

@@ -289,3 +289,17 @@ fn a_silent_osd_that_can_have_served_alone_keeps_the_pause() {
         assert_eq!(is_paused_after(&mut world, 60), is_paused);
     }
 }
+
+/// Regression (drill): it exited before it had reported its epoch.
+#[test]
+fn an_osd_that_the_paused_map_lacks_or_has_elsewhere_can_start() {
+    let mut world = restore(with_data());
+    let before = epoch(&world);
+    let locate =
+        |id| json!({"prefix": "osd crush create-or-move", "id": id, "weight": 1.0, "args": ["host=new"]});
+    for id in [0, 9] {
+        let session = world.open_session(500 + id, &format!("osd.{id}"), "allow profile osd");
+        assert_eq!(world.run_as(session, &locate(id)).code, 0);
+    }
+    assert_eq!((world.run(&locate(0)).code, epoch(&world)), (EBUSY, before));
+}

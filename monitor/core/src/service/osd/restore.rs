@@ -31,7 +31,7 @@ pub use self::rebuild::{DroppedEpochs, rebuild_osdmaps};
 use super::daemons::beacon::sender_osd;
 use super::epoch::load::read_full_map;
 use super::epoch::pending::request_epoch;
-use super::{Committed, Osd};
+use super::{Committed, Osd, START_COMMANDS};
 use crate::command::format;
 use crate::cx::Cx;
 use crate::effect::{CommandReply, Halt};
@@ -150,6 +150,21 @@ pub(in crate::service) fn guard<T>(
 /// Returns the reply to a command that [`guard`] has rolled back.
 pub(in crate::service) fn rejection() -> Failure {
     Failure::refused(Errno::EBUSY, "the OSD map is paused after a restore: see `ceph osd restore status`")
+}
+
+/// Prepares a command under [`guard`]. An OSD that was created or moved after the paused map must be able to start, so
+/// that it reports its epoch. The imported maps then bring its location.
+pub(in crate::service) fn prepare_command(
+    round: &mut Round<'_>,
+    run: fn(&mut Round<'_>, &Call) -> Result<Prepared, Failure>,
+    call: &Call,
+) -> Result<Prepared, Failure> {
+    if is_paused(round) && START_COMMANDS.contains(&call.name()) && sender_osd(&call.requester).is_some() {
+        return Ok(Prepared::unchanged(CommandReply::done(
+            "not applied: the OSD map is paused after a restore",
+        )));
+    }
+    guard(round, |round| run(round, call)).unwrap_or_else(|| Err(rejection()))
 }
 
 /// Prepares a message under [`guard`]. Dropped messages are resent, because all sessions are closed when the pause
