@@ -261,10 +261,10 @@ impl Operations {
     pub fn refresh(&mut self, cx: &mut Cx<'_>) -> Result<(), Halt> {
         let is_first = self.started.is_none();
         self.started.get_or_insert(cx.now.mono);
-        let keyless = self.keyless_sessions();
+        let was_paused = self.is_paused();
         let was_taken_over = self.state.stored.is_taken_over;
         let changed = self.state.refresh(cx)?;
-        self.close_sessions_of_pause(cx, keyless);
+        self.close_sessions_after_pause(cx, was_paused);
         if is_first || changed.contains(&ConfigDb::NAME) || was_taken_over != self.state.stored.is_taken_over
         {
             cx.out.push(Effect::PublishOptions(self.state.stored.clone()));

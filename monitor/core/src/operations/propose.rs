@@ -264,7 +264,7 @@ impl Operations {
             return self.state.prepare(cx, &operation.requester, &operation.message);
         };
         if let Some(reply) = self.disk_full_reply()
-            && !crate::service::osd::START_COMMANDS.contains(&call.name())
+            && !osd::START_COMMANDS.contains(&call.name())
         {
             return Ok(Prepared::unchanged(reply));
         }

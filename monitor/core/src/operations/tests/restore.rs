@@ -265,16 +265,6 @@ fn the_pause_lasts_while_a_second_quorum_serves() {
     assert!(is_paused_after(&mut world, 100));
 }
 
-/// Its ticket is still valid, so it gets a session, but no caps.
-#[test]
-fn an_osd_that_is_newer_than_the_store_reconnects_when_its_key_is_added() {
-    let mut world = restore(with_data());
-    let sessions = [7, 8].map(|id| world.open_session(id, &format!("osd.{id}"), "allow r"));
-    run_all(&mut world, &[json!({"prefix": "auth add", "entity": "osd.7"})]);
-    let is_open = |session| world.services.state.sessions.iter().any(|(id, _)| id == session);
-    assert_eq!(sessions.map(is_open), [false, true]);
-}
-
 #[test]
 fn a_silent_osd_that_can_have_served_alone_keeps_the_pause() {
     for (min_size, is_paused) in [("2", false), ("1", true)] {

@@ -81,7 +81,11 @@ impl Drill {
     }
 
     /// Adds the key of an OSD that is newer than the monitors' store. For any other OSD this changes nothing.
-    fn add_key(&self, name: &str) -> Result<()> {
+    fn add_key(&mut self, name: &str) -> Result<()> {
+        // It must restart: a daemon that all monitors have rejected does not try again.
+        if self.cluster.admin.run(&json!({"prefix": "auth get", "entity": name})).is_err() {
+            self.cluster.daemon(name)?.kill();
+        }
         let keyring = Bytes::from(fs::read(self.cluster.folder.join(name).join("keyring"))?);
         self.cluster
             .admin
