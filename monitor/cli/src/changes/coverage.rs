@@ -1,4 +1,4 @@
-//! Which commands a preview judges in full. It examines placement, peering and client features, and nothing else.
+//! Which commands a preview checks in full. It examines placement, peering and client features, and nothing else.
 
 use serde_json::Value;
 
