@@ -20,7 +20,7 @@ use crate::net_effect::NetEffect;
 use crate::parked::Parked;
 use crate::raw::{self, to_store_error};
 use crate::recent::Recent;
-use crate::snapshot::Snapshot;
+use crate::snapshot::{DbSnapshot, Snapshot};
 use crate::sst_writer::SstWriter;
 use crate::wal::{Appended, LOG_BYTES, Wal};
 
@@ -205,6 +205,19 @@ impl Content {
         Snapshot::new(&self.db, &parked, &records)
     }
 
+    /// Returns a scan of the present content. It may pass over gigabytes of deleted values, so it holds no lock and
+    /// needs no WAL file.
+    fn start_scan<'a>(
+        &self,
+        prefix: &'a str,
+        start: &'a str,
+        limit: PageLimit,
+    ) -> Result<impl FnOnce() -> Result<Page, StoreError>, StoreError> {
+        let mut recent = lock(&self.recent);
+        let (overlay, tables) = (recent.overlay(prefix, start, limit)?, DbSnapshot::take(&self.db));
+        Ok(move || overlay.scan(&tables))
+    }
+
     /// Creates a checkpoint in a new directory, with everything that was appended.
     pub(crate) fn copy_to(&self, path: &Path) -> Result<(), StoreError> {
         self.check_free_space(0)?;
@@ -269,8 +282,7 @@ impl KvRead for Content {
     }
 
     fn scan_page(&self, prefix: &str, start: &str, limit: PageLimit) -> Result<Page, StoreError> {
-        let mut recent = lock(&self.recent);
-        recent.scan(prefix, start, limit, |from| raw::scan(&self.db, prefix, from, limit))
+        self.start_scan(prefix, start, limit)?()
     }
 }
 

@@ -60,6 +60,8 @@ impl TableFormat {
 /// * `filter_policy`: most reads are for keys that do not exist, which bloom filters answer without a search.
 /// * `level0_*`, `*_base`: each compaction of new SST files rewrites the whole base level, so that must be small
 ///   too.
+/// * `max_background_compactions`, `level0_*_writes_trigger`: each WAL file becomes a level-0 file, also during a
+///   full compaction that takes minutes. From 32 files on a second thread merges them, long before writes must wait.
 /// * `block_size_deviation`: a counter never shares a block with a map of megabytes, which each read would have to
 ///   decompress.
 /// * `info_log_level`: nothing is logged after startup. On a full disk RocksDB would log the failed compaction, and
@@ -72,7 +74,8 @@ const OPTIONS: &str = r#"[Version]
   wal_recovery_mode=kPointInTimeRecovery
   paranoid_checks=true
   max_open_files=-1
-  max_background_jobs=2
+  max_background_flushes=1
+  max_background_compactions=2
   allow_concurrent_memtable_write=false
   stats_dump_period_sec=0
   stats_persist_period_sec=0
@@ -84,8 +87,8 @@ const OPTIONS: &str = r#"[Version]
   write_buffer_size=33554432
   level_compaction_dynamic_level_bytes=true
   level0_file_num_compaction_trigger=16
-  level0_slowdown_writes_trigger=32
-  level0_stop_writes_trigger=48
+  level0_slowdown_writes_trigger=256
+  level0_stop_writes_trigger=320
   max_bytes_for_level_base=33554432
   target_file_size_base=8388608
   table_factory=BlockBasedTable

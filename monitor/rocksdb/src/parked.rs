@@ -4,12 +4,11 @@
 //! of the cluster log. Those are never compressed, written a second time, or compacted.
 
 use std::borrow::Cow;
-use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use bytes::Bytes;
-use mon_store::Page;
-use mon_types::kv::{Key, PageLimit, StoreError};
+use mon_store::Changes;
+use mon_types::kv::{Key, Op, PageLimit, StoreError};
 use mon_types::text;
 
 use crate::log_writer::{WalPosition, read_at};
@@ -110,41 +109,24 @@ impl Parked {
         found.map(|(.., place)| self.load(*place)).transpose()
     }
 
-    /// Merges the parked values into a scan of the SST files. `below` scans those from a given key, with the same
-    /// limit.
-    pub(crate) fn scan(
+    /// Reads the current values from `start` on, until they alone fill a page. So a page that also has other values
+    /// ends before the first one that is left out.
+    pub(crate) fn page(
         &self,
         prefix: &str,
         start: &str,
-        limit: PageLimit,
-        below: impl Fn(&str) -> Result<Page, StoreError>,
-    ) -> Result<Page, StoreError> {
-        let own = self.places[self.position(prefix, start)..].iter().take_while(|(own, ..)| own == prefix);
-        let mut found: BTreeMap<_, _> = own
-            .take(limit.keys)
-            .map(|(_, key, place)| (text::to_bytes(key).into_owned(), Err(*place)))
-            .collect();
-        if found.is_empty() {
-            return below(start);
-        }
-        let (mut left, mut next) = (limit, Some(start.to_owned()));
-        while let Some(from) = next.filter(|_| !left.is_reached()) {
-            let page = below(&from)?;
-            next = limit.next_start(&page);
-            for (key, value) in page {
-                // A parked value may be shorter than the one that it replaces.
-                let newest = found.entry(text::to_bytes(&key).into_owned()).or_insert(Ok(value));
-                left.charge(newest.as_ref().map_or(0, Bytes::len));
-            }
-        }
-        let (mut left, mut page) = (limit, Page::new());
-        for (key, value) in found {
-            if left.is_reached() {
+        mut limit: PageLimit,
+        is_current: impl Fn(&str) -> bool,
+    ) -> Result<Changes, StoreError> {
+        let mut page = Changes::default();
+        for (own, key, place) in &self.places[self.position(prefix, start)..] {
+            if own != prefix || limit.is_reached() {
                 break;
             }
-            let value = value.or_else(|place| self.load(place))?;
-            left.charge(value.len());
-            page.push((text::from_bytes(&key).into_owned(), value));
+            if is_current(key) {
+                limit.charge(place.length as usize);
+                page.apply(Op::Put { prefix: own.clone(), key: key.clone(), value: self.load(*place)? });
+            }
         }
         Ok(page)
     }

@@ -1,9 +1,11 @@
 //! Changes that are in the WAL, but neither in RocksDB nor parked yet. They are kept as WAL records and sorted only
 //! on a read, so a write-only load never sorts them.
 
+use std::sync::Arc;
+
 use bytes::Bytes;
 use mon_store::{Changes, Page};
-use mon_types::kv::{PageLimit, StoreError};
+use mon_types::kv::{KvRead, PageLimit, StoreError};
 
 use crate::batch;
 use crate::parked::Parked;
@@ -20,11 +22,22 @@ pub(crate) struct Recent {
     sequence: u64,
 }
 
+/// The recent changes at one moment, for the scan of one page without the lock.
+pub(crate) struct Overlay<'a> {
+    prefix: &'a str,
+    start: &'a str,
+    limit: PageLimit,
+    /// Only the parked values that the page can have.
+    parked: Changes,
+    frozen: Arc<Changes>,
+    newer: Arc<Changes>,
+}
+
 #[derive(Default)]
 struct Records {
     all: Vec<Appended>,
     /// The sorted changes, and the number of records that they cover.
-    sorted: (Changes, usize),
+    sorted: (Arc<Changes>, usize),
 }
 
 impl Recent {
@@ -60,27 +73,38 @@ impl Recent {
         Some(found.map(|value| Bytes::copy_from_slice(value)))
     }
 
-    /// Like [`Changes::scan`].
-    pub(crate) fn scan(
+    /// Reads the parked values for a page now, because their WAL files may be retired during the scan.
+    pub(crate) fn overlay<'a>(
         &mut self,
-        prefix: &str,
-        start: &str,
+        prefix: &'a str,
+        start: &'a str,
         limit: PageLimit,
-        below: impl Fn(&str) -> Result<Page, StoreError>,
-    ) -> Result<Page, StoreError> {
-        let below = |from: &str| self.parked.scan(prefix, from, limit, &below);
-        let frozen = self.frozen.sort();
-        let page =
-            self.newer.sort().scan(prefix, start, limit, |from| frozen.scan(prefix, from, limit, below))?;
+    ) -> Result<Overlay<'a>, StoreError> {
+        let (frozen, newer) = (self.frozen.sort().clone(), self.newer.sort().clone());
+        let is_current = |key: &str| newer.find(prefix, key).is_none() && frozen.find(prefix, key).is_none();
+        let parked = self.parked.page(prefix, start, limit, is_current)?;
+        Ok(Overlay { prefix, start, limit, parked, frozen, newer })
+    }
+}
+
+impl Overlay<'_> {
+    /// Returns the page. `tables` are the SST files at the same moment.
+    pub(crate) fn scan(self, tables: &impl KvRead) -> Result<Page, StoreError> {
+        let Self { prefix, start, limit, parked, frozen, newer } = self;
+        let below =
+            |from: &str| parked.scan(prefix, from, limit, |from| tables.scan_page(prefix, from, limit));
+        let page = newer.scan(prefix, start, limit, |from| frozen.scan(prefix, from, limit, below))?;
         let own = |value: Bytes| if value.is_unique() { value } else { Bytes::copy_from_slice(&value) };
         Ok(page.into_iter().map(|(key, value)| (key, own(value))).collect())
     }
 }
 
 impl Records {
-    fn sort(&mut self) -> &Changes {
+    fn sort(&mut self) -> &Arc<Changes> {
         let (changes, count) = &mut self.sorted;
         for record in &self.all[std::mem::replace(count, self.all.len())..] {
+            // This copies the index only while an `Overlay` has it.
+            let changes = Arc::make_mut(changes);
             batch::ops(&record.entries).for_each(|op| changes.apply(op));
         }
         changes

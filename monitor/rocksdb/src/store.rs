@@ -201,3 +201,23 @@ impl KvStore for RocksStore {
         files.flatten().filter_map(|file| file.metadata().ok()).map(|metadata| metadata.len()).sum()
     }
 }
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn a_backlog_of_level_0_files_delays_no_write() {
+        let data = tempfile::tempdir().unwrap();
+        let store = crate::create(data.path(), crate::TableFormat::Reef).unwrap();
+        store.db.set_options(&[("disable_auto_compactions", "true")]).unwrap();
+        for round in 0..100_u8 {
+            store.db.put("k", [round]).unwrap();
+            store.db.flush().unwrap();
+        }
+        // RocksDB decides on a stall only with automatic compactions, and none must run.
+        store.db.cancel_all_background_work(true);
+        let _shutting_down = store.db.set_options(&[("disable_auto_compactions", "false")]);
+        let properties = ["num-files-at-level0", "is-write-stopped", "actual-delayed-write-rate"];
+        let values = properties.map(|name| store.db.property_int_value(&format!("rocksdb.{name}")).unwrap());
+        assert_eq!(values, [100, 0, 0].map(Some));
+    }
+}

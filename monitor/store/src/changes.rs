@@ -10,11 +10,11 @@ use mon_types::kv::{Key, Op, Page, PageLimit, StoreError};
 use crate::order::{original, sortable};
 
 /// Changes on top of a store.
-#[derive(Debug, Default)]
+#[derive(Debug, Default, Clone)]
 pub struct Changes(BTreeMap<Key, PrefixChanges>);
 
 /// All keys are in their [`sortable`] form.
-#[derive(Debug, Default)]
+#[derive(Debug, Default, Clone)]
 struct PrefixChanges {
     /// Erased ranges from start to end, disjoint and not adjacent. They apply to the underlying store, not to
     /// `keys`.

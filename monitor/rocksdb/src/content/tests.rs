@@ -106,3 +106,42 @@ fn nothing_is_parked_with_a_park_time_of_zero() {
         );
     }
 }
+
+#[test]
+fn a_scan_blocks_no_write_and_keeps_no_wal_file() {
+    let folder = tempfile::tempdir().unwrap();
+    let content = content(folder.path(), Duration::MAX);
+    put_and_flush(&content, "flushed", 1);
+    content.retire_all().unwrap();
+    put_and_flush(&content, "parked", 1);
+    put(&content, "recent", 1);
+    let (scan, keys) = (content.start_scan("p", "", 9.into()).unwrap(), ["flushed", "parked", "recent"]);
+    for fill in 2..5 {
+        keys.iter().for_each(|key| put_and_flush(&content, key, fill));
+        content.retire_all().unwrap();
+        assert_eq!(content.scan("p", "", 9).unwrap(), keys.map(|key| (key.into(), value(fill))));
+    }
+    assert_eq!(finished_logs(&content), 0);
+    assert_eq!(scan().unwrap(), keys.map(|key| (key.into(), value(1))));
+}
+
+#[test]
+fn a_page_after_erased_parked_values_has_no_outdated_value() {
+    let folder = tempfile::tempdir().unwrap();
+    let content = content(folder.path(), Duration::MAX);
+    for fill in [1, 2] {
+        content.retire_all().unwrap();
+        let mut write = Transaction::new();
+        ["a", "b", "c", "d"].into_iter().for_each(|key| write.put("p", key, value(fill)));
+        content.add(content.append(&[write.into()], true).unwrap());
+        content.flush().unwrap();
+    }
+    assert_eq!(raw::read(&content.db, "p", "c"), Ok(Some(value(1))));
+    let mut write = Transaction::new();
+    write.erase("p", "a");
+    write.erase_range("p", "b", "c");
+    content.add(content.append(&[write.into()], true).unwrap());
+    for limit in [1.into(), PageLimit { keys: 9, bytes: 1 }] {
+        assert_eq!(content.scan_page("p", "", limit).unwrap(), [("c".into(), value(2))]);
+    }
+}

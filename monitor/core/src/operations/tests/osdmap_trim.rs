@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use mon_types::id::Version;
-use mon_types::kv::{KvRead, Transaction};
+use mon_types::kv::{KvRead, Op, Transaction};
 use mon_types::message::{MMonGetOSDMap, MMonSubscribe, Message, SubscribeItem};
 use mon_types::release::Release;
 use serde_json::{Value, json};
@@ -192,4 +192,27 @@ fn a_stalled_trim_is_logged_once() {
     let log = world.text(&json!({"prefix": "log last", "num": 100}));
     let warning = "[WRN] trimming of OSD maps stops at epoch 261: the pruned map of epoch 265";
     assert_eq!((first(&world), log.matches(warning).count()), (261, 1), "{log}");
+}
+
+#[test]
+fn only_the_trim_of_a_backlog_requests_a_compaction_and_only_one() {
+    let options = [("mon_min_osdmap_epochs", "10"), ("paxos_service_trim_max", "50")];
+    for (epochs, expected) in [(300, 0), (700, 1)] {
+        let mut world = World::with_options(Release::Reef, &options);
+        let block = |value| json!({"prefix": "config set", "who": "mon", "name": "mon_debug_block_osdmap_trim", "value": value});
+        world.text(&block("true"));
+        create_epochs(&mut world, epochs);
+        world.commits = false;
+        world.send(&block("false"), b"");
+        let mut compactions = 0;
+        for _ in 0..20 {
+            world.send(&json!({"prefix": "osd unset", "key": "noout"}), b"");
+            world.settle();
+            let ops = world.in_flight.iter().flat_map(Transaction::ops);
+            compactions += ops.filter(|op| matches!(op, Op::Compact { .. })).count();
+            world.commit();
+        }
+        assert!(first(&world) > 50);
+        assert_eq!(compactions, expected);
+    }
 }

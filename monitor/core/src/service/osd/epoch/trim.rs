@@ -3,13 +3,16 @@
 
 use mon_options::opt;
 use mon_types::id::MapEpoch;
-use mon_types::kv::Transaction;
+use mon_types::kv::{Op, Transaction};
 use serde_json::{Value, json};
 
 use crate::effect::Halt;
 use crate::service::osd::{Osd, epoch::prune};
 use crate::service::versions::FIRST_COMMITTED;
 use crate::service::{Live, Read, Round, Service, View};
+
+/// A trim of this many maps is followed by a compaction. An ordinary trim has half as many.
+const BACKLOG_MAPS: u64 = 500;
 
 pub(in crate::service::osd) fn trim(round: &mut Round<'_>, value: &mut Transaction) -> Result<(), Halt> {
     // Skip most proposals: there may be thousands of OSDs to check.
@@ -26,6 +29,7 @@ pub(in crate::service::osd) fn trim(round: &mut Round<'_>, value: &mut Transacti
         // Pruning needs no new epoch: ceph-mon reloads the manifest after every commit.
         return prune::prune(&round.view, most, value);
     }
+    let backlog_end = until.saturating_sub(BACKLOG_MAPS);
     let until = match count(opt::PAXOS_SERVICE_TRIM_MAX) {
         0 => until,
         at_once => until.min(versions.first.0.saturating_add(at_once)),
@@ -39,6 +43,10 @@ pub(in crate::service::osd) fn trim(round: &mut Round<'_>, value: &mut Transacti
         value.erase(Osd::NAME, format!("full_{epoch}"));
     }
     value.put_u64(Osd::NAME, FIRST_COMMITTED, until);
+    // Only once for all steps of a trim, because a compaction rewrites the maps that remain.
+    if (versions.first.0..until).contains(&backlog_end) {
+        value.push(Op::Compact { prefix: Osd::NAME.into(), range: None });
+    }
     prune::update_manifest_after_trim(&round.view, until, value)
 }
 
