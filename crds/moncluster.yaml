@@ -2669,6 +2669,9 @@ spec:
     - jsonPath: .status.image.version
       name: Version
       type: string
+    - jsonPath: .status.conditions[?(@.type=="CsiReady")].reason
+      name: CSI
+      type: string
     - jsonPath: .metadata.creationTimestamp
       name: Age
       type: date
@@ -3508,7 +3511,7 @@ spec:
                 type: object
               conditions:
                 default: []
-                description: Ready, Available, Degraded and UpToDate; Deletable while a deletion waits; and Stalled while the spec cannot be applied.
+                description: Ready, Available, Degraded and UpToDate; CsiReady while there are StorageClasses; Deletable while a deletion waits; and Stalled while the spec cannot be applied.
                 items:
                   description: One aspect of the cluster's state; `metav1.Condition`.
                   properties:

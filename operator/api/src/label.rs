@@ -59,3 +59,5 @@ pub const VOLUMES_FINALIZER: &str = "moncluster.io/volumes-in-use";
 pub const FORCE_DELETE: &str = "moncluster.io/force-delete";
 /// Label of the pods of `kubectl moncluster ceph`. Its value is the MonCluster's name.
 pub const CLI: &str = "moncluster.io/cli";
+/// Annotation of ceph-csi's ConfigMap: the MonCluster of each `clusterID` whose entry the operator keeps, as JSON.
+pub const CSI_OWNERS: &str = "moncluster.io/clusters";

@@ -80,6 +80,9 @@ pub struct RunArgs {
     /// Comma-separated namespaces, beside its own, whose Secrets the classes of a CephStorage may name
     #[arg(long, env = "MONCLUSTER_EXTRA_SECRET_NAMESPACES", value_delimiter = ',', global = true)]
     pub extra_secret_namespaces: Vec<String>,
+    /// Comma-separated ConfigMaps of ceph-csi, as NAMESPACE/NAME, in which to keep the monitors' addresses current
+    #[arg(long, env = "MONCLUSTER_CSI_CONFIG_MAPS", value_delimiter = ',', value_parser = namespaced_name, global = true)]
+    pub csi_config_maps: Vec<(String, String)>,
     /// Name of the leader election Lease
     #[arg(long, env = "MONCLUSTER_LEASE", default_value = "moncluster-operator", global = true)]
     pub lease: String,
@@ -108,6 +111,13 @@ pub enum LogFormat {
 
 fn pull_policy(text: &str) -> Result<PullPolicy, String> {
     serde_json::from_value(text.into()).map_err(|_| "choose IfNotPresent, Always or Never".into())
+}
+
+fn namespaced_name(text: &str) -> Result<(String, String), String> {
+    match text.split('/').collect::<Vec<_>>()[..] {
+        [namespace, name] if !namespace.is_empty() && !name.is_empty() => Ok((namespace.into(), name.into())),
+        _ => Err("write NAMESPACE/NAME".into()),
+    }
 }
 
 const DEFAULT_IMAGE: &str = concat!("moncluster:", env!("CARGO_PKG_VERSION"));

@@ -16,4 +16,6 @@ pub struct Defaults {
     pub any_user: bool,
     /// What the classes of a CephStorage may name.
     pub class_policy: ClassPolicy,
+    /// Namespace and name of each ConfigMap of ceph-csi that lists the monitors.
+    pub csi_config_maps: Vec<(String, String)>,
 }

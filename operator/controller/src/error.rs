@@ -70,6 +70,11 @@ impl Error {
         (status.code != 409).then(|| (format!("{what}: {}", status.message), is_final))
     }
 
+    /// Returns the text for a status.
+    pub(crate) fn message(&self) -> String {
+        self.refusal().map_or_else(|| self.to_string(), |(text, _)| text)
+    }
+
     /// Returns whether the error only means that this operator's view was outdated.
     pub fn is_race(&self) -> bool {
         match self {

@@ -26,6 +26,7 @@ pub mod tls;
 pub mod watches;
 
 mod commands;
+mod csi;
 mod daemons;
 mod decoded;
 mod error;

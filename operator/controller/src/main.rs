@@ -77,6 +77,7 @@ async fn run(args: RunArgs) -> anyhow::Result<()> {
                 drivers: args.extra_csi_drivers,
                 secret_namespaces: args.extra_secret_namespaces,
             },
+            csi_config_maps: args.csi_config_maps,
             architecture: Some(args.monitor_architecture).filter(|name| !name.is_empty()),
         },
     };

@@ -10,6 +10,7 @@ use kube::{Client, ResourceExt};
 use tokio::time::{Duration, sleep};
 
 use crate::clock::{self, Clock};
+use crate::csi::{self, CsiState};
 use crate::defaults::Defaults;
 use crate::lease::Election;
 use crate::metrics::Metrics;
@@ -78,6 +79,7 @@ pub async fn run(
         metrics: metrics.clone(),
         defaults: config.defaults.into(),
         identity: config.identity.as_str().into(),
+        csi: CsiState::default(),
     };
     let ended = tokio::select! {
         () = boxed_leader(tools, &config.namespaces) => ExitReason::StopRequested,
@@ -111,7 +113,7 @@ async fn run_as_leader(tools: WorkerContext, namespaces: &[String]) {
             undecodable::report(&tools).await;
         }
     };
-    tokio::join!(follow, run_workers(&tools), report);
+    tokio::join!(follow, run_workers(&tools), report, csi::run(&tools, namespaces));
 }
 
 async fn run_workers(tools: &WorkerContext) {

@@ -109,7 +109,7 @@ impl StorageWorker {
                 Ok(()) => {}
                 Err(error) => {
                     self.log_error(&error);
-                    errors.extend((!error.is_race()).then(|| message_of(&error)));
+                    errors.extend((!error.is_race()).then(|| error.message()));
                 }
             }
         }
@@ -123,7 +123,7 @@ impl StorageWorker {
     fn log_error(&self, error: &Error) {
         let (namespace, storage) = &self.key;
         self.objects.context.metrics.record_error(&self.objects.key, error.label());
-        if error.is_race() || self.errors.contains(&message_of(error)) {
+        if error.is_race() || self.errors.contains(&error.message()) {
             tracing::debug!(namespace, storage, %error, "reconcile failed, will retry");
         } else {
             tracing::warn!(namespace, storage, %error, "reconcile failed, will retry");
@@ -136,8 +136,4 @@ pub(crate) fn is_running(storage: &CephStorage) -> bool {
     let meta = &storage.metadata;
     meta.deletion_timestamp.is_none()
         || meta.finalizers.iter().flatten().any(|it| it == label::VOLUMES_FINALIZER)
-}
-
-fn message_of(error: &Error) -> String {
-    error.refusal().map_or_else(|| error.to_string(), |(text, _)| text)
 }

@@ -12,6 +12,7 @@ use moncluster_plan::{CommittedMonmap, Daemons, Probe};
 use tokio::time::{Duration, Instant};
 
 use crate::clock::Clock;
+use crate::csi::CsiState;
 use crate::defaults::Defaults;
 use crate::error::{Error, api_error};
 use crate::metrics::Metrics;
@@ -35,6 +36,7 @@ pub struct WorkerContext {
     pub defaults: Arc<Defaults>,
     /// This operator's name in events.
     pub identity: Arc<str>,
+    pub(crate) csi: CsiState,
 }
 
 pub struct Worker {

@@ -14,6 +14,8 @@
 mod backups;
 #[path = "crash/circular.rs"]
 mod circular;
+#[path = "crash/csi.rs"]
+mod csi;
 #[path = "crash/daemons.rs"]
 mod daemons;
 #[path = "crash/documented.rs"]
@@ -197,7 +199,7 @@ fn repeat(scenarios: &[Scenario], one: &str) {
 }
 
 /// Permissions that no fault-free run uses, and what needs them.
-const RARELY_USED: [(&str, &str); 18] = [
+const RARELY_USED: [(&str, &str); 19] = [
     ("patch cephstorages.moncluster.io", "the finalizer of a CephStorage whose volumes are in use"),
     ("patch pods", "the label with the CRUSH host of a running OSD"),
     ("get cephstorages.moncluster.io", "a CephStorage, which the scenarios on Kubernetes run"),
@@ -208,6 +210,7 @@ const RARELY_USED: [(&str, &str); 18] = [
     ("create volumesnapshotclasses.snapshot.storage.k8s.io", "server-side apply of a new class"),
     ("patch volumesnapshotclasses.snapshot.storage.k8s.io", "server-side apply of a class"),
     ("delete volumesnapshotclasses.snapshot.storage.k8s.io", "a class that is no longer wanted"),
+    ("list csinodes.storage.k8s.io", "whether the drivers of a CephStorage's classes run"),
     ("list events.events.k8s.io", "find out why a pod is missing"),
     ("get nodes", "a pod on a node that the watch does not show yet"),
     ("get persistentvolumes", "a PVC bound to a volume that the watch does not show yet"),

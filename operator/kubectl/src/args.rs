@@ -215,7 +215,8 @@ pub(crate) enum Command {
     },
     /// Print the manifests that Rook or ceph-csi needs to use this cluster.
     ///
-    /// Those for `rook` and `csi` contain the key of client.admin. For clients that need fewer caps, substitute another key.
+    /// Those for `rook` and `csi` contain the key of client.admin. ceph-csi needs neither that key nor this copy of the
+    /// addresses if the chart value `csi.install` or `csi.configMaps` is set.
     #[command(after_help = "Examples:\n  \
         kubectl moncluster export --for rook --to rook-ceph | kubectl apply -f -\n  \
         kubectl moncluster export --for csi")]

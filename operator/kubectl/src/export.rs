@@ -28,6 +28,12 @@ pub(crate) async fn export(access: &ClusterClient, consumer: Consumer, namespace
     let config: ConfigMap = access.object(&names.client_config()).await?.context(missing)?;
     let secret: Secret = access.object(&names.client_keyring()).await?.context(missing)?;
     let documents = manifests(consumer, namespace, &config, &secret)?;
+    if consumer == Consumer::Csi {
+        eprintln!(
+            "warning: this copy has the key of client.admin, and is outdated once a monitor is replaced: \
+             prefer the chart value csi.configMaps (docs/guides/csi.md)"
+        );
+    }
     let documents: Vec<String> = documents.iter().map(serde_yaml::to_string).collect::<Result<_, _>>()?;
     Ok(documents.join("---\n"))
 }

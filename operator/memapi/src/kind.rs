@@ -56,6 +56,7 @@ pub(crate) const KINDS: &[Kind] = &[
     kind("networking.k8s.io", "v1", "networkpolicies", "NetworkPolicy", false),
     kind("discovery.k8s.io", "v1", "endpointslices", "EndpointSlice", false),
     kind("coordination.k8s.io", "v1", "leases", "Lease", false),
+    kind("storage.k8s.io", "v1", "csinodes", "CSINode", false),
     CLASSES,
 ];
 

@@ -11,6 +11,7 @@ mod class_policy;
 mod daemon;
 mod decision;
 mod manifest;
+mod monitor_list;
 mod observation;
 mod plan;
 
@@ -18,8 +19,9 @@ pub use ceph::{Bucket, Ceph, Ciphers, Filesystem, KeyFact, MapOsd, Pool, Registe
 pub use class_policy::ClassPolicy;
 pub use daemon::{Daemon, DaemonKind};
 pub use decision::{Action, Decision, Event, Guarded, KeyFormat, ObjectKind, Query, Task};
+pub use monitor_list::{ListInput, ListedCluster, MonitorList};
 pub use observation::{
-    ClaimFact, ClaimState, ClientVolume, ClusterFacts, Guard, MonitorPod, NodeFact, Observation, PodFact,
-    SecretFact, SetFact, VolumeFact,
+    ClaimFact, ClaimState, ClientVolume, ClusterFacts, CsiFacts, Guard, MonitorPod, NodeFact, Observation,
+    PendingClaim, PodFact, SecretFact, SetFact, VolumeFact,
 };
 pub use plan::plan;

@@ -1,6 +1,6 @@
 //! The planner's input.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use moncluster_api::storage::{CephStorage, VolumeMode};
 use moncluster_api::{Moment, label};
@@ -39,6 +39,8 @@ pub struct Observation {
     /// The existing VolumeSnapshotClasses of this CephStorage, by name.
     pub snapshot_classes: BTreeMap<String, Value>,
     pub class_policy: ClassPolicy,
+    /// The state of ceph-csi, or why it is unknown. `None` until the operator has looked.
+    pub csi: Option<Result<CsiFacts, String>>,
     /// Names of the existing NetworkPolicies.
     pub policies: Vec<String>,
     /// Ceph's answers to the queries of this reconcile: yes, or why not.
@@ -59,11 +61,33 @@ pub struct ClusterFacts {
     pub ports: Vec<u16>,
     /// ceph-csi's `config.json`, with the current monitor addresses.
     pub csi_config: Option<String>,
+    /// Why a driver's ConfigMap lacks those addresses.
+    pub monitor_list_error: Option<String>,
     pub fsid: Option<String>,
     /// `None` if the MonCluster does not exist.
     pub guard: Option<Guard>,
     /// The pod of a monitor in quorum.
     pub monitor: Option<MonitorPod>,
+}
+
+/// The CSI drivers, and the PVCs that wait for them.
+#[derive(Debug, Clone, Default)]
+pub struct CsiFacts {
+    /// The drivers that are registered on at least one node.
+    pub drivers: BTreeSet<String>,
+    /// The oldest Pending PVC of each StorageClass.
+    pub pending: BTreeMap<String, PendingClaim>,
+}
+
+/// An application's PVC without a volume.
+#[derive(Debug, Clone)]
+pub struct PendingClaim {
+    pub namespace: String,
+    pub name: String,
+    pub uid: String,
+    pub created: Moment,
+    /// The message of its last event of the type Warning.
+    pub warning: Option<String>,
 }
 
 /// The state of an object's deletion guard.

@@ -5,6 +5,7 @@ mod crush;
 mod csi;
 mod daemons;
 mod deletion;
+mod driver;
 mod growth;
 mod image;
 mod keys;
@@ -40,6 +41,7 @@ pub fn plan(seen: &Observation) -> Decision {
         return out.finish_without_ceph("Conflict", &message);
     }
     deletion::plan_guards(seen, &mut out);
+    driver::report(seen, &mut out);
     if spec.paused {
         out.freeze("Paused", "spec.paused is set".into());
     }

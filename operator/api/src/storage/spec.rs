@@ -37,6 +37,11 @@ use crate::spec::bounded;
         json_path = ".status.conditions[?(@.type==\"Ready\")].reason"
     ),
     printcolumn(name = "Version", type_ = "string", json_path = ".status.image.version"),
+    printcolumn(
+        name = "CSI",
+        type_ = "string",
+        json_path = ".status.conditions[?(@.type==\"CsiReady\")].reason"
+    ),
     printcolumn(name = "Age", type_ = "date", json_path = ".metadata.creationTimestamp"),
     validation = Rule::new(
         "size(self.metadata.name) <= 40 && self.metadata.name.matches('^[a-z]([-a-z0-9]*[a-z0-9])?$')"

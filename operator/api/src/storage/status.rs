@@ -66,7 +66,7 @@ pub struct CephStorageStatus {
     /// While the OSD map is paused after a restore: IDs of the OSDs whose maps the operator has imported, or tried to.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub imported_osds: Vec<u32>,
-    /// Ready, Available, Degraded and UpToDate; Deletable while a deletion waits; and Stalled while the spec cannot be applied.
+    /// Ready, Available, Degraded and UpToDate; CsiReady while there are StorageClasses; Deletable while a deletion waits; and Stalled while the spec cannot be applied.
     #[schemars(extend("x-kubernetes-list-type" = "map", "x-kubernetes-list-map-keys" = ["type"]))]
     pub conditions: Vec<Condition>,
 }

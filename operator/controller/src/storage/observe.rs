@@ -107,6 +107,9 @@ impl StorageWorker {
         let storages = watches
             .storages
             .filter(|it| it.namespace() == storage.namespace() && it.spec.cluster == storage.spec.cluster);
+        let csi = self.objects.context.csi.lock();
+        let monitor_list_error =
+            csi.list_errors.get(&format!("{namespace}/{}", storage.spec.cluster)).cloned();
         Ok(Observation {
             now: self.objects.now(),
             storages: storages
@@ -123,6 +126,7 @@ impl StorageWorker {
                     .flat_map(|it| [it.spec.network.msgr2_port, it.spec.admin.port])
                     .collect(),
                 csi_config: config.and_then(|it| it.data.as_ref()?.get("config.json").cloned()),
+                monitor_list_error,
                 fsid: status.fsid.clone(),
                 guard: cluster.as_ref().map(|it| &it.metadata).map(|it| {
                     Guard::of(
@@ -145,6 +149,7 @@ impl StorageWorker {
             storage_classes,
             snapshot_classes,
             class_policy: self.objects.context.defaults.class_policy.clone(),
+            csi: csi.facts.clone(),
             policies: watches.policies.filter(|it| self.owns(it)).iter().map(|it| it.name_any()).collect(),
             answers: BTreeMap::new(),
             errors: self.errors.clone(),

@@ -3,17 +3,22 @@
 use std::sync::Arc;
 
 use moncluster_controller::clock::Clock;
+use moncluster_controller::defaults::Defaults;
 use moncluster_controller::metrics::Metrics;
 use moncluster_controller::preflight;
 use moncluster_memapi::{Faults, World};
 use serde_json::json;
 
-use crate::lab::{Origin, run_operator_with, start};
+use crate::lab::{Origin, defaults, run_operator_with, start};
 use crate::scenario::*;
 use crate::waiting::{wait_for_message, wait_until, wait_until_settled};
 
 /// Runs `check` beside a new operator, which starts at the first `await`.
 fn with_operator(check: impl AsyncFnOnce(&World, &Metrics)) {
+    with_operator_of(defaults(), check);
+}
+
+pub(crate) fn with_operator_of(defaults: Defaults, check: impl AsyncFnOnce(&World, &Metrics)) {
     let start = start(Origin::Three);
     let runtime =
         tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build().unwrap();
@@ -24,7 +29,7 @@ fn with_operator(check: impl AsyncFnOnce(&World, &Metrics)) {
         tokio::select! {
             biased;
             () = check(&world, &metrics) => {}
-            () = run_operator_with(&world, &proxy, metrics.clone()) => panic!("the operator exited"),
+            () = run_operator_with(&world, &proxy, defaults, metrics.clone()) => panic!("the operator exited"),
         }
         assert_eq!(world.violations(), [""; 0]);
     });

@@ -246,10 +246,19 @@ impl Outcome {
 
 /// Runs one operator until it crashes or loses its lease.
 async fn run_operator(world: &World, proxy: &FaultProxy) {
-    run_operator_with(world, proxy, Arc::new(Metrics::new(Clock::simulated(world.now())))).await;
+    run_operator_with(world, proxy, defaults(), Arc::new(Metrics::new(Clock::simulated(world.now())))).await;
 }
 
-pub(crate) async fn run_operator_with(world: &World, proxy: &FaultProxy, metrics: Arc<Metrics>) {
+pub(crate) fn defaults() -> Defaults {
+    Defaults { image: "moncluster:test".into(), ..Defaults::default() }
+}
+
+pub(crate) async fn run_operator_with(
+    world: &World,
+    proxy: &FaultProxy,
+    defaults: Defaults,
+    metrics: Arc<Metrics>,
+) {
     let clock = Clock::simulated(world.now());
     let monitors = Arc::new(Simulated { world: world.clone(), proxy: proxy.clone() });
     let config = Config {
@@ -257,7 +266,7 @@ pub(crate) async fn run_operator_with(world: &World, proxy: &FaultProxy, metrics
         lease_namespace: "operator".into(),
         lease: "moncluster-operator".into(),
         identity: "operator-0".into(),
-        defaults: Defaults { image: "moncluster:test".into(), ..Defaults::default() },
+        defaults,
     };
 
     let _check = NoPanic(metrics.clone());

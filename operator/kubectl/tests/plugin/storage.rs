@@ -113,6 +113,16 @@ Alerts     Degraded True: Reason, why
 }
 
 #[test]
+fn a_missing_driver_is_shown_although_the_storage_is_ready() {
+    let server = serve(|it| {
+        it.storage["status"]["conditions"] =
+            json!([condition("Ready", "True", ""), condition("CsiReady", "False", "no node runs it")]);
+    });
+    server.check("status", 0, "CsiReady False: Reason, no node runs it");
+    server.check("doctor", 2, "look  storage CsiReady False: Reason, no node runs it");
+}
+
+#[test]
 fn unavailable_storage_is_critical_once_it_has_pgs() {
     serve(|_| ()).check("doctor", 0, "ok    storage data: health HEALTH_OK, 3/3 OSDs up");
     serve(|it| it.storage["status"] = json!({})).check("doctor", 2, "never reconciled CephStorage data");

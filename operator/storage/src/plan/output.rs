@@ -175,7 +175,7 @@ impl<'a> Output<'a> {
         }
     }
 
-    fn set_condition(&mut self, kind: &str, status: ConditionStatus, reason: &str, message: &str) {
+    pub(super) fn set_condition(&mut self, kind: &str, status: ConditionStatus, reason: &str, message: &str) {
         let same = self.status.condition(kind).filter(|known| known.status == status);
         let condition = Condition {
             kind: kind.into(),

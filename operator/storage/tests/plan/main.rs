@@ -2,6 +2,7 @@
 #![cfg(test)]
 
 mod day_two;
+mod driver;
 mod portable;
 mod scheduler;
 mod topology;

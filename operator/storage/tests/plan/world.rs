@@ -69,6 +69,7 @@ impl World {
             storage_classes: BTreeMap::new(),
             snapshot_classes: BTreeMap::new(),
             class_policy: ClassPolicy::default(),
+            csi: None,
             policies: Vec::new(),
             answers: BTreeMap::new(),
             errors: Vec::new(),

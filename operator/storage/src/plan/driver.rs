@@ -1,0 +1,53 @@
+//! The condition CsiReady: whether ceph-csi can serve the StorageClasses. It is not a part of Ready, because clients
+//! with librados or libcephfs need no driver.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use moncluster_api::ConditionStatus;
+
+use super::output::{Finding, Output};
+use crate::{CsiFacts, Event, Observation};
+
+const CONDITION: &str = "CsiReady";
+/// A PVC is reported once it has been Pending for this long.
+const PENDING_MAX: Duration = Duration::from_secs(30);
+
+pub(super) fn report(seen: &Observation, out: &mut Output<'_>) {
+    if seen.storage_classes.is_empty() {
+        return out.status.conditions.retain(|it| it.kind != CONDITION);
+    }
+    let (status, (reason, message)) =
+        match seen.csi.as_ref().map(|it| it.as_ref().map(|it| find_problem(seen, it))) {
+            None => return,
+            Some(Err(why)) => (ConditionStatus::Unknown, ("NotChecked", why.clone())),
+            Some(Ok(Some(finding))) => (ConditionStatus::False, finding),
+            Some(Ok(None)) => {
+                (ConditionStatus::True, ("Ready", "the drivers are registered, and no PVC waits".into()))
+            }
+        };
+    if status == ConditionStatus::False
+        && out.status.condition(CONDITION).is_none_or(|it| it.reason != reason)
+    {
+        out.events.push(Event { is_warning: true, reason: reason.into(), message: message.clone() });
+    }
+    out.set_condition(CONDITION, status, reason, &message);
+}
+
+/// Returns the reason of the first problem, and the messages of all.
+fn find_problem(seen: &Observation, facts: &CsiFacts) -> Option<Finding> {
+    let drivers = seen.storage_classes.values().filter_map(|class| class["provisioner"].as_str());
+    let missing: BTreeSet<_> = drivers.filter(|it| !facts.drivers.contains(*it)).collect();
+    let missing = (!missing.is_empty()).then(|| {
+        let advice = "set the chart value csi.install, or check the driver's pods";
+        ("DriverMissing", format!("no node runs {}: {advice}", Vec::from_iter(missing).join(" or ")))
+    });
+    let outdated = seen.cluster.monitor_list_error.clone().map(|why| ("MonitorListOutdated", why));
+    let pending = seen.storage_classes.keys().filter_map(|class| facts.pending.get(class));
+    let pending = pending.filter(|it| seen.now.since(it.created) >= PENDING_MAX).map(|it| {
+        let why = it.warning.as_deref().unwrap_or("no controller of its driver has responded");
+        ("ClaimPending", format!("PVC {}/{} is Pending: {why}", it.namespace, it.name))
+    });
+    let all = missing.into_iter().chain(outdated).chain(pending);
+    all.reduce(|(reason, first), (_, next)| (reason, format!("{first}; {next}")))
+}
