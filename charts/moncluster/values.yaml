@@ -12,7 +12,7 @@ image:
   pullPolicy: IfNotPresent
   # Node architecture of the image (amd64, arm64), for clusters with mixed nodes; `cargo xtask image` builds for one.
   architecture: ""
-# Image pull Secrets. Monitors pull the same image, so each namespace with a MonCluster needs them, too.
+# Image pull Secrets. Monitors pull the same image, so each namespace with a MonCluster needs them, too, and so does privilegedNamespace.
 imagePullSecrets: []
 
 # Replaces the chart's name in names of objects.
@@ -26,6 +26,70 @@ watchNamespaces: []
 crds:
   # Install and upgrade the CustomResourceDefinitions, and the admission policy of the deletion guard. Uninstalling the chart keeps both, and all MonClusters.
   install: true
+
+csi:
+  # Install ceph-csi in privilegedNamespace. A driver that is already installed is used instead. Uninstalling the chart keeps the driver.
+  install: false
+  # The drivers to install. The RBD driver needs the kernel module rbd on every node.
+  drivers: [rbd, cephfs]
+  # ConfigMaps of other installations of ceph-csi, as NAMESPACE/NAME, in which the operator keeps the monitors' addresses current.
+  configMaps: []
+  # The kubelet's root directory on the nodes.
+  kubeletDir: /var/lib/kubelet
+  images:
+    # Image of ceph-csi.
+    plugin: quay.io/cephcsi/cephcsi:v3.17.0
+    # Image of the sidecar that creates and deletes volumes.
+    provisioner: registry.k8s.io/sig-storage/csi-provisioner:v6.2.0
+    # Image of the sidecar that attaches volumes to nodes.
+    attacher: registry.k8s.io/sig-storage/csi-attacher:v4.12.0
+    # Image of the sidecar that expands volumes.
+    resizer: registry.k8s.io/sig-storage/csi-resizer:v2.1.0
+    # Image of the sidecar that creates and deletes snapshots.
+    snapshotter: registry.k8s.io/sig-storage/csi-snapshotter:v8.5.0
+    # Image of the sidecar that registers a driver with the kubelet.
+    registrar: registry.k8s.io/sig-storage/csi-node-driver-registrar:v2.17.0
+  controller:
+    # Number of controller pods of each driver.
+    replicas: 2
+    # Labels that the controllers' nodes must have.
+    nodeSelector: {}
+    # Tolerations of the controller pods.
+    tolerations: []
+    # Priority class of the controller pods.
+    priorityClassName: system-cluster-critical
+    # CPU and memory of each container of a controller pod.
+    resources: {requests: {cpu: 10m, memory: 32Mi}}
+  node:
+    # Labels that a node must have to mount volumes.
+    nodeSelector: {}
+    # Tolerations of the node plugins.
+    tolerations: [{operator: Exists}]
+    # Priority class of the node plugins.
+    priorityClassName: system-node-critical
+    # CPU and memory of each container of a node plugin.
+    resources: {requests: {cpu: 10m, memory: 32Mi}}
+    # Mount volumes with their SELinux context instead of relabelling their files. The nodes need /etc/selinux.
+    seLinux: false
+    # RollingUpdate or OnDelete. Use OnDelete with FUSE mounts, which end when their node plugin restarts.
+    updateStrategy: RollingUpdate
+
+localStorage:
+  # Nodes whose own disks become PersistentVolumes, each as `{name: HOSTNAME, disks: [{path: DEVICE, size: 4Ti}]}`. Uninstalling the chart keeps the volumes.
+  nodes: []
+  monitors:
+    # Directory on each of those nodes for the monitors' stores.
+    directory: /var/lib/moncluster
+    # Number of monitor volumes on each node. Every new monitor uses up one.
+    volumesPerNode: 4
+    # Capacity that each monitor volume declares. The space is neither reserved nor limited.
+    size: 50Gi
+
+privilegedNamespace:
+  # Namespace of the pods that access their nodes: ceph-csi, and the Jobs that create the monitors' directories.
+  name: moncluster-system
+  # Create that namespace, with the pod security level privileged, if csi.install or localStorage.nodes is set.
+  create: true
 
 serviceAccount:
   # Create a service account.

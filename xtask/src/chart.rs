@@ -42,6 +42,15 @@ pub(crate) fn chart(bless: bool, report: &mut Report) -> Result<()> {
         check_generated(&chart.join(format!("testdata/golden-{name}.yaml")), &made, bless, report)?;
     }
     check_rejects(&helm, "replicas=3", "additional properties 'replicas' not allowed", report)?;
+    let twice = "localStorage.nodes[0].name=a,localStorage.nodes[1].name=a,localStorage.nodes[1].disks[0].path=/dev/b";
+    check_rejects(&helm, twice, "missing property 'size'", report)?;
+    check_rejects(
+        &helm,
+        &format!("{twice},localStorage.nodes[1].disks[0].size=1Ti"),
+        "of node a twice",
+        report,
+    )?;
+    check_rejects(&helm, "csi.install=true,privilegedNamespace=null", "--reset-then-reuse-values", report)?;
     check_rejects(&helm, "image.pullPolicy=Sometimes", "image", report)
 }
 

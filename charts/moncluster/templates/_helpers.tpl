@@ -133,3 +133,26 @@ seccompProfile:
   resources: [events]
   verbs: [list, create]
 {{- end }}
+
+{{/* Labels and annotations of what volumes in use depend on, and an uninstall therefore keeps. Takes the root and a component. */}}
+{{- define "moncluster.kept" -}}
+labels:
+  app.kubernetes.io/name: {{ include "moncluster.name" (first .) }}
+  app.kubernetes.io/instance: {{ (first .).Release.Name }}
+  app.kubernetes.io/component: {{ last . }}
+  {{- if eq (last .) "namespace" }}
+  {{- range list "enforce" "warn" "audit" }}
+  pod-security.kubernetes.io/{{ . }}: privileged
+  {{- end }}
+  {{- end }}
+annotations:
+  helm.sh/resource-policy: keep
+  argocd.argoproj.io/sync-options: Prune=false,Delete=false
+{{- end }}
+
+{{/* `helm upgrade --reuse-values` keeps the defaults of the old chart, which may lack whole groups. */}}
+{{- define "moncluster.requireDefaults" -}}
+{{- if not (.Values.privilegedNamespace).name }}
+{{- fail "the defaults of csi and localStorage are missing: use --reset-then-reuse-values instead of --reuse-values" }}
+{{- end }}
+{{- end }}

@@ -69,6 +69,10 @@ spec:
             - name: MONCLUSTER_EXTRA_SECRET_NAMESPACES
               value: {{ join "," . | quote }}
             {{- end }}
+            {{- with (include "moncluster.csi" . | fromJson).configMaps }}
+            - name: MONCLUSTER_CSI_CONFIG_MAPS
+              value: {{ join "," . | quote }}
+            {{- end }}
             - name: MONCLUSTER_WATCH_NAMESPACES
               value: {{ join "," .Values.watchNamespaces | quote }}
             - name: MONCLUSTER_LOG

@@ -12,6 +12,9 @@ rules:
     resources: [nodes, persistentvolumes]
     verbs: [get, list, watch]
   - apiGroups: [storage.k8s.io]
+    resources: [csinodes]
+    verbs: [list]
+  - apiGroups: [storage.k8s.io]
     resources: [storageclasses]
     verbs: [get{{ if .Values.rbac.storageClasses }}, create, delete{{ end }}]
   {{- if .Values.rbac.storageClasses }}
@@ -60,6 +63,39 @@ roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
   name: {{ include "moncluster.operator" $root }}
+subjects:
+  - kind: ServiceAccount
+    name: {{ include "moncluster.serviceAccount" $root }}
+    namespace: {{ $root.Release.Namespace }}
+{{- end }}
+{{- range (include "moncluster.csi" . | fromJson).configMaps }}
+{{- $name := printf "%s-%s-%s" (include "moncluster.operator" $root) $root.Release.Namespace (base .) }}
+---
+# The monitor list of ceph-csi.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: {{ $name }}
+  namespace: {{ dir . | quote }}
+  labels:
+    {{- include "moncluster.labels" $root | nindent 4 }}
+rules:
+  - apiGroups: [""]
+    resources: [configmaps]
+    resourceNames: [{{ base . | quote }}]
+    verbs: [get, patch]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: {{ $name }}
+  namespace: {{ dir . | quote }}
+  labels:
+    {{- include "moncluster.labels" $root | nindent 4 }}
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: Role
+  name: {{ $name }}
 subjects:
   - kind: ServiceAccount
     name: {{ include "moncluster.serviceAccount" $root }}

@@ -19,6 +19,22 @@ metadata:
 value: 100000000
 description: Ceph monitors, which other pods need for their storage
 ---
+# Source: moncluster/templates/namespace.yaml
+apiVersion: v1
+kind: Namespace
+metadata:
+  name: moncluster-system
+  labels:
+    app.kubernetes.io/name: moncluster
+    app.kubernetes.io/instance: release
+    app.kubernetes.io/component: namespace
+    pod-security.kubernetes.io/enforce: privileged
+    pod-security.kubernetes.io/warn: privileged
+    pod-security.kubernetes.io/audit: privileged
+  annotations:
+    helm.sh/resource-policy: keep
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
+---
 # Source: moncluster/templates/networkpolicy.yaml
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
@@ -55,6 +71,53 @@ spec:
             matchLabels:
               kubernetes.io/metadata.name: monitoring
 ---
+# Source: moncluster/templates/csi/driver.yaml
+# Some clusters, as on GKE, admit the critical priority classes only in a namespace that has a quota for them.
+apiVersion: v1
+kind: ResourceQuota
+metadata:
+  name: csi-critical-pods
+  namespace: moncluster-system
+  labels:
+    app.kubernetes.io/name: moncluster
+    app.kubernetes.io/instance: release
+    app.kubernetes.io/component: csi
+  annotations:
+    helm.sh/resource-policy: keep
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
+spec:
+  scopeSelector:
+    matchExpressions:
+      - {scopeName: PriorityClass, operator: In, values: [system-node-critical, system-cluster-critical]}
+---
+# Source: moncluster/templates/csi/rbac.yaml
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: csi-controller
+  namespace: moncluster-system
+  labels:
+    app.kubernetes.io/name: moncluster
+    app.kubernetes.io/instance: release
+    app.kubernetes.io/component: csi
+  annotations:
+    helm.sh/resource-policy: keep
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
+---
+# Source: moncluster/templates/csi/rbac.yaml
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: csi-node
+  namespace: moncluster-system
+  labels:
+    app.kubernetes.io/name: moncluster
+    app.kubernetes.io/instance: release
+    app.kubernetes.io/component: csi
+  annotations:
+    helm.sh/resource-policy: keep
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
+---
 # Source: moncluster/templates/serviceaccount.yaml
 apiVersion: v1
 kind: ServiceAccount
@@ -70,6 +133,21 @@ metadata:
     helm.sh/chart: moncluster-0.2.0
   annotations:
     example.org/role: mons
+---
+# Source: moncluster/templates/csi/driver.yaml
+# The operator writes the key config.json. The chart sets no data, so that an upgrade does not reset it.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: ceph-csi-config
+  namespace: moncluster-system
+  labels:
+    app.kubernetes.io/name: moncluster
+    app.kubernetes.io/instance: release
+    app.kubernetes.io/component: csi
+  annotations:
+    helm.sh/resource-policy: keep
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
 ---
 # Source: moncluster/templates/dashboard.yaml
 apiVersion: v1
@@ -419,6 +497,131 @@ data:
       ]
     }
 ---
+# Source: moncluster/templates/local-storage.yaml
+apiVersion: storage.k8s.io/v1
+kind: StorageClass
+metadata:
+  name: mons-monitors
+  labels:
+    app.kubernetes.io/name: moncluster
+    app.kubernetes.io/instance: release
+    app.kubernetes.io/component: local-storage
+  annotations:
+    helm.sh/resource-policy: keep
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
+provisioner: kubernetes.io/no-provisioner
+volumeBindingMode: WaitForFirstConsumer
+reclaimPolicy: Retain
+---
+# Source: moncluster/templates/local-storage.yaml
+apiVersion: storage.k8s.io/v1
+kind: StorageClass
+metadata:
+  name: mons-disks
+  labels:
+    app.kubernetes.io/name: moncluster
+    app.kubernetes.io/instance: release
+    app.kubernetes.io/component: local-storage
+  annotations:
+    helm.sh/resource-policy: keep
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
+provisioner: kubernetes.io/no-provisioner
+volumeBindingMode: WaitForFirstConsumer
+reclaimPolicy: Retain
+---
+# Source: moncluster/templates/local-storage.yaml
+apiVersion: v1
+kind: PersistentVolume
+metadata:
+  name: mons-disks-a.example-97177c7b
+  labels:
+    app.kubernetes.io/name: moncluster
+    app.kubernetes.io/instance: release
+    app.kubernetes.io/component: local-storage
+  annotations:
+    helm.sh/resource-policy: keep
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
+spec:
+  storageClassName: mons-disks
+  local: {path: "/dev/sdb"}
+  capacity: {storage: 4Ti}
+  volumeMode: Block
+  accessModes: [ReadWriteOnce]
+  persistentVolumeReclaimPolicy: Retain
+  nodeAffinity:
+    required:
+      nodeSelectorTerms:
+        - matchExpressions:
+            - {key: kubernetes.io/hostname, operator: In, values: ["a.example"]}
+---
+# Source: moncluster/templates/local-storage.yaml
+apiVersion: v1
+kind: PersistentVolume
+metadata:
+  name: mons-monitors-a.example-e424807c
+  labels:
+    app.kubernetes.io/name: moncluster
+    app.kubernetes.io/instance: release
+    app.kubernetes.io/component: local-storage
+  annotations:
+    helm.sh/resource-policy: keep
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
+spec:
+  storageClassName: mons-monitors
+  local: {path: "/var/lib/moncluster/a.example-0"}
+  capacity: {storage: 50Gi}
+  volumeMode: Filesystem
+  accessModes: [ReadWriteOnce]
+  persistentVolumeReclaimPolicy: Retain
+  nodeAffinity:
+    required:
+      nodeSelectorTerms:
+        - matchExpressions:
+            - {key: kubernetes.io/hostname, operator: In, values: ["a.example"]}
+---
+# Source: moncluster/templates/csi/rbac.yaml
+# A node plugin reads no Secret: the kubelet passes it the key of each volume.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: moncluster-system-csi-node
+  labels:
+    app.kubernetes.io/name: moncluster
+    app.kubernetes.io/instance: release
+    app.kubernetes.io/component: csi
+  annotations:
+    helm.sh/resource-policy: keep
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
+rules:
+  - {apiGroups: [""], resources: [nodes, persistentvolumes], verbs: [get]}
+  - {apiGroups: [storage.k8s.io], resources: [volumeattachments], verbs: [get, list]}
+---
+# Source: moncluster/templates/csi/rbac.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: moncluster-system-csi-controller
+  labels:
+    app.kubernetes.io/name: moncluster
+    app.kubernetes.io/instance: release
+    app.kubernetes.io/component: csi
+  annotations:
+    helm.sh/resource-policy: keep
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
+rules:
+  - {apiGroups: [""], resources: [secrets], verbs: [get]}
+  - {apiGroups: [""], resources: [nodes], verbs: [get, list, watch]}
+  - {apiGroups: [""], resources: [events], verbs: [create, update, patch]}
+  - {apiGroups: [""], resources: [persistentvolumes], verbs: [get, list, watch, create, update, patch, delete]}
+  - {apiGroups: [""], resources: [persistentvolumeclaims], verbs: [get, list, watch, update, patch]}
+  - {apiGroups: [""], resources: [persistentvolumeclaims/status], verbs: [patch]}
+  - {apiGroups: [storage.k8s.io], resources: [storageclasses, csinodes, volumeattributesclasses], verbs: [get, list, watch]}
+  - {apiGroups: [storage.k8s.io], resources: [volumeattachments], verbs: [get, list, watch, patch]}
+  - {apiGroups: [storage.k8s.io], resources: [volumeattachments/status], verbs: [patch]}
+  - {apiGroups: [snapshot.storage.k8s.io], resources: [volumesnapshotclasses], verbs: [get, list, watch]}
+  - {apiGroups: [snapshot.storage.k8s.io], resources: [volumesnapshots, volumesnapshotcontents], verbs: [get, list, watch, update, patch]}
+  - {apiGroups: [snapshot.storage.k8s.io], resources: [volumesnapshotcontents/status], verbs: [update, patch]}
+---
 # Source: moncluster/templates/rbac.yaml
 # Nodes and volumes are only read, to check placement and the state of the members' nodes and volumes.
 apiVersion: rbac.authorization.k8s.io/v1
@@ -437,11 +640,46 @@ rules:
     resources: [nodes, persistentvolumes]
     verbs: [get, list, watch]
   - apiGroups: [storage.k8s.io]
+    resources: [csinodes]
+    verbs: [list]
+  - apiGroups: [storage.k8s.io]
     resources: [storageclasses]
     verbs: [get, create, delete]
   - apiGroups: [snapshot.storage.k8s.io]
     resources: [volumesnapshotclasses]
     verbs: [get, create, patch, delete]
+---
+# Source: moncluster/templates/csi/rbac.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: moncluster-system-csi-controller
+  labels:
+    app.kubernetes.io/name: moncluster
+    app.kubernetes.io/instance: release
+    app.kubernetes.io/component: csi
+  annotations:
+    helm.sh/resource-policy: keep
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: moncluster-system-csi-controller}
+subjects:
+  - {kind: ServiceAccount, name: csi-controller, namespace: moncluster-system}
+---
+# Source: moncluster/templates/csi/rbac.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: moncluster-system-csi-node
+  labels:
+    app.kubernetes.io/name: moncluster
+    app.kubernetes.io/instance: release
+    app.kubernetes.io/component: csi
+  annotations:
+    helm.sh/resource-policy: keep
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: moncluster-system-csi-node}
+subjects:
+  - {kind: ServiceAccount, name: csi-node, namespace: moncluster-system}
 ---
 # Source: moncluster/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -463,6 +701,23 @@ subjects:
   - kind: ServiceAccount
     name: operator
     namespace: mons
+---
+# Source: moncluster/templates/csi/rbac.yaml
+# The Leases for the sidecars' leader elections.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: csi-controller
+  namespace: moncluster-system
+  labels:
+    app.kubernetes.io/name: moncluster
+    app.kubernetes.io/instance: release
+    app.kubernetes.io/component: csi
+  annotations:
+    helm.sh/resource-policy: keep
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
+rules:
+  - {apiGroups: [coordination.k8s.io], resources: [leases], verbs: [get, create, update]}
 ---
 # Source: moncluster/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -593,6 +848,46 @@ rules:
   - apiGroups: [events.k8s.io]
     resources: [events]
     verbs: [list, create]
+---
+# Source: moncluster/templates/rbac.yaml
+# The monitor list of ceph-csi.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: mons-operator-mons-ceph-csi-config
+  namespace: "other"
+  labels:
+    app.kubernetes.io/name: moncluster
+    app.kubernetes.io/instance: release
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: moncluster-0.2.0
+rules:
+  - apiGroups: [""]
+    resources: [configmaps]
+    resourceNames: ["ceph-csi-config"]
+    verbs: [get, patch]
+---
+# Source: moncluster/templates/rbac.yaml
+# The monitor list of ceph-csi.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: mons-operator-mons-ceph-csi-config
+  namespace: "moncluster-system"
+  labels:
+    app.kubernetes.io/name: moncluster
+    app.kubernetes.io/instance: release
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: moncluster-0.2.0
+rules:
+  - apiGroups: [""]
+    resources: [configmaps]
+    resourceNames: ["ceph-csi-config"]
+    verbs: [get, patch]
 ---
 # Source: moncluster/templates/rbac.yaml
 # The Lease for leader election among the replicas.
@@ -617,6 +912,23 @@ rules:
     resourceNames: [mons-operator]
     verbs: [get, update]
 ---
+# Source: moncluster/templates/csi/rbac.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: csi-controller
+  namespace: moncluster-system
+  labels:
+    app.kubernetes.io/name: moncluster
+    app.kubernetes.io/instance: release
+    app.kubernetes.io/component: csi
+  annotations:
+    helm.sh/resource-policy: keep
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: csi-controller}
+subjects:
+  - {kind: ServiceAccount, name: csi-controller, namespace: moncluster-system}
+---
 # Source: moncluster/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
@@ -656,6 +968,50 @@ roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
   name: mons-operator
+subjects:
+  - kind: ServiceAccount
+    name: operator
+    namespace: mons
+---
+# Source: moncluster/templates/rbac.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: mons-operator-mons-ceph-csi-config
+  namespace: "other"
+  labels:
+    app.kubernetes.io/name: moncluster
+    app.kubernetes.io/instance: release
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: moncluster-0.2.0
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: Role
+  name: mons-operator-mons-ceph-csi-config
+subjects:
+  - kind: ServiceAccount
+    name: operator
+    namespace: mons
+---
+# Source: moncluster/templates/rbac.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: mons-operator-mons-ceph-csi-config
+  namespace: "moncluster-system"
+  labels:
+    app.kubernetes.io/name: moncluster
+    app.kubernetes.io/instance: release
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: moncluster-0.2.0
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: Role
+  name: mons-operator-mons-ceph-csi-config
 subjects:
   - kind: ServiceAccount
     name: operator
@@ -706,6 +1062,421 @@ spec:
     - name: metrics
       port: 9090
       targetPort: metrics
+---
+# Source: moncluster/templates/csi/node.yaml
+apiVersion: apps/v1
+kind: DaemonSet
+metadata:
+  name: csi-rbd-node
+  namespace: moncluster-system
+  labels:
+    app.kubernetes.io/name: moncluster
+    app.kubernetes.io/instance: release
+    app.kubernetes.io/component: csi
+  annotations:
+    helm.sh/resource-policy: keep
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
+spec:
+  selector:
+    matchLabels: {"app.kubernetes.io/name":"csi-rbd-node"}
+  updateStrategy: {type: RollingUpdate}
+  template:
+    metadata:
+      labels: {"app.kubernetes.io/name":"csi-rbd-node"}
+    spec:
+      serviceAccountName: csi-node
+      priorityClassName: "system-node-critical"
+      nodeSelector: {"kubernetes.io/os":"linux"}
+      tolerations: [{"operator":"Exists"}]
+      imagePullSecrets: [{"name":"registry"}]
+      # A kernel mount keeps using the network namespace in which it was made, also after this pod has ended.
+      hostNetwork: true
+      hostPID: true
+      dnsPolicy: ClusterFirstWithHostNet
+      securityContext: {runAsUser: 0}
+      containers:
+        - name: plugin
+          image: "quay.io/cephcsi/cephcsi:v3.17.0"
+          args:
+            - --type=rbd
+            - --drivername=rbd.csi.ceph.com
+            - --nodeserver=true
+            - --nodeid=$(NODE_ID)
+            - --endpoint=unix:///csi/csi.sock
+            - --stagingpath=/data/kubelet/plugins/kubernetes.io/csi/
+          env:
+            - {name: NODE_ID, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
+            - {name: POD_NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
+          resources: {"requests":{"cpu":"10m","memory":"32Mi"}}
+          terminationMessagePolicy: FallbackToLogsOnError
+          securityContext: {privileged: true}
+          volumeMounts:
+            - {name: socket, mountPath: /csi}
+            - {name: keys, mountPath: /tmp/csi/keys}
+            - {name: ceph-csi-config, mountPath: /etc/ceph-csi-config}
+            - {name: plugins, mountPath: "/data/kubelet/plugins", mountPropagation: Bidirectional}
+            - {name: pods, mountPath: "/data/kubelet/pods", mountPropagation: Bidirectional}
+            - {name: dev, mountPath: /dev}
+            - {name: sys, mountPath: /sys}
+            - {name: run-mount, mountPath: /run/mount}
+            - {name: modules, mountPath: /lib/modules, readOnly: true}
+            - {name: selinux, mountPath: /etc/selinux, readOnly: true}
+        - name: registrar
+          image: "registry.k8s.io/sig-storage/csi-node-driver-registrar:v2.17.0"
+          args:
+            - --csi-address=/csi/csi.sock
+            - --kubelet-registration-path=/data/kubelet/plugins/rbd.csi.ceph.com/csi.sock
+          resources: {"requests":{"cpu":"10m","memory":"32Mi"}}
+          # Under SELinux only a privileged container may use the socket of another one.
+          securityContext: {privileged: true}
+          volumeMounts:
+            - {name: socket, mountPath: /csi}
+            - {name: registration, mountPath: /registration}
+      volumes:
+        - {name: socket, hostPath: {path: "/data/kubelet/plugins/rbd.csi.ceph.com", type: DirectoryOrCreate}}
+        - {name: keys, emptyDir: {medium: Memory}}
+        - {name: ceph-csi-config, configMap: {name: ceph-csi-config}}
+        - {name: registration, hostPath: {path: "/data/kubelet/plugins_registry", type: Directory}}
+        - {name: plugins, hostPath: {path: "/data/kubelet/plugins", type: Directory}}
+        - {name: pods, hostPath: {path: "/data/kubelet/pods", type: Directory}}
+        - {name: dev, hostPath: {path: /dev}}
+        - {name: sys, hostPath: {path: /sys}}
+        - {name: run-mount, hostPath: {path: /run/mount}}
+        - {name: modules, hostPath: {path: /lib/modules}}
+        - {name: selinux, hostPath: {path: /etc/selinux}}
+---
+# Source: moncluster/templates/csi/node.yaml
+apiVersion: apps/v1
+kind: DaemonSet
+metadata:
+  name: csi-cephfs-node
+  namespace: moncluster-system
+  labels:
+    app.kubernetes.io/name: moncluster
+    app.kubernetes.io/instance: release
+    app.kubernetes.io/component: csi
+  annotations:
+    helm.sh/resource-policy: keep
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
+spec:
+  selector:
+    matchLabels: {"app.kubernetes.io/name":"csi-cephfs-node"}
+  updateStrategy: {type: RollingUpdate}
+  template:
+    metadata:
+      labels: {"app.kubernetes.io/name":"csi-cephfs-node"}
+    spec:
+      serviceAccountName: csi-node
+      priorityClassName: "system-node-critical"
+      nodeSelector: {"kubernetes.io/os":"linux"}
+      tolerations: [{"operator":"Exists"}]
+      imagePullSecrets: [{"name":"registry"}]
+      # A kernel mount keeps using the network namespace in which it was made, also after this pod has ended.
+      hostNetwork: true
+      dnsPolicy: ClusterFirstWithHostNet
+      securityContext: {runAsUser: 0}
+      containers:
+        - name: plugin
+          image: "quay.io/cephcsi/cephcsi:v3.17.0"
+          args:
+            - --type=cephfs
+            - --drivername=cephfs.csi.ceph.com
+            - --nodeserver=true
+            - --nodeid=$(NODE_ID)
+            - --endpoint=unix:///csi/csi.sock
+            - --stagingpath=/data/kubelet/plugins/kubernetes.io/csi/
+          env:
+            - {name: NODE_ID, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
+            - {name: POD_NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
+          resources: {"requests":{"cpu":"10m","memory":"32Mi"}}
+          terminationMessagePolicy: FallbackToLogsOnError
+          securityContext: {privileged: true}
+          volumeMounts:
+            - {name: socket, mountPath: /csi}
+            - {name: keys, mountPath: /tmp/csi/keys}
+            - {name: ceph-csi-config, mountPath: /etc/ceph-csi-config}
+            - {name: plugins, mountPath: "/data/kubelet/plugins", mountPropagation: Bidirectional}
+            - {name: pods, mountPath: "/data/kubelet/pods", mountPropagation: Bidirectional}
+            - {name: dev, mountPath: /dev}
+            - {name: sys, mountPath: /sys}
+            - {name: run-mount, mountPath: /run/mount}
+            - {name: modules, mountPath: /lib/modules, readOnly: true}
+            - {name: selinux, mountPath: /etc/selinux, readOnly: true}
+            - {name: mountinfo, mountPath: /csi/mountinfo}
+        - name: registrar
+          image: "registry.k8s.io/sig-storage/csi-node-driver-registrar:v2.17.0"
+          args:
+            - --csi-address=/csi/csi.sock
+            - --kubelet-registration-path=/data/kubelet/plugins/cephfs.csi.ceph.com/csi.sock
+          resources: {"requests":{"cpu":"10m","memory":"32Mi"}}
+          # Under SELinux only a privileged container may use the socket of another one.
+          securityContext: {privileged: true}
+          volumeMounts:
+            - {name: socket, mountPath: /csi}
+            - {name: registration, mountPath: /registration}
+      volumes:
+        - {name: socket, hostPath: {path: "/data/kubelet/plugins/cephfs.csi.ceph.com", type: DirectoryOrCreate}}
+        - {name: keys, emptyDir: {medium: Memory}}
+        - {name: ceph-csi-config, configMap: {name: ceph-csi-config}}
+        - {name: registration, hostPath: {path: "/data/kubelet/plugins_registry", type: Directory}}
+        - {name: plugins, hostPath: {path: "/data/kubelet/plugins", type: Directory}}
+        - {name: pods, hostPath: {path: "/data/kubelet/pods", type: Directory}}
+        - {name: dev, hostPath: {path: /dev}}
+        - {name: sys, hostPath: {path: /sys}}
+        - {name: run-mount, hostPath: {path: /run/mount}}
+        - {name: modules, hostPath: {path: /lib/modules}}
+        - {name: selinux, hostPath: {path: /etc/selinux}}
+        - {name: mountinfo, hostPath: {path: "/data/kubelet/plugins/cephfs.csi.ceph.com/mountinfo", type: DirectoryOrCreate}}
+---
+# Source: moncluster/templates/csi/controller.yaml
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: csi-rbd-controller
+  namespace: moncluster-system
+  labels:
+    app.kubernetes.io/name: moncluster
+    app.kubernetes.io/instance: release
+    app.kubernetes.io/component: csi
+  annotations:
+    helm.sh/resource-policy: keep
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
+spec:
+  replicas: 2
+  selector:
+    matchLabels: {"app.kubernetes.io/name":"csi-rbd-controller"}
+  template:
+    metadata:
+      labels: {"app.kubernetes.io/name":"csi-rbd-controller"}
+    spec:
+      serviceAccountName: csi-controller
+      priorityClassName: "system-cluster-critical"
+      nodeSelector: {"kubernetes.io/os":"linux"}
+      tolerations: []
+      imagePullSecrets: [{"name":"registry"}]
+      # A volume can leave a dead node only while a controller runs on another one.
+      topologySpreadConstraints:
+        - topologyKey: kubernetes.io/hostname
+          maxSkew: 1
+          whenUnsatisfiable: DoNotSchedule
+          nodeTaintsPolicy: Honor
+          matchLabelKeys: [pod-template-hash]
+          labelSelector:
+            matchLabels: {"app.kubernetes.io/name":"csi-rbd-controller"}
+      # The containers share a socket that belongs to root.
+      securityContext: {runAsUser: 0}
+      containers:
+        - name: plugin
+          image: "quay.io/cephcsi/cephcsi:v3.17.0"
+          args:
+            - --type=rbd
+            - --drivername=rbd.csi.ceph.com
+            - --controllerserver=true
+            - --nodeid=$(NODE_ID)
+            - --endpoint=unix:///csi/csi.sock
+          env:
+            - {name: NODE_ID, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
+            - {name: POD_NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
+          resources: {"requests":{"cpu":"10m","memory":"32Mi"}}
+          terminationMessagePolicy: FallbackToLogsOnError
+          securityContext: {allowPrivilegeEscalation: false}
+          volumeMounts:
+            - {name: socket, mountPath: /csi}
+            - {name: keys, mountPath: /tmp/csi/keys}
+            - {name: ceph-csi-config, mountPath: /etc/ceph-csi-config}
+        - name: attacher
+          image: "registry.k8s.io/sig-storage/csi-attacher:v4.12.0"
+          args:
+            - --csi-address=/csi/csi.sock
+            - --leader-election=true
+            - --timeout=150s
+            - --retry-interval-max=30s
+            - --default-fstype=ext4
+          resources: {"requests":{"cpu":"10m","memory":"32Mi"}}
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities:
+              drop: [ALL]
+          volumeMounts:
+            - {name: socket, mountPath: /csi}
+        - name: provisioner
+          image: "registry.k8s.io/sig-storage/csi-provisioner:v6.2.0"
+          args:
+            - --csi-address=/csi/csi.sock
+            - --leader-election=true
+            - --timeout=150s
+            - --retry-interval-max=30s
+            - --default-fstype=ext4
+            - --extra-create-metadata=true
+          resources: {"requests":{"cpu":"10m","memory":"32Mi"}}
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities:
+              drop: [ALL]
+          volumeMounts:
+            - {name: socket, mountPath: /csi}
+        - name: resizer
+          image: "registry.k8s.io/sig-storage/csi-resizer:v2.1.0"
+          args:
+            - --csi-address=/csi/csi.sock
+            - --leader-election=true
+            - --timeout=150s
+            - --retry-interval-max=30s
+            - --handle-volume-inuse-error=false
+          resources: {"requests":{"cpu":"10m","memory":"32Mi"}}
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities:
+              drop: [ALL]
+          volumeMounts:
+            - {name: socket, mountPath: /csi}
+        - name: snapshotter
+          image: "registry.k8s.io/sig-storage/csi-snapshotter:v8.5.0"
+          args:
+            - --csi-address=/csi/csi.sock
+            - --leader-election=true
+            - --timeout=150s
+            - --retry-interval-max=30s
+            - --extra-create-metadata=true
+          resources: {"requests":{"cpu":"10m","memory":"32Mi"}}
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities:
+              drop: [ALL]
+          volumeMounts:
+            - {name: socket, mountPath: /csi}
+      volumes:
+        - {name: socket, emptyDir: {medium: Memory}}
+        - {name: keys, emptyDir: {medium: Memory}}
+        - {name: ceph-csi-config, configMap: {name: ceph-csi-config}}
+---
+# Source: moncluster/templates/csi/controller.yaml
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: csi-cephfs-controller
+  namespace: moncluster-system
+  labels:
+    app.kubernetes.io/name: moncluster
+    app.kubernetes.io/instance: release
+    app.kubernetes.io/component: csi
+  annotations:
+    helm.sh/resource-policy: keep
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
+spec:
+  replicas: 2
+  selector:
+    matchLabels: {"app.kubernetes.io/name":"csi-cephfs-controller"}
+  template:
+    metadata:
+      labels: {"app.kubernetes.io/name":"csi-cephfs-controller"}
+    spec:
+      serviceAccountName: csi-controller
+      priorityClassName: "system-cluster-critical"
+      nodeSelector: {"kubernetes.io/os":"linux"}
+      tolerations: []
+      imagePullSecrets: [{"name":"registry"}]
+      # A volume can leave a dead node only while a controller runs on another one.
+      topologySpreadConstraints:
+        - topologyKey: kubernetes.io/hostname
+          maxSkew: 1
+          whenUnsatisfiable: DoNotSchedule
+          nodeTaintsPolicy: Honor
+          matchLabelKeys: [pod-template-hash]
+          labelSelector:
+            matchLabels: {"app.kubernetes.io/name":"csi-cephfs-controller"}
+      # The containers share a socket that belongs to root.
+      securityContext: {runAsUser: 0}
+      containers:
+        - name: plugin
+          image: "quay.io/cephcsi/cephcsi:v3.17.0"
+          args:
+            - --type=cephfs
+            - --drivername=cephfs.csi.ceph.com
+            - --controllerserver=true
+            - --nodeid=$(NODE_ID)
+            - --endpoint=unix:///csi/csi.sock
+          env:
+            - {name: NODE_ID, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
+            - {name: POD_NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
+          resources: {"requests":{"cpu":"10m","memory":"32Mi"}}
+          terminationMessagePolicy: FallbackToLogsOnError
+          securityContext: {allowPrivilegeEscalation: false}
+          volumeMounts:
+            - {name: socket, mountPath: /csi}
+            - {name: keys, mountPath: /tmp/csi/keys}
+            - {name: ceph-csi-config, mountPath: /etc/ceph-csi-config}
+        - name: attacher
+          image: "registry.k8s.io/sig-storage/csi-attacher:v4.12.0"
+          args:
+            - --csi-address=/csi/csi.sock
+            - --leader-election=true
+            - --timeout=150s
+            - --retry-interval-max=30s
+          resources: {"requests":{"cpu":"10m","memory":"32Mi"}}
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities:
+              drop: [ALL]
+          volumeMounts:
+            - {name: socket, mountPath: /csi}
+        - name: provisioner
+          image: "registry.k8s.io/sig-storage/csi-provisioner:v6.2.0"
+          args:
+            - --csi-address=/csi/csi.sock
+            - --leader-election=true
+            - --timeout=150s
+            - --retry-interval-max=30s
+            - --extra-create-metadata=true
+          resources: {"requests":{"cpu":"10m","memory":"32Mi"}}
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities:
+              drop: [ALL]
+          volumeMounts:
+            - {name: socket, mountPath: /csi}
+        - name: resizer
+          image: "registry.k8s.io/sig-storage/csi-resizer:v2.1.0"
+          args:
+            - --csi-address=/csi/csi.sock
+            - --leader-election=true
+            - --timeout=150s
+            - --retry-interval-max=30s
+            - --handle-volume-inuse-error=false
+          resources: {"requests":{"cpu":"10m","memory":"32Mi"}}
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities:
+              drop: [ALL]
+          volumeMounts:
+            - {name: socket, mountPath: /csi}
+        - name: snapshotter
+          image: "registry.k8s.io/sig-storage/csi-snapshotter:v8.5.0"
+          args:
+            - --csi-address=/csi/csi.sock
+            - --leader-election=true
+            - --timeout=150s
+            - --retry-interval-max=30s
+            - --extra-create-metadata=true
+          resources: {"requests":{"cpu":"10m","memory":"32Mi"}}
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities:
+              drop: [ALL]
+          volumeMounts:
+            - {name: socket, mountPath: /csi}
+      volumes:
+        - {name: socket, emptyDir: {medium: Memory}}
+        - {name: keys, emptyDir: {medium: Memory}}
+        - {name: ceph-csi-config, configMap: {name: ceph-csi-config}}
 ---
 # Source: moncluster/templates/deployment.yaml
 apiVersion: apps/v1
@@ -771,6 +1542,8 @@ spec:
               value: "rbd.example.com"
             - name: MONCLUSTER_EXTRA_SECRET_NAMESPACES
               value: "keys,${pvc.namespace}"
+            - name: MONCLUSTER_CSI_CONFIG_MAPS
+              value: "other/ceph-csi-config,moncluster-system/ceph-csi-config"
             - name: MONCLUSTER_WATCH_NAMESPACES
               value: "rook-ceph,other"
             - name: MONCLUSTER_LOG
@@ -831,6 +1604,80 @@ spec:
         - maxSkew: 1
           topologyKey: zone
           whenUnsatisfiable: ScheduleAnyway
+---
+# Source: moncluster/templates/local-storage.yaml
+# The path of a local volume must exist. The kubelet creates the directories when it starts this Job's pod.
+apiVersion: batch/v1
+kind: Job
+metadata:
+  name: directories-a-example-34b72dfa
+  namespace: moncluster-system
+spec:
+  template:
+    spec:
+      restartPolicy: OnFailure
+      automountServiceAccountToken: false
+      nodeSelector: {kubernetes.io/hostname: "a.example"}
+      tolerations: [{operator: Exists}]
+      imagePullSecrets: [{"name":"registry"}]
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 167
+        runAsGroup: 167
+        seccompProfile:
+          type: RuntimeDefault
+      containers:
+        - name: exit
+          image: registry.example/moncluster@sha256:0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef
+          imagePullPolicy: IfNotPresent
+          command: [/usr/bin/moncluster-operator, version]
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities:
+              drop: [ALL]
+          volumeMounts:
+            - {name: store-0, mountPath: /stores/0, readOnly: true}
+      volumes:
+        - {name: store-0, hostPath: {path: "/var/lib/moncluster/a.example-0", type: DirectoryOrCreate}}
+---
+# Source: moncluster/templates/csi/driver.yaml
+apiVersion: storage.k8s.io/v1
+kind: CSIDriver
+metadata:
+  name: rbd.csi.ceph.com
+  labels:
+    app.kubernetes.io/name: moncluster
+    app.kubernetes.io/instance: release
+    app.kubernetes.io/component: csi
+  annotations:
+    helm.sh/resource-policy: keep
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
+spec:
+  # Attachments keep a ReadWriteOnce volume on one node.
+  attachRequired: true
+  podInfoOnMount: true
+  fsGroupPolicy: File
+  seLinuxMount: true
+---
+# Source: moncluster/templates/csi/driver.yaml
+apiVersion: storage.k8s.io/v1
+kind: CSIDriver
+metadata:
+  name: cephfs.csi.ceph.com
+  labels:
+    app.kubernetes.io/name: moncluster
+    app.kubernetes.io/instance: release
+    app.kubernetes.io/component: csi
+  annotations:
+    helm.sh/resource-policy: keep
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
+spec:
+  # Attachments keep a ReadWriteOnce volume on one node.
+  attachRequired: true
+  podInfoOnMount: true
+  fsGroupPolicy: File
+  seLinuxMount: true
 ---
 # Source: moncluster/templates/podmonitor.yaml
 apiVersion: monitoring.coreos.com/v1

@@ -20,3 +20,5 @@ nodeSelector: {kubernetes.io/os: linux}
 tolerations: [{key: storage, operator: Exists}]
 affinity: {nodeAffinity: {}}
 topologySpreadConstraints: [{maxSkew: 1, topologyKey: zone, whenUnsatisfiable: ScheduleAnyway}]
+csi: {install: true, configMaps: [other/ceph-csi-config], kubeletDir: /data/kubelet, node: {seLinux: true}}
+localStorage: {nodes: [{name: a.example, disks: [{path: /dev/sdb, size: 4Ti}]}], monitors: {volumesPerNode: 1}}
