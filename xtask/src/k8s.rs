@@ -164,7 +164,7 @@ fn profile(default: &str) -> String {
 /// Builds the image's programs and the harness with one command, so that they share their dependencies.
 fn build_unoptimized(_: &[&str], report: &mut Report) -> bool {
     let mut build = gate::cargo();
-    build.args(["build", "--quiet", "--profile", DEMO_PROFILE, "--no-default-features", "--bins"]);
+    build.args(["build", "--profile", DEMO_PROFILE, "--no-default-features", "--bins"]);
     for package in ["mon-daemon", "moncluster-operator", "kubectl-moncluster", "moncluster-k8s"] {
         build.args(["-p", package]);
     }

@@ -56,7 +56,7 @@ const THRASH: [(&str, &[&str]); 10] = [
 ];
 
 /// Parts with Kubernetes scenarios, and their filters. `k8s-rest` has all other scenarios.
-const KUBERNETES: [(&str, &str, Lab); 7] = [
+const KUBERNETES: [(&str, &str, Lab); 8] = [
     ("k8s-nodes", "node::,drain::,partition::,killed::", Lab::Local),
     ("k8s-recovery", "lost::,outage::,backup::,mistakes::,identity::", Lab::Local),
     (
@@ -67,6 +67,7 @@ const KUBERNETES: [(&str, &str, Lab); 7] = [
     ("k8s-storage-portable", "storage::portable", Lab::Local),
     ("k8s-storage-cloud", "storage::cloud", Lab::Local),
     ("k8s-storage-changes", "storage::", Lab::Local),
+    ("k8s-csi", "csi::", Lab::Local),
     ("k8s-ipv6", "outside::both_families", Lab::DualStack),
 ];
 

@@ -1,4 +1,4 @@
-//! A step-by-step demo: from `helm install` to data that survives the death of a node.
+//! A step-by-step demo: from `helm install` to data that survives the death of a node, and a pod on a PVC.
 
 use std::process::Command;
 use std::time::Instant;
@@ -7,6 +7,7 @@ use anyhow::Result;
 use moncluster_wait as wait;
 
 use crate::cluster::Member;
+use crate::csi;
 use crate::kube::{self, Kube};
 use crate::lab::{self, Lab};
 use crate::storage::{SAMPLE, Storage, TIMEOUT, Writer};
@@ -34,14 +35,30 @@ pub(crate) fn demo(kube: &Kube) -> Result<()> {
     if let Some(repository) = std::env::var_os("IMAGE_REPOSITORY") {
         install.arg("--set").arg(format!("image.repository={}", repository.display()));
     }
+    let has_driver = kube.lab().is_none() || csi::images().is_some();
+    if has_driver {
+        println!("    (with ceph-csi, in the namespace {})", csi::NAMESPACE);
+        install.args(csi::prepare(kube)?);
+    }
     kube::ok(&mut install)?;
     show(kube.kubectl().args(["-n", OPERATOR_NAMESPACE, "get", "pods", "-o", POD_COLUMNS]))?;
 
     let storage = Storage::new(kube, "default");
     store_data(kube, &storage).map_err(|error| storage.with_diagnostics(&error))?;
+    if has_driver {
+        print_heading("A pod writes a file to a PVC, through ceph-csi");
+        csi::run_sample(&storage.cluster).map_err(|error| storage.with_diagnostics(&error))?;
+    } else {
+        print_heading("Left out: ceph-csi, and a pod that writes to a PVC");
+        println!("    These nodes reach no registry: {}", csi::NO_IMAGES);
+    }
     println!(
         "\nTo look around:  cargo xtask k8s kubectl moncluster status   (KEEP=1 make demo-k8s leaves it up)"
     );
+    if kube.lab().is_some() {
+        println!("To end the HEALTH_WARN of the dead node:  cargo xtask k8s node-return NODE");
+        println!("To remove a cluster that was left up:  cargo xtask k8s down");
+    }
     Ok(())
 }
 
@@ -53,6 +70,9 @@ fn store_data(kube: &Kube, storage: &Storage) -> Result<()> {
     let mut sample = storage.read_sample()?;
     println!("    (with hostFailure.timeout: 2s, so that I/O resumes seconds after a node dies)");
     sample.monitors["spec"]["hostFailure"] = serde_json::json!({"timeout": "2s"});
+    if kube.lab().is_some() {
+        sample.storage["spec"]["csi"] = serde_json::json!({"cephfsMounter": "fuse"});
+    }
     print_indented(&storage.apply(&[&sample.monitors, &sample.storage])?);
     storage.wait_ready()?;
     storage.cluster.wait_idle(3, TIMEOUT)?;

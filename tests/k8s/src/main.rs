@@ -4,6 +4,7 @@
 //! If `KUBECONFIG` is set, the cluster that it names is used instead of the local lab.
 
 mod cluster;
+mod csi;
 mod demo;
 mod kube;
 mod lab;
@@ -237,6 +238,7 @@ fn run_demo(kube: &Kube) -> Result<()> {
     let has_ceph = kube.ceph_root(storage::SAMPLE_RELEASE).exists();
     ensure!(has_ceph, "no Ceph root for the image: run cargo xtask stock {}", storage::SAMPLE_RELEASE);
     let _lock = lab.lock()?;
+    println!("starting Kubernetes with {NODES} nodes");
     lab.up(NODES, &kube.images()?)?;
     let shown = demo::demo(kube);
     if std::env::var_os("KEEP").is_none() {

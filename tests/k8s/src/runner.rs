@@ -83,6 +83,9 @@ fn skip_reason(world: &World, scenario: &Scenario) -> Option<String> {
     if scenario.needs_dual_stack && !crate::lab::is_dual_stack() {
         return Some("it needs IPv6: set DUAL_STACK=1".to_owned());
     }
+    if scenario.needs_csi_images && crate::csi::images().is_none() {
+        return Some(crate::csi::NO_IMAGES.to_owned());
+    }
     if scenario.needs_ceph_image && !has_root(world, SAMPLE_RELEASE) {
         return Some(format!("no root with Ceph {SAMPLE_RELEASE} here (cargo xtask stock {SAMPLE_RELEASE})"));
     }

@@ -3,6 +3,7 @@
 mod api;
 mod backup;
 mod change;
+mod csi;
 mod drain;
 mod identity;
 mod install;
@@ -38,6 +39,8 @@ pub(crate) struct Scenario {
     pub(crate) needs_ceph_image: bool,
     /// Whether it needs IPv6 beside IPv4.
     pub(crate) needs_dual_stack: bool,
+    /// Whether it runs ceph-csi.
+    pub(crate) needs_csi_images: bool,
 }
 
 const fn on_nodes(name: &'static str, run: Run) -> Scenario {
@@ -48,6 +51,7 @@ const fn on_nodes(name: &'static str, run: Run) -> Scenario {
         needs_ceph_cli: false,
         needs_ceph_image: false,
         needs_dual_stack: false,
+        needs_csi_images: false,
     }
 }
 
@@ -141,6 +145,8 @@ pub(crate) const ALL: &[Scenario] = &[
         needs_ceph_cli: true,
         ..with_storage("storage::upgrade_with_operator_killed", storage::upgrade::with_operator_killed)
     },
+    on_nodes("install::beside_another_driver", csi::beside_another_driver),
+    Scenario { needs_csi_images: true, ..with_storage("csi::from_bare_disks", csi::from_bare_disks) },
     on_nodes("install::twice", install::twice),
     on_nodes("install::upgrade_and_uninstall", install::upgrade_and_uninstall),
 ];

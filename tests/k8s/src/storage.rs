@@ -42,7 +42,12 @@ impl Storage {
     /// Reads the sample. In the lab, adds the image that is made from a Ceph root, and options for nodes that share
     /// one machine's disk and CPUs.
     pub(crate) fn read_sample(&self) -> Result<Sample> {
-        let text = self.cluster.run(&["create", "--dry-run=client", "-o", "json", "-f", SAMPLE])?;
+        self.read_sample_at(SAMPLE)
+    }
+
+    /// Like `read_sample`, for another file with these two objects.
+    pub(crate) fn read_sample_at(&self, path: &str) -> Result<Sample> {
+        let text = self.cluster.run(&["create", "--dry-run=client", "-o", "json", "-f", path])?;
         let mut objects = serde_json::Deserializer::from_str(&text).into_iter::<Value>();
         let mut monitors = objects.next().context("the sample is empty")??;
         let mut storage = objects.next().context("the sample has no CephStorage")??;

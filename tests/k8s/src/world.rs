@@ -119,6 +119,11 @@ impl World {
 
     /// Installs the operator, or upgrades it to the tests' values.
     pub(crate) fn install(&self) -> Result<()> {
+        self.install_with(&[])
+    }
+
+    /// Like `install`, with further arguments of `helm`.
+    pub(crate) fn install_with(&self, arguments: &[String]) -> Result<()> {
         self.create_namespaces()?;
         let mut helm = self.kube.helm();
         helm.args([
@@ -133,7 +138,7 @@ impl World {
             "3m",
         ]);
         helm.args(["--set", "log.format=text", "--set", "log.level=info\\,moncluster_controller=debug"]);
-        kube::ok(&mut helm).map(drop)
+        kube::ok(helm.args(arguments)).map(drop)
     }
 
     /// Restores all nodes: running, connected, schedulable, and registered with the API server.

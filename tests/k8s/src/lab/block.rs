@@ -1,7 +1,7 @@
 //! Block PVs, which are loop devices on sparse files, and portable PVs.
 
 use std::fs::{self, File};
-use std::os::unix::fs::{MetadataExt, PermissionsExt, chown};
+use std::os::unix::fs::{FileTypeExt, MetadataExt, PermissionsExt, chown};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -81,7 +81,8 @@ impl Lab {
         disk::apply(self, &[class, volume])
     }
 
-    fn create_device(&self, name: &str, bytes: u64) -> Result<PathBuf> {
+    /// Creates a blank device without a PV. Returns its path.
+    pub(crate) fn create_device(&self, name: &str, bytes: u64) -> Result<PathBuf> {
         fs::create_dir_all(self.path(BLOCK_CLASS))?;
         let device = self.path(BLOCK_CLASS).join(name);
         let file = device.with_extension("img");
@@ -105,11 +106,25 @@ impl Lab {
                 "-l",
                 &format!("class={BLOCK_CLASS}"),
             ]))?;
+            detach_holders(&self.folder)?;
             detach(&folder)?;
             fs::remove_dir_all(folder)?;
         }
         Ok(())
     }
+}
+
+/// Detaches the loop devices that kubelets have attached to the lab's devices. They are found by inode, because the path
+/// of their file may be in the mount namespace of a dead node.
+pub(super) fn detach_holders(lab_folder: &Path) -> Result<()> {
+    let files = fs::read_dir(lab_folder.join(BLOCK_CLASS)).into_iter().flatten().flatten();
+    for device in files.filter(|it| it.file_type().is_ok_and(|it| it.is_block_device())) {
+        let list = ["--list", "--noheadings", "--output=NAME", "--associated"];
+        for holder in output(Command::new("losetup").args(list).arg(device.path()))?.split_whitespace() {
+            Command::new("losetup").args(["--detach", holder]).output()?;
+        }
+    }
+    Ok(())
 }
 
 /// Detaches the loop devices whose files are under a directory. These include the kubelet's, which attaches one to

@@ -30,6 +30,7 @@ pub(super) fn remove(folder: &Path) -> Result<()> {
         (0..=9).for_each(cgroup::kill);
         Ok((0..=9).all(|number| cgroup::remove(number).is_ok()).then_some(()))
     })?;
+    block::detach_holders(folder)?;
     unmount(folder)?;
     network::remove()?;
     if folder.exists() {

@@ -11,6 +11,13 @@ use serde_json::json;
 
 use super::{Lab, cgroup, control_plane, leftovers, network, node_name, process, run};
 
+/// Runs `"$@"` with the directory `$0` as /var/lib/kubelet, and with the shared mounts that a CSI driver needs. The
+/// DaemonSet of a driver has one path for all nodes, so each node then needs a mount namespace of its own.
+const WITH_OWN_MOUNTS: &str =
+    r#"mkdir -p /var/lib/kubelet; mount --bind "$0" /var/lib/kubelet; mount --make-rshared /; exec "$@""#;
+/// A file that marks a node with its own mount namespace.
+const OWN_MOUNTS: &str = "own-mounts";
+
 /// Returns a node's data directory.
 pub(super) fn folder(lab: &Lab, number: usize) -> PathBuf {
     lab.path(&node_name(number))
@@ -21,6 +28,10 @@ pub(super) fn prepare(lab: &Lab, number: usize) -> Result<()> {
     let folder = folder(lab, number);
     for name in ["cni", "kubelet", "run", "disks", "log"] {
         fs::create_dir_all(folder.join(name))?;
+    }
+    // Not by default, because the namespace has copies of the mounts of other tests that run on this machine.
+    if crate::csi::images().is_some() {
+        fs::write(folder.join(OWN_MOUNTS), "")?;
     }
     cgroup::create(number)?;
     let ranges: Vec<_> = network::pod_ranges(number).iter().map(|range| json!([{"subnet": range}])).collect();
@@ -45,6 +56,11 @@ pub(super) fn prepare(lab: &Lab, number: usize) -> Result<()> {
 /// Starts containerd.
 pub(super) fn start_runtime(lab: &Lab, number: usize) -> Result<()> {
     let mut containerd = Command::new("containerd");
+    if folder(lab, number).join(OWN_MOUNTS).exists() {
+        containerd = Command::new("unshare");
+        containerd.args(["--mount", "sh", "-ec", WITH_OWN_MOUNTS]);
+        containerd.arg(folder(lab, number).join("kubelet")).arg("containerd");
+    }
     containerd.arg("-c").arg(folder(lab, number).join("containerd.toml"));
     process::start(
         &lab.folder,
@@ -65,8 +81,17 @@ pub(super) fn join(lab: &Lab, number: usize, images: &[PathBuf]) -> Result<()> {
     }
     let (name, namespace) = (node_name(number), network::namespace(number));
     let mut kubelet = Command::new(lab.program("kubelet"));
+    if folder(lab, number).join(OWN_MOUNTS).exists() {
+        let runtime =
+            process::pid(&lab.path(&format!("{name}.containerd.pid"))).context("containerd has exited")?;
+        kubelet = Command::new("nsenter");
+        kubelet
+            .args(["--mount", "--wd", &format!("--target={}", runtime.as_raw_nonzero())])
+            .arg(lab.program("kubelet"));
+    } else {
+        kubelet.arg("--root-dir").arg(folder(lab, number).join("kubelet"));
+    }
     kubelet.arg("--config").arg(folder(lab, number).join("kubelet.yaml"));
-    kubelet.arg("--root-dir").arg(folder(lab, number).join("kubelet"));
     kubelet.args([
         &format!("--kubeconfig=pki/{name}.kubeconfig"),
         &format!("--hostname-override={name}"),

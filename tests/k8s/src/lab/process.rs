@@ -64,7 +64,8 @@ pub(super) fn kill_by_argument(program: &str, prefix: &str) -> Result<()> {
     Ok(())
 }
 
-fn pid(file: &Path) -> Option<Pid> {
+/// Returns the process that a PID file names, if it still runs.
+pub(super) fn pid(file: &Path) -> Option<Pid> {
     let text = fs::read_to_string(file).ok()?;
     let (number, recorded) = text.split_once(' ')?;
     let number: u32 = number.parse().ok()?;
