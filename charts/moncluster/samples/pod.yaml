@@ -25,8 +25,11 @@ spec:
     - name: hello
       image: docker.io/library/busybox:1.37
       command: [sh, -ec, "echo Hello, Ceph >> /data/hello; sync /data/hello; exec sleep 365d"]
+      resources:
+        requests: {cpu: 100m, memory: 16Mi}
       readinessProbe:
         exec: {command: [test, -s, /data/hello]}
+        timeoutSeconds: 10
       securityContext:
         allowPrivilegeEscalation: false
         capabilities: {drop: [ALL]}

@@ -1091,6 +1091,7 @@ spec:
       imagePullSecrets: [{"name":"registry"}]
       # A kernel mount keeps using the network namespace in which it was made, also after this pod has ended.
       hostNetwork: true
+      # ceph-fuse reads the groups of a calling process from /proc. Without them, a pod's fsGroup grants no access.
       hostPID: true
       dnsPolicy: ClusterFirstWithHostNet
       securityContext: {runAsUser: 0}
@@ -1173,6 +1174,8 @@ spec:
       imagePullSecrets: [{"name":"registry"}]
       # A kernel mount keeps using the network namespace in which it was made, also after this pod has ended.
       hostNetwork: true
+      # ceph-fuse reads the groups of a calling process from /proc. Without them, a pod's fsGroup grants no access.
+      hostPID: true
       dnsPolicy: ClusterFirstWithHostNet
       securityContext: {runAsUser: 0}
       containers:
@@ -1309,6 +1312,7 @@ spec:
             - --retry-interval-max=30s
             - --default-fstype=ext4
             - --extra-create-metadata=true
+            - --immediate-topology=false
           resources: {"requests":{"cpu":"10m","memory":"32Mi"}}
           securityContext:
             allowPrivilegeEscalation: false
@@ -1433,6 +1437,7 @@ spec:
             - --timeout=150s
             - --retry-interval-max=30s
             - --extra-create-metadata=true
+            - --immediate-topology=false
           resources: {"requests":{"cpu":"10m","memory":"32Mi"}}
           securityContext:
             allowPrivilegeEscalation: false

@@ -2,8 +2,9 @@
 {{- $csi := $.Values.csi }}
 {{- $labels := dict "app.kubernetes.io/name" (print "csi-" $type "-controller") | toJson }}
 {{- $fsType := ternary (list "--default-fstype=ext4") (list) (eq $type "rbd") }}
+{{- /* The RBD driver announces topology, but its nodes report none: with immediate topology no PVC would get a volume. */}}
 {{- $sidecars := dict
-  "provisioner" (append $fsType "--extra-create-metadata=true")
+  "provisioner" (concat $fsType (list "--extra-create-metadata=true" "--immediate-topology=false"))
   "attacher" $fsType
   "resizer" (list "--handle-volume-inuse-error=false")
   "snapshotter" (list "--extra-create-metadata=true")

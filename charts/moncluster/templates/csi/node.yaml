@@ -21,9 +21,8 @@ spec:
       {{- include "moncluster.csi.pod" (list $ "node") | nindent 6 }}
       # A kernel mount keeps using the network namespace in which it was made, also after this pod has ended.
       hostNetwork: true
-      {{- if eq $type "rbd" }}
+      # ceph-fuse reads the groups of a calling process from /proc. Without them, a pod's fsGroup grants no access.
       hostPID: true
-      {{- end }}
       dnsPolicy: ClusterFirstWithHostNet
       securityContext: {runAsUser: 0}
       containers:
