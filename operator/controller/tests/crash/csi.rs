@@ -6,6 +6,7 @@ use serde_json::{Value, json};
 use crate::invalid::with_operator_of;
 use crate::lab::{CLUSTER, NAMESPACE, defaults};
 use crate::scenario::*;
+use crate::waiting::wait_until;
 
 #[test]
 fn the_monitor_list_follows_a_replacement_beside_other_entries() {
