@@ -113,7 +113,7 @@ fn start(dev: &Dev, options: &str) -> Child {
 #[test]
 fn a_restore_is_refused_beside_a_quorum_without_cephx() {
     let dev = Dev::up("1", &[]);
-    let backup = json(&dev, "backup --to copies");
+    let backup: Value = serde_json::from_str(&mon_a(&dev, "backup --to copies -o json").unwrap()).unwrap();
     dev.run(&["down"]);
     let mut monitor = start(&dev, "--auth-cluster-required none --auth-service-required none");
     wait_for_check(&dev, "AUTH_NOT_REQUIRED", true);
