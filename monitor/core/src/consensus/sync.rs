@@ -212,7 +212,7 @@ impl Consensus {
         if let Some(sync) = &mut self.sync {
             sync.keys += keys;
             sync.stage = match m.op {
-                SyncOp::LastChunk => Stage::Finishing { write },
+                SyncOp::LastChunk => Stage::Finishing { write, replayed: sync.start },
                 _ => Stage::Copying { cookie: m.cookie, stored: Some(write) },
             };
         }
@@ -254,13 +254,19 @@ impl Consensus {
                 cx.out.send(&sync.provider, MMonSync::new(SyncOp::GetChunk, cookie), None);
                 Ok(())
             }
-            Stage::Finishing { write } if id >= write => {
-                let Some(mut complete) = requester::replay_transaction(cx.store, sync.start, sync.reached)?
+            Stage::Finishing { write, replayed } if id >= write => {
+                let bytes_max = self.config.sync_payload_bytes_max;
+                let Some((mut changes, replayed)) =
+                    requester::replay_transaction(cx.store, replayed, sync.reached, bytes_max)?
                 else {
                     return self.bootstrap(cx, "the copy lacks a value");
                 };
-                self.marks.end(&mut complete, sync.reached)?;
-                sync.stage = Stage::Ending { write: cx.out.persist(complete, true) };
+                sync.stage = if replayed < sync.reached {
+                    Stage::Finishing { write: cx.out.persist(changes, false), replayed }
+                } else {
+                    self.marks.end(&mut changes, sync.reached)?;
+                    Stage::Ending { write: cx.out.persist(changes, true) }
+                };
                 Ok(())
             }
             Stage::Ending { write } if id >= write => {

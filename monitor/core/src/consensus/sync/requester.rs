@@ -60,8 +60,8 @@ pub(super) enum Stage {
     Requesting,
     /// Receiving chunks. The next is requested once the `stored` write has completed.
     Copying { cookie: u64, stored: Option<WriteId> },
-    /// The last chunk is being written.
-    Finishing { write: WriteId },
+    /// The last chunk is being written, or the changes of the values up to `replayed`.
+    Finishing { write: WriteId, replayed: Version },
     /// The completion marker is being written.
     Ending { write: WriteId },
 }
@@ -134,25 +134,31 @@ pub(crate) fn chunk_values(chunk: &[u8]) -> Result<BTreeMap<Version, Bytes>, Dec
     Ok(values)
 }
 
-/// Returns the write that makes a copied store consistent, by replaying all values since the copy started. Returns
-/// `None` if the copy lacks one of them.
+/// Returns the next write that makes a copied store consistent, and the version that it reaches. It replays about
+/// `bytes_max` of the values after `start`. Returns `None` if the copy lacks one of them.
 pub(super) fn replay_transaction(
     store: &dyn KvRead,
     start: Version,
     last: Version,
-) -> Result<Option<Transaction>, StoreError> {
+    bytes_max: usize,
+) -> Result<Option<(Transaction, Version)>, StoreError> {
     if store.read(log::PREFIX, log::FIRST_COMMITTED)?.is_none() {
         // This is not a store copy but the reply to an earlier request, with values only.
         return Ok(None);
     }
     let mut write = Transaction::new();
     let start = if bug::is_on(Bug::SyncWithoutReplay) { last } else { start };
+    let mut bytes = 0;
     for n in start.0 + 1..=last.0 {
         let key = n.to_string();
         let Some(value) = store.read(log::PREFIX, &key)? else { return Ok(None) };
         let changes = Transaction::from_bytes(&value)
             .map_err(|error| StoreError::undecodable(log::PREFIX, &key, &error))?;
         log::append_changes(&mut write, changes);
+        bytes += value.len();
+        if bytes >= bytes_max && n < last.0 {
+            return Ok(Some((write, Version(n))));
+        }
     }
     // Drop the values that the provider had accepted but not committed. This monitor has not accepted them.
     let mut beyond = last.next();
@@ -161,5 +167,33 @@ pub(super) fn replay_transaction(
         beyond = beyond.next();
     }
     log::put_last_committed(&mut write, last);
-    Ok(Some(write))
+    Ok(Some((write, last)))
+}
+
+#[cfg(test)]
+mod tests {
+    use mon_store::{KvStore, MemoryStore};
+    use mon_types::encode::Encode;
+
+    use super::*;
+
+    #[test]
+    fn the_values_of_a_long_sync_are_replayed_in_small_writes() {
+        let (store, mut copy) = (MemoryStore::new(), Transaction::new());
+        copy.put_u64(log::PREFIX, log::FIRST_COMMITTED, 1);
+        for version in 1..=100 {
+            let mut value = Transaction::new();
+            value.put("kv", "key", vec![version; 1000]);
+            copy.put_version(log::PREFIX, Version(version.into()), value.to_bytes());
+        }
+        store.apply(&[copy], true).unwrap();
+        let (mut replayed, last) = (Version(0), Version(100));
+        while replayed < last {
+            let (write, reached) = replay_transaction(&store, replayed, last, 3000).unwrap().unwrap();
+            assert!(write.size_bytes() < 4000 && reached > replayed);
+            store.apply(&[write], true).unwrap();
+            replayed = reached;
+            assert_eq!(u64::from(store.read("kv", "key").unwrap().unwrap()[0]), replayed.0);
+        }
+    }
 }
