@@ -6,7 +6,7 @@
 //!                                      peon:   Forward ---> Route ---> reply
 //! ```
 //!
-//! Writes that arrive while a value is in flight wait in the queue, and are prepared together, in order, for the
+//! Writes that arrive while a value is in flight wait in the queue, and are prepared together for the
 //! next value (`batch_delay.rs`). A write that turns out to change nothing waits for a confirmed read, like every
 //! read.
 //!
@@ -53,6 +53,7 @@ mod scores;
 mod submit;
 mod subscribe;
 mod tell;
+mod write_queue;
 
 #[cfg(test)]
 mod tests;
@@ -103,10 +104,9 @@ const COUNTERS: [&str; 7] = [
 pub struct Operations {
     state: State,
     table: &'static Table,
-    /// On the leader: writes that wait for the next value, in order. MDS, manager and gateway beacons precede all others.
-    queue: VecDeque<Operation>,
+    queue: write_queue::WriteQueue,
     /// On the leader: messages with log entries that are not in the queue yet, so that a burst delays no other write.
-    log_backlog: VecDeque<Operation>,
+    log_backlog: write_queue::WriteQueue,
     batch_delay: batch_delay::BatchDelay,
     pacer: pacing::Pacer,
     peering: peering::Peering,
@@ -129,7 +129,7 @@ pub struct Operations {
     uncertain: Vec<propose::InFlight>,
     highest_tids: reply_cache::HighestTids,
     reads: read::Reads,
-    /// Input bytes of all pending operations.
+    /// The pending operations of this monitor's own clients.
     pending_bytes: PendingBytes,
     history: op_history::OpHistory,
     /// On a peon: operations that were forwarded to the leader, by their forward tid.
@@ -190,8 +190,8 @@ impl Operations {
         Ok(Self {
             state,
             table: Table::for_release(identity.release),
-            queue: VecDeque::new(),
-            log_backlog: VecDeque::new(),
+            queue: write_queue::WriteQueue::default(),
+            log_backlog: write_queue::WriteQueue::default(),
             batch_delay: batch_delay::BatchDelay::default(),
             pacer: pacing::Pacer::default(),
             client_timeouts: client_timeouts::ClientTimeouts::default(),
@@ -379,11 +379,9 @@ impl Operations {
             self.waiting.push_back(operation);
         }
         self.waiting.extend(self.scans.cancel());
-        self.queue.append(&mut self.log_backlog);
-        self.queue.append(&mut self.pacer.held);
-        self.queue.append(&mut self.peering.held);
+        self.waiting.extend(self.queue.take_all().chain(self.log_backlog.take_all()));
+        self.waiting.extend(self.pacer.held.drain(..).chain(self.peering.held.drain(..)));
         // The peons that forwarded these send them again to the next leader.
-        self.queue.retain(|operation| !matches!(operation.origin, Origin::Peer { .. }));
         self.waiting.retain(|operation| !matches!(operation.origin, Origin::Peer { .. }));
     }
 

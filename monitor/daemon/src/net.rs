@@ -31,6 +31,7 @@ mod registry;
 mod socket;
 mod throttled_log;
 mod transport;
+mod window;
 
 use std::collections::BTreeMap;
 use std::io;

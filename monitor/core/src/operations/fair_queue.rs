@@ -41,7 +41,7 @@ impl<T> Default for FairQueue<T> {
 
 impl<T> FairQueue<T> {
     pub(super) fn push(&mut self, lane: Lane, item: T) {
-        let items = self.lanes.entry(lane).or_default();
+        let items = self.lanes.entry(lane).or_insert_with(|| VecDeque::with_capacity(1));
         if items.is_empty() {
             self.turns[usize::from(lane.is_daemon)].push_back(lane);
         }

@@ -1,4 +1,4 @@
-//! Reads old OSD maps in jobs, one job at a time and in the order of the requests.
+//! Reads old OSD maps in jobs, one job at a time. Sessions take turns.
 //!
 //! A rack that returns after an outage needs thousands of maps for each of its OSDs. Heartbeats and commands must
 //! not wait for those reads.
@@ -12,6 +12,7 @@ use mon_types::id::{MapEpoch, Version};
 use mon_types::message::Message;
 
 use super::Operations;
+use super::fair_queue::{FairQueue, Lane};
 use crate::cx::Cx;
 use crate::effect::{Effect, Halt, Level};
 use crate::event::SessionId;
@@ -21,13 +22,17 @@ use crate::service::request::Answer;
 
 /// The number of queries that a job is offered.
 const QUERIES_MAX: usize = 64;
+/// The number of `MMonGetOSDMap` among them, of which one session can send thousands.
+const REQUESTS_MAX: usize = 2;
 /// Minimum time between warnings about maps that cannot be rebuilt, which daemons request again at once.
 const WARNING_INTERVAL: Duration = Duration::from_secs(60);
 
-#[derive(Debug, Clone, Default)]
+#[derive(Debug, Default)]
 pub(super) struct OldMaps {
+    /// The waiters whose turn has come.
     queue: VecDeque<Waiter>,
-    /// The sessions in the queue. A session waits at most once as a subscriber, and once as a lagging daemon.
+    later: FairQueue<Waiter>,
+    /// The sessions in both. A session waits at most once as a subscriber, and once as a lagging daemon.
     subscribers: BTreeSet<SessionId>,
     lagging: BTreeMap<SessionId, MapEpoch>,
     /// The queries of the running job, one for each of the first waiters.
@@ -46,20 +51,16 @@ enum Waiter {
 }
 
 impl OldMaps {
-    pub(super) fn enqueue_subscriber(&mut self, session: SessionId) {
+    pub(super) fn enqueue_subscriber(&mut self, lane: Lane, session: SessionId) {
         if self.subscribers.insert(session) {
-            self.queue.push_back(Waiter::Subscriber(session));
+            self.later.push(lane, Waiter::Subscriber(session));
         }
     }
 
-    pub(super) fn enqueue_lagging(&mut self, session: SessionId, from: MapEpoch) {
+    pub(super) fn enqueue_lagging(&mut self, lane: Lane, session: SessionId, from: MapEpoch) {
         if self.lagging.insert(session, from).is_none() {
-            self.queue.push_back(Waiter::Lagging(session));
+            self.later.push(lane, Waiter::Lagging(session));
         }
-    }
-
-    pub(super) fn enqueue_request(&mut self) {
-        self.queue.push_back(Waiter::Request);
     }
 
     /// Discards the result of the running job, because a sync may replace the store. Requests are submitted again.
@@ -84,7 +85,11 @@ impl OldMaps {
 impl Operations {
     /// Starts a job for the first waiters, unless one is running.
     pub(super) fn read_old_maps(&mut self, cx: &mut Cx<'_>) {
-        if self.old_maps.reading.is_some() || self.old_maps.queue.is_empty() || !self.may_serve_maps() {
+        if self.old_maps.reading.is_some() || !self.may_serve_maps() {
+            return;
+        }
+        self.admit_map_waiters();
+        if self.old_maps.queue.is_empty() {
             return;
         }
         let mut requests = 0;
@@ -97,6 +102,22 @@ impl Operations {
         let job = MapQuery::job(&self.state.read(cx).view, queries.clone());
         self.old_maps.reading = Some(queries);
         cx.out.push(Effect::Compute(job));
+    }
+
+    fn admit_map_waiters(&mut self) {
+        while self.reads.osdmaps.len() < REQUESTS_MAX
+            && let Some(operation) = self.reads.later_osdmaps.pop()
+        {
+            if self.has_waiting_requester(&operation) {
+                self.reads.osdmaps.push_back(operation);
+                self.old_maps.queue.push_back(Waiter::Request);
+            }
+        }
+        while self.old_maps.queue.len() < QUERIES_MAX
+            && let Some(waiter) = self.old_maps.later.pop()
+        {
+            self.old_maps.queue.push_back(waiter);
+        }
     }
 
     /// Sends the maps that a job has read, and starts the next job.

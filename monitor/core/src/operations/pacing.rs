@@ -70,16 +70,11 @@ impl Pacer {
 impl Operations {
     /// On the leader: queues a write for the next value, or holds it for a later OSD map epoch.
     pub(super) fn enqueue(&mut self, now: Duration, operation: Operation) {
-        if is_beacon(&operation) {
-            // Behind a backlog of commands, a healthy daemon's grace period would end.
-            let behind_others = self.queued_beacons();
-            return self.queue.insert(behind_others, operation);
-        }
         if is_peering_request(&operation) {
             return self.hold_peering(now, operation);
         }
         if !is_paced(&operation) {
-            return self.queue.push_back(operation);
+            return self.queue.push(operation);
         }
         let pacer = &mut self.pacer;
         if pacer.held.is_empty() {
@@ -87,21 +82,10 @@ impl Operations {
             pacer.release_at = pacer.throttled_until.max(now + min_wait);
             if pacer.release_at <= now {
                 pacer.queued.add(operation.requester.global_id);
-                return self.queue.push_back(operation);
+                return self.queue.push(operation);
             }
         }
         pacer.held.push_back(operation);
-    }
-
-    /// Returns an operation to the queue: a beacon to its front, any other directly behind the beacons.
-    pub(super) fn requeue(&mut self, operation: Operation) {
-        let at = if is_beacon(&operation) { 0 } else { self.queued_beacons() };
-        self.queue.insert(at, operation);
-    }
-
-    /// Counts by bisection, because the queue has all its beacons at the front.
-    fn queued_beacons(&self) -> usize {
-        self.queue.partition_point(is_beacon)
     }
 
     /// Queues the held changes once their release time is reached.
@@ -115,7 +99,7 @@ impl Operations {
         }
         for operation in pacer.held.drain(..) {
             pacer.queued.add(operation.requester.global_id);
-            self.queue.push_back(operation);
+            self.queue.push(operation);
         }
     }
 
@@ -143,10 +127,6 @@ impl Operations {
         pacer.paid_at = now + debt;
         pacer.throttled_until = if debt >= burst { now + interval } else { Duration::ZERO };
     }
-}
-
-fn is_beacon(operation: &Operation) -> bool {
-    matches!(operation.message, Message::MdsBeacon(_) | Message::MgrBeacon(_) | Message::GatewayBeacon(_))
 }
 
 fn is_paced(operation: &Operation) -> bool {

@@ -69,7 +69,7 @@ impl Operations {
     pub(super) fn release_peering(&mut self, now: Duration) {
         if self.peering.deadline().is_some_and(|at| at <= now) {
             self.peering.is_released = true;
-            self.queue.append(&mut self.peering.held);
+            self.peering.held.drain(..).for_each(|operation| self.queue.push(operation));
         }
     }
 

@@ -1,4 +1,4 @@
-//! Counts the input bytes of all pending operations, across all queues.
+//! Counts pending operations and their input bytes, across all queues.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -10,7 +10,7 @@ pub(super) struct PendingBytes(Arc<AtomicUsize>);
 /// The share of one operation. Dropping it subtracts its bytes.
 #[derive(Debug)]
 pub(super) struct Reservation {
-    total: PendingBytes,
+    total: Option<PendingBytes>,
     pub(super) bytes: usize,
 }
 
@@ -21,18 +21,31 @@ impl PendingBytes {
 
     pub(super) fn reserve(&self, bytes: usize) -> Reservation {
         self.0.fetch_add(bytes, Ordering::Relaxed);
-        Reservation { total: self.clone(), bytes }
+        Reservation { total: Some(self.clone()), bytes }
+    }
+
+    /// Returns the number of reservations, each of which holds one reference.
+    pub(super) fn operations(&self) -> usize {
+        Arc::strong_count(&self.0) - 1
+    }
+}
+
+impl Reservation {
+    pub(super) fn uncounted(bytes: usize) -> Self {
+        Self { total: None, bytes }
     }
 }
 
 impl Clone for Reservation {
     fn clone(&self) -> Self {
-        self.total.reserve(self.bytes)
+        self.total.as_ref().map_or_else(|| Self::uncounted(self.bytes), |total| total.reserve(self.bytes))
     }
 }
 
 impl Drop for Reservation {
     fn drop(&mut self) {
-        self.total.0.fetch_sub(self.bytes, Ordering::Relaxed);
+        if let Some(total) = &self.total {
+            total.0.fetch_sub(self.bytes, Ordering::Relaxed);
+        }
     }
 }

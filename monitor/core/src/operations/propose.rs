@@ -131,7 +131,7 @@ impl Operations {
         let Some(unproposed) = self.unproposed.take() else { return };
         self.unproposed = (!matches!(unproposed, Unproposed::Ready(_))).then_some(Unproposed::Abandoned);
         for (operation, _) in self.in_flight.take().into_iter().flat_map(|round| round.waiters).rev() {
-            self.requeue(operation);
+            self.queue.put_back(operation);
         }
     }
 
@@ -148,7 +148,7 @@ impl Operations {
         while waiters.len() - pg_reports + pg_reports / PG_REPORTS_PER_OPERATION < operations_max
             && self.can_prepare(cx)
         {
-            let Some(operation) = self.queue.pop_front() else { break };
+            let Some(operation) = self.queue.pop() else { break };
             if !self.has_waiting_requester(&operation) {
                 continue;
             }
@@ -176,7 +176,7 @@ impl Operations {
             }
             let prepared = self.prepare(cx, &operation)?;
             if prepared == Prepared::NextRound {
-                self.queue.push_front(operation);
+                self.queue.put_back(operation);
                 break;
             }
             self.audit(cx, &operation, matches!(prepared, Prepared::Changed(_)));
@@ -200,15 +200,18 @@ impl Operations {
         Ok(waiters)
     }
 
-    /// Queues log entries for half a value, unless earlier ones are still queued.
+    /// Queues log entries for half a value, less those that are still queued.
     fn queue_log_backlog(&mut self) {
-        if self.log_backlog.is_empty() || self.queue.iter().any(|it| matches!(it.message, Message::Log(_))) {
+        if self.log_backlog.is_empty() {
             return;
         }
-        let mut work = 0;
-        while let Some(operation) = self.log_backlog.pop_front_if(|_| work < TURN_WORK / 2) {
+        let queued = self.queue.iter().filter(|it| matches!(it.message, Message::Log(_)));
+        let mut work: usize = queued.map(|operation| self.write_work(operation, 0)).sum();
+        while work < TURN_WORK / 2
+            && let Some(operation) = self.log_backlog.pop()
+        {
             work += self.write_work(&operation, 0);
-            self.queue.push_back(operation);
+            self.queue.push(operation);
         }
     }
 

@@ -27,6 +27,8 @@ pub(super) struct Reads {
     pub(super) long: FairQueue<Operation>,
     /// Confirmed `MMonGetOSDMap` requests that wait for a job to read their maps.
     pub(super) osdmaps: VecDeque<Operation>,
+    /// Further such requests, which wait for their turn.
+    pub(super) later_osdmaps: FairQueue<Operation>,
 }
 
 #[derive(Debug)]
@@ -61,14 +63,6 @@ impl Reads {
         self.unrequested.push(Waiting::Uncertain);
     }
 
-    pub(super) fn count(&self) -> usize {
-        self.unrequested.len()
-            + self.confirmed.len()
-            + self.long.len()
-            + self.osdmaps.len()
-            + self.requested.values().map(Vec::len).sum::<usize>()
-    }
-
     pub(super) fn operations(&self) -> impl Iterator<Item = &Operation> {
         let unconfirmed = self
             .confirmed
@@ -76,7 +70,12 @@ impl Reads {
             .chain(self.requested.values().flatten())
             .chain(&self.unrequested)
             .filter_map(Waiting::operation);
-        self.computing.iter().chain(self.long.iter()).chain(&self.osdmaps).chain(unconfirmed)
+        self.computing
+            .iter()
+            .chain(self.long.iter())
+            .chain(&self.osdmaps)
+            .chain(self.later_osdmaps.iter())
+            .chain(unconfirmed)
     }
 
     /// Removes all operations that have not read the state yet, to be submitted again.
@@ -92,6 +91,7 @@ impl Reads {
             })
             .chain(self.long.take_all())
             .chain(self.osdmaps.drain(..))
+            .chain(self.later_osdmaps.take_all())
             .collect()
     }
 }

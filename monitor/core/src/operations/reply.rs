@@ -30,8 +30,7 @@ impl Operations {
             self.subscribe(cx, *session, subscribe)?;
         }
         if matches!(operation.message, Message::MonGetOsdMap(_)) {
-            self.reads.osdmaps.push_back(operation);
-            self.old_maps.enqueue_request();
+            self.reads.later_osdmaps.push(Lane::of(&operation.requester), operation);
             self.read_old_maps(cx);
             return Ok(());
         }
@@ -196,7 +195,7 @@ impl Operations {
         let is_old =
             osd::is_old_epoch(&self.state.read(cx).view, &operation.requester, Version(from.0.max(1).into()));
         if let Some(session) = session.filter(|_| is_old) {
-            self.old_maps.enqueue_lagging(session, from);
+            self.old_maps.enqueue_lagging(Lane::of(&operation.requester), session, from);
             self.read_old_maps(cx);
             return Answer::Nothing;
         }

@@ -45,10 +45,6 @@ type RunScan = fn(&View<'_>, &Call) -> Result<CommandReply, Failure>;
 type Reader = Box<dyn Fn(&View<'_>) -> Result<Scanned, Halt> + Send + Sync>;
 
 impl Scans {
-    pub(super) fn count(&self) -> usize {
-        self.queue.len() + usize::from(self.running.is_some())
-    }
-
     pub(super) fn has_subscriber(&self, id: SessionId) -> bool {
         self.subscriptions.range((id, String::new())..).next().is_some_and(|(next, _)| *next == id)
     }

@@ -1,16 +1,23 @@
 //! Routes an operation: it is served locally, queued on the leader, forwarded to the leader, or waits for a quorum.
 
+use mon_types::entity::EntityType;
 use mon_types::message::Message;
 
 use super::Operations;
 use super::operation::{Operation, Origin};
 use super::parse_and_authorize::Disposition;
+use super::pending_bytes::Reservation;
 use crate::budget::{ITEM_WORK, Task};
 use crate::bug::{self, Bug};
 use crate::command::parsed::Parsed;
+use crate::config::Settings;
 use crate::cx::Cx;
 use crate::effect::Halt;
+use crate::event::SessionId;
 use crate::service::handler::{Handle, find_handler};
+
+/// A session with more pending operations has a backlog.
+const BACKLOG_MIN: usize = 16;
 
 impl Operations {
     /// Parses a new operation if necessary and submits it. Replies immediately if it is rejected.
@@ -39,22 +46,13 @@ impl Operations {
     }
 
     pub(super) fn submit(&mut self, cx: &mut Cx<'_>, mut operation: Operation) {
-        let settings = &self.state.settings;
-        let waiting = self.queue.len()
-            + self.log_backlog.len()
-            + self.pacer.held.len()
-            + self.peering.held.len()
-            + self.scans.count()
-            + self.waiting.len()
-            + self.forwarded.len()
-            + self.held_replies.len()
-            + self.reads.count();
-        let is_over_limit =
-            waiting >= settings.operations_max || self.pending_bytes.bytes() > settings.operations_bytes_max;
-        if is_over_limit && let Origin::Client(session) = operation.origin {
+        let (settings, waiting) = (&self.state.settings, self.pending_bytes.operations());
+        if let Origin::Client(session) = operation.origin
+            && self.is_over_limit(session)
+        {
             let text = format!(
                 "closing the session of {}: this monitor has {waiting} pending operations with {} bytes; the limits \
-                 are {} operations and {} bytes (mon_client_bytes_max)",
+                 are {} operations and {} bytes (mon_client_bytes_max), and a quarter less for a client with a backlog",
                 operation.requester.entity,
                 self.pending_bytes.bytes(),
                 settings.operations_max,
@@ -67,7 +65,12 @@ impl Operations {
         }
         self.submitted += 1;
         operation.sequence = self.submitted;
-        operation.reservation = Some(self.pending_bytes.reserve(OPERATION_BYTES + operation.size_bytes()));
+        let bytes = OPERATION_BYTES + operation.size_bytes();
+        operation.reservation = Some(match operation.origin {
+            // The peon's limits apply. Its clients must not get those of the leader closed.
+            Origin::Peer { .. } => Reservation::uncounted(bytes),
+            Origin::Client(_) | Origin::Admin(_) => self.pending_bytes.reserve(bytes),
+        });
         if self.state.quorum.is_none() {
             self.trace_command(cx, &operation, || "waits for a quorum");
             self.waiting.push_back(operation);
@@ -77,6 +80,19 @@ impl Operations {
             self.waiting.push_back(operation);
             self.resume_at = Some(cx.now.mono);
         }
+    }
+
+    /// Returns whether a session may not submit more. Clients with a backlog leave the last quarter to the others.
+    fn is_over_limit(&self, session: SessionId) -> bool {
+        let Settings { operations_max, operations_bytes_max, .. } = self.state.settings;
+        let exceeds = |operations: usize, bytes: usize| {
+            self.pending_bytes.operations() >= operations || self.pending_bytes.bytes() > bytes
+        };
+        exceeds(operations_max, operations_bytes_max)
+            || exceeds(operations_max / 4 * 3, operations_bytes_max / 4 * 3)
+                && self.state.sessions.find(session).is_some_and(|it| {
+                    it.operations > BACKLOG_MIN && it.requester.entity.kind == EntityType::Client
+                })
     }
 
     /// Continues with the operations that a new quorum could not take in one turn.
@@ -107,9 +123,7 @@ impl Operations {
             }
             (true, _) if bug::is_on(Bug::ReadUnconfirmed) => drop(self.query(cx, operation)),
             (true, _) => self.reads.query(operation),
-            (false, true) if matches!(operation.message, Message::Log(_)) => {
-                self.log_backlog.push_back(operation)
-            }
+            (false, true) if matches!(operation.message, Message::Log(_)) => self.log_backlog.push(operation),
             (false, true) => self.enqueue(cx.now.mono, operation),
             (false, false) => self.forward(cx, operation),
         }
@@ -119,7 +133,7 @@ impl Operations {
     /// and daemons do not wait for one reply before they send the next `pg_temp` request, beacon or report.
     pub(super) fn resubmit_pending(&mut self, cx: &mut Cx<'_>) {
         self.waiting.extend(std::mem::take(&mut self.forwarded).into_values().map(|operation| *operation));
-        self.waiting.append(&mut self.queue);
+        self.waiting.extend(self.queue.take_all());
         self.waiting.make_contiguous().sort_by_key(|operation| operation.sequence);
         self.submit_waiting(cx);
     }

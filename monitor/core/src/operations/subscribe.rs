@@ -12,6 +12,7 @@ use mon_types::message::{MMonSubscribe, MMonSubscribeAck, Message};
 use mon_types::release::Release;
 
 use super::client::osd_of;
+use super::fair_queue::Lane;
 use super::{Operations, digest};
 use crate::budget::{ITEM_WORK, Task, message_bytes};
 use crate::bug::{self, Bug};
@@ -200,7 +201,7 @@ impl Operations {
             && wanted.next.0 > 0
             && osd::is_old_epoch(&read, &session.requester, wanted.next)
         {
-            self.old_maps.enqueue_subscriber(id);
+            self.old_maps.enqueue_subscriber(Lane::of(&session.requester), id);
             self.read_old_maps(cx);
         } else if kv::needs_all_keys(read.maps, name, wanted.next) {
             self.scan_subscription(cx, id, name)?;

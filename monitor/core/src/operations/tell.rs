@@ -256,7 +256,7 @@ impl Operations {
         let queued = self
             .queue
             .iter()
-            .chain(&self.log_backlog)
+            .chain(self.log_backlog.iter())
             .chain(&self.pacer.held)
             .chain(&self.peering.held)
             .chain(self.scans.operations())

@@ -1,13 +1,13 @@
-//! The core's inbox: three queues, so that clients never delay the quorum.
+//! The core's inbox: separate queues, so that clients never delay the quorum or Ceph's daemons.
 //!
-//! Internal events (finished writes, timers, admin requests) come first, then events of other monitors, then those
-//! of clients. Monitor and client connections wait while their queue is full, by count or by bytes. A flood of
-//! messages therefore only slows down its own connections.
+//! Internal events (finished writes, timers, admin requests) come first, then events of other monitors. Those of
+//! daemons and those of clients then alternate, and a session has only a few places in its queue. Connections wait
+//! while their queue is full, by count or by bytes. A flood of messages therefore only slows down its own connections.
 
 use std::sync::Arc;
 
 use mon_core::event::Event;
-use tokio::sync::{Semaphore, mpsc};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 use tokio::time::Instant;
 
 use crate::engine::clock::sleep_until;
@@ -17,6 +17,7 @@ use crate::engine::clock::sleep_until;
 pub struct EventSender {
     internal: mpsc::UnboundedSender<Event>,
     peers: Lane,
+    daemons: Lane,
     clients: Lane,
 }
 
@@ -40,11 +41,22 @@ struct LaneReceiver {
 pub struct EventReceiver {
     internal: mpsc::UnboundedReceiver<Event>,
     peers: LaneReceiver,
-    clients: LaneReceiver,
+    /// The queues of daemons and of clients. It is the turn of the first.
+    sessions: [LaneReceiver; 2],
 }
 
-/// An event with its weight in bytes.
-type WeightedEvent = (Event, u32);
+/// The sending end of one session of a client or daemon.
+#[derive(Debug)]
+pub(crate) struct SessionSender<'a> {
+    lane: &'a Lane,
+    places: Arc<Semaphore>,
+}
+
+/// An event with its weight in bytes, and the place of its session.
+type WeightedEvent = (Event, u32, Option<OwnedSemaphorePermit>);
+
+/// The most events of one session that another one can wait behind.
+const SESSION_EVENTS_MAX: usize = 32;
 
 /// Capacity of a queue in bytes. A single message may exceed it.
 const QUEUE_BYTES_MAX: u32 = 64 << 20;
@@ -57,10 +69,11 @@ pub struct Stopping;
 pub(crate) fn channel(peers_max: u32, clients_max: u32) -> (EventSender, EventReceiver) {
     let (internal_tx, internal) = mpsc::unbounded_channel();
     let (peers_tx, peers) = Lane::new(peers_max);
+    let (daemons_tx, daemons) = Lane::new(clients_max);
     let (clients_tx, clients) = Lane::new(clients_max);
     (
-        EventSender { internal: internal_tx, peers: peers_tx, clients: clients_tx },
-        EventReceiver { internal, peers, clients },
+        EventSender { internal: internal_tx, peers: peers_tx, daemons: daemons_tx, clients: clients_tx },
+        EventReceiver { internal, peers, sessions: [daemons, clients] },
     )
 }
 
@@ -73,10 +86,15 @@ impl Lane {
     }
 
     /// Queues an event, waiting until `bytes` of capacity are free.
-    async fn put(&self, event: Event, bytes: usize) -> Result<(), Stopping> {
+    async fn put(
+        &self,
+        event: Event,
+        bytes: usize,
+        place: Option<OwnedSemaphorePermit>,
+    ) -> Result<(), Stopping> {
         let weight = u32::try_from(bytes).unwrap_or(u32::MAX).clamp(self.weight_min, QUEUE_BYTES_MAX);
         self.capacity.acquire_many(weight).await.map_err(|_| Stopping)?.forget();
-        self.events.send((event, weight)).map_err(|_| Stopping)
+        self.events.send((event, weight, place)).map_err(|_| Stopping)
     }
 }
 
@@ -87,7 +105,7 @@ impl LaneReceiver {
     }
 
     /// Frees the event's capacity. From here on the core's own limits apply.
-    fn release(&self, (event, weight): WeightedEvent) -> Event {
+    fn release(&self, (event, weight, _place): WeightedEvent) -> Event {
         self.capacity.add_permits(weight as usize);
         event
     }
@@ -99,7 +117,19 @@ impl Drop for LaneReceiver {
     }
 }
 
+impl SessionSender<'_> {
+    /// Like [`EventSender::client_message`], but first waits for one of the session's places.
+    pub(crate) async fn send(&self, event: Event, bytes: usize) -> Result<(), Stopping> {
+        self.lane.put(event, bytes, self.places.clone().acquire_owned().await.ok()).await
+    }
+}
+
 impl EventSender {
+    pub(crate) fn for_session(&self, is_daemon: bool) -> SessionSender<'_> {
+        let lane = if is_daemon { &self.daemons } else { &self.clients };
+        SessionSender { lane, places: Semaphore::new(SESSION_EVENTS_MAX).into() }
+    }
+
     /// Sends an internal event. Their number is bounded by the work that the core has started.
     ///
     /// # Errors
@@ -113,7 +143,7 @@ impl EventSender {
     /// # Errors
     /// When the engine has stopped.
     pub async fn peer(&self, event: Event) -> Result<(), Stopping> {
-        self.peers.put(event, 0).await
+        self.peers.put(event, 0, None).await
     }
 
     /// Like [`EventSender::peer`], but waits until `bytes` of capacity are free.
@@ -121,7 +151,7 @@ impl EventSender {
     /// # Errors
     /// When the engine has stopped.
     pub async fn peer_message(&self, event: Event, bytes: usize) -> Result<(), Stopping> {
-        self.peers.put(event, bytes).await
+        self.peers.put(event, bytes, None).await
     }
 
     /// Sends an event of a client. Waits while the queue is full.
@@ -129,7 +159,7 @@ impl EventSender {
     /// # Errors
     /// When the engine has stopped.
     pub async fn client(&self, event: Event) -> Result<(), Stopping> {
-        self.clients.put(event, 0).await
+        self.clients.put(event, 0, None).await
     }
 
     /// Like [`EventSender::client`], but waits until `bytes` of capacity are free.
@@ -137,14 +167,16 @@ impl EventSender {
     /// # Errors
     /// When the engine has stopped.
     pub async fn client_message(&self, event: Event, bytes: usize) -> Result<(), Stopping> {
-        self.clients.put(event, bytes).await
+        self.clients.put(event, bytes, None).await
     }
 }
 
 impl EventReceiver {
     /// Returns whether all queues are empty.
     pub fn is_empty(&self) -> bool {
-        self.internal.is_empty() && self.peers.events.is_empty() && self.clients.events.is_empty()
+        self.internal.is_empty()
+            && self.peers.events.is_empty()
+            && self.sessions.iter().all(|it| it.events.is_empty())
     }
 
     /// Returns a queued event of another monitor, without waiting.
@@ -158,19 +190,25 @@ impl EventReceiver {
         self.internal.try_recv().ok().or_else(|| self.try_peer())
     }
 
-    /// Returns a queued client event without waiting, unless the deadline has passed.
+    /// Returns a queued event of a client or daemon without waiting, unless the deadline has passed.
     pub fn try_client(&mut self, now: Instant, deadline: Option<Instant>) -> Option<Event> {
-        if deadline.is_some_and(|at| at <= now) { None } else { self.clients.try_take() }
+        if deadline.is_some_and(|at| at <= now) {
+            return None;
+        }
+        self.sessions.reverse();
+        self.sessions.iter_mut().find_map(LaneReceiver::try_take)
     }
 
     /// Waits for the next event in priority order. Returns `None` if the deadline comes first.
     pub async fn next(&mut self, deadline: Option<Instant>) -> Option<Event> {
+        let [first, second] = &mut self.sessions;
         tokio::select! {
             biased;
             Some(event) = self.internal.recv() => Some(event),
             Some(weighed) = self.peers.events.recv() => Some(self.peers.release(weighed)),
             () = sleep_until(deadline) => None,
-            Some(weighed) = self.clients.events.recv() => Some(self.clients.release(weighed)),
+            Some(weighed) = first.events.recv() => Some(first.release(weighed)),
+            Some(weighed) = second.events.recv() => Some(second.release(weighed)),
         }
     }
 }
@@ -248,6 +286,23 @@ mod tests {
         assert!(poll_once(&mut huge).await.is_some());
         let mut small = Box::pin(sender.client_message(alive(), 1));
         assert!(poll_once(&mut small).await.is_none());
+    }
+
+    #[tokio::test]
+    async fn one_session_does_not_fill_the_queue_and_a_daemon_overtakes_it() {
+        let (sender, mut receiver) = channel(100, 100);
+        let (greedy, other) = (sender.for_session(false), sender.for_session(false));
+        let alive = || Event::ClientAlive { session: SessionId(1) };
+        for _ in 0..SESSION_EVENTS_MAX {
+            greedy.send(alive(), 0).await.unwrap();
+        }
+        let mut further = Box::pin(greedy.send(alive(), 0));
+        assert!(poll_once(&mut further).await.is_none());
+        other.send(alive(), 0).await.unwrap();
+        sender.for_session(true).send(Event::ClientClosed { session: SessionId(2) }, 0).await.unwrap();
+        let next = [(); 2].map(|()| receiver.try_client(Instant::now(), None));
+        assert!(next.iter().any(|event| matches!(event, Some(Event::ClientClosed { .. }))));
+        further.await.unwrap();
     }
 
     /// Polls a future exactly once.

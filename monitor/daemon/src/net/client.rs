@@ -15,7 +15,8 @@ use mon_types::entity::EntityType;
 use mon_types::features::Features;
 use mon_types::health::Severity;
 use mon_types::message::{Envelope, RawMessage};
-use mon_wire::{Incoming, Policy, Session, SessionError, SessionEvent, SessionFrame};
+use mon_wire::frame::FrameError;
+use mon_wire::{ConnectionError, Incoming, Policy, Session, SessionError, SessionEvent, SessionFrame};
 use tokio::sync::{Semaphore, mpsc};
 use tokio::time::Instant;
 use tracing::debug;
@@ -27,8 +28,9 @@ use super::registry::{ClientEntry, lock};
 use super::socket::Socket;
 use super::throttled_log::Reason;
 use super::transport::Transport;
+use super::window::Window;
 use crate::engine::clock::sleep_until;
-use crate::engine::queue::Stopping;
+use crate::engine::queue::{SessionSender, Stopping};
 
 /// Maximum number of replies taken from the engine at a time.
 const BATCH: usize = 256;
@@ -44,6 +46,8 @@ struct Client<'a, T> {
     con_type: Option<EntityType>,
     remote: SocketAddr,
     opened: bool,
+    events: SessionSender<'a>,
+    window: Window,
     timeout_ms: Arc<AtomicU64>,
 }
 
@@ -112,12 +116,20 @@ pub(super) async fn run(
         shared.throttled_log.log(remote.ip(), Reason::Full, text);
         return;
     };
-    let throttle = match authenticated.entity.kind == EntityType::Client {
-        true => shared.client_maps.clone(),
-        false => shared.daemon_maps.clone(),
+    let is_daemon = authenticated.entity.kind != EntityType::Client;
+    let throttle = if is_daemon { shared.daemon_maps.clone() } else { shared.client_maps.clone() };
+    let mut client = Client {
+        shared,
+        id,
+        session,
+        authenticated,
+        con_type,
+        remote,
+        opened: false,
+        events: shared.events.for_session(is_daemon),
+        window: Window::default(),
+        timeout_ms,
     };
-    let mut client =
-        Client { shared, id, session, authenticated, con_type, remote, opened: false, timeout_ms };
     if let Err(Stopping) = client.run(&mut socket, Replies::new(replies, throttle)).await
         && let Some(bytes) = client.session.poll_transmit(shared.clock.mono())
     {
@@ -129,7 +141,7 @@ pub(super) async fn run(
         report_full(shared, None);
     }
     if client.opened {
-        let _stopping = shared.events.client(Event::ClientClosed { session: id }).await;
+        let _stopping = client.events.send(Event::ClientClosed { session: id }, 0).await;
     }
 }
 
@@ -183,7 +195,9 @@ impl<T: Transport> Client<'_, T> {
             let recheck = blocked_since.map(|_| self.shared.clock.instant(now + BLOCKED_TIME_MAX));
             let deadline = deadline.into_iter().chain(recheck).min();
             tokio::select! {
-                turn = socket.read_or_write(|bytes| self.session.handle_bytes(self.shared.clock.mono(), bytes)) => {
+                turn = socket.write_or_read_if(self.window.is_open(), |bytes| {
+                    self.session.handle_bytes(self.shared.clock.mono(), bytes);
+                }) => {
                     match turn {
                         Ok(None) => blocked_since = None,
                         Ok(Some(())) => {}
@@ -197,6 +211,7 @@ impl<T: Transport> Client<'_, T> {
                         return Ok(());
                     }
                     for reply in first.into_iter().chain(std::iter::from_fn(|| replies.try_next())).take(BATCH) {
+                        self.window.replied(&reply);
                         if let Err(error) = self.session.send(now, reply.to_raw()) {
                             self.log_close(Reason::Budget, &error);
                             return Ok(());
@@ -219,12 +234,13 @@ impl<T: Transport> Client<'_, T> {
             }
             SessionEvent::Message(raw) => {
                 let (kind, bytes) = (raw.kind, raw.payload_len());
+                self.window.received(&raw);
                 match decode(raw).await {
                     Ok(parts) => {
                         let bytes = bytes / parts.len();
                         for part in parts {
                             let event = Event::from_client(session, part.into(), self.shared.config.release);
-                            self.shared.events.client_message(event, bytes).await?;
+                            self.events.send(event, bytes).await?;
                         }
                     }
                     Err(error) => {
@@ -236,11 +252,14 @@ impl<T: Transport> Client<'_, T> {
             }
             SessionEvent::Alive => Event::ClientAlive { session },
             SessionEvent::Down(error) | SessionEvent::Closed(error) => {
+                if matches!(error, ConnectionError::Frame(FrameError::TooLarge { .. })) {
+                    self.log_close(Reason::Message, &error);
+                }
                 debug!("client {} from {}: {error}", self.authenticated.entity, self.remote);
                 return Ok(());
             }
         };
-        self.shared.events.client(event).await
+        self.events.send(event, 0).await
     }
 
     fn log_close(&self, reason: Reason, error: &dyn std::fmt::Display) {

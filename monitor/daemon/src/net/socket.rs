@@ -72,13 +72,22 @@ impl Socket {
     /// The socket failed or the peer closed it.
     pub(crate) async fn read_or_write<T>(
         &mut self,
+        receive: impl FnMut(&[u8]) -> T,
+    ) -> io::Result<Option<T>> {
+        self.write_or_read_if(true, receive).await
+    }
+
+    /// Like [`Socket::read_or_write`], but leaves the input in the socket unless `may_read`.
+    pub(crate) async fn write_or_read_if<T>(
+        &mut self,
+        may_read: bool,
         mut receive: impl FnMut(&[u8]) -> T,
     ) -> io::Result<Option<T>> {
         std::future::poll_fn(|cx| {
             if !self.is_written() && self.poll_write(cx)?.is_ready() {
                 return Poll::Ready(Ok(None));
             }
-            self.poll_read(cx, &mut receive).map_ok(Some)
+            if may_read { self.poll_read(cx, &mut receive).map_ok(Some) } else { Poll::Pending }
         })
         .await
     }

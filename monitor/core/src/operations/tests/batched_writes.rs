@@ -65,7 +65,9 @@ fn a_change_that_leaves_the_value_empty_is_answered() {
     let mut world = World::new();
     let values = world.values;
     let request = world.send(&json!({"prefix": "config-key set", "key": "k", "val": "v"}), b"");
-    world.services.queue[0].call.as_mut().unwrap().command = &STORES_NOTHING;
+    let mut operation = world.services.queue.pop().unwrap();
+    operation.call.as_mut().unwrap().command = &STORES_NOTHING;
+    world.services.queue.put_back(operation);
     world.settle();
     assert_eq!((world.reply_to(request), world.values), (Some(CommandReply::done("done")), values));
 }

@@ -1,6 +1,6 @@
-//! One session's backlog of reads does not delay other sessions.
+//! One session's backlog does not delay other sessions.
 
-use mon_types::message::Message;
+use mon_types::message::{MMonGetOSDMap, Message};
 use serde_json::{Value, json};
 
 use super::harness::{World, command_message};
@@ -18,6 +18,47 @@ fn send_many(world: &mut World, id: u64, command: &Value, count: u64) -> Session
     session
 }
 
+/// Returns the number of replies before the first one to a session.
+fn place_of(world: &World, wanted: SessionId) -> usize {
+    let mut replies = world.effects.iter().filter(|effect| matches!(effect, Effect::Reply { .. }));
+    replies.position(|effect| matches!(effect, Effect::Reply { session, .. } if *session == wanted)).unwrap()
+}
+
+#[test]
+fn a_write_overtakes_the_backlog_of_another_session() {
+    let mut world = World::new();
+    let write = json!({"prefix": "log", "logtext": ["x"]});
+    let [greedy, other] = [(1, 2000), (2, 1)].map(|(id, count)| send_many(&mut world, id, &write, count));
+    world.settle();
+    assert_eq!(place_of(&world, other), 1);
+    assert!(world.take_replies(greedy).iter().map(|reply| reply.tid).eq(1..=2000));
+}
+
+#[test]
+fn a_request_of_old_maps_overtakes_the_backlog_of_another_session() {
+    let mut world = World::new();
+    world.computes = false;
+    let [greedy, other] = [1, 2].map(|id| world.open_session(id, "client.x", "allow *"));
+    for session in [greedy; 100].into_iter().chain([other]) {
+        world.client_send(session, 0, MMonGetOSDMap::default());
+    }
+    world.computes = true;
+    world.settle();
+    assert!(place_of(&world, other) <= 3);
+    assert_eq!(world.take_replies(greedy).len(), 100);
+}
+
+#[test]
+fn a_client_with_a_backlog_leaves_a_quarter_of_the_operations_to_others() {
+    let mut world = World::new();
+    world.services.state.settings.operations_max = 100;
+    let read = json!({"prefix": "osd stat"});
+    let [greedy, other] = [(1, 100), (2, 10)].map(|(id, count)| send_many(&mut world, id, &read, count));
+    world.settle();
+    assert!(world.services.state.sessions.find(greedy).is_none());
+    assert_eq!(world.take_replies(other).len(), 10);
+}
+
 #[test]
 fn a_read_overtakes_the_backlog_of_another_session() {
     let mut world = World::new();
@@ -30,16 +71,13 @@ fn a_read_overtakes_the_backlog_of_another_session() {
         world.computes = false;
         if prefix == "config-key ls" {
             world.settle();
-            assert_eq!(world.services.scans.count(), 50);
+            assert_eq!(world.services.scans.operations().count(), 50);
         }
         let other = send_many(&mut world, 2, &json!({"prefix": prefix}), 1);
         world.settle();
         world.computes = true;
         world.settle();
-        let mut replies = world.effects.iter().filter(|effect| matches!(effect, Effect::Reply { .. }));
-        let place =
-            replies.position(|effect| matches!(effect, Effect::Reply { session, .. } if *session == other));
-        assert!(place.unwrap() <= 2, "{prefix}: {place:?}");
+        assert!(place_of(&world, other) <= 2, "{prefix}");
         assert!(world.take_replies(greedy).iter().map(|reply| reply.tid).eq(1..=50));
     }
 }
@@ -51,5 +89,5 @@ fn the_reads_of_a_closed_session_are_dropped_in_one_turn() {
     world.with(|services, cx| services.client_closed(cx, session));
     world.services.read_requested(ReadId(1000));
     world.with(|services, cx| services.read_ready(cx, ReadId(1000)).unwrap());
-    assert_eq!(world.services.reads.count(), 0);
+    assert_eq!(world.services.reads.operations().count(), 0);
 }
