@@ -4,6 +4,7 @@
 //! are started in a temporary directory, measured the same way, and compared.
 
 mod args;
+mod crowd;
 mod etcd;
 mod failover;
 mod latency;
@@ -25,7 +26,8 @@ use mon_client::{Client, ClientError, Mode, Target, TargetError};
 pub(crate) use self::args::BenchArgs;
 
 use self::args::{
-    Benchmark, ClusterArgs, FailoverArgs, LoadArgs, ModeArg, OsdsArgs, Output, Peer, SignalArg, Victim,
+    Benchmark, ClusterArgs, CrowdArgs, FailoverArgs, Greedy, LoadArgs, ModeArg, OsdsArgs, Output, Peer,
+    SignalArg, Victim,
 };
 use self::etcd::EtcdTrio;
 use crate::dev;
@@ -51,6 +53,10 @@ pub(crate) enum BenchError {
         "the benchmark's OSDs stay in the map, so this needs a new cluster: create one with 'mon dev up'"
     )]
     NotDisposable,
+    #[error(
+        "this is not a development cluster, and the load can stall its clients: add --yes-i-really-mean-it"
+    )]
+    Unconfirmed,
     #[error("cancelled: no monitor was signalled")]
     Declined,
     #[error("cannot listen as a fake OSD: {0}")]
@@ -134,7 +140,9 @@ impl Restarter {
 pub(crate) async fn run(args: BenchArgs) -> Result<(), BenchError> {
     mon_daemon::startup::host::raise_open_file_limit();
     match args.what {
-        Benchmark::Failover(FailoverArgs { cluster, .. }) | Benchmark::Osds(OsdsArgs { cluster, .. })
+        Benchmark::Failover(FailoverArgs { cluster, .. })
+        | Benchmark::Osds(OsdsArgs { cluster, .. })
+        | Benchmark::Crowd(CrowdArgs { cluster, .. })
             if cluster.peer == Some(Peer::Etcd) =>
         {
             Err(BenchError::NotForEtcd)
@@ -148,6 +156,7 @@ pub(crate) async fn run(args: BenchArgs) -> Result<(), BenchError> {
         },
         Benchmark::Turns(args) => turns::run(&args).map_err(BenchError::Turns),
         Benchmark::Osds(args) => osds(&args).await,
+        Benchmark::Crowd(args) => crowd(&args).await,
         Benchmark::Put(args) => load(&args, load::Operation::Put).await,
         Benchmark::Get(args) => load(&args, load::Operation::Get).await,
         Benchmark::Failover(args) => failover(&args).await,
@@ -249,6 +258,26 @@ async fn osds(args: &OsdsArgs) -> Result<(), BenchError> {
     }
     progress.finish_and_clear();
     osds::print(args.cluster.output, plan, &results);
+    Ok(())
+}
+
+async fn crowd(args: &CrowdArgs) -> Result<(), BenchError> {
+    let is_disposable = args.cluster.conf.as_deref().map_or(Ok(true), dev::is_dev_cluster)?;
+    if !is_disposable && !args.yes_i_really_mean_it {
+        return Err(BenchError::Unconfirmed);
+    }
+    let mut results = Vec::new();
+    for which in args.cluster.sources() {
+        let subject = args.cluster.open_cluster(which)?;
+        wait_for_quorum(&subject.target).await?;
+        if is_disposable && args.greedy == Some(Greedy::Reads) {
+            crowd::fill_log(&subject.target).await?;
+        }
+        results.push((subject.name, crowd::measure(&subject.target, args).await?));
+    }
+    let columns = results.iter().map(|(name, figures)| (name.as_str(), figures.clone())).collect();
+    let document = serde_json::json!({"operation": "crowd", "clients": args.clients});
+    osds::print_columns(args.cluster.output, "a bystander", document, columns);
     Ok(())
 }
 

@@ -244,6 +244,9 @@ fn limits(target: &Target) -> Limits {
         handshake_timeout: target.connect_timeout,
         keepalive_after: Some(ask),
         idle_timeout: Some(leave),
+        // The client keeps every unanswered request anyway, and would resend them into the same limit.
+        queue_bytes_max: usize::MAX,
+        queue_messages_max: usize::MAX,
         ..Limits::client()
     }
 }

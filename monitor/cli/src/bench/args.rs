@@ -42,12 +42,49 @@ pub(super) enum Benchmark {
         mon bench waits --conf /tmp/cluster/ceph.conf    a new `mon dev` cluster"
     )]
     Waits(ClusterArgs),
+    /// Measure how long a client waits beside thousands of others, or beside a greedy one
+    #[command(after_help = "Examples:\n  \
+        mon bench crowd --conf /tmp/cluster/ceph.conf --clients 10000\n  \
+        mon bench crowd --conf /tmp/cluster/ceph.conf --greedy writes --peer ceph    against ceph-mon")]
+    Crowd(CrowdArgs),
     /// Measure the longest turn of the event loop for each message type, sync, scrub and trim, in CPU time
     #[command(after_help = "Three monitors run in this process, with stores in a temporary directory.\n\n\
         Examples:\n  \
         mon bench turns\n  \
         mon bench turns --osds 1000 -o json")]
     Turns(TurnsArgs),
+}
+
+#[derive(Debug, Args)]
+pub(super) struct CrowdArgs {
+    #[command(flatten)]
+    pub(super) cluster: ClusterArgs,
+    /// Number of idle clients, which subscribe to the same maps as librados
+    #[arg(long, default_value_t = 1000, value_parser = clap::value_parser!(u32).range(..=50_000))]
+    pub(super) clients: u32,
+    /// Add a client that keeps costly commands in flight
+    #[arg(long, value_enum)]
+    pub(super) greedy: Option<Greedy>,
+    /// Number of commands that the greedy client keeps in flight
+    #[arg(long, default_value_t = 11_990, requires = "greedy", value_parser = clap::value_parser!(u32).range(1..=11_990))]
+    pub(super) in_flight: u32,
+    /// Monitor of the greedy client and the measured one, as a position in mon_host that counts from 0
+    #[arg(long, value_name = "INDEX", default_value_t = 0)]
+    pub(super) monitor: usize,
+    /// Duration of the measurement, in seconds
+    #[arg(long, default_value_t = 20, value_parser = clap::value_parser!(u32).range(1..))]
+    pub(super) seconds: u32,
+    /// Load a cluster that does not belong to `mon dev`. That can stall its clients and fill its monitors' disks
+    #[arg(long)]
+    pub(super) yes_i_really_mean_it: bool,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+pub(super) enum Greedy {
+    /// `log last 10000`. The log of a development cluster is filled first
+    Reads,
+    /// `config-key set` with 64 KiB
+    Writes,
 }
 
 #[derive(Debug, Args)]
