@@ -4,7 +4,7 @@ use std::process::Command;
 
 use anyhow::{Context, Result};
 
-use crate::gate::Build;
+use crate::gate::{Build, cargo};
 use crate::report::Report;
 use crate::{kernel, native, paths, soak, stock};
 
@@ -24,7 +24,7 @@ pub(crate) fn run(arguments: &[String], build: Build<'_>, report: &mut Report) -
     if !build(&["mon", "mon-nemesis"], report) {
         return Ok(());
     }
-    let mut runner = runner(way, "nemesis");
+    let mut runner = runner(way, "nemesis", "dev");
     run_seeded("nemesis", &mut runner, arguments, report);
     Ok(())
 }
@@ -41,23 +41,32 @@ pub(crate) fn thrash(arguments: &[String], build: Build<'_>, report: &mut Report
         if !words.contains(&"drill") {
             stock::provide_checker(release)?;
         }
-        if words.contains(&"host") {
+        if words.contains(&"host") || words.contains(&"host-domains") {
             kernel::provide(report);
         }
     }
-    if build(&["mon", "mon-nemesis"], report) {
+    // An unoptimized monitor would take an hour to age the store.
+    let is_optimized = words.contains(&"isolation");
+    let optimize = ["build", "--profile", "dist", "--package", "mon-daemon"];
+    if build(&["mon", "mon-nemesis"], report)
+        && (!is_optimized || report.step("build an optimized mon", cargo().args(optimize)))
+    {
         // In a PID namespace, no daemon outlives the runner.
-        let way = [UNSHARE_OPTIONS[0], &["--pid", "--fork", "--kill-child"]].concat();
-        let mut runner = runner(&way, "thrash");
+        let way = [UNSHARE_OPTIONS[0], &["--pid", "--fork", "--kill-child", "--mount-proc"]].concat();
+        let mut runner = runner(&way, "thrash", if is_optimized { "dist" } else { "dev" });
         run_seeded("thrash", runner.args(["thrash", "--stock"]).arg(stock::folder()), arguments, report);
     }
     Ok(())
 }
 
-fn runner(unshare_options: &[&str], name: &str) -> Command {
+fn runner(unshare_options: &[&str], name: &str, profile: &str) -> Command {
     let mut runner = Command::new("unshare");
     runner.args(unshare_options).arg(paths::target().join("mon-nemesis"));
-    runner.arg("--mon").arg(paths::target().join("mon")).arg("--out").arg(paths::target().join(name));
+    runner
+        .arg("--mon")
+        .arg(paths::target_of(profile).join("mon"))
+        .arg("--out")
+        .arg(paths::target().join(name));
     runner
 }
 

@@ -39,7 +39,7 @@ const DIFFER: [(&str, &[&[&str]]); 5] = [
 ];
 
 /// Parts with the thrash, and the arguments of their runs.
-const THRASH: [(&str, &[&str]); 10] = [
+const THRASH: [(&str, &[&str]); 11] = [
     ("drill-16", &["--part drill --release 16"; 10]),
     ("drill-18", &["--part drill --release 18"; 10]),
     ("drill-20", &["--part drill --release 20"; 10]),
@@ -48,6 +48,7 @@ const THRASH: [(&str, &[&str]); 10] = [
     ("thrash-20", &["--part mixed --release 20"; 2]),
     ("thrash-stretch", &["--part mixed --stretch"; 2]),
     ("thrash-domains", &["--part host-domains --runs 1"]),
+    ("thrash-isolation", &["--part isolation"]),
     ("thrash-host", &["--part host --runs 1", "--part host-guards", "--part host-load"]),
     (
         "thrash-compare",

@@ -6,6 +6,7 @@
 mod ambush;
 mod clocks;
 mod command_checks;
+mod crowd;
 mod daemons;
 mod disk;
 mod drill;
@@ -145,6 +146,7 @@ impl<P: Process> World<P> {
         if world.plan.daemons {
             world.install_daemons();
         }
+        world.install_crowd();
         world.draw_fault(0);
         world
     }

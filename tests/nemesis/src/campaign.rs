@@ -14,6 +14,7 @@ use rand::seq::SliceRandom;
 use rand_chacha::ChaCha12Rng;
 
 use crate::cluster::{Cluster, Kind, Plan, Tools};
+use crate::disk::FileSystem;
 use crate::fault::Class;
 use crate::member::Member;
 use crate::round::{self, Finals, RoundFailure, RoundSummary};
@@ -78,7 +79,15 @@ fn run_rounds(
     cluster: &mut Option<Cluster>,
 ) -> Result<()> {
     let size = campaign.size;
-    let plan = Plan { folder, ceph_root: None, tools, size, stretch: false, for_kernel: false };
+    let plan = Plan {
+        folder,
+        ceph_root: None,
+        tools,
+        size,
+        stretch: false,
+        for_kernel: false,
+        file_system: FileSystem::Small,
+    };
     let cluster = cluster.insert(
         Cluster::create(plan, campaign.number, Kind::Moncluster, SETTINGS)
             .with_context(|| format!("a cluster of {size}"))?,

@@ -43,7 +43,7 @@ pub(crate) struct Tools {
 pub(crate) struct Plan<'a> {
     /// The directory for all its files.
     pub(crate) folder: &'a Path,
-    /// Without a Ceph root, the cluster has only moncluster monitors, with small disks and clocks of their own.
+    /// Without a Ceph root, the cluster has only moncluster monitors, with clocks of their own.
     pub(crate) ceph_root: Option<&'a CephRoot>,
     pub(crate) tools: &'a Tools,
     /// The number of monitors.
@@ -51,6 +51,8 @@ pub(crate) struct Plan<'a> {
     pub(crate) stretch: bool,
     /// Whether all keys have the type `aes`, the only one that the kernel supports.
     pub(crate) for_kernel: bool,
+    /// That of each monitor's disk.
+    pub(crate) file_system: FileSystem,
 }
 
 /// A cluster. Each of its first monitors has a host of its own, whose slot is the monitor's index. With a Ceph root,
@@ -82,7 +84,7 @@ impl Cluster {
         fs::create_dir_all(&folder)?;
         mount(&["--bind", &plan.folder.to_string_lossy()], &folder)?;
         let has_ceph = plan.ceph_root.is_some();
-        let file_system = if has_ceph { FileSystem::Journaled } else { FileSystem::Small };
+        let file_system = plan.file_system;
         let mut network = Network::create(number)?;
         let monitors = (0..plan.size).map(|_| Member::create(&folder, kind, network.add()?, file_system));
         let monitors = monitors.collect::<Result<Vec<_>>>()?;

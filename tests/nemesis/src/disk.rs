@@ -28,6 +28,8 @@ pub(crate) enum FileSystem {
     Small,
     /// 1 GiB, which is enough for ceph-mon. Its journal lets it survive [`Disk::fail`].
     Journaled,
+    /// 10 GiB, for an aged store.
+    Large,
 }
 
 /// How long a slow disk runs between freezes.
@@ -39,6 +41,7 @@ impl Disk {
         let (size_mb, journal): (u64, _) = match file_system {
             FileSystem::Small => (64, "^has_journal"),
             FileSystem::Journaled => (1024, "has_journal"),
+            FileSystem::Large => (10 << 10, "has_journal"),
         };
         fs::create_dir_all(mount)?;
         let image = mount.with_extension("img");

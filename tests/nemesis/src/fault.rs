@@ -85,7 +85,7 @@ impl Fault {
                 let dead = kill(cluster, &victims)?;
                 match cluster.file_system {
                     FileSystem::Small => dead,
-                    FileSystem::Journaled => fail_disks(cluster, &victims)?,
+                    FileSystem::Journaled | FileSystem::Large => fail_disks(cluster, &victims)?,
                 }
             }
             Class::Wipe => {

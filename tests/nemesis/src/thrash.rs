@@ -5,12 +5,15 @@ mod attach;
 mod churn;
 mod clients;
 mod compare;
+mod crowd;
 mod daemon_fault;
 mod drill;
 mod gateways;
 mod host;
+mod isolation;
 mod mixed;
 mod probe;
+mod recorder;
 mod round;
 mod verify;
 
@@ -22,6 +25,7 @@ use anyhow::{Result, anyhow, ensure};
 use mon_interop::ceph_root::CephRoot;
 
 use crate::cluster::{Plan, Tools, mount, unused_folder};
+use crate::disk::FileSystem;
 use crate::fault::Class;
 
 #[derive(Debug, clap::Args)]
@@ -55,6 +59,9 @@ pub(crate) struct Arguments {
     /// Number of runs of the parts host and host-domains for each configuration.
     #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u8).range(1..=20))]
     runs: u8,
+    /// Number of clients, and of old OSD maps, in the part isolation.
+    #[arg(long, default_value_t = 10_000)]
+    size: u32,
     /// Run five monitors in stretch mode, instead of three.
     #[arg(long)]
     stretch: bool,
@@ -80,6 +87,8 @@ enum Part {
     HostDomains,
     /// Saturated OSDs with and without `mon_host_failure_timeout`: verdicts, laggy PGs, throughput and latency.
     HostLoad,
+    /// How long a bystander waits beside dead clients, a greedy client and background work, also with ceph-mon.
+    Isolation,
     /// The disaster drill: one to three losses of the quorum, recovered by the guides with mistakes. No data may be lost.
     Drill,
 }
@@ -113,10 +122,12 @@ pub(crate) fn run(arguments: &Arguments, out: &Path, tools: &Tools) -> Result<bo
             tools,
             stretch,
             for_kernel: part == Part::Host,
+            file_system: if part == Part::Isolation { FileSystem::Large } else { FileSystem::Journaled },
         };
         let result = match part {
             Part::Mixed => mixed::run(plan, &checker_root, &faults, arguments, seed),
             Part::Compare => compare::run(plan, &faults, seed),
+            Part::Isolation => isolation::run(plan, arguments.size),
             Part::Drill => drill::run(plan, seed),
             Part::Host => host::stalls::run(plan, arguments.runs),
             Part::HostGuards => host::guards::run(plan),

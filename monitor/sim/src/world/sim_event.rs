@@ -30,6 +30,8 @@ pub(super) enum SimEvent {
     User { user: usize, turn: u64 },
     /// A message reaches a user.
     ToUser { user: usize, session: SessionId, delivery: Box<users::Delivery> },
+    /// A greedy client connects.
+    Crowd { client: u64 },
     /// A daemon's once-a-second tick.
     Daemon { host: usize },
     /// A message reaches a daemon.
@@ -70,6 +72,7 @@ impl<P: Process> World<P> {
             SimEvent::Client { client, after } => self.client_turn(client, after),
             SimEvent::User { user, turn } => self.user_turn(user, turn),
             SimEvent::ToUser { user, session, delivery: word } => self.deliver_to_user(user, session, *word),
+            SimEvent::Crowd { client } => self.crowd_turn(client),
             SimEvent::Daemon { host } => self.daemon_turn(host),
             SimEvent::ToDaemon { session, delivery: word } => self.deliver_to_daemon(session, *word),
             SimEvent::WireTimer { node, peer, incarnation: life } => self.wire_timer(node, peer, life),

@@ -1,13 +1,11 @@
 //! The parts for `mon_host_failure_timeout`, and the cluster that they share.
 
-mod client;
 pub(super) mod domains;
 pub(super) mod guards;
 mod kernel;
 pub(super) mod load;
 pub(super) mod stalls;
 
-use std::process::Command;
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
@@ -49,13 +47,6 @@ impl Cluster {
     fn verdicts(&self) -> Result<usize> {
         let log = self.admin.run(&json!({"prefix": "log last", "num": 10_000, "level": "warn"}))?;
         Ok(String::from_utf8_lossy(&log).matches("its daemons are failed").count())
-    }
-
-    /// Builds the command for a function of `host/clients.py`.
-    fn python(&self, arguments: &[&str]) -> Result<Command> {
-        let mut python = self.ceph_command(self.launcher.ceph_root()?, "python3");
-        python.args(["-u", "-c", include_str!("host/clients.py")]).args(arguments);
-        Ok(python)
     }
 }
 

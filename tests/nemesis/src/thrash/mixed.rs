@@ -16,6 +16,7 @@ use serde_json::json;
 
 use super::churn::{self, Churn};
 use super::clients::Checkers;
+use super::crowd::Crowd;
 use super::daemon_fault::DaemonFault;
 use super::gateways::Group;
 use super::round::{Lab, Round};
@@ -143,6 +144,7 @@ fn run_rounds(
             lab.cluster.wait_until_recovered()?;
         }
         gateways.iter_mut().try_for_each(|group| group.shake(&lab.cluster, rng))?;
+        let _crowds = start_crowds(&mut lab.cluster, rounds)?;
         // A ceph-mon leader crashes if it commits a monmap during a scrub (`Monitor::scrub`).
         if !hits_a_site && monitor != Some(Class::Strategy) {
             lab.cluster.wait_for_quorum()?;
@@ -176,6 +178,18 @@ fn run_rounds(
         println!("    the NVMe-oF gateways serve their ANA groups, after {} restarts", group.restarts);
     }
     Ok((rounds, switcher.switches))
+}
+
+/// Every round has clients that have stopped reading, one of them with a backlog of replies, and a greedy reader.
+fn start_crowds(cluster: &mut Cluster, round: usize) -> Result<[Crowd; 2]> {
+    cluster.wait_for_quorum()?;
+    let start = |sizes| {
+        Crowd::start(cluster, cluster.client_slot(), &format!("--greedy=reads --monitor={round} {sizes}"))
+    };
+    let dead = start("--clients=100 --in-flight=50")?;
+    let greedy = start("--clients=0 --in-flight=20")?;
+    dead.freeze()?;
+    Ok([dead, greedy])
 }
 
 /// Draws from a shuffled deck, so that every card comes before one repeats.

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 use std::fs;
+use std::sync::atomic::{AtomicU8, Ordering};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, anyhow, ensure};
@@ -11,11 +12,13 @@ use rustix::process::Signal;
 use serde_json::{Value, json};
 
 use super::LEASES_SHORT_AFTER;
-use super::client::Client;
-use super::stalls::TUNED;
+use super::kernel::Kernel;
+use super::stalls::{TUNED, WARM_UP};
 use crate::admin::items;
 use crate::cluster::{Cluster, Kind, Plan};
 use crate::daemons::{ERASURE, OSDS, REPLICATED, ensure_osds_up};
+use crate::thrash::crowd::Crowd;
+use crate::thrash::recorder::Recorder;
 
 const SETUPS: [(&str, Kind, &str); 3] = [
     ("timeout 2 s", Kind::Moncluster, "mon_host_failure_timeout=2"),
@@ -35,6 +38,12 @@ enum Case {
     Rack,
     /// A site of a stretch cluster dies.
     Site,
+    /// `SmallPool`, with the client on another erasure-coded pool.
+    Erasure,
+    /// `SmallPool`, with the kernel's RBD and CephFS clients.
+    Kernel,
+    /// `Rack`, with 1,000 clients that die too.
+    Crowd,
 }
 
 /// A cluster whose OSDs have hosts of their own.
@@ -46,14 +55,19 @@ struct Lab {
 
 /// The configurations run side by side, because their clusters mostly wait.
 pub(in crate::thrash) fn run(plan: Plan<'_>, runs: u8) -> Result<()> {
-    println!("    seconds for which the PGs that can serve stall: median (longest) of {runs} runs");
+    println!(
+        "    seconds for which the PGs that can serve stall: median (longest) of {runs} runs; the first three rows have one"
+    );
     println!("    {:<10} {}", "", SETUPS.map(|(name, ..)| format!("{name:>17}")).concat());
-    for (case, row) in [Case::Degraded, Case::SmallPool, Case::Rack, Case::Site].into_iter().zip(0_u8..) {
+    let next_number = &AtomicU8::new(4);
+    let repeated = [Case::Degraded, Case::SmallPool, Case::Rack, Case::Site].map(|case| (case, runs));
+    for (case, runs) in
+        [Case::Erasure, Case::Kernel, Case::Crowd].map(|case| (case, 1)).into_iter().chain(repeated)
+    {
         let results = std::thread::scope(|scope| {
-            let threads = [0_u8, 1, 2].map(|column| {
-                let (name, program, settings) = SETUPS[usize::from(column)];
-                let run = move |nth: u8| {
-                    let number = 4 + (row * 3 + column) * runs + nth;
+            let threads = SETUPS.map(|(name, program, settings)| {
+                let run = move |_| {
+                    let number = next_number.fetch_add(1, Ordering::Relaxed);
                     let plan = Plan { folder: &plan.folder.join(number.to_string()), ..plan };
                     measure(plan, number, case, program, settings)
                         .with_context(|| format!("{case:?}, {name}, cluster {number}"))
@@ -78,7 +92,11 @@ pub(in crate::thrash) fn run(plan: Plan<'_>, runs: u8) -> Result<()> {
 
 /// Returns the longest stall in seconds.
 fn measure(plan: Plan<'_>, number: u8, case: Case, program: Kind, settings: &str) -> Result<f64> {
-    let plan = if case == Case::Site { Plan { stretch: true, size: 5, ..plan } } else { plan };
+    let plan = if case == Case::Site {
+        Plan { stretch: true, size: 5, ..plan }
+    } else {
+        Plan { for_kernel: case == Case::Kernel, ..plan }
+    };
     let mut cluster = Cluster::create(plan, number, program, &settings.replace(' ', "\n"))?;
     let mut hosts = [0; OSDS];
     for host in &mut hosts {
@@ -89,28 +107,37 @@ fn measure(plan: Plan<'_>, number: u8, case: Case, program: Kind, settings: &str
     wait::hold(LEASES_SHORT_AFTER.saturating_sub(created.elapsed()));
     let objects = lab.objects_that_stay_available()?;
     let arguments: Vec<&str> =
-        ["sweep", REPLICATED].into_iter().chain(objects.iter().map(String::as_str)).collect();
-    let client = Client::start(&lab.cluster, lab.cluster.client_slot(), &arguments)?;
+        ["sweep", lab.pool()].into_iter().chain(objects.iter().map(String::as_str)).collect();
+    let client = Recorder::start(&lab.cluster, lab.cluster.client_slot(), &arguments)?;
     if program == Kind::Moncluster {
         lab.try_harmless_outages(&client)?;
     }
+    let kernel = (case == Case::Kernel).then(|| lab.start_kernel()).transpose()?;
+    let crowd =
+        (case == Case::Crowd).then(|| Crowd::start(&lab.cluster, hosts[0], "--clients=1000")).transpose()?;
     client.wait_for_more(40)?;
     let before = client.records()?.len();
     lab.kill_victims()?;
+    crowd.map(Crowd::finish).transpose()?;
     client.wait_for_more(20)?;
+    let kernel_gaps = kernel.map(Kernel::longest_gaps).transpose()?.into_iter().flatten();
     let records = client.records()?;
     for daemon in std::mem::take(&mut lab.cluster.daemons) {
         let data = lab.cluster.folder.join(&daemon.process.name);
         drop(daemon);
         fs::remove_dir_all(data)?;
     }
-    Ok(records[before - 1..].windows(2).map(|pair| pair[1].0 - pair[0].0).fold(0.0, f64::max))
+    Ok(records[before - 1..]
+        .windows(2)
+        .map(|pair| pair[1].0 - pair[0].0)
+        .chain(kernel_gaps.map(|gap| gap.as_secs_f64()))
+        .fold(0.0, f64::max))
 }
 
 impl Lab {
     /// Returns the slots of the OSDs that die. They are the first ones.
     fn victims(&self) -> Vec<usize> {
-        self.hosts[..if matches!(self.case, Case::Rack | Case::Site) { 2 } else { 1 }].to_vec()
+        self.hosts[..if matches!(self.case, Case::Rack | Case::Crowd | Case::Site) { 2 } else { 1 }].to_vec()
     }
 
     fn populate(&mut self) -> Result<()> {
@@ -120,14 +147,14 @@ impl Lab {
         let pool = json!({"prefix": "osd pool create", "pool": REPLICATED, "pg_num": 8});
         let commands = match self.case {
             Case::Degraded | Case::Site => vec![pool],
-            Case::SmallPool => vec![
+            Case::SmallPool | Case::Kernel | Case::Erasure => vec![
                 json!({"prefix": "osd erasure-code-profile set", "name": "small", "profile": ["k=2", "m=1"]}),
                 json!({"prefix": "osd pool create", "pool": ERASURE, "pg_num": 8, "pool_type": "erasure", "erasure_code_profile": "small"}),
                 json!({"prefix": "osd pool set", "pool": ERASURE, "var": "min_size", "val": "3"}),
                 pool,
             ],
             // All primaries die, so only replicas can be asked for their leases.
-            Case::Rack => vec![
+            Case::Rack | Case::Crowd => vec![
                 json!({"prefix": "osd primary-affinity", "id": 2, "weight": 0.0}),
                 json!({"prefix": "osd primary-affinity", "id": 3, "weight": 0.0}),
                 json!({"prefix": "osd crush rule create-replicated", "name": "wide", "root": "default", "type": "datacenter"}),
@@ -144,15 +171,37 @@ impl Lab {
                     .run(&json!({"prefix": "osd down", "ids": ["3"], "definitely_dead": true}))
                     .map(drop)
             }
-            Case::SmallPool | Case::Rack => Ok(()),
+            Case::Erasure => {
+                let create = json!({"prefix": "osd pool create", "pool": self.pool(), "pg_num": 8, "pool_type": "erasure", "erasure_code_profile": "small"});
+                self.cluster.admin.run(&create).map(drop)
+            }
+            Case::Kernel => {
+                let slot = self.cluster.client_slot();
+                Kernel::add_file_system(&mut self.cluster, slot)
+            }
+            Case::SmallPool | Case::Rack | Case::Crowd => Ok(()),
         }
+    }
+
+    /// Returns the client's pool.
+    fn pool(&self) -> &'static str {
+        if self.case == Case::Erasure { "redundant" } else { REPLICATED }
+    }
+
+    /// Starts the kernel's clients at the leader, and waits until they have sent it a keepalive.
+    fn start_kernel(&mut self) -> Result<Kernel> {
+        let leader = self.cluster.wait_for_quorum()?;
+        let mut kernel = Kernel::attach(&self.cluster, leader)?;
+        wait::hold(WARM_UP);
+        kernel.start_writes()?;
+        Ok(kernel)
     }
 
     /// Returns an object of each PG that keeps `min_size`.
     fn objects_that_stay_available(&self) -> Result<Vec<String>> {
         let mut by_pg = BTreeMap::new();
         for object in (0..32).map(|number| number.to_string()) {
-            let map = json!({"prefix": "osd map", "pool": REPLICATED, "object": object, "format": "json"});
+            let map = json!({"prefix": "osd map", "pool": self.pool(), "object": object, "format": "json"});
             let map: Value = serde_json::from_slice(&self.cluster.admin.run(&map)?)?;
             if self.case != Case::Degraded || items(&map["acting"]).count() == 3 {
                 by_pg.insert(map["pgid"].to_string(), object);
@@ -169,7 +218,7 @@ impl Lab {
         self.cluster.network.block(links)
     }
 
-    fn try_harmless_outages(&mut self, client: &Client) -> Result<()> {
+    fn try_harmless_outages(&mut self, client: &Recorder) -> Result<()> {
         let (all, hosts) = (self.cluster.network.slots(), self.hosts);
         self.separate(&self.victims(), &self.cluster.indexes().collect::<Vec<_>>())?;
         wait::hold(OUTAGE);

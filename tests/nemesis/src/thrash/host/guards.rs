@@ -7,7 +7,6 @@ use moncluster_wait as wait;
 use rustix::process::Signal;
 use serde_json::json;
 
-use super::client::Client;
 use super::{LEASES_SHORT_AFTER, wait_for_io};
 use crate::admin::items;
 use crate::cluster::{Cluster, Kind, Plan, RECOVERY_TIMEOUT};
@@ -15,6 +14,7 @@ use crate::daemons::{OSDS, REPLICATED};
 use crate::thrash::clients::Clients;
 use crate::thrash::daemon_fault::{active_manager, active_mds};
 use crate::thrash::probe::{lock, longest_gap};
+use crate::thrash::recorder::Recorder;
 
 const SETTINGS: &str = "mon_host_failure_timeout = 2\ncluster network = 10.4.1.0/24";
 const PUBLIC_NETWORK: &str = "10.4.0.0/24";
@@ -148,8 +148,8 @@ impl Lab {
     fn read_in_partition(&mut self, osd: usize, what: &str, addresses: &str) -> Result<()> {
         let object = self.object_with_primary(osd)?;
         let writer =
-            Client::start(&self.cluster, self.cluster.client_slot(), &["write", REPLICATED, &object])?;
-        let reader = Client::start(&self.cluster, self.hosts[osd], &["read", REPLICATED, &object])?;
+            Recorder::start(&self.cluster, self.cluster.client_slot(), &["write", REPLICATED, &object])?;
+        let reader = Recorder::start(&self.cluster, self.hosts[osd], &["read", REPLICATED, &object])?;
         let before = self.cluster.verdicts()?;
         self.cut(osd, addresses, 1.0)?;
         wait::until(
@@ -195,17 +195,17 @@ impl Lab {
     /// A host dies with the owner of an RBD lock and of a file's caps. Another client takes both.
     fn fence(&mut self) -> Result<()> {
         let ip = self.cluster.network.address(self.hosts[0]).to_string();
-        let owner = Client::start(&self.cluster, self.hosts[0], &["hold", REPLICATED])?;
+        let owner = Recorder::start(&self.cluster, self.hosts[0], &["hold", REPLICATED])?;
         self.cut(0, ALL, 1.0)?;
         drop(owner);
         let start = Instant::now();
         self.cluster.admin.run(&json!({"prefix": "node fence", "ip": ip, "yes_i_really_mean_it": true}))?;
-        Client::start(&self.cluster, self.cluster.client_slot(), &["hold", REPLICATED])?;
+        Recorder::start(&self.cluster, self.cluster.client_slot(), &["hold", REPLICATED])?;
         let took = start.elapsed();
         ensure!(took < Duration::from_secs(25), "the takeover took {took:.1?}, as long as without a fence");
         println!("    a fenced host's RBD lock and CephFS caps were taken over after {took:.1?}");
         self.cluster.admin.run(&json!({"prefix": "node unfence", "ip": ip}))?;
         self.repair(0)?;
-        Client::start(&self.cluster, self.hosts[0], &["write", REPLICATED, "unfenced"]).map(drop)
+        Recorder::start(&self.cluster, self.hosts[0], &["write", REPLICATED, "unfenced"]).map(drop)
     }
 }

@@ -34,7 +34,7 @@ const SETUPS: [(&str, Kind, &str); 5] = [
 const DEFAULT_SETUP: usize = 2;
 const COLUMNS: [&str; 6] = ["RADOS", "CephFS", "manager", "kernel RBD", "kernel CephFS", "mark-out"];
 /// The time for all sessions to have sent a keepalive, and for all hosts to be probed.
-const WARM_UP: Duration = Duration::from_secs(12);
+pub(super) const WARM_UP: Duration = Duration::from_secs(12);
 /// No other cluster is created, or loses a host, for this long after a host has died.
 const UNDISTURBED: Duration = Duration::from_secs(8);
 /// Stands in for `mon_osd_down_out_interval`.

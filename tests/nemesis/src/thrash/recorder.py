@@ -1,8 +1,9 @@
-"""Clients for the host parts of the thrash: FUNCTION ARGUMENT... All hosts share the monotonic clock."""
+"""Clients for the benchmarks of the thrash: FUNCTION ARGUMENT... All hosts share the monotonic clock."""
 import collections
 import itertools
 import json
 import os
+import signal
 import sys
 import threading
 import time
@@ -43,6 +44,40 @@ def sweep(pool, *names):
             assert int(pool.read(name)) == value, f"{name} is stale"
         print("at", time.monotonic(), value)
         time.sleep(0.1)
+
+
+def bystander(action, pool, monitor):
+    """Repeats an action until SIGTERM. Prints the time at which each has ended, and the milliseconds that it took."""
+    settings = {"conffile": "", "conf": {"mon_host_override": monitor}}
+    client, stopping = rados.Rados(**settings), threading.Event()
+    client.connect()
+    signal.signal(signal.SIGTERM, lambda *_: stopping.set())
+    io, fs = client.open_ioctx(pool), cephfs.LibCephFS(rados_inst=client)
+    if action == "mkdir":
+        fs.mount()
+
+    def command():
+        for request in {"prefix": "osd stat"}, {"prefix": "config-key set", "key": "bystander", "val": str(began)}:
+            code, _, message = client.mon_command(json.dumps(request), b"")
+            assert code == 0, message
+
+    def login():
+        with rados.Rados(**settings) as other:
+            other.open_ioctx(pool).close()
+
+    def write():
+        io.write_full(f"bystander{number % 16}", b"data")
+
+    def mkdir():
+        fs.mkdir(f"/{began}", 0o755)
+
+    for number in itertools.takewhile(lambda _: not stopping.is_set(), itertools.count()):
+        began = time.monotonic()
+        {"command": command, "login": login, "write": write, "mkdir": mkdir}[action]()
+        print("at", time.monotonic(), round(1000 * (time.monotonic() - began)))
+        time.sleep(0.1)
+    # The next MDS would wait for this session.
+    fs.shutdown()
 
 
 def hold(pool):
