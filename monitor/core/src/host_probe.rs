@@ -29,6 +29,8 @@ pub struct Silence {
 /// The question to an OSD whether the read lease of a PG is still renewed. That takes all acting OSDs.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LeaseProbe {
+    /// The PG's other surviving OSDs. They must complete a handshake first, because a paused one also lets the lease expire.
+    pub others: Vec<std::net::SocketAddr>,
     pub member: PgMember,
     /// The OSD's public addresses.
     pub addrs: AddrVec,

@@ -37,6 +37,8 @@ async fn ask_in_time(shared: &Shared, probe: &LeaseProbe) -> LeaseState {
 async fn ask(shared: &Shared, probe: &LeaseProbe) -> Result<LeaseState, Failure> {
     let (to, limits) =
         (probe.addrs.msgr2_socket().ok_or("it has no msgr2 address")?, Arc::new(Limits::client()));
+    futures::future::try_join_all(probe.others.iter().map(|other| dial_osd(shared, *other, limits.clone())))
+        .await?;
     let (connection, mut socket) = dial_osd(shared, to, limits.clone()).await?;
     let identity = Identity { kind: EntityType::Client, number: None, ..identity(shared) };
     let mut session =

@@ -98,6 +98,9 @@ fn sign_of_life(round: &Round<'_>, ip: IpAddr) -> Option<String> {
     if let Some((_, info)) = members.find(|(_, info)| ips(&info.addrs).any(|own| own == ip)) {
         return Some(format!("mon.{} is in the quorum", info.name));
     }
+    if let Some(name) = round.live.hosts.reports.absent_monitor_of(&round.view, ip) {
+        return Some(format!("its clients may be waiting for mon.{name}, which has just left the quorum"));
+    }
     round.live.hosts.reports.of_quorum(&round.view).into_iter().find_map(|(name, report)| {
         let is_active = match report {
             _ if name == round.identity.name => {

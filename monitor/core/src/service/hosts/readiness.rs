@@ -107,6 +107,13 @@ fn examine(view: &View<'_>, live: &Live) -> Vec<HostStatus> {
     };
     let ((all, up), is_off) = (view.maps.osd.counts(), view.option(opt::MON_HOST_FAILURE_TIMEOUT).is_zero());
     let is_active = view.host_failure_timeout().is_some();
+    // Together with such a host, any other would be more than one failure domain.
+    let silent = live
+        .hosts
+        .watch
+        .suspects()
+        .into_iter()
+        .find(|ip| with_daemons.get(ip).is_some_and(|osds| !osds.is_empty()));
     let examine = |(ip, osds): (IpAddr, BTreeSet<OsdId>)| {
         let monitors_left = members.iter().filter(|it| ips(&it.addrs).all(|own| own != ip)).count();
         let ratio_at_last = f64::from((up + 1).saturating_sub(osds.len() as u32)) / f64::from(all.max(1));
@@ -126,6 +133,7 @@ fn examine(view: &View<'_>, live: &Live) -> Vec<HostStatus> {
             Some(report) => report.obstacles.get(&ip.to_string()).cloned(),
             None => Some(format!("mon.{name} has sent no report")),
         }));
+        obstacles.extend(silent.map(|ip| format!("{ip} is silent, but its OSDs are still up")));
         // The reports may be older than the option or the host.
         if obstacles.is_empty() && with_daemons.contains_key(&ip) {
             obstacles.extend(voting_obstacle(view, live, ip));

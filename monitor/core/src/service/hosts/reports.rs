@@ -14,15 +14,30 @@ use crate::service::{LocalContext, View};
 /// Clients ping their monitor every 10 s.
 pub(super) const SIGN_OF_LIFE: Duration = Duration::from_secs(12);
 
+/// Clients stay with a silent monitor for 30 s, and then look for another.
+const CLIENTS_MOVE_WITHIN: Duration = Duration::from_secs(50);
+
 #[derive(Debug, Default)]
 pub(super) struct Reports {
     /// The last report of each monitor by name, including this one's.
     by_monitor: BTreeMap<String, HostReport>,
+    /// When each monitor was last seen in the quorum, or else first in the monmap.
+    in_quorum_at: BTreeMap<String, Duration>,
     /// When this monitor first saw the fence of each host that has a session.
     fenced_at: BTreeMap<IpAddr, Duration>,
 }
 
 impl Reports {
+    /// Returns a monitor that has just left the quorum, and may still have a client on this host.
+    pub(super) fn absent_monitor_of(&self, view: &View<'_>, ip: IpAddr) -> Option<&String> {
+        let members = self.of_quorum(view);
+        let recent = self.in_quorum_at.iter().filter(|(_, at)| view.now.mono < **at + CLIENTS_MOVE_WITHIN);
+        let mut absent = recent.map(|(name, _)| name).filter(|name| members.iter().all(|it| it.0 != *name));
+        absent.find(|name| {
+            self.by_monitor.get(*name).is_none_or(|report| report.active.contains(&ip.to_string()))
+        })
+    }
+
     /// Returns each quorum member with its report. ceph-mon and earlier versions send none.
     pub(super) fn of_quorum<'a>(&'a self, view: &View<'a>) -> Vec<(&'a str, Option<&'a HostReport>)> {
         let Some(quorum) = view.quorum else { return Vec::new() };
@@ -41,6 +56,12 @@ pub(super) fn update(here: &mut LocalContext<'_>, is_new_quorum: bool) {
             let seen = last_seen.entry(ip.to_canonical()).or_default();
             *seen = session.last_seen.max(*seen);
         }
+    }
+    let earlier = std::mem::take(&mut here.live.hosts.reports.in_quorum_at);
+    for (rank, info) in view.monmap().by_rank() {
+        let is_absent = view.quorum.is_some_and(|quorum| !quorum.members.contains(&rank));
+        let at = earlier.get(&info.name).filter(|_| is_absent).unwrap_or(&now);
+        here.live.hosts.reports.in_quorum_at.insert(info.name.clone(), *at);
     }
     let fenced_at = &mut here.live.hosts.reports.fenced_at;
     fenced_at.retain(|ip, _| view.is_fenced(*ip));

@@ -17,31 +17,58 @@ use crate::service::{Live, LocalContext, Round, View, fs, log, mgr, osd};
 /// For each silent host, the outcomes that the cluster log has.
 pub(super) type Logged = BTreeMap<IpAddr, BTreeSet<String>>;
 
-/// Returns the up OSDs at these addresses, each with its CRUSH host.
+/// Returns the up OSDs at these addresses, each with its CRUSH host. Several CRUSH hosts with one address, as for
+/// SSDs under a root of their own, count as the first.
 fn up_osds_on(view: &View<'_>, live: &Live, hosts: &BTreeSet<IpAddr>) -> BTreeMap<OsdId, i32> {
     let up = view.maps.osd.map.existing().filter(|(_, osd)| osd.is_up() && is_on(&osd.addrs.client, hosts));
-    up.map(|(id, _)| (id, osd::reporter_subtree(view, live, id))).collect()
+    let mut by_address = BTreeMap::new();
+    let mut host = |id, addrs| {
+        *by_address.entry(ips(addrs).next()).or_insert_with(|| osd::reporter_subtree(view, live, id))
+    };
+    up.map(|(id, osd)| (id, host(id, &osd.addrs.client))).collect()
 }
 
 fn is_one_host(osds: &BTreeMap<OsdId, i32>) -> bool {
     osds.values().min() == osds.values().max()
 }
 
-/// Whether the OSDs are on one host, or in one bucket of a type over which a pool spreads its replicas.
+/// Whether the OSDs are on one host, or all their hosts are in one failure domain.
 fn is_one_domain(view: &View<'_>, live: &Live, osds: &BTreeMap<OsdId, i32>) -> bool {
-    if is_one_host(osds) || bug::is_on(Bug::SeveralHostsFail) {
-        return true;
-    }
+    let hosts = osds.values().collect::<BTreeSet<_>>().len();
+    hosts <= 1
+        || bug::is_on(Bug::SeveralHostsFail)
+        || domains(view, live, osds).values().any(|it| it.len() == hosts)
+}
+
+/// Returns the buckets above the OSDs over whose type a pool spreads its replicas, each with the hosts of those OSDs.
+fn domains(view: &View<'_>, live: &Live, osds: &BTreeMap<OsdId, i32>) -> BTreeMap<i32, BTreeSet<i32>> {
     let (map, mut types) = (&view.maps.osd.map, BTreeSet::new());
     for rule in map.pools.iter().filter_map(|(_, pool)| map.crush.rule(pool.crush_rule.into())) {
         types.extend(rule.failure_domains());
     }
     // The rule of a stretch cluster often names each site instead.
     types.extend(map.stretch.enabled.then_some(map.stretch.bucket));
-    let ancestors = |id: &OsdId| live.config.crush.ancestors(id.0);
     let is_domain = |item: &i32| map.crush.bucket(*item).is_some_and(|it| types.contains(&it.type_id.into()));
-    let mut domains = osds.keys().take(1).flat_map(ancestors).filter(is_domain);
-    domains.any(|domain| osds.keys().all(|id| ancestors(id).any(|item| item == domain)))
+    let mut found = BTreeMap::<_, BTreeSet<_>>::new();
+    for (id, host) in osds {
+        for domain in live.config.crush.ancestors(id.0).filter(is_domain) {
+            found.entry(domain).or_default().insert(*host);
+        }
+    }
+    found
+}
+
+/// Whether one silent host may be the start or the sequel of a wider outage: it shares its failure domain with other
+/// hosts, or another host has just been failed.
+fn may_be_wider(view: &View<'_>, live: &Live, osds: &BTreeMap<OsdId, i32>) -> bool {
+    let (map, watch) = (&view.maps.osd.map, &live.hosts.watch);
+    let is_elsewhere = |id: OsdId| map.is_up(id) && !osds.contains_key(&id);
+    watch.unanswering().len() > watch.suspect_count()
+        || domains(view, live, osds)
+            .keys()
+            .flat_map(|it| map.crush.devices_under(*it))
+            .map(OsdId)
+            .any(is_elsewhere)
 }
 
 /// Collects the evidence that a verdict on the suspects may need.
@@ -58,7 +85,14 @@ pub(super) fn upkeep(round: &mut Round<'_>) {
     let Some(timeout) = round.host_failure_timeout() else { return };
     let silent = round.live.hosts.votes.unanimous(&round.view, |vote| vote.silence.duration >= timeout);
     // Votes outlast the probes of a host whose daemons have all been failed.
-    let suspects = round.live.hosts.watch.suspects();
+    let mut suspects = round.live.hosts.watch.suspects();
+    // A dead host with the only MDS stays a suspect. An objection to it must not hold for all later ones.
+    let (agreed, map) = (round.live.hosts.votes.unanimous(&round.view, |vote| vote.may_fail), round.osdmap());
+    if !agreed.is_empty() && agreed != silent {
+        let up = map.existing().filter(|(_, osd)| osd.is_up());
+        let with_osds: BTreeSet<_> = up.flat_map(|(_, osd)| ips(&osd.addrs.client)).collect();
+        suspects.retain(|ip| with_osds.contains(ip) || agreed.contains(ip) || !silent.contains(ip));
+    }
     let silent = &silent & &suspects;
     if silent.is_empty() {
         return;
@@ -99,9 +133,11 @@ fn check_guards(
     if silent != suspects || osds.is_empty() {
         return Ok(silent == suspects);
     }
+    let may_be_wider = may_be_wider(&round.view, round.live, osds);
     let Some(case) = round.live.hosts.witnesses.case(&round.view, osds) else { return Ok(false) };
     let Some(loss) = &case.loss else { return Ok(false) };
-    if is_one_host(osds) && !loss.stops_pgs {
+    let is_harmless = is_one_host(osds) && !loss.stops_pgs;
+    if is_harmless && !may_be_wider {
         return Ok(true);
     }
     case.probe_at.get_or_insert(round.view.now.mono);
@@ -109,6 +145,7 @@ fn check_guards(
         None => Ok(false),
         Some(LeaseState::Expired) => Ok(true),
         Some(LeaseState::Renewed) => Err("other OSDs still reach it".into()),
+        Some(LeaseState::Unknown) if is_harmless => Ok(true),
         Some(LeaseState::Unknown) => Err("no other OSD has confirmed that it is cut off".into()),
     }
 }

@@ -66,8 +66,13 @@ pub(super) fn advance(here: &mut LocalContext<'_>, lost: BTreeMap<OsdId, i32>) {
             loss: Some(loss), probe_at: Some(at), leases: None | Some(LeaseState::Unknown), ..
         }) if view.now.mono >= *at => {
             *at = view.now.mono + RETRY_INTERVAL;
+            let placement = map.placement();
             let probe = |member: &PgMember| {
+                let acting = placement.place(member.pg)?.acting.into_iter().map(OsdId);
+                let others =
+                    acting.filter(|id| *id != member.osd && map.is_up(*id) && !lost.contains_key(id));
                 Some(LeaseProbe {
+                    others: others.filter_map(|id| map.addrs(id)?.client.msgr2_socket()).collect(),
                     member: *member,
                     addrs: map.addrs(member.osd)?.client.clone(),
                     epoch: map.epoch,

@@ -1,8 +1,12 @@
 //! Verdicts that fail several hosts, or leave a PG below `min_size`.
 
+use mon_types::id::Rank;
+use mon_types::message::HostReport;
 use serde_json::json;
 
-use super::{BOTH, World, answer_all, down, enabled, host, logged, run, silence};
+use super::{
+    BOTH, World, addrs, answer_all, boot_message, down, enabled, host, logged, open_on, run, silence,
+};
 use crate::effect::Effect;
 use crate::host_probe::LeaseState;
 
@@ -29,11 +33,12 @@ fn witness(world: &mut World, hosts: &[i32], answer: LeaseState) -> bool {
     let asked = world.effects.extract_if(.., |effect| matches!(effect, Effect::ProbeLeases(_))).last();
     let Some(Effect::ProbeLeases(probes)) = asked else { return false };
     assert!(!probes.is_empty());
-    for member in probes.iter().map(|probe| probe.member) {
+    for (member, others) in probes.iter().map(|probe| (probe.member, probe.others.len())) {
         let acting =
             &world.services.osdmap().placement().place_pool(member.pg.pool)[member.pg.seed as usize].acting;
         assert!(acting.contains(&member.osd.0) && !hosts.contains(&member.osd.0));
         assert!(hosts.iter().any(|lost| acting.contains(lost)));
+        assert_eq!(acting.iter().filter(|osd| !hosts.contains(osd)).count(), others + 1);
     }
     world.with(|services, cx| services.leases_probed(cx, answer));
     silence(world, hosts, 3, BOTH);
@@ -64,6 +69,45 @@ fn hosts_of_two_domains_do_not_fail_while_their_ports_return_one_by_one() {
     world.advance_secs(5);
     assert!(!witness(&mut world, &[2], LeaseState::Expired));
     answer_all(&mut world);
-    silence(&mut world, &[2], 2, BOTH);
+    assert!(witness(&mut world, &[2], LeaseState::Expired));
     assert_eq!(down(&world), [2]);
+}
+
+#[test]
+fn the_first_host_of_a_domain_is_not_failed_while_other_osds_reach_it() {
+    let mut world = with_sites();
+    assert!(witness(&mut world, &[2], LeaseState::Renewed));
+    let status = world.text(&json!({"prefix": "node status"}));
+    assert!(status.contains("(h0)  slow: 192.0.2.12 is silent, but its OSDs are still up"), "{status}");
+    answer_all(&mut world);
+    assert!(witness(&mut world, &[2], LeaseState::Unknown));
+    assert_eq!(down(&world), [2]);
+}
+
+#[test]
+fn two_crush_hosts_with_one_address_are_one_host() {
+    let mut world = enabled();
+    run(&mut world, json!({"prefix": "osd pool set", "pool": "data", "var": "min_size", "val": "1"}));
+    run(&mut world, json!({"prefix": "osd down", "ids": ["0"]}));
+    let session = open_on(&mut world, 300, "osd.0", 3);
+    world.client_send(session, 1, boot_message(&world, 0));
+    answer_all(&mut world);
+    world.advance_secs(40);
+    assert_eq!(down(&world), [0; 0]);
+    silence(&mut world, &[3], 2, BOTH);
+    assert_eq!(down(&world), [0, 3]);
+}
+
+#[test]
+fn a_fence_waits_for_the_clients_of_a_monitor_that_has_left() {
+    let (mut world, ip) = (enabled(), host(9).to_string());
+    world.peer_send(&addrs(3302), HostReport { active: [ip.clone()].into(), ..HostReport::default() });
+    world.view.members.remove(&Rank(2));
+    world.lose_quorum();
+    world.form_quorum();
+    world.advance_secs(35);
+    let fence = json!({"prefix": "node fence", "ip": ip});
+    assert!(world.run(&fence).message.contains("may be waiting for mon.c"));
+    world.advance_secs(20);
+    run(&mut world, fence);
 }
