@@ -12,6 +12,7 @@ mod impact;
 mod peering;
 mod sandbox;
 mod show;
+mod stopped;
 mod words;
 
 use std::collections::BTreeSet;
@@ -75,8 +76,14 @@ pub(crate) struct UndoArgs {
     #[command(flatten)]
     access: Access,
     /// OSD map epoch to revert, as listed by `mon history`
-    #[arg(value_parser = clap::value_parser!(u32).range(2..))]
-    epoch: u32,
+    #[arg(value_parser = clap::value_parser!(u32).range(2..), required_unless_present = "to")]
+    epoch: Option<u32>,
+    /// Revert all epochs after this one, with the balancer's upmaps; new OSDs and pools stay
+    #[arg(long, value_name = "EPOCH", conflicts_with = "epoch")]
+    to: Option<u32>,
+    /// Proceed although the preview shows inactive PGs or an OSD that becomes full
+    #[arg(long)]
+    yes_i_really_mean_it: bool,
     /// Do not ask for confirmation
     #[arg(long, short = 'y')]
     yes: bool,
@@ -92,6 +99,8 @@ struct Preview {
     changes: Vec<ChangeView>,
     #[serde(flatten)]
     impact: Impact,
+    /// The connected clients that would stop, each with the reason.
+    clients_stopped: Vec<String>,
     /// What may stop I/O although the impact does not show it.
     not_checked: BTreeSet<String>,
     /// What could not be read from the cluster.
@@ -127,7 +136,10 @@ pub(crate) fn preview(args: &PreviewArgs) -> Result<Exit, Failed> {
 
 pub(crate) fn undo(args: &UndoArgs) -> Result<Exit, Failed> {
     let cluster = Cluster::connect(&args.access)?;
-    let request = Request::new(json!({"prefix": "osd undo", "epoch": args.epoch}));
+    let (prefix, what) =
+        if args.to.is_some() { ("osd undo-to", "all epochs after") } else { ("osd undo", "epoch") };
+    let epoch = args.to.or(args.epoch).unwrap_or_default();
+    let request = Request::new(json!({"prefix": prefix, "epoch": epoch}));
     let (preview, _) = run_in_sandbox(&cluster, std::slice::from_ref(&request))?;
     let (text, is_needed) = (show::preview(&preview), !preview.changes.is_empty());
     match args.access.output {
@@ -135,8 +147,13 @@ pub(crate) fn undo(args: &UndoArgs) -> Result<Exit, Failed> {
         Output::Json if is_needed && !args.yes => eprint!("{text}"),
         Output::Json => {}
     }
+    if is_needed && preview.impact.stops_io() && !args.yes_i_really_mean_it {
+        return Err(failure(
+            "nothing was changed: the undo would stop I/O, so it needs --yes-i-really-mean-it",
+        ));
+    }
     if is_needed && !args.yes {
-        confirm(args.epoch)?;
+        confirm(&format!("{what} {epoch}"))?;
     }
     // The monitor checks again, because the map may have changed meanwhile.
     let result = cluster.undo(&request.command)?;
@@ -147,11 +164,11 @@ pub(crate) fn undo(args: &UndoArgs) -> Result<Exit, Failed> {
     Ok(Exit::Success)
 }
 
-fn confirm(epoch: u32) -> Result<(), Failed> {
+fn confirm(what: &str) -> Result<(), Failed> {
     if !std::io::stdin().is_terminal() {
         return Err(failure("nothing was changed: standard input is no terminal, so confirm with --yes"));
     }
-    eprint!("Undo epoch {epoch}? [y/N] ");
+    eprint!("Undo {what}? [y/N] ");
     let mut answer = String::new();
     std::io::stderr().flush().and_then(|()| std::io::stdin().read_line(&mut answer)).map_err(failure)?;
     match answer.trim().to_lowercase().as_str() {
@@ -167,11 +184,17 @@ fn run_in_sandbox(cluster: &Cluster, requests: &[Request]) -> Result<(Preview, O
     let (replies, after) = sandbox.run(requests)?;
     let facts = cluster.facts(&mut notes)?;
     let before = &sandbox.before;
+    let impact = Impact::between(before, &after, &facts);
+    let clients_stopped = stopped::find(cluster, [before, &after], &impact).unwrap_or_else(|why| {
+        notes.push(format!("the clients that would stop are not named, which needs mon 'allow *': {why}"));
+        Vec::new()
+    });
     let preview = Preview {
         epoch: before.epoch.0,
         replies,
         changes: before.changes_to(&after).into_iter().map(ChangeView::from).collect(),
-        impact: Impact::between(before, &after, &facts),
+        impact,
+        clients_stopped,
         not_checked: requests
             .iter()
             .filter_map(|it| coverage::unchecked_effect(&it.command))

@@ -1,14 +1,18 @@
-//! Reverts the placement changes of one epoch in a later map.
+//! Reverts the placement changes of one epoch in a later map, or all since an epoch.
 //!
 //! These are the CRUSH map, the OSDs' override weights and primary affinities, the pools' placement settings, and the
-//! upmaps, including those that the monitor dropped in that epoch. Each is restored only if it still has the value that
-//! the epoch gave it.
+//! upmaps, including those that the monitor dropped. Each is restored only if it still has the value that the epoch
+//! gave it. Dropped upmaps also replace those that the balancer has set since.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use mon_types::osd::{OsdId, PgId, PoolId};
 
 use crate::crush::CrushMap;
 use crate::incremental::Incremental;
 use crate::map::OsdMap;
+use crate::osd::OsdState;
 use crate::pool::{Pool, PoolFlags};
 use crate::shared::SharedMap;
 
@@ -31,7 +35,7 @@ pub enum UndoError {
     #[error("{0}")]
     Irreversible(String),
     /// The named setting has changed again.
-    #[error("{0} has changed again since; undo the later change first")]
+    #[error("{0} has changed again since")]
     Conflict(String),
 }
 
@@ -42,6 +46,8 @@ struct Maps<'a> {
     now: &'a OsdMap,
     /// Whether the epoch changed any setting that was compared so far.
     has_change: bool,
+    /// Whether its changes to upmaps follow from another change.
+    has_dropped_upmaps: bool,
 }
 
 impl OsdMap {
@@ -51,24 +57,71 @@ impl OsdMap {
     /// # Errors
     /// If that is impossible, or would overwrite a later change.
     pub fn undo(&self, before: &Self, after: &Self) -> Result<Option<Undo>, UndoError> {
-        let mut maps = Maps { before, after, now: self, has_change: false };
+        let mut maps = Maps { before, after, now: self, has_change: false, has_dropped_upmaps: false };
         maps.check_reversible()?;
-        let mut inc = Incremental::after(self);
-        let crush = maps.restored(|| "the CRUSH map".into(), |map| map.crush.clone())?;
-        for (id, _) in after.existing() {
-            maps.revert_osd(id, &mut inc)?;
+        if let Some(id) =
+            before.crush.changed_devices(&after.crush).into_iter().find(|id| !self.has_same_osd(before, *id))
+        {
+            return irreversible(format!("osd.{id} has been removed or replaced since"));
         }
-        for id in after.pools.keys() {
-            maps.revert_pool(*id, &mut inc)?;
+        let undo = maps.revert(&BTreeSet::new())?;
+        if maps.has_change { Ok(undo) } else { Err(UndoError::NoPlacementChange) }
+    }
+
+    /// Returns the changes that bring back the placement of an earlier map, and the differences that stay.
+    ///
+    /// # Errors
+    /// If that is impossible.
+    pub fn undo_to(&self, earlier: &Self) -> Result<(Option<Undo>, Vec<String>), UndoError> {
+        if earlier.stretch != self.stretch {
+            return irreversible("the state of stretch mode has changed since");
         }
-        for pg in before.changed_upmaps(after).into_iter().filter(|pg| self.has_pg(*pg)) {
-            maps.revert_upmaps(pg, &mut inc)?;
+        // What stays is made to look as if it had been so all along.
+        let (mut before, mut stays) = (earlier.clone(), Vec::new());
+        let mut kept = earlier.crush.changed_devices(&self.crush);
+        kept.retain(|id| !self.has_same_osd(earlier, *id) || earlier.crush.parent(*id).is_none());
+        kept.extend((0..earlier.max_osd().max(self.max_osd())).filter(|id| !self.has_same_osd(earlier, *id)));
+        stays.extend(kept.iter().map(|id| format!("osd.{id} was added, removed or replaced")));
+        for (id, osd) in self.existing() {
+            if let Some(old) = id.index().and_then(|index| before.osds.get_mut(index))
+                && old.weight != osd.weight
+                && old.state.with(osd.state).contains(OsdState::AUTOOUT)
+            {
+                old.weight = osd.weight;
+                stays.push(format!("osd.{id} has failed or returned"));
+            }
         }
-        if !maps.has_change {
-            return Err(UndoError::NoPlacementChange);
+        for (id, old) in earlier.pools.iter() {
+            let name = earlier.pool_name_or_empty(*id);
+            match self.pool(*id) {
+                None => stays.push(format!("pool '{name}' was deleted")),
+                Some(now) if (old.pg_num, old.pg_num_pending) != (now.pg_num, now.pg_num_pending) => {
+                    let Pool { crush_rule, size, min_size, flags, peering_crush, .. } = **old;
+                    before.pools.insert(
+                        *id,
+                        Arc::new(Pool {
+                            crush_rule,
+                            size,
+                            min_size,
+                            flags,
+                            peering_crush,
+                            ..Pool::clone(now)
+                        }),
+                    );
+                    stays.push(format!("PGs of pool '{name}' have split or merged"));
+                }
+                Some(_) => {}
+            }
         }
-        let is_pending = crush.is_some() || inc != Incremental::after(self);
-        Ok(is_pending.then(|| Undo { inc, crush: crush.as_deref().cloned() }))
+        let mut maps =
+            Maps { before: &before, after: self, now: self, has_change: false, has_dropped_upmaps: false };
+        Ok((maps.revert(&kept)?, stays))
+    }
+
+    /// Returns whether an ID belongs to the same OSD in both maps, or to none.
+    fn has_same_osd(&self, other: &Self, id: i32) -> bool {
+        let uuid = |map: &Self| map.osd(OsdId(id)).filter(|osd| osd.exists()).map(|osd| osd.fsid);
+        uuid(self) == uuid(other)
     }
 }
 
@@ -77,6 +130,45 @@ fn irreversible<T>(why: impl Into<String>) -> Result<T, UndoError> {
 }
 
 impl Maps<'_> {
+    /// Reverts all but the changes to the OSDs in `kept`.
+    fn revert(&mut self, kept: &BTreeSet<i32>) -> Result<Option<Undo>, UndoError> {
+        let Self { before, after, now, .. } = *self;
+        let mut inc = Incremental::after(now);
+        self.has_change = before.crush != after.crush;
+        let crush = now.crush.reverted(&before.crush, &after.crush, kept).map_err(UndoError::Conflict)?;
+        for (id, _) in after.existing().filter(|(id, _)| !kept.contains(&id.0)) {
+            self.revert_osd(id, &mut inc)?;
+        }
+        for id in after.pools.keys() {
+            self.revert_pool(*id, &mut inc)?;
+        }
+        for (id, pool) in now.pools.iter() {
+            // A pool gets back the rule that it had, or a new pool keeps its own.
+            let (rule, source) = match inc.new_pools.get(id).filter(|it| it.crush_rule != pool.crush_rule) {
+                Some(restored) => (i32::from(restored.crush_rule), before),
+                None if before.pool(*id).is_none() => (i32::from(pool.crush_rule), now),
+                None => continue,
+            };
+            if crush.rule(rule).is_some() && !crush.has_same_rule(&source.crush, rule) {
+                return irreversible(format!(
+                    "pool '{}' would get another CRUSH rule with the ID {rule}",
+                    now.pool_name_or_empty(*id)
+                ));
+            }
+        }
+        self.has_dropped_upmaps = self.has_change;
+        for pg in before.changed_upmaps(after).into_iter().filter(|pg| now.has_pg(*pg) && before.has_pg(*pg))
+        {
+            self.revert_upmaps(pg, &mut inc)?;
+        }
+        let is_same = |osd: &OsdId| now.has_same_osd(before, osd.0);
+        inc.new_pg_upmap.retain(|_, osds| osds.iter().all(is_same));
+        inc.new_pg_upmap_items.retain(|_, pairs| pairs.iter().all(|(_, to)| is_same(to)));
+        inc.new_pg_upmap_primary.retain(|_, osd| is_same(osd));
+        let crush = Some(crush).filter(|crush| *crush != *now.crush);
+        Ok((crush.is_some() || inc != Incremental::after(now)).then_some(Undo { inc, crush }))
+    }
+
     fn check_reversible(&self) -> Result<(), UndoError> {
         let Self { before, after, .. } = *self;
         if let Some(id) = before.pools.keys().find(|id| after.pool(**id).is_none()) {
@@ -201,8 +293,8 @@ impl Maps<'_> {
     ) -> Result<Option<Option<T>>, UndoError> {
         let get = |map: &OsdMap| entries(map).get(&pg).cloned();
         match self.restored(|| format!("the upmap of PG {pg}"), get) {
-            // The epoch removed a pair of the entry, and the next one dropped the rest.
-            Err(_) if get(self.now).is_none() => Ok(Some(get(self.before))),
+            // The epoch removed a pair of the entry, and the next one dropped the rest, or the balancer has set a new one.
+            Err(_) if self.has_dropped_upmaps || get(self.now).is_none() => Ok(Some(get(self.before))),
             result => result,
         }
     }

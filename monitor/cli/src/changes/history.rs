@@ -32,6 +32,10 @@ struct History {
     /// The range of epochs that was read.
     first_epoch: u32,
     last_epoch: u32,
+    /// The time of the epoch before the first.
+    since: String,
+    /// Whether the monitors have trimmed all earlier epochs, or never had any.
+    is_oldest: bool,
     /// The epochs with changes, the oldest first.
     epochs: Vec<Epoch>,
     notes: Vec<String>,
@@ -64,14 +68,26 @@ fn read(cluster: &Cluster, args: &HistoryArgs) -> Result<History, Failed> {
     // The oldest of these only supplies the map that the next one changes.
     let mut incrementals = cluster.incrementals(last_epoch.saturating_sub(args.epochs).max(1), last_epoch)?;
     let base = incrementals.pop_first().map_or(last_epoch, |(epoch, _)| epoch);
-    let mut history = History { first_epoch: base + 1, last_epoch, epochs: Vec::new(), notes: Vec::new() };
+    let mut map = cluster.osdmap(Some(base))?.1;
+    let since = format!(
+        "{:.0}",
+        jiff::Timestamp::try_from(UNIX_EPOCH + map.modified.to_duration()).map_err(failure)?
+    );
+    let is_oldest = base == 1 || last_epoch - base < args.epochs;
+    let mut history = History {
+        first_epoch: base + 1,
+        last_epoch,
+        since,
+        is_oldest,
+        epochs: Vec::new(),
+        notes: Vec::new(),
+    };
     let log = cluster
         .query(json!({"prefix": "log last", "num": AUDIT_ENTRIES, "level": "info", "channel": "audit"}));
     let mut commands = log.map(|log| audit::parse(&log)).unwrap_or_else(|error| {
         history.notes.push(format!("users and commands are unknown: {error}"));
         Vec::new()
     });
-    let mut map = cluster.osdmap(Some(base))?.1;
     for (epoch, bytes) in incrementals {
         let invalid =
             |error: &dyn std::fmt::Display| failure(format!("invalid OSD map epoch {epoch}: {error}"));
@@ -113,8 +129,10 @@ fn format(history: &History) -> String {
         lines.extend(show::shortened(commands.iter().map(|it| format!("{}: {}", it.user, it.command))));
         lines.extend(show::changes(changes));
     }
-    let History { first_epoch, last_epoch, epochs, notes } = history;
+    let History { first_epoch, last_epoch, since, is_oldest, epochs, notes } = history;
     lines.push(format!("{} of the epochs {first_epoch} to {last_epoch} have changes.", epochs.len()));
+    let earlier = if *is_oldest { "The monitors have no older epoch" } else { "--epochs may show more" };
+    lines.push(format!("This reaches back to {since}. {earlier}."));
     lines.extend(notes.iter().map(|note| format!("note: {note}")));
     show::join(&lines)
 }

@@ -94,6 +94,8 @@ pub(super) struct LockedOut {
     pub(super) release: String,
     pub(super) count: u64,
     pub(super) reason: String,
+    #[serde(skip)]
+    pub(super) features: Features,
 }
 
 impl Facts {
@@ -140,6 +142,11 @@ impl Impact {
         (impact.bytes_moved, impact.bytes_deleted) = (known(traffic.moved), known(traffic.deleted));
         impact.osds = fullness(after, facts, &traffic);
         impact
+    }
+
+    pub(super) fn stops_io(&self) -> bool {
+        !self.inactive.is_empty()
+            || self.osds.iter().any(|osd| osd.state == Some("full") && osd.after > osd.before)
     }
 
     /// Whether I/O stops, or data or redundancy is lost.
@@ -291,7 +298,13 @@ fn locked_out(before: &OsdMap, after: &OsdMap, facts: &Facts) -> Vec<LockedOut> 
             return None;
         };
         let release = peers.features.release_shown(facts.release).to_string();
-        Some(LockedOut { kind: peers.kind.clone(), release, count: peers.count, reason })
+        Some(LockedOut {
+            kind: peers.kind.clone(),
+            release,
+            count: peers.count,
+            reason,
+            features: peers.features,
+        })
     };
     facts.peers.iter().filter_map(check).collect()
 }

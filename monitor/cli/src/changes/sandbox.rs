@@ -79,7 +79,12 @@ impl Sandbox {
         for Request { command, input, place } in requests {
             let reply = trial.command(command, input.clone()).map_err(failure)?;
             if reply.code != 0 {
-                return Err(failure(format!("{place}the monitors would reject this: {}", reply.message)));
+                let has_changed = store.read_version("osdmap", "last_committed")?.0 > last;
+                let partly = if has_changed { "; they would still apply its valid part" } else { "" };
+                return Err(failure(format!(
+                    "{place}the monitors would reject this: {}{partly}",
+                    reply.message
+                )));
             }
             messages.push(reply.message.trim().to_owned());
             // A file may have thousands of commands, and nothing trims here.
@@ -100,12 +105,16 @@ fn copy_osdmaps(cluster: &Cluster, requests: &[Request], write: &mut Transaction
     let (bytes, map) = cluster.osdmap(None)?;
     let (mut first, last) = (map.epoch.0, map.epoch.0);
     write.put("osdmap", format!("full_{last}"), bytes);
-    for request in requests.iter().filter(|request| request.command["prefix"] == "osd undo") {
+    for request in requests
+        .iter()
+        .filter(|request| matches!(request.command["prefix"].as_str(), Some("osd undo" | "osd undo-to")))
+    {
+        let earlier = u32::from(request.command["prefix"] == "osd undo");
         let undone = request.command["epoch"].as_u64().and_then(|epoch| u32::try_from(epoch).ok());
-        let undone = undone.filter(|epoch| (2..=last).contains(epoch)).ok_or_else(|| {
+        let undone = undone.filter(|epoch| (1 + earlier..=last).contains(epoch)).ok_or_else(|| {
             failure(format!("cannot undo epoch {}: the newest is {last}", request.command["epoch"]))
         })?;
-        for epoch in [undone - 1, undone] {
+        for epoch in undone - earlier..=undone {
             let read = cluster.osdmap(Some(epoch));
             let (bytes, _) = read.map_err(|error| failure(format!("cannot undo epoch {undone}: {error}")))?;
             write.put("osdmap", format!("full_{epoch}"), bytes);

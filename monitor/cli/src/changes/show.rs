@@ -82,15 +82,19 @@ pub(super) fn preview(preview: &Preview) -> String {
     }
     lines.extend(changes(&preview.changes));
     let none = if preview.not_checked.is_empty() { "none" } else { "none as far as checked" };
+    let stopped = &preview.clients_stopped;
     lines.extend(
-        impact(&preview.impact, none).into_iter().map(|(label, value)| format!("{label:<20}{value}")),
+        impact(&preview.impact, stopped.len(), none)
+            .into_iter()
+            .map(|(label, value)| format!("{label:<20}{value}")),
     );
+    lines.extend(shortened(stopped.iter().cloned()));
     lines.extend(preview.not_checked.iter().map(|what| format!("{:<20}{what}", "not checked")));
     lines.extend(preview.notes.iter().map(|note| format!("note: {note}")));
     join(&lines)
 }
 
-fn impact(impact: &Impact, none: &str) -> Vec<(&'static str, String)> {
+fn impact(impact: &Impact, stopped: usize, none: &str) -> Vec<(&'static str, String)> {
     let Impact { pgs, pgs_moved, .. } = impact;
     let bytes =
         impact.bytes_moved.filter(|bytes| *bytes > 0).map(|bytes| format!(", about {}", format_size(bytes)));
@@ -119,6 +123,7 @@ fn impact(impact: &Impact, none: &str) -> Vec<(&'static str, String)> {
     let clients = impact.clients_locked_out.iter();
     let clients: Vec<_> =
         clients.map(|it| format!("{} {} of {}: {}", it.count, it.kind, it.release, it.reason)).collect();
-    rows.push(("clients locked out", if clients.is_empty() { none.into() } else { clients.join("; ") }));
+    let otherwise = if stopped > 0 { format!("at least {stopped}") } else { none.into() };
+    rows.push(("clients locked out", if clients.is_empty() { otherwise } else { clients.join("; ") }));
     rows
 }

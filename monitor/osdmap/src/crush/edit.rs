@@ -7,6 +7,7 @@ mod insert;
 mod location;
 mod relocate;
 mod remove;
+mod revert;
 mod rules;
 mod shadows;
 mod tunables;

@@ -137,7 +137,16 @@ fn what_cannot_be_undone_is_rejected_with_the_reason() {
         (vec![], json!({"prefix": "osd pool create", "pool": "new"}), vec![], "it created pool 'new'"),
         (vec![], json!({"prefix": "osd create"}), vec![], "it created osd.4"),
         (vec![], set("size", "2"), vec![delete], "size of pool 'data' has changed again"),
-        (vec![], reweight(2.0), vec![reweight(3.0)], "the CRUSH map has changed again"),
+        (vec![], reweight(2.0), vec![reweight(3.0)], "CRUSH item osd.0 has changed again"),
+        (
+            vec![set("crush_rule", "one_site")],
+            set("crush_rule", "spread"),
+            vec![
+                json!({"prefix": "osd crush rule rm", "name": "one_site"}),
+                rule("osd crush rule create-replicated"),
+            ],
+            "would get another CRUSH rule",
+        ),
         (vec![], upmap([3, 2, 1]), vec![upmap([3, 2, 0])], "the upmap of PG 1.0 has changed again"),
         (vec![], set("size", "2"), vec![set("nosizechange", "true")], "has the flag nosizechange"),
         (vec![], set("pg_num", "16"), vec![set("nopgchange", "true")], "has the flag nopgchange"),
@@ -181,4 +190,74 @@ fn a_split_cannot_be_undone() {
         let error = split.undo(before, after).unwrap_err().to_string();
         assert!(error.starts_with("PGs of pool 'data' have split"), "{error}");
     }
+}
+
+/// Adds an OSD on a new host. With weight 0 it moves no PG.
+fn add_empty_osd(world: &mut World) {
+    run(world, &json!({"prefix": "osd create"}));
+    run(
+        world,
+        &json!({"prefix": "osd crush add", "id": 4, "weight": 0.0, "args": ["host=new", "datacenter=dc2"]}),
+    );
+}
+
+fn crush_changes() -> [Value; 7] {
+    [
+        reweight(0.0),
+        json!({"prefix": "osd crush rm", "name": "osd.1"}),
+        json!({"prefix": "osd crush move", "name": "h2", "args": ["rack=r", "datacenter=dc1"]}),
+        json!({"prefix": "osd crush rename-bucket", "srcname": "h3", "dstname": "other"}),
+        json!({"prefix": "osd crush set-device-class", "class": "ssd", "ids": ["2"]}),
+        json!({"prefix": "osd crush rule rm", "name": "spread"}),
+        json!({"prefix": "osd crush tunables", "profile": "hammer"}),
+    ]
+}
+
+#[test]
+fn a_change_of_crush_is_undone_after_an_osd_was_added() {
+    for (command, has_weight_set) in crush_changes().iter().flat_map(|it| [(it, false), (it, true)]) {
+        let [mut world, mut unchanged] = [upmapped(), upmapped()];
+        for world in [&mut world, &mut unchanged].into_iter().filter(|_| has_weight_set) {
+            run(world, &json!({"prefix": "osd crush weight-set create-compat"}));
+            run(
+                world,
+                &json!({"prefix": "osd crush weight-set reweight-compat", "item": "osd.0", "weight": [0.9]}),
+            );
+        }
+        let epoch = run(&mut world, command);
+        [&mut world, &mut unchanged].into_iter().for_each(add_empty_osd);
+        let last = run(&mut world, &undo(epoch));
+        let mut left = changes(&map(&unchanged), &map(&world));
+        // A bucket that moves back is the last item of its parent.
+        left.retain(|line| line != "crush weight-set compat dc2: 1 1 0 -> 1 0 1");
+        assert_eq!(left, [""; 0], "{command}");
+        assert_eq!(up_sets(&map(&world)), up_sets(&map(&unchanged)), "{command}");
+        assert_eq!(run(&mut world, &undo(epoch)), last, "{command}");
+    }
+}
+
+#[test]
+fn a_series_is_undone_in_one_epoch_and_new_osds_and_pools_stay() {
+    let mut world = upmapped();
+    let before = map(&world);
+    for command in crush_changes().iter().chain(&[set("size", "2"), reweight(2.0)]) {
+        run(&mut world, command);
+    }
+    add_empty_osd(&mut world);
+    run(&mut world, &json!({"prefix": "osd crush rm", "name": "h1"}));
+    run(&mut world, &json!({"prefix": "osd pg-upmap", "pgid": "1.0", "id": [3, 2]}));
+    let last = run(&mut world, &json!({"prefix": "osd pool create", "pool": "new"}));
+    for _ in 0..2 {
+        let reply = world.run(&json!({"prefix": "osd undo-to", "epoch": before.epoch.0}));
+        assert!(
+            reply.message.ends_with("not undone: osd.4 was added, removed or replaced"),
+            "{}",
+            reply.message
+        );
+        assert_eq!((map(&world).epoch.0, up_sets(&map(&world))), (last + 1, up_sets(&before)));
+    }
+    let crush = map(&world).crush;
+    assert!(
+        crush.parent(4).is_some() && crush.item_named("r").is_none() && map(&world).pool(PoolId(2)).is_some()
+    );
 }

@@ -1,8 +1,8 @@
-//! `osd undo`: reverts the placement changes of an earlier epoch in one new epoch.
+//! `osd undo` and `osd undo-to`: revert the placement changes of an earlier epoch, or all since one, in one new epoch.
 
 use mon_osdmap::pool::{Pool, PoolFlags};
-use mon_osdmap::{OsdMap, PoolId, Undo};
-use mon_types::id::Version;
+use mon_osdmap::{OsdMap, PoolId, Undo, UndoError};
+use mon_types::id::{MapEpoch, Version};
 
 use crate::effect::CommandReply;
 use crate::service::Round;
@@ -12,11 +12,18 @@ use crate::service::osd::epoch::pending::{changed, set_crush};
 use crate::service::osd::epoch::share;
 use crate::service::request::{Call, Errno, Failure, Prepared};
 
-pub(in crate::service::osd) const COMMANDS: &[Command] = &[write(
-    "osd undo",
-    "revert an epoch's changes to CRUSH, weights and the placement of pools, with the upmaps that it dropped",
-    undo,
-)];
+pub(in crate::service::osd) const COMMANDS: &[Command] = &[
+    write(
+        "osd undo",
+        "revert an epoch's changes to CRUSH, weights and the placement of pools, with the upmaps that it dropped",
+        undo,
+    ),
+    write(
+        "osd undo-to",
+        "revert all changes to CRUSH, weights, upmaps and the placement of pools after an epoch",
+        undo_to,
+    ),
+];
 
 fn undo(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     // Conflicts are found in the committed map.
@@ -33,12 +40,53 @@ fn undo(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
             &format!("only epochs {} to {} can be undone", versions.first.next(), versions.last),
         )
     })?;
-    let now = round.osdmap();
-    let Some(Undo { inc, crush }) =
-        now.undo(&before, &after).map_err(|error| refused(Errno::EINVAL, &error.to_string()))?
-    else {
+    let undo = round.osdmap().undo(&before, &after).map_err(|error| {
+        let remedy = match error {
+            UndoError::Conflict(_) => format!(
+                "; `mon history` shows in which epoch, and `mon undo --to {}` also reverts all later ones",
+                epoch.previous()
+            ),
+            UndoError::NoPlacementChange | UndoError::Irreversible(_) => String::new(),
+        };
+        refused(Errno::EINVAL, &format!("{error}{remedy}"))
+    })?;
+    let Some(undo) = undo else {
         return Ok(Prepared::unchanged(CommandReply::done(format!("epoch {epoch} is already undone"))));
     };
+    let next = apply(round, undo, refused)?;
+    Ok(changed(round, format!("undid epoch {epoch} in epoch {next}")))
+}
+
+fn undo_to(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
+    if round.next.osd.needs_epoch {
+        return Ok(Prepared::NextRound);
+    }
+    let epoch = Version(call.arguments.int("epoch").unwrap_or_default().unsigned_abs());
+    let refused =
+        |errno, why: &str| Failure::refused(errno, format!("cannot undo the epochs after {epoch}: {why}"));
+    let versions = round.maps.osd.versions;
+    let earlier = share::map_at(&round.view, epoch)?.ok_or_else(|| {
+        refused(Errno::ENOENT, &format!("the monitors have epochs {} to {}", versions.first, versions.last))
+    })?;
+    let (undo, stays) =
+        round.osdmap().undo_to(&earlier).map_err(|error| refused(Errno::EINVAL, &error.to_string()))?;
+    let stays = if stays.is_empty() { String::new() } else { format!("; not undone: {}", stays.join("; ")) };
+    let Some(undo) = undo else {
+        return Ok(Prepared::unchanged(CommandReply::done(format!(
+            "nothing to undo after epoch {epoch}{stays}"
+        ))));
+    };
+    let next = apply(round, undo, refused)?;
+    Ok(changed(round, format!("undid the epochs after {epoch} in epoch {next}{stays}")))
+}
+
+/// Checks the changes, and makes them those of the round. Returns their epoch.
+fn apply(
+    round: &mut Round<'_>,
+    Undo { inc, crush }: Undo,
+    refused: impl Fn(Errno, &str) -> Failure,
+) -> Result<MapEpoch, Failure> {
+    let now = round.osdmap();
     for (id, pool) in &inc.new_pools {
         check_pool(now, *id, pool).map_err(|why| refused(Errno::EPERM, &why))?;
     }
@@ -57,7 +105,7 @@ fn undo(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     if let Some(crush) = crush {
         set_crush(round, crush);
     }
-    Ok(changed(round, format!("undid epoch {epoch} in epoch {next}")))
+    Ok(next)
 }
 
 /// Applies the guards of `osd pool set` to a reverted pool.
