@@ -17,6 +17,7 @@ mod store;
 mod batch;
 mod compaction;
 mod content;
+mod convert;
 mod damage;
 mod flusher;
 mod in_use;

@@ -2,7 +2,7 @@
 
 use std::fs::{DirBuilder, File, OpenOptions};
 use std::io::{self, Write};
-use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
+use std::os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
 use bytes::Bytes;
@@ -81,7 +81,7 @@ pub struct ReadOnlyStore {
 pub fn peek(data: &Path) -> Result<ReadOnlyStore, OpenError> {
     let folder = existing_folder(data)?;
     let in_use = InUse::mark(&folder)?;
-    let lock = lock(&folder, false)?;
+    let lock = lock(&folder)?;
     check_integrity(&folder)?;
     let (db, log_folder) = open_read_only(&folder)?;
     Ok(ReadOnlyStore { db, _log_folder: log_folder, _lock: lock, _in_use: in_use })
@@ -93,7 +93,7 @@ pub fn peek(data: &Path) -> Result<ReadOnlyStore, OpenError> {
 /// As [`peek`], or if the copy would take more than a part of the free space, which a monitor may need.
 pub fn copy(data: &Path, to: &Path) -> Result<(), OpenError> {
     let folder = existing_folder(data)?;
-    let (_in_use, _lock) = (InUse::mark(&folder)?, lock(&folder, false)?);
+    let (_in_use, _lock) = (InUse::mark(&folder)?, lock(&folder)?);
     let (from_io, to_io) =
         (|error| OpenError::from_io(&folder, &error), |error| OpenError::from_io(to, &error));
     let entries =
@@ -224,15 +224,15 @@ fn existing_folder(data: &Path) -> Result<PathBuf, OpenError> {
 }
 
 /// Takes the lock that RocksDB itself uses, so that Ceph's daemons and tools respect it.
-pub(crate) fn lock(folder: &Path, create: bool) -> Result<File, OpenError> {
+/// Copies and file backups often lack the file, so it is created, for the owner of the store.
+pub(crate) fn lock(folder: &Path) -> Result<File, OpenError> {
     let path = folder.join("LOCK");
-    let file = OpenOptions::new().read(true).write(true).create(create).truncate(false).open(&path);
-    let file = file.map_err(|error| match error.kind() {
-        io::ErrorKind::NotFound => {
-            OpenError::Damaged { path: folder.into(), why: "the file LOCK is missing".into() }
-        }
-        _ => OpenError::from_io(&path, &error),
-    })?;
+    let is_new = !path.exists();
+    let file = OpenOptions::new().read(true).write(true).create(true).truncate(false).open(&path);
+    let file = file.map_err(|error| OpenError::from_io(&path, &error))?;
+    if is_new && let Ok(owner) = folder.metadata() {
+        let _not_root = std::os::unix::fs::fchown(&file, Some(owner.uid()), Some(owner.gid()));
+    }
     match fcntl_lock(&file, FlockOperation::NonBlockingLockExclusive) {
         Ok(()) => Ok(file),
         Err(rustix::io::Errno::AGAIN | rustix::io::Errno::ACCESS) => Err(OpenError::Locked(folder.into())),
@@ -256,7 +256,7 @@ fn open_database(
     if folder.join("CURRENT").exists() {
         // RocksDB would drop everything after a damaged record. It takes its own lock later, when it opens the
         // store.
-        let _lock = lock(folder, true)?;
+        let _lock = lock(folder)?;
         match check_integrity(folder)? {
             Some(torn) => {
                 Integrity::truncate_tails(&torn).map_err(|error| OpenError::from_io(folder, &error))?

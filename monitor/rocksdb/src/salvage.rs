@@ -46,7 +46,7 @@ pub fn salvage(
     let folder = data.join(STORE_FOLDER);
     let (io, rocksdb) =
         (|error| OpenError::from_io(&folder, &error), |error| OpenError::from_rocksdb(&folder, &error));
-    let _lock = lock(&folder, true)?;
+    let _lock = lock(&folder)?;
     copy_files(&folder, scratch).map_err(io)?;
     let mut options = Options::default();
     options.set_disable_auto_compactions(true);

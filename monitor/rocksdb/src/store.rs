@@ -49,6 +49,15 @@ enum Backend {
 }
 
 impl RocksStore {
+    /// Rewrites the SST files in the format that the store was opened with, if one has XXH3 checksums. Returns whether
+    /// one had.
+    ///
+    /// # Errors
+    /// If the compaction fails.
+    pub fn rewrite_xxh3_tables(&self) -> Result<bool, StoreError> {
+        crate::convert::rewrite_xxh3_tables(&self.db)
+    }
+
     pub(crate) fn new(db: DB, path: PathBuf, in_use: InUse, wal: WalWriter) -> std::io::Result<Self> {
         let db = Arc::new(db);
         let (backend, content) = match wal {

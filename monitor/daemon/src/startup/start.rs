@@ -117,6 +117,9 @@ pub(crate) fn open(settings: &Settings, resolve: fn(&str) -> Vec<IpAddr>) -> Res
     generated_token::require_at_takeover(&settings.data)?;
     let store = mon_rocksdb::open_with(&settings.data, table_format, settings.wal)?;
     let mut notes: Vec<String> = settings.database_warnings().cloned().chain(addresses.warnings()).collect();
+    if settings.release.number().0 <= 17 && store.rewrite_xxh3_tables()? {
+        notes.push("rewrote the store's SST files with checksums that Ceph 17 can read".into());
+    }
     if legacy.is_empty() && addrs.legacy().is_some() {
         notes.push(
             "ms_bind_msgr1 is false: clients cannot use this monitor's v1 address in the monmap".into(),
