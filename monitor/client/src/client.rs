@@ -239,7 +239,8 @@ impl Task {
     async fn connect(&mut self) -> Result<Link, LinkError> {
         let known_as = self.hunt.global_id();
         let mut link = self.hunt.try_monitors().await?;
-        if self.hunt.global_id() != known_as {
+        // Without cephx, each session has a new ID too.
+        if self.hunt.global_id() != known_as || known_as.is_none() {
             self.fail_pending(&ClientError::Lost);
         }
         let mut what = self.subscriptions.clone();

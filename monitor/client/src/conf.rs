@@ -16,6 +16,8 @@ pub(crate) struct Conf {
     options: BTreeMap<String, String>,
     /// The `mon_addr` values of the `[mon.*]` sections.
     mon_addrs: Vec<String>,
+    /// The name of the file, which Ceph takes for that of the cluster.
+    pub(crate) cluster: String,
 }
 
 impl Conf {
@@ -25,6 +27,7 @@ impl Conf {
         let mons = file.sections().filter(|section| section.starts_with("mon."));
         let mon_addr = |section| file.section(section).iter().rev().find(|setting| setting.key == "mon_addr");
         Self {
+            cluster: "ceph".into(),
             options: settings.map(|setting| (setting.key.clone(), setting.value.clone())).collect(),
             mon_addrs: mons.filter_map(mon_addr).map(|setting| setting.value.clone()).collect(),
         }
@@ -56,7 +59,7 @@ impl Conf {
         let named = entity.to_string();
         Some(
             value
-                .replace("$cluster", "ceph")
+                .replace("$cluster", &self.cluster)
                 .replace("$name", &named)
                 .replace("$type", entity.kind.as_str())
                 .replace("$id", &entity.id),

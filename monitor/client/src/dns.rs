@@ -17,15 +17,20 @@ pub fn resolve(host: &str) -> Vec<IpAddr> {
 }
 
 /// Returns the monitors in the SRV records of `mon_dns_srv_name`, each as `HOST:PORT`. The list is empty if there are
-/// no records, or if the host has no name server or no domain to search.
+/// no records, or if the host has no domain to search.
 ///
 /// # Errors
 /// When DNS does not say whether there are records.
 pub fn srv_monitors(srv_name: &str) -> Result<Vec<String>, String> {
-    match system_conf::read_system_conf() {
-        Ok((config, options)) => look_up(srv_name, config, options),
-        Err(_) => Ok(Vec::new()),
-    }
+    let (config, options) = parse_resolv_conf(&std::fs::read("/etc/resolv.conf").unwrap_or_default())?;
+    look_up(srv_name, config, options)
+}
+
+/// Like libc, uses this host if the file names no server.
+fn parse_resolv_conf(file: &[u8]) -> Result<(ResolverConfig, ResolverOpts), String> {
+    system_conf::parse_resolv_conf(file)
+        .or_else(|_| system_conf::parse_resolv_conf([file, b"\nnameserver 127.0.0.1\n"].concat()))
+        .map_err(|error| format!("invalid /etc/resolv.conf: {error}"))
 }
 
 fn look_up(srv_name: &str, config: ResolverConfig, options: ResolverOpts) -> Result<Vec<String>, String> {
@@ -116,6 +121,13 @@ mod tests {
             }
         });
         port
+    }
+
+    #[test]
+    fn the_default_name_server_is_this_host() {
+        let (config, _) = parse_resolv_conf(b"search lab.test").unwrap();
+        assert!(config.name_servers()[0].ip.is_loopback());
+        assert_eq!(query_names("ceph-mon", &config), ["_ceph-mon._tcp.lab.test."]);
     }
 
     #[test]

@@ -108,13 +108,18 @@ impl Target {
     /// # Errors
     /// Fails if a file is unreadable or invalid, or if the monitors or the key are missing.
     pub fn from_conf(path: &Path, entity: EntityName, keyring: Option<&Path>) -> Result<Self, TargetError> {
-        let conf = Conf::for_entity(&CephConf::read(path)?, &entity);
+        let mut conf = Conf::for_entity(&CephConf::read(path)?, &entity);
         let monitors =
             conf.monitors(&entity).map_err(|why| TargetError::Monitors { path: path.into(), why })?;
         if monitors.is_empty() {
             return Err(TargetError::NoMonitors(path.to_owned()));
         }
-        let key = find_key(&conf, path, &entity, keyring)?;
+        let as_ceph = find_key(&conf, path, &entity, keyring);
+        if let Some(cluster) = path.file_name().and_then(|name| name.to_str()?.strip_suffix(".conf")) {
+            conf.cluster = cluster.into();
+        }
+        // A renamed copy of ceph.conf still finds the keyrings of the cluster `ceph`.
+        let key = find_key(&conf, path, &entity, keyring).or_else(|error| as_ceph.map_err(|_| error))?;
         let invalid = |fsid: &str| BadConf::Unreadable {
             path: path.into(),
             why: format!("fsid '{fsid}' is not a UUID"),
@@ -128,7 +133,7 @@ impl Target {
     }
 }
 
-/// Finds the key in `keyring`, or else in the configured keyrings. Relative paths start at the configuration's
+/// Finds the key in `keyring`, or else as configured. Without cephx it is empty. Relative paths start at the configuration's
 /// folder.
 fn find_key(
     conf: &Conf,
@@ -136,16 +141,30 @@ fn find_key(
     entity: &EntityName,
     keyring: Option<&Path>,
 ) -> Result<CryptoKey, TargetError> {
+    let set = |name| conf.value(name, entity).filter(|value| !value.is_empty());
+    if set("auth_supported").or_else(|| set("auth_client_required")).is_some_and(|methods| methods == "none")
+    {
+        return Ok(CryptoKey::default());
+    }
+    let inline = set("key").map(|key| Ok(key.into())).or_else(|| Some(read(set("keyfile")?.as_ref())));
+    if let Some(text) = inline.filter(|_| keyring.is_none()) {
+        let why = format!("the key or keyfile of {entity} is invalid");
+        return Ok(text?.trim().parse().map_err(|_| BadConf::Unreadable { path: conf_path.into(), why })?);
+    }
     let paths: Vec<PathBuf> = match (keyring, conf.value("keyring", entity)) {
         (Some(path), _) => vec![path.to_owned()],
         (None, Some(listed)) => {
             let folder = conf_path.parent().unwrap_or_else(|| Path::new(""));
             listed.split([',', ' ']).filter(|path| !path.is_empty()).map(|path| folder.join(path)).collect()
         }
-        (None, None) => [format!("ceph.{entity}.keyring"), "ceph.keyring".into(), "keyring".into()]
-            .iter()
-            .map(|name| Path::new("/etc/ceph").join(name))
-            .collect(),
+        (None, None) => [
+            format!("{}.{entity}.keyring", conf.cluster),
+            format!("{}.keyring", conf.cluster),
+            "keyring".into(),
+        ]
+        .iter()
+        .map(|name| Path::new("/etc/ceph").join(name))
+        .collect(),
     };
     for path in paths.iter().filter(|path| keyring.is_some() || path.exists()) {
         let text = read(path)?;
@@ -167,6 +186,29 @@ fn read(path: &Path) -> Result<Zeroizing<String>, TargetError> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_key_is_found_as_librados_finds_it() {
+        const KEY: &str = "AQAAAAAAAAAAABAAAAAAAAAAAAAAAAAAAAAAAA==";
+        let folder = tempfile::tempdir().unwrap();
+        let write = |name: &str, text: &str| {
+            std::fs::write(folder.path().join(name), text).unwrap();
+            folder.path().join(name)
+        };
+        write("backup.keyring", &format!("[client.admin]\nkey = {KEY}\n"));
+        let key = |line: &str| {
+            let conf = write("backup.conf", &format!("[global]\nmon_host = 127.0.0.1\n{line}\n"));
+            Target::from_conf(&conf, "client.admin".parse().unwrap(), None).map(|target| target.key)
+        };
+        let file = write("secret", &format!("{KEY}\n"));
+        for line in
+            [&format!("key = {KEY}"), &format!("keyfile = {}", file.display()), "keyring = $cluster.keyring"]
+        {
+            assert!(!key(line).unwrap().is_empty(), "{line}");
+        }
+        assert!(key("auth client required = none").unwrap().is_empty());
+        assert!(!key("key = hunter2").unwrap_err().to_string().contains("hunter2"));
+    }
 
     #[test]
     fn invalid_fsid_is_rejected() {

@@ -60,14 +60,18 @@ fn list_interfaces() -> std::io::Result<Vec<Interface>> {
 }
 
 /// Picks an address in `public_network`. As in Ceph, networks are tried in their order, and within each the
-/// interfaces in the host's order.
+/// interfaces in the host's order. A loopback address is the last choice.
 fn in_network(config: &AddressSettings, interfaces: &[Interface]) -> Result<AddrVec, Failed> {
     let AddressSettings { public_networks, public_interfaces, mon_host, .. } = config;
     let is_allowed =
         |interface: &&Interface| public_interfaces.is_empty() || public_interfaces.contains(&interface.name);
-    let found = public_networks
-        .iter()
-        .find_map(|network| interfaces.iter().filter(is_allowed).find(|found| network.contains(found.ip)));
+    let found = public_networks.iter().find_map(|network| {
+        interfaces
+            .iter()
+            .filter(is_allowed)
+            .filter(|found| network.contains(found.ip))
+            .min_by_key(|found| found.ip.is_loopback())
+    });
     let Some(Interface { ip, .. }) = found else {
         let has: Vec<String> =
             interfaces.iter().map(|interface| format!("{} ({})", interface.ip, interface.name)).collect();
@@ -103,6 +107,14 @@ mod tests {
 
     fn both(ip: &str) -> String {
         format!("[v2:{ip}:3300/0,v1:{ip}:6789/0]")
+    }
+
+    #[test]
+    fn loopback_is_the_last_choice() {
+        let all = [("lo", "127.0.0.1"), ("eth0", "10.0.0.1")]
+            .map(|(name, ip)| Interface { name: name.into(), ip: ip.parse().unwrap() });
+        let found = in_network(&settings(&[("public_network", "0.0.0.0/0")]), &all).unwrap();
+        assert_eq!(found.to_string(), both("10.0.0.1"));
     }
 
     #[test]
