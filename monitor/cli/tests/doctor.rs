@@ -139,6 +139,15 @@ mod system_tier {
             run(&format!("iptables -A INPUT -p tcp --dport {} -j DROP", dev.port + 2));
             dev.wait_for_findings("a", &[("b", "mtu"), ("c", "timeout")]);
             run("iptables -F");
+            for (peer, blamed) in [(1, "b"), (2, "a")] {
+                let every_fifth = "-m statistic --mode nth --every 5 --packet 0";
+                run(&format!(
+                    "iptables -A INPUT -p tcp --syn --dport {} {every_fifth} -j DROP",
+                    dev.port + peer
+                ));
+                dev.wait_for_findings("a", &[(blamed, "packet_loss")]);
+            }
+            run("iptables -F");
         }
     }
 

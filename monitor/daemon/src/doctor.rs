@@ -39,6 +39,8 @@ pub enum Cause {
     Unresponsive,
     /// Small packets arrive, and large ones are lost.
     Mtu,
+    /// Some packets of any size are lost.
+    PacketLoss,
     /// The keys of `mon.` differ.
     WrongKey,
     /// The monitor belongs to another cluster.
@@ -84,7 +86,7 @@ impl Doctor {
         Self { net, store: Arc::downgrade(store), last: Mutex::default(), scan: Semaphore::new(1).into() }
     }
 
-    /// Returns the findings for all members, within 7 s.
+    /// Returns the findings for all members, within 8 s.
     pub(crate) async fn examine(&self, status: &Status) -> Vec<Finding> {
         let mut last = self.last.lock().await;
         if let Some((_, findings)) = last.as_ref().filter(|(at, _)| at.elapsed() < REUSE_TIME) {

@@ -20,11 +20,46 @@ pub(super) fn all(status: &Status, contacts: &[(&Member, Contact)]) -> Vec<Findi
     for (peer, contact) in contacts {
         findings.extend(of_peer(status, peer, contact).into_iter().map(|seen| finding(&peer.name, seen)));
     }
+    blame_this_monitor(&status.name, contacts.len(), &mut findings);
+    findings.extend(cuts_between_peers(status));
     if !status.ready && findings.iter().all(|finding| finding.cause == Cause::Untrimmed) {
         let detail = format!("it is {}, and reaches all other monitors", status.state.as_str());
         findings.push(finding(&status.name, (Cause::OutOfQuorum, detail)));
     }
     findings
+}
+
+/// A difference from every peer is more likely a fault of this monitor than of all others.
+fn blame_this_monitor(name: &str, peers: usize, findings: &mut Vec<Finding>) {
+    let is_down = |it: &&Finding| matches!(it.cause, Cause::Refused | Cause::Timeout | Cause::Unresponsive);
+    let reached = peers - findings.iter().filter(is_down).count();
+    for cause in [Cause::WrongKey, Cause::WrongFsid, Cause::Mtu, Cause::PacketLoss, Cause::ClockSkew] {
+        if reached > 1 && findings.iter().filter(|it| it.cause == cause).count() == reached {
+            let seen: Vec<_> = findings
+                .extract_if(.., |it| it.cause == cause)
+                .map(|it| format!("mon.{}: {}", it.monitor, it.detail))
+                .collect();
+            findings.insert(
+                0,
+                finding(
+                    name,
+                    (cause, format!("it has the same problem with every peer ({})", seen.join("; "))),
+                ),
+            );
+        }
+    }
+}
+
+/// Returns the other members of the quorum that report that they have lost each other.
+fn cuts_between_peers(status: &Status) -> impl Iterator<Item = Finding> {
+    let others = || status.quorum.iter().filter(|name| **name != status.name);
+    let has_lost = |from: &String, to: &String| {
+        status.overview.peers.get(from).is_some_and(|it| it.reaches.get(to) == Some(&false))
+    };
+    let pairs = others().flat_map(move |one| others().map(move |other| (one, other)));
+    pairs.filter(move |(one, other)| one < other && has_lost(one, other) && has_lost(other, one)).map(
+        |(one, other)| finding(one, (Cause::Timeout, format!("it and mon.{other} do not reach each other"))),
+    )
 }
 
 fn finding(monitor: &str, (cause, detail): Observation) -> Finding {
@@ -40,6 +75,9 @@ fn finding(monitor: &str, (cause, detail): Observation) -> Finding {
         }
         Cause::Mtu => {
             "give both hosts and all switches between them the same MTU; test it with `ping -M do -s SIZE`"
+        }
+        Cause::PacketLoss => {
+            "check the error counters of its network interface (`ip -s link`), its cable and its switch port"
         }
         Cause::WrongKey => {
             "copy the file `keyring` from the data directory of a working monitor, and restart this one; also compare \
@@ -74,6 +112,9 @@ fn of_peer(status: &Status, peer: &Member, contact: &Contact) -> Vec<Observation
         Contact::WrongKey => (Cause::WrongKey, format!("{at} rejects the key of mon.{}", status.name)),
         Contact::LargePacketsLost => {
             (Cause::Mtu, format!("small packets reach {at}, but large ones are lost"))
+        }
+        Contact::Lossy { lost, samples } => {
+            (Cause::PacketLoss, format!("{lost} of {samples} TCP handshakes with {at} have lost a packet"))
         }
         // Earlier versions of moncluster never answer.
         Contact::NoAnswer if peer.in_quorum => return Vec::new(),

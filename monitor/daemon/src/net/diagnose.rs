@@ -32,6 +32,11 @@ pub(crate) enum Contact {
     NoHandshake(String),
     WrongKey,
     LargePacketsLost,
+    /// Some of the TCP handshakes have lost a packet.
+    Lossy {
+        lost: usize,
+        samples: usize,
+    },
     /// The peer authenticates, but does not answer in its session.
     NoAnswer,
     Answered(Answer),
@@ -50,11 +55,32 @@ pub(crate) struct Answer {
 const LARGE_BYTES: usize = 32 << 10;
 const ANSWER_TIMEOUT: Duration = Duration::from_millis(2500);
 
-/// Takes at most 6.5 s.
+const LOSS_SAMPLES: usize = 32;
+/// Linux repeats a lost SYN after one second.
+const LOSS_TIMEOUT: Duration = Duration::from_millis(900);
+
+/// Takes at most 7.5 s.
 pub(super) async fn examine(shared: &Arc<Shared>, addrs: &AddrVec) -> Contact {
     let Some(to) = addrs.msgr2_socket() else {
         return Contact::Unreachable("it has no msgr2 address".into());
     };
+    let contact = contact(shared, addrs, to).await;
+    // On a lossy link, any single attempt can look like another fault. A stopped process gets few connections, because
+    // they stay in its listen queue.
+    let samples = if matches!(contact, Contact::NoHandshake(_)) { LOSS_SAMPLES / 4 } else { LOSS_SAMPLES };
+    match count_lost_handshakes(to, samples).await {
+        lost if (2..samples).contains(&lost) => Contact::Lossy { lost, samples },
+        _ => contact,
+    }
+}
+
+async fn count_lost_handshakes(to: SocketAddr, samples: usize) -> usize {
+    let attempts =
+        (0..samples).map(|_| timeout(LOSS_TIMEOUT, async move { drop(TcpStream::connect(to).await) }));
+    futures::future::join_all(attempts).await.iter().filter(|result| result.is_err()).count()
+}
+
+async fn contact(shared: &Arc<Shared>, addrs: &AddrVec, to: SocketAddr) -> Contact {
     if let Some(failure) = try_handshake(shared, to).await {
         return failure;
     }
