@@ -78,6 +78,10 @@ pub struct Overview {
     pub osds: OsdCounts,
     /// PG counts, as the manager last reported them.
     pub pgs_by_state: BTreeMap<String, i32>,
+    /// The managers and MDS daemons with their states, the active ones first.
+    pub daemons: Vec<(String, String)>,
+    /// Whether a manager is available, so that PG counts and capacity are current.
+    pub has_manager: bool,
     /// The hosts of the daemons, while `mon_host_failure_timeout` applies.
     #[serde(serialize_with = "serialize_hosts")]
     pub hosts: std::sync::Arc<Vec<HostStatus>>,
@@ -182,6 +186,8 @@ pub struct Health {
     pub severities: BTreeMap<String, &'static str>,
     /// The codes of the checks that are muted, and do not count for `status`.
     pub muted: Vec<String>,
+    /// The first detail lines of each check.
+    pub details: BTreeMap<String, Vec<String>>,
 }
 
 /// The usage of the store's disk.

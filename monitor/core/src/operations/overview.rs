@@ -35,8 +35,30 @@ impl Operations {
             osdmap_epoch: maps.osd.map.epoch,
             untrimmed: osd::untrimmed(&self.state.read(cx)),
             osds,
+            daemons: self.daemon_states(),
+            has_manager: maps.mgr.map.available,
             hosts: self.state.live.hosts.readiness.hosts.clone(),
             pgs_by_state: mgrstat::summary::pgs_by_state(&maps.mgrstat.stat.digest),
         }
+    }
+
+    fn daemon_states(&self) -> Vec<(String, String)> {
+        let (mgr, fs) = (&self.state.maps.mgr.map, &self.state.maps.fs.map);
+        let state = if mgr.available { "active" } else { "starting" };
+        let mut all =
+            Vec::from_iter((mgr.active_gid != 0).then(|| (format!("mgr.{}", mgr.active_name), state.into())));
+        for map in fs.filesystems.values().map(|it| &it.mds_map) {
+            all.extend(map.daemons.values().map(|mds| {
+                let state = if mds.is_laggy() { "laggy" } else { mds.state.name() };
+                (format!("mds.{}", mds.name), format!("{state}, rank {} of {}", mds.rank, map.fs_name))
+            }));
+        }
+        let standbys = mgr
+            .standbys
+            .values()
+            .map(|it| format!("mgr.{}", it.name))
+            .chain(fs.standbys.values().map(|it| format!("mds.{}", it.name)));
+        all.extend(standbys.map(|name| (name, "standby".into())));
+        all
     }
 }

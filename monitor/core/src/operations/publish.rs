@@ -15,6 +15,8 @@ use crate::service::health::{self, ClockSkews, Health};
 use crate::service::mgrstat;
 use crate::status::{Member, Status};
 
+/// The detail lines of a health check that a snapshot has.
+const DETAILS_MAX: usize = 5;
 /// Minimum interval between snapshots that differ only in their numbers.
 const PUBLISH_INTERVAL: Duration = Duration::from_millis(200);
 
@@ -124,6 +126,14 @@ impl Operations {
             checks.0.iter().map(|(code, check)| (code.clone(), check.summary.clone())).collect();
         status.health.severities =
             checks.0.iter().map(|(code, check)| (code.clone(), check.severity.as_str())).collect();
+        for (code, check) in &checks.0 {
+            let more = check.detail.len().saturating_sub(DETAILS_MAX);
+            let rest = (more > 0).then(|| format!("and {more} more: see `ceph health detail`"));
+            status
+                .health
+                .details
+                .insert(code.clone(), check.detail.iter().take(DETAILS_MAX).cloned().chain(rest).collect());
+        }
         let is_muted = |code: &&String| read.maps.health.mutes.0.contains_key(*code);
         status.health.muted = checks.0.keys().filter(is_muted).cloned().collect();
         status.sessions = self.state.sessions.count() as u64;

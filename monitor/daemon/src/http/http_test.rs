@@ -114,6 +114,7 @@ async fn unresponsive_core_fails_livez() {
 #[tokio::test]
 async fn metrics_include_moncluster_and_ceph_mixin_names() {
     let health = Health {
+        details: Default::default(),
         status: "HEALTH_WARN".into(),
         checks: [("MON_DOWN".into(), "1/3 mons down, quorum a,b".into())].into(),
         severities: [("MON_DOWN".into(), "HEALTH_WARN")].into(),

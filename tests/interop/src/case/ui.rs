@@ -57,7 +57,9 @@ pub(crate) fn follows_the_leader(world: &World) -> Result<()> {
     browser.evaluate(&log_in(READ_TOKEN))?;
     shows(&mut browser, "leader", &format!("mon.{leader}"))?;
     shows(&mut browser, "osds", "3 of 3 up")?;
-    shows(&mut browser, "checks", "active+clean")?;
+    shows(&mut browser, "data", "active+clean")?;
+    shows(&mut browser, "data", "Raw capacity")?;
+    shows(&mut browser, "daemons", "active")?;
     shows(&mut browser, "backup", "ago")?;
 
     let killed = Instant::now();

@@ -9,7 +9,12 @@ const UNKNOWN = "–";
 const SEVERITY = { HEALTH_OK: "ok", HEALTH_WARN: "warn", HEALTH_ERR: "bad", warn: "warn", error: "bad" };
 
 const byId = (id) => document.getElementById(id);
-const clock = (seconds) => new Date(seconds * 1000).toLocaleTimeString([], { hour12: false });
+// A time of another day has its date.
+const clock = (seconds) => {
+  const time = new Date(seconds * 1000);
+  const date = time.toDateString() === new Date().toDateString() ? "" : `${time.toLocaleDateString()} `;
+  return date + time.toLocaleTimeString([], { hour12: false });
+};
 const round = (value) => String(Number(value.toPrecision(3)));
 const ms = (value) => (value == null ? UNKNOWN : `${round(value)} ms`);
 const secondsAsMs = (value) => ms(value == null ? null : value * 1000);
@@ -59,7 +64,7 @@ function showTiles({ status, overview, backup, time }) {
   }
   const { osds } = overview;
   const note = `${known}${osds.in} in, epoch ${overview.osdmap_epoch}`;
-  tile("osds", `${osds.up} of ${osds.total} up`, osds.up < osds.total ? "warn" : "", note);
+  tile("osds", `${osds.up} of ${osds.total} up`, !status.ready ? "dim" : osds.up < osds.total ? "warn" : "", note);
   const interval = backup?.interval_seconds ?? 0;
   const age = backup?.time == null ? null : time - backup.time;
   const isLate = interval > 0 && (age == null || age > 2 * interval);
@@ -138,14 +143,32 @@ function showHistory({ history: { samples, quorums, log } }) {
   show("log", table(null, log.toReversed().map(line), "No entries since this monitor started"));
 }
 
-function showChecks({ status, severities, overview }) {
-  const checks = Object.entries(status.health.checks).map(([code, text]) => [[code, SEVERITY[severities[code]]], [text, "wrap"]]);
+// Shows content that is no longer updated without colours, and says why.
+function showUnlessStale(id, node, reason) {
+  show(id, reason ? element("div", "", element("p", "warn", `Last known: ${reason}`), element("div", "outdated", node)) : node);
+}
+
+function size(bytes) {
+  const power = Math.floor(Math.log2(bytes || 1) / 10);
+  return `${round(bytes / 1024 ** power)} ${["B", "KiB", "MiB", "GiB", "TiB", "PiB", "EiB"][power]}`;
+}
+
+function showChecks({ status, severities, details, pgmap, overview }) {
+  const stale = status.ready ? "" : "this monitor has no quorum";
+  const checks = Object.entries(status.health.checks).map(([code, text]) =>
+    [[code, SEVERITY[severities[code]]], [element("div", "", text, ...(details[code] ?? []).map((line) => element("p", "dim", line))), "wrap"]]);
+  showUnlessStale("checks", table(null, checks, "No failed checks"), stale);
   const pgs = Object.entries(overview.pgs_by_state).map(([state, count]) =>
-    [`${count} PGs`, [state, `wrap ${state.startsWith("active+clean") ? "ok" : state.includes("active") ? "warn" : "bad"}`]]);
-  show("checks", table(null, [...checks, ...pgs], "No failed checks and no PGs"));
+    [`${count} PGs`, [state, `wrap ${state.startsWith("active+clean") ? "ok" : state.startsWith("active") ? "warn" : "bad"}`]]);
+  const usage = `${size(pgmap.bytes_used)} of ${size(pgmap.bytes_total)} used, ${size(pgmap.bytes_available)} available`;
+  const data = pgmap.bytes_total ? [["Raw capacity", [usage, "wrap"]], ...pgs] : pgs;
+  showUnlessStale("data", table(null, data, "No PGs"), stale || (overview.has_manager ? "" : "no manager is available"));
+  const daemons = overview.daemons.map(([name, state]) =>
+    [name, [state, `wrap ${/^(up:)?active/.test(state) ? "ok" : /^(up:)?standby/.test(state) ? "" : "warn"}`]]);
+  showUnlessStale("daemons", table(null, daemons, "No manager and no MDS"), stale);
   const hosts = overview.hosts.toSorted((a, b) => b.obstacles.length - a.obstacles.length).map(({ ip, name, obstacles }) =>
     [ip, name ?? "", obstacles.length ? [`slow: ${obstacles.join("; ")}`, "wrap warn"] : ["fast", "ok"]]);
-  show("hosts", table(["Address", "Host", "Failover if it died now"], hosts, ""));
+  showUnlessStale("hosts", table(["Address", "Host", "Failover if it died now"], hosts, ""), stale);
   byId("failover").hidden = hosts.length === 0;
 }
 

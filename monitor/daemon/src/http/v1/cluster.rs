@@ -48,6 +48,8 @@ pub(super) async fn overview(Authorized(state): Authorized) -> Json<Value> {
         "time": crate::http::history::now(),
         "status": status_view(status.as_ref()),
         "severities": status.health.severities,
+        "details": status.health.details,
+        "pgmap": status.pgmap,
         "overview": status.overview,
         "history": state.history.view(),
         "backup": state.backups.map(|backups| backups.record.view()),
