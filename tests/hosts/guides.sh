@@ -17,9 +17,11 @@ main() {
     recover
     move
 
-    for host in "${HOSTS[@]}"; do shell $host 'dpkg --purge moncluster; [ ! -e /usr/bin/mon ]; ls -d /var/lib/ceph/mon/*/store.db'; done
+    # The moved monitors run under moncluster's own unit.
+    shell a '! dpkg --purge moncluster'
     await_quorum a2,b2,c2
     [ "$(ceph config-key get installed)" = yes ]
+    shell a 'systemctl disable --now moncluster@a2; dpkg --purge moncluster; [ ! -e /usr/bin/mon ]; ls -d /var/lib/ceph/mon/*/store.db'
 }
 
 create() {
@@ -85,7 +87,7 @@ take_over_and_back() {
     [ "$(ceph config-key get installed)" = yes ]
     holds ".min_mon_release == $RELEASE" mon dump
     on a test ! -e /run/ceph/ceph-mon.a.http
-    for host in "${HOSTS[@]}"; do shell $host "systemctl stop ceph-mon@$host; systemctl start moncluster@$host"; done
+    for host in "${HOSTS[@]}"; do shell $host "systemctl disable --now ceph-mon@$host; systemctl enable --now moncluster@$host"; done
     await_quorum a,b,c
 }
 
@@ -135,7 +137,7 @@ recover() {
     ceph osd restore resume --yes-i-really-mean-it
     run add b UNIT=moncluster
     await_quorum a,b
-    run add c UNIT=moncluster
+    run add c "UNIT=moncluster; umask 027"
     await_quorum a,b,c
 }
 
@@ -154,7 +156,8 @@ move() {
         await_quorum $names
     done
     for host in "${HOSTS[@]}"; do on $host sed -i 's/^mon host.*/mon host = 10.0.0.11, 10.0.0.12, 10.0.0.13/' /etc/ceph/ceph.conf; done
-    run retire a | grep '^0 session'
+    run retire a | grep client.admin
+    on a mon clients --address 10.0.0.1 | grep '^0 session'
     ceph log moved
     await 60 shell a 'journalctl --unit watch | grep moved'
     run doctor b

@@ -25,6 +25,10 @@ while os.path.exists("/shared/writing"):
     write()
     time.sleep(0.1)
 write()
-assert all(fs.stat(f"/{sys.argv[1]}-{number}").st_size == 4 for number in range(len(waits)))
+# A new mount has nothing in its cache.
+fs.shutdown()
+fs = cephfs.LibCephFS(conffile="")
+fs.mount()
+assert all(fs.read(fs.open(f"/{sys.argv[1]}-{number}", "r"), 0, 8) == b"data" for number in range(len(waits)))
 print(f"== CephFS waited for at most {max(waits[1:]):.1f} s")
 fs.shutdown()

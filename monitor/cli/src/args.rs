@@ -188,6 +188,12 @@ pub(crate) enum Command {
         mon check-takeover --rehearse /var/lib/ceph/mon/ceph-a    while ceph-mon is stopped\n  \
         mon check-takeover --conf ceph.conf --name client.check --keyring check.keyring")]
     CheckTakeover(crate::takeover::TakeoverArgs),
+    /// Switch this host's monitor from ceph-mon to moncluster, and back if it does not join the quorum
+    #[command(after_help = "Examples:\n  mon takeover --dry-run\n  mon takeover")]
+    Takeover(crate::takeover::SwitchArgs),
+    /// Switch this host's monitor from moncluster to ceph-mon, and back if it does not join the quorum
+    #[command(after_help = "Examples:\n  mon rollback --dry-run\n  mon rollback")]
+    Rollback(crate::takeover::SwitchArgs),
     /// Show what a Ceph command would do to the OSD map, PGs, OSDs and clients
     ///
     /// Runs the command on a copy of the maps, and changes nothing. Needs mon 'allow r', and works with ceph-mon too. Exits

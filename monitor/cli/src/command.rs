@@ -13,6 +13,7 @@ use crate::ctl;
 use crate::ctl::CtlError;
 use crate::dev;
 use crate::recovery;
+use crate::takeover::{self, Program};
 use mon_daemon::config::Settings;
 use mon_daemon::exit::{Exit, Failed};
 use mon_daemon::offline::mkfs;
@@ -59,7 +60,9 @@ pub(crate) fn main() -> Result<Exit, Failed> {
                 Ok(()) => Ok(Exit::Success),
             }
         }
-        Command::CheckTakeover(args) => crate::takeover::run(args),
+        Command::CheckTakeover(args) => takeover::run(args),
+        Command::Takeover(args) => takeover::switch(args, Program::Moncluster),
+        Command::Rollback(args) => takeover::switch(args, Program::CephMon),
         Command::Preview(args) => changes::preview(&args),
         Command::History(args) => changes::history(&args),
         Command::Undo(args) => changes::undo(&args),

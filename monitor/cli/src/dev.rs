@@ -10,7 +10,7 @@
 //! D/run/          PID files and admin sockets
 //! ```
 
-mod admin_socket;
+pub(crate) mod admin_socket;
 mod cluster;
 mod files;
 mod health;

@@ -1,11 +1,17 @@
 //! `mon check-takeover`: lists what would not work on moncluster's monitors, for a running cluster or a stopped monitor.
+//! `mon takeover` and `mon rollback` (`switch.rs`) run the same checks.
 
 mod host;
+mod local;
 mod maps;
 mod problems;
+mod quorum;
 mod rehearse;
 mod running;
+mod switch;
+mod systemd;
 mod unit;
+mod way_back;
 
 use std::path::{Path, PathBuf};
 
@@ -16,12 +22,15 @@ use mon_types::entity::EntityName;
 
 use self::problems::{Facts, SetOption};
 
+pub(crate) use self::switch::{SwitchArgs, switch};
+pub(crate) use self::systemd::Program;
+
 #[derive(Debug, Args)]
-pub(crate) struct TakeoverArgs {
+struct ClusterArgs {
     /// ceph.conf of the cluster; its options for monitors are checked too [default: /etc/ceph/ceph.conf]
     #[arg(long, short = 'c', env = "CEPH_CONF", value_name = "FILE")]
     conf: Option<PathBuf>,
-    /// cephx user to authenticate as; mon 'allow r' is enough
+    /// cephx user to authenticate as; a check needs mon 'allow r', and a switch mon 'allow *'
     #[arg(long, short = 'n', value_name = "TYPE.ID", default_value = "client.admin")]
     name: EntityName,
     /// Keyring with the user's key; overrides the keyring in ceph.conf
@@ -30,6 +39,12 @@ pub(crate) struct TakeoverArgs {
     /// Options, separated by commas, that are not reported although they will have no effect
     #[arg(long, value_name = "OPTION", value_delimiter = ',')]
     ignore_option: Vec<String>,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct TakeoverArgs {
+    #[command(flatten)]
+    cluster: ClusterArgs,
     /// Check a stopped ceph-mon instead, on a copy of its data directory in $TMPDIR or /var/tmp; nothing is contacted
     #[arg(long, value_name = "DATA_DIR")]
     rehearse: Option<PathBuf>,
@@ -50,6 +65,16 @@ impl Report {
         self.checked.push(what);
     }
 
+    /// Prints the results, and fails if there is a problem.
+    fn conclude(self) -> Result<(), String> {
+        self.checked.iter().for_each(|what| println!("checked: {what}"));
+        self.problems.iter().for_each(|problem| println!("problem: {problem}"));
+        match self.problems.len() {
+            0 => Ok(()),
+            count => Err(format!("not ready for takeover: {count} problem(s)")),
+        }
+    }
+
     fn problem(&mut self, problem: String) {
         if !self.problems.contains(&problem) {
             self.problems.push(problem);
@@ -62,23 +87,19 @@ pub(crate) fn run(args: TakeoverArgs) -> Result<Exit, Failed> {
     let unchecked = match &args.rehearse {
         Some(data) => rehearse::run(&args, data, &mut report)
             .map(|()| "the quorum and its clients (run without --rehearse)"),
-        None => running::run(&args, &mut report)
+        None => running::run(&args.cluster, true, &mut report)
             .map(|()| "the store (see --rehearse), clients that are not connected now"),
     }?;
-    report.checked.iter().for_each(|what| println!("checked: {what}"));
-    report.problems.iter().for_each(|problem| println!("problem: {problem}"));
-    if report.problems.is_empty() {
-        println!("ready for takeover. Not checked: {unchecked}, and other hosts");
-        return Ok(Exit::Success);
-    }
-    Err(Failed::new(Exit::Failure, format!("not ready for takeover: {} problem(s)", report.problems.len())))
+    report.conclude().map_err(|why| Failed::new(Exit::Failure, why))?;
+    println!("ready for takeover. Not checked: {unchecked}, and other hosts");
+    Ok(Exit::Success)
 }
 
 /// Checks the state of the cluster, together with the options in a ceph.conf.
 fn check_facts(
     mut facts: Facts,
     conf: Option<&Path>,
-    args: &TakeoverArgs,
+    args: &ClusterArgs,
     report: &mut Report,
 ) -> Result<(), Failed> {
     if let Some(path) = conf {

@@ -19,6 +19,8 @@ const RECOMMENDS: &str = "ceph-common, logrotate, psmisc";
 const CEPH_ID_DEBIAN: u32 = 64045;
 const CEPH_ID_EL: u32 = 167;
 
+const PRE_REMOVE: &str = include_str!("../../../monitor/cli/packaging/prerm");
+
 fn post_install(ceph_id: u32) -> Result<String> {
     Ok(format!("CEPH_ID={ceph_id}\n{}", fs::read_to_string(Path::new(PACKAGING).join("postinst"))?))
 }
@@ -35,7 +37,9 @@ pub(super) fn deb(root: &Path, glibc_minor: u32, out: &Path) -> Result<PathBuf> 
     install(&root.join("DEBIAN/control"), control.as_bytes())?;
     let script = root.join("DEBIAN/postinst");
     install(&script, format!("#!/bin/sh\n{}", post_install(CEPH_ID_DEBIAN)?).as_bytes())?;
-    for path in [&script, &root.join("DEBIAN")] {
+    let pre_remove = root.join("DEBIAN/prerm");
+    install(&pre_remove, format!("#!/bin/sh\n{PRE_REMOVE}").as_bytes())?;
+    for path in [&script, &pre_remove, &root.join("DEBIAN")] {
         fs::set_permissions(path, fs::Permissions::from_mode(0o755))?;
     }
     let deb = out.join(format!("moncluster_{VERSION}_{architecture}.deb"));
@@ -48,7 +52,7 @@ pub(super) fn rpm(root: &Path, scratch: &Path, out: &Path) -> Result<()> {
     let spec = format!(
         "Name: moncluster\nVersion: {VERSION}\nRelease: 1\nSummary: {SUMMARY}\nLicense: Apache-2.0\n\
          Requires(post): shadow-utils\nRecommends: {RECOMMENDS}\n%description\n{DESCRIPTION}\n\
-         %install\ncp -a '{}/usr' %{{buildroot}}/\n%post\n{}%files\n%dir /usr/share/moncluster\n%dir /usr/share/doc/moncluster\n{files}",
+         %install\ncp -a '{}/usr' %{{buildroot}}/\n%post\n{}%preun\n{PRE_REMOVE}%files\n%dir /usr/share/moncluster\n%dir /usr/share/doc/moncluster\n{files}",
         root.display(),
         post_install(CEPH_ID_EL)?,
     );

@@ -4,9 +4,10 @@ use clap::{Command, CommandFactory};
 
 use super::Cli;
 
-const GROUPS: [(&str, &[&str]); 6] = [
-    ("Inspect a cluster", &["status", "doctor", "clients", "history", "preview", "check-takeover"]),
+const GROUPS: [(&str, &[&str]); 7] = [
+    ("Inspect a cluster", &["status", "doctor", "clients", "history", "preview"]),
     ("Administer a cluster", &["backup", "member", "quorum", "kv", "undo"]),
+    ("Switch from and to ceph-mon", &["check-takeover", "takeover", "rollback"]),
     ("Run a monitor", &["run", "mkfs", "ceph-mon"]),
     (
         "Recover from a disaster",

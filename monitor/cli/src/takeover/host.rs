@@ -11,6 +11,7 @@ use mon_options::{Options, opt};
 use mon_types::monmap::MonMap;
 
 use super::Report;
+use super::systemd::{Program, Setup};
 use super::unit::{self, Service};
 use crate::args::{Invocation, ceph_mon};
 
@@ -20,7 +21,7 @@ pub(super) fn plain_options(name: &str, conf: Option<&Path>) -> Result<Options, 
     parse([format!("--id={name}")].into_iter().chain(conf), |name| std::env::var(name).ok())
 }
 
-fn parse(
+pub(super) fn parse(
     arguments: impl IntoIterator<Item = String>,
     variable: impl Fn(&str) -> Option<String>,
 ) -> Result<Options, Failed> {
@@ -80,7 +81,13 @@ fn compare_units(
     let lost = names.into_iter().filter(|name| *name != "host" && !old.has_same_value(&new, name));
     let lost: Vec<&str> = lost.chain((old.who() != new.who()).then_some("the name")).collect();
     if before.runs_moncluster() {
-        report.checked(format!("{unit}: it runs moncluster already"));
+        report.checked(match Setup::DropIn.process(name) {
+            Some((_, Program::Moncluster)) => format!("{unit}: it runs moncluster already"),
+            Some((_, Program::CephMon)) => {
+                format!("{unit}: it still runs ceph-mon, and would start moncluster next")
+            }
+            None => format!("{unit}: it would start moncluster"),
+        });
         return Some(old);
     } else if !after.runs_moncluster() {
         report.problem(format!("another drop-in of {unit} sets ExecStart after moncluster.conf: {remedy}"));

@@ -13,29 +13,38 @@ use mon_types::kv::KvRead;
 use mon_types::monmap::MonMap;
 
 use super::problems::{Facts, SetOption};
-use super::{Report, TakeoverArgs, host, maps};
+use super::way_back::{self, CephMon};
+use super::{ClusterArgs, Report, TakeoverArgs, host, maps};
 
 pub(super) fn run(args: &TakeoverArgs, data: &Path, report: &mut Report) -> Result<(), Failed> {
-    let data = &data.canonicalize().unwrap_or_else(|_| data.into());
-    let failed = |why: &dyn std::fmt::Display| Failed::new(Exit::Failure, format!("cannot rehearse: {why}"));
-    let copy = mon_daemon::offline::private_copy::private_directory("mon-rehearsal-")
-        .map_err(|error| failed(&error))?;
-    rehearsal::copy_data(data, copy.path()).map_err(|error| match error.exit {
-        Exit::StoreLocked => failed(&"a monitor runs on this store: stop it, or check without --rehearse"),
-        Exit::NoSpace => {
-            failed(&format!("{} has too little space for a copy: set TMPDIR", copy.path().display()))
-        }
-        _ => failed(&error),
-    })?;
+    let copy = mon_daemon::offline::private_copy::private_directory("mon-rehearsal-")?;
+    copy_store(data, copy.path())?;
     println!("copied {} to {}; the monitor may be started again now", data.display(), copy.path().display());
-    if let Err(why) = rehearse(args, data, copy.path(), report) {
+    if let Err(why) = rehearse(&args.cluster, args.id.as_deref(), data, copy.path(), report) {
         let why = why.message.replace(&copy.path().display().to_string(), &data.display().to_string());
         report.problem(format!("moncluster would not start: {why}"));
     }
     Ok(())
 }
 
-fn rehearse(args: &TakeoverArgs, data: &Path, copy: &Path, report: &mut Report) -> Result<(), Failed> {
+pub(super) fn copy_store(data: &Path, copy: &Path) -> Result<(), Failed> {
+    let failed = |why: &dyn std::fmt::Display| Failed::new(Exit::Failure, format!("cannot rehearse: {why}"));
+    rehearsal::copy_data(data, copy).map_err(|error| match error.exit {
+        Exit::StoreLocked => failed(&"a monitor runs on this store: stop it, or check without --rehearse"),
+        Exit::NoSpace => failed(&format!("{} has too little space for a copy: set TMPDIR", copy.display())),
+        _ => failed(&error),
+    })
+}
+
+/// Rehearses the takeover and the rollback on `copy`, which is that of the data directory `data`.
+pub(super) fn rehearse(
+    args: &ClusterArgs,
+    id: Option<&str>,
+    data: &Path,
+    copy: &Path,
+    report: &mut Report,
+) -> Result<(), Failed> {
+    let data = &data.canonicalize().unwrap_or_else(|_| data.into());
     let peeked = mon_rocksdb::peek(copy)?;
     peeked.verify()?;
     let monmap = monmap_store::newest(&peeked)?.unwrap_or_default();
@@ -51,12 +60,14 @@ fn rehearse(args: &TakeoverArgs, data: &Path, copy: &Path, report: &mut Report) 
     // cephadm keeps a monitor's ceph.conf in its data directory.
     let conf = args.conf.clone().or_else(|| Some(data.join("config")).filter(|file| file.exists()));
     let is_here = |options: &Options| {
-        options.path(opt::MON_DATA).and_then(|path| path.canonicalize().ok()).is_some_and(|path| path == data)
+        options
+            .path(opt::MON_DATA)
+            .and_then(|path| path.canonicalize().ok())
+            .is_some_and(|path| path == *data)
     };
     let configured = |name: &str| host::plain_options(name, conf.as_deref());
-    let name = match args
-        .id
-        .clone()
+    let name = match id
+        .map(str::to_owned)
         .or_else(|| member_of(data, &monmap, |name| configured(name).is_ok_and(|it| is_here(&it))))
     {
         Some(name) if monmap.mons.contains_key(&name) => name,
@@ -100,6 +111,13 @@ fn rehearse(args: &TakeoverArgs, data: &Path, copy: &Path, report: &mut Report) 
             args,
             report,
         )?;
+        drop(store);
+        let found = CephMon::find(settings.release.number().0);
+        match found.and_then(|it| way_back::check_isolation().map(|()| it.run_on(copy))) {
+            Ok(Ok(checked)) => report.checked(checked),
+            Ok(Err(why)) => report.problem(why),
+            Err(why) => println!("not checked: the way back, because {why}"),
+        }
     }
     Ok(())
 }

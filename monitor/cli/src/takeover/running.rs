@@ -20,7 +20,7 @@ use mon_types::monmap::MonMap;
 use serde_json::{Value, json};
 
 use super::problems::{Facts, Sessions, SetOption};
-use super::{Report, TakeoverArgs, host, maps, rehearse};
+use super::{ClusterArgs, Report, host, maps, rehearse};
 
 /// Timeout for connecting and reading. Monitors without a quorum do not reply.
 const TIMEOUT: Duration = Duration::from_secs(60);
@@ -29,7 +29,8 @@ const MAP_TIMEOUT: Duration = Duration::from_secs(10);
 /// The number of incremental OSD maps to read. A healthy cluster keeps 500.
 const INCREMENTALS_MAX: u32 = 200;
 
-pub(super) fn run(args: &TakeoverArgs, report: &mut Report) -> Result<(), Failed> {
+/// With `needs_all`, a monitor that is out of quorum is a problem.
+pub(super) fn run(args: &ClusterArgs, needs_all: bool, report: &mut Report) -> Result<(), Failed> {
     let conf = args.conf.as_deref().unwrap_or_else(|| Path::new("/etc/ceph/ceph.conf"));
     let target = Target::from_conf(conf, args.name.clone(), args.keyring.as_deref());
     let target = target.map_err(|error| Failed::new(Exit::Configuration, error))?;
@@ -39,9 +40,12 @@ pub(super) fn run(args: &TakeoverArgs, report: &mut Report) -> Result<(), Failed
             |_| format!("no reply within {} s: do the monitors have a quorum?", TIMEOUT.as_secs());
         tokio::time::timeout(TIMEOUT, read_cluster(target)).await.map_err(timed_out)?
     });
-    let (facts, maps) =
+    let (mut facts, maps) =
         read.map_err(|why| Failed::new(Exit::Failure, format!("cannot check the cluster: {why}")))?;
     let monmap = facts.monmap.clone();
+    if !needs_all {
+        facts.status["quorum_names"] = monmap.ranks.clone().into();
+    }
     super::check_facts(facts, Some(conf), args, report)?;
     let mut has_monitor = false;
     for name in &monmap.ranks {

@@ -1,0 +1,108 @@
+//! Finds the monitor of this host.
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+
+use mon_daemon::config::Settings;
+
+use super::host;
+use super::systemd::{Program, Setup, systemctl};
+use super::unit::{self, Service};
+
+/// A monitor that systemd runs from packages.
+pub(super) struct Local {
+    pub(super) settings: Settings,
+    /// What its next start would use.
+    pub(super) setup: Setup,
+}
+
+impl Local {
+    /// Under cephadm or Rook, the error has their commands for a switch to `goal`.
+    pub(super) fn find(id: Option<&str>, goal: Program) -> Result<Self, String> {
+        let mut names = running_names();
+        if names.is_empty() {
+            orchestrator_advice(goal).map_or(Ok(()), Err)?;
+            let stores = entries("/var/lib/ceph/mon").filter(|data| mon_rocksdb::store_exists(data));
+            names.extend(
+                stores.filter_map(|data| Some(data.file_name()?.to_str()?.split_once('-')?.1.to_owned())),
+            );
+        }
+        if !rustix::process::geteuid().is_root() {
+            return Err("this command needs root".into());
+        }
+        let names = Vec::from_iter(names);
+        let name = match (id, &names[..]) {
+            (Some(id), _) => id.strip_prefix("mon.").unwrap_or(id),
+            (None, [only]) => only,
+            (None, []) => return Err("this host has no monitor: run the command on a monitor's host".into()),
+            (None, _) => {
+                return Err(format!("this host has the monitors {}: choose one with --id", names.join(", ")));
+            }
+        };
+        let (service, _) = Service::load(&unit::FOLDERS.map(PathBuf::from), name)?
+            .ok_or("this host has no ceph-mon@.service: install the package ceph-mon")?;
+        let arguments = service.arguments().ok_or_else(|| {
+            format!("ceph-mon@{name}.service is masked, or runs another program than ceph-mon: see `systemctl cat`")
+        })?;
+        let options = host::parse(arguments.iter().cloned(), |name| service.environment.get(name).cloned());
+        let settings = Settings::from_options(&options.map_err(|why| why.message)?, true)
+            .map_err(|why| why.to_string())?;
+        if !mon_rocksdb::store_exists(&settings.data) {
+            return Err(format!("mon.{name} is not on this host: {} has no store", settings.data.display()));
+        }
+        let has_own_unit = Setup::OwnUnit.process(name).is_some()
+            || Setup::OwnUnit.is_enabled(name) && Setup::CephMon.process(name).is_none();
+        let setup = match (has_own_unit, service.runs_moncluster()) {
+            (true, _) => Setup::OwnUnit,
+            (false, true) => Setup::DropIn,
+            (false, false) => Setup::CephMon,
+        };
+        Ok(Self { settings, setup })
+    }
+}
+
+fn running_names() -> BTreeSet<String> {
+    let list = [
+        "list-units",
+        "--plain",
+        "--no-legend",
+        "--full",
+        "--state=active,activating",
+        "ceph-mon@*",
+        "moncluster@*",
+    ];
+    let units = systemctl(&list).unwrap_or_default();
+    units.lines().filter_map(|line| Some(line.split_once('@')?.1.split_once(".service")?.0.into())).collect()
+}
+
+fn entries(folder: impl AsRef<Path>) -> impl Iterator<Item = PathBuf> {
+    std::fs::read_dir(folder).into_iter().flatten().flatten().map(|entry| entry.path())
+}
+
+fn orchestrator_advice(goal: Program) -> Option<String> {
+    let starts =
+        |path: &Path, prefix| path.file_name().is_some_and(|it| it.to_string_lossy().starts_with(prefix));
+    let is_set = |variable| std::env::var_os(variable).is_some();
+    let image = if goal == Program::Moncluster { "a Ceph image with moncluster" } else { "Ceph's own image" };
+    let (owner, guide, commands) = if is_set("KUBERNETES_SERVICE_HOST")
+        || entries("/var/lib/rook").any(|it| starts(&it, "mon-"))
+    {
+        (
+            "Rook",
+            "rook",
+            r#"kubectl -n rook-ceph patch cephcluster rook-ceph --type merge -p '{"spec":{"cephVersion":{"image":"IMAGE"}}}'"#,
+        )
+    } else if is_set("CONTAINER_IMAGE")
+        || entries("/var/lib/ceph")
+            .flat_map(entries)
+            .any(|it| starts(&it, "mon.") && it.join("unit.run").exists())
+    {
+        ("cephadm", "cephadm", "ceph orch daemon redeploy mon.NAME --image IMAGE    # one monitor at a time")
+    } else {
+        return None;
+    };
+    Some(format!(
+        "{owner} manages the monitors here, so nothing was changed. Give them {image}:\n  {commands}\n\
+         The whole procedure is in /usr/share/doc/moncluster/{guide}.md"
+    ))
+}

@@ -1,0 +1,137 @@
+//! The units of a monitor on this host: which program they run, and switching between the programs.
+
+use std::fs::{self, File};
+use std::io::ErrorKind;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+
+pub(super) const DROP_IN: &str = "/usr/share/moncluster/ceph-mon.conf";
+const LOCK: &str = "/run/moncluster-switch.lock";
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Program {
+    CephMon,
+    Moncluster,
+}
+
+/// How systemd runs a monitor.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Setup {
+    CephMon,
+    /// Ceph's unit with moncluster's drop-in.
+    DropIn,
+    /// `moncluster@.service`.
+    OwnUnit,
+}
+
+impl std::fmt::Display for Program {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(if *self == Self::CephMon { "ceph-mon" } else { "moncluster" })
+    }
+}
+
+impl Setup {
+    pub(super) fn program(self) -> Program {
+        if self == Self::CephMon { Program::CephMon } else { Program::Moncluster }
+    }
+
+    pub(super) fn unit(self, name: &str) -> String {
+        format!("{}@{name}.service", if self == Self::OwnUnit { "moncluster" } else { "ceph-mon" })
+    }
+
+    pub(super) fn is_enabled(self, name: &str) -> bool {
+        systemctl(&["is-enabled", &self.unit(name)]).is_ok()
+    }
+
+    /// Returns the ID and the program of the unit's process.
+    pub(super) fn process(self, name: &str) -> Option<(String, Program)> {
+        let pid = systemctl(&["show", "--property=MainPID", "--value", &self.unit(name)]).ok()?;
+        let path = fs::read_link(format!("/proc/{pid}/exe")).ok()?;
+        match path.file_name()?.to_str()?.trim_end_matches(" (deleted)") {
+            "ceph-mon" => Some((pid, Program::CephMon)),
+            "mon" => Some((pid, Program::Moncluster)),
+            _ => None,
+        }
+    }
+
+    /// Makes this setup the one for the next start and the next boot. Each step leaves a unit that can start.
+    pub(super) fn install(self, name: &str) -> Result<(), String> {
+        let link = link(name);
+        let changed = match self {
+            Self::DropIn if link.exists() => Ok(()),
+            Self::DropIn => fs::create_dir_all(link.with_file_name(""))
+                .and_then(|()| std::os::unix::fs::symlink(DROP_IN, &link)),
+            Self::CephMon | Self::OwnUnit => fs::remove_file(&link)
+                .or_else(|error| if error.kind() == ErrorKind::NotFound { Ok(()) } else { Err(error) }),
+        };
+        changed.map_err(|error| format!("cannot change {}: {error}", link.display()))?;
+        let other = if self == Self::OwnUnit { Self::CephMon } else { Self::OwnUnit };
+        if other.is_enabled(name) {
+            systemctl(&["enable", &self.unit(name)])?;
+            systemctl(&["disable", &other.unit(name)])?;
+        }
+        systemctl(&["daemon-reload"]).map(drop)
+    }
+
+    pub(super) fn start(self, name: &str) -> Result<(), String> {
+        // Ceph's unit allows five starts in 30 minutes. A unit that is not loaded has nothing to reset.
+        let _not_loaded = systemctl(&["reset-failed", &self.unit(name)]);
+        systemctl(&["start", &self.unit(name)]).map(drop)
+    }
+
+    pub(super) fn stop(self, name: &str) -> Result<(), String> {
+        systemctl(&["stop", &self.unit(name)]).map(drop)
+    }
+}
+
+/// Returns the path at which a takeover links the drop-in.
+pub(super) fn link(name: &str) -> PathBuf {
+    format!("/etc/systemd/system/ceph-mon@{name}.service.d/moncluster.conf").into()
+}
+
+/// Waits until no other switch runs on this host. The lock ends with this process.
+pub(super) fn lock_host() -> Result<File, String> {
+    let failed = |error| format!("cannot lock {LOCK}: {error}");
+    let file = File::create(LOCK).map_err(failed)?;
+    if file.try_lock().is_err() {
+        println!("waiting for another switch on this host");
+        file.lock().map_err(failed)?;
+    }
+    Ok(file)
+}
+
+/// A transient unit that waits for the host's lock. If this process is killed, it starts the monitor and removes the
+/// private copy.
+pub(super) struct Watchdog(String);
+
+impl Watchdog {
+    pub(super) fn arm(name: &str, before: Setup, copy: &Path) -> Result<Self, String> {
+        let unit = format!("moncluster-switch-{:08x}.service", rand::random::<u32>());
+        // systemd replaces `$$` with `$`. A rollback from moncluster's own unit may have started Ceph's already.
+        let script = "systemctl daemon-reload; systemctl reset-failed \"$$0\"; \
+            systemctl is-active \"$$1\" || systemctl start \"$$0\"; rm -rf \"$$2\"";
+        let mut command = Command::new("systemd-run");
+        command.args(["--collect", "--unit", &unit, "flock", LOCK, "sh", "-c", script]);
+        output(command.args([before.unit(name), Setup::CephMon.unit(name)]).arg(copy))?;
+        Ok(Self(unit))
+    }
+
+    pub(super) fn disarm(self) -> Result<(), String> {
+        systemctl(&["stop", &self.0]).map(drop)
+    }
+}
+
+pub(super) fn systemctl(arguments: &[&str]) -> Result<String, String> {
+    output(Command::new("systemctl").args(arguments))
+}
+
+/// Runs a program that must succeed, and returns its trimmed output.
+pub(super) fn output(command: &mut Command) -> Result<String, String> {
+    let program = command.get_program().display().to_string();
+    let output =
+        command.stdin(Stdio::null()).output().map_err(|error| format!("cannot run {program}: {error}"))?;
+    match output.status.success() {
+        true => Ok(String::from_utf8_lossy(&output.stdout).trim().into()),
+        false => Err(format!("{program}: {}", String::from_utf8_lossy(&output.stderr).trim())),
+    }
+}

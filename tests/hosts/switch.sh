@@ -1,0 +1,88 @@
+# `mon takeover` and `mon rollback` under checked I/O, with an administrator's slips.
+. "$HERE/upgrade.sh"
+
+prepare() {
+    LOWER=$ROOT
+    add_systemd upgrade dnsmasq-base
+}
+
+main() {
+    local writer
+    boot "${HOSTS[@]}"
+    create_with_ceph_mon
+    data write before
+    # As on Proxmox, where the user ceph cannot read it.
+    shell b 'chown root:www-data /etc/ceph/ceph.conf; chmod 640 /etc/ceph/ceph.conf'
+    on a python3 - switch <"$HERE/stall.py" &
+    writer=$!
+    await 60 test -e "$LAB/shared/writing"
+    refusals
+    failures
+    all_at_once takeover mon
+    refused a "Run 'mon rollback' first" dpkg --remove moncluster
+    data write between
+    shell c 'systemctl disable --now ceph-mon@c; systemctl enable --now moncluster@c'
+    await_quorum a,b,c
+    all_at_once rollback ceph-mon
+    shell c 'systemctl is-enabled ceph-mon@c; ! systemctl is-enabled moncluster@c'
+    on c dpkg --remove moncluster
+    rm "$LAB/shared/writing"
+    wait $writer
+    data verify before between
+}
+
+# refused HOST TEXT COMMAND...
+refused() {
+    local output
+    step "${*:3} on $1"
+    ! output=$(on $1 "${@:3}" 2>&1) || fail "it has succeeded: $output"
+    echo "$output"
+    [[ $output = *"$2"* ]] || fail "it does not say: $2"
+}
+
+refusals() {
+    local pid
+    pid=$(on b pidof ceph-mon)
+    on b dpkg --extract /shared/moncluster.deb /root/unpacked
+    refused b "install the package moncluster" unpacked/usr/bin/mon takeover
+    install_package
+    refused b "mon.a is not on this host" mon takeover --id a
+    run takeover-dry b
+    on c systemctl stop ceph-mon@c
+    refused b "cannot spare mon.b while mon.c is out" mon takeover
+    refused c "cephadm manages the monitors" env CONTAINER_IMAGE=ceph mon takeover
+    on c systemctl start ceph-mon@c
+    await_quorum a,b,c
+    [ "$(on b pidof ceph-mon)" = "$pid" ]
+}
+
+failures() {
+    # Only systemd's start of moncluster fails.
+    shell b 'mkdir /etc/systemd/system/ceph-mon@b.service.d
+        printf "[Service]\nInaccessiblePaths=/usr/bin/mon\n" >/etc/systemd/system/ceph-mon@b.service.d/broken.conf'
+    refused b "mon.b runs ceph-mon again" mon takeover
+    on b rm /etc/systemd/system/ceph-mon@b.service.d/broken.conf
+    runs b ceph-mon@b ceph-mon
+
+    step "SIGKILL during the rehearsal"
+    shell b 'mon takeover >progress & until grep -q rehearsing progress; do kill -0 $!; sleep 0.02; done; kill -KILL $!'
+    await 30 runs b ceph-mon@b ceph-mon
+    await_quorum a,b,c
+    await 30 shell b '! ls -d /var/tmp/mon-rehearsal-*'
+}
+
+# all_at_once COMMAND PROGRAM
+all_at_once() {
+    local host job jobs=()
+    rm -f "$LAB/progress"
+    for host in "${HOSTS[@]}"; do
+        run $1 $host | sed --unbuffered "s/^/$host: /" | tee --append "$LAB/progress" &
+        jobs+=($!)
+    done
+    for job in "${jobs[@]}"; do wait $job; done
+    # No host stops its monitor before the previous one is back.
+    [ "$(grep -E ': (stopping|starting|mon.. is (leader|peon))' "$LAB/progress" | cut -c 1 | uniq | wc -l)" = 3 ]
+    [ "$(grep -c 'checked: the way back' "$LAB/progress")" = 3 ]
+    for host in "${HOSTS[@]}"; do runs $host ceph-mon@$host $2; done
+    run $1 a | grep 'All monitors run'
+}
