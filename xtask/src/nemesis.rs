@@ -52,7 +52,7 @@ pub(crate) fn thrash(arguments: &[String], build: Build<'_>, report: &mut Report
         && (!is_optimized || report.step("build an optimized mon", cargo().args(optimize)))
     {
         // In a PID namespace, no daemon outlives the runner.
-        let way = [UNSHARE_OPTIONS[0], &["--pid", "--fork", "--kill-child", "--mount-proc"]].concat();
+        let way = [UNSHARE_OPTIONS[0], &["--pid", "--fork", "--kill-child"]].concat();
         let mut runner = runner(&way, "thrash", if is_optimized { "dist" } else { "dev" });
         run_seeded("thrash", runner.args(["thrash", "--stock"]).arg(stock::folder()), arguments, report);
     }

@@ -23,7 +23,7 @@ use crate::service::request::Answer;
 /// The number of queries that a job is offered.
 const QUERIES_MAX: usize = 64;
 /// The number of `MMonGetOSDMap` among them, of which one session can send thousands.
-const REQUESTS_MAX: usize = 2;
+const REQUESTS_MAX: usize = 4;
 /// Minimum time between warnings about maps that cannot be rebuilt, which daemons request again at once.
 const WARNING_INTERVAL: Duration = Duration::from_secs(60);
 

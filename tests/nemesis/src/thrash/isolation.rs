@@ -11,11 +11,13 @@ use serde_json::json;
 
 use self::situation::Situation;
 use super::recorder::Recorder;
-use crate::cluster::{Cluster, Kind, Plan};
+use crate::cluster::{Cluster, Kind, Plan, mount};
 use crate::daemons::REPLICATED;
 
 /// Functions of `recorder.py`'s bystander.
 const ACTIONS: [&str; 4] = ["command", "login", "write", "mkdir"];
+/// `/proc` shows another PID namespace.
+const PROC: &str = "/run/proc";
 const MEMORY_MIB_MAX: u64 = 512;
 /// All full maps stay until the trim.
 const SETTINGS: &str = "mon osdmap full prune enabled = false\nosd beacon report interval = 10\n";
@@ -30,6 +32,8 @@ struct Figures {
 
 /// `size` is the number of clients, and of old OSD maps.
 pub(super) fn run(plan: Plan<'_>, size: u32) -> Result<()> {
+    fs::create_dir(PROC)?;
+    mount(&["-t", "proc", "proc"], PROC.as_ref())?;
     let mut cluster = Cluster::create(plan, 1, Kind::Moncluster, SETTINGS)?;
     age(&cluster, size)?;
     cluster.add_daemons()?;
@@ -99,7 +103,7 @@ fn measure(cluster: &mut Cluster, situation: Situation, size: u32) -> Result<Fig
     let before = bystanders.iter().map(|it| Ok(it.records()?.len())).collect::<Result<Vec<_>>>()?;
     let epoch = election_epoch(cluster)?;
     // This resets the peak.
-    pids(cluster).try_for_each(|pid| fs::write(format!("/proc/{pid}/clear_refs"), "5"))?;
+    pids(cluster).try_for_each(|pid| fs::write(format!("{PROC}/{pid}/clear_refs"), "5"))?;
 
     let (_alive, killed) = situation.happen(cluster, monitor, prepared)?;
     let mut waits = Vec::new();
@@ -123,7 +127,7 @@ fn pids(cluster: &Cluster) -> impl Iterator<Item = u32> {
 }
 
 fn peak_mib(pid: u32) -> Option<u64> {
-    let status = fs::read_to_string(format!("/proc/{pid}/status")).ok()?;
+    let status = fs::read_to_string(format!("{PROC}/{pid}/status")).ok()?;
     let kib: u64 = status.split_once("VmHWM:")?.1.split_whitespace().next()?.parse().ok()?;
     Some(kib >> 10)
 }

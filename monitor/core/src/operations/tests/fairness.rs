@@ -44,7 +44,7 @@ fn a_request_of_old_maps_overtakes_the_backlog_of_another_session() {
     }
     world.computes = true;
     world.settle();
-    assert!(place_of(&world, other) <= 3);
+    assert!(place_of(&world, other) <= 5);
     assert_eq!(world.take_replies(greedy).len(), 100);
 }
 
