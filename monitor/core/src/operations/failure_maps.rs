@@ -1,7 +1,8 @@
-//! Sends the OSD map that marks a silent OSD down to the clients and OSDs that have not subscribed to it.
+//! Sends the OSD map that marks an OSD down to the clients and OSDs that have not subscribed to it.
 //!
 //! A client whose requests all wait for that OSD learns of the map from no one, and asks for it only after 10 to 15 s
-//! (`Objecter::tick`). Clients accept maps that they did not ask for, as from OSDs, and request any that they lack.
+//! (`Objecter::tick`). If its connection was reset it asks at once, but only for one epoch, which may have another change.
+//! Clients accept maps that they did not ask for, as from OSDs, and request any that they lack.
 
 use std::time::Duration;
 
@@ -23,7 +24,7 @@ pub(super) const UPDATE: &str = "osd failure";
 /// on the same host, and its clients take 30 s to leave it.
 const RECONNECT_WINDOW: Duration = Duration::from_secs(60);
 
-/// The last epoch that marked a silent OSD down.
+/// The last epoch that marked an OSD down.
 #[derive(Debug, Default)]
 pub(super) struct LastFailure {
     epoch: MapEpoch,
@@ -34,7 +35,8 @@ pub(super) struct LastFailure {
 impl Operations {
     /// Queues the update for all sessions that use OSD maps, if the new map has a new failure.
     pub(super) fn queue_failure_maps(&mut self, cx: &Cx<'_>, is_startup: bool) {
-        let epoch = osd::last_silent_failure(&self.state.read(cx).view);
+        let down = self.osdmap().existing().filter(|(_, osd)| !osd.is_up());
+        let epoch = down.map(|(_, osd)| osd.info.down_at).max().unwrap_or_default();
         if epoch <= self.last_failure.epoch {
             return;
         }

@@ -58,7 +58,7 @@ use crate::quorum::QuorumView;
 
 pub(crate) use self::commands::blocklist::{add_secs, blocklist_addrs, unblocklist};
 pub(crate) use self::daemons::boot::inherits_flag;
-pub(crate) use self::daemons::dead::{all_pgs_mapped, last_silent_failure};
+pub(crate) use self::daemons::dead::all_pgs_mapped;
 pub(crate) use self::daemons::failure::{can_mark_down, mark_failed, reporter_subtree};
 pub(crate) use self::daemons::metadata::metadata_field;
 pub(crate) use self::epoch::conflicts::conflicts_with_pending;

@@ -106,7 +106,11 @@ fn the_map_of_a_silent_failure_reaches_clients_that_did_not_ask() {
     let (user, _) = client(&mut world, 1, "allow r", "osdmap");
     let (without_maps, _) = client(&mut world, 2, "allow r", "config");
     run(&mut world, json!({"prefix": "osd down", "ids": ["2"], "definitely_dead": true}));
-    assert_eq!(incrementals(&mut world, user), [0; 0], "its connection was reset, so it asks");
+    assert_eq!(
+        incrementals(&mut world, user),
+        [world.services.osdmap().epoch.0],
+        "an earlier epoch may have answered its request"
+    );
     mark_down(&mut world, 3);
     let failure = world.services.osdmap().epoch.0;
     assert_eq!(incrementals(&mut world, user), [failure]);

@@ -50,12 +50,6 @@ fn is_presumed_alive(osd: &Osd) -> bool {
     !osd.is_up() && osd.info.up_from.0 > 0 && osd.xinfo.dead_epoch <= osd.info.up_from
 }
 
-/// Returns the newest epoch that marked an OSD down without proof of its death. No connection to such an OSD is reset.
-pub(crate) fn last_silent_failure(view: &View<'_>) -> MapEpoch {
-    let silent = view.maps.osd.map.existing().filter(|(_, osd)| is_presumed_alive(osd));
-    silent.map(|(_, osd)| osd.info.down_at).max().unwrap_or_default()
-}
-
 /// Returns the OSDs that the manager's digest shows all PGs to serve I/O without.
 fn released_osds(view: &View<'_>) -> BTreeMap<OsdId, MapEpoch> {
     let (map, digest) = (&view.maps.osd.map, &view.maps.mgrstat.stat.digest);
