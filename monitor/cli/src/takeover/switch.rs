@@ -41,8 +41,8 @@ pub(crate) struct SwitchArgs {
     yes_i_really_mean_it: bool,
 }
 
-/// The monitor must stay in the quorum for this long, in which the leader commits and Ceph's daemons report.
-const STABLE_TIME: Duration = Duration::from_secs(6);
+/// The monitor must stay in the quorum for this long. A ceph-mon notices only after 10 s that its leader has dropped it.
+const STABLE_TIME: Duration = Duration::from_secs(12);
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// systemd reports a unit as started before it has run the program.
 const EXEC_TIME: Duration = Duration::from_secs(5);
@@ -294,16 +294,18 @@ impl Switch<'_> {
         self.wait(setup, has_quorum)
     }
 
-    /// Returns the state of the local monitor, or an empty string if it does not answer.
-    fn state(&self) -> String {
-        let ask = |socket| admin_socket::query(socket, "mon_status", Duration::from_secs(5)).ok();
-        match self.local.settings.process.admin_socket.as_deref() {
-            Some(socket) => ask(socket).and_then(|it| Some(it["state"].as_str()?.into())).unwrap_or_default(),
-            None => {
-                let status = self.quorum.query("quorum_status").unwrap_or_default();
-                if quorum::members(&status).contains(&(self.name, true)) { "peon" } else { "" }.into()
-            }
-        }
+    /// Returns the local monitor's own view of its state, if it answers.
+    fn state(&self) -> Option<String> {
+        let socket = self.local.settings.process.admin_socket.as_deref()?;
+        Some(
+            admin_socket::query(socket, "mon_status", Duration::from_secs(5)).ok()?["state"].as_str()?.into(),
+        )
+    }
+
+    fn is_in_quorum(&self) -> bool {
+        self.quorum
+            .query("quorum_status")
+            .is_ok_and(|status| quorum::members(&status).contains(&(self.name, true)))
     }
 
     /// Waits until one process of the setup's program has stayed in the quorum, or without one has kept running.
@@ -320,14 +322,16 @@ impl Switch<'_> {
                 None if first.is_none() && start.elapsed() < EXEC_TIME => {}
                 Some(_) | None => return Err(format!("{program} has exited: {logs}")),
             }
-            let state = self.state();
+            let state = self.state().unwrap_or_default();
             if state != last_state && !state.is_empty() {
                 println!("mon.{name} is {state}");
             }
             if state == "synchronizing" {
                 progress = Instant::now();
             }
-            let is_in = !has_quorum || ["leader", "peon"].contains(&state.as_str());
+            let has_socket = self.local.settings.process.admin_socket.is_some();
+            let is_in = !has_quorum
+                || (!has_socket || ["leader", "peon"].contains(&state.as_str())) && self.is_in_quorum();
             joined = is_in.then(|| joined.unwrap_or_else(Instant::now));
             if joined.is_some_and(|since| since.elapsed() >= STABLE_TIME) {
                 return Ok(());
