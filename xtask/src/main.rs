@@ -20,6 +20,7 @@ mod nemesis;
 mod output;
 mod paths;
 mod previous;
+mod release_gate;
 mod report;
 mod sim;
 mod site;
@@ -97,6 +98,15 @@ enum Command {
         /// Cargo profile of the package in the parts `packages` and `hosts`: dist, release or dev.
         #[arg(long, default_value = "dist")]
         profile: String,
+    },
+    /// Run the soak parts that a release must pass. A later run resumes with those that have not passed.
+    #[command(after_help = "Examples:\n  \
+        cargo xtask release-gate\n  \
+        cargo xtask release-gate --again sim model    after a fix of consensus")]
+    ReleaseGate {
+        /// Parts to repeat although they have passed.
+        #[arg(long, value_name = "PART", num_args = 1..)]
+        again: Vec<String>,
     },
     /// Run the static checks: format, tidy, clippy, dependency policy.
     #[command(after_help = "Examples:\n  \
@@ -298,7 +308,8 @@ fn run(command: Command, report: &mut Report) -> Result<()> {
         }
         Command::Test { .. } => gate::test(report)?,
         Command::TestSystem { suites } => system::test(&suites, report)?,
-        Command::Soak { parts, list: true, .. } => soak::list(&parts)?,
+        Command::Soak { parts, list: true, .. } => println!("{}", soak::names(&parts)?.join("\n")),
+        Command::ReleaseGate { again } => release_gate::run(&again, report)?,
         Command::Soak { parts, list: false, seed, profile } => soak::soak(&parts, seed, &profile, report)?,
         Command::Check => gate::check(report)?,
         Command::Advisories => gate::advisories(report)?,

@@ -53,6 +53,11 @@ impl Report {
         let _ = io::stdout().flush();
     }
 
+    /// Returns the number of failures and skips so far.
+    pub(crate) fn not_passed(&self) -> usize {
+        self.failures.len() + self.skips.len()
+    }
+
     /// Records a success.
     pub(crate) fn pass(&mut self) {
         self.passed += 1;

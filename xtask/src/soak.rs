@@ -90,10 +90,9 @@ pub(crate) fn soak(names: &[String], seed: Option<u32>, profile: &str, report: &
     Ok(())
 }
 
-/// Prints the names of the parts that `names` select, or of all.
-pub(crate) fn list(names: &[String]) -> Result<()> {
-    select(names, "dist")?.iter().for_each(|part| println!("{}", part.name));
-    Ok(())
+/// Returns the names of the parts that `selection` selects, or of all.
+pub(crate) fn names(selection: &[String]) -> Result<Vec<String>> {
+    Ok(select(selection, "dist")?.into_iter().map(|part| part.name).collect())
 }
 
 /// Returns a seed that differs from run to run.
@@ -235,7 +234,7 @@ mod tests {
 
     fn selected(names: &[&str]) -> Result<Vec<String>> {
         let names: Vec<_> = names.iter().map(ToString::to_string).collect();
-        Ok(select(&names, "dist")?.into_iter().map(|part| part.name).collect())
+        super::names(&names)
     }
 
     #[test]

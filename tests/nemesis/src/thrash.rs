@@ -60,7 +60,7 @@ pub(crate) struct Arguments {
     #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u8).range(1..=20))]
     runs: u8,
     /// Number of clients, and of old OSD maps, in the part isolation.
-    #[arg(long, default_value_t = 10_000)]
+    #[arg(long, default_value_t = 10_000, value_parser = clap::value_parser!(u32).range(3000..=20_000))]
     size: u32,
     /// Run five monitors in stretch mode, instead of three.
     #[arg(long)]
