@@ -276,8 +276,9 @@ impl Driver for Engine {
             Effect::ProcessCommand { reply_target: asker, command, arguments } => {
                 // `log flush` and `log reopen` rely on this flush.
                 self.publishers.log_file.flush();
-                let readings = self.readings();
+                let (readings, start) = (self.readings(), Instant::now());
                 let reply = self.process.handle_command(command, &arguments, &readings);
+                self.fairness.record_turn(start, Instant::now(), false);
                 match command {
                     "log flush" | "log reopen" => self.reply_after_flush(asker, reply),
                     _ => send_reply(&self.requests, &self.net, asker, reply),

@@ -29,8 +29,10 @@ use crate::event::{ProbeResult, SessionId};
 use crate::host_probe::{LeaseState, Silence};
 use crate::quorum::QuorumView;
 use crate::service::request::Requester;
-use crate::service::{fs, hosts, mgr};
+use crate::service::{fs, hosts, log, mgr};
 
+/// How long a stopping monitor waits for the commit of its audit entries.
+const AUDIT_DELAY: Duration = Duration::from_millis(200);
 /// The probe interval for a running daemon, and the time for which a successful probe stays valid.
 const WATCH_INTERVAL: Duration = Duration::from_secs(20);
 const REACHED_TTL: Duration = Duration::from_secs(45);
@@ -185,16 +187,19 @@ impl Operations {
 
     /// Returns whether the shutdown waits for the last beacon of an MDS on this host. In a reboot, systemd stops both at
     /// once. A second signal does not wait.
-    pub fn delay_shutdown(&mut self, cx: &Cx<'_>) -> bool {
+    /// It also waits briefly for the audit entries of reads.
+    pub fn delay_shutdown(&mut self, cx: &mut Cx<'_>) -> bool {
+        if self.daemon_watch.shutdown_at.take().is_some() || self.state.quorum.is_none() {
+            return false;
+        }
+        let for_audit = log::flush_reads(&mut self.state.local_context(cx)).then_some(AUDIT_DELAY);
         let own = self.state.identity.addrs.msgr2_socket().map(|socket| socket.ip().to_canonical());
         let is_local_mds = |it: &DaemonSession| {
             Some(it.ip.to_canonical()) == own && self.state.maps.fs.map.daemon(Gid(it.gid.0)).is_some()
         };
-        let waits = self.state.quorum.is_some()
-            && self.daemon_watch.shutdown_at.is_none()
-            && self.daemon_watch.sessions.values().any(is_local_mds);
-        self.daemon_watch.shutdown_at = waits.then(|| cx.now.mono + SHUTDOWN_DELAY);
-        waits
+        let for_mds = self.daemon_watch.sessions.values().any(is_local_mds).then_some(SHUTDOWN_DELAY);
+        self.daemon_watch.shutdown_at = for_mds.or(for_audit).map(|delay| cx.now.mono + delay);
+        self.daemon_watch.shutdown_at.is_some()
     }
 
     /// Returns whether a delayed shutdown begins now.

@@ -97,7 +97,9 @@ impl Operations {
     }
 
     fn scan(&mut self, cx: &mut Cx<'_>, lane: Lane, scan: Scan) -> Result<(), Halt> {
-        let store = MeteredStore::with_limit(cx.store, TURN_WORK);
+        // Otherwise each of many sessions with a large scan would waste a turn on its attempt.
+        let work_max = if self.scans.is_job_running { TURN_WORK / 16 } else { TURN_WORK };
+        let store = MeteredStore::with_limit(cx.store, work_max);
         let result = self.read_inline(cx, &store, &scan);
         if store.is_exceeded() {
             self.scans.queue.push(lane, scan);

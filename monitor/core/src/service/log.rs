@@ -195,6 +195,17 @@ impl Service for Log {
     }
 }
 
+/// Starts to commit the audit entries of reads now. Returns whether there are any.
+pub(crate) fn flush_reads(here: &mut LocalContext<'_>) -> bool {
+    let has_reads = here.live.log.deferred.has_reads();
+    if has_reads {
+        here.live.log.deferred.mark_reads_urgent();
+        Log::tick(here);
+        here.request_upkeep();
+    }
+    has_reads
+}
+
 /// After a full sync, writes the stored versions after `written` to the log files.
 fn write_backlog(cx: &mut Cx<'_>, written: Version, versions: Versions) -> Result<(), Halt> {
     let (mut backlog, mut bytes, mut first) = (Vec::new(), 0, versions.last.next());

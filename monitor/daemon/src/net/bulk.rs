@@ -104,6 +104,10 @@ impl Replies {
         Some(())
     }
 
+    pub(super) fn has_next(&self) -> bool {
+        !self.from_core.is_empty()
+    }
+
     /// Returns a further reply that can be batched into the same write.
     pub(super) fn try_next(&mut self) -> Option<Box<Envelope>> {
         if self.received.is_empty() {

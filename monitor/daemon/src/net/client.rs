@@ -164,9 +164,7 @@ impl<T: Transport> Client<'_, T> {
             let now = self.shared.clock.mono();
             let timeout = Duration::from_millis(self.timeout_ms.load(Ordering::Relaxed));
             self.session.set_client_timeout(Some(timeout).filter(|timeout| !timeout.is_zero()));
-            while let Some(event) = self.session.poll_event(now) {
-                self.deliver(event).await?;
-            }
+            let may_read = self.deliver_received(now, &mut replies).await?;
             let buffered = self.session.buffered_bytes() + socket.unwritten_bytes();
             if let Err(error) = share.set(buffered) {
                 self.log_close(Reason::Budget, &error);
@@ -195,7 +193,7 @@ impl<T: Transport> Client<'_, T> {
             let recheck = blocked_since.map(|_| self.shared.clock.instant(now + BLOCKED_TIME_MAX));
             let deadline = deadline.into_iter().chain(recheck).min();
             tokio::select! {
-                turn = socket.write_or_read_if(self.window.is_open(), |bytes| {
+                turn = socket.write_or_read_if(may_read, |bytes| {
                     self.session.handle_bytes(self.shared.clock.mono(), bytes);
                 }) => {
                     match turn {
@@ -223,6 +221,19 @@ impl<T: Transport> Client<'_, T> {
                 }
             }
         }
+    }
+
+    /// Passes on the received messages, and returns whether that were all. It stops when a reply is waiting, because
+    /// only the replies in the session's own queue count against the limits of memory.
+    async fn deliver_received(&mut self, now: Duration, replies: &mut Replies) -> Result<bool, Stopping> {
+        while self.window.is_open() {
+            let Some(event) = self.session.poll_event(now) else { return Ok(true) };
+            self.deliver(event).await?;
+            if replies.has_next() {
+                break;
+            }
+        }
+        Ok(false)
     }
 
     async fn deliver(&mut self, event: SessionEvent) -> Result<(), Stopping> {

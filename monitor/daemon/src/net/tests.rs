@@ -1,4 +1,5 @@
 mod auth_none;
+mod backlog;
 mod ceph_mon;
 mod mon_key;
 mod msgr1;

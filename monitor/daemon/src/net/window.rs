@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use mon_types::message::{Envelope, MMonCommand, Message, Payload, RawMessage};
+use mon_types::message::{Envelope, MCommand, MMonCommand, Message, Payload, RawMessage};
 
 /// Enough for one Paxos value.
 const BYTES_MAX: usize = 4 << 20;
@@ -24,15 +24,20 @@ impl Window {
     }
 
     pub(super) fn received(&mut self, message: &RawMessage) {
-        let bytes = message.payload_len();
-        if message.kind == MMonCommand::KIND && bytes >= COUNTED_BYTES_MIN {
+        let bytes = match message.kind {
+            MMonCommand::KIND => message.payload_len(),
+            // A `tell` runs at once instead of taking its turn, so two of them close the window.
+            MCommand::KIND => BYTES_MAX / 2,
+            _ => 0,
+        };
+        if bytes >= COUNTED_BYTES_MIN {
             *self.bytes_by_tid.entry(message.tid).or_default() += bytes;
             self.bytes += bytes;
         }
     }
 
     pub(super) fn replied(&mut self, reply: &Envelope) {
-        if matches!(reply.message, Message::MonCommandAck(_)) {
+        if matches!(reply.message, Message::MonCommandAck(_) | Message::CommandReply(_)) {
             self.bytes -= self.bytes_by_tid.remove(&reply.tid).unwrap_or(0);
         }
     }

@@ -170,3 +170,12 @@ fn a_command_can_be_followed_in_the_debug_log() {
             && trace[1].contains("forwarded to the leader")
     );
 }
+
+#[test]
+fn reads_of_secrets_are_committed_before_a_shutdown() {
+    let mut world = World::new();
+    world.run(&json!({"prefix": "auth export"}));
+    assert!(world.with(|services, cx| services.delay_shutdown(cx)));
+    world.settle();
+    assert_eq!(audit_lines(&mut world, "auth export"), 1);
+}

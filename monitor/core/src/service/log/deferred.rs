@@ -82,6 +82,10 @@ impl Deferred {
         self.are_reads_urgent = true;
     }
 
+    pub(super) fn has_reads(&self) -> bool {
+        !self.reads.is_empty()
+    }
+
     pub(super) fn has_many_reads(&self) -> bool {
         self.reads.len() >= READS_FLUSH_COUNT
     }
