@@ -230,6 +230,8 @@ fn a_change_of_crush_is_undone_after_an_osd_was_added() {
         let mut left = changes(&map(&unchanged), &map(&world));
         // A bucket that moves back is the last item of its parent.
         left.retain(|line| line != "crush weight-set compat dc2: 1 1 0 -> 1 0 1");
+        // The new host keeps its ID, which came after those that the change had taken.
+        left.retain(|line| !line.starts_with("crush item new id: "));
         assert_eq!(left, [""; 0], "{command}");
         assert_eq!(up_sets(&map(&world)), up_sets(&map(&unchanged)), "{command}");
         assert_eq!(run(&mut world, &undo(epoch)), last, "{command}");
