@@ -53,7 +53,7 @@ function duration(seconds) {
 function showTiles({ status, overview, backup, time }) {
   const { health, quorum } = status;
   const known = status.ready ? "" : "last known: ";
-  const checks = Object.keys(health.checks).length;
+  const checks = Object.keys(health.checks).filter((code) => !health.muted?.includes(code)).length;
   tile("health", health.status || UNKNOWN, status.ready ? SEVERITY[health.status] : "dim", `${known}${checks} failed checks`);
   const voters = quorum.members.filter((member) => member.rank != null).length;
   if (quorum.leader) {
@@ -155,7 +155,10 @@ function size(bytes) {
 
 function showChecks({ status, severities, details, pgmap, overview }) {
   const stale = status.ready ? "" : "this monitor has no quorum";
-  const checks = Object.entries(status.health.checks).map(([code, text]) =>
+  const isMuted = (code) => status.health.muted?.includes(code);
+  const rank = ([code]) => (isMuted(code) ? 2 : Number(severities[code] !== "HEALTH_ERR"));
+  const checks = Object.entries(status.health.checks).toSorted((a, b) => rank(a) - rank(b)).map(([code, text]) => isMuted(code) ?
+    [[code, "dim"], [`muted: ${text}`, "dim wrap"]] :
     [[code, SEVERITY[severities[code]]], [element("div", "", text, ...(details[code] ?? []).map((line) => element("p", "dim", line))), "wrap"]]);
   showUnlessStale("checks", table(null, checks, "No failed checks"), stale);
   const pgs = Object.entries(overview.pgs_by_state).map(([state, count]) =>
