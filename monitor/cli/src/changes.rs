@@ -182,8 +182,8 @@ fn run_in_sandbox(cluster: &Cluster, requests: &[Request]) -> Result<(Preview, O
     let mut notes = Vec::new();
     let sandbox = Sandbox::copy(cluster, requests, &mut notes)?;
     let (replies, after) = sandbox.run(requests)?;
-    let facts = cluster.facts(&mut notes)?;
     let before = &sandbox.before;
+    let facts = cluster.facts([before, &after], &mut notes)?;
     let impact = Impact::between(before, &after, &facts);
     let clients_stopped = stopped::find(cluster, [before, &after], &impact).unwrap_or_else(|why| {
         notes.push(format!("the clients that would stop are not named, which needs mon 'allow *': {why}"));
@@ -198,7 +198,7 @@ fn run_in_sandbox(cluster: &Cluster, requests: &[Request]) -> Result<(Preview, O
         not_checked: requests
             .iter()
             .filter_map(|it| coverage::unchecked_effect(&it.command))
-            .chain(cluster.unsettled_pgs()?)
+            .chain(cluster.unsettled_pgs([before, &after])?)
             .collect(),
         notes,
     };

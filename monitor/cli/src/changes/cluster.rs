@@ -8,7 +8,7 @@ use bytes::Bytes;
 use mon_client::{Client, CommandReply, Target};
 use mon_daemon::exit::{Exit, Failed};
 use mon_daemon::offline::rehearsal::parse_output;
-use mon_osdmap::{OsdMap, PoolId};
+use mon_osdmap::{OsdId, OsdMap, PoolId};
 use mon_types::encode::{Decode, Encode};
 use mon_types::features::Features;
 use mon_types::id::Version;
@@ -18,7 +18,7 @@ use mon_types::release::Release;
 use serde_json::{Value, json};
 use tokio::runtime::Runtime;
 
-use super::impact::{Facts, OsdUsage, PeerGroup, true_features};
+use super::impact::{Facts, OsdUsage, PeerGroup, raw_bytes, true_features};
 use super::{Access, failure};
 
 /// A session with the monitors.
@@ -147,29 +147,32 @@ impl Cluster {
         Ok(all)
     }
 
-    /// Returns the OSDs' limit of PGs by the config database. The sandbox reports it if that cannot be read.
-    fn osd_pgs_max(&self) -> u32 {
-        let dump = self.query(json!({"prefix": "config dump"})).unwrap_or_default();
-        let option = |name: &str, default: f64| {
-            let in_section = |section| items(&dump).find(|it| it["name"] == name && it["section"] == section);
-            in_section("osd")
-                .or_else(|| in_section("global"))
-                .and_then(|it| it["value"].as_str()?.parse().ok())
-                .unwrap_or(default)
+    /// Returns the limit of PGs that the running OSD with the most PGs reports to the manager.
+    fn osd_pgs_max(&self, [before, after]: [&OsdMap; 2]) -> Result<u32, Failed> {
+        let counts =
+            after.placement().count_up_pgs().into_iter().filter(|(osd, _)| before.is_up(OsdId(*osd)));
+        let Some((osd, _)) = counts.max_by_key(|(_, pgs)| *pgs) else { return Ok(u32::MAX) };
+        let option = |name: &str| {
+            let command = json!({"prefix": "config show", "who": format!("osd.{osd}"), "key": name});
+            let value = String::from_utf8_lossy(&self.run(&command, MANAGER_TIMEOUT)?).into_owned();
+            value.trim().parse::<f64>().map_err(|_| failure(format!("invalid {name} of osd.{osd}: {value}")))
         };
-        (option("mon_max_pg_per_osd", 250.0) * option("osd_max_pg_per_osd_hard_ratio", 3.0)) as u32
+        Ok((option("mon_max_pg_per_osd")? * option("osd_max_pg_per_osd_hard_ratio")?) as u32)
     }
 
-    /// Returns a doubt unless the manager reports that every PG is active and has all objects on its acting OSDs.
-    pub(super) fn unsettled_pgs(&self) -> Result<Option<String>, Failed> {
+    /// Returns a doubt if PGs are inactive, or if an OSD stops while PGs recover: it may have the only copy of an object.
+    pub(super) fn unsettled_pgs(&self, [before, after]: [&OsdMap; 2]) -> Result<Option<String>, Failed> {
+        let stops_an_osd = before.existing().any(|(id, _)| before.is_up(id) && !after.is_up(id));
         let status = self.query(json!({"prefix": "status"}))?;
         if status["mgrmap"]["available"] != true {
-            return Ok(Some("the PGs' present states, because no manager is available".into()));
+            return Ok(Some(
+                "the PGs' present states and the OSDs' limit of PGs, because no manager is available".into(),
+            ));
         }
         let is_unsettled = |state: &&Value| {
             state["state_name"]
                 .as_str()
-                .is_none_or(|name| !name.starts_with("active") || name.contains("recover"))
+                .is_none_or(|name| !name.starts_with("active") || stops_an_osd && name.contains("recover"))
         };
         let count: u64 = items(&status["pgmap"]["pgs_by_state"])
             .filter(is_unsettled)
@@ -181,9 +184,8 @@ impl Cluster {
     }
 
     /// Reads the usage and the connected clients. The usage comes from the manager, so it may be missing.
-    pub(super) fn facts(&self, notes: &mut Vec<String>) -> Result<Facts, Failed> {
+    pub(super) fn facts(&self, maps: [&OsdMap; 2], notes: &mut Vec<String>) -> Result<Facts, Failed> {
         let mut facts = Facts::new(self.release);
-        facts.osd_pgs_max = self.osd_pgs_max();
         for (kind, groups) in self.query(json!({"prefix": "features"}))?.as_object().into_iter().flatten() {
             for group in items(groups).filter(|_| ["client", "mds", "mgr"].contains(&kind.as_str())) {
                 let bits = group["features"].as_str().and_then(|text| text.strip_prefix("0x"));
@@ -202,7 +204,14 @@ impl Cluster {
             notes.push("no manager is available, so bytes and fullness are unknown".into());
             return Ok(facts);
         }
-        let pool = |pool: &Value| Some((PoolId(pool["id"].as_i64()?), pool["stats"]["bytes_used"].as_u64()?));
+        match self.osd_pgs_max(maps) {
+            Ok(limit) => facts.osd_pgs_max = limit,
+            Err(error) => notes.push(format!("the OSDs' limit of PGs is unknown: {error}")),
+        }
+        let pool = |pool: &Value| {
+            let (id, stats) = (PoolId(pool["id"].as_i64()?), &pool["stats"]);
+            Some((id, raw_bytes(maps[0], id, stats["stored"].as_u64()?, stats["bytes_used"].as_u64()?)?))
+        };
         facts.pool_bytes =
             Some(items(&self.query(json!({"prefix": "df"}))?["pools"]).filter_map(pool).collect());
         let osd = |osd: &Value| {

@@ -31,6 +31,15 @@ const EXAMINED: [&str; 25] = [
     "mon set",
 ];
 const EXAMINED_VARIABLES: [&str; 5] = ["size", "min_size", "crush_rule", "pg_num", "pgp_num"];
+const HARMLESS_VARIABLES: [&str; 7] = [
+    "noscrub",
+    "nodeep-scrub",
+    "scrub_priority",
+    "recovery_priority",
+    "nodelete",
+    "nopgchange",
+    "nosizechange",
+];
 const HARMLESS_FLAGS: [&str; 6] = ["noout", "noin", "norebalance", "noscrub", "nodeep-scrub", "nosnaptrim"];
 
 /// Returns what a command may do beyond the lines of the preview.
@@ -39,6 +48,7 @@ pub(super) fn unchecked_effect(command: &Value) -> Option<String> {
     let prefix = text("prefix");
     let effect = match prefix {
         "osd pool set" if EXAMINED_VARIABLES.contains(&text("var")) => return None,
+        "osd pool set" if HARMLESS_VARIABLES.contains(&text("var")) => return None,
         "osd set" if HARMLESS_FLAGS.contains(&text("key")) => return None,
         _ if EXAMINED.iter().any(|start| prefix.starts_with(start)) => return None,
         _ if prefix == "osd pause" || text("key") == "pause" => "stops all reads and writes",

@@ -1,11 +1,11 @@
 //! What a change of the OSD map does to PGs, OSDs and clients.
 //!
-//! Sizes are estimates: every replica or shard of a pool counts with the same share of the pool's raw usage.
+//! Sizes are estimates: a pool's raw usage is divided among its PGs by their share of the object names.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use mon_osdmap::crush::NONE;
+use mon_osdmap::crush::{NONE, Rule};
 use mon_osdmap::osd::OsdState;
 use mon_osdmap::placement::{PgMapping, PoolShape};
 use mon_osdmap::pool::{Pool, PoolType};
@@ -60,7 +60,7 @@ pub(super) struct Impact {
     pub(super) bytes_deleted: Option<u64>,
     /// The PGs that lose an OSD and then have fewer than `size`.
     pub(super) undersized: Vec<String>,
-    /// The PGs that get two replicas or shards on one host, or a smaller `size`.
+    /// The PGs that span fewer failure domains, get a smaller `size`, or lose a replica until a backfill has replaced it.
     pub(super) less_redundant: Vec<String>,
     /// The PGs that stop serving I/O.
     pub(super) inactive: Vec<String>,
@@ -83,8 +83,11 @@ pub(super) struct Fullness {
     pub(super) id: i32,
     pub(super) before: f64,
     pub(super) after: f64,
-    /// The worst threshold that it then exceeds.
+    /// The worst threshold that it then exceeds, or already now if the change affects it.
     pub(super) state: Option<&'static str>,
+    /// Whether the change causes that state, or maps more PGs to the OSD.
+    #[serde(skip)]
+    is_affected: bool,
 }
 
 #[derive(Debug, Serialize)]
@@ -108,6 +111,8 @@ impl Facts {
 #[derive(Default)]
 struct Traffic {
     growth: BTreeMap<i32, f64>,
+    /// The OSDs that the change maps another PG to.
+    targets: BTreeSet<i32>,
     moved: f64,
     deleted: f64,
 }
@@ -122,38 +127,47 @@ impl Impact {
             ..Self::default()
         };
         let (after, mut traffic) = (&settle(before, after), Traffic::default());
-        let (old, new) = (before.placement(), after.placement());
+        let with_all_osds = revive(before, after);
+        let (old, new, all) =
+            (before.placement(), after.placement(), with_all_osds.as_ref().map(OsdMap::placement));
         let peering = &[before, after].map(Peering::new);
-        let counts = new.count_up_pgs().into_iter();
-        let overloaded = &counts.filter(|(_, pgs)| *pgs > facts.osd_pgs_max).map(|(osd, _)| osd).collect();
         let created = after.pools.keys().filter(|id| before.pool(**id).is_none());
-        for id in before.pools.keys().chain(created).copied() {
-            let bytes =
-                facts.pool_bytes.as_ref().and_then(|pools| pools.get(&id)).copied().unwrap_or_default();
+        let place = |id| {
             let mut old_pgs = Vec::new();
-            let new_pgs = std::thread::scope(|scope| {
+            let (new_pgs, revived_pgs) = std::thread::scope(|scope| {
                 scope.spawn(|| old_pgs = old.place_pool(id));
-                new.place_pool(id)
+                (new.place_pool(id), all.as_ref().map(|all| all.place_pool(id)))
             });
-            let pool = PoolChange { id, before, after, peering, overloaded, old_pgs, new_pgs };
-            pool.add_to(&mut impact, bytes as f64, &mut traffic);
+            PoolChange { id, before, after, peering, old_pgs, new_pgs, revived_pgs }
+        };
+        let pools: Vec<_> = before.pools.keys().chain(created).copied().map(place).collect();
+        let mut counts = BTreeMap::<i32, u32>::new();
+        pools.iter().flat_map(PoolChange::holders).for_each(|osd| *counts.entry(osd).or_default() += 1);
+        let overloaded =
+            counts.into_iter().filter(|(_, pgs)| *pgs > facts.osd_pgs_max).map(|(osd, _)| osd).collect();
+        for pool in &pools {
+            let bytes =
+                facts.pool_bytes.as_ref().and_then(|pools| pools.get(&pool.id)).copied().unwrap_or_default();
+            pool.add_to(&mut impact, bytes as f64, &overloaded, &mut traffic);
         }
         let known = |bytes: f64| facts.pool_bytes.is_some().then(|| bytes.round() as u64);
         (impact.bytes_moved, impact.bytes_deleted) = (known(traffic.moved), known(traffic.deleted));
-        impact.osds = fullness(after, facts, &traffic);
+        impact.osds = fullness(before, after, facts, &traffic);
         impact
     }
 
     pub(super) fn stops_io(&self) -> bool {
-        !self.inactive.is_empty()
-            || self.osds.iter().any(|osd| osd.state == Some("full") && osd.after > osd.before)
+        !self.inactive.is_empty() || self.osds.iter().any(|osd| osd.state == Some("full") && osd.is_affected)
     }
 
     /// Whether I/O stops, or data or redundancy is lost.
     pub(super) fn is_harmful(&self) -> bool {
         [&self.inactive, &self.undersized, &self.less_redundant].iter().any(|pgs| !pgs.is_empty())
             || !self.clients_locked_out.is_empty()
-            || self.osds.iter().any(|osd| matches!(osd.state, Some("full" | "backfillfull")))
+            || self
+                .osds
+                .iter()
+                .any(|osd| matches!(osd.state, Some("full" | "backfillfull")) && osd.is_affected)
     }
 }
 
@@ -178,6 +192,18 @@ fn settle(before: &OsdMap, after: &OsdMap) -> OsdMap {
     settled
 }
 
+/// Returns the new map as if the OSDs that are down and in already had returned, or `None` if there are none.
+fn revive(before: &OsdMap, after: &OsdMap) -> Option<OsdMap> {
+    let mut revived = None;
+    for (id, _) in
+        after.existing().filter(|(id, osd)| !before.is_up(*id) && !after.is_up(*id) && osd.weight.0 > 0)
+    {
+        let osd = revived.get_or_insert_with(|| after.clone()).osds.get_mut(id.index()?)?;
+        osd.state = osd.state.with(OsdState::UP);
+    }
+    revived
+}
+
 /// The mappings of one pool's PGs. They are empty in a map without the pool.
 struct PoolChange<'a> {
     id: PoolId,
@@ -185,10 +211,10 @@ struct PoolChange<'a> {
     after: &'a OsdMap,
     /// Before and after.
     peering: &'a [Peering; 2],
-    /// The OSDs that would have more PGs than they accept.
-    overloaded: &'a BTreeSet<i32>,
     old_pgs: Vec<PgMapping>,
     new_pgs: Vec<PgMapping>,
+    /// The new mappings once the OSDs that are down now have returned.
+    revived_pgs: Option<Vec<PgMapping>>,
 }
 
 fn present(osds: &[i32]) -> impl Iterator<Item = i32> {
@@ -196,7 +222,21 @@ fn present(osds: &[i32]) -> impl Iterator<Item = i32> {
 }
 
 impl PoolChange<'_> {
-    fn add_to(&self, impact: &mut Impact, bytes: f64, traffic: &mut Traffic) {
+    /// Returns an OSD once for each replica or shard that it has during the backfill, when PGs are on their old and new OSDs.
+    fn holders(&self) -> impl Iterator<Item = i32> {
+        let has_shards = self.after.pool(self.id).is_some_and(|pool| pool.kind == PoolType::Erasure);
+        (0..).zip(&self.new_pgs).flat_map(move |(seed, new)| {
+            let old = self.old_pgs.get(PoolShape::fold(seed, self.old_pgs.len() as u32) as usize);
+            let sets = old.into_iter().flat_map(|old| [&old.up, &old.acting]).chain([&new.up]);
+            let shards = sets
+                .flat_map(|set| set.iter().enumerate())
+                .map(|(shard, osd)| (*osd, has_shards.then_some(shard)));
+            shards.collect::<BTreeSet<_>>().into_iter().map(|(osd, _)| osd)
+        })
+    }
+
+    /// `overloaded` has the OSDs that would have more PGs than they accept.
+    fn add_to(&self, impact: &mut Impact, bytes: f64, overloaded: &BTreeSet<i32>, traffic: &mut Traffic) {
         impact.pgs += self.new_pgs.len();
         // While PGs split or merge, each part is compared with the larger PG that has its objects.
         let seeds = 0..self.old_pgs.len().max(self.new_pgs.len()) as u32;
@@ -205,61 +245,98 @@ impl PoolChange<'_> {
             [&self.old_pgs, &self.new_pgs]
                 .map(|pgs| pgs.get(PoolShape::fold(seed, pgs.len() as u32) as usize).unwrap_or(&none))
         };
-        let shards: usize = seeds.clone().map(|seed| present(&pair(seed)[0].acting).count()).sum();
-        let shard_bytes = bytes / shards.max(1) as f64;
+        // Unless their number is a power of two, the PGs that split next have twice the objects.
+        let (count, half) = (seeds.end, seeds.end.next_power_of_two() / 2);
+        let weight = |seed| 1 + usize::from(seed < half && seed + half >= count);
+        let shards: usize =
+            seeds.clone().map(|seed| weight(seed) * present(&pair(seed)[0].acting).count()).sum();
         let pool = self.after.pool(self.id);
         traffic.deleted += if pool.is_none() { bytes } else { 0.0 };
         for seed in seeds {
             let [old, new] = pair(seed);
+            let shard_bytes = bytes * weight(seed) as f64 / shards.max(1) as f64;
             present(&old.acting).for_each(|osd| *traffic.growth.entry(osd).or_default() -= shard_bytes);
             present(&new.up).for_each(|osd| *traffic.growth.entry(osd).or_default() += shard_bytes);
             let Some(pool) = pool else { continue };
             let pgid = || PgId::new(self.id, seed).to_string();
+            // The OSDs that get a replica or shard which `holders` lack.
+            let receivers = |holders: &[&[i32]]| {
+                let is_held = |(shard, osd): &(usize, i32)| {
+                    holders.iter().any(|set| match pool.kind {
+                        PoolType::Replicated => set.contains(osd),
+                        PoolType::Erasure => set.get(*shard) == Some(osd),
+                    })
+                };
+                let shards = new.up.iter().copied().enumerate().filter(|it| it.1 != NONE && !is_held(it));
+                shards.map(|(_, osd)| osd).collect::<Vec<_>>()
+            };
+            let targets = receivers(&[&old.up, &old.acting]);
             if old.up != new.up && !self.old_pgs.is_empty() {
                 impact.remapped.push(Remapped { pgid: pgid(), from: old.up.clone(), to: new.up.clone() });
                 // The data is on the acting set, which differs from the up set during a backfill.
-                let has_data = |(shard, osd): &(usize, &i32)| match pool.kind {
-                    PoolType::Replicated => old.acting.contains(osd),
-                    PoolType::Erasure => **osd == NONE || old.acting.get(*shard) == Some(osd),
-                };
-                let copies = new.up.iter().enumerate().filter(|shard| !has_data(shard)).count();
+                let copies = receivers(&[&old.acting]).len();
                 impact.pgs_moved += usize::from(copies > 0);
                 traffic.moved += copies as f64 * shard_bytes;
             }
-            if (seed as usize) < self.new_pgs.len() {
-                let (is_undersized, is_inactive) = self.degradation(pool, old, new);
+            if let Some(revived) = self.revived_pgs.as_ref().unwrap_or(&self.new_pgs).get(seed as usize) {
+                let is_withheld = targets.iter().any(|osd| overloaded.contains(osd));
+                let is_undersized = self.becomes_undersized(pool, old, new, revived);
                 impact.undersized.extend(is_undersized.then(pgid));
-                impact.less_redundant.extend(self.loses_redundancy(pool, old, new).then(pgid));
-                impact.inactive.extend(is_inactive.then(pgid));
+                impact
+                    .less_redundant
+                    .extend((!is_undersized && self.loses_redundancy(pool, old, new)).then(pgid));
+                impact.inactive.extend(self.becomes_inactive(pool, old, new, is_withheld).then(pgid));
             }
+            traffic.targets.extend(targets);
         }
     }
 
-    /// Returns whether the change makes a PG undersized, or more so, and whether it makes it inactive.
-    fn degradation(&self, pool: &Pool, old: &PgMapping, new: &PgMapping) -> (bool, bool) {
+    /// A PG that is only mapped to an OSD that is down already does not count, because it keeps its old replica meanwhile.
+    fn becomes_undersized(&self, pool: &Pool, old: &PgMapping, new: &PgMapping, revived: &PgMapping) -> bool {
+        let missing =
+            |pool: &Pool, pg: &PgMapping| usize::from(pool.size).saturating_sub(present(&pg.up).count());
+        let were_missing = self.before.pool(self.id).map_or(0, |was| missing(was, old));
+        missing(pool, new) > were_missing && missing(pool, revived) > 0
+    }
+
+    /// The OSDs with the data keep serving, also outside the up set. New ones do not count until they are backfilled.
+    fn serving(&self, old: &PgMapping) -> Vec<i32> {
+        present(&old.acting).filter(|osd| self.after.is_up(OsdId(*osd))).collect()
+    }
+
+    fn becomes_inactive(&self, pool: &Pool, old: &PgMapping, new: &PgMapping, is_withheld: bool) -> bool {
         let (mapped, [before, after]) = (present(&new.up).collect::<Vec<_>>(), self.peering);
-        let missing = usize::from(pool.size).saturating_sub(mapped.len());
-        let is_withheld = mapped
-            .iter()
-            .any(|osd| self.overloaded.contains(osd) && !old.up.contains(osd) && !old.acting.contains(osd));
         let Some(old_pool) = self.before.pool(self.id) else {
-            return (missing > 0, is_withheld || !after.activates(pool, &mapped));
+            return is_withheld || !after.activates(pool, &mapped);
         };
-        let were_missing = usize::from(old_pool.size).saturating_sub(present(&old.up).count());
-        // The OSDs with the data keep serving, also outside the up set. New ones do not count until they are backfilled.
-        let acting: Vec<i32> = present(&old.acting).collect();
-        let serving: Vec<i32> = acting.iter().copied().filter(|osd| self.after.is_up(OsdId(*osd))).collect();
         let has_no_primary = mapped.is_empty() && present(&old.up).next().is_some();
-        let stops = is_withheld || has_no_primary || !after.activates(pool, &serving);
-        (missing > were_missing, stops && before.activates(old_pool, &acting))
+        let stops = is_withheld || has_no_primary || !after.activates(pool, &self.serving(old));
+        stops && before.activates(old_pool, &present(&old.acting).collect::<Vec<_>>())
     }
 
     fn loses_redundancy(&self, pool: &Pool, old: &PgMapping, new: &PgMapping) -> bool {
-        let [before, after] = self.peering;
-        self.before.pool(self.id).is_some_and(|was| {
-            pool.size < was.size || after.share_a_host(&new.up) && !before.share_a_host(&old.up)
-        })
+        let ([before, after], Some(was)) = (self.peering, self.before.pool(self.id)) else { return false };
+        let mut domains =
+            self.before.crush.rule(was.crush_rule.into()).into_iter().flat_map(Rule::failure_domains);
+        let mapped = present(&new.up).count();
+        pool.size < was.size
+            || self.serving(old).len() < present(&old.acting).count()
+            || domains.any(|kind| after.spread(kind, &new.up) < before.spread(kind, &old.up).min(mapped))
     }
+}
+
+/// Returns a pool's bytes with all replicas or shards. `ceph df` omits those unless every OSD reports its usage by pool.
+pub(super) fn raw_bytes(map: &OsdMap, id: PoolId, stored: u64, used: u64) -> Option<u64> {
+    let pool = map.pool(id)?;
+    let data_shards = match pool.kind {
+        _ if used != stored => return Some(used),
+        PoolType::Replicated => None,
+        PoolType::Erasure => map
+            .erasure_code_profiles
+            .get(&pool.erasure_code_profile)
+            .and_then(|it| it.get(&"k".into())?.to_str().parse().ok()),
+    };
+    stored.saturating_mul(pool.size.into()).checked_div(data_shards.unwrap_or(1))
 }
 
 /// Returns a client's features without Reef's bit if it has the older meaning, as up to Ceph 16.
@@ -267,16 +344,24 @@ pub(super) fn true_features(features: Features) -> Features {
     if features.contains(Features::SERVER_QUINCY) { features } else { Features(features.0 & !REEF_BIT) }
 }
 
-fn fullness(after: &OsdMap, facts: &Facts, traffic: &Traffic) -> Vec<Fullness> {
-    let thresholds = [
-        ("full", after.full_ratio),
-        ("backfillfull", after.backfillfull_ratio),
-        ("nearfull", after.nearfull_ratio),
-    ];
+/// Returns how many of the ratios nearfull, backfillfull and full a used share reaches. As in an OSD, each counts only
+/// above the one before (`OSDService::recalc_full_state`).
+fn full_level(map: &OsdMap, share: f64) -> usize {
+    [map.nearfull_ratio, map.backfillfull_ratio, map.full_ratio]
+        .into_iter()
+        .take_while(|ratio| share >= f64::from(*ratio))
+        .count()
+}
+
+fn fullness(before: &OsdMap, after: &OsdMap, facts: &Facts, traffic: &Traffic) -> Vec<Fullness> {
     let of_osd = |(id, usage): (&i32, &OsdUsage)| {
+        let now = usage.used / usage.total;
         let share = (usage.used + traffic.growth.get(id).copied().unwrap_or_default()).max(0.0) / usage.total;
-        let state = thresholds.iter().find(|(_, ratio)| share >= f64::from(*ratio)).map(|(state, _)| *state);
-        Fullness { id: *id, before: usage.used / usage.total, after: share, state }
+        let peak = share.max(now);
+        let is_affected = traffic.targets.contains(id) || full_level(after, peak) > full_level(before, peak);
+        let level = full_level(after, if is_affected { peak } else { share });
+        let state = ["nearfull", "backfillfull", "full"].into_iter().take(level).next_back();
+        Fullness { id: *id, before: now, after: share, state, is_affected }
     };
     let mut osds: Vec<_> = facts.osds.iter().filter(|(id, _)| after.is_up(OsdId(**id))).map(of_osd).collect();
     osds.sort_by(|a, b| b.after.total_cmp(&a.after));

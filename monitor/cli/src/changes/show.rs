@@ -81,7 +81,11 @@ pub(super) fn preview(preview: &Preview) -> String {
         lines.extend(shortened(preview.replies.iter().cloned()));
     }
     lines.extend(changes(&preview.changes));
-    let none = if preview.not_checked.is_empty() { "none" } else { "none as far as checked" };
+    let none = if preview.not_checked.is_empty() && preview.notes.is_empty() {
+        "none"
+    } else {
+        "none as far as checked"
+    };
     let stopped = &preview.clients_stopped;
     lines.extend(
         impact(&preview.impact, stopped.len(), none)

@@ -169,3 +169,45 @@ fn a_new_osd_counts_as_up_and_a_smaller_size_is_harm() {
     assert!(grown.pgs_moved >= pgs_on(&map(5), &[4]) && !grown.is_harmful(), "{grown:?}");
     assert_eq!(impact(&map(4), &with_pool(&map(4), |pool| pool.size = 2)).less_redundant.len(), 64);
 }
+
+#[test]
+fn usage_without_replicas_is_multiplied() {
+    assert_eq!([100, 250].map(|used| raw_bytes(&map(4), POOL, 100, used)), [Some(300), Some(250)]);
+}
+
+#[test]
+fn stopping_the_source_of_a_backfill_costs_a_replica() {
+    let original = map(4);
+    let mut draining = with_osds(&original, &[0], |osd| osd.weight = FixedWeight::ZERO);
+    for (seed, pg) in (0..).zip(original.placement().place_pool(POOL)) {
+        draining.pg_temp.insert(PgId::new(POOL, seed), pg.up.into_iter().map(OsdId).collect());
+    }
+    let stopped = impact(&draining, &with_osds(&draining, &[0], |osd| osd.state = OsdState::EXISTS));
+    assert_eq!(stopped.less_redundant.len(), pgs_on(&original, &[0]));
+}
+
+#[test]
+fn a_move_beside_a_down_osd_costs_no_replica() {
+    let degraded = with_osds(&map(8), &[0], |osd| osd.state = OsdState::EXISTS);
+    let moved = impact(&degraded, &with_osds(&degraded, &[1], |osd| osd.weight = FixedWeight::ZERO));
+    assert!(moved.pgs_moved > 0 && !moved.is_harmful(), "{moved:?}");
+}
+
+#[test]
+fn a_lower_full_ratio_stops_io_and_a_full_osd_alone_is_no_harm_of_a_change() {
+    let (before, mut after) = (map(4), map(4));
+    after.full_ratio = 0.5;
+    assert!(!impact(&before, &after).is_harmful(), "an OSD is not full below the other two ratios");
+    (after.nearfull_ratio, after.backfillfull_ratio) = (0.5, 0.5);
+    assert!(impact(&before, &after).stops_io() && !impact(&after, &after).is_harmful());
+}
+
+#[test]
+fn an_osd_has_its_old_and_its_new_pgs_during_a_backfill() {
+    let before = map(8);
+    let reshuffled = with_pool(&before, |pool| pool.flags = PoolFlags::default());
+    let osd_pgs_max =
+        (0..8).flat_map(|osd| [&before, &reshuffled].map(|map| pgs_on(map, &[osd]))).max().unwrap() as u32;
+    let facts = Facts { osd_pgs_max, ..Facts::new(Release::Tentacle) };
+    assert!(Impact::between(&before, &reshuffled, &facts).stops_io());
+}
