@@ -19,7 +19,10 @@ pub(super) struct Local {
 impl Local {
     /// Under cephadm or Rook, the error has their commands for a switch to `goal`.
     pub(super) fn find(id: Option<&str>, goal: Program) -> Result<Self, String> {
-        let mut names = running_names();
+        // A container has no systemd.
+        let mut names = running_names().map_err(|why| {
+            orchestrator_advice(goal).unwrap_or(format!("this command needs systemd: {why}"))
+        })?;
         if names.is_empty() {
             orchestrator_advice(goal).map_or(Ok(()), Err)?;
             let stores = entries("/var/lib/ceph/mon").filter(|data| mon_rocksdb::store_exists(data));
@@ -61,7 +64,7 @@ impl Local {
     }
 }
 
-fn running_names() -> BTreeSet<String> {
+fn running_names() -> Result<BTreeSet<String>, String> {
     let list = [
         "list-units",
         "--plain",
@@ -71,8 +74,11 @@ fn running_names() -> BTreeSet<String> {
         "ceph-mon@*",
         "moncluster@*",
     ];
-    let units = systemctl(&list).unwrap_or_default();
-    units.lines().filter_map(|line| Some(line.split_once('@')?.1.split_once(".service")?.0.into())).collect()
+    let units = systemctl(&list)?;
+    Ok(units
+        .lines()
+        .filter_map(|line| Some(line.split_once('@')?.1.split_once(".service")?.0.into()))
+        .collect())
 }
 
 fn entries(folder: impl AsRef<Path>) -> impl Iterator<Item = PathBuf> {

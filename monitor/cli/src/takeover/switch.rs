@@ -112,7 +112,15 @@ impl Switch<'_> {
     }
 
     fn ceph_mon(&self) -> Result<CephMon, String> {
-        CephMon::find(release::read_file(&self.local.settings.data).unwrap_or_default().0)
+        let data = &self.local.settings.data;
+        let release = release::read_file(data).unwrap_or_else(|| {
+            println!(
+                "not checked: whether ceph-mon is new enough, because {}/min_mon_release is unreadable",
+                data.display()
+            );
+            Default::default()
+        });
+        CephMon::find(release.0)
     }
 
     /// Completes a switch whose program runs already.

@@ -80,8 +80,8 @@ fn finding(monitor: &str, (cause, detail): Observation) -> Finding {
             "check the error counters of its network interface (`ip -s link`), its cable and its switch port"
         }
         Cause::WrongKey => {
-            "copy the file `keyring` from the data directory of a working monitor, and restart this one; also compare \
-             auth_cluster_required"
+            "copy the file `keyring` from the data directory of a working monitor, or use `ceph auth get mon.` if the key \
+             was rotated, and restart this one; also compare auth_cluster_required"
         }
         Cause::WrongFsid => "correct its fsid and data directory, or recreate it with this cluster's monmap",
         Cause::WrongMonmap => {
