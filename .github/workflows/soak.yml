@@ -13,7 +13,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [unit store rustdoc, sim model planted-bugs, interop upgrade, differ, live, nemesis thrash, drill, operator k8s, packages hosts ceph-test]
+        part: [unit store rustdoc, sim model planted-bugs, interop upgrade verdicts, differ, live, nemesis thrash, drill, operator k8s, packages hosts ceph-test]
     steps:
       - uses: actions/checkout@v4
         with:

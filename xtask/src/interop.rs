@@ -30,6 +30,9 @@ pub(crate) fn run(arguments: &[impl AsRef<OsStr>], build: Build<'_>, report: &mu
     let has = |prefix: &str| cases.lines().any(|case| case.starts_with(prefix));
     let mut runner = command();
     stock::provide(&stock::RELEASES, report)?;
+    if has("nautilus::") || has("verdicts::") {
+        stock::provide(&[14], report)?;
+    }
     if has("kernel::") {
         kernel::provide(report);
     }

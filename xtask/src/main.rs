@@ -61,8 +61,8 @@ enum Command {
         cargo xtask stock\n  \
         cargo xtask stock 18 20")]
     Stock {
-        /// Ceph releases. Default: all.
-        #[arg(value_parser = clap::value_parser!(u8).range(16..=20))]
+        /// Ceph releases. Default: 16, 18 and 20. Only the soak needs 14.
+        #[arg(value_parser = clap::value_parser!(u8).range(14..=20))]
         releases: Vec<u8>,
     },
     /// Run the tests that need no root: unit, store and daemon tests, and samples of the simulator and crash points.

@@ -11,7 +11,7 @@ use crate::report::Report;
 use crate::{paths, soak};
 
 const PARTS: &str = "store operator sim model nemesis interop drill thrash-20 thrash-stretch thrash-domains thrash-isolation \
-    thrash-host upgrade packages hosts-switch hosts-upgrade hosts-cephadm k8s-recovery k8s-storage-faults";
+    thrash-host verdicts upgrade packages hosts-switch hosts-upgrade hosts-cephadm k8s-recovery k8s-storage-faults";
 
 /// Runs the parts that have not passed for this version, and those that `again` selects.
 pub(crate) fn run(again: &[String], report: &mut Report) -> Result<()> {

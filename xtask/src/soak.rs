@@ -18,8 +18,10 @@ struct Part {
 
 type Run = Box<dyn Fn(u32, &mut Report) -> Result<()>>;
 
-/// The interop cases of the part `upgrade`. The parts `interop-RELEASE` have all others.
+/// The interop cases of the part `upgrade`.
 const UPGRADE: &str = "upgrade::";
+/// The interop cases of the part `verdicts`. The parts `interop-RELEASE` have all others.
+const VERDICTS: &str = "verdicts::";
 
 /// Runs of the differential tester, by the name of their part without the release.
 const DIFFER: [(&str, &[&[&str]]); 5] = [
@@ -171,7 +173,15 @@ fn parts(profile: &str) -> Vec<Part> {
     ]);
     parts.extend(stock::RELEASES.map(|release| {
         part(format!("interop-{release}"), move |seed, report| {
-            let arguments = [&format!("::{release}"), "--exclude", UPGRADE, "--seed", &seed.to_string()];
+            let arguments = [
+                &format!("::{release}"),
+                "--exclude",
+                UPGRADE,
+                "--exclude",
+                VERDICTS,
+                "--seed",
+                &seed.to_string(),
+            ];
             interop::run(&arguments, &build_now, report)
         })
     }));
@@ -183,6 +193,9 @@ fn parts(profile: &str) -> Vec<Part> {
                 nemesis::thrash(&arguments, &build_now, report)
             })
         })
+    }));
+    parts.push(part("verdicts", |seed, report| {
+        interop::run(&[VERDICTS, "--seed", &seed.to_string()], &build_now, report)
     }));
     parts.push(part("upgrade", |_, report| interop::run(&[UPGRADE], &build_now, report)));
     parts.extend(

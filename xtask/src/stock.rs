@@ -21,6 +21,7 @@ pub(crate) const RELEASES: [u8; 3] = [16, 18, 20];
 /// Unreleased suites move on and may be broken for days, so the version is checked after the build.
 fn suites(release: u8) -> &'static [&'static str] {
     match release {
+        14 => &["bullseye"],
         16 => &["bookworm"],
         18 => &["trixie"],
         20 => &["forky", "sid"],
@@ -43,7 +44,7 @@ pub(crate) fn folder() -> PathBuf {
 pub(crate) fn provide(releases: &[u8], report: &mut Report) -> Result<()> {
     for release in releases {
         let suites = suites(*release);
-        ensure!(!suites.is_empty(), "unknown Ceph release {release}: choose 16, 18 or 20");
+        ensure!(!suites.is_empty(), "unknown Ceph release {release}: choose 14, 16, 18 or 20");
         match provide_one(*release, suites, report) {
             Ok(version) => {
                 println!("Ceph {release}: {version}");

@@ -18,6 +18,7 @@ mod migration;
 mod mixed;
 mod modes;
 mod msgr1;
+mod nautilus;
 mod options;
 mod osds;
 mod peon;
@@ -36,11 +37,13 @@ mod sync;
 mod takeover;
 mod ui;
 mod upgrade;
+mod verdicts;
 mod watch;
 
 use anyhow::Result;
 use serde_json::Value;
 
+use self::verdicts::Situation;
 use crate::ceph_root::CephRoot;
 use crate::cluster::{Cluster, CommandReply, Kind, Plan};
 use crate::differ;
@@ -52,6 +55,14 @@ const ONE_RELEASE: &[u8] = &[18];
 
 /// All cases, the slowest first. `make soak` runs each, and CI those that `xtask/src/system.rs` lists.
 pub(crate) const ALL: &[Case] = &[
+    case("verdicts::recovering", &[18], |world| verdicts::run(world, Situation::Recovering)),
+    case("verdicts::degraded", &[20], |world| verdicts::run(world, Situation::Degraded)),
+    case("verdicts::backfilling", &[16], |world| verdicts::run(world, Situation::Backfilling)),
+    case("verdicts::nearly_full", &[18], |world| verdicts::run(world, Situation::NearlyFull)),
+    case("verdicts::crowded", &[20], |world| verdicts::run(world, Situation::Crowded)),
+    case("verdicts::stretched", &[20], |world| verdicts::run(world, Situation::Stretched)),
+    case("nautilus::store_is_taken_over", &[16], nautilus::store_is_taken_over),
+    case("nautilus::client_is_served", ALL_RELEASES, nautilus::client_is_served),
     case("backup::restores_with_osds", ALL_RELEASES, backup::restores_with_osds),
     case("backup::to_s3", ONE_RELEASE, backup::to_s3),
     alone("ui::follows_the_leader", ONE_RELEASE, ui::follows_the_leader),

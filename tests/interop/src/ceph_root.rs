@@ -24,7 +24,7 @@ pub fn release_name(release: u8) -> &'static str {
 /// A Ceph root.
 #[derive(Debug, Clone)]
 pub struct CephRoot {
-    /// 16, 18 or 20.
+    /// 14, 16, 18 or 20.
     pub release: u8,
     root: PathBuf,
 }
