@@ -28,7 +28,7 @@ use serde_json::json;
 
 use self::cluster::Cluster;
 use self::impact::Impact;
-use self::sandbox::Sandbox;
+use self::sandbox::{Outcome, Sandbox};
 use self::show::ChangeView;
 use self::words::Request;
 use crate::ctl::Output;
@@ -101,10 +101,18 @@ struct Preview {
     impact: Impact,
     /// The connected clients that would stop, each with the reason.
     clients_stopped: Vec<String>,
+    /// The harm between two commands that the last one has ended.
+    between_commands: Vec<String>,
     /// What may stop I/O although the impact does not show it.
     not_checked: BTreeSet<String>,
     /// What could not be read from the cluster.
     notes: Vec<String>,
+}
+
+impl Preview {
+    fn is_complete(&self) -> bool {
+        self.not_checked.is_empty() && self.notes.is_empty()
+    }
 }
 
 pub(crate) fn preview(args: &PreviewArgs) -> Result<Exit, Failed> {
@@ -127,7 +135,7 @@ pub(crate) fn preview(args: &PreviewArgs) -> Result<Exit, Failed> {
         Output::Table => show::text(&(show::preview(&preview) + "Nothing was changed.\n"))?,
     }
     if args.strict
-        && (preview.impact.is_harmful() || !preview.not_checked.is_empty() || !preview.notes.is_empty())
+        && (preview.impact.is_harmful() || !preview.between_commands.is_empty() || !preview.is_complete())
     {
         return Err(failure("the change would do harm, or was not checked in full"));
     }
@@ -181,7 +189,7 @@ fn confirm(what: &str) -> Result<(), Failed> {
 fn run_in_sandbox(cluster: &Cluster, requests: &[Request]) -> Result<(Preview, OsdMap), Failed> {
     let mut notes = Vec::new();
     let sandbox = Sandbox::copy(cluster, requests, &mut notes)?;
-    let (replies, after) = sandbox.run(requests)?;
+    let Outcome { replies, steps, steps_omitted, after } = sandbox.run(requests)?;
     let before = &sandbox.before;
     let facts = cluster.facts([before, &after], &mut notes)?;
     let impact = Impact::between(before, &after, &facts);
@@ -189,16 +197,28 @@ fn run_in_sandbox(cluster: &Cluster, requests: &[Request]) -> Result<(Preview, O
         notes.push(format!("the clients that would stop are not named, which needs mon 'allow *': {why}"));
         Vec::new()
     });
+    let harm = |(index, map): &(usize, OsdMap)| {
+        let (harm, Request { command, place, .. }) =
+            (Impact::between(before, map, &facts).harm_beyond(&impact)?, requests.get(*index)?);
+        Some(format!("{place}{harm} after `ceph {}`", command["prefix"].as_str()?))
+    };
+    let between_commands = steps.iter().filter_map(harm).collect();
+    let unmapped = impact.pgs_unmapped;
     let preview = Preview {
         epoch: before.epoch.0,
         replies,
         changes: before.changes_to(&after).into_iter().map(ChangeView::from).collect(),
         impact,
         clients_stopped,
+        between_commands,
         not_checked: requests
             .iter()
             .filter_map(|it| coverage::unchecked_effect(&it.command))
             .chain(cluster.unsettled_pgs([before, &after])?)
+            .chain((unmapped > 0).then(|| format!("the data of {unmapped} PGs that have no OSD now")))
+            .chain(
+                (steps_omitted > 0).then(|| format!("the last {steps_omitted} states between the commands")),
+            )
             .collect(),
         notes,
     };

@@ -64,6 +64,9 @@ pub(super) struct Impact {
     pub(super) less_redundant: Vec<String>,
     /// The PGs that stop serving I/O.
     pub(super) inactive: Vec<String>,
+    /// The number of PGs that have no OSD before the change.
+    #[serde(skip)]
+    pub(super) pgs_unmapped: usize,
     pub(super) upmaps_dropped: usize,
     /// The OSDs, the fullest afterwards first.
     pub(super) osds: Vec<Fullness>,
@@ -154,6 +157,18 @@ impl Impact {
         (impact.bytes_moved, impact.bytes_deleted) = (known(traffic.moved), known(traffic.deleted));
         impact.osds = fullness(before, after, facts, &traffic);
         impact
+    }
+
+    /// Describes the harm of this intermediate state that the final state `last` does not show.
+    pub(super) fn harm_beyond(&self, last: &Self) -> Option<String> {
+        let kinds = [
+            ("inactive", &self.inactive, &last.inactive),
+            ("less redundant", &self.less_redundant, &last.less_redundant),
+        ];
+        kinds.into_iter().find_map(|(kind, now, shown)| {
+            let shown: BTreeSet<_> = shown.iter().chain(&last.inactive).collect();
+            now.iter().any(|pg| !shown.contains(pg)).then(|| format!("{} PGs are {kind}", now.len()))
+        })
     }
 
     pub(super) fn stops_io(&self) -> bool {
@@ -248,13 +263,16 @@ impl PoolChange<'_> {
         // Unless their number is a power of two, the PGs that split next have twice the objects.
         let (count, half) = (seeds.end, seeds.end.next_power_of_two() / 2);
         let weight = |seed| 1 + usize::from(seed < half && seed + half >= count);
-        let shards: usize =
-            seeds.clone().map(|seed| weight(seed) * present(&pair(seed)[0].acting).count()).sum();
+        // The map does not show where a PG without OSDs has its data, so its bytes stay out of the estimate.
+        let held = |seed| Some(present(&pair(seed)[0].acting).count()).filter(|osds| *osds > 0);
+        let size = self.before.pool(self.id).map_or(0, |pool| pool.size.into());
+        let shards: usize = seeds.clone().map(|seed| weight(seed) * held(seed).unwrap_or(size)).sum();
         let pool = self.after.pool(self.id);
         traffic.deleted += if pool.is_none() { bytes } else { 0.0 };
         for seed in seeds {
             let [old, new] = pair(seed);
-            let shard_bytes = bytes * weight(seed) as f64 / shards.max(1) as f64;
+            let shard_bytes = held(seed).map_or(0.0, |_| bytes * weight(seed) as f64 / shards as f64);
+            impact.pgs_unmapped += usize::from(held(seed).is_none() && (seed as usize) < self.old_pgs.len());
             present(&old.acting).for_each(|osd| *traffic.growth.entry(osd).or_default() -= shard_bytes);
             present(&new.up).for_each(|osd| *traffic.growth.entry(osd).or_default() += shard_bytes);
             let Some(pool) = pool else { continue };

@@ -26,6 +26,19 @@ pub(super) struct Sandbox {
     pub(super) before: OsdMap,
 }
 
+/// The result of the commands.
+pub(super) struct Outcome {
+    /// The monitor's message for each command.
+    pub(super) replies: Vec<String>,
+    /// The first maps between two commands, each with the index of the command that made it.
+    pub(super) steps: Vec<(usize, OsdMap)>,
+    /// The number of further such maps.
+    pub(super) steps_omitted: usize,
+    pub(super) after: OsdMap,
+}
+
+/// Each map between two commands costs a placement of all PGs.
+const STEPS_MAX: usize = 200;
 const NEVER: &str = "1000000000";
 
 impl Sandbox {
@@ -67,8 +80,8 @@ impl Sandbox {
         Ok(Self { members, monmap: monmap.clone(), before })
     }
 
-    /// Runs the commands, each in its own epoch as when they are typed. Returns their messages, and the resulting map.
-    pub(super) fn run(&self, requests: &[Request]) -> Result<(Vec<String>, OsdMap), Failed> {
+    /// Runs the commands, each in its own epoch as when they are typed.
+    pub(super) fn run(&self, requests: &[Request]) -> Result<Outcome, Failed> {
         let (settings, store) = self.members.first().ok_or_else(|| failure("the monmap has no monitor"))?;
         let mut trial = match requests.iter().any(Request::needs_monmap) {
             true => Trial::start_quorum(&self.members, &self.monmap),
@@ -76,7 +89,8 @@ impl Sandbox {
         }
         .map_err(failure)?;
         let (mut messages, mut last) = (Vec::new(), u64::from(self.before.epoch.0));
-        for Request { command, input, place } in requests {
+        let (mut steps, mut steps_omitted) = (Vec::new(), 0);
+        for (index, Request { command, input, place }) in requests.iter().enumerate() {
             let reply = trial.command(command, input.clone()).map_err(failure)?;
             if reply.code != 0 {
                 let has_changed = store.read_version("osdmap", "last_committed")?.0 > last;
@@ -93,11 +107,23 @@ impl Sandbox {
                 write.erase("osdmap", format!("full_{epoch}"));
             });
             store.apply(&[write], true)?;
+            // An upmap moves one PG within its rule, and scripts have thousands.
+            let is_upmap = command["prefix"].as_str().is_some_and(|prefix| prefix.contains("pg-upmap"));
+            if newest > last && index + 1 < requests.len() && !is_upmap {
+                match steps.len() < STEPS_MAX {
+                    true => steps.push((index, newest_map(&mut trial)?)),
+                    false => steps_omitted += 1,
+                }
+            }
             last = newest;
         }
-        let full = trial.command(&json!({"prefix": "osd getmap"}), Bytes::new()).map_err(failure)?.output;
-        Ok((messages, OsdMap::from_bytes(&full).map_err(failure)?))
+        Ok(Outcome { replies: messages, steps, steps_omitted, after: newest_map(&mut trial)? })
     }
+}
+
+fn newest_map(trial: &mut Trial<'_>) -> Result<OsdMap, Failed> {
+    let reply = trial.command(&json!({"prefix": "osd getmap"}), Bytes::new()).map_err(failure)?;
+    OsdMap::from_bytes(&reply.output).map_err(failure)
 }
 
 /// Copies the newest OSD map, and the older ones that `osd undo` reads. Returns the newest.

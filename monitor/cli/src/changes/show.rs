@@ -81,11 +81,7 @@ pub(super) fn preview(preview: &Preview) -> String {
         lines.extend(shortened(preview.replies.iter().cloned()));
     }
     lines.extend(changes(&preview.changes));
-    let none = if preview.not_checked.is_empty() && preview.notes.is_empty() {
-        "none"
-    } else {
-        "none as far as checked"
-    };
+    let none = if preview.is_complete() { "none" } else { "none as far as checked" };
     let stopped = &preview.clients_stopped;
     lines.extend(
         impact(&preview.impact, stopped.len(), none)
@@ -93,6 +89,10 @@ pub(super) fn preview(preview: &Preview) -> String {
             .map(|(label, value)| format!("{label:<20}{value}")),
     );
     lines.extend(shortened(stopped.iter().cloned()));
+    if !preview.between_commands.is_empty() {
+        lines.push("between commands".into());
+        lines.extend(shortened(preview.between_commands.iter().cloned()));
+    }
     lines.extend(preview.not_checked.iter().map(|what| format!("{:<20}{what}", "not checked")));
     lines.extend(preview.notes.iter().map(|note| format!("note: {note}")));
     join(&lines)

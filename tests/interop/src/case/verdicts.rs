@@ -69,8 +69,12 @@ pub(crate) fn run(world: &World, situation: Situation) -> Result<()> {
         live.run(&change.commands)?;
         let timeout = if verdict.may_stall { PREDICTED_STALL } else { UNPREDICTED_STALL };
         let observed = live.observe(timeout).with_context(|| change.commands.clone())?;
-        let harm =
+        let mut harm =
             observed.as_ref().map_or_else(|stall| Some(stall.clone()), |after| after.harm_since(&before));
+        if harm.is_none() && !verdict.is_safe && situation == Situation::Degraded {
+            // Only when the OSD has returned does it show whether the PGs can still become clean.
+            harm = live.await_all_osds()?.harm_since(&before);
+        }
         let is_missed = harm.is_some() && verdict.is_safe || observed.is_err() && !verdict.may_stall;
         let is_false_alarm = harm.is_none() && !verdict.is_safe;
         let line = format!(
@@ -92,7 +96,7 @@ pub(crate) fn run(world: &World, situation: Situation) -> Result<()> {
         }
         series.push(change);
         before = match observed {
-            Ok(after) if harm.is_none() && series.len() < SERIES_MAX => after,
+            Ok(after) if harm.is_none() && verdict.is_safe && series.len() < SERIES_MAX => after,
             Ok(_) | Err(_) => {
                 series.drain(..).rev().try_for_each(|change| live.run(&change.inverse))?;
                 live.reset()?;
@@ -123,7 +127,7 @@ fn preview(live: &Live, change: &Change) -> Result<Option<Verdict>> {
     let count = |field: &str| items(&preview[field]).count();
     let has_osd = |state: &str| items(&preview["osds"]).any(|osd| osd["state"] == state);
     let stalls = ["inactive", "clients_locked_out", "clients_stopped", "not_checked"];
-    let fields = stalls.into_iter().chain(["undersized", "less_redundant", "notes"]);
+    let fields = stalls.into_iter().chain(["undersized", "less_redundant", "between_commands", "notes"]);
     let mut summary: Vec<_> =
         fields.filter(|it| count(it) > 0).map(|it| format!("{it} {}", preview[it])).collect();
     summary.extend(["full", "backfillfull"].into_iter().filter(|it| has_osd(it)).map(String::from));

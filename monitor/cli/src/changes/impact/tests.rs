@@ -211,3 +211,15 @@ fn an_osd_has_its_old_and_its_new_pgs_during_a_backfill() {
     let facts = Facts { osd_pgs_max, ..Facts::new(Release::Tentacle) };
     assert!(Impact::between(&before, &reshuffled, &facts).stops_io());
 }
+
+#[test]
+fn pgs_without_osds_fill_no_osd_when_they_return() {
+    let (original, unmapped) = (map(4), with_pool(&map(4), |pool| pool.crush_rule = 9));
+    let back = impact(&unmapped, &original);
+    assert_eq!((back.pgs_unmapped, back.bytes_moved, back.stops_io()), (64, Some(0), false));
+    let (step, last) = (impact(&original, &unmapped), impact(&original, &original));
+    assert_eq!(
+        (step.harm_beyond(&last), step.harm_beyond(&step)),
+        (Some("64 PGs are inactive".into()), None)
+    );
+}

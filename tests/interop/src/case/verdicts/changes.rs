@@ -18,7 +18,7 @@ pub(super) struct Change {
 pub(super) fn random(rng: &mut ChaCha12Rng, situation: Situation, now: &Snapshot) -> Change {
     let [osd, other] = [(); 2].map(|()| rng.random_range(0..OSDS));
     let pg = format!("1.{:x}", rng.random_range(0..PGS));
-    let member = now.up_set(&pg).choose(rng).unwrap_or_default();
+    let member = now.up_set(&pg).skip(1).choose(rng).unwrap_or_default();
     let (weight, name) = (f64::from(rng.random_range(0..9)) / 8.0, rng.random::<u32>());
     let mut pick = |words: &'static str| words.split(' ').choose(rng).unwrap_or_default();
     let pool = if situation == Situation::Stretched { "data" } else { pick("data coded") };

@@ -192,6 +192,17 @@ impl Live {
         self.settle(|now| now.all(|it| it.starts_with("active")) && !now.all(|it| !it.contains(state)))
     }
 
+    fn allow_boots(&self) -> Result<()> {
+        let osds: Vec<_> = (0..OSDS).map(|id| format!("osd.{id}")).collect();
+        self.query(json!({"prefix": "osd unset-group", "flags": "noup", "who": osds})).map(drop)
+    }
+
+    pub(super) fn await_all_osds(&self) -> Result<Snapshot> {
+        self.allow_boots()?;
+        wait_for(&self.cluster, "all OSDs", up(OSDS as u64))?;
+        self.settle(|now| now.all(|state| state.starts_with("active") && !moves(state)))
+    }
+
     /// Returns to the first layout, and waits until all PGs are clean.
     pub(super) fn reset(&mut self) -> Result<()> {
         let set_ratios = |ratios: [f64; 3]| {
@@ -200,8 +211,7 @@ impl Live {
                 self.query(json!({"prefix": format!("osd set-{kind}-ratio"), "ratio": ratio})).map(drop)
             })
         };
-        let osds: Vec<_> = (0..OSDS).map(|id| format!("osd.{id}")).collect();
-        self.query(json!({"prefix": "osd unset-group", "flags": "noup", "who": osds}))?;
+        self.allow_boots()?;
         for flag in ["nobackfill", "norecover"] {
             self.query(json!({"prefix": "osd unset", "key": flag}))?;
         }
@@ -217,9 +227,6 @@ impl Live {
             return Ok(Err(stall));
         }
         let is_held = matches!(self.situation, Situation::Backfilling | Situation::Recovering);
-        let moves = |state: &str| {
-            (state.contains("backfill") || state.contains("recover")) && !state.contains("toofull")
-        };
         let after = self.settle(|now| now.all(|it| !it.contains("peering") && (is_held || !moves(it))))?;
         Ok(self.write("", timeout)?.map(|()| after))
     }
@@ -273,4 +280,9 @@ impl Live {
         let result = self.clients.iter().try_for_each(|client| client.receive(deadline));
         Ok(result.inspect_err(|_| self.clients.clear()))
     }
+}
+
+/// Whether a PG in this state is still copying objects.
+fn moves(state: &str) -> bool {
+    (state.contains("backfill") || state.contains("recover")) && !state.contains("toofull")
 }
