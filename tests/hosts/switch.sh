@@ -20,11 +20,17 @@ main() {
     failures
     all_at_once takeover mon
     refused a "Run 'mon rollback' first" dpkg --remove moncluster
+    cut_between_peons rollback
+    interrupted rollback a ceph-mon@a mon
     data write between
     shell c 'systemctl disable --now ceph-mon@c; systemctl enable --now moncluster@c'
     await_quorum a,b,c
+    interrupted rollback c moncluster@c mon
     all_at_once rollback ceph-mon
     shell c 'systemctl is-enabled ceph-mon@c; ! systemctl is-enabled moncluster@c'
+    shell c 'printf "[Service]\n ExecStart =\n ExecStart = /usr/bin/mon ceph-mon -f -i c\n" >/etc/systemd/system/ceph-mon@c.service.d/own.conf'
+    refused c own.conf dpkg --remove moncluster
+    on c rm /etc/systemd/system/ceph-mon@c.service.d/own.conf
     on c dpkg --remove moncluster
     rm "$LAB/shared/writing"
     wait $writer
@@ -53,7 +59,22 @@ refusals() {
     refused c "cephadm manages the monitors" env CONTAINER_IMAGE=ceph mon takeover
     on c systemctl start ceph-mon@c
     await_quorum a,b,c
+    [ "$(shell b 'mon takeover | true || echo ${PIPESTATUS[0]}')" = 1 ]
+    cut_between_peons takeover
     [ "$(on b pidof ceph-mon)" = "$pid" ]
+}
+
+# cut_between_peons COMMAND: the leader holds the quorum together.
+cut_between_peons() {
+    local leader peons address
+    leader=$(ceph quorum_status | grep -oP '"quorum_leader_name": ?"\K.')
+    peons=(${HOSTS[@]/$leader/})
+    address=$(ceph mon dump | grep -oP "v2:\K[0-9.]+(?=.* mon.${peons[1]}$)")
+    step "a cut between ${peons[*]}"
+    on ${peons[0]} ip route add blackhole $address
+    await 90 shell $leader "(mon $1 --dry-run 2>&1 || true) | grep 'do not reach each other'"
+    on ${peons[0]} ip route del blackhole $address
+    await 120 on $leader mon $1 --dry-run
 }
 
 failures() {
@@ -69,6 +90,19 @@ failures() {
     await 30 runs b ceph-mon@b ceph-mon
     await_quorum a,b,c
     await 30 shell b '! ls -d /var/tmp/mon-rehearsal-*'
+    interrupted takeover b ceph-mon@b ceph-mon
+}
+
+# interrupted COMMAND HOST UNIT PROGRAM: the connection drops when the new program has started.
+interrupted() {
+    local claim
+    step "SIGHUP at the end of a $1"
+    shell $2 "rm -f progress; mon $1 >progress & until grep -qs '^mon.$2 is' progress; do kill -0 \$!; sleep 0.02; done; kill -HUP \$!"
+    await 60 runs $2 $3 $4
+    on $2 systemctl is-enabled $3
+    await_quorum a,b,c
+    # That saves the next command the wait for its expiry.
+    for claim in $(ceph config-key ls | grep -o 'mon-switch/[^"]*'); do ceph config-key rm $claim; done
 }
 
 # all_at_once COMMAND PROGRAM

@@ -124,7 +124,10 @@ impl Cluster {
                 }
             }
         });
-        received.ok().flatten().ok_or_else(|| failure("the monitors sent no FSMap; that needs mon 'allow r'"))
+        received
+            .ok()
+            .flatten()
+            .ok_or_else(|| failure("the monitors sent no FSMap; that needs a quorum, and mon 'allow r'"))
     }
 
     /// Returns those incremental OSD maps from `first` to `last` that the monitors still have.

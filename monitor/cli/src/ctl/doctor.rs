@@ -30,18 +30,18 @@ pub(super) fn run(endpoint: &Endpoint, out: &mut impl Write) -> Result<(), CtlEr
     let status: StatusView = client.get("/v1/status")?;
     // Earlier versions lack this route.
     let access = client.get::<AccessView>("/v1/access").ok();
-    match client.output {
+    let printed = match client.output {
         Output::Json => {
             let (store, error) = (store.as_ref().ok(), store.as_ref().err());
             show::json(
                 out,
                 &json!({"status": status, "findings": findings, "store": store, "store_error": error, "access": access}),
-            )?;
+            )
         }
-        Output::Table => print(out, &status, &findings, access, store)?,
-    }
+        Output::Table => print(out, &status, &findings, access, store),
+    };
     match findings.len() {
-        0 => Ok(()),
+        0 => printed,
         count => Err(CtlError::Diagnosis(format!("{count} finding(s)"))),
     }
 }

@@ -16,6 +16,11 @@ const REPLY_BYTES_MAX: u32 = 64 << 20;
 
 /// Runs a command without arguments. A monitor that does not reply within `timeout` counts as unreachable.
 pub(crate) fn query(socket: &Path, prefix: &str, timeout: Duration) -> io::Result<Value> {
+    serde_json::from_slice(&query_bytes(socket, prefix, timeout)?).map_err(io::Error::from)
+}
+
+/// Like [`query`], without parsing the reply.
+pub(crate) fn query_bytes(socket: &Path, prefix: &str, timeout: Duration) -> io::Result<Vec<u8>> {
     let mut stream = UnixStream::connect(socket)?;
     stream.set_read_timeout(Some(timeout))?;
     stream.set_write_timeout(Some(timeout))?;
@@ -30,7 +35,7 @@ pub(crate) fn query(socket: &Path, prefix: &str, timeout: Duration) -> io::Resul
     }
     let mut answer = Vec::new();
     stream.take(length.into()).read_to_end(&mut answer)?;
-    serde_json::from_slice(&answer).map_err(io::Error::from)
+    Ok(answer)
 }
 
 #[cfg(test)]

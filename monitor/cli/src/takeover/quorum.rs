@@ -4,7 +4,7 @@
 //! at least one sees the other's, and withdraws its own. A claim that stays unchanged expires on the reader's clock. By
 //! then the quorum shows whether that host's monitor has stopped.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
@@ -149,6 +149,32 @@ pub(super) fn check_spare(status: &Value, name: &str) -> Result<(), String> {
             "the quorum cannot spare mon.{name} while mon.{} is out of it",
             absent.join(", mon.")
         )),
+    }
+}
+
+/// Fails if two other members of the quorum have lost each other, by the output of `connection scores dump`.
+pub(super) fn check_links(status: &Value, name: &str, scores: &str) -> Result<(), String> {
+    // Up to Ceph 17 its objects repeat their keys, so a JSON parser would drop reports.
+    let words: Vec<_> = scores
+        .split(|c: char| c.is_whitespace() || "\":,{}".contains(c))
+        .filter(|it| !it.is_empty())
+        .collect();
+    let (all, mut lost, mut link) = (members(status), BTreeSet::new(), (None, None));
+    let other =
+        |rank: &str| all.get(rank.parse::<usize>().ok()?).filter(|it| it.1 && it.0 != name).map(|it| it.0);
+    for pair in words.windows(2) {
+        match pair {
+            ["rank", rank] => link.0 = other(rank),
+            ["peer_rank", rank] => link.1 = other(rank),
+            ["peer_alive", "false"] => lost.extend(link.0.zip(link.1)),
+            _ => {}
+        }
+    }
+    match lost.iter().find(|(one, other)| one < other && lost.contains(&(other, one))) {
+        Some((one, other)) => Err(format!(
+            "the quorum cannot spare mon.{name} while mon.{one} and mon.{other} do not reach each other"
+        )),
+        None => Ok(()),
     }
 }
 

@@ -43,6 +43,7 @@ pub(crate) struct SwitchArgs {
 
 /// The monitor must stay in the quorum for this long. A ceph-mon notices only after 10 s that its leader has dropped it.
 const STABLE_TIME: Duration = Duration::from_secs(12);
+const SOCKET_TIMEOUT: Duration = Duration::from_secs(5);
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// systemd reports a unit as started before it has run the program.
 const EXEC_TIME: Duration = Duration::from_secs(5);
@@ -85,7 +86,9 @@ fn run(mut args: SwitchArgs, goal: Program) -> Result<(), String> {
         let _claim = has_quorum.then(|| switch.take_turn()).transpose().map_err(unchanged)?;
         switch.perform(has_quorum)?;
         if !has_quorum {
-            println!("Next: run `mon rollback` on the other monitors' hosts, until there is a quorum.");
+            println!(
+                "Next: run `mon rollback` on the other monitors' hosts, unless `ceph -s` shows a quorum now."
+            );
             return Ok(());
         }
     }
@@ -170,7 +173,7 @@ impl Switch<'_> {
             ));
         }
         if args.dry_run {
-            self.insist(quorum::check_spare(&status, name))?;
+            self.check_spare(&status)?;
         }
         if self.goal == Program::Moncluster { self.check_takeover() } else { self.check_rollback() }
             .map(|()| true)
@@ -220,9 +223,25 @@ impl Switch<'_> {
         Ok(())
     }
 
+    fn check_spare(&self, status: &Value) -> Result<(), String> {
+        self.insist(quorum::check_spare(status, self.name))?;
+        let socket = self.local.settings.process.admin_socket.as_deref();
+        match socket
+            .and_then(|it| admin_socket::query_bytes(it, "connection scores dump", SOCKET_TIMEOUT).ok())
+        {
+            Some(scores) => {
+                self.insist(quorum::check_links(status, self.name, &String::from_utf8_lossy(&scores)))?
+            }
+            None => println!(
+                "not checked: whether the other monitors reach each other, because this one does not answer"
+            ),
+        }
+        Ok(())
+    }
+
     fn take_turn(&self) -> Result<Claim<'_>, String> {
         let (claim, status) = self.quorum.take_turn(self.name)?;
-        self.insist(quorum::check_spare(&status, self.name)).map(|()| claim)
+        self.check_spare(&status).map(|()| claim)
     }
 
     fn print_steps(&self) {
@@ -234,7 +253,7 @@ impl Switch<'_> {
     fn perform(&self, has_quorum: bool) -> Result<(), String> {
         let (name, (setup, fallback)) = (self.name, self.setups());
         let copy = private_directory("mon-rehearsal-").map_err(|why| why.message)?;
-        let watchdog = Watchdog::arm(name, self.local.setup, copy.path())?;
+        let watchdog = Watchdog::arm(name, setup, fallback, copy.path())?;
         println!("stopping mon.{name}");
         self.local.setup.stop(name)?;
         let rehearsed = if self.args.skip_rehearsal {
@@ -305,9 +324,7 @@ impl Switch<'_> {
     /// Returns the local monitor's own view of its state, if it answers.
     fn state(&self) -> Option<String> {
         let socket = self.local.settings.process.admin_socket.as_deref()?;
-        Some(
-            admin_socket::query(socket, "mon_status", Duration::from_secs(5)).ok()?["state"].as_str()?.into(),
-        )
+        Some(admin_socket::query(socket, "mon_status", SOCKET_TIMEOUT).ok()?["state"].as_str()?.into())
     }
 
     fn is_in_quorum(&self) -> bool {
@@ -376,11 +393,16 @@ impl Switch<'_> {
             let cells =
                 [name, about["hostname"].as_str().unwrap_or("-"), &runs, if is_in { "yes" } else { "no" }];
             table.add_row(cells.map(|cell| cell.escape_debug().to_string()));
-            left.extend((program != self.goal || version.is_none()).then_some(name));
+            left.extend((program != self.goal || version.is_none()).then_some((is_in, name)));
         }
         println!("\n{table}\n");
-        match left.first() {
-            Some(next) => {
+        match left.into_iter().min() {
+            Some((false, next)) => println!(
+                "Next: get mon.{} back into the quorum, with `mon {}` on its host or with `mon doctor`.",
+                next.escape_debug(),
+                self.command()
+            ),
+            Some((true, next)) => {
                 println!("Next: run `mon {}` on the host of mon.{}.", self.command(), next.escape_debug())
             }
             None => println!(

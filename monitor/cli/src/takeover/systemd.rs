@@ -4,6 +4,7 @@ use std::fs::{self, File};
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
+use std::time::Duration;
 
 pub(super) const DROP_IN: &str = "/usr/share/moncluster/ceph-mon.conf";
 const LOCK: &str = "/run/moncluster-switch.lock";
@@ -97,22 +98,38 @@ pub(super) fn lock_host() -> Result<File, String> {
         println!("waiting for another switch on this host");
         file.lock().map_err(failed)?;
     }
+    // The watchdog of an interrupted switch goes first, or it would undo this one.
+    while systemctl(&["list-units", "--no-legend", "--state=running", "moncluster-switch-*"])
+        .is_ok_and(|units| !units.is_empty())
+    {
+        file.unlock().map_err(failed)?;
+        std::thread::sleep(Duration::from_millis(100));
+        file.lock().map_err(failed)?;
+    }
     Ok(file)
 }
 
-/// A transient unit that waits for the host's lock. If this process is killed, it starts the monitor and removes the
-/// private copy.
+/// A transient unit that waits for the host's lock. If this process is killed, it switches back, because nobody
+/// would notice that the new program fails. It also removes the private copy.
 pub(super) struct Watchdog(String);
 
 impl Watchdog {
-    pub(super) fn arm(name: &str, before: Setup, copy: &Path) -> Result<Self, String> {
+    pub(super) fn arm(name: &str, new: Setup, fallback: Setup, copy: &Path) -> Result<Self, String> {
         let unit = format!("moncluster-switch-{:08x}.service", rand::random::<u32>());
-        // systemd replaces `$$` with `$`. A rollback from moncluster's own unit may have started Ceph's already.
-        let script = "systemctl daemon-reload; systemctl reset-failed \"$$0\"; \
-            systemctl is-active \"$$1\" || systemctl start \"$$0\"; rm -rf \"$$2\"";
+        let install = match fallback {
+            Setup::CephMon => r#"rm -f "$2""#,
+            Setup::DropIn => r#"[ -e "$2" ] || ln -s "$3" "$2""#,
+            Setup::OwnUnit => {
+                r#"systemctl is-enabled "$0" && systemctl enable "$1" && systemctl disable "$0""#
+            }
+        };
+        let script = format!(
+            r#"systemctl stop "$0"; {install}; rm -rf "$4"; systemctl daemon-reload; systemctl reset-failed "$1"; systemctl start "$1""#
+        );
         let mut command = Command::new("systemd-run");
-        command.args(["--collect", "--unit", &unit, "flock", LOCK, "sh", "-c", script]);
-        output(command.args([before.unit(name), Setup::CephMon.unit(name)]).arg(copy))?;
+        // systemd replaces `$$` with `$`.
+        command.args(["--collect", "--unit", &unit, "flock", LOCK, "sh", "-c", &script.replace('$', "$$")]);
+        output(command.args([new.unit(name), fallback.unit(name)]).arg(link(name)).arg(DROP_IN).arg(copy))?;
         Ok(Self(unit))
     }
 

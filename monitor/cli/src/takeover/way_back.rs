@@ -64,7 +64,7 @@ impl CephMon {
         let _has_exited = child.kill().and_then(|()| child.wait());
         if leads {
             return Ok(format!(
-                "the way back: ceph-mon {} serves the copy after moncluster has written to it",
+                "the way back: ceph-mon {} serves the copy after moncluster has written to it; it ran without ceph.conf",
                 self.version
             ));
         }

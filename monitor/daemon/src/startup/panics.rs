@@ -14,13 +14,13 @@ use crate::startup::crash;
 const VITAL: [&str; 4] = ["main", "store-writer", "store-flusher", "mon-job"];
 
 /// Installs a hook that exits silently when stdout is a closed pipe (`mon dev status | head`), where `println!`
-/// would panic.
+/// would panic. The exit code is 1, because the command has not finished its work or its checks.
 pub fn exit_on_broken_pipe() {
     let before = std::panic::take_hook();
     std::panic::set_hook(Box::new(move |info| {
         let message = info.payload_as_str().unwrap_or_default();
         if message.starts_with("failed printing to stdout") {
-            std::process::exit(Exit::Success as i32);
+            std::process::exit(Exit::Failure as i32);
         }
         before(info);
     }));
