@@ -61,3 +61,5 @@ pub const FORCE_DELETE: &str = "moncluster.io/force-delete";
 pub const CLI: &str = "moncluster.io/cli";
 /// Annotation of ceph-csi's ConfigMap: the MonCluster of each `clusterID` whose entry the operator keeps, as JSON.
 pub const CSI_OWNERS: &str = "moncluster.io/clusters";
+/// Annotation of ceph-csi's pods: a `resourceVersion` of their ConfigMap. A change makes the kubelet update their copy.
+pub const CSI_LIST: &str = "moncluster.io/monitor-list";

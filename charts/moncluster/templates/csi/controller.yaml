@@ -63,5 +63,6 @@ spec:
       volumes:
         - {name: socket, emptyDir: {medium: Memory}}
         - {name: keys, emptyDir: {medium: Memory}}
-        - {name: ceph-csi-config, configMap: {name: ceph-csi-config}}
+        # Naming the key delays the start until the operator has written it. A PVC that fails without it waits five minutes.
+        - {name: ceph-csi-config, configMap: {name: ceph-csi-config, items: [{key: config.json, path: config.json}]}}
 {{- end }}

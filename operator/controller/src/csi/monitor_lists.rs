@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 
 use anyhow::{Context, Result};
-use k8s_openapi::api::core::v1::{ConfigMap, PersistentVolume};
+use k8s_openapi::api::core::v1::{ConfigMap, PersistentVolume, Pod};
 use kube::ResourceExt;
-use kube::api::{Api, Patch, PatchParams};
+use kube::api::{Api, ListParams, Patch, PatchParams};
 use moncluster_api::{MonCluster, ObjectNames, label};
 use moncluster_storage::{ListInput, ListedCluster, MonitorList};
 use serde::de::DeserializeOwned;
@@ -24,6 +24,7 @@ const READ_INTERVAL: Duration = Duration::from_secs(10);
 
 pub(super) async fn run(tools: &WorkerContext, namespaces: &[String]) {
     let mut last: Option<(ListInput, Instant)> = None;
+    let mut refreshed_versions = BTreeMap::new();
     while !tools.defaults.csi_config_maps.is_empty() {
         sleep(CHECK_INTERVAL).await;
         // An incomplete cache would look like deleted clusters.
@@ -37,7 +38,18 @@ pub(super) async fn run(tools: &WorkerContext, namespaces: &[String]) {
         let mut errors = BTreeMap::new();
         for (namespace, name) in &tools.defaults.csi_config_maps {
             let api = Api::namespaced(tools.client.clone(), namespace);
-            let found = update(&api, name, &input).await.unwrap_or_else(|error| {
+            let updated = update(&api, name, &input).await;
+            // The right to patch privileged pods would defeat the limit to some namespaces.
+            if let Ok((version, _)) = &updated
+                && (namespaces.is_empty() || namespaces.contains(namespace))
+                && refreshed_versions.get(&(namespace, name)) != Some(version)
+            {
+                match refresh_pods(&Api::namespaced(tools.client.clone(), namespace), name, version).await {
+                    Ok(()) => drop(refreshed_versions.insert((namespace, name), version.clone())),
+                    Err(error) => tracing::warn!(namespace, "cannot annotate the pods of ceph-csi: {error}"),
+                }
+            }
+            let found = updated.map(|(_, conflicts)| conflicts).unwrap_or_else(|error| {
                 let why = match error.downcast_ref() {
                     Some(kube::Error::Api(status)) => status.message.clone(),
                     _ => format!("{error:#}"),
@@ -79,16 +91,21 @@ fn observe(watches: &Watches, namespaces: &[String]) -> ListInput {
     }
 }
 
-/// Returns the clusters that get no entry, each with the reason.
-async fn update(api: &Api<ConfigMap>, name: &str, input: &ListInput) -> Result<BTreeMap<String, String>> {
-    let map = api.get(name).await?;
+/// Returns the `resourceVersion` of the ConfigMap, and the clusters that get no entry, each with the reason.
+async fn update(
+    api: &Api<ConfigMap>,
+    name: &str,
+    input: &ListInput,
+) -> Result<(String, BTreeMap<String, String>)> {
+    let mut map = api.get(name).await?;
     let before = MonitorList {
         entries: parse(map.data.as_ref(), KEY)?,
         owners: parse(map.metadata.annotations.as_ref(), label::CSI_OWNERS)?,
     };
     let mut list = before.clone();
     let conflicts = list.update(input);
-    if list != before {
+    // The chart's controller pods start only when the key exists.
+    if list != before || map.data.as_ref().is_none_or(|it| !it.contains_key(KEY)) {
         let patch = json!({
             "metadata": {
                 "resourceVersion": map.resource_version(),
@@ -96,10 +113,25 @@ async fn update(api: &Api<ConfigMap>, name: &str, input: &ListInput) -> Result<B
             },
             "data": {KEY: format!("{:#}", json!(list.entries))},
         });
-        api.patch(name, &PatchParams::default(), &Patch::Merge(patch)).await?;
+        map = api.patch(name, &PatchParams::default(), &Patch::Merge(patch)).await?;
         tracing::info!(namespace = map.namespace(), name, "updated the monitor list of ceph-csi");
     }
-    Ok(conflicts)
+    Ok((map.resource_version().unwrap_or_default(), conflicts))
+}
+
+/// Annotates the pods that mount a ConfigMap, so that their kubelets update the files at once instead of within 90 s.
+/// The provisioner waits five minutes before it retries a PVC whose cluster was not in the file.
+async fn refresh_pods(api: &Api<Pod>, config_map: &str, version: &str) -> kube::Result<()> {
+    let patch = Patch::Merge(json!({"metadata": {"annotations": {label::CSI_LIST: version}}}));
+    for pod in api.list(&ListParams::default()).await? {
+        let mut volumes = pod.spec.iter().flat_map(|it| it.volumes.iter().flatten());
+        if volumes.any(|it| it.config_map.as_ref().is_some_and(|it| it.name == config_map))
+            && pod.annotations().get(label::CSI_LIST).is_none_or(|it| it != version)
+        {
+            api.patch(&pod.name_any(), &PatchParams::default(), &patch).await?;
+        }
+    }
+    Ok(())
 }
 
 /// Helm charts write an unset value as nothing, or as `null`.

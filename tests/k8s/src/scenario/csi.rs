@@ -29,7 +29,6 @@ pub(crate) fn from_bare_disks(world: &World) -> Result<()> {
     let run = || {
         let disks = create_cluster(world, &storage)?;
         install_driver(world, &storage, disks)?;
-        create_claim(&storage, "shared", "ReadWriteMany", "1Gi", Value::Null)?;
         let mut shared = Writer::start(&world.kube, &storage, "shared", 0)?;
         expand(&storage.cluster)?;
         shared.wait_for_writes()?;
@@ -78,9 +77,13 @@ fn create_cluster(world: &World, storage: &Storage) -> Result<String> {
 
 fn install_driver(world: &World, storage: &Storage, disks: String) -> Result<()> {
     wait_for_doctor(storage, "no node runs cephfs.csi.ceph.com or rbd.csi.ceph.com")?;
+    // The driver's first request is then for this PVC.
+    create_claim(storage, "shared", "ReadWriteMany", "1Gi", Value::Null)?;
     world.install_with(&[csi::prepare(&world.kube)?, vec![disks]].concat())?;
     show(&storage.cluster, &["get", "-n", csi::NAMESPACE, "deployments,daemonsets"])?;
     csi::run_sample(&storage.cluster)?;
+    let failures = storage.cluster.run(&["get", "events", "--field-selector=reason=ProvisioningFailed"])?;
+    ensure!(!failures.contains("monitor list"), "the driver has started without its monitors:\n{failures}");
     storage.cluster.run(&["delete", "-f", csi::POD_SAMPLE])?;
 
     create_claim(
