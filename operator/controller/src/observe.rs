@@ -7,6 +7,7 @@ mod free_volumes;
 mod missing_pods;
 pub(crate) mod node;
 mod objects;
+mod pod_range;
 mod probe;
 mod recoveries;
 mod support;

@@ -30,7 +30,10 @@ pub(crate) fn prepare(kube: &Kube) -> Result<Vec<String>> {
     let archives: Vec<_> =
         files.flatten().map(|it| it.path()).filter(|it| it.extension() == Some("tar".as_ref())).collect();
     ensure!(!archives.is_empty(), "{} has no *.tar: {NO_IMAGES}", folder.display());
-    archives.iter().try_for_each(|archive| lab.import_image(archive))?;
+    for archive in &archives {
+        println!("    loading {} on all nodes", archive.display());
+        lab.import_image(archive)?;
+    }
     let values = folder.join("values.yaml");
     arguments.extend(values.exists().then(|| format!("--values={}", values.display())));
     // The RBD node plugin exits without its module.

@@ -111,17 +111,24 @@ impl Lab {
             node::prepare(self, number)?;
             node::start_runtime(self, number)?;
         }
-        std::thread::scope(|scope| {
-            let imports: Vec<_> =
-                (1..=nodes).map(|number| scope.spawn(move || node::join(self, number, images))).collect();
-            imports
-                .into_iter()
-                .try_for_each(|import| import.join().unwrap_or_else(|_| bail!("a node's thread panicked")))
-        })?;
+        on_all_nodes(nodes, |number| node::join(self, number, images))?;
         disk::create(self, nodes)?;
         control_plane::route_services(self)?;
         policies::start(self)?;
-        self.wait_for_nodes(nodes)
+        self.wait_for_nodes(nodes)?;
+        self.declare_pod_ranges(nodes)
+    }
+
+    /// Sets `spec.podCIDRs` of the Nodes that lack it. The controller manager would assign other ranges than the routed ones.
+    pub(crate) fn declare_pod_ranges(&self, nodes: usize) -> Result<()> {
+        on_all_nodes(nodes, |number| {
+            let (name, ranges) = (node_name(number), network::pod_ranges(number));
+            if self.get(&format!("/api/v1/nodes/{name}"))?.contains(&ranges[0]) {
+                return Ok(());
+            }
+            let patch = serde_json::json!({"spec": {"podCIDR": ranges[0], "podCIDRs": ranges}});
+            run(self.kubectl().args(["patch", "node", &name, "--type=merge", "-p", &patch.to_string()]))
+        })
     }
 
     /// Stops everything that `up` started and removes what it created. Does nothing if the lab is down.
@@ -168,8 +175,7 @@ impl Lab {
     /// Imports an image archive on all nodes.
     pub(crate) fn import_image(&self, archive: &Path) -> Result<()> {
         let nodes = self.nodes().context("the lab is down")?;
-        (1..=nodes)
-            .try_for_each(|number| run(node::ctr(self, number).args(["images", "import"]).arg(archive)))
+        on_all_nodes(nodes, |number| run(node::ctr(self, number).args(["images", "import"]).arg(archive)))
     }
 
     /// Adds a tag to an image on all nodes.
@@ -294,6 +300,14 @@ pub(crate) fn node_name(number: usize) -> String {
 pub(crate) fn node_number(name: &str) -> Result<usize> {
     let number = name.strip_prefix('n').and_then(|number| number.parse().ok());
     number.with_context(|| format!("no node {name}: they are n1, n2, ..."))
+}
+
+/// Runs `step` with each node's number, in parallel.
+fn on_all_nodes(nodes: usize, step: impl Fn(usize) -> Result<()> + Copy + Send) -> Result<()> {
+    std::thread::scope(|scope| {
+        let threads: Vec<_> = (1..=nodes).map(|number| scope.spawn(move || step(number))).collect();
+        threads.into_iter().try_for_each(|it| it.join().unwrap_or_else(|_| bail!("a node's thread panicked")))
+    })
 }
 
 /// Runs a command that must succeed.

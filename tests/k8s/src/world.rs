@@ -164,6 +164,7 @@ impl World {
         for number in 1..=nodes {
             kube::ok(self.kube.kubectl().args(["uncordon", &lab::node_name(number)]))?;
         }
+        lab.declare_pod_ranges(nodes)?;
         lab.recycle_disks()
     }
 

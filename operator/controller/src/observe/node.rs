@@ -12,6 +12,7 @@ use kube::api::Api;
 use moncluster_api::{PlacementSpec, ValidatedCluster};
 use moncluster_plan::{NodeFact, PodFact};
 
+use super::pod_range;
 use crate::build;
 use crate::error::{Error, api_error};
 use crate::worker::Worker;
@@ -54,10 +55,17 @@ impl Worker {
             ..cluster.spec().placement.clone()
         };
         let all = self.context.watches.nodes.filter(|_| true);
-        Ok(all
-            .iter()
-            .filter_map(|node| Some((node.metadata.name.clone()?, fact(node, &placement))))
-            .collect())
+        let is_member = |uid: &String| pods.values().any(|it| it.uid == *uid);
+        let members = self.context.watches.pods.filter(|it| it.metadata.uid.as_ref().is_some_and(is_member));
+        let has_ranges = pod_range::are_in_use(&all, &members);
+        let facts = all.iter().filter_map(|node| {
+            let mut fact = fact(node, &placement);
+            if has_ranges {
+                fact.addresses.extend(pod_range::node_addresses(node));
+            }
+            Some((node.metadata.name.clone()?, fact))
+        });
+        Ok(facts.collect())
     }
 
     /// Returns whether the primary pod IP is IPv6.

@@ -279,7 +279,7 @@ pub struct NodeFact {
     /// Creation time of the Node object.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub created: Option<Moment>,
-    /// Its internal and external IP addresses.
+    /// Its internal and external IP addresses, and its own in the pod network.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub addresses: Vec<String>,
     /// Whether it is being deleted.

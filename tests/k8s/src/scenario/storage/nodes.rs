@@ -47,19 +47,23 @@ pub(crate) fn node_dies_and_is_fenced(world: &World) -> Result<()> {
 
         let address =
             cluster.run(&["get", "node", &node, "-o", "jsonpath={.status.addresses[0].address}"])?;
+        let range = cluster.run(&["get", "node", &node, "-o", "jsonpath={.spec.podCIDR}"])?;
+        let addresses = [address, range.replace("0/24", "1"), range.replace("/24", "")];
         let wait_fenced = |fenced: Value| {
             wait::until("status.fencedNodes", TIMEOUT, || {
                 Ok((cluster.status()?["fencedNodes"] == fenced).then_some(()))
             })?;
             let listed = storage.ceph(&["osd", "blocklist", "ls"])?;
             ensure!(
-                listed.contains(&format!("{address}:0/0 ")) != fenced.is_null(),
+                addresses.iter().all(|it| listed.contains(&format!("{it}:0/0 ")) != fenced.is_null()),
                 "the blocklist is:\n{listed}"
             );
             Ok(())
         };
         cluster.run(&["taint", "node", &node, TAINT])?;
-        let fenced = wait_fenced(json!([{"node": node, "address": address, "blocklisted": true}]));
+        let fenced = wait_fenced(
+            addresses.iter().map(|it| json!({"node": node, "address": it, "blocklisted": true})).collect(),
+        );
         cluster.run(&["taint", "node", &node, &format!("{TAINT}-")])?;
         fenced?;
         world.restore_nodes()?;
