@@ -79,3 +79,15 @@ fn weight_sets_beside_straw_buckets_do_not_depend_on_batching() {
     let dump = |world: &mut World| world.json(json!({"prefix": "osd crush weight-set dump"}));
     assert_eq!(dump(&mut batched), dump(&mut serial));
 }
+
+#[test]
+fn a_new_tier_has_the_snapshots_of_its_base_pool() {
+    let commands = [
+        json!({"prefix": "osd pool create", "pool": "base"}),
+        json!({"prefix": "osd pool create", "pool": "cache"}),
+        json!({"prefix": "osd pool mksnap", "pool": "base", "snap": "s"}),
+        json!({"prefix": "osd tier add", "pool": "base", "tierpool": "cache"}),
+        json!({"prefix": "osd pool force-remove-snap", "pool": "cache"}),
+    ];
+    assert_eq!(run_batch(&mut World::new(), &commands), [0; 5]);
+}

@@ -49,7 +49,9 @@ pub(super) fn pool_arg(
     argument: &str,
 ) -> Result<(PoolId, Pool), Failure> {
     let name = call.arguments.text(argument).unwrap_or_default();
-    let map = round.next_osdmap();
+    let mut map = round.next_osdmap();
+    // A tier must show what earlier commands of the batch have done to its base pool.
+    super::snaps::propagate_to_tiers(&mut map);
     let found = map.pool_named(name).and_then(|id| Some((id, map.pool(id)?.clone())));
     found.ok_or_else(|| unrecognized_pool(name))
 }

@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use mon_osdmap::pool::PoolFlags;
-use mon_osdmap::{Incremental, OsdMap, Pending, PoolId, SnapSet};
+use mon_osdmap::{Incremental, Pending, PoolId, SnapSet};
 use mon_types::caps::Access;
 use mon_types::encode::{Decode, Encode, Reader};
 use mon_types::id::MapEpoch;
@@ -109,10 +109,9 @@ pub(super) fn purged_run(view: &View<'_>, pool: PoolId, snap: u64) -> Result<Opt
 
 /// Copies the snapshots and applications of each base pool that this epoch changes to its tiers. A tier serves its
 /// base pool's objects, and would otherwise overwrite them without a clone.
-pub(super) fn propagate_to_tiers(map: &OsdMap, inc: &mut Incremental) {
-    let bases = inc.new_pools.iter().filter(|(_, pool)| !pool.tiers.is_empty());
+pub(super) fn propagate_to_tiers(next: &mut Pending<'_>) {
+    let bases = next.next.new_pools.iter().filter(|(_, pool)| !pool.tiers.is_empty());
     let bases: Vec<_> = bases.map(|(id, pool)| (*id, pool.clone())).collect();
-    let mut next = Pending::new(map, inc);
     for (id, base) in bases {
         for tier_id in &base.tiers {
             let Some(tier) = next.pool_mut(*tier_id) else { continue };

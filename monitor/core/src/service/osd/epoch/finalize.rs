@@ -6,7 +6,7 @@ use std::sync::Arc;
 use mon_options::opt;
 use mon_osdmap::crush::CrushMap;
 use mon_osdmap::osd::{FixedWeight, OsdState};
-use mon_osdmap::{ApplyError, Incremental, OsdMap, PgId};
+use mon_osdmap::{ApplyError, Incremental, OsdMap, Pending, PgId};
 use mon_types::encode::Encode;
 use mon_types::features::Features;
 use mon_types::id::Version;
@@ -90,7 +90,7 @@ impl Draft {
         // An empty state change would be read as `UP`.
         inc.new_state.retain(|_, change| !change.is_empty());
         record_change_times(&base.map, &mut inc);
-        snaps::propagate_to_tiers(&base.map, &mut inc);
+        snaps::propagate_to_tiers(&mut Pending::new(&base.map, &mut inc));
         pg_temp::reorder(&base.map, &mut inc);
         let next = apply(&inc)?;
         if let Some(index) = &self.index {
