@@ -221,7 +221,11 @@ fn pod_fact(pod: &Pod) -> PodFact {
     });
     let spec = pod.spec.as_ref().and_then(|spec| spec.containers.iter().find(|it| it.name == name));
     let ended = container.and_then(|it| {
-        [&it.state, &it.last_state].into_iter().flatten().find_map(|it| it.terminated.as_ref())
+        let has_recovered = it.ready || (it.started == Some(true) && spec?.startup_probe.is_some());
+        [it.state.as_ref(), it.last_state.as_ref().filter(|_| !has_recovered)]
+            .into_iter()
+            .flatten()
+            .find_map(|it| it.terminated.as_ref())
     });
     let shorten = |text: &str| text.chars().take(MESSAGE_MAX).collect::<String>();
     PodFact {
@@ -333,4 +337,26 @@ fn moment(time: &Time) -> Moment {
 
 fn text(map: &BTreeMap<String, String>, key: &str) -> String {
     map.get(key).cloned().unwrap_or_default()
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn an_exit_before_a_successful_start_explains_no_later_outage() {
+        for (started, exit) in [(false, Some((1, "not blank".into()))), (true, None)] {
+            let pod = json!({
+                "metadata": {"labels": {"app.kubernetes.io/component": "osd"}},
+                "spec": {"containers": [{"name": "osd", "startupProbe": {}}]},
+                "status": {"containerStatuses": [{
+                    "name": "osd", "started": started, "state": {"running": {}},
+                    "lastState": {"terminated": {"exitCode": 1, "message": "not blank"}},
+                }]},
+            });
+            assert_eq!(pod_fact(&serde_json::from_value(pod).unwrap()).exit, exit);
+        }
+    }
 }

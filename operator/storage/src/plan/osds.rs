@@ -21,7 +21,7 @@ pub(super) struct Osd<'a> {
     pub(super) map: Option<&'a MapOsd>,
     pub(super) previous: Option<&'a OsdStatus>,
     pub(super) removal_requested: bool,
-    /// Whether a removal request names its ID with another UUID.
+    /// Whether a removal request names its ID with the UUID of another OSD. That of a purged one is a finished request.
     pub(super) has_foreign_request: bool,
     /// A state that does not follow from the pod, and its message.
     pub(super) finding: Option<(OsdState, String)>,
@@ -47,7 +47,8 @@ pub(super) fn list<'a>(seen: &'a Observation, ceph: &'a Ceph) -> BTreeMap<u32, O
             map: ceph.osds.get(&id).filter(|it| it.uuid == *uuid),
             previous: status.and_then(|it| it.osd(id)).filter(|it| it.uuid == *uuid),
             removal_requested: request == Some(uuid),
-            has_foreign_request: request.is_some_and(|it| it != uuid),
+            has_foreign_request: request
+                .is_some_and(|it| it != uuid && ceph.osds.values().any(|osd| osd.uuid == *it)),
             finding: None,
         };
         osd.finding = osd.diagnose(ceph).map(|(state, message)| (state, message.to_owned()));

@@ -159,6 +159,19 @@ fn a_removal_request_with_another_uuid_is_reported_and_changes_nothing() {
 }
 
 #[test]
+fn a_finished_removal_is_not_reported_for_the_next_osd_with_that_id() {
+    let mut world = World::ready();
+    world.request_removal(1);
+    world.run_until("Ready");
+    world.seen.claims.remove(&1);
+    world.run_until("Ready");
+    world.edit().osds.count += 1;
+    world.run_until("Ready");
+    let osd = world.status().osd(1).unwrap();
+    assert_eq!((osd.state, osd.message.as_str()), (OsdState::Up, ""));
+}
+
+#[test]
 fn an_osd_keeps_running_while_its_pvc_lacks_the_uuid() {
     let mut world = World::ready();
     let uuid = std::mem::take(&mut world.seen.claims.get_mut(&1).unwrap().osd_uuid);
