@@ -141,7 +141,9 @@ has_upgrade_ended() {
 await_upgrade() {
     await 1200 has_upgrade_ended
     # cephadm also writes a rotated key to the label of the OSD's block device, unless the OSD has no old keyring.
-    if ceph health detail | grep 'Failed to find lv path'; then
+    if ceph orch upgrade status | grep '"is_paused": true'; then
+        # The manager reports its health checks a moment after the pause.
+        await 60 shell a "ceph health detail | grep 'Failed to find lv path'"
         shell a "rm /var/lib/ceph/$FSID/osd.*/keyring"
         ceph orch upgrade resume
         await 900 has_upgrade_ended
