@@ -21,7 +21,7 @@ impl Local {
     pub(super) fn find(id: Option<&str>, goal: Program) -> Result<Self, String> {
         // A container has no systemd.
         let mut names = running_names().map_err(|why| {
-            orchestrator_advice(goal).unwrap_or(format!("this command needs systemd: {why}"))
+            orchestrator_advice(goal).unwrap_or_else(|| format!("this command needs systemd: {why}"))
         })?;
         if names.is_empty() {
             orchestrator_advice(goal).map_or(Ok(()), Err)?;

@@ -106,6 +106,6 @@ impl Snapshot {
             Some(format!("PG {id} {what}: {pg:?}"))
         };
         let too_full = self.osds_too_full.difference(&before.osds_too_full).next();
-        self.pgs.iter().find_map(of_pg).or(too_full.map(|osd| format!("osd.{osd} is too full")))
+        self.pgs.iter().find_map(of_pg).or_else(|| too_full.map(|osd| format!("osd.{osd} is too full")))
     }
 }
