@@ -73,8 +73,12 @@ impl Operations {
         let Some(session) = self.state.sessions.find(id) else { return false };
         let requester = &session.requester;
         // After a reconnect, librados renews the subscription to its configuration, but not that to OSD maps.
+        // A starting program wants only these two (`MonClient::get_monmap_and_config`), and reconnects if it has reached
+        // the msgr1 port first. It would report an OSD map on stderr.
+        let is_starting = session.subscriptions.keys().all(|name| name == "config" || name == "monmap");
         let has_reconnected = !matches!(requester.id_origin, IdOrigin::New | IdOrigin::NewToLegacy)
-            && session.subscriptions.contains_key("config");
+            && session.subscriptions.contains_key("config")
+            && !is_starting;
         let uses_maps = match osd_of(&requester.entity).filter(|_| requester.con_type == EntityType::Osd) {
             Some(osd) => self.osdmap().is_up(osd),
             None => true,

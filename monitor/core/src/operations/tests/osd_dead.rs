@@ -83,11 +83,12 @@ fn a_digest_from_before_the_failure_proves_nothing() {
     assert!(!is_dead(&world, 3));
 }
 
-/// Opens a session that subscribes once to `topic`, and returns it with the epochs that it was sent.
-fn client(world: &mut World, id: u64, caps: &str, topic: &str) -> (SessionId, Vec<u32>) {
+/// Opens a session that subscribes to `topics`, and returns it with the epochs that it was sent.
+fn client(world: &mut World, id: u64, caps: &str, topics: &str) -> (SessionId, Vec<u32>) {
     let session = world.open_session(id, "client.a", caps);
-    let flags = if topic == "osdmap" { SubscribeItem::ONETIME } else { 0 };
-    let what = [(topic.to_owned(), SubscribeItem { start: Version(0), flags })].into();
+    let flags = if topics == "osdmap" { SubscribeItem::ONETIME } else { 0 };
+    let what =
+        topics.split(' ').map(|it| (it.to_owned(), SubscribeItem { start: Version(0), flags })).collect();
     world.client_send(session, 0, MMonSubscribe { what, hostname: String::new() });
     (session, incrementals(world, session))
 }
@@ -102,9 +103,10 @@ fn incrementals(world: &mut World, session: SessionId) -> Vec<u32> {
 
 #[test]
 fn the_map_of_a_silent_failure_reaches_clients_that_did_not_ask() {
+    const LIBRADOS: &str = "config mgrmap monmap";
     let mut world = two_sites();
     let (user, _) = client(&mut world, 1, "allow r", "osdmap");
-    let (without_maps, _) = client(&mut world, 2, "allow r", "config");
+    let (without_maps, _) = client(&mut world, 2, "allow r", LIBRADOS);
     run(&mut world, json!({"prefix": "osd down", "ids": ["2"], "definitely_dead": true}));
     assert_eq!(
         incrementals(&mut world, user),
@@ -118,10 +120,11 @@ fn the_map_of_a_silent_failure_reaches_clients_that_did_not_ask() {
     assert_eq!(incrementals(&mut world, user), [0; 0]);
     assert_eq!(incrementals(&mut world, without_maps), [0; 0]);
 
-    assert_eq!(client(&mut world, 3, "allow r", "config").1, [0; 0], "a new client asks");
+    assert_eq!(client(&mut world, 3, "allow r", LIBRADOS).1, [0; 0], "a new client asks");
     world.id_origin = IdOrigin::Reclaimed;
-    assert_eq!(client(&mut world, 4, "allow r", "config").1, [failure, failure + 1]);
-    assert_eq!(client(&mut world, 5, "allow command status", "config").1, [0; 0]);
+    assert_eq!(client(&mut world, 4, "allow r", LIBRADOS).1, [failure, failure + 1]);
+    assert_eq!(client(&mut world, 5, "allow command status", LIBRADOS).1, [0; 0]);
+    assert_eq!(client(&mut world, 7, "allow r", "config monmap").1, [0; 0], "a program that starts");
     world.advance_secs(60);
-    assert_eq!(client(&mut world, 6, "allow r", "config").1, [0; 0]);
+    assert_eq!(client(&mut world, 6, "allow r", LIBRADOS).1, [0; 0]);
 }
