@@ -226,14 +226,12 @@ impl Switch<'_> {
     fn check_spare(&self, status: &Value) -> Result<(), String> {
         self.insist(quorum::check_spare(status, self.name))?;
         let socket = self.local.settings.process.admin_socket.as_deref();
-        match socket
-            .and_then(|it| admin_socket::query_bytes(it, "connection scores dump", SOCKET_TIMEOUT).ok())
-        {
-            Some(scores) => {
-                self.insist(quorum::check_links(status, self.name, &String::from_utf8_lossy(&scores)))?
-            }
+        let reply = socket
+            .and_then(|it| admin_socket::query_bytes(it, "connection scores dump", SOCKET_TIMEOUT).ok());
+        match reply.as_deref().map(String::from_utf8_lossy).filter(|it| it.contains("\"reports\"")) {
+            Some(scores) => self.insist(quorum::check_links(status, self.name, &scores))?,
             None => println!(
-                "not checked: whether the other monitors reach each other, because this one does not answer"
+                "not checked: whether the other monitors reach each other, because this one reports no connection scores"
             ),
         }
         Ok(())

@@ -4,10 +4,12 @@ use std::fs::{self, File};
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 pub(super) const DROP_IN: &str = "/usr/share/moncluster/ceph-mon.conf";
 const LOCK: &str = "/run/moncluster-switch.lock";
+/// A watchdog stops one unit and starts another. By default systemd allows 90 s for each.
+const WATCHDOG_TIMEOUT: Duration = Duration::from_secs(300);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Program {
@@ -99,9 +101,16 @@ pub(super) fn lock_host() -> Result<File, String> {
         file.lock().map_err(failed)?;
     }
     // The watchdog of an interrupted switch goes first, or it would undo this one.
+    let start = Instant::now();
     while systemctl(&["list-units", "--no-legend", "--state=running", "moncluster-switch-*"])
         .is_ok_and(|units| !units.is_empty())
     {
+        if start.elapsed() > WATCHDOG_TIMEOUT {
+            return Err(
+                "an interrupted switch is still switching back: see `systemctl status 'moncluster-switch-*'`"
+                    .into(),
+            );
+        }
         file.unlock().map_err(failed)?;
         std::thread::sleep(Duration::from_millis(100));
         file.lock().map_err(failed)?;
