@@ -104,6 +104,9 @@ enum Command {
         cargo xtask release-gate\n  \
         cargo xtask release-gate --again sim model    after a fix of consensus")]
     ReleaseGate {
+        /// Run only these parts of the gate now. Runs of different parts may overlap.
+        #[arg(value_name = "PART")]
+        only: Vec<String>,
         /// Parts to repeat although they have passed.
         #[arg(long, value_name = "PART", num_args = 1..)]
         again: Vec<String>,
@@ -309,7 +312,7 @@ fn run(command: Command, report: &mut Report) -> Result<()> {
         Command::Test { .. } => gate::test(report)?,
         Command::TestSystem { suites } => system::test(&suites, report)?,
         Command::Soak { parts, list: true, .. } => println!("{}", soak::names(&parts)?.join("\n")),
-        Command::ReleaseGate { again } => release_gate::run(&again, report)?,
+        Command::ReleaseGate { only, again } => release_gate::run(&only, &again, report)?,
         Command::Soak { parts, list: false, seed, profile } => soak::soak(&parts, seed, &profile, report)?,
         Command::Check => gate::check(report)?,
         Command::Advisories => gate::advisories(report)?,

@@ -1,7 +1,7 @@
 //! The soak parts that a release must pass, with one recorded seed. The record lets an interrupted run resume.
 
-use std::fs;
-use std::io::ErrorKind;
+use std::fs::{self, File};
+use std::path::Path;
 
 use anyhow::{Context, Result, ensure};
 use serde_json::{Value, json};
@@ -13,34 +13,53 @@ use crate::{paths, soak};
 const PARTS: &str = "store operator sim model nemesis interop drill thrash-20 thrash-stretch thrash-domains thrash-isolation \
     thrash-host verdicts upgrade packages hosts-switch hosts-upgrade hosts-cephadm k8s-recovery k8s-storage-faults";
 
-/// Runs the parts that have not passed for this version, and those that `again` selects.
-pub(crate) fn run(again: &[String], report: &mut Report) -> Result<()> {
+/// Runs the parts that have not passed for this version, and those that `again` selects. If `only` names parts, the
+/// others are left for another run.
+pub(crate) fn run(only: &[String], again: &[String], report: &mut Report) -> Result<()> {
     let changes = git(&["status", "--porcelain", "--untracked-files=no"])?;
     ensure!(changes.is_empty(), "the gate records commits: commit your changes first");
     let commit = git(&["rev-parse", "--short", "HEAD"])?;
     let path = paths::target_of(concat!("release-gate-", env!("CARGO_PKG_VERSION"), ".json"));
-    let mut record = match fs::read(&path) {
-        Err(error) if error.kind() == ErrorKind::NotFound => {
-            json!({"seed": soak::fresh_seed(), "passed": {}})
+    let selected = soak::names(only)?;
+    let (seed, parts) = update(&path, |record| {
+        let seed = record["seed"].as_u64().and_then(|seed| u32::try_from(seed).ok());
+        Ok((seed.context("the record has no seed")?, pending(record, again)?))
+    })?;
+    for part in selected {
+        if !parts.contains(&part) {
+            if !only.is_empty() {
+                report.note(format!("{part} has passed or is not in the gate: add --again {part} to run it"));
+            }
+            continue;
         }
-        read => serde_json::from_slice(&read?).with_context(|| format!("invalid {}", path.display()))?,
-    };
-    let seed = record["seed"]
-        .as_u64()
-        .and_then(|seed| u32::try_from(seed).ok())
-        .context("the record has no seed")?;
-    let parts = pending(&mut record, again)?;
-    fs::write(&path, format!("{record:#}\n"))?;
-    for part in parts {
         let before = report.not_passed();
         soak::soak(std::slice::from_ref(&part), Some(seed), "dist", report)?;
         if report.not_passed() == before {
-            record["passed"][part] = commit.as_str().into();
-            fs::write(&path, format!("{record:#}\n"))?;
+            update(&path, |record| {
+                record["passed"][part] = commit.as_str().into();
+                Ok(())
+            })?;
         }
     }
+    report.note(match update(&path, |record| pending(record, &[]))?.as_slice() {
+        [] => "the gate has passed".to_owned(),
+        left => format!("the gate still needs: {}", left.join(" ")),
+    });
     report.note(format!("{} has the seed, and the commit at which each part has passed", path.display()));
     Ok(())
+}
+
+/// Changes the record under a lock, because runs of different parts may share it.
+fn update<T>(path: &Path, change: impl FnOnce(&mut Value) -> Result<T>) -> Result<T> {
+    let lock = File::options().create(true).append(true).open(path)?;
+    lock.lock()?;
+    let mut record = match fs::read(path)?.as_slice() {
+        [] => json!({"seed": soak::fresh_seed(), "passed": {}}),
+        bytes => serde_json::from_slice(bytes).with_context(|| format!("invalid {}", path.display()))?,
+    };
+    let result = change(&mut record)?;
+    fs::write(path, format!("{record:#}\n"))?;
+    Ok(result)
 }
 
 /// Removes the parts that `again` selects from the record, and returns all that it then lacks.

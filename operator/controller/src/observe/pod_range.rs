@@ -30,7 +30,7 @@ pub(super) fn node_addresses(node: &Node) -> impl Iterator<Item = String> {
     ranges(node).flat_map(move |(first, _)| [second(first), first]).map(|it| it.to_string())
 }
 
-/// Returns the first address and the prefix length of each range.
+/// Returns the first address and the prefix length of each range. The API server rejects an invalid one.
 fn ranges(node: &Node) -> impl Iterator<Item = (IpAddr, u32)> {
     node.spec.iter().flat_map(|it| it.pod_cidrs.iter().flatten()).filter_map(|text| {
         let (first, length) = text.split_once('/')?;
