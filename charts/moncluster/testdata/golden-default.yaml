@@ -9,9 +9,9 @@ metadata:
     app.kubernetes.io/name: moncluster
     app.kubernetes.io/instance: release
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: moncluster-0.2.0
+    helm.sh/chart: moncluster-0.3.0
   annotations:
     # Pods that name a deleted class are rejected, and monitors outlive the chart.
     helm.sh/resource-policy: keep
@@ -29,9 +29,9 @@ metadata:
     app.kubernetes.io/name: moncluster
     app.kubernetes.io/instance: release
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: moncluster-0.2.0
+    helm.sh/chart: moncluster-0.3.0
 spec:
   podSelector:
     matchLabels:
@@ -55,9 +55,9 @@ metadata:
     app.kubernetes.io/name: moncluster
     app.kubernetes.io/instance: release
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: moncluster-0.2.0
+    helm.sh/chart: moncluster-0.3.0
 spec:
   minAvailable: 1
   unhealthyPodEvictionPolicy: AlwaysAllow
@@ -77,9 +77,9 @@ metadata:
     app.kubernetes.io/name: moncluster
     app.kubernetes.io/instance: release
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: moncluster-0.2.0
+    helm.sh/chart: moncluster-0.3.0
 ---
 # Source: moncluster/templates/rbac.yaml
 # Nodes and volumes are only read, to check placement and the state of the members' nodes and volumes.
@@ -91,9 +91,9 @@ metadata:
     app.kubernetes.io/name: moncluster
     app.kubernetes.io/instance: release
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: moncluster-0.2.0
+    helm.sh/chart: moncluster-0.3.0
 rules:
   - apiGroups: [""]
     resources: [nodes, persistentvolumes]
@@ -167,9 +167,9 @@ metadata:
     app.kubernetes.io/name: moncluster
     app.kubernetes.io/instance: release
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: moncluster-0.2.0
+    helm.sh/chart: moncluster-0.3.0
     rbac.authorization.k8s.io/aggregate-to-view: "true"
 rules:
   - apiGroups: [moncluster.io]
@@ -188,9 +188,9 @@ metadata:
     app.kubernetes.io/name: moncluster
     app.kubernetes.io/instance: release
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: moncluster-0.2.0
+    helm.sh/chart: moncluster-0.3.0
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
 rules:
@@ -210,9 +210,9 @@ metadata:
     app.kubernetes.io/name: moncluster
     app.kubernetes.io/instance: release
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: moncluster-0.2.0
+    helm.sh/chart: moncluster-0.3.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -233,9 +233,9 @@ metadata:
     app.kubernetes.io/name: moncluster
     app.kubernetes.io/instance: release
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: moncluster-0.2.0
+    helm.sh/chart: moncluster-0.3.0
 rules:
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
@@ -255,9 +255,9 @@ metadata:
     app.kubernetes.io/name: moncluster
     app.kubernetes.io/instance: release
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: moncluster-0.2.0
+    helm.sh/chart: moncluster-0.3.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -278,9 +278,9 @@ metadata:
     app.kubernetes.io/name: moncluster
     app.kubernetes.io/instance: release
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: moncluster-0.2.0
+    helm.sh/chart: moncluster-0.3.0
 spec:
   selector:
     app.kubernetes.io/name: moncluster
@@ -301,9 +301,9 @@ metadata:
     app.kubernetes.io/name: moncluster
     app.kubernetes.io/instance: release
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: moncluster-0.2.0
+    helm.sh/chart: moncluster-0.3.0
 spec:
   replicas: 2
   selector:
@@ -317,9 +317,9 @@ spec:
         app.kubernetes.io/name: moncluster
         app.kubernetes.io/instance: release
         app.kubernetes.io/component: operator
-        app.kubernetes.io/version: "0.2.0"
+        app.kubernetes.io/version: "0.3.0"
         app.kubernetes.io/managed-by: Helm
-        helm.sh/chart: moncluster-0.2.0
+        helm.sh/chart: moncluster-0.3.0
     spec:
       serviceAccountName: release-moncluster-operator
       securityContext:
@@ -331,14 +331,14 @@ spec:
       terminationGracePeriodSeconds: 10
       containers:
         - name: operator
-          image: localhost/moncluster:0.2.0
+          image: localhost/moncluster:0.3.0
           imagePullPolicy: IfNotPresent
           command: [/usr/bin/moncluster-operator]
           env:
             - name: MONCLUSTER_LISTEN
               value: "[::]:8080"
             - name: MONCLUSTER_MONITOR_IMAGE
-              value: localhost/moncluster:0.2.0
+              value: localhost/moncluster:0.3.0
             - name: MONCLUSTER_MONITOR_PULL_POLICY
               value: IfNotPresent
             - name: MONCLUSTER_WATCH_NAMESPACES
@@ -415,9 +415,9 @@ metadata:
     app.kubernetes.io/name: moncluster
     app.kubernetes.io/instance: release
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: moncluster-0.2.0
+    helm.sh/chart: moncluster-0.3.0
 spec:
   matchConstraints:
     resourceRules:
@@ -442,9 +442,9 @@ metadata:
     app.kubernetes.io/name: moncluster
     app.kubernetes.io/instance: release
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: moncluster-0.2.0
+    helm.sh/chart: moncluster-0.3.0
 spec:
   policyName: release-moncluster-operator-mons-volumes-in-use
   validationActions: [Deny]
@@ -476,7 +476,7 @@ spec:
       type: RuntimeDefault
   containers:
     - name: test
-      image: localhost/moncluster:0.2.0
+      image: localhost/moncluster:0.3.0
       imagePullPolicy: IfNotPresent
       # No DNS is needed here: the kubelet passes Service addresses as environment variables.
       command: [/usr/bin/moncluster-operator, check, --url, "http://$(RELEASE_MONCLUSTER_OPERATOR_SERVICE_HOST):8080/readyz"]
