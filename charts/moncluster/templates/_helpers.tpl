@@ -156,3 +156,15 @@ annotations:
 {{- fail "the defaults of csi and localStorage are missing: use --reset-then-reuse-values instead of --reuse-values" }}
 {{- end }}
 {{- end }}
+
+{{/* "true" for a cluster-wide installation. Only that is certain to have the permission to look up objects anywhere. */}}
+{{- define "moncluster.mayLookUp" -}}
+{{- if and .Values.rbac.create (not .Values.watchNamespaces) }}true{{ end }}
+{{- end }}
+
+{{/* "true" if this release has created an object. Takes the root and the object. */}}
+{{- define "moncluster.isOfRelease" -}}
+{{- $release := (first .).Release }}
+{{- $owner := dig "metadata" "annotations" dict (last .) }}
+{{- if and (eq (get $owner "meta.helm.sh/release-name") $release.Name) (eq (get $owner "meta.helm.sh/release-namespace") $release.Namespace) }}true{{ end }}
+{{- end }}

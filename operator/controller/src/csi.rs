@@ -6,6 +6,7 @@ mod survey;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use k8s_openapi::api::core::v1::Pod;
 use moncluster_storage::CsiFacts;
 
 use crate::worker::WorkerContext;
@@ -30,4 +31,12 @@ impl CsiState {
 /// Never returns.
 pub(crate) async fn run(tools: &WorkerContext, namespaces: &[String]) {
     tokio::join!(monitor_lists::run(tools, namespaces), survey::run(tools, namespaces));
+}
+
+/// Returns the names of the ConfigMaps that a pod mounts.
+fn config_maps_of(pod: &Pod) -> impl Iterator<Item = &String> {
+    pod.spec
+        .iter()
+        .flat_map(|it| it.volumes.iter().flatten())
+        .filter_map(|it| Some(&it.config_map.as_ref()?.name))
 }

@@ -10,7 +10,7 @@ const PROGRAM: &str = "kubectl moncluster";
 
 #[test]
 fn the_reference_is_current() -> Result<()> {
-    let introduction = "Install the plugin with `cargo install --path operator/kubectl`.\n\
+    let introduction = "Install the plugin with `cargo install --locked --path operator/kubectl`.\n\
                         The [runbook](../guides/runbook.md) says when to use which.";
     check_reference("cli-kubectl.md", PROGRAM, introduction, &Arguments::command())
 }

@@ -1,5 +1,6 @@
 //! `kubectl moncluster doctor`: diagnoses problems and suggests fixes.
 
+pub(crate) mod mounts;
 mod probes;
 mod storage;
 

@@ -77,8 +77,8 @@ fn describe(error: &anyhow::Error) -> String {
 enum Next {
     Exit(ExitCode),
     Watch(Output),
-    /// The findings of `doctor` so far.
-    AskMonitor(Vec<doctor::Finding>),
+    /// The findings of `doctor` so far, and the cluster's StorageClasses.
+    FinishDoctor(Vec<doctor::Finding>, Vec<String>),
     FollowRequest(Request),
     /// A MonRecovery, by name.
     FollowRecovery(String),
@@ -103,10 +103,10 @@ async fn run(arguments: Arguments) -> Result<ExitCode> {
     match next {
         Next::Exit(code) => Ok(code),
         Next::Watch(output) => watch(&access, output).await,
-        Next::AskMonitor(mut findings) => {
-            let answer =
-                timeout::with_doctor_timeout(ui::findings(&access, arguments.context.as_deref())).await;
-            findings.extend(doctor::of_monitor(answer));
+        Next::FinishDoctor(mut findings, classes) => {
+            let answer = timeout::with_doctor_timeout(ui::findings(&access, arguments.context.as_deref()));
+            let (answer, mounts) = futures::join!(answer, doctor::mounts::diagnose(&access, &classes));
+            findings.extend(mounts.into_iter().chain(doctor::of_monitor(answer)));
             print!("{}", doctor::report(&findings));
             Ok(ExitCode::from(doctor::exit_code(&findings)))
         }
@@ -140,7 +140,8 @@ async fn run_command(access: &ClusterClient, command: Command) -> Result<Next> {
         Command::Doctor => {
             let screen = access.screen().await?;
             let probes = access.probe(&screen).await;
-            return Ok(Next::AskMonitor(doctor::diagnose(&screen, &probes)));
+            let classes = screen.storage.iter().flat_map(|it| it.status.storage_classes.clone()).collect();
+            return Ok(Next::FinishDoctor(doctor::diagnose(&screen, &probes), classes));
         }
         Command::Replace { member, ask } => {
             return change::send_request(access, change::RequestKind::Replace(member), ask).await;

@@ -11,7 +11,7 @@ pub(crate) const MONITOR_TIMEOUT: Duration = Duration::from_secs(3);
 /// Timeout for a monitor to examine its peers, with the port forward.
 const DOCTOR_TIMEOUT: Duration = Duration::from_secs(12);
 
-/// Runs the request for a monitor's findings under `DOCTOR_TIMEOUT`.
+/// Runs one of the slow checks of `doctor` under `DOCTOR_TIMEOUT`.
 pub(crate) async fn with_doctor_timeout<T>(request: impl Future<Output = Result<T>>) -> Result<T> {
     let answer = tokio::time::timeout(DOCTOR_TIMEOUT, request).await;
     answer.ok().with_context(|| format!("no response within {} s", DOCTOR_TIMEOUT.as_secs()))?

@@ -77,6 +77,8 @@ pub struct CsiFacts {
     pub drivers: BTreeSet<String>,
     /// The oldest Pending PVC of each StorageClass.
     pub pending: BTreeMap<String, PendingClaim>,
+    /// If the operator updates no driver's ConfigMap: the ConfigMaps that pods mount, for each namespace with a CephStorage.
+    pub mounted_config_maps: BTreeMap<String, BTreeSet<String>>,
 }
 
 /// An application's PVC without a volume.

@@ -1,6 +1,7 @@
 {{/*
 Decides what to install, as JSON. `own` has the types of the drivers to install, `foreign` the drivers of other
-installations with their ConfigMaps, and `configMaps` all that the operator keeps current.
+installations with their ConfigMaps, `kept` the types that only an earlier revision has installed with their namespaces,
+and `configMaps` all that the operator keeps current.
 */}}
 {{- define "moncluster.csi" -}}
 {{- $own := list }}
@@ -11,8 +12,7 @@ installations with their ConfigMaps, and `configMaps` all that the operator keep
   {{- range .Values.csi.drivers }}
     {{- $driver := print . ".csi.ceph.com" }}
     {{- $found := lookup "storage.k8s.io/v1" "CSIDriver" "" $driver }}
-    {{- $owner := dig "metadata" "annotations" dict $found }}
-    {{- if or (not $found) (and (eq (get $owner "meta.helm.sh/release-name") $.Release.Name) (eq (get $owner "meta.helm.sh/release-namespace") $.Release.Namespace)) }}
+    {{- if or (not $found) (include "moncluster.isOfRelease" (list $ $found)) }}
       {{- $own = append $own . }}
       {{- $configMaps = append $configMaps (print $.Values.privilegedNamespace.name "/ceph-csi-config") }}
     {{- else }}
@@ -21,7 +21,17 @@ installations with their ConfigMaps, and `configMaps` all that the operator keep
     {{- end }}
   {{- end }}
 {{- end }}
-{{- toJson (dict "own" $own "foreign" $foreign "configMaps" ($configMaps | compact | uniq)) }}
+{{- $kept := dict }}
+{{- if include "moncluster.mayLookUp" . }}
+  {{- range (lookup "apps/v1" "DaemonSet" "" "").items }}
+    {{- $type := .metadata.name | trimPrefix "csi-" | trimSuffix "-node" }}
+    {{- if and (has $type (list "rbd" "cephfs")) (not (has $type $own)) (include "moncluster.isOfRelease" (list $ .)) }}
+      {{- $_ := set $kept $type .metadata.namespace }}
+      {{- $configMaps = append $configMaps (print .metadata.namespace "/ceph-csi-config") }}
+    {{- end }}
+  {{- end }}
+{{- end }}
+{{- toJson (dict "own" $own "kept" $kept "foreign" $foreign "configMaps" ($configMaps | compact | uniq)) }}
 {{- end }}
 
 {{/* NAMESPACE/NAME of the ConfigMap whose key config.json the node plugin of a driver reads, or nothing. */}}

@@ -51,6 +51,9 @@ pub(super) async fn run(tools: &WorkerContext, namespaces: &[String]) {
             }
             let found = updated.map(|(_, conflicts)| conflicts).unwrap_or_else(|error| {
                 let why = match error.downcast_ref() {
+                    Some(kube::Error::Api(status)) if status.code == 404 => {
+                        "it does not exist: recreate it with `helm upgrade` of the driver's release".into()
+                    }
                     Some(kube::Error::Api(status)) => status.message.clone(),
                     _ => format!("{error:#}"),
                 };
@@ -124,8 +127,7 @@ async fn update(
 async fn refresh_pods(api: &Api<Pod>, config_map: &str, version: &str) -> kube::Result<()> {
     let patch = Patch::Merge(json!({"metadata": {"annotations": {label::CSI_LIST: version}}}));
     for pod in api.list(&ListParams::default()).await? {
-        let mut volumes = pod.spec.iter().flat_map(|it| it.volumes.iter().flatten());
-        if volumes.any(|it| it.config_map.as_ref().is_some_and(|it| it.name == config_map))
+        if super::config_maps_of(&pod).any(|it| it == config_map)
             && pod.annotations().get(label::CSI_LIST).is_none_or(|it| it != version)
         {
             api.patch(&pod.name_any(), &PatchParams::default(), &patch).await?;

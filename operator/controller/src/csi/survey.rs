@@ -5,7 +5,7 @@
 use std::collections::BTreeSet;
 use std::fmt::Debug;
 
-use k8s_openapi::api::core::v1::PersistentVolumeClaim;
+use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod};
 use k8s_openapi::api::events::v1::Event;
 use k8s_openapi::api::storage::v1::CSINode;
 use kube::api::{Api, ListParams};
@@ -29,8 +29,14 @@ pub(super) async fn run(tools: &WorkerContext, namespaces: &[String]) {
         let storages = tools.watches.storages.filter(|_| true);
         let statuses = storages.iter().filter_map(|it| it.status.as_ref());
         let classes: BTreeSet<_> = statuses.flat_map(|it| it.storage_classes.clone()).collect();
+        let unlisted = storages.iter().filter(|_| tools.defaults.csi_config_maps.is_empty());
+        let pod_namespaces = unlisted.filter_map(|it| it.namespace()).collect();
         let mut survey = Survey { client: tools.client.clone(), requests: 0 };
-        let facts = if classes.is_empty() { None } else { Some(survey.collect(&classes, namespaces).await) };
+        let facts = if classes.is_empty() {
+            None
+        } else {
+            Some(survey.collect(&classes, namespaces, pod_namespaces).await)
+        };
         tools.csi.lock().facts = facts.map(|it| it.map_err(|error| error.message()));
         sleep(PAUSE_PER_REQUEST * survey.requests.max(1)).await;
     }
@@ -46,11 +52,19 @@ impl Survey {
         &mut self,
         classes: &BTreeSet<String>,
         namespaces: &[String],
+        pod_namespaces: BTreeSet<String>,
     ) -> Result<CsiFacts, Error> {
         let (mut facts, client) = (CsiFacts::default(), self.client.clone());
         let add_drivers =
             |node: CSINode| facts.drivers.extend(node.spec.drivers.into_iter().map(|it| it.name));
         self.visit(Api::all(client.clone()), ListParams::default(), add_drivers).await?;
+
+        for namespace in pod_namespaces.into_iter().filter(|_| !facts.drivers.is_empty()) {
+            let pods = Api::namespaced(client.clone(), &namespace);
+            let mounted = facts.mounted_config_maps.entry(namespace).or_default();
+            let add = |pod: Pod| mounted.extend(super::config_maps_of(&pod).cloned());
+            self.visit(pods, ListParams::default(), add).await?;
+        }
 
         let mut scopes: Vec<_> = namespaces.iter().map(|it| Api::namespaced(client.clone(), it)).collect();
         scopes.extend(namespaces.is_empty().then(|| Api::all(client.clone())));

@@ -16,6 +16,8 @@ pub(crate) struct Objects {
     pub(crate) monitors: Vec<Value>,
     /// State of the container of the CLI's pod.
     pub(crate) container: Value,
+    /// The events of a starting pod in another namespace, whose PVC has the class `files`.
+    pub(crate) events: Vec<Value>,
 }
 
 /// Serves the objects after `change` has modified them.
@@ -29,6 +31,7 @@ pub(crate) fn serve(change: impl FnOnce(&mut Objects)) -> Server {
         secret: json!({}),
         monitors: screen["status"]["members"].as_array().unwrap().iter().map(monitor).collect(),
         container: json!({"running": {}}),
+        events: Vec::new(),
     };
     change(&mut objects);
     let mut other = storage();
@@ -38,7 +41,15 @@ pub(crate) fn serve(change: impl FnOnce(&mut Objects)) -> Server {
     Server::start(move |request| {
         let was_patched = is_patched.fetch_or(request.method == "PATCH", Ordering::SeqCst);
         let storage = objects.patched_storage.as_ref().filter(|_| was_patched).unwrap_or(&objects.storage);
-        Some(match request.path.split_once("/namespaces/ceph/")?.1.split('?').next()? {
+        Some(match request.path.rsplit("/namespaces/ceph/").next()?.split('?').next()? {
+            "/api/v1/pods" => json!({"metadata": {}, "items": [{
+                "metadata": {"name": "web", "namespace": "app"},
+                "spec": {"containers": [], "volumes": [{"name": "v", "persistentVolumeClaim": {"claimName": "data"}}]},
+            }]}),
+            "/api/v1/namespaces/app/persistentvolumeclaims/data" => {
+                json!({"spec": {"storageClassName": "files"}})
+            }
+            "/api/v1/namespaces/app/events" => json!({"metadata": {}, "items": objects.events}),
             "monclusters" => json!({"metadata": {}, "items": [objects.cluster]}),
             "monclusters/sample" => objects.cluster.clone(),
             "cephstorages" if storage["code"].is_null() => json!({"metadata": {}, "items": [other, storage]}),

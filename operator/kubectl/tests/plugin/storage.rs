@@ -123,6 +123,22 @@ fn a_missing_driver_is_shown_although_the_storage_is_ready() {
 }
 
 #[test]
+fn doctor_names_a_failed_mount_of_this_storage_until_the_pod_gets_further() {
+    let event = |reason: &str, second: u8| json!({"reason": reason, "message": "no\nmodule", "lastTimestamp": format!("2026-01-01T00:00:0{second}Z")});
+    for (class, failed_at, code, text) in [
+        ("files", 3, 2, "look  pod app/web waits for a volume: no module\n"),
+        ("files", 1, 0, ""),
+        ("another", 3, 0, ""),
+    ] {
+        let server = serve(|it| {
+            it.storage["status"]["storageClasses"] = json!([class]);
+            it.events = vec![event("FailedMount", failed_at), event("Pulling", 2)];
+        });
+        assert!(!server.check("doctor", code, text).contains("not checked"));
+    }
+}
+
+#[test]
 fn unavailable_storage_is_critical_once_it_has_pgs() {
     serve(|_| ()).check("doctor", 0, "ok    storage data: health HEALTH_OK, 3/3 OSDs up");
     serve(|it| it.storage["status"] = json!({})).check("doctor", 2, "never reconciled CephStorage data");

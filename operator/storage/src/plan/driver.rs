@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use moncluster_api::ConditionStatus;
+use moncluster_api::storage::StorageNames;
 
 use super::output::{Finding, Output};
 use crate::{CsiFacts, Event, Observation};
@@ -37,9 +38,10 @@ pub(super) fn report(seen: &Observation, out: &mut Output<'_>) {
 /// Returns the reason of the first problem, and the messages of all.
 fn find_problem(seen: &Observation, facts: &CsiFacts) -> Option<Finding> {
     let drivers = seen.storage_classes.values().filter_map(|class| class["provisioner"].as_str());
-    let missing: BTreeSet<_> = drivers.filter(|it| !facts.drivers.contains(*it)).collect();
+    let (running, missing): (BTreeSet<_>, _) = drivers.partition(|it| facts.drivers.contains(*it));
+    let unmanaged = why_list_is_unmanaged(seen, facts).filter(|_| !running.is_empty());
     let missing = (!missing.is_empty()).then(|| {
-        let advice = "set the chart value csi.install, or check the driver's pods";
+        let advice = "set the chart values csi.install and csi.drivers, or check the driver's pods";
         ("DriverMissing", format!("no node runs {}: {advice}", Vec::from_iter(missing).join(" or ")))
     });
     let outdated = seen.cluster.monitor_list_error.clone().map(|why| ("MonitorListOutdated", why));
@@ -48,6 +50,16 @@ fn find_problem(seen: &Observation, facts: &CsiFacts) -> Option<Finding> {
         let why = it.warning.as_deref().unwrap_or("no controller of its driver has responded");
         ("ClaimPending", format!("PVC {}/{} is Pending: {why}", it.namespace, it.name))
     });
-    let all = missing.into_iter().chain(outdated).chain(pending);
+    let all = outdated.into_iter().chain(unmanaged).chain(missing).chain(pending);
     all.reduce(|(reason, first), (_, next)| (reason, format!("{first}; {next}")))
+}
+
+/// Healing changes the monitors' addresses, so a driver with a fixed list of them eventually mounts nothing.
+fn why_list_is_unmanaged(seen: &Observation, facts: &CsiFacts) -> Option<Finding> {
+    let metadata = &seen.storage.metadata;
+    let names = StorageNames { namespace: metadata.namespace.as_ref()?, storage: metadata.name.as_ref()? };
+    let message =
+        "the driver does not learn of replaced monitors: set the chart value csi.install or csi.configMaps";
+    let has_own_list = facts.mounted_config_maps.get(names.namespace)?.contains(&names.csi_config());
+    (!has_own_list).then(|| ("MonitorListUnmanaged", message.into()))
 }

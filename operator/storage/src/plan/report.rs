@@ -100,7 +100,10 @@ impl Planner<'_> {
         let exit = self.seen.pods.get(&daemon).filter(|pod| !pod.ready).and_then(|pod| pod.exit.as_ref());
         let (state, mut message) = match (&osd.finding, exit) {
             (Some(finding), _) => finding.clone(),
-            (None, Some((EXIT_REFUSED, why))) => (OsdState::Refused, why.clone()),
+            (None, Some((EXIT_REFUSED, why))) => {
+                let node = self.node_name(daemon).map_or_else(String::new, |it| format!(" on node {it}"));
+                (OsdState::Refused, format!("{why} (PVC {}{node})", daemon.object_name(self.name)))
+            }
             _ if self.is_up(daemon) && self.is_split(osd) => (
                 OsdState::Up,
                 "its CRUSH host runs on several nodes, and may leave none for another host".into(),

@@ -44,3 +44,16 @@ fn the_status_says_why_a_pvc_gets_no_volume() {
     world.step();
     assert!(world.status().condition("CsiReady").is_none());
 }
+
+#[test]
+fn a_driver_whose_monitor_list_nobody_updates_is_reported() {
+    let (world, mut facts) = (&mut World::ready(), CsiFacts::default());
+    let metadata = world.seen.storage.metadata.clone();
+    let (namespace, name) = (metadata.namespace.unwrap(), metadata.name.unwrap());
+    facts.mounted_config_maps.insert(namespace.clone(), ["other".into()].into());
+    assert!(report(world, Some(Ok(facts.clone()))).starts_with("False DriverMissing"));
+    facts.drivers = ["cephfs.csi.ceph.com".into(), "rbd.csi.ceph.com".into()].into();
+    assert!(report(world, Some(Ok(facts.clone()))).starts_with("False MonitorListUnmanaged"));
+    facts.mounted_config_maps.insert(namespace, [format!("{name}-csi-config")].into());
+    assert!(report(world, Some(Ok(facts))).starts_with("True"));
+}

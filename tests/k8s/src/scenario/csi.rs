@@ -33,6 +33,8 @@ pub(crate) fn from_bare_disks(world: &World) -> Result<()> {
         expand(&storage.cluster)?;
         shared.wait_for_writes()?;
         restore_snapshot(&storage)?;
+        // An upgrade without the values must not end the updates of the monitor list.
+        world.install()?;
         replace_monitors(&storage.cluster)?;
         println!("    mounting the restored snapshot");
         let restored = Writer::start(&world.kube, &storage, "restored", shared.synced)?;
@@ -195,14 +197,17 @@ fn remove(world: &World, storage: &Storage) -> Result<()> {
     })?;
     let left = storage.ceph(&["fs", "subvolume", "ls", "cephfs", "csi"])?;
     ensure!(left.trim() == "[]", "subvolumes are left: {left}");
-    world.install()?;
     cluster.run(&["get", "-n", csi::NAMESPACE, "daemonset/csi-cephfs-node"])?;
     world.delete_cluster(cluster)?;
     let kept =
         "app.kubernetes.io/instance=moncluster,app.kubernetes.io/component in (csi,local-storage,namespace)";
-    cluster
-        .run(&["delete", "namespace,csidriver,clusterrole,clusterrolebinding,pv,storageclass", "-l", kept])
-        .map(drop)
+    cluster.run(&[
+        "delete",
+        "namespace,csidriver,clusterrole,clusterrolebinding,pv,storageclass",
+        "-l",
+        kept,
+    ])?;
+    world.install()
 }
 
 /// The chart does not replace a driver that is installed. The operator adds its cluster to that driver's ConfigMap.
