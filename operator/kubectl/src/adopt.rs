@@ -34,6 +34,8 @@ pub(crate) struct Adoption {
     /// By the name of their PVC.
     volumes: BTreeMap<String, (Role, PersistentVolume)>,
     storage: String,
+    /// Whether the MonCluster exists, and has lost only PVCs of OSDs.
+    has_cluster: bool,
     /// `None` without monitors.
     images: Option<Images>,
 }
@@ -64,7 +66,10 @@ pub(crate) async fn prepare(access: &ClusterClient, options: AdoptOptions) -> Re
             "PV {pv} would be deleted with its PVC: set its persistentVolumeReclaimPolicy to Retain, or --skip it"
         );
         if let Some((_, other)) = volumes.insert(claim.clone(), (role, volume)) {
-            bail!("PV {} and PV {pv} both belonged to PVC {claim}: --skip the older one", other.name_any());
+            bail!(
+                "PV {} and PV {pv} both belonged to PVC {claim}: --skip the older one, which has the earlier status.lastPhaseTransitionTime",
+                other.name_any()
+            );
         }
     }
     ensure!(
@@ -75,9 +80,10 @@ pub(crate) async fn prepare(access: &ClusterClient, options: AdoptOptions) -> Re
         bail!("no PersistentVolume belonged to PVC {from}/{missing}");
     }
     let has_monitors = volumes.values().any(|(role, _)| matches!(role, Role::Monitor(_)));
+    let has_cluster = access.clusters().get_opt(name).await?.is_some();
     ensure!(
-        !has_monitors || access.clusters().get_opt(name).await?.is_none(),
-        "MonCluster {name} exists: delete it, and the PVCs and the Secret {name}-mon-keyring that it has created"
+        !has_monitors || !has_cluster,
+        "MonCluster {name} exists: add --no-monitors to adopt only OSDs; if it is a new, empty cluster, delete it with its PVCs and the Secret {name}-mon-keyring"
     );
     let will = if options.dry_run { "would become" } else { "becomes" };
     for (claim, (_, volume)) in &volumes {
@@ -87,7 +93,7 @@ pub(crate) async fn prepare(access: &ClusterClient, options: AdoptOptions) -> Re
         return Ok(Next::Exit(ExitCode::SUCCESS));
     }
     let images = if has_monitors { Some(find_images(access, options).await?) } else { None };
-    Ok(Next::Adopt(Box::new(Adoption { volumes, storage, images })))
+    Ok(Next::Adopt(Box::new(Adoption { volumes, storage, has_cluster, images })))
 }
 
 fn role_of(claim: &str, cluster: &str, storage: &str, options: &AdoptOptions) -> Option<Role> {
@@ -128,10 +134,13 @@ pub(crate) async fn run(access: &ClusterClient, adoption: Adoption) -> Result<Ex
             .with_context(|| format!("cannot create PVC {claim}"))?;
     }
     let Some(images) = &adoption.images else {
-        println!(
-            "done: apply the MonCluster with spec.backup.restoreFrom, and the CephStorage {}",
-            adoption.storage
-        );
+        match adoption.has_cluster {
+            true => println!("done: the CephStorage {} starts the OSDs of the new PVCs", adoption.storage),
+            false => println!(
+                "done: apply the MonCluster with spec.backup.restoreFrom, and the CephStorage {}",
+                adoption.storage
+            ),
+        }
         return Ok(ExitCode::SUCCESS);
     };
     let mut monitors = Vec::new();
@@ -174,6 +183,13 @@ async fn bind(
 ) -> Result<()> {
     let (pv, spec) = (volume.name_any(), volume.spec.clone().unwrap_or_default());
     if let Some(present) = access.object::<PersistentVolumeClaim>(name).await? {
+        if present.metadata.deletion_timestamp.is_some() {
+            let text = format!("PVC {name} is still Terminating: delete its pod, and run this command again");
+            // OSDs are taken back one at a time, so that the others keep serving.
+            ensure!(metadata["labels"][label::STORAGE].is_string(), text);
+            println!("{text}");
+            return Ok(());
+        }
         let is_same = present.spec.and_then(|it| it.volume_name).is_some_and(|it| it == pv);
         ensure!(is_same, "it exists, and does not have PV {pv}: delete it, or --skip that volume");
         return Ok(());

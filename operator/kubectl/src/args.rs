@@ -300,7 +300,7 @@ pub(crate) struct AdoptOptions {
     /// A PersistentVolume to leave out; repeat for each one.
     #[arg(long, value_name = "PV")]
     pub(crate) skip: Vec<String>,
-    /// Leave the monitors' volumes out, to restore a backup instead.
+    /// Leave the monitors' volumes out, because they still run or are restored from a backup.
     #[arg(long)]
     pub(crate) no_monitors: bool,
     /// Ceph image whose monmaptool prints the monmaps; required for monitors' volumes.

@@ -4,7 +4,7 @@ pub(crate) mod mounts;
 mod probes;
 mod storage;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use moncluster_api::{OutageCause, QuorumState};
 
@@ -74,6 +74,12 @@ pub(crate) fn diagnose(screen: &Screen, probes: &BTreeMap<String, Probe>) -> Vec
             advice: "set spec.disruption.pdb to Auto".into(),
         });
     }
+    let fenced = screen.status.fenced_nodes.iter().filter(|it| it.blocklisted).map(|it| &it.node);
+    findings.extend(BTreeSet::from_iter(fenced).into_iter().map(|node| Finding {
+        grade: Severity::Warning,
+        what: format!("node {node} is fenced, because it has the taint node.kubernetes.io/out-of-service"),
+        advice: "reboot the node before you remove the taint, or its old pods can write to their volumes again".into(),
+    }));
     findings.extend(storage::diagnose(screen));
     findings
 }

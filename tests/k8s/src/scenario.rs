@@ -132,6 +132,7 @@ pub(crate) const ALL: &[Scenario] = &[
     with_storage("storage::portable_nodes_replaced", storage::portable::nodes_replaced),
     with_storage("storage::portable_full_cluster_grows", storage::portable::full_cluster_grows),
     with_storage("storage::portable_crash_and_maintenance", storage::day_two::crash_and_maintenance),
+    with_storage("storage::portable_osd_pvcs_deleted", storage::day_two::osd_pvcs_deleted),
     with_storage("storage::portable_deletion_guard", storage::day_two::deletion_guard),
     with_storage("storage::portable_namespace_deleted", storage::restore::namespace_deleted),
     with_storage("storage::cloud_zonal_volumes", storage::portable::zonal),

@@ -22,8 +22,9 @@ pub(super) fn diagnose(screen: &Screen) -> Vec<Finding> {
     }
     let has_data = status.osds.iter().any(|osd| osd.state != OsdState::Creating) && status.pgs.total > 0;
     let is_unavailable = status.condition("Available").is_some_and(|it| it.status == ConditionStatus::False);
+    let lost = status.osds.iter().filter(|osd| osd.state == OsdState::Lost).count();
     let grade = match status.health.as_deref() {
-        _ if has_data && is_unavailable => Severity::Critical,
+        _ if has_data && (is_unavailable || lost > 1) => Severity::Critical,
         Some("HEALTH_ERR") => Severity::Critical,
         Some("HEALTH_OK") => Severity::Ok,
         _ => Severity::Warning,

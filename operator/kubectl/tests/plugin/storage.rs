@@ -139,6 +139,16 @@ fn doctor_names_a_failed_mount_of_this_storage_until_the_pod_gets_further() {
 }
 
 #[test]
+fn doctor_names_a_fenced_node_once_and_several_lost_osds_as_critical() {
+    let server = serve(|it| {
+        let fence = |address| json!({"node": "n2", "address": address, "blocklisted": true});
+        it.cluster["status"]["fencedNodes"] = json!(["192.0.2.1", "192.0.2.2"].map(fence));
+        (0..2).for_each(|id| it.storage["status"]["osds"][id]["state"] = "Lost".into());
+    });
+    assert_eq!(server.check("doctor", 3, "-> reboot the node").matches("n2 is fenced").count(), 1);
+}
+
+#[test]
 fn unavailable_storage_is_critical_once_it_has_pgs() {
     serve(|_| ()).check("doctor", 0, "ok    storage data: health HEALTH_OK, 3/3 OSDs up");
     serve(|it| it.storage["status"] = json!({})).check("doctor", 2, "never reconciled CephStorage data");

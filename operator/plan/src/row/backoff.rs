@@ -26,8 +26,9 @@ fn over_limit(p: &Planner<'_>) -> Option<String> {
     let healing = &p.status.healing;
     let recent = healing.replacements.iter().filter(|replaced| now.since(replaced.time) < HOUR).count();
     let most = p.view.cluster.healing().max_replacements_per_hour;
-    (recent as u64 >= u64::from(most))
-        .then(|| format!("{recent} of {most} replacements of this hour are used up"))
+    (recent as u64 >= u64::from(most)).then(|| {
+        format!("{recent} of {most} replacements of this hour are used up (healing.maxReplacementsPerHour)")
+    })
 }
 
 /// Returns a message if the backoff forbids creating a member now.

@@ -66,7 +66,14 @@ impl Osd<'_> {
                 (OsdState::Removed, "delete the PVC to release the volume")
             }
             None if self.is_unused() => (OsdState::Removed, "its PVC is being deleted"),
-            None => (OsdState::Lost, "its PVC was deleted: remove the OSD"),
+            None if self.claim.is_some() => (
+                OsdState::Lost,
+                "its PVC was deleted, and lasts only as long as its pod: to keep the data, set the PV's reclaim policy to Retain now, and see \"OSD PVCs are deleted\" in the runbook",
+            ),
+            None => (
+                OsdState::Lost,
+                "its PVC was deleted: if the PV still exists, run kubectl moncluster adopt --no-monitors; otherwise remove the OSD",
+            ),
             Some(claim) if claim.adopt && claim.osd_uuid.is_empty() => match ceph.osds.contains_key(&self.id)
             {
                 true => (OsdState::Creating, "its volume is being adopted"),

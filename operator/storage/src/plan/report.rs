@@ -100,10 +100,7 @@ impl Planner<'_> {
         let exit = self.seen.pods.get(&daemon).filter(|pod| !pod.ready).and_then(|pod| pod.exit.as_ref());
         let (state, mut message) = match (&osd.finding, exit) {
             (Some(finding), _) => finding.clone(),
-            (None, Some((EXIT_REFUSED, why))) => {
-                let node = self.node_name(daemon).map_or_else(String::new, |it| format!(" on node {it}"));
-                (OsdState::Refused, format!("{why} (PVC {}{node})", daemon.object_name(self.name)))
-            }
+            (None, Some((EXIT_REFUSED, why))) => (OsdState::Refused, self.explain_refusal(osd, why)),
             _ if self.is_up(daemon) && self.is_split(osd) => (
                 OsdState::Up,
                 "its CRUSH host runs on several nodes, and may leave none for another host".into(),
@@ -148,6 +145,19 @@ impl Planner<'_> {
             noout_since,
             rejoin_pod_uid: self.rejoin_pod_uid(osd),
             message,
+        }
+    }
+
+    /// The pod knows only the UUID on the volume, and would advise to wipe the disk of a running OSD.
+    fn explain_refusal(&self, osd: &Osd<'_>, why: &str) -> String {
+        let node = self.node_name(osd.daemon()).map_or_else(String::new, |it| format!(" on node {it}"));
+        let place = format!("PVC {}{node}", osd.daemon().object_name(self.name));
+        match self.ceph.osds.iter().find(|(id, it)| **id != osd.id && why.contains(&it.uuid)) {
+            Some((owner, _)) => format!(
+                "the volume holds the data of osd.{owner}, so do not wipe it: remove osd.{}, and look for two PersistentVolumes of one disk ({place})",
+                osd.id
+            ),
+            None => format!("{why} ({place})"),
         }
     }
 

@@ -149,6 +149,23 @@ fn a_lost_osd_is_replaced_but_not_purged() {
 }
 
 #[test]
+fn the_status_advises_nothing_that_destroys_intact_data() {
+    let mut world = World::ready();
+    world.seen.claims.get_mut(&2).unwrap().deleting = true;
+    let owner = world.ceph.osds[&0].uuid.clone();
+    for (uuid, advice) in
+        [("foreign", "zap it (PVC s-osd-1 on node"), (&owner, "of osd.0, so do not wipe it")]
+    {
+        let pod = world.seen.pods.get_mut(&Daemon::osd(1)).unwrap();
+        (pod.ready, pod.exit) = (false, Some((78, format!("another OSD, {uuid}: zap it"))));
+        world.step();
+        let message = |id| world.status().osd(id).unwrap().message.clone();
+        assert!(message(1).contains(advice), "{}", message(1));
+        assert!(message(2).contains("Retain") && !message(2).contains("remove"), "{}", message(2));
+    }
+}
+
+#[test]
 fn a_removal_request_with_another_uuid_is_reported_and_changes_nothing() {
     let mut world = World::ready();
     world.request_removal(1);

@@ -71,7 +71,7 @@ fn create_cluster(world: &World, storage: &Storage) -> Result<String> {
     storage.wait_status("the disk with data to be refused", |it| {
         it["osds"].to_string().contains("is not blank")
     })?;
-    kube::ok(Command::new("blkdiscard").args(["--zeroout", "--force", "--length=4MiB"]).arg(&devices[0]))?;
+    kube::ok(Command::new("blkdiscard").args(["--zeroout", "--length=4MiB"]).arg(&devices[0]))?;
     storage.wait_ready()?;
     ensure!(fs::read_dir(directory)?.count() == 16, "a monitor directory is missing");
     Ok(disks)

@@ -51,6 +51,34 @@ pub(crate) fn crash_and_maintenance(world: &World) -> Result<()> {
     })
 }
 
+/// The PVCs of all OSDs are deleted, and taken back as the runbook says. Clients keep writing.
+pub(crate) fn osd_pvcs_deleted(world: &World) -> Result<()> {
+    with_portable(world, |storage| {
+        let run = |line: &str| storage.cluster.run(&line.split(' ').collect::<Vec<_>>());
+        let writer = Writer::start(storage, None)?;
+        let osds = "moncluster.io/storage=ceph";
+        run(&format!("delete pvc -l {osds} --wait=false"))?;
+        println!("    osd.0: {}", storage.wait_osd(0, "Lost")?);
+        let volumes = run(&format!("get pvc -l {osds} -o jsonpath={{..volumeName}}"))?;
+        run(&format!(
+            r#"patch pv {} -p {{"spec":{{"persistentVolumeReclaimPolicy":"Retain"}}}}"#,
+            volumes.trim()
+        ))?;
+        for id in 0..3 {
+            wait::until("ok-to-stop", TIMEOUT, || {
+                Ok(storage.ceph(&["osd", "ok-to-stop", &id.to_string()]).ok())
+            })?;
+            run(&format!("delete pod ceph-osd-{id}-0"))?;
+            run(&format!("wait --for=delete --timeout=5m pvc/ceph-osd-{id}"))?;
+            print!("{}", kube::ok(storage.cluster.plugin().args(["adopt", "-c", "ceph", "--no-monitors"]))?);
+            storage.wait_osd(id, "Up")?;
+            writer.wait_for_writes()?;
+        }
+        storage.wait_ready()?;
+        writer.stop()?.verify()
+    })
+}
+
 /// Both objects are deleted while a PV uses the storage. That is taken back, and repeated. Clients keep writing until
 /// the PV is gone.
 pub(crate) fn deletion_guard(world: &World) -> Result<()> {
