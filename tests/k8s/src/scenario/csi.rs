@@ -181,7 +181,7 @@ fn kill_node(world: &World, cluster: &Cluster, mut writers: [Writer<'_>; 2]) -> 
     writers.iter_mut().try_for_each(Writer::wait_for_writes)
 }
 
-/// Deletes the volumes, and then what the chart keeps, as docs/guides/csi.md says.
+/// Deletes the volumes, the cluster and what the chart keeps, as docs/guides/storage.md says.
 fn remove(world: &World, storage: &Storage) -> Result<()> {
     let cluster = &storage.cluster;
     cluster.run(&[
@@ -198,6 +198,12 @@ fn remove(world: &World, storage: &Storage) -> Result<()> {
     let left = storage.ceph(&["fs", "subvolume", "ls", "cephfs", "csi"])?;
     ensure!(left.trim() == "[]", "subvolumes are left: {left}");
     cluster.run(&["get", "-n", csi::NAMESPACE, "daemonset/csi-cephfs-node"])?;
+    let (kinds, own) =
+        ("pvc,service,secret,configmap,storageclass,volumesnapshotclass", "moncluster.io/cluster=ceph");
+    cluster.run(&["delete", "cephstorage/ceph", "moncluster/ceph", "--timeout=5m"])?;
+    cluster.run(&["delete", kinds, "-l", own, "--timeout=5m"])?;
+    let left = cluster.run(&["get", kinds, "-o=name"])?;
+    ensure!(!left.contains("ceph"), "these objects are left:\n{left}");
     world.delete_cluster(cluster)?;
     let kept =
         "app.kubernetes.io/instance=moncluster,app.kubernetes.io/component in (csi,local-storage,namespace)";
