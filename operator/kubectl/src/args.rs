@@ -29,7 +29,7 @@ pub(crate) struct Arguments {
     pub(crate) command: Command,
 }
 
-#[derive(Debug, Subcommand)]
+#[derive(Debug, Clone, Subcommand)]
 pub(crate) enum Command {
     /// Show the quorum, current operation, disruption budget, alerts, members and storage.
     #[command(after_help = "Examples:\n  \
@@ -250,7 +250,7 @@ pub(crate) enum Command {
     Doctor,
 }
 
-#[derive(Debug, Subcommand)]
+#[derive(Debug, Clone, Subcommand)]
 pub(crate) enum BackupCommand {
     /// List the newest 32 backups that existed after the last successful one, oldest first.
     #[command(after_help = "Examples:\n  \
@@ -263,7 +263,7 @@ pub(crate) enum BackupCommand {
     },
 }
 
-#[derive(Debug, Args)]
+#[derive(Debug, Clone, Args)]
 pub(crate) struct UiOptions {
     /// The member's name, without `mon.`; defaults to the leader, or else to any running member.
     #[arg(long)]
@@ -276,7 +276,7 @@ pub(crate) struct UiOptions {
     pub(crate) no_browser: bool,
 }
 
-#[derive(Debug, Args)]
+#[derive(Debug, Clone, Args)]
 pub(crate) struct CephOptions {
     /// Ceph image of the pod; defaults to the image of the CephStorage.
     #[arg(long)]
@@ -286,7 +286,7 @@ pub(crate) struct CephOptions {
     pub(crate) arguments: Vec<String>,
 }
 
-#[derive(Debug, Args)]
+#[derive(Debug, Clone, Args)]
 pub(crate) struct AdoptOptions {
     /// Namespace in which the volumes were used; defaults to the namespace to adopt them into.
     #[arg(long, value_name = "NAMESPACE")]

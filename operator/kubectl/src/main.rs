@@ -38,6 +38,7 @@ use crate::timeout::with_api_timeout;
 
 /// Redraw interval of `--watch`. Redrawing without a change keeps ages current and needs no watch.
 const REDRAW_INTERVAL: Duration = Duration::from_secs(1);
+const CONFLICT_RETRIES: u32 = 5;
 
 fn main() -> ExitCode {
     let arguments = Arguments::parse();
@@ -96,7 +97,7 @@ async fn run(arguments: Arguments) -> Result<ExitCode> {
     ensure!(!is_unnamed, "name the deleted MonCluster with -c");
     let (access, next) = with_api_timeout(async {
         let access = ClusterClient::new(client, namespace, arguments.cluster).await?;
-        let next = run_command(&access, arguments.command).await?;
+        let next = run_without_conflict(&access, &arguments.command).await?;
         Ok((access, next))
     })
     .await?;
@@ -118,6 +119,18 @@ async fn run(arguments: Arguments) -> Result<ExitCode> {
         Next::RunCeph(invocation) => ceph::run(&access, arguments.context.as_deref(), *invocation).await,
         Next::Serve(page) => ui::serve(&access, arguments.context.as_deref(), *page).await,
     }
+}
+
+/// Repeats a command whose object has changed between its read and its patch. Every status update does that.
+async fn run_without_conflict(access: &ClusterClient, command: &Command) -> Result<Next> {
+    for _ in 0..CONFLICT_RETRIES {
+        match run_command(access, command.clone()).await {
+            Err(error) if matches!(error.downcast_ref(), Some(kube::Error::Api(it)) if it.reason == "Conflict") =>
+                {}
+            result => return result,
+        }
+    }
+    run_command(access, command.clone()).await
 }
 
 async fn run_command(access: &ClusterClient, command: Command) -> Result<Next> {

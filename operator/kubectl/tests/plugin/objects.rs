@@ -11,6 +11,8 @@ pub(crate) struct Objects {
     pub(crate) storage: Value,
     /// The CephStorage after a PATCH, if it differs.
     pub(crate) patched_storage: Option<Value>,
+    /// The response to the first PATCH, if it fails.
+    pub(crate) patch_failure: Option<Value>,
     pub(crate) secret: Value,
     /// The monitors' pods.
     pub(crate) monitors: Vec<Value>,
@@ -28,6 +30,7 @@ pub(crate) fn serve(change: impl FnOnce(&mut Objects)) -> Server {
         cluster: json!({"metadata": {"name": "sample", "uid": "1"}, "spec": {}, "status": screen["status"]}),
         storage: storage(),
         patched_storage: None,
+        patch_failure: None,
         secret: json!({}),
         monitors: screen["status"]["members"].as_array().unwrap().iter().map(monitor).collect(),
         container: json!({"running": {}}),
@@ -40,6 +43,9 @@ pub(crate) fn serve(change: impl FnOnce(&mut Objects)) -> Server {
     let is_patched = AtomicBool::new(false);
     Server::start(move |request| {
         let was_patched = is_patched.fetch_or(request.method == "PATCH", Ordering::SeqCst);
+        if request.method == "PATCH" && !was_patched && objects.patch_failure.is_some() {
+            return objects.patch_failure.clone();
+        }
         let storage = objects.patched_storage.as_ref().filter(|_| was_patched).unwrap_or(&objects.storage);
         Some(match request.path.rsplit("/namespaces/ceph/").next()?.split('?').next()? {
             "/api/v1/pods" => json!({"metadata": {}, "items": [{

@@ -183,3 +183,14 @@ fn a_release_includes_the_guard_of_the_storage() {
     server.check("release", 0, "released");
     assert_eq!(server.requests("PATCH")[0].body["metadata"]["finalizers"], json!(["other"]));
 }
+
+#[test]
+fn a_request_is_repeated_only_after_a_conflict() {
+    for command in ["replace a", "remove-osd 1"] {
+        for (status, reason, code, patches) in [(409, "Conflict", 0, 2), (403, "Forbidden", 1, 1)] {
+            let server = serve(|it| it.patch_failure = Some(failure(status, reason)));
+            server.check(command, code, "");
+            assert_eq!(server.requests("PATCH").len(), patches, "{command}");
+        }
+    }
+}
