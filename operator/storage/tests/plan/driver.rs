@@ -48,8 +48,9 @@ fn the_status_says_why_a_pvc_gets_no_volume() {
 #[test]
 fn a_driver_whose_monitor_list_nobody_updates_is_reported() {
     let (world, mut facts) = (&mut World::ready(), CsiFacts::default());
-    let metadata = world.seen.storage.metadata.clone();
-    let (namespace, name) = (metadata.namespace.unwrap(), metadata.name.unwrap());
+    let (namespace, name) = ("ceph".to_owned(), world.seen.storage.metadata.name.clone().unwrap());
+    world.seen.storage.metadata.namespace = Some(namespace.clone());
+    world.run_until("Ready");
     facts.mounted_config_maps.insert(namespace.clone(), ["other".into()].into());
     assert!(report(world, Some(Ok(facts.clone()))).starts_with("False DriverMissing"));
     facts.drivers = ["cephfs.csi.ceph.com".into(), "rbd.csi.ceph.com".into()].into();

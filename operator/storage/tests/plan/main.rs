@@ -158,8 +158,8 @@ fn the_status_advises_nothing_that_destroys_intact_data() {
     {
         let pod = world.seen.pods.get_mut(&Daemon::osd(1)).unwrap();
         (pod.ready, pod.exit) = (false, Some((78, format!("another OSD, {uuid}: zap it"))));
-        world.step();
-        let message = |id| world.status().osd(id).unwrap().message.clone();
+        let status = plan(&world.seen).status;
+        let message = |id| status.osd(id).unwrap().message.clone();
         assert!(message(1).contains(advice), "{}", message(1));
         assert!(message(2).contains("Retain") && !message(2).contains("remove"), "{}", message(2));
     }
