@@ -121,6 +121,7 @@ async fn find_images(access: &ClusterClient, options: AdoptOptions) -> Result<Im
 }
 
 pub(crate) async fn run(access: &ClusterClient, adoption: Adoption) -> Result<ExitCode> {
+    let mut terminating = 0;
     for (claim, (role, volume)) in &adoption.volumes {
         let metadata = match role {
             Role::Osd(id) => json!({
@@ -129,12 +130,25 @@ pub(crate) async fn run(access: &ClusterClient, adoption: Adoption) -> Result<Ex
             }),
             Role::Monitor(_) | Role::Other => json!({}),
         };
-        with_api_timeout(bind(access, claim, volume, metadata))
+        let is_bound = with_api_timeout(bind(access, claim, volume, metadata))
             .await
             .with_context(|| format!("cannot create PVC {claim}"))?;
+        if !is_bound {
+            let text =
+                format!("PVC {claim} is still Terminating: delete its pod, and run this command again");
+            // A running cluster gets its OSDs back one at a time, so that the others keep serving.
+            ensure!(adoption.has_cluster && matches!(role, Role::Osd(_)), text);
+            println!("{text}");
+            terminating += 1;
+        }
     }
     let Some(images) = &adoption.images else {
         match adoption.has_cluster {
+            true if terminating > 0 => {
+                println!(
+                    "PVCs left to adopt: {terminating}; stop the next OSD only when the previous one is Up"
+                );
+            }
             true => println!("done: the CephStorage {} starts the OSDs of the new PVCs", adoption.storage),
             false => println!(
                 "done: apply the MonCluster with spec.backup.restoreFrom, and the CephStorage {}",
@@ -174,25 +188,21 @@ pub(crate) async fn run(access: &ClusterClient, adoption: Adoption) -> Result<Ex
 /// The annotation that keeps Argo CD from pruning an object.
 const NO_PRUNE: (&str, &str) = ("argocd.argoproj.io/sync-options", "Prune=false,Delete=false");
 
-/// Reserves a volume for a PVC in this namespace, and creates that.
+/// Reserves a volume for a PVC in this namespace, and creates that. Returns false if the old PVC is still Terminating.
 async fn bind(
     access: &ClusterClient,
     name: &str,
     volume: &PersistentVolume,
     mut metadata: Value,
-) -> Result<()> {
+) -> Result<bool> {
     let (pv, spec) = (volume.name_any(), volume.spec.clone().unwrap_or_default());
     if let Some(present) = access.object::<PersistentVolumeClaim>(name).await? {
         if present.metadata.deletion_timestamp.is_some() {
-            let text = format!("PVC {name} is still Terminating: delete its pod, and run this command again");
-            // OSDs are taken back one at a time, so that the others keep serving.
-            ensure!(metadata["labels"][label::STORAGE].is_string(), text);
-            println!("{text}");
-            return Ok(());
+            return Ok(false);
         }
         let is_same = present.spec.and_then(|it| it.volume_name).is_some_and(|it| it == pv);
         ensure!(is_same, "it exists, and does not have PV {pv}: delete it, or --skip that volume");
-        return Ok(());
+        return Ok(true);
     }
     let reference =
         json!({"namespace": access.namespace, "name": name, "uid": null, "resourceVersion": null});
@@ -209,7 +219,8 @@ async fn bind(
         "storageClassName": spec.storage_class_name.unwrap_or_default(),
         "resources": {"requests": spec.capacity},
     }}))?;
-    Ok(claims(access).create(&PostParams::default(), &claim).await.map(drop)?)
+    claims(access).create(&PostParams::default(), &claim).await?;
+    Ok(true)
 }
 
 /// Hands a member's PVC to the operator. The PVC of a former member is deleted again, which keeps its volume.

@@ -113,6 +113,7 @@ pub(crate) enum Command {
     #[command(after_help = "Examples:\n  \
         kubectl moncluster adopt -c ceph --dry-run    list the volumes\n  \
         kubectl moncluster adopt -c ceph --image quay.io/ceph/ceph:v20.2.4\n  \
+        kubectl moncluster adopt -c ceph --no-monitors    recreate the deleted OSD PVCs of a running cluster\n  \
         kubectl moncluster adopt -c ceph -n new --from old --pvc mon-backups --no-monitors    before a restore")]
     Adopt(AdoptOptions),
     /// Take a backup now, into the PVC or S3 bucket of spec.backup, or list the backups.

@@ -20,8 +20,12 @@ pub(crate) async fn diagnose(access: &ClusterClient, classes: &[String]) -> Vec<
     let mut findings = Vec::new();
     if let Err(error) = with_doctor_timeout(collect(access, classes, &mut findings)).await {
         // A role without these rights is no fault of the cluster.
+        let grade = match error.downcast_ref() {
+            Some(kube::Error::Api(status)) if status.code == StatusCode::FORBIDDEN => Severity::Ok,
+            _ => Severity::Warning,
+        };
         let what = format!("mounts not checked: {}", crate::describe(&error));
-        findings.push(Finding { grade: Severity::Ok, what, advice: String::new() });
+        findings.push(Finding { grade, what, advice: String::new() });
     }
     findings
 }

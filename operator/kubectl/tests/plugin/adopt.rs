@@ -80,3 +80,21 @@ fn a_dry_run_and_a_doubtful_adoption_change_nothing() {
         assert!(!has_written(&server), "{text}");
     }
 }
+
+#[test]
+fn an_adoption_is_not_done_while_a_pvc_is_terminating() {
+    for (cluster, code, text) in [
+        (json!({"metadata": {"name": "ceph"}, "spec": {}}), 0, "PVCs left to adopt: 1"),
+        (failure(404, "NotFound"), 1, "PVC ceph-osd-0 is still Terminating"),
+    ] {
+        let server = Server::start(move |request| {
+            Some(match request.path.split('?').next()?.rsplit('/').next()? {
+                "persistentvolumes" => json!({"metadata": {}, "items": [volume("pv", "ceph-osd-0")]}),
+                "ceph-osd-0" => json!({"metadata": {"deletionTimestamp": "2026-01-01T00:00:00Z"}}),
+                _ => cluster.clone(),
+            })
+        });
+        assert!(!server.check("adopt -c ceph --from old --no-monitors", code, text).contains("done"));
+        assert!(!has_written(&server));
+    }
+}

@@ -20,6 +20,8 @@ pub(crate) struct Objects {
     pub(crate) container: Value,
     /// The events of a starting pod in another namespace, whose PVC has the class `files`.
     pub(crate) events: Vec<Value>,
+    /// The PVC of that pod.
+    pub(crate) claim: Value,
 }
 
 /// Serves the objects after `change` has modified them.
@@ -35,6 +37,7 @@ pub(crate) fn serve(change: impl FnOnce(&mut Objects)) -> Server {
         monitors: screen["status"]["members"].as_array().unwrap().iter().map(monitor).collect(),
         container: json!({"running": {}}),
         events: Vec::new(),
+        claim: json!({"spec": {"storageClassName": "files"}}),
     };
     change(&mut objects);
     let mut other = storage();
@@ -52,9 +55,7 @@ pub(crate) fn serve(change: impl FnOnce(&mut Objects)) -> Server {
                 "metadata": {"name": "web", "namespace": "app"},
                 "spec": {"containers": [], "volumes": [{"name": "v", "persistentVolumeClaim": {"claimName": "data"}}]},
             }]}),
-            "/api/v1/namespaces/app/persistentvolumeclaims/data" => {
-                json!({"spec": {"storageClassName": "files"}})
-            }
+            "/api/v1/namespaces/app/persistentvolumeclaims/data" => objects.claim.clone(),
             "/api/v1/namespaces/app/events" => json!({"metadata": {}, "items": objects.events}),
             "monclusters" => json!({"metadata": {}, "items": [objects.cluster]}),
             "monclusters/sample" => objects.cluster.clone(),

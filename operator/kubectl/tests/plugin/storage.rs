@@ -139,6 +139,13 @@ fn doctor_names_a_failed_mount_of_this_storage_until_the_pod_gets_further() {
 }
 
 #[test]
+fn doctor_warns_of_unchecked_mounts_unless_it_only_lacks_the_right() {
+    for (status, reason, code) in [(403, "Forbidden", 0), (500, "InternalError", 2)] {
+        serve(|it| it.claim = failure(status, reason)).check("doctor", code, "mounts not checked");
+    }
+}
+
+#[test]
 fn doctor_names_a_fenced_node_once_and_several_lost_osds_as_critical() {
     let server = serve(|it| {
         let fence = |address| json!({"node": "n2", "address": address, "blocklisted": true});
