@@ -17,7 +17,7 @@ use mon_types::message::{
 use mon_types::monmap::MonMap;
 use rand::RngExt;
 
-use crate::cluster::{Cluster, monmap, ms, put_map, seeds};
+use crate::cluster::{Cluster, Latencies, monmap, ms, put_map, seeds};
 use crate::node::{addrs, identity};
 
 fn config() -> Config {
@@ -105,6 +105,35 @@ fn values_commit_and_leased_reads_are_current() {
     }
     c.run(ms(5000));
     assert!(c.oracle.reads_answered > 500, "{}", c.oracle.reads_answered);
+}
+
+/// Proposes each value as soon as the previous one is committed, for longer than a lease lasts.
+fn check_reads_under_back_to_back_writes(node: usize) {
+    let mut c = up(1);
+    c.latencies = Latencies { delay_us: (500, 501), sync_us: (50_000, 60_000) };
+    let end = c.time + 2 * config().lease;
+    while c.time < end {
+        let answered = c.oracle.reads_answered;
+        c.try_write().unwrap();
+        c.run(ms(1));
+        c.read_at(node);
+        c.run_until("the commit", ms(1000), |c| c.leader().is_some());
+        c.try_write().unwrap();
+        c.run_until("the next commit", ms(1000), |c| c.leader().is_some());
+        assert_eq!(c.oracle.reads_answered, answered + 1, "at {:?}", c.time);
+    }
+}
+
+/// Regression: the leader ignored the lease acks that arrived during its next proposal. It then acked no MDS beacon.
+#[test]
+fn the_leader_reads_under_back_to_back_writes() {
+    check_reads_under_back_to_back_writes(0);
+}
+
+/// Regression: the next BEGIN revoked each lease before the peon had applied the commit.
+#[test]
+fn a_peon_reads_under_back_to_back_writes() {
+    check_reads_under_back_to_back_writes(1);
 }
 
 #[test]

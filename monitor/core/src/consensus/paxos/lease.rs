@@ -52,11 +52,10 @@ impl Lease {
 }
 
 impl Paxos {
-    /// Whether the lease allows serving reads now.
+    /// Whether the lease shows that no value after the last local commit has been chosen.
     pub(super) fn is_leased(&self, cx: &Cx<'_>) -> bool {
         let Some(term) = &self.term else { return false };
-        // All commits must also be visible in the store view that the reply is built from.
-        if self.log.last() == Version(0) || self.log.applied() < self.log.last() {
+        if self.log.last() == Version(0) {
             return false;
         }
         if bug::is_on(Bug::LeaseNeverEnds) {
@@ -83,7 +82,7 @@ impl Paxos {
         self.broadcast(cx, &m, None);
         // A lone leader receives no other acks.
         self.note_acked(cx);
-        self.release_leased_reads(cx);
+        self.release_reads(cx);
     }
 
     /// Starts to collect the acks of a lease that was just sent.
@@ -94,9 +93,13 @@ impl Paxos {
 
     /// Handles a lease ack on the leader. Once all peons have acked, the leader may read for as long as they may.
     pub(super) fn handle_lease_ack(&mut self, cx: &mut Cx<'_>, from: Rank, m: &MMonPaxos) {
-        if m.last_committed != self.log.last()
-            || !matches!(self.phase, Phase::Active | Phase::AwaitingLeases(_))
-        {
+        let is_expected = match self.phase {
+            Phase::Active | Phase::AwaitingLeases(_) => true,
+            // Under write load, every ack arrives during the next proposal.
+            Phase::Proposing(_) => self.recovered,
+            Phase::Recovering(_) | Phase::Applying | Phase::Idle | Phase::Following => false,
+        };
+        if !is_expected || m.last_committed != self.log.last() {
             return;
         }
         self.lease.acked.insert(from);
@@ -114,7 +117,7 @@ impl Paxos {
             let doubt = if self.lease.overlaps { self.config.lease_renew_interval } else { Duration::ZERO };
             self.lease.end =
                 self.lease.end.max((self.lease.given_at + self.config.lease).saturating_sub(doubt));
-            self.release_leased_reads(cx);
+            self.release_reads(cx);
         }
     }
 
@@ -135,7 +138,7 @@ impl Paxos {
         if let Some(ack) = self.message(cx, PaxosOp::LeaseAck) {
             cx.out.send(from, MMonPaxos { feature_map: self.feature_map.clone(), ..ack }, None);
         }
-        self.release_leased_reads(cx);
+        self.release_reads(cx);
         Ok(())
     }
 
@@ -174,7 +177,7 @@ impl Paxos {
         if cx.now.mono >= self.lease.leader_deadline.max(heard) {
             self.bootstrap("the leader's lease timed out");
         }
-        self.release_leased_reads(cx);
+        self.release_reads(cx);
         Ok(())
     }
 

@@ -74,7 +74,7 @@ impl Paxos {
         let (rule, leader) = (term.rule, term.is_leader());
         self.reads.waiting.push(Reader::Local(id));
         match (rule, leader) {
-            (Rule::CephMon, _) => self.release_leased_reads(cx),
+            (Rule::CephMon, _) => self.release_reads(cx),
             (Rule::Majority, true) => self.start_read_round(cx),
             (Rule::Majority, false) => self.request_index(cx),
         }
@@ -167,24 +167,23 @@ impl Paxos {
 
     /// Releases the confirmed reads whose version the store has reached.
     pub(super) fn release_reads(&mut self, cx: &mut Cx<'_>) {
+        self.confirm_leased_reads(cx);
         let unawaited = bug::is_on(Bug::ReadNotAwaitingIndex);
         let applied = if unawaited { Version(u64::MAX) } else { self.log.applied() };
         for (_, id) in self.reads.confirmed.extract_if(.., |(version, _)| *version <= applied) {
             self.events.push(PaxosEvent::ReadReady(id));
         }
-        if self.term.as_ref().is_some_and(|term| term.rule == Rule::CephMon) {
-            self.release_leased_reads(cx);
-        }
     }
 
-    /// Releases all waiting reads if the lease is valid.
-    pub(super) fn release_leased_reads(&mut self, cx: &mut Cx<'_>) {
-        if !self.is_leased(cx) {
+    /// Confirms all waiting reads if the lease is valid. It need not last until the store has applied the last commit:
+    /// under write load, the next BEGIN revokes it before that.
+    fn confirm_leased_reads(&mut self, cx: &Cx<'_>) {
+        if self.term.as_ref().is_none_or(|term| term.rule != Rule::CephMon) || !self.is_leased(cx) {
             return;
         }
         for reader in std::mem::take(&mut self.reads.waiting) {
             match reader {
-                Reader::Local(id) => self.events.push(PaxosEvent::ReadReady(id)),
+                Reader::Local(id) => self.reads.confirmed.push((self.log.last(), id)),
                 Reader::Peer { .. } => {}
             }
         }
