@@ -9,9 +9,9 @@ use mon_types::kv::StoreError;
 use rocksdb::{BottommostLevelCompaction, CompactOptions, DB};
 
 use crate::damage::check_compactions;
+use crate::sst_check::FOOTER_BYTES;
 
 /// The footer of an SST file starts with the type of its checksums.
-const FOOTER_BYTES: u64 = 53;
 const XXH3: u8 = 4;
 
 /// Compacts the whole database if a file has XXH3 checksums. Returns whether one had.

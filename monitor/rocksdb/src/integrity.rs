@@ -17,13 +17,13 @@
 
 use std::fs::{File, OpenOptions};
 use std::io;
-use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 
 use crate::batch::Batch;
 use crate::log_file::{LogFile, UnknownFormat};
 use crate::manifest::Manifest;
 use crate::mark::Synced;
+use crate::sst_check;
 
 /// Result of the check.
 #[derive(Debug, PartialEq, Eq)]
@@ -56,10 +56,10 @@ impl Integrity {
         let manifest = LogFile::scan(&content, number).and_then(|edits| Manifest::from_edits(&edits.records));
         let tables = manifest.unwrap_or_default().tables;
         for (number, path) in numbered_files(folder, ".sst")? {
-            if tables.contains(&number) && has_damaged_version(&path)? {
-                return Ok(Self::Broken(format!(
-                    "the footer of {number:06}.sst has an invalid format version"
-                )));
+            if tables.contains(&number)
+                && let Some(what) = sst_check::find_damage(&path)?
+            {
+                return Ok(Self::Broken(format!("{number:06}.sst has {what}")));
             }
         }
         // Read one file at a time: there may be dozens.
@@ -110,7 +110,7 @@ pub(crate) fn log_files(folder: &Path) -> io::Result<Vec<(u64, PathBuf)>> {
     numbered_files(folder, ".log")
 }
 
-fn numbered_files(folder: &Path, suffix: &str) -> io::Result<Vec<(u64, PathBuf)>> {
+pub(crate) fn numbered_files(folder: &Path, suffix: &str) -> io::Result<Vec<(u64, PathBuf)>> {
     let mut files = Vec::new();
     for entry in std::fs::read_dir(folder)? {
         let path = entry?.path();
@@ -121,17 +121,6 @@ fn numbered_files(folder: &Path, suffix: &str) -> io::Result<Vec<(u64, PathBuf)>
     }
     files.sort();
     Ok(files)
-}
-
-/// An SST file's footer has no checksum. With a format version below 2, which Ceph does not write, RocksDB would
-/// misread the compressed blocks and abort.
-fn has_damaged_version(table: &Path) -> io::Result<bool> {
-    const MAGIC: u64 = 0x88e2_41b7_85f4_cff7;
-    let (file, mut end) = (File::open(table)?, [0; 12]);
-    let Some(at) = file.metadata()?.len().checked_sub(end.len() as u64) else { return Ok(false) };
-    file.read_exact_at(&mut end, at)?;
-    let [v0, v1, v2, v3, magic @ ..] = end;
-    Ok(u64::from_le_bytes(magic) == MAGIC && u32::from_le_bytes([v0, v1, v2, v3]) < 2)
 }
 
 fn check_files(

@@ -36,6 +36,7 @@ mod recent;
 mod rocksdb_wal;
 mod salvage;
 mod snapshot;
+mod sst_check;
 mod sst_writer;
 mod wal;
 

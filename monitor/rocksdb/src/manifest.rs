@@ -78,12 +78,12 @@ impl Manifest {
     }
 }
 
-/// The unread bytes of an edit.
-struct Fields<'a>(&'a [u8]);
+/// The unread bytes of an edit, or of an SST footer.
+pub(crate) struct Fields<'a>(pub(crate) &'a [u8]);
 
 impl Fields<'_> {
     /// Reads a varint.
-    fn varint(&mut self) -> Option<u64> {
+    pub(crate) fn varint(&mut self) -> Option<u64> {
         let mut value = 0;
         for shift in (0..64).step_by(7) {
             let (byte, rest) = self.0.split_first()?;

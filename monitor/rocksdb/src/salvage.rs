@@ -10,10 +10,11 @@ use mon_types::kv::Transaction;
 use mon_types::text;
 use rocksdb::{DB, Options};
 
-use crate::integrity::Integrity;
+use crate::integrity::{Integrity, numbered_files};
 use crate::mark::{SYNCED_FILE, Synced, SyncedMark};
 use crate::open::{STORE_FOLDER, lock};
 use crate::open_error::OpenError;
+use crate::sst_check::find_damage;
 use crate::store::RocksStore;
 
 /// How the files of a damaged store are made to open.
@@ -51,7 +52,15 @@ pub fn salvage(
     let mut options = Options::default();
     options.set_disable_auto_compactions(true);
     match method {
-        SalvageMethod::Repair => DB::repair(&options, scratch).map_err(rocksdb)?,
+        SalvageMethod::Repair => {
+            // The repair leaves out each SST file that it cannot open, but would abort on these.
+            for (_, table) in numbered_files(scratch, ".sst").map_err(io)? {
+                if matches!(find_damage(&table), Ok(Some(_))) {
+                    std::fs::remove_file(table).map_err(io)?;
+                }
+            }
+            DB::repair(&options, scratch).map_err(rocksdb)?;
+        }
         SalvageMethod::TruncateWal => {
             let synced = Synced { sequence: 0, ..SyncedMark::read(&folder).map_err(io)?.unwrap_or_default() };
             match Integrity::check(scratch, Some(synced)).map_err(io)? {

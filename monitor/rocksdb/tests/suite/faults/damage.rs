@@ -8,7 +8,7 @@ use std::sync::mpsc::{Receiver, sync_channel};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use mon_rocksdb::{OpenError, TableFormat, create};
+use mon_rocksdb::{OpenError, SalvageMethod, TableFormat, create, salvage};
 use mon_store::{KvStore, MemoryStore};
 use mon_types::kv::{Op, StoreError, Transaction};
 use rand::{RngExt, SeedableRng};
@@ -84,7 +84,7 @@ fn no_damage_goes_unnoticed() {
     assert!(total >= 2000 / one_in(SAMPLE_ONE_IN));
 }
 
-/// Regression: RocksDB aborted on the format version 1.
+/// Regression: RocksDB aborted on the format version 1, and on the flag of a hash index in the properties block.
 #[test]
 fn damage_of_an_sst_footer_is_harmless_or_detected() {
     const FOOTER: usize = 53;
@@ -94,13 +94,19 @@ fn damage_of_an_sst_footer_is_harmless_or_detected() {
     let sound = folder::read(&data).unwrap();
     let (path, content) = sound.iter().find(|(path, _)| path.ends_with(".sst")).unwrap();
     let content = content.as_deref().unwrap();
-    // The checksum type, and the format version.
-    for byte in [content.len() - FOOTER, content.len() - 12] {
+    let footer = content.len() - FOOTER;
+    assert!(content[footer + 2] < 0x80, "the offset of the metaindex is a varint of two bytes");
+    let metaindex = usize::from(content[footer + 1] & 0x7f) | usize::from(content[footer + 2]) << 7;
+    // The restart array and the trailer of the properties block, the checksum type, and the format version.
+    for byte in (metaindex - 13..metaindex).chain([footer, content.len() - 12]) {
         for bit in 0..8 {
             let mut damaged = sound.clone();
             damaged.insert(path.clone(), Damage::Bit { byte, bit }.apply(content));
             folder::restore(&damaged, &place);
             open_and_verify(&place, &expected).unwrap();
+            let salvaged = folder::scratch("mon-faults-");
+            let new = create(salvaged.path(), TableFormat::Reef).unwrap();
+            salvage(&place, &salvaged.path().join("scratch"), SalvageMethod::Repair, &new).unwrap();
         }
     }
     // A power cut may leave such a footer in a file that was still being written.
