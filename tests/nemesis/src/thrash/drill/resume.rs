@@ -104,11 +104,9 @@ impl Drill {
                 .arg(self.cluster.folder.join(name));
             RunOutcome::run(tool.arg("--mon-store-path").arg(&maps), "")?.ok()?;
         }
-        let monitor = self
-            .cluster
-            .indexes()
-            .find(|index| self.is_ready(*index))
-            .context("no monitor is in a quorum")?;
+        let monitor = wait::until("a monitor in a quorum", RECOVERY_TIMEOUT, || {
+            Ok(self.cluster.indexes().find(|index| self.is_ready(*index)))
+        })?;
         self.note(&self.ask_monitor(monitor, "restore-maps maps")?.ok()?);
         if slip == Some(Slip::Repeated) {
             // It may be refused, if the first import has ended the pause.
