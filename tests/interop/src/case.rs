@@ -39,6 +39,7 @@ mod ui;
 mod upgrade;
 mod verdicts;
 mod watch;
+mod write_load;
 
 use anyhow::Result;
 use serde_json::Value;
@@ -78,6 +79,7 @@ pub(crate) const ALL: &[Case] = &[
     case("leader::dies_and_returns", ALL_RELEASES, leader::dies_and_returns),
     case("leader::serves_ceph_mon_peons", ALL_RELEASES, leader::serves_ceph_mon_peons),
     case("leader::waits_for_old_leases", ALL_RELEASES, leader::waits_for_old_leases),
+    case("write_load::stalls_no_read", ALL_RELEASES, write_load::stalls_no_read),
     case("migration::there_and_back", ALL_RELEASES, migration::there_and_back),
     case("sync::from_ceph_mon", ALL_RELEASES, sync::from_ceph_mon),
     case("sync::to_ceph_mon", ALL_RELEASES, sync::to_ceph_mon),
