@@ -14,7 +14,7 @@ const TRAILER_BYTES: u64 = 5;
 /// The flag in the last byte of a block that has a hash index. Only data blocks may have one.
 const HASH_INDEX: u8 = 0x80;
 
-/// Returns what is damaged. RocksDB reports all other damage itself.
+/// Returns what is damaged. Other damage is left to RocksDB's checksums.
 pub(crate) fn find_damage(table: &Path) -> io::Result<Option<&'static str>> {
     let (file, mut footer) = (File::open(table)?, [0; FOOTER_BYTES as usize]);
     let Some(footer_at) = file.metadata()?.len().checked_sub(FOOTER_BYTES) else { return Ok(None) };
