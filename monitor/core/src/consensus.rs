@@ -272,6 +272,7 @@ impl Consensus {
     pub fn execute(&mut self, cx: &mut Cx<'_>, command: ConsensusCommand) -> Result<(), Halt> {
         match command {
             ConsensusCommand::StepDown => self.step_down(cx, AfterStepDown::TakePart)?,
+            ConsensusCommand::StepDownIfReplaceable => self.step_down_if_replaceable(cx)?,
             ConsensusCommand::QuorumExit => self.step_down(cx, AfterStepDown::StayOut)?,
             ConsensusCommand::QuorumEnter => {
                 self.cancel_quorum_exit();

@@ -42,6 +42,8 @@ pub struct QuorumView {
 pub enum ConsensusCommand {
     /// Hand over leadership. Without effect on a peon.
     StepDown,
+    /// The same, unless a netsplit would leave every successor with a smaller quorum.
+    StepDownIfReplaceable,
     /// Leave the quorum, and stay out until [`ConsensusCommand::QuorumEnter`].
     QuorumExit,
     QuorumEnter,

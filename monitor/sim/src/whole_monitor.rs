@@ -102,7 +102,9 @@ fn commands(request: &Request) -> Vec<AdminCommand> {
                 arguments: [("yes_i_really_mean_it".to_owned(), Json::Bool(true))].into(),
             };
             vec![match order {
-                ConsensusCommand::StepDown => monitor(json!({"prefix": "mon step-down"})),
+                ConsensusCommand::StepDown | ConsensusCommand::StepDownIfReplaceable => {
+                    monitor(json!({"prefix": "mon step-down"}))
+                }
                 ConsensusCommand::Scrub => monitor(json!({"prefix": "mon scrub"})),
                 ConsensusCommand::QuorumExit => socket("quorum exit"),
                 ConsensusCommand::QuorumEnter => socket("quorum enter"),

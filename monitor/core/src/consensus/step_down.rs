@@ -6,6 +6,7 @@ use mon_types::addr::AddrVec;
 use mon_types::id::Rank;
 use mon_types::message::StepDown;
 
+use crate::consensus::election::connectivity::has_better_leader;
 use crate::consensus::{Consensus, Role};
 use crate::cx::Cx;
 use crate::effect::{Halt, Level};
@@ -54,6 +55,21 @@ impl Consensus {
         self.after_step_down(cx, then)
     }
 
+    /// Steps down for a reason that is not worth a member of the quorum.
+    pub(super) fn step_down_if_replaceable(&mut self, cx: &mut Cx<'_>) -> Result<(), Halt> {
+        if self.successors(cx.now.mono).all(|rank| self.reaches_fewer(rank)) {
+            cx.out.log(Level::Info, "not stepping down: no other member can lead as large a quorum");
+            return Ok(());
+        }
+        self.step_down(cx, AfterStepDown::TakePart)
+    }
+
+    /// Whether a netsplit leaves a member with fewer peers than this monitor. Only the `connectivity` strategy knows.
+    fn reaches_fewer(&self, member: Rank) -> bool {
+        let (tracker, map) = (self.elector.scores.tracker(), self.members.monmap());
+        has_better_leader(tracker, map, member, self.members.me().into_iter())
+    }
+
     fn after_step_down(&mut self, cx: &mut Cx<'_>, then: AfterStepDown) -> Result<(), Halt> {
         match then {
             AfterStepDown::TakePart => Ok(()),
@@ -95,7 +111,7 @@ impl Consensus {
         let candidates = view.members.iter().copied().filter(|rank| *rank != view.leader);
         let flaws = |rank: &Rank| {
             let disk = self.disk_of(*rank, cx.now.mono);
-            (disk.is_full, disk.is_slow)
+            (disk.is_full, disk.is_slow, self.reaches_fewer(*rank))
         };
         let Some(successor) = self.successors(cx.now.mono).min_by_key(flaws) else { return Ok(()) };
         self.stepping = Some(Stepping { named: true, ..stepping });

@@ -13,7 +13,7 @@ impl Operations {
         self.state.observe_clock(cx);
         let can_step_down = self.state.quorum.as_ref().is_some_and(|it| it.is_leader && it.all_moncluster);
         if can_step_down && self.state.clock.take_step_down(cx.now.mono) {
-            self.consensus_commands.push(ConsensusCommand::StepDown);
+            self.consensus_commands.push(ConsensusCommand::StepDownIfReplaceable);
         }
     }
 

@@ -1,5 +1,7 @@
 //! Partial netsplits that last, under the `connectivity` strategy.
 
+use mon_core::quorum::ConsensusCommand;
+
 use crate::cluster::{Cluster, ms, seeds};
 
 /// Starts a cluster that node 0 leads. With five members the last one may not lead, like a tiebreaker.
@@ -83,6 +85,21 @@ fn a_monitor_that_starts_without_a_link_to_the_leader_gets_another_leader() {
         c.cut(0, 2);
         c.start(2);
         c.run_until("all members", ms(10_000), |c| c.quorum_size() == size);
+        assert_stable(&mut c, size);
+    }
+}
+
+/// A leader asks for this when its clock has jumped.
+#[test]
+fn an_optional_step_down_costs_no_member() {
+    // With three members only the leader reaches all others. With five, one more member that may lead does.
+    for (seed, (size, stays)) in seeds(4).flat_map(|seed| [(seed, (3, true)), (seed, (5, false))]) {
+        let mut c = up(seed, size);
+        c.cut(1, 2);
+        c.run(ms(10_000));
+        c.execute(0, ConsensusCommand::StepDownIfReplaceable);
+        c.run(ms(1000));
+        assert_eq!((c.leader() == Some(0), c.quorum_size()), (stays, size), "{}", c.describe());
         assert_stable(&mut c, size);
     }
 }
