@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use mon_core::consensus::Role;
 use mon_core::quorum::ConsensusCommand;
-use mon_types::monmap::ElectionStrategy;
+use mon_types::monmap::{ElectionStrategy, MonMap};
 
 use super::World;
 use crate::history::{Action, Key, Outcome};
@@ -144,7 +144,8 @@ impl<P: Process> World<P> {
                 return Some(format!("{} is {} in epoch {epoch}", name(index), role.as_str()));
             }
             let follows = consensus.learners().contains_key(&node.identity.name);
-            if voter.is_none() && !follows && core.consensus().has_ever_joined() && self.may_learn(index) {
+            let is_removed = voter.is_none() && !follows && core.consensus().has_ever_joined();
+            if is_removed && self.may_learn(index) && !self.may_look_copied(map, core.consensus().monmap()) {
                 return Some(format!("{} was removed and continues as {}", name(index), role.as_str()));
             }
             if voter.is_some_and(|rank| !consensus.view().is_some_and(|view| view.members.contains(&rank))) {
@@ -152,6 +153,13 @@ impl<P: Process> World<P> {
             }
         }
         (!consensus.can_propose()).then(|| format!("{} is {}", name(leader), consensus.paxos_state()))
+    }
+
+    /// Whether a monitor with the monmap `old` may take `new` for that of a copied store, and ignore it. If a majority was
+    /// replaced, only the time of the change tells the two apart, which needs correct clocks.
+    fn may_look_copied(&self, new: &MonMap, old: &MonMap) -> bool {
+        old.ranks.iter().filter(|name| new.rank_of(name).is_none()).count() >= old.majority()
+            && self.nodes.iter().any(|node| node.clock.wall_ms != 0)
     }
 
     /// Whether a member of this monitor's own monmap is left to send it one without it. Only real sessions
