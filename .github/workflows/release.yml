@@ -5,6 +5,9 @@ on:
     tags: ["v*"]
 permissions:
   contents: read
+env:
+  # For `mon --version`. The builds run in containers that cannot ask git.
+  MONCLUSTER_COMMIT: ${{ github.sha }}
 jobs:
   packages:
     runs-on: ubuntu-24.04
@@ -29,11 +32,11 @@ jobs:
           TOKEN: ${{ github.token }}
       - run: printf 'IMAGE=ghcr.io/%s\nVERSION=%s\n' "${GITHUB_REPOSITORY,,}" "${GITHUB_REF_NAME#v}" >>"$GITHUB_ENV"
       - name: The image of the operator and the monitor
-        run: docker build --push --tag "$IMAGE:$VERSION" .
+        run: docker build --push --build-arg MONCLUSTER_COMMIT --tag "$IMAGE:$VERSION" .
       - name: The drop-in images
         run: |
           for ceph in v18.2.7 v19.2.3 v20.2.4; do
-            docker build --push --file Dockerfile.ceph --build-arg "CEPH_IMAGE=quay.io/ceph/ceph:$ceph" --tag "$IMAGE/ceph:$ceph-$VERSION" .
+            docker build --push --build-arg MONCLUSTER_COMMIT --file Dockerfile.ceph --build-arg "CEPH_IMAGE=quay.io/ceph/ceph:$ceph" --tag "$IMAGE/ceph:$ceph-$VERSION" .
           done
       - name: The chart, with that image as its default
         run: |

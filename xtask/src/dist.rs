@@ -51,7 +51,7 @@ impl Deb {
 
 /// Builds `mon` in a profile and writes the release files. Returns the `.deb`, unless the build failed.
 pub(crate) fn dist(profile: &str, build: Build<'_>, report: &mut Report) -> Result<Option<Deb>> {
-    native::dist(report);
+    native::dist(report)?;
     let built = match profile {
         "dev" => build(&["mon"], report),
         _ => {

@@ -15,7 +15,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use anyhow::{Context, Result, bail, ensure};
+use anyhow::{Context, Result, ensure};
 
 use crate::gate::{Build, cargo};
 use crate::output::output;
@@ -30,6 +30,7 @@ pub(crate) const NAME: &str = "localhost/moncluster";
 const USER: u32 = 167;
 /// Maximum size of the image in bytes.
 const SIZE_MAX: u64 = 80_000_000;
+const UNIX_EPOCH: &str = "1970-01-01T00:00:00Z";
 
 /// The programs, and the packages that they come from.
 pub(crate) const PROGRAMS: [(&str, &str); 3] = [
@@ -114,7 +115,7 @@ pub(crate) fn pack(folder: &Path, tag: &str, out: &Path) -> Result<u64> {
         entrypoint: vec!["/usr/bin/mon".to_owned()],
         user: format!("{USER}:{USER}"),
         labels: labels(),
-        created: created()?,
+        created: created(),
     };
     image.write(out)
 }
@@ -142,7 +143,7 @@ pub(crate) fn of_one_program(name: &str, program: &str, content: &[u8], out: &Pa
         entrypoint: vec![format!("/{program}")],
         user: "65535:65535".to_owned(),
         labels: Vec::new(),
-        created: "1970-01-01T00:00:00Z".to_owned(),
+        created: UNIX_EPOCH.to_owned(),
     };
     image.write(out).map(drop)
 }
@@ -161,13 +162,10 @@ fn labels() -> Vec<(&'static str, String)> {
     ]
 }
 
-/// Returns the time of the commit, which is the same for every build.
-fn created() -> Result<String> {
-    let seconds = git(&["log", "-1", "--format=%cd", "--date=format-local:%Y-%m-%dT%H:%M:%SZ"])?;
-    if seconds.is_empty() {
-        bail!("this folder has no commits")
-    }
-    Ok(seconds)
+/// Returns the time of the commit, which is the same for every build. A source archive has no commit.
+fn created() -> String {
+    git(&["log", "-1", "--format=%cd", "--date=format-local:%Y-%m-%dT%H:%M:%SZ"])
+        .unwrap_or_else(|_| UNIX_EPOCH.to_owned())
 }
 
 pub(crate) fn git(arguments: &[&str]) -> Result<String> {

@@ -117,9 +117,10 @@ pub(crate) fn hosts(report: &mut Report) {
     install_missing(&HOSTS.iter().collect::<Vec<_>>(), report);
 }
 
-/// Installs the packages for `cargo xtask dist`.
-pub(crate) fn dist(report: &mut Report) {
-    install_missing(&BUILD.iter().chain(&DIST).collect::<Vec<_>>(), report);
+/// Installs the packages for `cargo xtask dist`. Fails without those that are needed only after the long build.
+pub(crate) fn dist(report: &mut Report) -> Result<()> {
+    build(report);
+    require(DIST.iter(), report)
 }
 
 /// Installs the packages for building the monitor.

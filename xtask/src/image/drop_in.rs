@@ -88,7 +88,7 @@ impl CephImage {
     fn write_with(self, mon: &Path, name: &str, scratch: &Path, out: &Path) -> Result<u64> {
         let layer = self.layer(mon, scratch)?;
         let Base { mut config, mut layers } = self.base;
-        let created = created()?;
+        let created = created();
         if let Some(diff_ids) = config["rootfs"]["diff_ids"].as_array_mut() {
             diff_ids.push(format!("sha256:{}", layer.digest).into());
         }
