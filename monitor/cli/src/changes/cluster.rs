@@ -117,7 +117,7 @@ impl Cluster {
     /// Returns the epoch and the encoding of the FSMap.
     pub(super) fn fsmap(&self) -> Result<(u32, Bytes), Failed> {
         let mut messages = self.client.subscribe(&[("fsmap", Version(0))]);
-        let received = wait(&self.runtime, MANAGER_TIMEOUT, async {
+        let received = wait(&self.runtime, TIMEOUT, async {
             loop {
                 if let Message::FsMap(message) = messages.recv().await? {
                     return Some((message.epoch, message.fsmap.to_bytes()));

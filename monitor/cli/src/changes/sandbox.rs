@@ -51,10 +51,11 @@ impl Sandbox {
         let (mut write, monmap) = (Transaction::new(), &cluster.monmap);
         put_versions(&mut write, "monmap", monmap.epoch.0, monmap.epoch.0);
         write.put("monmap", monmap.epoch.0.to_string(), monmap.to_bytes());
+        // This comes first, because missing caps fail a command at once, but a subscription only by its timeout.
+        let before = copy_osdmaps(cluster, requests, &mut write)?;
         let (epoch, fsmap) = cluster.fsmap()?;
         put_versions(&mut write, "mdsmap", epoch, epoch);
         write.put("mdsmap", epoch.to_string(), fsmap);
-        let before = copy_osdmaps(cluster, requests, &mut write)?;
         match cluster.query(json!({"prefix": "config dump"})) {
             Ok(dump) => {
                 for entry in items(&dump).filter(|entry| entry["mask"].as_str().is_none_or(str::is_empty)) {
