@@ -12,7 +12,7 @@ use mon_osdmap::placement::{Loss, PgMember};
 use crate::effect::Effect;
 use crate::host_probe::{LeaseProbe, LeaseState};
 use crate::job::{Computed, Job};
-use crate::service::{LocalContext, View};
+use crate::service::{LocalContext, View, osd};
 
 const PROBES_MAX: usize = 32;
 /// The pause before OSDs that gave no answer are asked again.
@@ -35,6 +35,8 @@ pub(super) struct Case {
     /// When to ask the OSDs. The verdict sets it once nothing else is missing.
     pub(super) probe_at: Option<Duration>,
     pub(super) leases: Option<LeaseState>,
+    /// Whether the OSDs are not asked again.
+    is_final: bool,
 }
 
 impl Witnesses {
@@ -59,12 +61,17 @@ pub(super) fn advance(here: &mut LocalContext<'_>, lost: BTreeMap<OsdId, i32>) {
     let effect = match witnesses.case(&view, &lost) {
         None => {
             let (map, (_, up)) = (map.clone(), view.maps.osd.counts());
-            witnesses.case = Some(Case { lost: lost.clone(), up, loss: None, probe_at: None, leases: None });
+            witnesses.case = Some(Case {
+                lost: lost.clone(),
+                up,
+                loss: None,
+                probe_at: None,
+                leases: None,
+                is_final: false,
+            });
             Effect::Compute(Job::new(move || Computed::HostLoss(map.placement().loss(&lost))))
         }
-        Some(Case {
-            loss: Some(loss), probe_at: Some(at), leases: None | Some(LeaseState::Unknown), ..
-        }) if view.now.mono >= *at => {
+        Some(Case { loss: Some(loss), probe_at: Some(at), is_final: false, .. }) if view.now.mono >= *at => {
             *at = view.now.mono + RETRY_INTERVAL;
             let placement = map.placement();
             let probe = |member: &PgMember| {
@@ -91,9 +98,20 @@ pub(crate) fn loss_computed(here: &mut LocalContext<'_>, loss: Loss) {
     record(here, |case| case.loss = Some(loss));
 }
 
-/// Handles the OSDs' answer.
+/// Handles the OSDs' answer. A valid lease may be the last one, if the OSDs have lost the hosts a moment after the
+/// monitors. So they are asked once more when it has ended.
 pub(crate) fn leases_probed(here: &mut LocalContext<'_>, state: LeaseState) {
-    record(here, |case| case.leases = Some(state));
+    let now = here.view.now.mono;
+    let lease_end = now.saturating_add(osd::longest_lease(here.live, now));
+    record(here, |case| {
+        let was_renewed = case.leases == Some(LeaseState::Renewed);
+        case.is_final = was_renewed || state == LeaseState::Expired;
+        match state {
+            LeaseState::Unknown if was_renewed => {}
+            LeaseState::Unknown | LeaseState::Expired => case.leases = Some(state),
+            LeaseState::Renewed => (case.leases, case.probe_at) = (Some(state), Some(lease_end)),
+        }
+    });
 }
 
 fn record(here: &mut LocalContext<'_>, change: impl FnOnce(&mut Case)) {

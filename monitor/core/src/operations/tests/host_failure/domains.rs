@@ -51,13 +51,28 @@ fn a_wide_verdict_needs_the_osds_to_have_lost_the_hosts_too() {
     run(&mut at_min_size, json!({"prefix": "osd pool set", "pool": "data", "var": "min_size", "val": "3"}));
     for (mut world, hosts) in [(at_min_size, &[3][..]), (with_sites(), &[2, 3])] {
         assert!(witness(&mut world, hosts, LeaseState::Renewed));
-        assert!(!witness(&mut world, hosts, LeaseState::Expired), "the answer holds for this outage");
+        assert!(!witness(&mut world, hosts, LeaseState::Expired), "the answer holds for one lease");
         let [line] = logged(&mut world, "Host 192.0.2.13 is silent").try_into().unwrap();
         assert!(line.ends_with("other OSDs still reach it"), "{line}");
         answer_all(&mut world);
         assert!(witness(&mut world, hosts, LeaseState::Unknown));
         assert!(witness(&mut world, hosts, LeaseState::Expired));
         assert_eq!(down(&world), hosts);
+    }
+}
+
+#[test]
+fn a_valid_lease_is_checked_once_more_when_it_has_ended() {
+    for answer in [LeaseState::Expired, LeaseState::Renewed, LeaseState::Unknown] {
+        let mut world = with_sites();
+        assert!(witness(&mut world, &[2], LeaseState::Renewed));
+        assert!((0..3).any(|_| witness(&mut world, &[2], answer)));
+        match answer {
+            LeaseState::Expired => assert_eq!(down(&world), [2]),
+            LeaseState::Renewed | LeaseState::Unknown => {
+                assert!(!(0..6).any(|_| witness(&mut world, &[2], LeaseState::Expired)));
+            }
+        }
     }
 }
 
