@@ -328,7 +328,10 @@ impl PoolChange<'_> {
             return is_withheld || !after.activates(pool, &mapped);
         };
         let has_no_primary = mapped.is_empty() && present(&old.up).next().is_some();
-        let stops = is_withheld || has_no_primary || !after.activates(pool, &self.serving(old));
+        let loses_site = after.stops_after_backfill(pool, &mapped)
+            && (!before.stops_after_backfill(old_pool, &present(&old.up).collect::<Vec<_>>())
+                || old.up != new.up);
+        let stops = is_withheld || has_no_primary || loses_site || !after.activates(pool, &self.serving(old));
         stops && before.activates(old_pool, &present(&old.acting).collect::<Vec<_>>())
     }
 

@@ -38,6 +38,12 @@ impl Peering {
         osds.len() >= pool.min_size.into() && spans_sites
     }
 
+    /// Whether a PG stops once this up set has its data. A complete up set becomes the acting set, even if it spans too few
+    /// sites (`PeeringState::calc_replicated_acting_stretch`).
+    pub(super) fn stops_after_backfill(&self, pool: &Pool, up: &[i32]) -> bool {
+        up.len() >= pool.size.into() && !self.activates(pool, up)
+    }
+
     /// Returns the number of buckets of a type that these OSDs are in.
     pub(super) fn spread(&self, kind: i32, osds: &[i32]) -> usize {
         osds.iter().filter_map(|osd| self.buckets.get(&(kind, *osd))).collect::<BTreeSet<_>>().len()

@@ -164,6 +164,17 @@ fn a_pg_is_inactive_on_an_osd_with_too_many_or_in_too_few_sites() {
 }
 
 #[test]
+fn old_replicas_supply_a_missing_site_only_to_an_incomplete_up_set() {
+    let sites = PeeringCrush { bucket_count: 3, bucket_target: 3, bucket_barrier: 1, mandatory_member: NONE };
+    let before = with_pool(&map(3), |pool| pool.peering_crush = Some(sites));
+    assert_eq!(impact(&before, &with_pool(&before, |pool| pool.size = 2)).inactive.len(), 64);
+    assert_eq!(
+        impact(&before, &with_osds(&before, &[0], |osd| osd.weight = FixedWeight::ZERO)).inactive.len(),
+        0
+    );
+}
+
+#[test]
 fn a_new_osd_counts_as_up_and_a_smaller_size_is_harm() {
     let grown = impact(&map(4), &with_osds(&map(5), &[4], |osd| osd.state = OsdState::EXISTS));
     assert!(grown.pgs_moved >= pgs_on(&map(5), &[4]) && !grown.is_harmful(), "{grown:?}");
