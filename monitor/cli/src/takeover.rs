@@ -58,6 +58,7 @@ pub(crate) struct TakeoverArgs {
 struct Report {
     checked: Vec<String>,
     problems: Vec<String>,
+    skipped: Vec<&'static str>,
 }
 
 impl Report {
@@ -65,8 +66,14 @@ impl Report {
         self.checked.push(what);
     }
 
+    /// Prints why a check cannot run here, and remembers it for the last line.
+    fn skip(&mut self, what: &'static str, why: &str) {
+        println!("not checked: {what}, because {why}");
+        self.skipped.push(what);
+    }
+
     /// Prints the results, and fails if there is a problem.
-    fn conclude(self) -> Result<(), String> {
+    fn conclude(&self) -> Result<(), String> {
         self.checked.iter().for_each(|what| println!("checked: {what}"));
         self.problems.iter().for_each(|problem| println!("problem: {problem}"));
         match self.problems.len() {
@@ -91,7 +98,8 @@ pub(crate) fn run(args: TakeoverArgs) -> Result<Exit, Failed> {
             .map(|()| "the store (see --rehearse), clients that are not connected now"),
     }?;
     report.conclude().map_err(|why| Failed::new(Exit::Failure, why))?;
-    println!("ready for takeover. Not checked: {unchecked}, and other hosts");
+    report.skipped.push(unchecked);
+    println!("ready for takeover. Not checked: {}, and other hosts", report.skipped.join(", "));
     Ok(Exit::Success)
 }
 

@@ -211,3 +211,30 @@ fn a_rehearsal_changes_nothing_and_finds_what_would_fail() {
     std::fs::remove_file(dev.path("mon.a/keyring")).unwrap();
     assert!(rehearse(1).contains("would not start: keyring"));
 }
+
+#[test]
+fn a_takeover_may_not_change_the_release() {
+    let dev = stopped("1");
+    let check = |line: &str| {
+        for (release, code, expected) in [
+            ("reef", 0, "ready for takeover"),
+            ("tentacle", 1, "would upgrade the cluster irreversibly"),
+            ("pacific", 1, "would not start"),
+        ] {
+            let printed = output(mon(&dev, line).env("CEPH_ARGS", format!("--mon-release={release}")), code);
+            assert!(printed.contains(expected), "{printed}");
+        }
+    };
+    check("check-takeover --rehearse mon.a");
+    let _monitor = start(&dev, "a", "");
+    check("check-takeover");
+}
+
+#[test]
+fn a_rehearsal_names_what_it_lacks() {
+    let dev = stopped("1");
+    let printed = output(mon(&dev, "check-takeover --rehearse mon.a").env("PATH", "/nonexistent"), 0);
+    assert!(printed.lines().any(|it| it.starts_with("ready") && it.contains("the way back")), "{printed}");
+    let printed = output(&mut mon(&dev, "check-takeover --rehearse mon.x"), 1);
+    assert!(printed.contains("mon.x has no store") && !printed.contains("mkfs"), "{printed}");
+}

@@ -11,6 +11,7 @@ use mon_options::{Options, opt};
 use mon_types::monmap::MonMap;
 
 use super::Report;
+use super::problems::check_configured_release;
 use super::systemd::{Program, Setup};
 use super::unit::{self, Service};
 use crate::args::{Invocation, ceph_mon};
@@ -113,6 +114,11 @@ pub(super) fn check(settings: &Settings, data: &Path, monmap: &MonMap, report: &
     }
     if settings.fsid.is_some_and(|fsid| fsid != monmap.fsid) {
         report.problem(format!("mon.{name} would not start: set fsid to {} in its ceph.conf", monmap.fsid));
+    }
+    if !settings.core.follows_release
+        && let Some(problem) = check_configured_release(settings.release, monmap)
+    {
+        report.problem(problem);
     }
     if std::fs::read_to_string(data.join("kv_backend")).is_ok_and(|backend| backend.trim() == "leveldb") {
         report.problem(format!(

@@ -65,6 +65,10 @@ impl Local {
 }
 
 fn running_names() -> Result<BTreeSet<String>, String> {
+    // As in sd_booted(3). In a chroot, systemctl ignores its commands and succeeds.
+    if !Path::new("/run/systemd/system").exists() {
+        return Err("it is not running here".into());
+    }
     let list = [
         "list-units",
         "--plain",
@@ -109,6 +113,6 @@ fn orchestrator_advice(goal: Program) -> Option<String> {
     };
     Some(format!(
         "{owner} manages the monitors here, so nothing was changed. Give them {image}:\n  {commands}\n\
-         The whole procedure is in /usr/share/doc/moncluster/{guide}.md"
+         The whole procedure is in docs/guides/{guide}.md, which the package installs in /usr/share/doc/moncluster"
     ))
 }

@@ -1,5 +1,6 @@
 //! Checks of ceph-mon's replies for problems that prevent a takeover.
 
+use mon_daemon::startup::release;
 use mon_options::opt::{self, Support};
 use mon_options::{MonName, Options, Table};
 use mon_types::addr::PORT_MSGR2;
@@ -106,8 +107,15 @@ impl SetOption {
 
 /// Returns one line for each problem, with the remedy.
 pub(super) fn find(facts: &Facts) -> Vec<String> {
-    let checks =
-        [check_release, check_osd_release, check_monitors, check_clients, check_msgr1, check_options];
+    let checks = [
+        check_release,
+        check_release_option,
+        check_osd_release,
+        check_monitors,
+        check_clients,
+        check_msgr1,
+        check_options,
+    ];
     checks.into_iter().flat_map(|check| check(facts)).collect()
 }
 
@@ -132,6 +140,28 @@ fn check_release(facts: &Facts) -> Vec<String> {
         }
     }
     problems
+}
+
+/// Covers the monitors of other hosts, which usually have the same ceph.conf. No monitor reads this option from the database.
+fn check_release_option(facts: &Facts) -> Vec<String> {
+    let applies = |option: &&SetOption| {
+        option.name == opt::MON_RELEASE.name() && option.is_for_monitors() && option.source != DATABASE
+    };
+    let configured = facts.options.iter().filter(applies).filter_map(|option| option.value.parse().ok());
+    configured.filter_map(|release| check_configured_release(release, &facts.monmap)).collect()
+}
+
+/// ceph-mon ignores `mon_release`, so a wrong value has its first effect at the takeover.
+pub(super) fn check_configured_release(configured: Release, monmap: &MonMap) -> Option<String> {
+    let cluster = release::of_monmap(monmap).filter(|cluster| *cluster != configured.number())?;
+    let effect = if cluster < configured.number() && cluster.can_upgrade_to(configured.number()) {
+        "the takeover would upgrade the cluster irreversibly"
+    } else {
+        "moncluster would not start"
+    };
+    Some(format!(
+        "mon_release is {configured}, but the cluster is at {cluster}, so {effect}: unset mon_release"
+    ))
 }
 
 /// moncluster cannot write an OSD map in the encodings from before Nautilus. ceph-mon prints `unknown` for a map
@@ -226,6 +256,7 @@ fn check_options(facts: &Facts) -> Vec<String> {
 
 #[cfg(test)]
 mod tests {
+    use mon_types::id::MapEpoch;
     use mon_types::monmap::MonInfo;
     use serde_json::json;
 
@@ -248,6 +279,7 @@ mod tests {
     /// Returns the problems of a healthy Reef cluster after `change` is applied.
     fn problems_after(change: impl FnOnce(&mut Facts)) -> String {
         let mut monmap = MonMap {
+            epoch: MapEpoch(1),
             min_mon_release: ReleaseNumber(18),
             persistent_features: MonFeatures::all(Release::Reef),
             ..MonMap::default()
@@ -307,6 +339,16 @@ mod tests {
         }
         assert!(problems("").contains("shows no require_osd_release"));
         assert!(problems("umbrella").contains("supports nautilus to tentacle"));
+    }
+
+    #[test]
+    fn mon_release_must_be_unset_or_that_of_the_cluster() {
+        let problems = |value: &str| {
+            problems_after(|facts| facts.options.push(option("mon.b", &format!("mon_release={value}"))))
+        };
+        assert_eq!(["", "reef", "18"].map(problems), [""; 3]);
+        assert!(problems("tentacle").contains("would upgrade the cluster irreversibly"));
+        assert!(problems("quincy").contains("would not start"));
     }
 
     #[test]

@@ -31,6 +31,10 @@ pub(super) fn copy_store(data: &Path, copy: &Path) -> Result<(), Failed> {
     let failed = |why: &dyn std::fmt::Display| Failed::new(Exit::Failure, format!("cannot rehearse: {why}"));
     rehearsal::copy_data(data, copy).map_err(|error| match error.exit {
         Exit::StoreLocked => failed(&"a monitor runs on this store: stop it, or check without --rehearse"),
+        Exit::StoreMissing => failed(&format!(
+            "{} has no store: name a monitor's data directory, such as /var/lib/ceph/mon/ceph-a",
+            data.display()
+        )),
         Exit::NoSpace => failed(&format!("{} has too little space for a copy: set TMPDIR", copy.display())),
         _ => failed(&error),
     })
@@ -81,7 +85,7 @@ pub(super) fn rehearse(
     };
     let options = host::unit_options(&name, is_here, report).map_or_else(
         || {
-            println!("not checked: a unit, because no ceph-mon@{name}.service runs this directory");
+            report.skip("a unit", &format!("no ceph-mon@{name}.service runs this directory"));
             configured(&name)
         },
         Ok,
@@ -116,7 +120,7 @@ pub(super) fn rehearse(
         match found.and_then(|it| way_back::check_isolation().map(|()| it.run_on(copy))) {
             Ok(Ok(checked)) => report.checked(checked),
             Ok(Err(why)) => report.problem(why),
-            Err(why) => println!("not checked: the way back, because {why}"),
+            Err(why) => report.skip("the way back", &why),
         }
     }
     Ok(())

@@ -55,9 +55,7 @@ pub(super) fn run(args: &ClusterArgs, needs_all: bool, report: &mut Report) -> R
         });
     }
     if !has_monitor {
-        println!(
-            "not checked: a monitor's unit, files and addresses, because this user sees no store on this host"
-        );
+        report.skip("a monitor's unit, files and addresses", "this user sees no store on this host");
     }
 
     let store = MemoryStore::new();

@@ -145,7 +145,9 @@ impl Switch<'_> {
         self.ceph_mon()
             .map_err(|why| format!("{why}, so there is no way back: install the cluster's release"))?;
         if !args.skip_rehearsal {
-            way_back::check_isolation().map_err(|why| format!("{why}: pass --skip-rehearsal"))?;
+            way_back::check_isolation().map_err(|why| {
+                format!("cannot rehearse, because {why}: correct that, or pass --skip-rehearsal")
+            })?;
         }
         if self.local.setup == Setup::DropIn && !systemd::link(name).exists() {
             return Err(format!(

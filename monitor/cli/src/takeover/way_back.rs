@@ -39,7 +39,7 @@ impl CephMon {
         if text.contains("moncluster") {
             Err(format!("{path} is moncluster"))
         } else if major.is_none_or(|major| major < release) {
-            Err(format!("this host's ceph-mon {version} is older than the cluster's release {release}"))
+            Err(format!("this host's ceph-mon {version} is older than the monitor's release {release}"))
         } else {
             Ok(Self { path, version })
         }
@@ -81,6 +81,9 @@ impl CephMon {
 
 /// Fails if this user cannot create the namespace.
 pub(super) fn check_isolation() -> Result<(), String> {
+    Command::new("ip")
+        .output()
+        .map_err(|_| "`ip` from the package iproute2 or iproute is not on the PATH")?;
     output(isolated().arg("true"))
         .map(drop)
         .map_err(|why| format!("no network namespace can be created ({why})"))
