@@ -36,3 +36,4 @@ pub use consensus::sync::force_sync;
 pub use consensus::{is_fenced, request_fence};
 pub use service::auth::stored_mon_key;
 pub use service::config::stored_options;
+pub use service::osd::timeout_of_read_leases;

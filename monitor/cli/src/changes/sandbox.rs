@@ -74,7 +74,7 @@ impl Sandbox {
         let create = |name: &String| {
             let store = MemoryStore::new();
             store.apply(&writes, true)?;
-            Ok((settings(monmap, name)?, store))
+            Ok((settings(monmap, &before, name)?, store))
         };
         let count = if requests.iter().any(Request::needs_monmap) { monmap.ranks.len() } else { 1 };
         let members = monmap.ranks.iter().take(count).map(create).collect::<Result<_, Failed>>()?;
@@ -158,7 +158,7 @@ fn put_versions(write: &mut Transaction, service: &str, first: u32, last: u32) {
 }
 
 /// Returns the settings of a monitor that changes no map by itself, although no daemon reports to it.
-fn settings(monmap: &MonMap, name: &str) -> Result<Settings, Failed> {
+fn settings(monmap: &MonMap, osdmap: &OsdMap, name: &str) -> Result<Settings, Failed> {
     let mut options = Options::new(MonName { id: name.into(), cluster: "ceph".into() });
     for (name, value) in [
         (opt::MON_OSD_DOWN_OUT_INTERVAL.name(), "0"),
@@ -171,6 +171,14 @@ fn settings(monmap: &MonMap, name: &str) -> Result<Settings, Failed> {
         (opt::PAXOS_TRIM_MIN.name(), "1"),
     ] {
         options.set(name, value, Source::Override);
+    }
+    // The database's value does not apply while a ceph-mon is in the quorum, or if the monitors' ceph.conf has one.
+    if let Some(timeout) = mon_core::timeout_of_read_leases(osdmap) {
+        options.set(
+            opt::MON_HOST_FAILURE_TIMEOUT.name(),
+            timeout.as_secs_f64().to_string(),
+            Source::Override,
+        );
     }
     release::resolve(&Settings::from_options(&options, true)?, release::of_monmap(monmap))
 }

@@ -68,6 +68,7 @@ pub(crate) use self::epoch::prune::pinned_epochs;
 pub(crate) use self::epoch::share::{OSDMAP_TOPIC, is_catching_up, is_old_epoch, last_epoch_in, maps_from};
 pub(crate) use self::epoch::trim::{clean_epochs, untrimmed};
 pub(crate) use self::pg::prime::install_index;
+pub use self::pool::read_lease::timeout_of_read_leases;
 pub(crate) use self::pool::read_lease::{chosen_lease, default_lease, longest_lease};
 pub(crate) use self::query::{all_metadata, count_by_property, osds_by_host, summary, summary_json};
 pub(crate) use self::snaps::log_lost_purged_snaps;

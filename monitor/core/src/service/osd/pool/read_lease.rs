@@ -7,8 +7,8 @@
 use std::time::Duration;
 
 use mon_options::opt;
-use mon_osdmap::pool::Pool;
-use mon_osdmap::pool::{OptionValue, PoolOption};
+use mon_osdmap::OsdMap;
+use mon_osdmap::pool::{OptionValue, Pool, PoolOption};
 use mon_types::message::MMonCommand;
 use serde_json::json;
 
@@ -40,6 +40,14 @@ fn lease_of(pool: &Pool) -> Option<Duration> {
 /// Returns the lease that an administrator has given a pool.
 pub(crate) fn chosen_lease(pool: &Pool) -> Option<Duration> {
     lease_of(pool).filter(|lease| !is_marked(*lease))
+}
+
+/// Returns a `mon_host_failure_timeout` with which the monitors keep the leases of this map, or `None` if any value does.
+pub fn timeout_of_read_leases(map: &OsdMap) -> Option<Duration> {
+    map.pools.iter().find_map(|(_, pool)| match lease_of(pool) {
+        Some(lease) => is_marked(lease).then(|| lease.saturating_add(MARK)),
+        None => Some(Duration::ZERO),
+    })
 }
 
 fn from_secs(secs: f64) -> Duration {
