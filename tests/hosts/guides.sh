@@ -29,7 +29,8 @@ create() {
     install_package
     on a grep -q check-takeover /usr/share/bash-completion/completions/mon
     on a grep -q '^.TH mon 1' /usr/share/man/man1/mon.1
-    on a dpkg-query --show --showformat '${Recommends}' moncluster | grep psmisc
+    on a dpkg-query --show --showformat '${Recommends}' moncluster | grep psmisc | grep iproute2
+    on a dpkg --listfiles moncluster | grep -x /usr/share/doc/moncluster/docs/guides/cephadm.md
     run configure a
     for host in b c; do copy a $host /etc/ceph; done
     for host in c b a; do run create $host; done

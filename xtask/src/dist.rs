@@ -18,18 +18,24 @@ use crate::{licenses, native, paths};
 const VERSION: &str = env!("CARGO_PKG_VERSION");
 const PACKAGING: &str = "monitor/cli/packaging";
 /// Files of the repository, and where the packages install them under `/usr`.
-const COPIED: [(&str, &str); 7] = [
+const COPIED: [(&str, &str); 5] = [
     ("monitor/cli/packaging/alerts.yaml", "share/moncluster/alerts.yaml"),
     ("monitor/cli/packaging/moncluster@.service", "lib/systemd/system/moncluster@.service"),
     ("monitor/cli/packaging/ceph-mon.conf", "share/moncluster/ceph-mon.conf"),
     ("monitor/cli/packaging/tmpfiles.conf", "lib/tmpfiles.d/moncluster.conf"),
-    ("CHANGELOG.md", "share/doc/moncluster/CHANGELOG.md"),
-    ("NOTICE", "share/doc/moncluster/NOTICE"),
     ("LICENSE", "share/doc/moncluster/copyright"),
 ];
-/// The guides that an administrator needs on the host.
-const GUIDES: [&str; 8] =
-    ["install", "takeover", "upgrade", "backup", "recovery", "ceph-image", "cephadm", "rook"];
+/// The manual. It keeps the layout of the repository, so that its links work on a host.
+const MANUAL: [&str; 8] = [
+    "README.md",
+    "ARCHITECTURE.md",
+    "CHANGELOG.md",
+    "CONTRIBUTING.md",
+    "NOTICE",
+    "SECURITY.md",
+    "docs",
+    "charts/moncluster/README.md",
+];
 const COMPLETIONS: [(&str, &str); 3] = [
     ("bash", "share/bash-completion/completions/mon"),
     ("zsh", "share/zsh/vendor-completions/_mon"),
@@ -104,12 +110,12 @@ fn stage(built: &Path, usr: &Path) -> Result<()> {
     for (from, to) in COPIED {
         install(&usr.join(to), &fs::read(from).with_context(|| format!("cannot read {from}"))?)?;
     }
-    for guide in GUIDES {
-        install(
-            &usr.join(format!("share/doc/moncluster/{guide}.md")),
-            &fs::read(format!("docs/guides/{guide}.md"))?,
-        )?;
-    }
+    output(
+        Command::new("cp")
+            .args(["--recursive", "--parents"])
+            .args(MANUAL)
+            .arg(usr.join("share/doc/moncluster")),
+    )?;
     install(&usr.join(licenses::DIRECTORY).join(licenses::FILE), licenses::third_party()?.as_bytes())?;
     for (shell, to) in COMPLETIONS {
         install(&usr.join(to), output(Command::new(&mon).args(["completions", shell]))?.as_bytes())?;
