@@ -19,6 +19,8 @@ const ACTIONS: [&str; 4] = ["command", "login", "write", "mkdir"];
 /// `/proc` shows another PID namespace.
 const PROC: &str = "/run/proc";
 const MEMORY_MIB_MAX: u64 = 512;
+/// The default of `mds_beacon_mon_down_grace`.
+const MON_DOWN_GRACE_SECS: u64 = 60;
 /// All full maps stay until the trim.
 const SETTINGS: &str = "mon osdmap full prune enabled = false\nosd beacon report interval = 10\n";
 
@@ -46,6 +48,7 @@ pub(super) fn run(plan: Plan<'_>, size: u32) -> Result<()> {
     // ceph-mon is first, because the last situation trims the store.
     for (kind, situations) in [(Kind::CephMon, Situation::COMPARED), (Kind::Moncluster, Situation::ALL)] {
         cluster.restart_as(vec![kind; cluster.monitors.len()])?;
+        wait_for_steady_state(&mut cluster)?;
         for (index, situation) in situations.iter().enumerate() {
             let name = format!("{kind}, {situation:?}");
             let Figures { waits, memory_mib, elections } =
@@ -87,6 +90,15 @@ fn age(cluster: &Cluster, epochs: u32) -> Result<()> {
         |epoch| json!({"prefix": "osd set-nearfull-ratio", "ratio": 0.85 - f64::from(epoch % 2) / 100.0});
     admin.run_all((0..epochs).map(change), 1)?;
     admin.run_all(names().map(|name| json!({"prefix": "osd erasure-code-profile rm", "name": name})), 1)
+}
+
+/// After a restart of the monitors, ceph-mon gives an MDS a longer grace, and moncluster has yet to reach the daemons.
+fn wait_for_steady_state(cluster: &mut Cluster) -> Result<()> {
+    cluster.wait_for("the grace after an election to end", |cluster| {
+        let age = cluster.admin.json("quorum_status")?["quorum_age"].as_u64().context("no quorum age")?;
+        ensure!(age > MON_DOWN_GRACE_SECS, "the quorum is {age} s old");
+        Ok(())
+    })
 }
 
 fn measure(cluster: &mut Cluster, situation: Situation, size: u32) -> Result<Figures> {

@@ -57,7 +57,7 @@ impl Situation {
     pub(super) const COMPARED: &[Self] = Self::ALL.split_at(5).0;
 
     pub(super) fn stalls_ceph_mon(self) -> bool {
-        matches!(self, Self::DeadCrowd | Self::GreedyReads | Self::GreedyWrites)
+        matches!(self, Self::Failover | Self::DeadCrowd | Self::GreedyReads | Self::GreedyWrites)
     }
 
     /// Returns the number of elections that belong to it. A monitor joins by one.
