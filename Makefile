@@ -4,10 +4,10 @@ CARGO ?= cargo
 .PHONY: demo demo-k8s test test-system soak check advisories docs dist fix interop setup
 
 demo: rust ## step-by-step demo from scratch: three monitors, the ceph CLI, a leader failure
-	$(CARGO) run --quiet --profile demo --package xtask -- demo
+	$(CARGO) run --profile demo --package xtask -- demo
 
 demo-k8s: rust ## demo on a local Kubernetes cluster (or that of KUBECONFIG): chart, a whole Ceph cluster, a dead node
-	$(CARGO) run --quiet --profile demo --package xtask -- k8s demo
+	$(CARGO) run --profile demo --package xtask -- k8s demo
 
 test: rust ## the tests that need no root: unit, store and daemon tests, samples of the simulator and crash points
 	$(CARGO) xtask test
