@@ -147,8 +147,12 @@ fn check_release_option(facts: &Facts) -> Vec<String> {
     let applies = |option: &&SetOption| {
         option.name == opt::MON_RELEASE.name() && option.is_for_monitors() && option.source != DATABASE
     };
-    let configured = facts.options.iter().filter(applies).filter_map(|option| option.value.parse().ok());
-    configured.filter_map(|release| check_configured_release(release, &facts.monmap)).collect()
+    let problem = |SetOption { source, section, value, .. }: &SetOption| match value.parse() {
+        Ok(release) => check_configured_release(release, &facts.monmap),
+        Err(_) if value.is_empty() => None,
+        Err(why) => Some(format!("mon_release for [{section}] in {source} is invalid: {why}")),
+    };
+    facts.options.iter().filter(applies).filter_map(problem).collect()
 }
 
 /// ceph-mon ignores `mon_release`, so a wrong value has its first effect at the takeover.
@@ -348,6 +352,7 @@ mod tests {
         };
         assert_eq!(["", "reef", "18"].map(problems), [""; 3]);
         assert!(problems("tentacle").contains("would upgrade the cluster irreversibly"));
+        assert!(problems("octopus").contains("for [mon.b] in ceph.conf is invalid"));
         assert!(problems("quincy").contains("would not start"));
     }
 
