@@ -12,6 +12,7 @@ use rocksdb::{CompactOptions, DB};
 
 use crate::content::Content;
 use crate::damage::check_compactions;
+use crate::free_space::check_free_space;
 use crate::raw::{KeyRange, merge_ranges};
 
 /// Maximum number of queued hints. Further hints are dropped: RocksDB compacts automatically later.
@@ -85,9 +86,13 @@ fn run(db: &DB, content: Option<&Content>, waiting: &Receiver<KeyRange>, waiters
         let mut ranges: Vec<KeyRange> = std::iter::once(first).chain(waiting.try_iter()).collect();
         let served = std::mem::take(&mut *waiters.lock().unwrap_or_else(PoisonError::into_inner));
         // Flush first: RocksDB has not seen the recent deletes yet.
-        let flushed = content.map_or(Ok(()), Content::flush);
+        let flushed = check_free_space(db.path(), 0).and_then(|_| content.map_or(Ok(()), Content::flush));
+        if flushed.is_err() {
+            served.into_iter().for_each(|done| done(flushed.clone()));
+            continue;
+        }
         if !served.is_empty() {
-            let flushed = flushed.and_then(|()| content.map_or(Ok(()), Content::retire_all));
+            let flushed = content.map_or(Ok(()), Content::retire_all);
             db.compact_range_opt(None::<&[u8]>, None::<&[u8]>, &options);
             let outcome = flushed.and_then(|()| check_compactions(db));
             served.into_iter().for_each(|done| done(outcome.clone()));

@@ -8,7 +8,7 @@
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use bytes::Bytes;
 use mon_store::{DiskSpace, Page};
@@ -16,6 +16,7 @@ use mon_types::kv::{KvRead, PageLimit, StoreError, Transaction};
 use rocksdb::DB;
 use rocksdb::checkpoint::Checkpoint;
 
+use crate::free_space::check_free_space;
 use crate::net_effect::NetEffect;
 use crate::parked::Parked;
 use crate::raw::{self, to_store_error};
@@ -32,8 +33,6 @@ pub(crate) struct Content {
     pub(crate) db: Arc<DB>,
     /// Held while SST files are written. Lock it before the other mutexes.
     flushing: Mutex<Parking>,
-    /// Time of the last successful free-space check, and the bytes appended since.
-    last_space_check: Mutex<Option<(Instant, u64)>>,
     /// The first write error. Nothing is written after it, because the state on disk is unknown.
     failure: OnceLock<StoreError>,
     pub(crate) path: PathBuf,
@@ -55,12 +54,8 @@ const EARLY_RETIRE_DIVISOR: u64 = 64;
 /// Parking needs free disk space of this many times the size of the WAL files that it keeps.
 const PARKING_SPACE_FACTOR: u64 = 16;
 
-/// Bytes that must stay free, because the WAL or a compaction may write that much at any moment.
-pub(crate) const RESERVE_BYTES: u64 = 4 << 20;
-
-/// A free-space check is valid for this many written bytes, and for `SPACE_CHECK_INTERVAL`.
-const SPACE_CHECK_BYTES: u64 = RESERVE_BYTES / 4;
-const SPACE_CHECK_INTERVAL: Duration = Duration::from_millis(20);
+/// Delay after which a flush that found no free space is tried again.
+pub(crate) const NO_SPACE_RETRY: Duration = Duration::from_secs(1);
 
 impl Content {
     /// Starts a new WAL. Everything replayed from old WAL files must already be in SST files.
@@ -69,7 +64,6 @@ impl Content {
         Ok(Self {
             wal: journal,
             recent: Recent::new(Parked::new(path.clone())).into(),
-            last_space_check: Mutex::default(),
             db,
             flushing: PARKING.into(),
             failure: OnceLock::new(),
@@ -93,13 +87,6 @@ impl Content {
             // Backpressure: flushes are slower than WAL writes, so writers wait instead of filling the memory.
             drop(lock(&self.flushing));
         }
-        let checked_recently = lock(&self.last_space_check).as_mut().is_some_and(|(at, since)| {
-            *since += writes.iter().map(|write| write.size_bytes()).sum::<u64>();
-            *since < SPACE_CHECK_BYTES && at.elapsed() < SPACE_CHECK_INTERVAL
-        });
-        if !checked_recently {
-            self.check_free_space(0)?;
-        }
         self.with_wal(|journal| journal.append(writes, sync))
     }
 
@@ -108,7 +95,7 @@ impl Content {
         lock(&self.recent).add(appended);
     }
 
-    /// Writes all added changes to an SST file, or parks them.
+    /// Writes all added changes to an SST file, or parks them. Without free space this fails, and can be repeated.
     pub(crate) fn flush(&self) -> Result<(), StoreError> {
         self.with_flush_lock(|parking| {
             let (records, sequence) = lock(&self.recent).freeze();
@@ -117,7 +104,9 @@ impl Content {
                 let current =
                     self.with_wal(|journal| journal.sync_up_to(sequence).map(|()| journal.number()))?;
                 let net = NetEffect::from_records(&records);
-                self.check_free_space(net.size_bytes())?;
+                if let Err(no_space) = check_free_space(&self.path, net.size_bytes() as u64) {
+                    return Ok(Err(no_space));
+                }
                 // Reading the current WAL file could leave stale pages of it in the page cache.
                 let parks_before = if parking.logs_max > 0 { current } else { 0 };
                 let others = lock(&self.recent).parked.park(&net, parks_before);
@@ -130,8 +119,8 @@ impl Content {
             }
             let _frozen = lock(&self.recent).take_frozen();
             lock(&self.wal).mark_flushed(sequence);
-            Ok(())
-        })
+            Ok(Ok(()))
+        })?
     }
 
     /// Retires the oldest WAL file if it is due, or if few live values remain in it and it is needed for reuse.
@@ -165,7 +154,9 @@ impl Content {
             return Ok(Some(left));
         }
         if bytes > 0 {
-            self.check_free_space(bytes)?;
+            if check_free_space(&self.path, bytes as u64).is_err() {
+                return Ok(Some(NO_SPACE_RETRY));
+            }
             let parked = lock(&self.recent).parked.in_log(log);
             let mut table = SstWriter::new(&self.db);
             for read in parked.values() {
@@ -188,8 +179,7 @@ impl Content {
         if let Some(failure) = self.failure.get() {
             return Err(failure.clone());
         }
-        // If free space cannot be measured, nothing is parked; `check_free_space` reports the error before any
-        // write.
+        // If free space cannot be measured, nothing is parked.
         let free = DiskSpace::measure(&self.path).map_or(0, |space| space.bytes_available);
         let logs_max = parking.logs_max.min(free / PARKING_SPACE_FACTOR / LOG_BYTES);
         work(Parking { logs_max, ..*parking }).map_err(|error| self.failure.get_or_init(|| error).clone())
@@ -220,7 +210,7 @@ impl Content {
 
     /// Creates a checkpoint in a new directory, with everything that was appended.
     pub(crate) fn copy_to(&self, path: &Path) -> Result<(), StoreError> {
-        self.check_free_space(0)?;
+        check_free_space(&self.path, 0)?;
         let (_flushing, journal) = (lock(&self.flushing), lock(&self.wal));
         let what = format!("copying the store to {}", path.display());
         Checkpoint::new(&*self.db)
@@ -243,29 +233,6 @@ impl Content {
         };
         work(&mut journal).map_err(|error| self.failure.get_or_init(|| failure(error)).clone())
     }
-
-    fn check_free_space(&self, bytes: usize) -> Result<(), StoreError> {
-        let checked = check_free_space(&self.path, bytes);
-        *lock(&self.last_space_check) = checked.is_ok().then(|| (Instant::now(), 0));
-        checked
-    }
-}
-
-/// Fails if the disk is nearly full. Debian's RocksDB aborts the process when an append finds the disk full, so the
-/// monitor exits before that, with its own message and exit code.
-pub(crate) fn check_free_space(path: &Path, bytes: usize) -> Result<(), StoreError> {
-    let measured = DiskSpace::measure(path);
-    let free = measured.map_err(|error| StoreError::Backend(format!("measuring the disk: {error}")))?;
-    let needed = RESERVE_BYTES + bytes as u64;
-    if free.bytes_available >= needed {
-        return Ok(());
-    }
-    Err(StoreError::NoSpace(format!(
-        "{} has {} kB of space left and needs {}",
-        path.display(),
-        free.bytes_available >> 10,
-        needed >> 10
-    )))
 }
 
 /// RocksDB only receives frozen or parked changes, and those shadow it for as long as a reader holds the lock.

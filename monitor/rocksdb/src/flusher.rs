@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use mon_types::kv::StoreError;
 
-use crate::content::Content;
+use crate::content::{Content, NO_SPACE_RETRY};
 
 /// Handle of the flush thread. Dropping it completes the requested flush.
 pub(crate) struct Flusher {
@@ -36,14 +36,23 @@ impl Flusher {
 }
 
 fn run(content: &Content, waiting: &Receiver<()>) -> Result<(), StoreError> {
-    let mut due = None;
+    let (mut due, mut needs_flush) = (None, false);
     loop {
         match waiting.recv_timeout(due.unwrap_or(Duration::MAX)) {
-            Ok(()) => content.flush()?,
+            Ok(()) => needs_flush = true,
             Err(RecvTimeoutError::Timeout) => {}
             Err(RecvTimeoutError::Disconnected) => return Ok(()),
         }
-        due = content.retire()?;
+        if needs_flush {
+            match content.flush() {
+                Ok(()) => needs_flush = false,
+                Err(StoreError::NoSpace(_)) => {}
+                Err(error) => return Err(error),
+            }
+        }
+        // Retiring a WAL file may free the space that the flush needs.
+        let next_retire = content.retire()?;
+        due = if needs_flush { Some(NO_SPACE_RETRY) } else { next_retire };
     }
 }
 

@@ -20,6 +20,7 @@ mod content;
 mod convert;
 mod damage;
 mod flusher;
+mod free_space;
 mod in_use;
 mod integrity;
 mod log_file;

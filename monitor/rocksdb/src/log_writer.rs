@@ -10,7 +10,7 @@ use std::os::unix::fs::{FileExt, OpenOptionsExt};
 use std::path::Path;
 
 use bytes::{Buf, BufMut, Bytes};
-use rustix::fs::{OFlags, fcntl_setfl};
+use rustix::fs::{FallocateFlags, OFlags, fallocate, fcntl_setfl};
 
 use crate::batch::{PADDING_HEADER, padding_header};
 use crate::log_file::{BLOCK, NUMBERED_HEADER, numbered_payload, trailer, write_numbered_header};
@@ -71,6 +71,12 @@ impl LogWriter {
         let _ = fcntl_setfl(&file, OFlags::DIRECT);
         let file_length = file.metadata()?.len();
         Ok(Self { file, number, length: 0, file_length, buffer: Vec::new() })
+    }
+
+    /// Allocates disk space for the first `bytes` of the file, without changing its length.
+    pub(crate) fn reserve(&self, bytes: u64) {
+        // Some file systems cannot reserve space. A full disk then fails the next write.
+        let _ = fallocate(&self.file, FallocateFlags::KEEP_SIZE, 0, bytes);
     }
 
     pub(crate) fn number(&self) -> u32 {
@@ -150,10 +156,8 @@ impl LogWriter {
 
 impl Drop for LogWriter {
     fn drop(&mut self) {
-        if self.file_length > self.length {
-            // Readers recognize the data after the last record, so a failure is harmless.
-            let _ = self.file.set_len(self.length);
-        }
+        // This also frees the reserved space. Readers recognize the data after the last record, so a failure is harmless.
+        let _ = self.file.set_len(self.length);
     }
 }
 

@@ -250,7 +250,7 @@ fn open_database(
     let in_use = InUse::mark(folder)?;
     // RocksDB writes its info log while it opens a store, and must not run out of space there: see options.rs.
     let space = mon_store::DiskSpace::measure(folder).map_err(|error| OpenError::from_io(folder, &error))?;
-    if space.bytes_available < crate::content::RESERVE_BYTES {
+    if space.bytes_available < crate::free_space::RESERVE_BYTES {
         return Err(OpenError::NoSpace(folder.into()));
     }
     if folder.join("CURRENT").exists() {

@@ -50,10 +50,14 @@ impl Recent {
         self.newer.all.extend(Some(record).filter(|record| !record.entries.is_empty()));
     }
 
-    /// Freezes the records for a flush. Returns them and their last sequence number. The previous flush must be
-    /// complete.
+    /// Freezes the records for a flush. Returns them and their last sequence number. They include those of a flush
+    /// that was postponed.
     pub(crate) fn freeze(&mut self) -> (Vec<Appended>, u64) {
-        self.frozen = std::mem::take(&mut self.newer);
+        let newer = std::mem::take(&mut self.newer);
+        match self.frozen.all.is_empty() {
+            true => self.frozen = newer,
+            false => self.frozen.all.extend(newer.all),
+        }
         (self.frozen.all.clone(), self.sequence)
     }
 

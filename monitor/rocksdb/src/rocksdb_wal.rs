@@ -13,7 +13,8 @@ use rocksdb::checkpoint::Checkpoint;
 use rocksdb::{DB, WriteBatch, WriteOptions};
 
 use crate::batch::Batch;
-use crate::content::{RESERVE_BYTES, check_free_space, lock};
+use crate::content::lock;
+use crate::free_space::{RESERVE_BYTES, check_free_space};
 use crate::mark::{SYNCED_FILE, SyncedMark};
 use crate::raw::to_store_error;
 use crate::snapshot::DbSnapshot;
@@ -47,7 +48,12 @@ impl RocksDbWal {
         let ops = || writes.iter().flat_map(|write| write.ops());
         let mut batch = Batch::new(0, ops().map(Batch::size_max).sum());
         ops().for_each(|op| batch.add(op));
-        check_free_space(&self.path, batch.bytes().len())?;
+        // RocksDB has preallocated the WAL of the current memtable, but not that of the next one.
+        let bytes = batch.bytes().len() as u64;
+        let in_memtable = self.db.property_int_value("rocksdb.cur-size-active-mem-table").ok().flatten();
+        if in_memtable.is_none_or(|used| used + bytes > MEMTABLE_BYTES / 8 * 7) {
+            check_free_space(&self.path, bytes)?;
+        }
         let mut options = WriteOptions::default();
         options.set_sync(sync);
         let mut mark = lock(&self.mark);

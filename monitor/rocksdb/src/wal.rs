@@ -23,6 +23,7 @@ use bytes::Bytes;
 use mon_types::kv::Transaction;
 
 use crate::batch::{self, Batch};
+use crate::free_space::check_free_space;
 use crate::integrity::log_files;
 use crate::log_writer::{LogWriter, WalPosition};
 use crate::mark::SyncedMark;
@@ -31,6 +32,8 @@ use crate::mark::SyncedMark;
 const SEQUENCE_GAP: u64 = 1 << 28;
 /// Size in bytes at which a WAL file is finished. The content of two files can be in memory.
 pub(crate) const LOG_BYTES: u64 = 8 << 20;
+/// Disk space that a WAL file reserves. The part beyond [`LOG_BYTES`] takes the writes while the disk is full.
+const RESERVED_BYTES: u64 = 2 * LOG_BYTES;
 /// Name of a retired WAL file that is kept for reuse. RocksDB ignores files with unknown names.
 const SPARE_FILE: &str = "SPARE";
 
@@ -113,7 +116,8 @@ impl Wal {
             self.written += u64::from(batch.count());
         }
         let finishes = self.finished.back().is_none_or(|log| log.last <= self.flushed)
-            && self.log.length() >= self.log_bytes;
+            && self.log.length() >= self.log_bytes
+            && check_free_space(&self.folder, self.log_bytes).is_ok();
         if sync || finishes {
             self.sync_up_to(self.written)?;
         }
@@ -206,6 +210,8 @@ fn next_log(folder: &Path, after: u64) -> io::Result<LogWriter> {
     let path = log_path(folder, number);
     ignore_not_found(std::fs::rename(folder.join(SPARE_FILE), &path))?;
     let log = LogWriter::open(&path, number)?;
+    // On a nearly full disk, leave room for the flush of this file, and as much again as it takes itself.
+    log.reserve(check_free_space(folder, LOG_BYTES).map_or(0, |more| RESERVED_BYTES.min(more / 2)));
     File::open(folder)?.sync_all()?;
     Ok(log)
 }

@@ -3,19 +3,19 @@
 use std::path::Path;
 use std::process::Command;
 
-use mon_rocksdb::{OpenError, TableFormat, create, open};
+use mon_rocksdb::{OpenError, TableFormat, WalWriter, create, open, open_with};
 use mon_store::KvStore;
 use mon_types::kv::{KvRead, StoreError, Transaction};
 use rand::{Rng, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
-/// A mounted tmpfs of 40 MB, unmounted at the end.
+/// A mounted tmpfs, unmounted at the end.
 struct SmallDisk(tempfile::TempDir);
 
 impl SmallDisk {
-    fn mounted() -> Self {
+    fn mounted(megabytes: u32) -> Self {
         let disk = Self(tempfile::tempdir().unwrap());
-        let mounted = mount(&["-t", "tmpfs", "-o", "size=40m", "tmpfs"], disk.path());
+        let mounted = mount(&["-t", "tmpfs", "-o", &format!("size={megabytes}m"), "tmpfs"], disk.path());
         assert!(mounted, "cannot mount a tmpfs: run this test as root");
         disk
     }
@@ -47,7 +47,7 @@ fn put(key: u64) -> [Transaction; 1] {
 
 #[test]
 fn full_then_read_only() {
-    let disk = SmallDisk::mounted();
+    let disk = SmallDisk::mounted(40);
     let store = create(disk.path(), TableFormat::Reef).unwrap();
     let mut acknowledged = 0;
     let error = loop {
@@ -56,8 +56,6 @@ fn full_then_read_only() {
             Err(error) => break error,
         }
     };
-    // The error comes before the disk is completely full, where RocksDB may abort the process (found by the
-    // nemesis).
     assert!(matches!(&error, StoreError::NoSpace(_)), "{error:?}");
     assert!(store.apply(&put(acknowledged + 2), true).is_err(), "a store that failed takes no more writes");
     drop(store);
@@ -75,4 +73,36 @@ fn full_then_read_only() {
     assert!(mount(&["-o", "remount,ro"], disk.path()));
     let error = open(disk.path(), TableFormat::Reef).unwrap_err();
     assert!(matches!(error, OpenError::ReadOnly { .. }), "{error:?}");
+}
+
+/// Another program fills the disk, early and late in a WAL file.
+#[test]
+fn writes_continue_on_a_full_disk_and_flushes_resume_afterwards() {
+    let own = WalWriter::default();
+    for (wal, before) in [(own, 1), (own, 75), (own, 90), (WalWriter::RocksDb, 1)] {
+        let disk = SmallDisk::mounted(128);
+        drop(create(disk.path(), TableFormat::Reef).unwrap());
+        let store = open_with(disk.path(), TableFormat::Reef, wal).unwrap();
+        let write = |mut keys: std::ops::Range<u64>| keys.try_for_each(|key| store.apply(&put(key), true));
+        let compact = || {
+            let (done, outcome) = std::sync::mpsc::channel();
+            store.compact(Box::new(move |result| done.send(result).unwrap()));
+            outcome.recv().unwrap()
+        };
+        write(0..before).unwrap();
+        if before > 80 {
+            // The first WAL file is finished, and its flush must not meet the filler halfway.
+            compact().unwrap();
+        }
+        let filler = disk.path().join("filler");
+        assert!(std::fs::write(&filler, vec![0; 128 << 20]).is_err());
+        assert_eq!(write(before..before + 60), Ok(()), "{wal:?} after {before} writes");
+        assert!(matches!(compact(), Err(StoreError::NoSpace(_))));
+        std::fs::remove_file(filler).unwrap();
+        write(before + 60..200).unwrap();
+        compact().unwrap();
+        drop(store);
+        let store = open(disk.path(), TableFormat::Reef).unwrap();
+        assert_eq!(store.scan("p", "", usize::MAX).unwrap().len(), 200);
+    }
 }
