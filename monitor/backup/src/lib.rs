@@ -15,7 +15,7 @@ pub use retention::Retention;
 pub use target::{Entry, Listed, Target, Upload};
 
 /// The free space that a copy leaves on a file system that a monitor may use. Below it, a monitor with the default
-/// `mon_data_avail_crit` rejects writes.
+/// `mon_data_avail_crit` raises `MON_DISK_CRIT`, and ceph-mon does not start.
 pub const SHARED_DISK_PERCENT: u8 = 6;
 
 /// Why a backup cannot be written or read.

@@ -154,8 +154,6 @@ bugs! {
     /// `operations/parse_and_authorize.rs`: the peon leaves the caps check to the leader, and the leader assumes
     /// that the peon did it.
     CapsUncheckedOnForward,
-    /// `operations/propose.rs`: a leader whose disk is full accepts writes.
-    FullDiskIgnored,
     /// `operations/submit.rs`: reads are answered from the local store without confirmation. Jepsen's first finding in
     /// etcd and Consul.
     ReadUnconfirmed,
@@ -283,7 +281,6 @@ impl Bug {
                 | Self::RoutedToAnother
                 | Self::ReplyBeforeUpdate
                 | Self::CapsUncheckedOnForward
-                | Self::FullDiskIgnored
                 | Self::ReadUnconfirmed
                 | Self::SubscriptionGap
                 | Self::SubscriptionRepeats

@@ -263,8 +263,12 @@ impl Operations {
         self.started.get_or_insert(cx.now.mono);
         let was_paused = self.is_paused();
         let was_taken_over = self.state.stored.is_taken_over;
+        let was_stretched = self.is_stretched();
         let changed = self.state.refresh(cx)?;
         self.close_sessions_after_pause(cx, was_paused);
+        if self.is_stretched() && !was_stretched {
+            self.close_misplaced_osd_sessions(cx);
+        }
         if is_first || changed.contains(&ConfigDb::NAME) || was_taken_over != self.state.stored.is_taken_over
         {
             cx.out.push(Effect::PublishOptions(self.state.stored.clone()));
@@ -402,7 +406,6 @@ impl Operations {
         }
         self.drop_abandoned_mgr_commands(cx);
         self.expire_ignored_forwards(cx);
-        self.close_misplaced_osd_sessions(cx);
         match self.state.quorum {
             Some(_) => self.state.upkeep_due = true,
             None => self.expire_waiting_operations(cx),
@@ -450,6 +453,14 @@ impl Operations {
 
     pub fn set_disk_usage(&mut self, cx: &mut Cx<'_>, disk: DiskUse) {
         health::update_disk_usage(&mut self.state.local_context(cx), disk);
+    }
+
+    /// Returns whether this monitor's disk is down to `mon_data_avail_crit`.
+    #[must_use]
+    pub fn is_disk_full(&self) -> bool {
+        let DiskUse { bytes_available, bytes_total, .. } = self.state.live.health.disk;
+        let percent = bytes_available.saturating_mul(100).checked_div(bytes_total);
+        percent.is_some_and(|percent| percent <= self.state.settings.disk_error_percent)
     }
 
     pub fn set_local_check(&mut self, cx: &mut Cx<'_>, code: &'static str, check: Option<LocalCheck>) {

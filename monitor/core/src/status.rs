@@ -24,7 +24,7 @@ pub struct Status {
     pub ready: bool,
     /// Whether the monitor serves nobody because its disk is hung.
     pub is_disk_hung: bool,
-    /// Whether the monitor would reject writes as the leader, because its disk is nearly full.
+    /// Whether the monitor's disk is down to `mon_data_avail_crit`.
     pub is_disk_full: bool,
     /// While the host's clock is not trusted: the trusted time minus the monotonic time, in milliseconds.
     pub wall_offset_ms: Option<i64>,

@@ -177,7 +177,7 @@ impl Backups {
     }
 
     /// Returns the free space that a backup must leave. On its own file system, the store needs room for a compaction
-    /// above the level at which the monitor rejects writes.
+    /// above `mon_data_avail_crit`.
     fn available_percent_min(&self, target: &Target, disk: DiskUse) -> u8 {
         let store_percent = disk.bytes_store.saturating_mul(100).checked_div(disk.bytes_total).unwrap_or(0);
         let needed =

@@ -78,7 +78,7 @@ pub enum Class {
     /// A leader with a forwarded write cannot send until another leader has committed the write. Only in runs that
     /// focus on it.
     MutedLeader,
-    /// A disk is nearly full, so its monitor rejects writes while it leads. Only in runs with services.
+    /// A disk is nearly full, so its monitor steps down if it leads. Only in runs with services.
     FullDisk,
 }
 

@@ -12,32 +12,6 @@ pub struct DiskSpace {
     pub bytes_available: u64,
 }
 
-/// Thresholds of free space, in percent.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct DiskLimits {
-    /// Warn at or below this (`mon_data_avail_warn`).
-    pub warn_percent: u8,
-    /// Reject writes at or below this (`mon_data_avail_crit`).
-    pub stop_percent: u8,
-}
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum DiskLevel {
-    /// Enough space.
-    Enough,
-    /// Low: warn.
-    Low,
-    /// Full: reject writes while there is still room to keep the store intact.
-    Critical,
-}
-
-impl Default for DiskLimits {
-    /// Returns Ceph's defaults.
-    fn default() -> Self {
-        Self { warn_percent: 30, stop_percent: 5 }
-    }
-}
-
 impl DiskSpace {
     /// Whether less than `percent` would be free after a write of `bytes`.
     #[must_use]
@@ -64,37 +38,11 @@ impl DiskSpace {
         let percent = (u128::from(self.bytes_available) * 100).checked_div(u128::from(self.bytes_total));
         percent.map_or(100, |percent| percent.min(100) as u8)
     }
-
-    /// Returns the level of the free space under these limits.
-    #[must_use]
-    pub fn level(&self, limits: DiskLimits) -> DiskLevel {
-        let percent = self.available_percent();
-        if percent <= limits.stop_percent {
-            DiskLevel::Critical
-        } else if percent <= limits.warn_percent {
-            DiskLevel::Low
-        } else {
-            DiskLevel::Enough
-        }
-    }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn limits_include_their_value() {
-        let level =
-            |bytes_available| DiskSpace { bytes_total: 1000, bytes_available }.level(DiskLimits::default());
-        assert_eq!(level(1000), DiskLevel::Enough);
-        assert_eq!(level(310), DiskLevel::Enough);
-        assert_eq!(level(309), DiskLevel::Low);
-        assert_eq!(level(60), DiskLevel::Low);
-        assert_eq!(level(59), DiskLevel::Critical);
-        assert_eq!(level(0), DiskLevel::Critical);
-        assert_eq!(DiskSpace::default().level(DiskLimits::default()), DiskLevel::Enough);
-    }
 
     #[test]
     fn this_file_system_has_a_size() {

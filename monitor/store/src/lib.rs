@@ -18,7 +18,7 @@ mod writer;
 pub mod conformance;
 
 pub use changes::Changes;
-pub use disk::{DiskLevel, DiskLimits, DiskSpace};
+pub use disk::DiskSpace;
 pub use memory::MemoryStore;
 pub use mon_types::kv::Page;
 pub use store::{CompactionCallback, Digest, KvStore};

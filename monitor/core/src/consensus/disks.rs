@@ -45,7 +45,7 @@ impl Consensus {
         is_slow.then(|| self.disks.own.expected(now))
     }
 
-    /// Records whether this monitor's disk is too full to take writes as the leader.
+    /// Records whether this monitor's disk is nearly full, so that another member should lead.
     ///
     /// # Errors
     /// When the monitor must halt.

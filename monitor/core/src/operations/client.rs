@@ -89,12 +89,14 @@ impl Operations {
         }
     }
 
-    /// Closes the sessions of OSDs that belong to other monitors. The OSDs find those monitors by themselves.
+    pub(super) fn is_stretched(&self) -> bool {
+        self.monmap().stretch_mode && self.osdmap().stretch.enabled
+    }
+
+    /// Closes the sessions of OSDs that belong to other monitors, when stretch mode starts. The OSDs find those monitors
+    /// by themselves.
     pub(super) fn close_misplaced_osd_sessions(&mut self, cx: &mut Cx<'_>) {
         let elsewhere = self.misplaced_osds(cx);
-        if elsewhere.is_empty() {
-            return;
-        }
         let sessions = self.state.sessions.iter();
         let misplaced = sessions.filter(|(_, session)| {
             osd_of(&session.requester.entity).is_some_and(|osd| elsewhere.contains(&osd))

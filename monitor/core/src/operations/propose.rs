@@ -266,35 +266,12 @@ impl Operations {
         let Some(call) = &operation.call else {
             return self.state.prepare(cx, &operation.requester, &operation.message);
         };
-        if let Some(reply) = self.disk_full_reply()
-            && !osd::START_COMMANDS.contains(&call.name())
-        {
-            return Ok(Prepared::unchanged(reply));
-        }
         match call.command.run {
             Run::Write(run) => self.state.prepare_command(cx, run, call),
             Run::Read(_) | Run::LongRead(_) | Run::Scan(_) | Run::Constant(_) | Run::Consensus(..) => {
                 Err(Halt::Invariant(format!("'{}' is not a write, but was queued as one", call.name())))
             }
         }
-    }
-
-    /// Returns whether this monitor would reject writes as the leader.
-    #[must_use]
-    pub fn is_disk_full(&self) -> bool {
-        self.disk_full_reply().is_some()
-    }
-
-    /// Returns the reply that rejects a write while the leader's disk is nearly full.
-    fn disk_full_reply(&self) -> Option<CommandReply> {
-        let disk = self.state.live.health.disk;
-        let percent = disk.bytes_available.saturating_mul(100).checked_div(disk.bytes_total)?;
-        let full = percent <= self.state.settings.disk_error_percent && !bug::is_on(Bug::FullDiskIgnored);
-        full.then(|| {
-            let name = &self.state.identity.name;
-            let text = format!("mon.{name} has only {percent}% of its disk left: free up space first");
-            CommandReply::refused(Errno::ENOSPC, text)
-        })
     }
 
     /// Replies to the operations of a committed value, after [`Operations::refresh`] has loaded it.

@@ -26,7 +26,7 @@ use super::Operations;
 use super::operation::{Operation, Origin};
 use crate::bug::{self, Bug};
 use crate::effect::{CommandReply, Halt};
-use crate::service::request::{Answer, Errno, Prepared};
+use crate::service::request::{Answer, Prepared};
 
 /// Identifies a write, to recognise its duplicates.
 #[derive(Debug)]
@@ -106,10 +106,9 @@ impl ReplyCache {
         else {
             return false;
         };
-        // A late duplicate of a rejected write might succeed, so rejections are cached too, unless the disk is
-        // full.
+        // A late duplicate of a rejected write might succeed, so rejections are cached too.
         let is_forgotten = matches!(prepared, Prepared::Unchanged(_)) && bug::is_on(Bug::RefusalForgotten);
-        let number = id.tid.filter(|_| reply.code != Errno::ENOSPC.code() && !is_forgotten);
+        let number = id.tid.filter(|_| !is_forgotten);
         // A rejected command may be retried with the same operation ID. "Nothing to do" is cached: a late retry
         // might find something to do.
         let name = id.operation_id.filter(|_| reply.code == 0);

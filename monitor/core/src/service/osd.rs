@@ -75,7 +75,7 @@ pub(crate) use self::snaps::log_lost_purged_snaps;
 pub(crate) use self::stretch::osds_in_other_sites;
 
 /// A starting OSD sends these, and exits if they fail (`OSD::init`). So they pass on a nearly full disk, and in a pause.
-pub(crate) const START_COMMANDS: [&str; 2] = ["osd crush set-device-class", "osd crush create-or-move"];
+const START_COMMANDS: [&str; 2] = ["osd crush set-device-class", "osd crush create-or-move"];
 
 /// The OSD map service.
 pub(crate) struct Osd;

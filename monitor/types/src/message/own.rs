@@ -165,7 +165,7 @@ pub struct DiskStatus {
     pub sync_ms: u32,
     /// Whether syncs have been slow for a while.
     pub is_slow: bool,
-    /// Whether the sender would reject writes as the leader.
+    /// Whether the sender's disk is down to `mon_data_avail_crit`.
     pub is_full: bool,
 }
 

@@ -169,7 +169,7 @@ fn mon_down_is_raised_muted_and_cleared() {
 }
 
 #[test]
-fn a_full_disk_warns_and_then_stops_writes() {
+fn a_nearly_full_disk_raises_a_health_check_and_stops_no_write() {
     let mut world = World::of_release(Release::Reef);
     let mut disk = DiskUse { bytes_total: 1000, bytes_available: 200, bytes_store: 10 };
     world.with(|services, cx| services.set_disk_usage(cx, disk));
@@ -183,7 +183,7 @@ fn a_full_disk_warns_and_then_stops_writes() {
     world.with(|services, cx| services.set_disk_usage(cx, disk));
     world.settle();
     assert!(world.text(&json!({"prefix": "health"})).starts_with("HEALTH_ERR"));
-    assert_eq!(world.run(&json!({"prefix": "config-key set", "key": "k", "val": "x"})).code, -28);
+    assert_eq!(world.run(&json!({"prefix": "config-key set", "key": "k", "val": "x"})).code, 0);
 }
 
 #[test]

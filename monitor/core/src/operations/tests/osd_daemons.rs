@@ -342,7 +342,7 @@ fn the_highest_bucket_type_has_no_location_whatever_its_name() {
 }
 
 #[test]
-fn an_osd_starts_while_the_disk_of_the_leader_is_nearly_full() {
+fn daemons_are_served_while_the_disk_of_the_leader_is_nearly_full() {
     let mut world = two_sites();
     run(&mut world, json!({"prefix": "osd down", "ids": ["3"]}));
     let disk = DiskUse { bytes_total: 1000, bytes_available: 40, bytes_store: 10 };
@@ -350,13 +350,17 @@ fn an_osd_starts_while_the_disk_of_the_leader_is_nearly_full() {
     world.settle();
     let osd = world.open_session(1, "osd.3", "allow profile osd");
     let place = ["host=h3", "root=default"];
-    for (command, code) in [
-        (json!({"prefix": "osd crush set-device-class", "class": "ssd", "ids": ["3"]}), 0),
-        (json!({"prefix": "osd crush create-or-move", "id": 3, "weight": 1.0, "args": place}), 0),
-        (json!({"prefix": "osd crush reweight", "name": "osd.3", "weight": 2.0}), -28),
+    for command in [
+        json!({"prefix": "osd crush set-device-class", "class": "ssd", "ids": ["3"]}),
+        json!({"prefix": "osd crush create-or-move", "id": 3, "weight": 1.0, "args": place}),
     ] {
-        assert_eq!(world.run_as(osd, &command).code, code, "{command}");
+        assert_eq!(world.run_as(osd, &command).code, 0, "{command}");
     }
+    // An MDS ignores the result of this command, and passes the client's caps on.
+    let mds = world.open_session(2, "mds.a", "allow profile mds");
+    let evict = json!({"prefix": "osd blocklist", "blocklistop": "add", "addr": "10.0.0.9:0/7"});
+    assert_eq!(world.run_as(mds, &evict).code, 0);
+    assert_eq!(world.services.osdmap().blocklist.len(), 1);
     let boot = boot_message(&world, 3);
     world.client_send(osd, 0, boot);
     assert!(world.services.osdmap().is_up(OsdId(3)));

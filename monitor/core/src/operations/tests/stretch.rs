@@ -230,6 +230,21 @@ fn osds_must_connect_to_monitors_of_their_site() {
 }
 
 #[test]
+fn renaming_the_sites_disconnects_no_osd() {
+    let mut world = stretched();
+    world.effects.clear();
+    let rename =
+        |from: &str, to: &str| json!({"prefix": "osd crush rename-bucket", "srcname": from, "dstname": to});
+    run_all(&mut world, &[rename("dc1", "east"), rename("dc2", "west")]);
+    world.open_session(200, "osd.1", "allow profile osd");
+    world.open_session(201, "osd.2", "allow profile osd");
+    // An established session is not checked again.
+    run_all(&mut world, &[rename("east", "dc2"), rename("west", "dc1")]);
+    world.advance_secs(5);
+    assert!(!world.effects.iter().any(|effect| matches!(effect, Effect::CloseSession { .. })));
+}
+
+#[test]
 fn stretch_mode_can_be_disabled() {
     let mut world = stretched();
     let disable = |rule: &str| json!({"prefix": "mon disable_stretch_mode", "crush_rule": rule, "yes_i_really_mean_it": true});
