@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use mon_cephx::authorizer::Authorizer;
 use mon_cephx::client::{ClientHandshake, rotating_secrets};
+use mon_cephx::methods::{AuthMethods, RequiredMethods};
 use mon_cephx::msgr1::Hello;
 use mon_cephx::rotating::{SERVICES, rotate};
 use mon_cephx::server::{AuthView, Context, ServerHandshake, Step, TicketTtl};
@@ -41,9 +42,11 @@ pub(crate) fn cephx(input: &[u8]) {
 
 fn server(kind: CryptoKind, secure: bool, first: &[u8], second: &[u8], rng: &mut ChaCha8Rng) {
     let view = view(kind);
-    let mut context = Context { view: &view, wall: NOW, secure, allow_keyless_daemons: !secure, rng };
+    let methods =
+        RequiredMethods { cluster: AuthMethods { cephx: true, none: !secure }, service: AuthMethods::CEPHX };
+    let mut context = Context { view: &view, wall: NOW, secure, methods, rng };
     if let Ok(hello) = Hello::from_bytes(first)
-        && let Ok(method) = hello.method(&view, Features(u64::MAX))
+        && let Ok(method) = hello.method(&view, methods, Features(u64::MAX))
     {
         let step = ServerHandshake::new().hello(&mut context, method, &hello);
         assert!(!matches!(step, Step::Done(_)), "a msgr1 client is authenticated without a challenge");
@@ -100,7 +103,6 @@ fn view(kind: CryptoKind) -> AuthView {
         mon_fallback: None,
         allowed_ciphers: BTreeSet::from([CryptoKind::Aes, CryptoKind::Aes256k]),
         service_cipher: kind,
-        allow_none: false,
         allow_insecure_reclaim: false,
         ttl,
     }

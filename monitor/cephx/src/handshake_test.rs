@@ -11,6 +11,7 @@ use proptest::prelude::*;
 
 use crate::authorizer::{Authorizer, unauthenticated_request};
 use crate::client::{ClientHandshake, rotating_secrets};
+use crate::methods::{AuthMethods, RequiredMethods};
 use crate::protocol::{Authenticate, CONNECTION_SECRET_BYTES, GET_AUTH_SESSION_KEY};
 use crate::rejection::Rejection;
 use crate::server::{AuthView, Authenticated, IdOrigin, METHOD_CEPHX, METHOD_NONE, Step};
@@ -144,8 +145,8 @@ fn auth_none_is_accepted_only_if_configured() {
     let refusal = rejected(Server::new(&strict).request(METHOD_NONE, &payload));
     assert_eq!((refusal.clone(), refusal.code()), (Rejection::Method(METHOD_NONE), -95));
 
-    let open = AuthView { allow_none: true, ..strict };
-    let mut server = Server::new(&open);
+    let mut server = Server::new(&strict);
+    server.methods.service = AuthMethods::BOTH;
     assert!(matches!(server.request(METHOD_NONE, &payload), Step::NeedGlobalId));
     let authenticated = done(server.global_id(5));
     assert_eq!((authenticated.session_key, authenticated.caps.as_str()), (None, "allow *"));
@@ -153,31 +154,38 @@ fn auth_none_is_accepted_only_if_configured() {
 }
 
 #[test]
-fn only_daemons_log_in_without_a_key_if_the_cluster_requires_none() {
+fn daemons_and_clients_may_use_only_the_methods_of_their_own_option() {
     let view = view(CryptoKind::Aes, CryptoKind::Aes);
-    let request = |name: &str| ClientHandshake::new(name.parse().unwrap(), CryptoKey::default()).request();
-    let mut server = Server::new(&view);
-    assert_eq!(rejected(server.request(METHOD_NONE, &request("osd.0"))), Rejection::Method(METHOD_NONE));
-    server.allow_keyless_daemons = true;
-    for name in ["osd.0", "mds.a", "mgr.x"] {
-        assert!(matches!(server.request(METHOD_NONE, &request(name)), Step::NeedGlobalId), "{name}");
+    let all = [AuthMethods::CEPHX, AuthMethods::NONE, AuthMethods::BOTH];
+    for (cluster, service) in all.into_iter().flat_map(|cluster| all.map(|service| (cluster, service))) {
+        let peers = ["osd.0", "mds.a", "mgr.x", "mon."].map(|name| (name, cluster));
+        for (name, listed) in peers.into_iter().chain([("client.admin", service)]) {
+            let request = ClientHandshake::new(name.parse().unwrap(), CryptoKey::default()).request();
+            for (method, is_allowed) in [(METHOD_CEPHX, listed.cephx), (METHOD_NONE, listed.none)] {
+                let mut server = Server::new(&view);
+                server.methods = RequiredMethods { cluster, service };
+                match server.request(method, &request) {
+                    Step::Rejected(why) => assert_eq!((why, is_allowed), (Rejection::Method(method), false)),
+                    step => {
+                        assert!(is_allowed, "{name} with {method} under {cluster:?}, {service:?}: {step:?}")
+                    }
+                }
+            }
+        }
     }
-    assert_eq!(
-        rejected(server.request(METHOD_NONE, &request("client.admin"))),
-        Rejection::Method(METHOD_NONE)
-    );
 }
 
 #[test]
 fn unauthenticated_monitors_are_accepted_only_if_configured() {
     // Clients may connect without authentication here, but that does not let a peer pose as a monitor.
-    let view = AuthView { allow_none: true, ..view(CryptoKind::Aes, CryptoKind::Aes) };
+    let view = view(CryptoKind::Aes, CryptoKind::Aes);
     let payload = unauthenticated_request(&"mon.a".parse().unwrap());
     // The payload that mon.a of Ceph 16.2.15 sends.
     assert_eq!(payload[..], *b"\x01\x01\0\0\0\x01\0\0\0a\0\0\0\0\0\0\0\0");
     let mut server = Server::new(&view);
+    server.methods.service = AuthMethods::NONE;
     assert_eq!(rejected(server.request(METHOD_NONE, &payload)), Rejection::Method(METHOD_NONE));
-    server.allow_keyless_daemons = true;
+    server.methods.cluster = AuthMethods::NONE;
     let authenticated = done(server.request(METHOD_NONE, &payload));
     assert!(authenticated.is_monitor && authenticated.session_key.is_none());
     assert_eq!((authenticated.global_id, authenticated.payload.len()), (GlobalId(0), 0));

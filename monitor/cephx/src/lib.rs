@@ -15,7 +15,7 @@ mod golden_test;
 mod grant;
 #[cfg(test)]
 mod handshake_test;
-mod keyless;
+pub mod methods;
 pub mod msgr1;
 mod proof;
 pub mod protocol;

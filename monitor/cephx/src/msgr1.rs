@@ -18,10 +18,11 @@ use mon_types::id::GlobalId;
 use sha2::Sha256;
 
 use crate::aes128;
+use crate::methods::RequiredMethods;
 use crate::protocol::AUTH_MODE_MON;
 use crate::rejection::Rejection;
 use crate::seal::{Cipher, SealError, cipher};
-use crate::server::{AuthView, Context, METHOD_CEPHX, METHOD_NONE, ServerHandshake, Step};
+use crate::server::{AuthView, Context, METHOD_CEPHX, ServerHandshake, Step};
 
 /// Returns the signature of a message between daemons, given its checksums and lengths
 /// (`CephxSessionHandler::_calc_signature`).
@@ -58,22 +59,24 @@ pub struct Hello {
 }
 
 impl Hello {
-    /// Chooses the method for a client with these features.
+    /// Chooses the method for a client with these features. As with ceph-mon (`AuthMethodList::pick`), cephx comes
+    /// first: the client uses the chosen method with the OSDs too.
     ///
     /// # Errors
     /// The client supports no allowed method.
-    pub fn method(&self, view: &AuthView, features: Features) -> Result<u32, Rejection> {
+    pub fn method(
+        &self,
+        view: &AuthView,
+        required: RequiredMethods,
+        features: Features,
+    ) -> Result<u32, Rejection> {
         if !view.ready {
-            Err(Rejection::NotReady)
-        } else if view.allow_none && self.methods.contains(&METHOD_NONE) {
-            // Linux offers cephx even without a key, and cannot fall back to another method.
-            Ok(METHOD_NONE)
-        } else if !self.methods.contains(&METHOD_CEPHX) {
-            Err(Rejection::Method(self.methods.first().copied().unwrap_or_default()))
-        } else if !features.contains(Features::CEPHX_V2) {
-            Err(Rejection::CephxV1)
-        } else {
-            Ok(METHOD_CEPHX)
+            return Err(Rejection::NotReady);
+        }
+        match required.of(self.entity.kind).numbers().find(|method| self.methods.contains(method)) {
+            Some(METHOD_CEPHX) if !features.contains(Features::CEPHX_V2) => Err(Rejection::CephxV1),
+            Some(method) => Ok(method),
+            None => Err(Rejection::Method(self.methods.first().copied().unwrap_or_default())),
         }
     }
 }

@@ -24,6 +24,8 @@ use zeroize::Zeroizing;
 
 use crate::authorizer::{ReceivedAuthorizer, decrypt_authorizer};
 use crate::grant::{Owner, encode_auth_ticket, encode_service_tickets};
+use crate::methods::RequiredMethods;
+pub use crate::methods::{METHOD_CEPHX, METHOD_NONE};
 use crate::proof::{self, Challenges};
 use crate::protocol::{
     AUTH_MODE_AUTHORIZER, AUTH_MODE_MON, Authenticate, CONNECTION_SECRET_BYTES, GET_AUTH_SESSION_KEY,
@@ -42,8 +44,8 @@ pub struct Context<'a> {
     pub wall: UTime,
     /// Whether the connection will be in secure mode, and needs a secret for it.
     pub secure: bool,
-    /// Whether monitors and other daemons may connect without authentication (`auth_cluster_required = none`).
-    pub allow_keyless_daemons: bool,
+    /// The methods that peers may use.
+    pub methods: RequiredMethods,
     /// The source of challenges and keys.
     pub rng: &'a mut dyn CryptoRng,
 }
@@ -122,11 +124,6 @@ pub struct ServerHandshake {
     pub(crate) is_msgr1: bool,
 }
 
-/// `CEPH_AUTH_NONE`.
-pub const METHOD_NONE: u32 = 1;
-/// `CEPH_AUTH_CEPHX`.
-pub const METHOD_CEPHX: u32 = 2;
-
 #[derive(Debug, Default)]
 enum State {
     #[default]
@@ -179,12 +176,6 @@ impl ServerHandshake {
         Self::default()
     }
 
-    /// Returns the allowed methods, which a rejection lists.
-    #[must_use]
-    pub fn methods(view: &AuthView) -> &'static [u32] {
-        if view.allow_none { &[METHOD_CEPHX, METHOD_NONE] } else { &[METHOD_CEPHX] }
-    }
-
     /// Returns the name that the peer claims, verified or not. Its ID part is exactly as the peer sent it.
     #[must_use]
     pub fn claimant(&self) -> Option<&EntityName> {
@@ -229,6 +220,14 @@ impl ServerHandshake {
 
     fn start(&mut self, context: &mut Context<'_>, method: u32, payload: &[u8]) -> Result<Step, Rejection> {
         let mode = payload.first().copied();
+        let kind = match <(u8, EntityType)>::decode(&mut Reader::new(payload)) {
+            Ok((AUTH_MODE_MON, kind)) => kind,
+            // Only monitors send an authorizer, and anything else is rejected below.
+            Ok(_) | Err(_) => EntityType::Mon,
+        };
+        if !context.methods.of(kind).allows(method) {
+            return Err(Rejection::Method(method));
+        }
         match (method, mode) {
             (METHOD_CEPHX, Some(AUTH_MODE_AUTHORIZER)) => self.start_monitor(context, payload),
             (METHOD_CEPHX, Some(AUTH_MODE_MON)) => {
@@ -238,7 +237,7 @@ impl ServerHandshake {
                 self.state = State::Client { login, challenge };
                 Ok(Step::More(ServerChallenge { challenge }.to_bytes()))
             }
-            (METHOD_NONE, Some(AUTH_MODE_MON)) if context.allows_keyless_login(payload) => {
+            (METHOD_NONE, Some(AUTH_MODE_MON)) => {
                 let Login { entity, claimed } = Login::decode(context.view, payload)?;
                 match claimed {
                     Some(id) => Ok(finish_unauthenticated(entity, id)),
@@ -248,7 +247,7 @@ impl ServerHandshake {
                     }
                 }
             }
-            (METHOD_NONE, Some(AUTH_MODE_AUTHORIZER)) if context.allow_keyless_daemons => {
+            (METHOD_NONE, Some(AUTH_MODE_AUTHORIZER)) => {
                 let (_mode, entity) = <(u8, EntityName)>::decode(&mut Reader::new(payload))?;
                 self.claimant = Some(entity.clone());
                 match entity.kind {
@@ -263,7 +262,7 @@ impl ServerHandshake {
 
     fn start_monitor(&mut self, context: &mut Context<'_>, payload: &[u8]) -> Result<Step, Rejection> {
         self.claimant = Some(EntityName::mon());
-        if context.view.mon.key.is_empty() && !context.view.ready && !context.allow_keyless_daemons {
+        if context.view.mon.key.is_empty() && !context.view.ready && !context.methods.cluster.none {
             return Err(Rejection::NotReady);
         }
         let received = decrypt_monitor_authorizer(context.view, payload)?;

@@ -117,9 +117,12 @@ fn renew(
     if !view.allowed_ciphers.contains(&key.kind()) {
         return Err(Rejection::Cipher(key.kind()));
     }
-    let old_session_key = reclaim(view, owner.entity, owner.global_id, request)?;
+    let old_session_key = match reclaim(view, owner.entity, owner.global_id, request) {
+        Err(_) if request.is_legacy && view.allow_insecure_reclaim => None,
+        reclaimed => Some(reclaimed?),
+    };
     let mut out = Vec::new();
-    let session_key = encode_auth_ticket(&mut out, view, owner, key, Some(&old_session_key), rng)?;
+    let session_key = encode_auth_ticket(&mut out, view, owner, key, old_session_key.as_ref(), rng)?;
     if request.other_keys != 0 {
         Bytes::new().encode(&mut out);
         let mut extra = Vec::new();

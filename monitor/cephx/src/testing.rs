@@ -14,6 +14,7 @@ use rand_chacha::ChaCha8Rng;
 use rand_core::SeedableRng;
 
 use crate::client::{ClientHandshake, ClientSession};
+use crate::methods::RequiredMethods;
 use crate::rejection::Rejection;
 use crate::rotating::{SERVICES, rotate};
 use crate::server::{AuthView, Authenticated, Context, METHOD_CEPHX, ServerHandshake, Step, TicketTtl};
@@ -76,7 +77,6 @@ pub(crate) fn view(principal: CryptoKind, service: CryptoKind) -> AuthView {
         mon_fallback: None,
         allowed_ciphers: BTreeSet::from(KINDS),
         service_cipher: service,
-        allow_none: false,
         allow_insecure_reclaim: false,
         ttl,
     }
@@ -98,7 +98,7 @@ pub(crate) fn with_entity(
 pub(crate) struct Server<'a> {
     view: &'a AuthView,
     pub(crate) secure: bool,
-    pub(crate) allow_keyless_daemons: bool,
+    pub(crate) methods: RequiredMethods,
     handshake: ServerHandshake,
     rng: ChaCha8Rng,
 }
@@ -108,7 +108,7 @@ impl<'a> Server<'a> {
         Self {
             view,
             secure: true,
-            allow_keyless_daemons: false,
+            methods: RequiredMethods::default(),
             handshake: ServerHandshake::new(),
             rng: rng(),
         }
@@ -143,7 +143,7 @@ impl<'a> Server<'a> {
             view: self.view,
             wall: at(NOW),
             secure: self.secure,
-            allow_keyless_daemons: self.allow_keyless_daemons,
+            methods: self.methods,
             rng: &mut self.rng,
         };
         (&mut self.handshake, context)

@@ -27,8 +27,6 @@ pub struct AuthView {
     pub allowed_ciphers: BTreeSet<CryptoKind>,
     /// Type of new rotating secrets (monmap `auth_service_cipher`).
     pub service_cipher: CryptoKind,
-    /// Whether clients may connect without authentication (`auth_client_required` has `none`).
-    pub allow_none: bool,
     /// Whether clients older than the fix of CVE-2021-20288 may reclaim a global ID without presenting its ticket
     /// (`auth_allow_insecure_global_id_reclaim`).
     pub allow_insecure_reclaim: bool,

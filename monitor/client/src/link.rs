@@ -86,7 +86,8 @@ impl Link {
         let remote = EntityAddr::msgr2(monitor);
         let kind = if daemon.is_some() { target.entity.kind } else { EntityType::Client };
         let mut connection = Connection::new(Side::Connector, kind, remote, Arc::clone(&limits), clock.now());
-        let mut handshake = Handshake { target, monitor, earlier, seen: EntityAddr::default(), cephx: None };
+        let (seen, uses_key) = (EntityAddr::default(), !target.key.is_empty());
+        let mut handshake = Handshake { target, monitor, earlier, seen, uses_key, cephx: None };
         let mut received = BytesMut::with_capacity(READ_BYTES);
         let auth = loop {
             if let Some(event) = connection.poll_event().map_err(protocol_error)? {
@@ -257,6 +258,7 @@ struct Handshake<'a> {
     monitor: SocketAddr,
     earlier: Option<&'a ClientSession>,
     seen: EntityAddr,
+    uses_key: bool,
     cephx: Option<(ClientHandshake, Option<ClientSession>)>,
 }
 
@@ -268,6 +270,11 @@ impl Handshake<'_> {
         match event {
             Event::Hello(hello) => {
                 self.seen = hello.seen;
+                self.request(connection).map_err(protocol)?;
+            }
+            // The monitor does not use cephx. Ceph's clients fall back too, by default.
+            Event::AuthBadMethod(refusal) if self.uses_key && refusal.methods == [AuthMethod::NONE] => {
+                (self.uses_key, self.earlier, self.cephx) = (false, None, None);
                 self.request(connection).map_err(protocol)?;
             }
             Event::AuthBadMethod(_) if self.earlier.is_some() => {
@@ -287,7 +294,7 @@ impl Handshake<'_> {
                 let answer = handshake.respond_to_challenge(&payload, &mut rand::rng()).map_err(cephx)?;
                 connection.auth_request_more(&answer).map_err(protocol)?;
             }
-            Event::AuthDone(_) if self.target.key.is_empty() => {
+            Event::AuthDone(_) if !self.uses_key => {
                 connection.auth_complete(&Secret::default(), &Secret::default()).map_err(protocol)?;
             }
             Event::AuthDone(done) => {
@@ -314,7 +321,7 @@ impl Handshake<'_> {
             None => ClientHandshake::new(entity, key),
         };
         let payload = handshake.request();
-        if self.target.key.is_empty() {
+        if !self.uses_key {
             return connection.auth_request(AuthMethod::NONE, &self.target.modes, payload);
         }
         self.cephx = Some((handshake, None));

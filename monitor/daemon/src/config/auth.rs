@@ -1,5 +1,6 @@
 //! Settings of authentication.
 
+use mon_cephx::methods::AuthMethods;
 use mon_options::{InvalidOption, Key, Options, opt};
 use mon_types::crypto_key::CryptoKind;
 
@@ -14,13 +15,6 @@ pub struct AuthSettings {
     pub service: AuthMethods,
     /// Key types that may log in regardless of the monmap's policy.
     pub emergency_allowed_ciphers: Vec<CryptoKind>,
-}
-
-/// The methods that an option lists; at least one.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct AuthMethods {
-    pub cephx: bool,
-    pub none: bool,
 }
 
 impl AuthSettings {

@@ -4,7 +4,7 @@ use mon_types::crypto_key::CryptoKind;
 use mon_types::monmap::CipherPolicy;
 use mon_wire::auth::Mode;
 
-use crate::config::auth::AuthMethods;
+use mon_cephx::methods::AuthMethods;
 
 pub(super) fn split_list(text: Option<String>) -> Vec<String> {
     let text = text.unwrap_or_default();

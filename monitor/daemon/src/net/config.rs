@@ -4,6 +4,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use mon_cephx::methods::RequiredMethods;
 use mon_types::addr::AddrVec;
 use mon_types::entity::EntityName;
 use mon_types::features::Features;
@@ -22,19 +23,17 @@ pub(crate) struct NetConfig {
     pub legacy: Vec<SocketAddr>,
     /// How long to retry the first bind address.
     pub bind_timeout: Duration,
-    /// Whether monitors and other daemons may log in without a key although `auth_none_name` is not set.
-    pub allow_keyless_daemons: bool,
-    /// Whether a msgr1 client that offers both methods must use cephx, where `none` is allowed too.
-    pub prefers_cephx: bool,
+    /// The authentication methods that peers may use.
+    pub methods: RequiredMethods,
     /// The name sent to other monitors if monitors do not authenticate each other. `None` if they use cephx.
     pub auth_none_name: Option<EntityName>,
     /// The advertised wire features.
     pub features: Features,
     /// The release whose commands the core knows.
     pub release: Release,
-    /// Modes between monitors, in order of preference (`ms_mon_cluster_mode`).
+    /// Modes between monitors and with managers, in order of preference (`ms_mon_cluster_mode`).
     pub cluster_modes: Vec<Mode>,
-    /// Modes that clients and daemons may choose from (`ms_mon_client_mode`, `ms_mon_service_mode`).
+    /// Modes that clients and other daemons may choose from (`ms_mon_service_mode`).
     pub client_modes: Vec<Mode>,
     /// Limits of client sessions, and of connections whose kind is not yet known.
     pub client_limits: Arc<Limits>,
@@ -52,8 +51,7 @@ impl NetConfig {
             bind,
             legacy: Vec::new(),
             bind_timeout: Duration::ZERO,
-            allow_keyless_daemons: false,
-            prefers_cephx: false,
+            methods: RequiredMethods::default(),
             auth_none_name: None,
             features,
             release: Release::Tentacle,

@@ -3,7 +3,7 @@
 use std::io;
 
 use mon_cephx::rejection::Rejection;
-use mon_cephx::server::{Authenticated, Context, METHOD_NONE, ServerHandshake, Step};
+use mon_cephx::server::{Authenticated, Context, ServerHandshake, Step};
 use mon_types::entity::EntityType;
 use mon_wire::auth::{AuthBadMethod, AuthMethod, AuthRequest, Mode};
 use mon_wire::{Connection, ConnectionError, Event, Secret, SessionFrame};
@@ -209,11 +209,12 @@ fn choose_mode(shared: &Shared, connection: &Connection, request: &AuthRequest) 
 
 fn allowed_modes(shared: &Shared, connection: &Connection) -> Vec<Mode> {
     let modes = shared.modes.load();
-    if connection.peer_kind() == EntityType::Mon as u8 {
-        modes.cluster.clone()
-    } else {
-        modes.service.clone()
-    }
+    if is_cluster_peer(connection) { modes.cluster.clone() } else { modes.service.clone() }
+}
+
+/// Whether the options for connections within the cluster apply (`AuthRegistry::get_supported_methods`).
+fn is_cluster_peer(connection: &Connection) -> bool {
+    [EntityType::Mon as u8, EntityType::Mgr as u8].contains(&connection.peer_kind())
 }
 
 /// Runs the authentication steps of one handshake. The RNG does not outlive a step, so that the task stays `Send`.
@@ -234,8 +235,7 @@ impl Authenticator<'_> {
             view: &view,
             wall: self.shared.wall(),
             secure: mode == Mode::Secure,
-            allow_keyless_daemons: self.shared.config.allow_keyless_daemons
-                || self.shared.config.auth_none_name.is_some(),
+            methods: self.shared.config.methods,
             rng: &mut rand::rng(),
         };
         step(self.server, &mut context)
@@ -260,15 +260,13 @@ fn reject(
     request: Option<&AuthRequest>,
     refusal: &Rejection,
 ) -> Result<(), ConnectionError> {
-    let methods = match shared.config.auth_none_name {
-        Some(_) if connection.peer_kind() == EntityType::Mon as u8 => &[METHOD_NONE],
-        Some(_) | None => ServerHandshake::methods(&shared.auth.load()),
-    };
+    let required = shared.config.methods;
+    let methods = if is_cluster_peer(connection) { required.cluster } else { required.service };
     let modes = allowed_modes(shared, connection).iter().map(|&mode| mode as u32).collect();
     connection.auth_bad_method(&AuthBadMethod {
         method: request.map_or(AuthMethod::CEPHX, |request| request.method),
         result: refusal.code(),
-        methods: methods.iter().copied().map(AuthMethod).collect(),
+        methods: methods.numbers().map(AuthMethod).collect(),
         modes,
     })
 }

@@ -16,7 +16,7 @@ use mon_types::entity::EntityType;
 use mon_types::features::Features;
 use mon_types::id::GlobalId;
 use mon_types::message::{Envelope, MAuth, MAuthReply, Message, Payload};
-use mon_wire::auth::{AuthMethod, Mode};
+use mon_wire::auth::Mode;
 use mon_wire::msgr1::{Msgr1Error, Session};
 use mon_wire::{ConnectionError, SessionEvent};
 use tokio::net::TcpStream;
@@ -121,11 +121,7 @@ impl<'a> Login<'a> {
     }
 
     async fn run(&mut self) -> Result<Box<Authenticated>, LoginError> {
-        let mut hello = Hello::decode(&mut Reader::new(&self.next_auth().await?.auth_payload))?;
-        // As ceph-mon does (`AuthMethodList::pick`). The client uses the chosen method with the OSDs too.
-        if self.shared.config.prefers_cephx && hello.methods.contains(&AuthMethod::CEPHX.0) {
-            hello.methods.retain(|method| *method == AuthMethod::CEPHX.0);
-        }
+        let hello = Hello::decode(&mut Reader::new(&self.next_auth().await?.auth_payload))?;
         self.shared.admit_client()?;
         let (entity, remote) = (&hello.entity, self.remote);
         let not_served = why_not_served(self.shared);
@@ -166,7 +162,7 @@ impl<'a> Login<'a> {
         is_served: bool,
     ) -> Result<Result<Box<Authenticated>, Rejection>, LoginError> {
         let shared = self.shared;
-        let method = match hello.method(&shared.auth.load(), self.session.features()) {
+        let method = match hello.method(&shared.auth.load(), shared.config.methods, self.session.features()) {
             Ok(method) => method,
             Err(refusal) => return Ok(Err(refusal)),
         };

@@ -11,6 +11,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use mon_cephx::client::ClientHandshake;
+use mon_cephx::methods::{AuthMethods, RequiredMethods};
 use mon_cephx::rotating::rotate;
 use mon_cephx::server::TicketTtl;
 use mon_core::event::Event;
@@ -69,7 +70,6 @@ fn view() -> AuthView {
         mon_fallback: None,
         allowed_ciphers: BTreeSet::from([CryptoKind::Aes, CryptoKind::Aes256k]),
         service_cipher: CryptoKind::Aes,
-        allow_none: false,
         allow_insecure_reclaim: false,
         ttl: TicketTtl::default(),
     }
@@ -175,13 +175,16 @@ struct Client {
 
 impl Client {
     async fn connect(to: &AddrVec, key: CryptoKey, modes: &[Mode]) -> Result<Self, i32> {
+        Self::connect_as(EntityType::Client, to, key, modes).await
+    }
+
+    async fn connect_as(kind: EntityType, to: &AddrVec, key: CryptoKey, modes: &[Mode]) -> Result<Self, i32> {
         let address = to.msgr2_socket().unwrap();
         let clock = Clock::new();
         let mut socket = Socket::new(TcpStream::connect(address).await.unwrap()).unwrap();
         let limits = Arc::new(Limits::client());
         let remote = mon_types::addr::EntityAddr::msgr2(address);
-        let mut connection =
-            Connection::new(Side::Connector, EntityType::Client, remote, limits.clone(), clock.now().mono);
+        let mut connection = Connection::new(Side::Connector, kind, remote, limits.clone(), clock.now().mono);
         let handshake = ClientHandshake::new("client.admin".parse().unwrap(), key);
         loop {
             while let Some(event) = connection.poll_event().unwrap() {

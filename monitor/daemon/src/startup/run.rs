@@ -16,6 +16,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
+use mon_cephx::methods::RequiredMethods;
 use mon_cephx::view::AuthView;
 use mon_core::config::{Config as CoreConfig, Identity, Settings as ServiceSettings};
 use mon_core::driver::DurabilityQueue;
@@ -326,7 +327,6 @@ fn not_ready_auth(services: &ServiceSettings) -> AuthView {
         mon_fallback: None,
         allowed_ciphers: services.ciphers.allowed.iter().map(|cipher| cipher.0).collect(),
         service_cipher: services.ciphers.service.0,
-        allow_none: services.allow_none,
         allow_insecure_reclaim: services.allow_insecure_reclaim,
         ttl: services.ticket_ttl,
     }
@@ -346,8 +346,7 @@ fn net_config(settings: &Settings, prepared: &Prepared, identity: &Identity) -> 
     config.bind_timeout = settings.options.get(opt::MS_BIND_RETRY_DELAY).saturating_mul(retries);
     let name = || EntityName::new(EntityType::Mon, identity.name.as_str());
     config.auth_none_name = (!settings.auth.cluster.cephx).then(name);
-    config.allow_keyless_daemons = settings.auth.cluster.none;
-    config.prefers_cephx = settings.auth.service.cephx;
+    config.methods = RequiredMethods { cluster: settings.auth.cluster, service: settings.auth.service };
     config
 }
 

@@ -215,7 +215,7 @@ fn a_session_renews_its_ticket_with_the_pending_key_and_ends_with_a_revoked_one(
         view: &view,
         wall: world.now.wall,
         secure: false,
-        allow_keyless_daemons: false,
+        methods: Default::default(),
         rng: &mut server_rng,
     };
     let (name, id) = (EntityName::new(EntityType::Client, "x"), GlobalId(4101));
@@ -250,6 +250,18 @@ fn a_session_renews_its_ticket_with_the_pending_key_and_ends_with_a_revoked_one(
         world.client_send(session, 0, MAuth { protocol: METHOD_CEPHX, auth_payload, ..Default::default() });
         assert!(world.effects.iter().any(|effect| matches!(effect, Effect::CloseSession { .. })));
     }
+}
+
+/// After an error reply the client would stay with this monitor.
+#[test]
+fn a_renewal_without_a_quorum_sends_the_client_to_another_monitor() {
+    let mut world = World::new();
+    world.lose_quorum();
+    world.advance_secs(7);
+    let session = world.open_session(1, "client.admin", "allow *");
+    world.client_send(session, 0, MAuth { protocol: METHOD_CEPHX, ..Default::default() });
+    assert_eq!(world.take_replies(session), []);
+    assert!(world.services.state.sessions.find(session).is_none());
 }
 
 #[test]

@@ -73,14 +73,14 @@ fn view(from: &View<'_>, ready: bool) -> AuthView {
         mon_fallback: mon_key::fallback(from).cloned(),
         allowed_ciphers: allowed,
         service_cipher: service,
-        allow_none: settings.allow_none,
         allow_insecure_reclaim: settings.allow_insecure_reclaim,
         ttl: settings.ticket_ttl,
     }
 }
 
 /// Issues new tickets and rotating secrets for an open session. Also returns the entity's pending key, if the request
-/// used it. Fails if the key of the session is no longer valid.
+/// used it. Fails if the client must log in again: its key or ticket is no longer valid, or this monitor has no quorum.
+/// After an error reply it would stay, without tickets.
 pub(crate) fn renew(
     live: &Live,
     rng: &mut ChaCha20Rng,
@@ -99,9 +99,13 @@ pub(crate) fn renew(
     };
     let (result, result_bl, result_msg) = match renewed.map_or_else(with_current_key, Ok) {
         Ok(payload) => (0, payload, String::new()),
-        Err(revoked @ (Rejection::UnknownEntity | Rejection::WrongKey | Rejection::Cipher(_))) => {
-            return Err(revoked);
-        }
+        Err(
+            why @ (Rejection::UnknownEntity
+            | Rejection::WrongKey
+            | Rejection::Cipher(_)
+            | Rejection::TicketExpired
+            | Rejection::NotReady),
+        ) => return Err(why),
         Err(refusal) => (refusal.code(), bytes::Bytes::new(), refusal.to_string()),
     };
     Ok((MAuthReply { protocol: auth.protocol, result, global_id, result_bl, result_msg }, pending_key))

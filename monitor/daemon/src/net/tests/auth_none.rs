@@ -6,11 +6,12 @@ async fn auth_none_mon(name: &str) -> Mon {
     let address = free_address();
     let features = Features::all(Release::Tentacle);
     let config = NetConfig {
+        methods: RequiredMethods { cluster: AuthMethods::NONE, service: AuthMethods::NONE },
         auth_none_name: Some(name.parse().unwrap()),
         ..NetConfig::new(AddrVec::msgr2(address), vec![address], features)
     };
     // No keyring, no key.
-    start_mon(config, AuthView { mon: EntityAuth::default(), allow_none: true, ..view() }).await
+    start_mon(config, AuthView { mon: EntityAuth::default(), ..view() }).await
 }
 
 #[tokio::test]
@@ -22,4 +23,15 @@ async fn auth_none_monitors_connect_to_each_other_but_not_to_cephx_ones() {
     assert_eq!(c.peer_down().await, a.addrs);
     let logged = c.net.shared.throttled_log.written();
     assert!(logged[0].1.contains("auth_cluster_required"), "{logged:?}");
+}
+
+#[tokio::test]
+async fn the_client_library_falls_back_to_the_method_none() {
+    let mut mon = auth_none_mon("mon.a").await;
+    let address = mon.addrs.msgr2_socket().unwrap();
+    let target = mon_client::Target::new(vec![address], "client.admin".parse().unwrap(), key(1));
+    tokio::select! {
+        failed = mon_client::Client::open(target) => panic!("{:?}", failed.err()),
+        event = mon.next() => assert!(matches!(event, Event::ClientOpened { .. }), "{event:?}"),
+    }
 }

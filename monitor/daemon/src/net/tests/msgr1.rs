@@ -189,8 +189,7 @@ async fn with_several_addresses_the_banner_has_the_dialled_one() {
 
 #[tokio::test]
 async fn where_both_methods_are_allowed_cephx_is_chosen() {
-    let (mut mon, at) =
-        mon_with(AuthView { allow_none: true, ..view() }, |config| config.prefers_cephx = true).await;
+    let (mut mon, at) = mon_with(view(), |config| config.methods.service = AuthMethods::BOTH).await;
     let (mut client, _) = Msgr1Client::connect(at, LINUX).await;
     let cephx = client.hello("client.admin", GlobalId(0));
     tokio::select! {
@@ -201,7 +200,7 @@ async fn where_both_methods_are_allowed_cephx_is_chosen() {
 
 #[tokio::test]
 async fn without_cephx_the_method_none_is_chosen() {
-    let (mut mon, at) = mon_with(AuthView { allow_none: true, ..view() }, |_| ()).await;
+    let (mut mon, at) = mon_with(view(), |config| config.methods.service = AuthMethods::NONE).await;
     let (mut client, _) = Msgr1Client::connect(at, LINUX).await;
     let (reply, _) = tokio::join!(client.hello("client.guest", GlobalId(0)), opened(&mut mon));
     assert_eq!(reply, Some(MAuthReply { protocol: 1, global_id: GlobalId(4100), ..MAuthReply::default() }));

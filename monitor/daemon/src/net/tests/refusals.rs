@@ -6,6 +6,7 @@ use std::sync::Arc;
 use mon_cephx::rejection::Rejection;
 use mon_core::event::Event;
 use mon_types::addr::AddrVec;
+use mon_types::entity::EntityType;
 use mon_types::features::Features;
 use mon_types::release::Release;
 use mon_wire::Limits;
@@ -131,4 +132,22 @@ async fn a_client_beyond_the_session_limit_is_refused_with_a_warning() {
     let logged = mon.net.shared.throttled_log.written();
     let [(_, warning)] = &logged[..] else { panic!("{logged:?}") };
     assert!(warning.ends_with("limit of 1 reached; raise mon_sessions_max and restart"), "{warning}");
+}
+
+#[tokio::test]
+async fn a_manager_must_use_the_modes_of_the_cluster() {
+    let address = free_address();
+    let config = NetConfig {
+        cluster_modes: vec![Mode::Secure],
+        ..NetConfig::new(AddrVec::msgr2(address), vec![address], Features::all(Release::Tentacle))
+    };
+    let mut mon = start_mon(config, view()).await;
+    let addrs = mon.addrs.clone();
+    // With a wrong key, EACCES shows that the mode was accepted.
+    for (kind, code) in [(EntityType::Mgr, -95), (EntityType::Osd, -13), (EntityType::Client, -13)] {
+        tokio::select! {
+            refused = Client::connect_as(kind, &addrs, key(2), &[Mode::Crc]) => assert_eq!(refused.err(), Some(code)),
+            _ = mon.next() => panic!("nothing may reach the core"),
+        }
+    }
 }
