@@ -48,7 +48,7 @@ operate() {
     [ "$(run page-url a | tail -n 1)" = http://127.0.0.1:7480/ui ]
     run scrape a
     shell a 'curl -fsS http://127.0.0.1:7480/ui | grep -i "<title>"
-        runuser -u nobody -- curl -fsS -o /dev/null -H "Authorization: Bearer $(</etc/ceph/mon-read.token)" http://127.0.0.1:7480/v1/overview'
+        runuser -u nobody -- curl -fsS -o /dev/null -H "Authorization: Bearer $(</etc/moncluster/read.token)" http://127.0.0.1:7480/v1/overview'
 
     step "logrotate, reload, ceph.target"
     shell a 'logrotate --force /etc/logrotate.d/ceph*; systemctl reload moncluster@a'
@@ -110,7 +110,7 @@ back_up_and_restore() {
     run rehearse-backup a BACKUP=$backup
     key=$(ceph auth get-key mon.)
     for host in "${HOSTS[@]}"; do shell $host "systemctl stop moncluster@$host; rm -r /var/lib/ceph/mon/*"; done
-    for host in b c; do copy a $host $backup /etc/ceph/backup.key; done
+    for host in b c; do copy a $host $backup /etc/moncluster/backup.key; done
     for host in "${HOSTS[@]}"; do
         block schedule | configure $host
         run restore $host BACKUP=$backup UNIT=moncluster
@@ -118,7 +118,7 @@ back_up_and_restore() {
     await_quorum a,b,c
     [ "$(ceph auth get-key mon.)" = "${key:?}" ]
     ceph osd restore resume --yes-i-really-mean-it
-    for host in b c; do await 60 shell $host "mon backup verify /var/backups/ceph/mon/*/*.backup --backup-key-file /etc/ceph/backup.key"; done
+    for host in b c; do await 60 shell $host "mon backup verify /var/backups/ceph/mon/*/*.backup --backup-key-file /etc/moncluster/backup.key"; done
 }
 
 # Two stores are lost, and the WAL of the third is truncated.

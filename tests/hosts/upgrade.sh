@@ -94,7 +94,7 @@ await_ranks() {
 schedule_backups() {
     local host
     run backup a
-    for host in b c; do copy a $host /etc/ceph/backup.key; done
+    for host in b c; do copy a $host /etc/moncluster/backup.key; done
     for host in "${HOSTS[@]}"; do block schedule | configure $host; done
     restart_monitors ceph-mon
 }

@@ -54,7 +54,7 @@ const CONNECTIONS_MAX: usize = 32;
 const CLIENT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Opens the socket and serves it in the background.
-pub(crate) async fn serve(path: &Path, core: CoreHandle) -> Result<AdminSocket, AsokError> {
+pub(crate) async fn serve(path: &Path, mode: u32, core: CoreHandle) -> Result<AdminSocket, AsokError> {
     let error = |source| AsokError::Open { path: path.into(), source };
     // A process that was killed leaves its file behind.
     match UnixStream::connect(path).await {
@@ -65,7 +65,7 @@ pub(crate) async fn serve(path: &Path, core: CoreHandle) -> Result<AdminSocket, 
         Err(_) => {}
     }
     let listener = UnixListener::bind(path).map_err(error)?;
-    std::fs::set_permissions(path, std::fs::Permissions::from_mode(0o750)).map_err(error)?;
+    std::fs::set_permissions(path, std::fs::Permissions::from_mode(mode)).map_err(error)?;
     let task = tokio::spawn(accept(listener, core));
     Ok(AdminSocket { path: path.into(), task })
 }
@@ -189,7 +189,7 @@ mod tests {
             .on("quorum enter", 0, "started responding to quorum, initiated new election", "")
             .on("sync_force", -1, "are you sure?", "")
             .start();
-        let socket = serve(&path, core).await.unwrap();
+        let socket = serve(&path, 0o750, core).await.unwrap();
         assert_eq!(
             query(&path, b"{\"prefix\": \"mon_status\", \"format\": \"json\"}\0").await,
             "{\"name\":\"a\"}"
@@ -211,20 +211,19 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("mon.asok");
         let core = ScriptedCore::new().on("perf dump", 0, "", "dump").on("perf schema", 0, "", "schema");
-        let _socket = serve(&path, core.handle()).await.unwrap();
+        let _socket = serve(&path, 0o750, core.handle()).await.unwrap();
         for (number, output) in [(0, "2"), (1, "dump"), (2, "schema")] {
             let request = format!("{{ \"prefix\": \"{number}\" }}\n");
             assert_eq!(query(&path, request.as_bytes()).await, output);
         }
     }
 
-    /// Connecting needs the permission to write.
     #[tokio::test]
-    async fn only_the_owner_may_write_to_the_socket() {
+    async fn the_socket_gets_its_mode() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("mon.asok");
-        let _socket = serve(&path, ScriptedCore::new().handle()).await.unwrap();
-        assert_eq!(path.metadata().unwrap().permissions().mode() & 0o777, 0o750);
+        let _socket = serve(&path, 0o770, ScriptedCore::new().handle()).await.unwrap();
+        assert_eq!(path.metadata().unwrap().permissions().mode() & 0o777, 0o770);
     }
 
     #[tokio::test]
@@ -233,12 +232,12 @@ mod tests {
         let path = dir.path().join("mon.asok");
         drop(std::os::unix::net::UnixListener::bind(&path).unwrap());
         assert!(path.exists());
-        let socket = serve(&path, ScriptedCore::new().handle()).await.unwrap();
-        let second = serve(&path, ScriptedCore::new().handle()).await;
+        let socket = serve(&path, 0o750, ScriptedCore::new().handle()).await.unwrap();
+        let second = serve(&path, 0o750, ScriptedCore::new().handle()).await;
         assert!(matches!(second, Err(AsokError::InUse(_))));
         drop(socket);
         let nowhere = dir.path().join("none").join("mon.asok");
-        let error = serve(&nowhere, ScriptedCore::new().handle()).await;
+        let error = serve(&nowhere, 0o750, ScriptedCore::new().handle()).await;
         assert!(matches!(error, Err(AsokError::Open { .. })));
     }
 
@@ -246,7 +245,7 @@ mod tests {
     async fn oversized_request_closes_the_connection() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("mon.asok");
-        let _socket = serve(&path, ScriptedCore::new().handle()).await.unwrap();
+        let _socket = serve(&path, 0o750, ScriptedCore::new().handle()).await.unwrap();
         let mut stream = UnixStream::connect(&path).await.unwrap();
         // The write may fail partway, if the daemon has already closed the connection.
         let _ = stream.write_all(&vec![b'x'; REQUEST_BYTES_MAX + 2]).await;

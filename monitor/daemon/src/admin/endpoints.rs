@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use mon_core::event::LocalCheck;
+use mon_options::{Options, opt};
 use mon_types::health::Severity;
 use tokio::task::JoinHandle;
 
@@ -15,6 +16,7 @@ use crate::http::{self, AppState, HttpConfig, Listening, TlsFiles};
 
 /// Interval of the attempts to open the HTTP endpoint. Its files or its address may appear later.
 const HTTP_RETRY: Duration = Duration::from_secs(2);
+const SOCKET_MODE: u32 = 0o750;
 const HTTP_CHECK: &str = "MON_HTTP_CLOSED";
 
 /// Both endpoints. Dropping this closes them.
@@ -44,7 +46,7 @@ pub(crate) async fn open(settings: &Settings, state: AppState) -> Endpoints {
     let in_a_folder = |path: &&PathBuf| missing.is_none() || folder_of(path).is_some_and(Path::is_dir);
     let mut socket = None;
     if let Some(path) = settings.process.admin_socket.as_ref().filter(in_a_folder) {
-        match asok::serve(path, state.core.clone()).await {
+        match asok::serve(path, socket_mode(&settings.options), state.core.clone()).await {
             Ok(open) => socket = Some(open),
             Err(error) => tracing::warn!("{error}"),
         }
@@ -59,6 +61,20 @@ pub(crate) async fn open(settings: &Settings, state: AppState) -> Endpoints {
             retry: Some(tokio::spawn(retry_http(http, settings.data.clone(), state, why))),
         },
     }
+}
+
+/// Returns `admin_socket_mode`. As with ceph-mon, an invalid value is only logged.
+fn socket_mode(options: &Options) -> u32 {
+    let parse = |text: &str| {
+        u32::from_str_radix(text, 8)
+            .ok()
+            .filter(|mode| *mode <= 0o777)
+            .ok_or("use an octal mode such as 0770")
+    };
+    let mode = options
+        .parse_optional(opt::ADMIN_SOCKET_MODE, parse)
+        .inspect_err(|invalid| tracing::warn!("{invalid}"));
+    mode.ok().flatten().unwrap_or(SOCKET_MODE)
 }
 
 async fn open_http(settings: &HttpSettings, data: &Path, state: &AppState) -> Result<Option<Http>, String> {
@@ -98,7 +114,7 @@ async fn open_http(settings: &HttpSettings, data: &Path, state: &AppState) -> Re
             && let Err(error) = token.publish(path, listening.address, config.tls.is_some())
         {
             tracing::warn!(
-                "cannot link {}: {error}; `mon backup` etc. need --token-file",
+                "cannot publish the path of {}: {error}; `mon backup` etc. need --token-file",
                 token.file.display()
             );
         }
@@ -150,5 +166,21 @@ impl Drop for Endpoints {
 impl Drop for Http {
     fn drop(&mut self) {
         self.listening.stop();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use mon_options::{MonName, Source};
+
+    use super::*;
+
+    #[test]
+    fn only_the_owner_may_write_to_the_admin_socket_unless_its_mode_is_set() {
+        for (text, mode) in [("", 0o750), ("0775", 0o775), ("660", 0o660), ("1777", 0o750), ("rw", 0o750)] {
+            let mut options = Options::new(MonName { id: "a".into(), cluster: "ceph".into() });
+            assert!(options.set("admin_socket_mode", text, Source::CommandLine));
+            assert_eq!(socket_mode(&options), mode, "{text}");
+        }
     }
 }

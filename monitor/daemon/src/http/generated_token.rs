@@ -4,15 +4,18 @@
 //! MON_DATA/http_token_required     marks a monitor that has replaced a ceph-mon
 //! MON_DATA/http_token              the token, new at each start
 //! MON_DATA/http_token.url          the only URL to which `mon` sends it
-//! RUN_DIR/ceph-mon.a.http-token    a link to the token, beside the address file
+//! RUN_DIR/ceph-mon.a.token-path    the token's path, beside the address file
 //! ```
 //! The token is in the data directory, whose readers have all keys anyway. Rook and cephadm mount the run directory
 //! into the containers of other daemons, so that neither holds the token nor decides where it is sent.
+//! It holds no link to the token either, which `sos report` would follow.
 
+use std::ffi::OsString;
 use std::fs::{self, File};
 use std::io::{self, Write};
 use std::net::SocketAddr;
-use std::os::unix::fs::{OpenOptionsExt, symlink};
+use std::os::unix::ffi::{OsStrExt, OsStringExt};
+use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
 use zeroize::Zeroizing;
@@ -23,6 +26,8 @@ use crate::exit::{Exit, Failed};
 const MARKER: &str = "http_token_required";
 const FILE: &str = "http_token";
 const URL_EXTENSION: &str = "url";
+const PATH_EXTENSION: &str = "token-path";
+/// Version 0.3.0 has a link to the token instead of a file with its path.
 const LINK_EXTENSION: &str = "http-token";
 
 /// Makes the monitor in `data` require a token from now on, unless `mon_http_auth` is `uid`.
@@ -51,7 +56,10 @@ pub(crate) fn is_required(data: &Path) -> bool {
 
 /// Returns the token file of the monitor with this address file, if that monitor listens at `url`.
 pub fn find(address_file: &Path, url: &str) -> Option<PathBuf> {
-    let file = fs::canonicalize(address_file.with_extension(LINK_EXTENSION)).ok()?;
+    let named =
+        fs::read(address_file.with_extension(PATH_EXTENSION)).map(|path| OsString::from_vec(path).into());
+    let file =
+        fs::canonicalize(named.unwrap_or_else(|_| address_file.with_extension(LINK_EXTENSION))).ok()?;
     let own_url = fs::read_to_string(file.with_extension(URL_EXTENSION)).ok()?;
     (file.ends_with(FILE) && own_url.trim() == url).then_some(file)
 }
@@ -80,17 +88,18 @@ impl GeneratedToken {
         has_tls: bool,
     ) -> io::Result<()> {
         let url = AddressFile::write(&self.file.with_extension(URL_EXTENSION), address, has_tls)?;
-        let link = address_file.with_extension(LINK_EXTENSION);
-        let _absent = fs::remove_file(&link);
-        symlink(&self.file, &link)?;
-        self.published = Some((url, link));
+        let path_file = address_file.with_extension(PATH_EXTENSION);
+        let _absent =
+            (fs::remove_file(address_file.with_extension(LINK_EXTENSION)), fs::remove_file(&path_file));
+        File::create_new(&path_file)?.write_all(self.file.as_os_str().as_bytes())?;
+        self.published = Some((url, path_file));
         Ok(())
     }
 }
 
 impl Drop for GeneratedToken {
     fn drop(&mut self) {
-        for file in self.published.iter().map(|(_, link)| link).chain([&self.file]) {
+        for file in self.published.iter().map(|(_, path_file)| path_file).chain([&self.file]) {
             let _absent = fs::remove_file(file);
         }
     }
@@ -110,5 +119,21 @@ mod tests {
         assert_eq!(find(&address_file, "http://127.0.0.1:2"), None);
         drop(token);
         assert_eq!(fs::read_dir(folder.path()).unwrap().count(), 0);
+    }
+
+    /// `sos report` collects the run directory, and follows links.
+    #[test]
+    fn no_file_in_the_run_directory_leads_to_the_token() {
+        let (data, run) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+        let address_file = run.path().join("ceph-mon.a.http");
+        let mut token = GeneratedToken::create(data.path()).unwrap();
+        std::os::unix::fs::symlink(&token.file, address_file.with_extension(LINK_EXTENSION)).unwrap();
+        fs::write(token.file.with_extension(URL_EXTENSION), "http://127.0.0.1:1").unwrap();
+        assert!(find(&address_file, "http://127.0.0.1:1").is_some(), "a running monitor of 0.3.0");
+        token.publish(&address_file, ([127, 0, 0, 1], 1).into(), false).unwrap();
+        let secret = fs::read_to_string(&token.file).unwrap();
+        for file in fs::read_dir(run.path()).unwrap() {
+            assert!(!fs::read_to_string(file.unwrap().path()).unwrap().contains(secret.trim()));
+        }
     }
 }

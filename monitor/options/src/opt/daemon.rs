@@ -48,6 +48,7 @@ options! {
     PID_FILE: String = ceph("pid_file", "File to write the process ID to").of(Path).local();
     RUN_DIR: String = ceph("run_dir", "Directory of the admin socket").of(Path).local();
     ADMIN_SOCKET: String = ceph("admin_socket", "Path of the admin socket; empty disables the socket").of(Path).local();
+    ADMIN_SOCKET_MODE: String = ceph("admin_socket_mode", "File mode of the admin socket in octal, by default 0750. Whoever may write to the socket has all rights").local();
     MON_COMPACT_ON_START: bool = ceph("mon_compact_on_start", "Compact the store in the background at startup").restart();
     MON_STORE_ROCKSDB_WAL: bool = own("mon_store_rocksdb_wal", "false",
         "Let RocksDB write the store's WAL, as in ceph-mon, instead of the monitor's own WAL writer. It can be changed at any restart").restart();
@@ -131,8 +132,8 @@ options! {
         "Key types that may authenticate regardless of the monmap, to recover from a lockout");
     AUTH_SERVICE_TICKET_TTL: Duration = ceph("auth_service_ticket_ttl", "Lifetime of a service ticket in seconds").min("1");
     AUTH_MON_TICKET_TTL: Duration = ceph("auth_mon_ticket_ttl", "Lifetime of an auth ticket in seconds").min("1");
-    MS_MON_CLUSTER_MODE: String = ceph("ms_mon_cluster_mode", "Connection modes between monitors, in order of preference: secure, crc");
-    MS_MON_SERVICE_MODE: String = ceph("ms_mon_service_mode", "Connection modes that clients and daemons may use: secure, crc");
+    MS_MON_CLUSTER_MODE: String = ceph("ms_mon_cluster_mode", "Connection modes between monitors and with managers, in order of preference: secure, crc");
+    MS_MON_SERVICE_MODE: String = ceph("ms_mon_service_mode", "Connection modes that clients, OSDs and MDS daemons may use: secure, crc");
 
     [Limits]
     MON_DATA_AVAIL_WARN: i64 = ceph("mon_data_avail_warn", "Percentage of free disk space at which MON_DISK_LOW is raised").of(Percent);
@@ -147,7 +148,7 @@ options! {
     MON_OP_HISTORY_SLOW_OP_THRESHOLD: Duration = ceph("mon_op_history_slow_op_threshold", "Seconds after which the history counts an operation as slow");
     MON_MESSAGE_BYTES_MAX: i64 = own("mon_message_bytes_max", "134217728", "Maximum size of a client message").of(Size).min("65536").restart();
     MON_QUEUE_BYTES_MAX: i64 = own("mon_queue_bytes_max", "268435456", "Maximum bytes in the send queue of one connection").of(Size).min("65536").restart();
-    MON_QUEUE_MESSAGES_MAX: i64 = own("mon_queue_messages_max", "16384", "Maximum messages in the send queue of one connection; unless set, it is 262,144 between monitors").min("16").restart();
+    MON_QUEUE_MESSAGES_MAX: i64 = own("mon_queue_messages_max", "16384", "Maximum messages in the send queue of one connection; unless set, it is 1,048,576 between monitors").min("16").restart();
     MON_CLIENT_BYTES_MAX: i64 = own("mon_client_bytes_max", "268435456",
         "Maximum bytes in the buffers of all client connections; queued requests have a second limit of this size").of(Size).min("65536").restart();
     MON_UNAUTHENTICATED_MAX: i64 = own("mon_unauthenticated_max", "1024", "Maximum connections that have not authenticated yet").min("1").restart();

@@ -220,15 +220,8 @@ pub(crate) const NO_EFFECT: &[(&str, &[&str])] = &[
         ],
     ),
     (
-        "leave permissions, working directory, capabilities and the watchdog to the service manager",
-        &[
-            "admin_socket_mode",
-            "chdir",
-            "set_keepcaps",
-            "fatal_signal_handlers",
-            "heartbeat_file",
-            "heartbeat_interval",
-        ],
+        "leave the working directory, capabilities and the watchdog to the service manager",
+        &["chdir", "set_keepcaps", "fatal_signal_handlers", "heartbeat_file", "heartbeat_interval"],
     ),
 ];
 
