@@ -307,6 +307,9 @@ fn apply(
             operations.refresh(cx)?;
             if std::mem::take(proposed) {
                 operations.committed(cx);
+                if let Some(interval) = consensus.value_interval() {
+                    operations.delay_batch_until(cx.now.mono + interval);
+                }
             }
             consensus.set_paused(cx, operations.is_paused());
             consensus.set_monmap(cx, operations.monmap(), operations.learners())

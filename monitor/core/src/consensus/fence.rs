@@ -66,6 +66,11 @@ impl Fence {
         Ok(Self { is_due: store.read_u64(KEY.0, KEY.1)? == Some(0), epoch, ..Self::default() })
     }
 
+    /// Whether the OSD map is paused after a recovery.
+    pub(super) fn is_paused(&self) -> bool {
+        self.held_back.is_some()
+    }
+
     /// Whether the store was restored, salvaged or shrunk at some time.
     pub(super) fn is_recovered(&self) -> bool {
         self.supersedes(Version(0))

@@ -38,6 +38,8 @@ struct Peer {
     /// Whether `is_moncluster` was learned on the current connection. Otherwise another program may run at that
     /// address now.
     is_kind_current: bool,
+    /// Whether the peer is a ceph-mon that has probed on the current connection, and has not entered an election since.
+    is_joining_ceph_mon: bool,
     /// Whether the peer has shown on the current connection that its monmap has this monitor's address.
     lists_this_monitor: bool,
     /// The features of the session.
@@ -106,6 +108,15 @@ impl Liveness {
     pub(crate) fn set_is_moncluster(&mut self, addrs: &AddrVec, is_moncluster: bool) {
         let peer = self.peers.entry(addrs.clone()).or_default();
         (peer.is_moncluster, peer.is_kind_current) = (Some(is_moncluster), true);
+        peer.is_joining_ceph_mon = false;
+    }
+
+    pub(crate) fn set_is_joining_ceph_mon(&mut self, addrs: &AddrVec) {
+        self.peers.entry(addrs.clone()).or_default().is_joining_ceph_mon = true;
+    }
+
+    pub(crate) fn has_joining_ceph_mon(&self) -> bool {
+        self.peers.values().any(|peer| peer.is_joining_ceph_mon && !peer.down)
     }
 
     pub(crate) fn set_lists_this_monitor(&mut self, addrs: &AddrVec, lists: bool) {

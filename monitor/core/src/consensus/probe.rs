@@ -46,6 +46,8 @@ pub(crate) struct Probe {
 const EXTRA_PEERS_MAX: usize = 32;
 /// Interval between requests to join the monmap.
 const JOIN_INTERVAL: Duration = Duration::from_secs(2);
+/// With the default drift, this leaves a joining ceph-mon a second for its five syncs.
+const JOINING_VALUE_INTERVAL: Duration = Duration::from_millis(100);
 
 impl Probe {
     pub(crate) fn reset(&mut self) {
@@ -61,6 +63,13 @@ impl Probe {
 }
 
 impl Consensus {
+    /// Returns the least time between two values. ceph-mon joins only if the quorum commits at most
+    /// `paxos_max_join_drift` values between the end of its sync and its next probe (`Monitor::handle_probe_reply`).
+    #[must_use]
+    pub fn value_interval(&self) -> Option<Duration> {
+        (self.liveness.has_joining_ceph_mon() && !self.fence.is_paused()).then_some(JOINING_VALUE_INTERVAL)
+    }
+
     /// Probes all known peers.
     pub(crate) fn send_probes(&mut self, cx: &mut Cx<'_>) -> Result<(), StoreError> {
         self.probe.next = cx.now.mono + self.config.probe_interval;
@@ -245,6 +254,10 @@ impl Consensus {
             && self.extra_peers.insert(from.clone())
         {
             self.publish_peers(cx);
+        }
+        // Only ceph-mon names no features in a probe. One that was removed from the monmap cannot join.
+        if m.required_features == 0 && (self.members.rank_of(from).is_some() || !m.has_ever_joined) {
+            self.liveness.set_is_joining_ceph_mon(from);
         }
         self.send_probe_reply(cx, from, m.has_ever_joined, m.paxos_last_version)?;
         let behind = m.paxos_first_version > self.paxos.last_committed().next();

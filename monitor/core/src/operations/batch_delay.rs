@@ -13,6 +13,8 @@ pub(super) struct BatchDelay {
     until: Duration,
     /// The number of values still to be proposed without a delay.
     pause: u32,
+    /// The time before which no value is proposed, however many writes wait.
+    pub(super) not_before: Option<Duration>,
 }
 
 /// Longest wait after a commit.
@@ -34,11 +36,12 @@ impl BatchDelay {
 
     /// Returns the time until which `queued` writes wait for more, or `None` if they do not wait.
     pub(super) fn deadline(&self, queued: usize) -> Option<Duration> {
-        (1..self.target).contains(&queued).then_some(self.until)
+        self.not_before.or_else(|| (1..self.target).contains(&queued).then_some(self.until))
     }
 
     /// Returns whether `queued` writes should still wait.
     pub(super) fn should_wait(&mut self, now: Duration, queued: usize) -> bool {
+        self.not_before.take_if(|at| now >= *at);
         let deadline = self.deadline(queued);
         if deadline.is_some_and(|at| now < at) {
             return true;

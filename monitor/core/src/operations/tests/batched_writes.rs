@@ -71,3 +71,18 @@ fn a_change_that_leaves_the_value_empty_is_answered() {
     world.settle();
     assert_eq!((world.reply_to(request), world.values), (Some(CommandReply::done("done")), values));
 }
+
+#[test]
+fn a_value_waits_for_the_interval_that_the_consensus_asks_for() {
+    let mut world = World::new();
+    world.advance_secs(0);
+    let (tick, end) =
+        (world.services.next_deadline(), world.now.mono + std::time::Duration::from_millis(100));
+    world.services.delay_batch_until(end);
+    world.send(&json!({"prefix": "config-key set", "key": "k", "val": "1"}), b"");
+    assert!(world.services.should_delay_batch(world.now));
+    assert_eq!(world.services.next_deadline(), Some(end));
+    world.now.mono = end;
+    assert!(!world.services.should_delay_batch(world.now));
+    assert_eq!(world.services.next_deadline(), tick);
+}

@@ -7,7 +7,7 @@ use mon_core::event::Event;
 use mon_types::encode::Encode;
 use mon_types::id::{Epoch, Version};
 use mon_types::kv::KvRead;
-use mon_types::message::{MMonProbe, MMonSync, ProbeOp, SyncOp};
+use mon_types::message::{MMonProbe, MMonSync, Message, ProbeOp, SyncOp};
 
 use super::elections::feed_proposal;
 use super::{SLOW, is_wiped, mark_half_synced, monmap_committed_only_on_a};
@@ -238,4 +238,36 @@ fn a_request_of_an_abandoned_sync_consumes_no_chunk_of_the_next() {
         });
         assert_eq!(keys(&c, 0), keys(&c, 3), "step {step}");
     }
+}
+
+/// Regression: at 500 values a second, each sync of a ceph-mon with a slow disk ended too far behind for it to join.
+#[test]
+fn values_are_paced_only_while_a_ceph_mon_tries_to_join() {
+    let mut c = Cluster::up(1, 3);
+    let leader = c.leader().unwrap();
+    let peon = (leader + 1) % 3;
+    let is_paced = |c: &Cluster| c.nodes[leader].consensus().value_interval().is_some();
+    let probe_as_ceph_mon = |c: &mut Cluster, node: usize| {
+        let probe = MMonProbe { has_ever_joined: true, ..MMonProbe::new(fsid(), ProbeOp::Probe, "x") };
+        c.feed(
+            leader,
+            Event::PeerMessage { peer: addrs(node), message: Message::from(probe).with_tid(0).into() },
+        );
+    };
+    c.kill(peon);
+    c.run(ms(3000));
+    probe_as_ceph_mon(&mut c, 7);
+    assert!(!is_paced(&c), "it is not in the monmap");
+    probe_as_ceph_mon(&mut c, peon);
+    assert!(is_paced(&c));
+    c.feed(leader, Event::PeerDown { peer: addrs(peon), refused: true });
+    assert!(!is_paced(&c), "it has exited");
+    c.start(peon);
+    c.run_until("moncluster to join", ms(20_000), |c| {
+        assert!(!is_paced(c));
+        c.quorum_size() == 3
+    });
+    probe_as_ceph_mon(&mut c, peon);
+    c.execute(leader, mon_core::quorum::ConsensusCommand::StepDown);
+    c.run_until("its election message", ms(20_000), |c| !is_paced(c));
 }
