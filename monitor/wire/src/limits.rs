@@ -75,7 +75,7 @@ impl Limits {
             message_bytes_max: 512 << 20,
             queue_bytes_max: 256 << 20,
             // A peon forwards all its pending operations at once after an election, and a commit answers as many.
-            queue_messages_max: 256 << 10,
+            queue_messages_max: 1 << 20,
             ..Self::client()
         }
     }

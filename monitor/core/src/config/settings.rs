@@ -22,7 +22,8 @@ pub struct Settings {
     /// Whether old clients may reclaim a global ID without its ticket. Default false; Ceph's is true
     /// (`auth_allow_insecure_global_id_reclaim`).
     pub allow_insecure_reclaim: bool,
-    /// Whether clients may connect without authentication. Default false (`auth_client_required`).
+    /// Whether clients may connect without authentication. The handshake applies this, and a health check reports it.
+    /// Default false (`auth_service_required`).
     pub allow_none: bool,
     /// Whether monitors and other daemons may connect without authentication. The handshake applies this, and a
     /// health check reports it. Default false (`auth_cluster_required`).
@@ -36,13 +37,10 @@ pub struct Settings {
     pub sessions_max: usize,
     /// Idle time after which a session is closed. Default 300 s (`mon_session_timeout`).
     pub session_timeout: Duration,
-    /// Number of pending operations of a session at which its commands get EAGAIN. The balancer sends one command
-    /// per OSD without waiting. Default 12000.
-    pub session_commands_max: usize,
     /// Maximum number of pending operations per session; exceeding it closes the session. Default 16000.
     pub session_operations_max: usize,
-    /// Maximum number of pending operations in total; a further one closes its client's session. Default 50000.
-    pub operations_max: usize,
+    /// Number of pending operations in total at which a client with a backlog is closed. Default 37500.
+    pub backlog_operations_max: usize,
     /// Maximum input bytes of all pending operations; beyond it, a client's next operation closes its session.
     /// Also the maximum size of a command's reply. Default 256 MiB.
     pub operations_bytes_max: usize,
@@ -159,9 +157,8 @@ impl Default for Settings {
             global_id_block: 10_000,
             sessions_max: 128 << 10,
             session_timeout: Duration::from_secs(300),
-            session_commands_max: 12_000,
             session_operations_max: 16_000,
-            operations_max: 50_000,
+            backlog_operations_max: 37_500,
             operations_bytes_max: 256 << 20,
             quorum_timeout: Duration::from_secs(5),
             value_operations_max: 1024,

@@ -14,11 +14,11 @@ use super::Operations;
 use super::operation::{Operation, Origin};
 use crate::command::parsed::Parsed;
 use crate::cx::Cx;
-use crate::effect::{CommandReply, Effect, Halt, Level};
+use crate::effect::{Effect, Halt, Level};
 use crate::event::{ClientInfo, IdOrigin, SessionId};
 use crate::service::cluster::features::session_opened;
 use crate::service::handler::find_handler;
-use crate::service::request::{Answer, Errno, Requester};
+use crate::service::request::Requester;
 use crate::service::{auth, config, hosts, osd};
 
 /// The counter of dropped messages: `moncluster_unhandled_messages_total`.
@@ -191,7 +191,8 @@ impl Operations {
                         // As ceph-mon 20 does (`AuthMonitor::prep_auth`).
                         Err(why) => {
                             let text = format!("closing the session of {}: {why}", requester.entity);
-                            cx.out.log(Level::Warn, text);
+                            let level = if self.state.quorum.is_some() { Level::Warn } else { Level::Debug };
+                            cx.out.log(level, text);
                             self.close_session(cx, session);
                             return Ok(());
                         }
@@ -207,15 +208,7 @@ impl Operations {
                 if let (Message::OsdFailure(report), EntityType::Osd) = (&message, requester.entity.kind) {
                     self.record_failure_report(cx.now.mono, session, report);
                 }
-                let is_command = matches!(message, Message::MonCommand(_));
                 let operation = Operation::new(Origin::Client(session), requester, tid, message, cx.now.mono);
-                let max = self.state.settings.session_commands_max;
-                if is_command && pending >= max {
-                    // Closing the session would not help: librados resends all unanswered commands at once.
-                    let text = format!("this session has {max} pending operations: wait for their replies");
-                    self.deliver(cx, &operation, Answer::Command(CommandReply::refused(Errno::EAGAIN, text)));
-                    return Ok(());
-                }
                 return self.begin(cx, operation, parsed);
             }
             other => {

@@ -51,9 +51,6 @@ pub(super) struct MgrCall {
     is_read_only: bool,
 }
 
-/// Maximum number of pending commands; fewer than a connection can queue.
-const COMMANDS_MAX: usize = 8192;
-
 impl MgrProxy {
     pub(super) fn operations(&self) -> impl Iterator<Item = &Operation> {
         self.waiting.values().map(|proxied| &proxied.operation)
@@ -135,7 +132,7 @@ impl Operations {
         let ratio = self.state.read(cx).option(opt::MON_MGR_PROXY_CLIENT_BYTES_RATIO);
         let bytes_max = (self.state.settings.operations_bytes_max as f64 * ratio) as usize;
         let bytes = OPERATION_BYTES + operation.size_bytes() + text.len();
-        if self.mgr_proxy.bytes + bytes > bytes_max || self.mgr_proxy.waiting.len() >= COMMANDS_MAX {
+        if self.mgr_proxy.bytes + bytes > bytes_max {
             let reply = CommandReply::refused(Errno::EAGAIN, "hit limit on proxied mgr commands");
             return self.deliver(cx, &operation, Answer::Command(reply));
         }

@@ -10,7 +10,7 @@ impl Operations {
         self.state.maps.osd.is_paused()
     }
 
-    /// Closes all sessions if the pause has just ended. Daemons and clients repeat the messages that it has dropped only
+    /// Closes all sessions if the pause has just ended. Daemons and clients repeat the messages and commands that it has dropped only
     /// when they reconnect.
     pub(super) fn close_sessions_after_pause(&mut self, cx: &mut Cx<'_>, was_paused: bool) {
         if was_paused && !self.is_paused() {

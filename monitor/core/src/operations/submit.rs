@@ -51,12 +51,12 @@ impl Operations {
             && self.is_over_limit(session)
         {
             let text = format!(
-                "closing the session of {}: this monitor has {waiting} pending operations with {} bytes; the limits \
-                 are {} operations and {} bytes (mon_client_bytes_max), and a quarter less for a client with a backlog",
+                "closing the session of {}: this monitor has {waiting} pending operations with {} bytes; the limit is {} \
+                 bytes (mon_client_bytes_max), and for a client with a backlog a quarter less or {} operations",
                 operation.requester.entity,
                 self.pending_bytes.bytes(),
-                settings.operations_max,
-                settings.operations_bytes_max
+                settings.operations_bytes_max,
+                settings.backlog_operations_max
             );
             self.log_overload(cx, text);
             self.trace_command(cx, &operation, || "dropped with its session: too many pending operations");
@@ -82,14 +82,13 @@ impl Operations {
         }
     }
 
-    /// Returns whether a session may not submit more. Clients with a backlog leave the last quarter to the others.
+    /// Returns whether a session may not submit more. Only the bound on memory applies to daemons: after a reconnect
+    /// they would send everything again. Clients with a backlog leave room for the others.
     fn is_over_limit(&self, session: SessionId) -> bool {
-        let Settings { operations_max, operations_bytes_max, .. } = self.state.settings;
-        let exceeds = |operations: usize, bytes: usize| {
-            self.pending_bytes.operations() >= operations || self.pending_bytes.bytes() > bytes
-        };
-        exceeds(operations_max, operations_bytes_max)
-            || exceeds(operations_max / 4 * 3, operations_bytes_max / 4 * 3)
+        let Settings { backlog_operations_max, operations_bytes_max, .. } = self.state.settings;
+        let (operations, bytes) = (self.pending_bytes.operations(), self.pending_bytes.bytes());
+        bytes > operations_bytes_max
+            || (operations >= backlog_operations_max || bytes > operations_bytes_max / 4 * 3)
                 && self.state.sessions.find(session).is_some_and(|it| {
                     it.operations > BACKLOG_MIN && it.requester.entity.kind == EntityType::Client
                 })

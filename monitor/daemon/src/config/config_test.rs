@@ -35,7 +35,9 @@ fn the_queue_to_a_monitor_holds_a_message_for_every_pending_operation() {
         [client.queue_messages_max, peer.queue_messages_max]
     };
     let [client, peer] = limits(&[]);
-    assert!(client == 16_384 && peer >= 4 * CoreConfig::default().services.operations_max, "{client} {peer}");
+    // An operation counts as at least 512 bytes.
+    let operations_max = CoreConfig::default().services.operations_bytes_max / 512;
+    assert!(client == 16_384 && peer >= 2 * operations_max, "{client} {peer}");
     assert_eq!(limits(&[("mon_queue_messages_max", "99")]), [99, 99]);
 }
 

@@ -133,6 +133,7 @@ fn limits(peer: &Limits) -> Limits {
         message_bytes_max: peer.message_bytes_max,
         // The core limits the bytes of commands.
         queue_bytes_max: usize::MAX / 2,
+        queue_messages_max: usize::MAX / 2,
         keepalive_after: Some(Duration::from_secs(30)),
         ..Limits::client()
     }

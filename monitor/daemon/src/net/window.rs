@@ -1,5 +1,5 @@
-//! Flow control for commands. A session with many unanswered bytes is not read, so its backlog stays with its client,
-//! instead of filling this monitor's memory and the connection to the leader.
+//! Flow control for commands. A session with many unanswered commands or bytes is not read, so its backlog stays with its
+//! client, instead of filling this monitor's memory and the connection to the leader.
 
 use std::collections::BTreeMap;
 
@@ -7,8 +7,8 @@ use mon_types::message::{Envelope, MCommand, MMonCommand, Message, Payload, RawM
 
 /// Enough for one Paxos value.
 const BYTES_MAX: usize = 4 << 20;
-/// Smaller commands are only limited by their number, in the core.
-const COUNTED_BYTES_MIN: usize = 1 << 10;
+/// The balancer sends one command per OSD without waiting, and its manager's beacons must not wait behind them.
+const COMMANDS_MAX: usize = 12_000;
 
 /// The unanswered commands of one session.
 #[derive(Debug, Default)]
@@ -25,15 +25,13 @@ impl Window {
 
     pub(super) fn received(&mut self, message: &RawMessage) {
         let bytes = match message.kind {
-            MMonCommand::KIND => message.payload_len(),
+            MMonCommand::KIND => message.payload_len().max(BYTES_MAX / COMMANDS_MAX),
             // A `tell` runs at once instead of taking its turn, so two of them close the window.
             MCommand::KIND => BYTES_MAX / 2,
-            _ => 0,
+            _ => return,
         };
-        if bytes >= COUNTED_BYTES_MIN {
-            *self.bytes_by_tid.entry(message.tid).or_default() += bytes;
-            self.bytes += bytes;
-        }
+        *self.bytes_by_tid.entry(message.tid).or_default() += bytes;
+        self.bytes += bytes;
     }
 
     pub(super) fn replied(&mut self, reply: &Envelope) {
@@ -63,5 +61,15 @@ mod tests {
             assert_eq!(window.is_open(), is_open);
         }
         assert_eq!(window.bytes, 0);
+    }
+
+    #[test]
+    fn small_commands_close_it_before_the_core_would_close_the_session() {
+        let (mut window, mut sent) = (Window::default(), 0);
+        while window.is_open() && sent < mon_core::config::Settings::default().session_operations_max {
+            window.received(&Message::from(MMonCommand::default()).with_tid(sent as u64).to_raw());
+            sent += 1;
+        }
+        assert!(!window.is_open() && sent >= COMMANDS_MAX, "{sent}");
     }
 }

@@ -341,7 +341,7 @@ fn idle_sessions_are_closed() {
 
 /// The balancer sends one command per OSD without waiting.
 #[test]
-fn a_burst_of_commands_is_answered_and_only_its_excess_is_rejected() {
+fn a_burst_of_commands_is_answered() {
     let mut world = World::new();
     let session = world.open_session(1, "mgr.x", "allow profile mgr");
     world.commits = false;
@@ -355,8 +355,8 @@ fn a_burst_of_commands_is_answered_and_only_its_excess_is_rejected() {
         other => panic!("unexpected {other:?}"),
     };
     let codes: Vec<i32> = world.take_replies(session).into_iter().map(code).collect();
-    assert_eq!(codes, [vec![-11; 3], vec![0; 12_000]].concat());
-    assert_eq!(world.text(&json!({"prefix": "config-key get", "key": "k"})), "12000");
+    assert_eq!(codes, [0; 12_003]);
+    assert_eq!(world.text(&json!({"prefix": "config-key get", "key": "k"})), "12003");
 }
 
 /// Removes all effects, and returns the closed sessions and the warnings among them.
@@ -393,10 +393,23 @@ fn a_session_with_too_many_pending_operations_is_closed() {
     assert_eq!(warnings, ["closing the session of client.admin: 16000 operations are pending"]);
 }
 
+/// Each OSD reports each of its peers when a rack fails.
+#[test]
+fn many_pending_operations_close_no_daemon_and_no_client_without_a_backlog() {
+    let mut world = World::new();
+    let osds = [1, 2, 3, 4].map(|id| world.open_session(id, &format!("osd.{id}"), "allow profile osd"));
+    let client = world.open_session(5, "client.rbd", "profile rbd");
+    world.lose_quorum();
+    for session in osds.into_iter().cycle().take(52_000).chain([client]) {
+        request_version(&mut world, session);
+    }
+    assert_eq!(take_closed_and_warnings(&mut world).0, []);
+}
+
 #[test]
 fn the_total_of_pending_operations_closes_sessions_with_a_throttled_warning() {
     let mut world = World::new();
-    world.services.state.settings.operations_max = 2;
+    world.services.state.settings.operations_bytes_max = 1000;
     let sessions = [1, 2, 3, 4, 5].map(|id| world.open_session(id, "client.admin", "allow *"));
     world.lose_quorum();
     world.effects.clear();

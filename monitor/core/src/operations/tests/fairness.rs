@@ -49,9 +49,9 @@ fn a_request_of_old_maps_overtakes_the_backlog_of_another_session() {
 }
 
 #[test]
-fn a_client_with_a_backlog_leaves_a_quarter_of_the_operations_to_others() {
+fn a_client_with_a_backlog_is_closed_before_the_others() {
     let mut world = World::new();
-    world.services.state.settings.operations_max = 100;
+    world.services.state.settings.backlog_operations_max = 75;
     let read = json!({"prefix": "osd stat"});
     let [greedy, other] = [(1, 100), (2, 10)].map(|(id, count)| send_many(&mut world, id, &read, count));
     world.settle();

@@ -12,7 +12,7 @@ use mon_types::message::{MOSDBeacon, MOSDBoot, MOSDPGCreated, PaxosServiceMessag
 use mon_types::monmap::MonMap;
 use serde_json::{Value, json};
 
-use super::harness::{World, fsid};
+use super::harness::{World, command_message, fsid};
 use super::prime_pg_temp::with_data;
 use super::stretch::run_all;
 use crate::effect::Effect;
@@ -292,4 +292,34 @@ fn an_osd_that_the_paused_map_lacks_or_has_elsewhere_can_start() {
         assert_eq!(world.run_as(session, &locate(id)).code, 0);
     }
     assert_eq!((world.run(&locate(0)).code, epoch(&world)), (EBUSY, before));
+}
+
+/// An MDS ignores the error of `osd blocklist add`, and passes the client's caps on.
+#[test]
+fn daemons_and_lock_breakers_get_no_error_during_the_pause_and_resend_afterwards() {
+    let mut world = restore(with_data());
+    let evict = json!({"prefix": "osd blocklist", "blocklistop": "add", "addr": "10.0.0.9:0/7"});
+    let create = json!({"prefix": "osd pool create", "pool": "metrics", "pg_num": 1});
+    let senders = [
+        (1, "mds.a", "allow profile mds", &evict),
+        (2, "client.rbd", "profile rbd", &evict),
+        (3, "mgr.x", "allow profile mgr", &create),
+    ];
+    for (id, entity, caps, command) in senders {
+        let session = world.open_session(id, entity, caps);
+        world.client_send(session, 1, command_message(command));
+        assert_eq!(world.take_replies(session), [], "{entity}");
+    }
+    assert_eq!(world.run(&evict).code, EBUSY);
+    let paused_at = epoch(&world);
+    for osd in 0..4 {
+        report(&mut world, osd, paused_at);
+    }
+    for (id, entity, caps, command) in senders {
+        let is_closed = |it: &Effect| matches!(it, Effect::CloseSession { session } if session.0 == id);
+        assert!(world.effects.iter().any(is_closed), "{entity}");
+        let session = world.open_session(id, entity, caps);
+        assert_eq!(world.run_as(session, command).code, 0, "{entity}");
+    }
+    assert_eq!(world.services.osdmap().blocklist.len(), 1);
 }

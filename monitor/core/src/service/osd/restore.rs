@@ -18,6 +18,7 @@ use std::sync::Arc;
 use mon_osdmap::osd::OsdState;
 use mon_osdmap::{OsdId, OsdMap};
 use mon_types::encode::{Decode, Encode};
+use mon_types::entity::EntityType;
 use mon_types::health::{HealthCheckMap, Severity};
 use mon_types::id::MapEpoch;
 use mon_types::kv::{KvRead, Transaction};
@@ -147,9 +148,20 @@ pub(in crate::service) fn guard<T>(
     }
 }
 
-/// Returns the reply to a command that [`guard`] has rolled back.
+/// Returns the reply to an administrator's command that must wait for the end of the pause.
 pub(in crate::service) fn rejection() -> Failure {
     Failure::refused(Errno::EBUSY, "the OSD map is paused after a restore: see `ceph osd restore status`")
+}
+
+/// Answers a command that [`guard`] has rolled back. Only an administrator gets an error. An MDS would ignore it, and pass
+/// on the caps of a client that is not blocklisted; librbd and the kernel would fail I/O instead of taking a lock. They
+/// get no reply, and resend the command when the pause ends.
+fn postpone(call: &Call) -> Result<Prepared, Failure> {
+    let Requester { entity, global_id, .. } = &*call.requester;
+    let is_daemon = matches!(entity.kind, EntityType::Osd | EntityType::Mds | EntityType::Mgr);
+    // HTTP clients have no global ID, and no session that could resend.
+    let is_fencing = matches!(call.name(), "osd blocklist" | "osd blacklist") && global_id.0 > 0;
+    if is_daemon || is_fencing { Ok(Prepared::Unchanged(Answer::Nothing)) } else { Err(rejection()) }
 }
 
 /// Prepares a command under [`guard`]. An OSD that was created or moved after the paused map must be able to start, so
@@ -164,7 +176,7 @@ pub(in crate::service) fn prepare_command(
             "not applied: the OSD map is paused after a restore",
         )));
     }
-    guard(round, |round| run(round, call)).unwrap_or_else(|| Err(rejection()))
+    guard(round, |round| run(round, call)).unwrap_or_else(|| postpone(call))
 }
 
 /// Prepares a message under [`guard`]. Dropped messages are resent, because all sessions are closed when the pause
