@@ -77,7 +77,7 @@ pub fn set(
         if option.flags.has_any(OptionFlags::NO_MON_UPDATE) || is_own_and_local(&name) {
             return Err(Refused::invalid(format!("{name} is special and cannot be stored by the mon")));
         }
-        if let Some(reason) = lock_out::reason(&option, &value) {
+        if let Some(reason) = lock_out::reason(who, &option, &value) {
             return Err(Refused::invalid(format!("{reason}, or force it")));
         }
     }
@@ -165,7 +165,7 @@ pub fn assimilate(pending: &mut Pending, database: &Database, options: &Schema, 
             let value = option.and_then(|option| {
                 let normalized = normalize(&option, text, options.release());
                 refused = normalized.as_ref().err().map(|bad| Refused::from(bad.clone()).code);
-                normalized.ok().filter(|value| lock_out::reason(&option, value).is_none())
+                normalized.ok().filter(|value| lock_out::reason(section, &option, value).is_none())
             });
             let key = format!("{section}/{name}");
             // Any setting of the option in that section counts, whatever its mask; a section with a mask has none.

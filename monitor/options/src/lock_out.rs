@@ -13,12 +13,21 @@ use crate::target::option_name;
 /// database.
 #[must_use]
 pub fn locks_out(options: &Schema, key: &str, value: &str) -> Option<String> {
-    let name = option_name(key.strip_prefix(PREFIX)?.rsplit('/').next()?);
-    reason(&options.find(&name)?, value)
+    let (who, name) =
+        key.strip_prefix(PREFIX)?.rsplit_once('/').unwrap_or_else(|| ("global", &key[PREFIX.len()..]));
+    reason(who, &options.find(&option_name(name))?, value)
 }
 
-/// Returns why a value would lock out clients, and what to use instead.
-pub(crate) fn reason(option: &OptionSpec<'_>, value: &str) -> Option<String> {
+/// Returns why a value for `who` would lock out the administrator, and what to use instead. A value for other clients or
+/// daemons can be reverted.
+pub(crate) fn reason(who: &str, option: &OptionSpec<'_>, value: &str) -> Option<String> {
+    let is_other = |part: &str| match part.split_once('.') {
+        Some(("client", id)) => id != "admin",
+        _ => matches!(part.split('.').next(), Some("osd" | "mds" | "mgr")),
+    };
+    if who.split('/').any(is_other) {
+        return None;
+    }
     let (word, instead) = bad_word(option.name, value)?;
     Some(format!("'{word}' in {} would keep everybody from connecting: use {instead}", option.name))
 }
@@ -64,7 +73,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn lockout_values_are_detected_in_every_section() {
+    fn lockout_values_are_detected_in_the_sections_that_the_administrator_needs() {
         let options = Schema::new(Release::Reef);
         for (name, value, is_bad) in [
             ("auth_client_required", "none", true),
@@ -85,6 +94,9 @@ mod tests {
             for section in ["global", "client.admin", "client/host:a"] {
                 let reason = locks_out(&options, &format!("config/{section}/{name}"), value);
                 assert_eq!(reason.is_some(), is_bad, "{section} {name} = {value}: {reason:?}");
+            }
+            for section in ["osd", "mds.a", "mgr/host:a", "client.rgw"] {
+                assert_eq!(locks_out(&options, &format!("config/{section}/{name}"), value), None);
             }
             assert_eq!(locks_out(&options, name, value), None, "not a config database key");
         }

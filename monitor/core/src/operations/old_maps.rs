@@ -188,10 +188,9 @@ impl Operations {
                 Some(MapQuery::From(Features(session.requester.features), wanted.next))
             }),
             Waiter::Lagging(id) => self.state.sessions.find(id).and_then(|session| {
-                let from = *self.old_maps.lagging.get(&id)?;
-                let query =
-                    MapQuery::From(Features(session.requester.features), Version(from.0.max(1).into()));
-                (!osd::is_catching_up(self.osdmap(), from, session.osdmap_sent)).then_some(query)
+                let from =
+                    osd::first_to_send(self.osdmap(), *self.old_maps.lagging.get(&id)?, session.osdmap_sent)?;
+                Some(MapQuery::From(Features(session.requester.features), Version(from.0.max(1).into())))
             }),
             Waiter::Request => self.reads.osdmaps.get(requests).and_then(|operation| {
                 let Message::MonGetOsdMap(request) = &operation.message else { return None };

@@ -189,9 +189,9 @@ impl Operations {
     fn osd_maps(&mut self, cx: &mut Cx<'_>, operation: &Operation, from: MapEpoch) -> Answer {
         let session = if let Origin::Client(session) = operation.origin { Some(session) } else { None };
         let sent = session.and_then(|id| self.state.sessions.find(id)).map(|found| found.osdmap_sent);
-        if sent.is_some_and(|sent| osd::is_catching_up(self.osdmap(), from, sent)) {
+        let Some(from) = osd::first_to_send(self.osdmap(), from, sent.unwrap_or_default()) else {
             return Answer::Nothing;
-        }
+        };
         let is_old =
             osd::is_old_epoch(&self.state.read(cx).view, &operation.requester, Version(from.0.max(1).into()));
         if let Some(session) = session.filter(|_| is_old) {

@@ -65,7 +65,7 @@ pub(crate) use self::epoch::conflicts::conflicts_with_pending;
 pub(crate) use self::epoch::messages::MapQuery;
 pub(crate) use self::epoch::pending::request_epoch;
 pub(crate) use self::epoch::prune::pinned_epochs;
-pub(crate) use self::epoch::share::{OSDMAP_TOPIC, is_catching_up, is_old_epoch, last_epoch_in, maps_from};
+pub(crate) use self::epoch::share::{OSDMAP_TOPIC, first_to_send, is_old_epoch, last_epoch_in, maps_from};
 pub(crate) use self::epoch::trim::{clean_epochs, untrimmed};
 pub(crate) use self::pg::prime::install_index;
 pub use self::pool::read_lease::timeout_of_read_leases;

@@ -68,6 +68,15 @@ impl AddrVec {
         self.0.iter().find(|addr| addr.kind == AddrType::Legacy).copied()
     }
 
+    /// Whether both belong to one process. A daemon that connects over msgr1 shows only its msgr1 address
+    /// (`entity_addrvec_t::legacy_equals`).
+    #[must_use]
+    pub fn legacy_equals(&self, other: &Self) -> bool {
+        self == other
+            || (self.0.len() == 1 || other.0.len() == 1)
+                && self.legacy().is_some_and(|it| other.legacy() == Some(it))
+    }
+
     /// Appends the vector, or only the msgr1 address for a reader without `MSG_ADDR2`.
     pub fn encode_for(&self, reader: Features, out: &mut Vec<u8>) {
         if !reader.contains(Features::MSG_ADDR2) {

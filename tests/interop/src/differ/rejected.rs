@@ -23,10 +23,6 @@ const REJECTIONS: &[Rejection] = &[
             .filter_map(|snap| snap["snapid"].as_i64())
             .any(|id| (low..high).contains(&id))
     }),
-    (&["osd pool force-remove-snap"], "are not assigned yet", |case| {
-        let bounds = case.int("upper_snapid_bound").zip(case.pool("pool")["snap_seq"].as_i64());
-        bounds.is_some_and(|(high, newest)| high > newest + 1)
-    }),
     // ceph-mon checks the caps of `osd info` and `fs compat show` for these two, so that `allow r` is enough.
     (&["osd in"], "access denied", |case| !case.may_write() && case.user != "operator"),
     (&["fs compat"], "access denied", |case| !case.may_write()),
@@ -50,11 +46,15 @@ const REJECTIONS: &[Rejection] = &[
         !["all", "-1"].contains(&&*mask)
             && !mask.trim_start_matches("0x").chars().all(|it| it.is_ascii_hexdigit())
     }),
-    (STRETCH, "size must be from 1", |case| {
+    (STRETCH, "size must be from", |case| {
         let sizes = case.int("min_size").zip(case.int("size"));
-        sizes.is_none_or(|(min_size, size)| size > 10 || !(1..=size).contains(&min_size))
+        // An erasure-coded pool keeps its size, and needs a `min_size` of at least k.
+        let pool = case.pool("pool");
+        let is_unfit = |min_size, size| pool["type"] == ERASURE && (pool["size"] != size || min_size < size);
+        sizes.is_none_or(|(min_size, size)| {
+            size > 10 || !(1..=size).contains(&min_size) || is_unfit(min_size, size)
+        })
     }),
-    (STRETCH, "only replicated pools", |case| case.pool("pool")["type"] == ERASURE),
     (&["osd rm"], "is still up", |case| {
         let names = |osd: &Value, word: &str| {
             ["all", "any", "*"].contains(&word)

@@ -344,7 +344,7 @@ fn a_client_of_a_peon_is_a_sign_of_life() {
 }
 
 #[test]
-fn a_fenced_host_that_returns_is_a_health_warning_and_provides_no_manager() {
+fn a_fenced_host_that_returns_is_a_health_warning_and_provides_a_manager_only_if_there_is_no_other() {
     let mut world = enabled();
     run(&mut world, json!({"prefix": "node fence", "ip": host(7)}));
     assert_eq!(check(&mut world, "HOST_FENCED"), [""; 0]);
@@ -352,13 +352,23 @@ fn a_fenced_host_that_returns_is_a_health_warning_and_provides_no_manager() {
     let run_manager = |world: &mut World| {
         for _ in 0..2 {
             world.advance_secs(5);
-            world.client_send(session, 0, MMgrBeacon { available: false, ..available("x", 11) });
+            let server_addrs = mon_types::addr::AddrVec::msgr2((host(7), 6800).into());
+            world.client_send(
+                session,
+                0,
+                MMgrBeacon { available: false, server_addrs, ..available("x", 11) },
+            );
         }
         (check(world, "HOST_FENCED").len(), world.services.state.maps.mgr.map.active_gid)
     };
-    assert_eq!(run_manager(&mut world), (2, 0));
+    assert_eq!(run_manager(&mut world), (2, 11));
+    let healthy = connect_from(&mut world, 12, "mgr.y", 8);
+    world.client_send(healthy, 0, MMgrBeacon { available: false, ..available("y", 12) });
+    assert_eq!(run_manager(&mut world), (2, 12));
+    assert!(world.services.state.maps.mgr.map.standbys.is_empty());
     run(&mut world, json!({"prefix": "node unfence", "ip": host(7)}));
-    assert_eq!(run_manager(&mut world), (0, 11));
+    assert_eq!(run_manager(&mut world), (0, 12));
+    assert_eq!(world.services.state.maps.mgr.map.standbys.len(), 1);
 }
 
 #[test]

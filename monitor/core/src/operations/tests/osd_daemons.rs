@@ -365,3 +365,57 @@ fn daemons_are_served_while_the_disk_of_the_leader_is_nearly_full() {
     world.client_send(osd, 0, boot);
     assert!(world.services.osdmap().is_up(OsdId(3)));
 }
+
+/// An OSD that booted over msgr1 reconnects with both addresses after `ceph mon enable-msgr2`.
+#[test]
+fn an_osd_is_recognized_by_its_msgr1_address() {
+    let mut world = two_sites();
+    run(&mut world, json!({"prefix": "osd down", "ids": ["3"]}));
+    let session = world.open_session_at("osd.3", "allow profile osd", "v1:10.0.0.3:6801/9");
+    let boot = boot_message(&world, 3);
+    world.client_send(session, 0, boot);
+    for (addrs, is_same) in [
+        ("[v2:10.0.0.3:6800/8,v1:10.0.0.3:6801/8]", false),
+        ("[v2:10.0.0.3:6800/9,v1:10.0.0.3:6801/9]", true),
+    ] {
+        let session = world.open_session_at("osd.3", "allow profile osd", addrs);
+        let want = world.services.osdmap().epoch;
+        let paxos = PaxosServiceMessage::at(Version(want.0.into()));
+        world.client_send(session, 0, mon_types::message::MOSDAlive { paxos, want });
+        world.advance_secs(1);
+        assert_eq!(world.services.osdmap().osd(OsdId(3)).unwrap().info.up_thru == want, is_same, "{addrs}");
+    }
+}
+
+/// An OSD exits if this command fails.
+#[test]
+fn a_starting_osd_may_name_any_weight_once_it_is_in_crush() {
+    let mut world = two_sites();
+    let place = ["host=h9", "root=default"];
+    run(
+        &mut world,
+        json!({"prefix": "osd crush create-or-move", "id": 3, "weight": 40_000.0, "args": place}),
+    );
+    assert_eq!(world.services.osdmap().crush.weight_of(3), Some(0x10000));
+}
+
+#[test]
+fn the_blocklist_takes_every_form_of_address() {
+    let mut world = two_sites();
+    for (range, addr, listed) in [
+        ("", "10.0.0.1", "10.0.0.1:0/0 "),
+        ("", "v1:10.0.0.1/5", "10.0.0.1:0/5 "),
+        ("", "[fd00::1]", "[fd00::1]:0/0 "),
+        ("", "fd00::1/5", "[fd00::1]:0/5 "),
+        ("", "[fd00::1]:6800/7", "[fd00::1]:6800/7 "),
+        ("range", "[fd00::]/64", "cidr:[fd00::]:0/64 "),
+        ("range", "10.1.0.0:0/16", "cidr:10.1.0.0:0/16 "),
+    ] {
+        let mut command = json!({"prefix": "osd blocklist", "blocklistop": "add", "addr": addr});
+        if !range.is_empty() {
+            command["range"] = range.into();
+        }
+        run(&mut world, command);
+        assert!(world.text(&json!({"prefix": "osd blocklist ls"})).contains(listed), "{addr}");
+    }
+}

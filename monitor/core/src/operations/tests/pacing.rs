@@ -221,6 +221,13 @@ fn a_backlog_of_maps_is_sent_once_and_in_pieces() {
     world.client_send(osd, 0, MOSDAlive { paxos: PaxosServiceMessage::at(Version(1)), want: MapEpoch(0) });
     assert_eq!(received_epochs(&mut world, osd), [0u32; 0], "these were already sent");
     assert_eq!(subscribe(&mut world, osd, 1).len(), 40, "an explicit subscription is served");
+
+    // The OSD was sent all maps but a new one, and has not processed them yet. It has no subscription left.
+    let newest = epoch(&world);
+    world.services.state.sessions.find_mut(osd).unwrap().osdmap_sent = MapEpoch(newest - 1);
+    world.take_replies(osd);
+    world.client_send(osd, 0, MOSDAlive { paxos: PaxosServiceMessage::at(Version(1)), want: MapEpoch(0) });
+    assert_eq!(received_epochs(&mut world, osd), [newest]);
 }
 
 /// Returns a new process, which has no incrementals in memory, with clients. The test runs its jobs.

@@ -161,10 +161,17 @@ fn drop_in_image_of_19_2_6_requires_aes256k() {
     world.services =
         Operations::new(&identity, &Config::default(), [9; 32], &world.store, &mut Effects::default())
             .unwrap();
+    // cephadm and Rook set the policy also while a monitor is down.
+    let absent = world.view.members.pop_last().unwrap();
+    world.form_quorum();
+    run_all(&mut world, &[json!({"prefix": "mon set", "name": "auth_service_cipher", "value": "aes256k"})]);
+    world.lose_quorum();
+    world.view.members.insert(absent);
     world.form_quorum();
     world.advance_secs(10);
-    run_all(&mut world, &[json!({"prefix": "mon set", "name": "auth_service_cipher", "value": "aes256k"})]);
-    assert_eq!(world.json(json!({"prefix": "mon dump"}))["auth_service_cipher"]["name"], "aes256k");
+    let dump = world.json(json!({"prefix": "mon dump"}));
+    assert_eq!(dump["auth_service_cipher"]["name"], "aes256k");
+    assert!(dump["features"]["persistent"].to_string().contains("cephx_auth_aes256k"));
 }
 
 #[test]

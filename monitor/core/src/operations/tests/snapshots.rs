@@ -139,7 +139,7 @@ fn force_remove_snap_spares_snapshots_that_exist_or_are_to_come() {
     assert_eq!(pool_op(&mut world, 1, CREATE_SNAP, 0), 0);
     assert_eq!((force(&mut world, 2), queued(&world, 1)), (-16, vec![]));
     assert_eq!(pool_op(&mut world, 1, DELETE_SNAP, 0), 0);
-    assert_eq!([force(&mut world, 100), force(&mut world, 2)], [-34, 0]);
+    assert_eq!([force(&mut world, 100), force(&mut world, 2)], [0, 0]);
 }
 
 #[test]

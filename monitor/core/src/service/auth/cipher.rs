@@ -24,11 +24,6 @@ fn set(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
         let text = "some monitors in the quorum do not support cipher policies";
         return Err(Failure::refused(Errno::EOPNOTSUPP, text));
     }
-    if !monmap::current(round).persistent_features.contains(MonFeatures::CEPHX_AUTH_AES256K) {
-        let text = "the monmap lacks the feature cephx_auth_aes256k: upgrade all daemons to 19.2.6, 20.2.4 or later, \
-                    then run 'ceph mon feature set cephx_auth_aes256k --yes-i-really-mean-it'";
-        return Err(Failure::refused(Errno::EOPNOTSUPP, text));
-    }
     let before = monmap::current(round).ciphers.clone().unwrap_or_else(CipherPolicy::upgraded);
     let mut policy = before.clone();
     match (name, parse_ciphers(value)?.as_slice()) {
@@ -43,6 +38,14 @@ fn set(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     }
     if policy == before {
         return Ok(Prepared::unchanged(CommandReply::done("already set")));
+    }
+    // Otherwise the first complete quorum requires the feature, and cephadm and Rook set the policy without waiting for that.
+    let is_optional = round.quorum.is_some_and(|quorum| quorum.all_moncluster)
+        && !round.identity.enables_point_release_features;
+    if is_optional && !monmap::current(round).persistent_features.contains(MonFeatures::CEPHX_AUTH_AES256K) {
+        let text = "the monmap lacks the feature cephx_auth_aes256k: upgrade all daemons to 19.2.6, 20.2.4 or later, \
+                    then run 'ceph mon feature set cephx_auth_aes256k --yes-i-really-mean-it'";
+        return Err(Failure::refused(Errno::EOPNOTSUPP, text));
     }
     monmap::edit(round).ciphers = Some(policy);
     Ok(Prepared::changed(CommandReply::default()))

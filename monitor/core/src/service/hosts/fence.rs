@@ -41,7 +41,7 @@ impl View<'_> {
         expiry.is_some_and(|at| at.to_duration() >= self.now.wall.to_duration() + TEN_YEARS / 10)
     }
 
-    /// Whether a manager or MDS is on a fenced host. It cannot reach RADOS, so its beacons are dropped.
+    /// Whether a manager or MDS is on a fenced host. It cannot reach RADOS.
     pub(crate) fn is_on_fenced_host(&self, daemon: &Requester) -> bool {
         ips(&daemon.addrs).any(|ip| self.is_fenced(ip))
     }

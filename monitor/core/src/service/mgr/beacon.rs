@@ -28,7 +28,10 @@ pub(super) fn prepare(round: &mut Round<'_>, requester: &Requester, beacon: &MMg
         let map = MgrMap { epoch: MapEpoch(u32::MAX), ..MgrMap::default() };
         return Prepared::Unchanged(Answer::Message(Box::new(MMgrMap { map: Rest(map.to_bytes()) }.into())));
     }
-    if round.is_on_fenced_host(requester) {
+    // A manager without RADOS still reports the PGs, which is better than none.
+    let map = current(round);
+    let is_needed = !map.is_down() && (map.active_gid == 0 || map.active_name == beacon.name);
+    if !is_needed && round.is_on_fenced_host(requester) {
         return Prepared::Unchanged(Answer::Nothing);
     }
     // A manager that this round dropped must see that map. Its beacon could otherwise make it active again in the

@@ -15,18 +15,26 @@ pub(super) fn prepare(round: &mut Round<'_>, message: &MMonJoin) -> Prepared {
     if change::has_pending_membership_change(round) {
         return Prepared::NextRound;
     }
-    if join(round, message) {
-        return Prepared::Changed(Answer::Nothing);
-    }
+    let why = match guard::guarded(round, |round| apply_join(round, message)) {
+        Ok(true) => return Prepared::Changed(Answer::Nothing),
+        Ok(false) | Err(Failure::Halt(_)) => return Prepared::Unchanged(Answer::Nothing),
+        Err(Failure::Refused(_, why)) => why,
+    };
+    // The monitor gets no reply, so only the cluster log shows why it stays outside.
     let (map, MMonJoin { name, addrs, crush_loc, .. }) = (current(round), message);
     if map.stretch_mode && crush_loc.is_empty() && !map.mons.contains_key(name) {
-        // The monitor gets no reply, so only the cluster log shows why it stays outside.
         let text = format!(
             "{name} attempted to join from {name} {addrs}; but lacks a crush_location for stretch mode"
         );
         log::write(round, Priority::INFO, CHANNEL_CLUSTER, text);
         return Prepared::Changed(Answer::Nothing);
     }
+    log::write_lazily(
+        round,
+        Priority::WARN,
+        CHANNEL_CLUSTER,
+        format!("mon.{name} at {addrs} cannot join: {why}"),
+    );
     Prepared::Unchanged(Answer::Nothing)
 }
 
@@ -38,9 +46,11 @@ pub(super) fn join(round: &mut Round<'_>, message: &MMonJoin) -> bool {
 
 fn apply_join(round: &mut Round<'_>, join: &MMonJoin) -> Result<bool, Failure> {
     let map = current(round);
-    let is_learner = round.maps.monmap.learners.contains_key(&join.name);
-    if join.fsid != round.identity.fsid || join.name.is_empty() || is_learner {
+    if join.fsid != round.identity.fsid || join.name.is_empty() {
         return Ok(false);
+    }
+    if round.maps.monmap.learners.contains_key(&join.name) {
+        return Err(Failure::refused(Errno::EEXIST, "a learner has that name"));
     }
     let addrs =
         join.addrs.of_monitor().map_err(|error| Failure::refused(Errno::EINVAL, error.to_string()))?;

@@ -59,8 +59,9 @@ fn add(round: &mut Round<'_>, call: &Call) -> Result<Change, Failure> {
     }
     if is_needed_and_unseen(round, name) {
         // A mistyped address would break the quorum permanently.
+        let how = if location.is_empty() { "" } else { " with --set-crush-location" };
         let text = format!(
-            "mon.{name} is not listed yet, as there would be no quorum without it: start it, and it joins by itself"
+            "mon.{name} is not listed yet, as there would be no quorum without it: start it{how}, and it joins by itself"
         );
         return Ok(Change::None(text));
     }

@@ -23,7 +23,7 @@ pub(super) use self::options::rescale_priorities;
 pub(super) use self::query::COMMANDS as QUERY;
 pub(super) use self::quota::COMMANDS as QUOTA;
 pub(super) use self::remove::COMMANDS as REMOVE;
-pub(super) use self::set::COMMANDS as SET;
+pub(super) use self::set::{COMMANDS as SET, least_min_size};
 pub(super) use self::snapshots::COMMANDS as SNAPSHOTS;
 pub(super) use self::tier::COMMANDS as TIER;
 

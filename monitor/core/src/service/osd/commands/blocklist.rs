@@ -2,7 +2,7 @@
 
 use mon_options::opt;
 use mon_osdmap::blocklist::{Blocklist, BlocklistKey};
-use mon_types::addr::{AddrType, EntityAddr};
+use mon_types::addr::{AddrText, AddrType, EntityAddr};
 use mon_types::features::Features;
 use mon_types::time::UTime;
 use serde_json::{Value, json};
@@ -50,12 +50,13 @@ fn parse_target(call: &Call) -> Result<BlocklistTarget, Failure> {
         Some(_) => return Err(refused("Did you mean to specify \"osd blocklist range\"?".into())),
     }
     // Without `range`, what follows the slash is a nonce and not a prefix length.
-    let (ip, nonce) = text.split_once('/').unwrap_or((text, "0"));
-    let addr = match (ip.parse::<std::net::IpAddr>(), nonce.parse()) {
-        (Ok(ip), Ok(nonce)) => EntityAddr { kind: AddrType::Any, nonce, socket: Some((ip, 0).into()) },
-        _ => text.parse().map_err(|_| refused(format!("unable to parse address {text}")))?,
-    };
+    let addr = parse_addr(text).ok_or_else(|| refused(format!("unable to parse address {text}")))?;
     Ok(BlocklistTarget { addr: BlocklistKey::client(addr).0, is_range: false })
+}
+
+fn parse_addr(text: &str) -> Option<EntityAddr> {
+    let scanned = AddrText::scan(text).filter(|(_, rest)| rest.is_empty());
+    scanned.map(|(addr, _)| addr.typed_by_port()).or_else(|| text.parse().ok())
 }
 
 fn parse_cidr(text: &str) -> Result<BlocklistTarget, Failure> {
@@ -65,12 +66,11 @@ fn parse_cidr(text: &str) -> Result<BlocklistTarget, Failure> {
             text.parse::<std::net::IpAddr>().map_or_else(|_| text.to_owned(), |ip| format!("v2:{ip}:0/0"));
         refused(format!("You specified a range command, but {shown} does not parse as a CIDR range"))
     };
-    let (ip, bits) = text.split_once('/').ok_or_else(not_cidr)?;
-    // `osd blocklist ls` prints a range with port 0.
-    let with_port = ip.parse::<std::net::SocketAddr>().ok().filter(|socket| socket.port() == 0);
-    let ip = with_port.map(|socket| socket.ip()).or_else(|| ip.parse().ok()).ok_or_else(not_cidr)?;
-    // A prefix length of 0 would blocklist every client.
-    let bits = bits.parse::<u32>().ok().filter(|bits| *bits > 0).ok_or_else(not_cidr)?;
+    // `osd blocklist ls` prints a range with port 0. A prefix length of 0 would blocklist every client.
+    let range = parse_addr(text).and_then(|addr| Some((addr.socket?, addr.nonce)));
+    let (socket, bits) =
+        range.filter(|(socket, bits)| socket.port() == 0 && *bits > 0).ok_or_else(not_cidr)?;
+    let ip = socket.ip();
     if bits > if ip.is_ipv4() { 32 } else { 128 } {
         return Err(refused("Too many bits in range for that protocol!".into()));
     }

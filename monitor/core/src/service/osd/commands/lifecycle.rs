@@ -5,7 +5,6 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use mon_options::opt;
-use mon_osdmap::crush::EditError;
 use mon_osdmap::map::MAX_OSD_LIMIT;
 use mon_osdmap::osd::{FixedWeight, Osd, OsdState};
 use mon_osdmap::{OsdId, Pending};
@@ -175,8 +174,7 @@ fn osd_new(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
                 check_new_names(round, &edited)?;
                 crush = Some(edited);
             }
-            Err(kept @ EditError::HasClass { .. }) => remark += &kept.to_string(),
-            Err(error) => return Err(error.into()),
+            Err(error) => remark += &error.to_string(),
         }
     }
     daemons::create(round, daemons)?;

@@ -47,7 +47,9 @@ pub(in crate::service::osd) fn add_rule(
         })?,
     };
     check_new_names(round, &crush)?;
-    check_client_compat(round, &crush)?;
+    if round.identity.release >= Release::Squid {
+        check_client_compat(round, &crush)?;
+    }
     set_crush(round, crush);
     Ok(id)
 }

@@ -119,12 +119,14 @@ fn create_or_move(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failur
         let text = format!("osd.{id} does not exist.  create it before updating the crush map");
         return Err(Failure::refused(Errno::ENOENT, text));
     }
-    let ((weight, fixed), location) = (weight_arg(call)?, location_arg(call)?);
+    let (weight, location) = (call.arguments.float("weight").ok_or_else(invalid)?, location_arg(call)?);
     let name = format!("osd.{id}");
     let what = format!("item name '{name}' weight {weight} at location {location} to crush map");
     if round.next_crush().weight_at(id.0, &location).is_some() {
         return unchanged(format!("create-or-move updated {what}"));
     }
+    // An OSD exits after an error, so the weight is checked only if it is used.
+    let fixed = round.next_crush().weight_of(id.0).map_or_else(|| fixed_weight(weight), Ok)?;
     let sets = weight_set_policy(round);
     edit_crush(round, |crush| crush.create_or_move_item(id.0, fixed, &name, &location, sets))?;
     Ok(changed(round, format!("create-or-move updating {what}")))

@@ -42,7 +42,7 @@ pub(in crate::service::osd) fn sender_if_up(map: &OsdMap, requester: &Requester)
 
 /// Whether the sender is the process that the OSD last booted with.
 pub(in crate::service::osd) fn is_booted_instance(map: &OsdMap, id: OsdId, requester: &Requester) -> bool {
-    map.addrs(id).is_some_and(|addrs| addrs.client == requester.addrs)
+    map.addrs(id).is_some_and(|addrs| addrs.client.legacy_equals(&requester.addrs))
 }
 
 /// Replies to a message without a [`sender_if_up`]. An OSD that was marked down while running may have no peer left

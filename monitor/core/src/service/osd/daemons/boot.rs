@@ -43,11 +43,12 @@ pub(in crate::service::osd) fn handle_boot(
     }
     let at = &osd.addrs;
     // A process binds new cluster addresses whenever it boots again, so only the public ones identify it.
-    if at.client == requester.addrs && u64::from(osd.info.up_from.0) > message.paxos.version.0 {
+    let is_same_process = at.client.legacy_equals(&requester.addrs);
+    if is_same_process && u64::from(osd.info.up_from.0) > message.paxos.version.0 {
         // The message is from before the last boot.
         return only_maps;
     }
-    let has_same_addrs = at.client == requester.addrs && at.cluster == message.cluster;
+    let has_same_addrs = is_same_process && at.cluster.legacy_equals(&message.cluster);
     if osd.is_up() {
         if has_same_addrs {
             return only_maps;
@@ -96,13 +97,6 @@ fn rejection_reason(
     let map = round.osdmap();
     if osd.exists() && osd.fsid != Default::default() && osd.fsid != block.osd {
         return Some(format!("its id belongs to OSD uuid {}, but its uuid is {}", osd.fsid, block.osd));
-    }
-    if osd.fsid != block.osd
-        && block.osd != Default::default()
-        && let Some((other, _)) =
-            map.existing().find(|(id, other)| *id != block.whoami && other.fsid == block.osd)
-    {
-        return Some(format!("its uuid {} belongs to osd.{other}", block.osd));
     }
     if message.metadata.get("osd_type").is_some_and(|kind| kind == "crimson") && !map.allow_crimson {
         return Some("it is a crimson-osd, and the OSD map lacks the flag allow_crimson".into());

@@ -70,10 +70,14 @@ pub(crate) fn last_epoch_in(message: &Message) -> Option<MapEpoch> {
     maps.maps.keys().chain(maps.incremental_maps.keys()).max().copied().map(MapEpoch)
 }
 
-/// Whether an OSD is far behind and was already `sent` the maps starting at `from`. It subscribes to the rest
-/// itself.
-pub(crate) fn is_catching_up(map: &OsdMap, from: MapEpoch, sent: MapEpoch) -> bool {
-    from.0.max(1) <= sent.0 && map.epoch.0.saturating_sub(from.0) as usize >= MAPS_MAX
+/// Returns the first epoch to send to an OSD that needs the maps starting at `from`, if any. One that is far behind does
+/// not get those again that were already `sent`. While many more follow, it subscribes to them itself.
+pub(crate) fn first_to_send(map: &OsdMap, from: MapEpoch, sent: MapEpoch) -> Option<MapEpoch> {
+    let behind = |epoch: MapEpoch| map.epoch.0.saturating_sub(epoch.0) as usize;
+    if from.0.max(1) > sent.0 || behind(from) < MAPS_MAX {
+        return Some(from);
+    }
+    (1..MAPS_MAX).contains(&behind(sent)).then(|| sent.next())
 }
 
 /// Returns the map of an epoch, unless it is trimmed, for commands that take an epoch.

@@ -28,7 +28,6 @@ pub(in crate::service::osd) fn handle_pg_temp(
         .pg_temp
         .iter()
         .filter(|(pg, _)| map.has_pg(**pg) && (message.forced || is_primary(**pg)))
-        .filter(|(_, osds)| osds.iter().all(|osd| *osd == OsdId::NONE || map.exists(*osd)))
         .filter_map(|(pg, osds)| Some((*pg, next.pool(pg.pool)?.to_pg_temp_order(osds))))
         .filter(|(pg, osds)| message.forced || next.pg_temp(*pg) != osds || map.primary_temp.contains_key(pg))
         .collect();

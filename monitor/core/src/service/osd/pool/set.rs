@@ -133,15 +133,20 @@ fn resize(
     if is_limited { check_pgs_per_osd(round, Some(id), pool, pool.pg_num) } else { Ok(()) }
 }
 
+/// Returns the number of shards without which a pool's data cannot be read.
+pub(in crate::service::osd) fn least_min_size(round: &mut Round<'_>, pool: &Pool) -> Result<i64, Failure> {
+    Ok(match pool.kind {
+        PoolType::Replicated => 1,
+        PoolType::Erasure => load_code(round, &pool.erasure_code_profile.to_string())?.data_chunks.into(),
+    })
+}
+
 fn set_min_size(round: &mut Round<'_>, pool: &mut Pool, val: &str) -> Result<(), Failure> {
     if pool.flags.contains(PoolFlags::NOSIZECHANGE) {
         let text = "pool min size change is disabled; you must unset nosizechange flag for the pool first";
         return Err(refused(Errno::EPERM, text));
     }
-    let least = match pool.kind {
-        PoolType::Replicated => 1,
-        PoolType::Erasure => load_code(round, &pool.erasure_code_profile.to_string())?.data_chunks.into(),
-    };
+    let least = least_min_size(round, pool)?;
     let (number, size) = (parse_int(val)?, i64::from(pool.size));
     if !(least..=size).contains(&number) {
         let text = format!("pool min_size must be between {least} and size, which is set to {size}");

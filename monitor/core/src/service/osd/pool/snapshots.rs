@@ -111,11 +111,6 @@ fn force_remove(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure>
         let text = format!("snapshot {live} ('{}') still exists: choose bounds that leave it out", snap.name);
         return Err(refused(Errno::EBUSY, text));
     }
-    if low < high && high - 1 > pool.snap_seq {
-        let text =
-            format!("snapshot ids above {} are not assigned yet: lower the upper bound", pool.snap_seq);
-        return Err(refused(Errno::ERANGE, text));
-    }
     // The newest ID is never removed.
     let high = high.min(pool.snap_seq).max(low);
     let mut text = format!("force removing snap ids in the range of [{low},{high}) from pool {id}. ");

@@ -8,7 +8,9 @@ use serde_json::json;
 use crate::command::format::text_or_json;
 use crate::effect::CommandReply;
 use crate::service::command::{Command, read, write};
-use crate::service::osd::pool::{check_rule, pool_arg, store_with_last_change, unrecognized_pool};
+use crate::service::osd::pool::{
+    check_rule, least_min_size, pool_arg, store_with_last_change, unrecognized_pool,
+};
 use crate::service::request::{Call, Errno, Failure, Prepared};
 use crate::service::{Read, Round};
 
@@ -60,22 +62,20 @@ fn show(read: &Read<'_>, call: &Call) -> Result<CommandReply, Failure> {
 }
 
 /// Sets the rule, `size` and `min_size`, which both commands take.
-fn set_rule_and_sizes(round: &Round<'_>, call: &Call, pool: &mut Pool) -> Result<(), Failure> {
+fn set_rule_and_sizes(round: &mut Round<'_>, call: &Call, pool: &mut Pool) -> Result<(), Failure> {
     let name = call.arguments.text("crush_rule").unwrap_or_default();
     let rule = round.next_crush().rule_named(name).and_then(|id| u8::try_from(id).ok());
     let missing = || Failure::refused(Errno::ENOENT, format!("crush rule {name} does not exist"));
     pool.crush_rule = rule.ok_or_else(missing)?;
-    if pool.kind == PoolType::Erasure {
-        return Err(invalid("only replicated pools can be stretch pools"));
-    }
-    let number = |name: &str, most: u8| {
-        let number = call.arguments.int(name).and_then(|number| u8::try_from(number).ok());
+    let number = |name: &str, least: i64, most: u8| {
+        let number = call.arguments.int(name).filter(|number| (least..=most.into()).contains(number));
         number
-            .filter(|number| (1..=most).contains(number))
-            .ok_or_else(|| invalid(format!("{name} must be from 1 to {most}")))
+            .and_then(|number| u8::try_from(number).ok())
+            .ok_or_else(|| invalid(format!("{name} must be from {least} to {most}")))
     };
-    pool.size = number("size", 10)?;
-    pool.min_size = number("min_size", pool.size)?;
+    let (least, most) = if pool.kind == PoolType::Erasure { (pool.size.into(), pool.size) } else { (1, 10) };
+    pool.size = number("size", least, most)?;
+    pool.min_size = number("min_size", least_min_size(round, pool)?, pool.size)?;
     check_rule(round, pool)
 }
 
