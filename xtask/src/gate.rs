@@ -17,8 +17,6 @@ use crate::{conda, crds, disk_space, native, sim, tidy};
 /// Tests in a module of this name need root, Ceph or IPv6. `make test-system` runs them and [`LONG_TESTS`], and
 /// `make test` all others.
 pub(crate) const SYSTEM_TIER: &str = "system_tier::";
-/// `make test` builds `mon` without jemalloc, the slowest dependency to compile. The other tiers include it.
-const WITHOUT_JEMALLOC: &str = "--no-default-features";
 /// Niceness of the simulations. They yield to the tests' daemons, which would otherwise miss heartbeats.
 const SIMULATION_NICENESS: i32 = 19;
 /// The long test targets that use no real clock. They run beside the others, which often wait for daemons.
@@ -34,8 +32,10 @@ pub(crate) fn test(report: &mut Report) -> Result<()> {
     disk_space::ensure()?;
     native::require_for_tests(report)?;
     check_style(report)?;
+    // jemalloc is the slowest dependency to compile. CI needs it for the next tier anyway, which then reuses this build.
+    let features: &[&str] = if std::env::var_os("CI").is_some() { &[] } else { &["--no-default-features"] };
     // Compile everything first, because daemons with timeouts must not run beside a compiler.
-    if !build_tests(&[WITHOUT_JEMALLOC], report) || !build_now(&["mon-sim"], report) {
+    if !build_tests(features, report) || !build_now(&["mon-sim"], report) {
         return Ok(());
     }
     crds::crds(true, report)?;
@@ -44,8 +44,8 @@ pub(crate) fn test(report: &mut Report) -> Result<()> {
         targets.iter().partition(|name| SIMULATIONS.contains(&name.as_str()));
     let run = |name: &str, kinds: &[&str], targets: &[&String], report: &mut Report| {
         let targets = targets.iter().flat_map(|name| ["--test", name]);
-        let mut arguments: Vec<_> = kinds.iter().copied().chain(targets).collect();
-        arguments.extend([WITHOUT_JEMALLOC, "--", "--skip", SYSTEM_TIER]);
+        let mut arguments: Vec<_> = kinds.iter().chain(features).copied().chain(targets).collect();
+        arguments.extend(["--", "--skip", SYSTEM_TIER]);
         arguments.extend(LONG_TESTS.iter().flat_map(|test| ["--skip", test]));
         cargo_test(name, &arguments, &[], report);
     };
