@@ -18,7 +18,7 @@ use crate::{conda, crds, disk_space, native, sim, tidy};
 /// `make test` all others.
 pub(crate) const SYSTEM_TIER: &str = "system_tier::";
 /// Niceness of the simulations. They yield to the tests' daemons, which would otherwise miss heartbeats.
-const SIMULATION_NICENESS: i32 = 19;
+pub(crate) const SIMULATION_NICENESS: i32 = 19;
 /// The long test targets that use no real clock. They run beside the others, which often wait for daemons.
 const SIMULATIONS: [&str; 8] =
     ["consensus", "corpus", "crash_points", "crush", "golden", "model", "plan", "runs"];
@@ -141,7 +141,7 @@ fn cargo_deny(report: &Report) -> Result<PathBuf> {
 }
 
 /// Runs `work` in a thread with this niceness, which the programs that it starts inherit.
-fn with_niceness<T: Send>(niceness: i32, work: impl FnOnce() -> T + Send) -> T {
+pub(crate) fn with_niceness<T: Send>(niceness: i32, work: impl FnOnce() -> T + Send) -> T {
     std::thread::scope(|scope| {
         let working = scope.spawn(|| {
             // On Linux, niceness is per thread. If it cannot be set, the run only takes a little longer.

@@ -82,11 +82,10 @@ pub(crate) fn sample(report: &mut Report) -> Result<()> {
     check_determinism("dev", &["--seeds", "2", "--events", "3000"], report)
 }
 
-/// Runs the fixed seeds of `make test-system`. Without optimization they would take 45 minutes of CPU time.
+/// Runs the fixed seeds of `make test-system`, after [`build`]. Without optimization they would take 45 minutes of
+/// CPU time.
 pub(crate) fn system(report: &mut Report) {
-    if build(report) {
-        MODES.iter().for_each(|mode| run_seeds(PROFILE, mode, 0, mode.system, report));
-    }
+    MODES.iter().for_each(|mode| run_seeds(PROFILE, mode, 0, mode.system, report));
 }
 
 /// Runs many seeds of a mode, and checks that its runs are deterministic.
@@ -121,7 +120,8 @@ pub(crate) fn find_planted_bugs(report: &mut Report) {
     }
 }
 
-fn build(report: &mut Report) -> bool {
+/// Builds the optimized simulator and model.
+pub(crate) fn build(report: &mut Report) -> bool {
     report.step("build with planted bugs", &mut command("build"))
 }
 

@@ -127,6 +127,15 @@ pub(crate) fn test(suites: &[Suite], report: &mut Report) -> Result<()> {
             }),
         ),
     ];
+    if has(Suite::Sim) {
+        tracks.push((
+            "simulator",
+            Box::new(|report| {
+                sim::build(report);
+                Ok(())
+            }),
+        ));
+    }
     if has(Suite::Kubernetes) {
         tracks.push((
             "kubernetes",
@@ -138,7 +147,7 @@ pub(crate) fn test(suites: &[Suite], report: &mut Report) -> Result<()> {
         return Ok(());
     }
     // The interop cases and the thrash mostly wait for ceph-mon's timeouts, so the other suites run beside them, one at
-    // a time.
+    // a time. The simulator gets the CPU time that they leave.
     let run = |track: &'static [Suite]| {
         move |report: &mut Report| {
             track.iter().filter(|suite| has(**suite)).try_for_each(|suite| run_suite(*suite, report))
@@ -147,10 +156,19 @@ pub(crate) fn test(suites: &[Suite], report: &mut Report) -> Result<()> {
     report.in_parallel(vec![
         ("ceph", Box::new(run(&[Suite::Interop]))),
         ("thrash", Box::new(run(&[Suite::Thrash]))),
-        ("others", Box::new(run(&[Suite::Unit, Suite::Nemesis, Suite::Kubernetes]))),
+        (
+            "others",
+            Box::new(|report| {
+                report.in_parallel(vec![
+                    ("faults", Box::new(run(&[Suite::Unit, Suite::Nemesis]))),
+                    ("simulator", Box::new(run(&[Suite::Sim]))),
+                ]);
+                // Niceness counts only within a cgroup, so the simulator would not yield to the pods.
+                run(&[Suite::Kubernetes])(report)
+            }),
+        ),
     ]);
-    // The simulator and its build take all CPUs.
-    run(&[Suite::Sim])(report)
+    Ok(())
 }
 
 fn run_suite(suite: Suite, report: &mut Report) -> Result<()> {
@@ -161,7 +179,7 @@ fn run_suite(suite: Suite, report: &mut Report) -> Result<()> {
             Ok(())
         }
         Suite::Sim => {
-            sim::system(report);
+            gate::with_niceness(gate::SIMULATION_NICENESS, || sim::system(report));
             Ok(())
         }
         Suite::Interop => interop::run(INTEROP, &built, report),
