@@ -30,8 +30,12 @@ const SETUPS: [(&str, Kind, &str); 5] = [
     ("ceph-mon, tuned", Kind::CephMon, TUNED),
     ("ceph-mon", Kind::CephMon, ""),
 ];
-/// The index of moncluster without a timeout. The setups before it have one.
-const DEFAULT_SETUP: usize = 2;
+/// The timeouts of the first setups, in seconds.
+const TIMEOUTS: [f32; 2] = [2.0, 5.0];
+/// The index of moncluster without a timeout.
+const DEFAULT_SETUP: usize = TIMEOUTS.len();
+/// How many seconds longer than the timeout RADOS may stall.
+const RADOS_MARGIN: f32 = 2.0;
 const COLUMNS: [&str; 6] = ["RADOS", "CephFS", "manager", "kernel RBD", "kernel CephFS", "mark-out"];
 /// The time for all sessions to have sent a keepalive, and for all hosts to be probed.
 pub(super) const WARM_UP: Duration = Duration::from_secs(12);
@@ -77,8 +81,9 @@ pub(in crate::thrash) fn run(plan: Plan<'_>, runs: u8) -> Result<()> {
         });
         println!("    {name:<30} {}", cells.collect::<String>());
     }
-    (0..DEFAULT_SETUP)
-        .try_for_each(|setup| check_gain(&results[setup], &results[DEFAULT_SETUP]).context(SETUPS[setup].0))
+    (0..DEFAULT_SETUP).try_for_each(|setup| {
+        check_gain(TIMEOUTS[setup], &results[setup], &results[DEFAULT_SETUP]).context(SETUPS[setup].0)
+    })
 }
 
 fn sorted_seconds(runs: &[Figures], column: usize) -> Vec<f32> {
@@ -87,14 +92,20 @@ fn sorted_seconds(runs: &[Figures], column: usize) -> Vec<f32> {
     times
 }
 
-/// Checks that each median stall is under half of the default's. The mark-out does not depend on the timeout.
-fn check_gain(with_timeout: &[Figures], default: &[Figures]) -> Result<()> {
+/// Checks that each median stall is under half of the default's, and that of RADOS at most [`RADOS_MARGIN`] over the
+/// timeout. The mark-out does not depend on the timeout.
+fn check_gain(timeout: f32, with_timeout: &[Figures], default: &[Figures]) -> Result<()> {
     for (column, name) in COLUMNS.iter().enumerate().filter(|(_, name)| **name != "mark-out") {
         let [stall, default] =
             [with_timeout, default].map(|runs| sorted_seconds(runs, column)[runs.len() / 2]);
         ensure!(
             stall < default / 2.0,
             "{name} stalled for {stall:.1} s, and {default:.1} s without the option"
+        );
+        let limit = timeout + RADOS_MARGIN;
+        ensure!(
+            *name != "RADOS" || stall <= limit,
+            "{name} stalled for {stall:.1} s; the limit is {limit} s"
         );
     }
     Ok(())
@@ -181,8 +192,20 @@ mod tests {
     fn the_timeout_must_halve_the_stall_of_every_client() {
         let run = |seconds: [u64; 6]| [seconds.map(Duration::from_secs)];
         let default = run([27, 32, 32, 27, 30, 0]);
-        check_gain(&run([6, 7, 7, 6, 12, 0]), &default).unwrap();
-        let error = check_gain(&run([3, 3, 3, 3, 16, 0]), &default).unwrap_err();
+        check_gain(5.0, &run([6, 7, 7, 6, 12, 0]), &default).unwrap();
+        let error = check_gain(2.0, &run([3, 3, 3, 3, 16, 0]), &default).unwrap_err();
         assert!(error.to_string().starts_with("kernel CephFS stalled for 16.0 s"), "{error}");
+    }
+
+    #[test]
+    fn rados_must_resume_within_two_seconds_after_the_timeout() {
+        let run = |rados: u64| [[rados, 9, 9, 9, 9, 0].map(Duration::from_secs)];
+        let default = [[Duration::from_secs(30); 6]];
+        for ((.., settings), timeout) in SETUPS.into_iter().zip(TIMEOUTS) {
+            assert_eq!(settings, format!("mon_host_failure_timeout={timeout}"));
+            check_gain(timeout, &run(timeout as u64 + 2), &default).unwrap();
+            let error = check_gain(timeout, &run(timeout as u64 + 3), &default).unwrap_err();
+            assert!(error.to_string().ends_with(&format!("the limit is {} s", timeout + 2.0)), "{error}");
+        }
     }
 }
