@@ -20,11 +20,28 @@ pub(crate) fn ensure() -> Result<()> {
     let folders =
         [(std::env::temp_dir(), 0), (paths::cache(), 0), (PathBuf::from("/var/tmp"), KUBERNETES_BYTES)];
     folders.iter().try_for_each(|(folder, used_bytes)| {
-        let existing = folder.ancestors().find(|path| path.exists()).unwrap_or(folder);
-        let disk = rustix::fs::statvfs(existing)
-            .with_context(|| format!("cannot measure the disk of {}", folder.display()))?;
-        check_free_space(folder, disk.f_blocks * disk.f_frsize, disk.f_bavail * disk.f_frsize, *used_bytes)
+        let (total_bytes, free_bytes) = measure(folder)?;
+        check_free_space(folder, total_bytes, free_bytes, *used_bytes)
     })
+}
+
+/// Fails unless the disk of `folder` has this many gigabytes free.
+pub(crate) fn ensure_gigabytes(folder: &Path, needed: u64) -> Result<()> {
+    let free = measure(folder)?.1 / 1_000_000_000;
+    ensure!(
+        free >= needed,
+        "the disk of {} has {free} GB free and this part needs {needed}; free some",
+        folder.display()
+    );
+    Ok(())
+}
+
+/// Returns the total and the free bytes of the disk that has `folder`, or will have it.
+fn measure(folder: &Path) -> Result<(u64, u64)> {
+    let existing = folder.ancestors().find(|path| path.exists()).unwrap_or(folder);
+    let disk = rustix::fs::statvfs(existing)
+        .with_context(|| format!("cannot measure the disk of {}", folder.display()))?;
+    Ok((disk.f_blocks * disk.f_frsize, disk.f_bavail * disk.f_frsize))
 }
 
 fn check_free_space(folder: &Path, total_bytes: u64, free_bytes: u64, used_bytes: u64) -> Result<()> {
@@ -51,5 +68,13 @@ mod tests {
         check_free_space(Path::new("/small"), GB, GB / 2, 0).unwrap();
         let error = check_free_space(Path::new("/x"), 250 * GB, 7 * GB, 3 * GB).unwrap_err().to_string();
         assert!(error.starts_with("the disk of /x has 7.0 GB free and the tests need 18.0"), "{error}");
+    }
+
+    #[test]
+    fn a_part_needs_its_gigabytes_also_before_its_folder_exists() {
+        let folder = std::env::temp_dir().join("not/yet/created");
+        ensure_gigabytes(&folder, 0).unwrap();
+        let error = ensure_gigabytes(&folder, 9_000_000).unwrap_err().to_string();
+        assert!(error.contains("this part needs 9000000"), "{error}");
     }
 }

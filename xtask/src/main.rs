@@ -15,6 +15,7 @@ mod interop;
 mod k8s;
 mod kernel;
 mod licenses;
+mod machine;
 mod native;
 mod nemesis;
 mod output;
@@ -34,6 +35,7 @@ use std::process::ExitCode;
 use anyhow::Result;
 use clap::{Parser, Subcommand};
 
+use crate::machine::Access;
 use crate::report::Report;
 
 #[derive(Parser)]
@@ -104,7 +106,7 @@ enum Command {
         cargo xtask release-gate\n  \
         cargo xtask release-gate --again sim model    after a fix of consensus")]
     ReleaseGate {
-        /// Run only these parts of the gate now. Runs of different parts may overlap.
+        /// Run only these parts of the gate now. Runs of different parts may overlap, except for timed parts.
         #[arg(value_name = "PART")]
         only: Vec<String>,
         /// Parts to repeat although they have passed.
@@ -301,6 +303,9 @@ fn main() -> ExitCode {
 
 fn run(command: Command, report: &mut Report) -> Result<()> {
     std::env::set_current_dir(paths::workspace())?;
+    // The soak locks the machine for each part.
+    let is_tier = matches!(command, Command::Test { .. } | Command::TestSystem { .. } | Command::Check);
+    let _machine = is_tier.then(|| machine::lock(Access::Shared, report)).transpose()?;
     match command {
         Command::Setup => {
             native::setup(report);

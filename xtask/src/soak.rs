@@ -1,12 +1,15 @@
 //! The third tier of tests (`make soak PART=...`): all suites in full, with fresh seeds, in parts that should each
 //! take under 45 minutes on two cores. A failure here becomes a regression test in one of the other tiers.
 
+use std::fs::File;
+use std::path::Path;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use anyhow::{Result, ensure};
 
 use crate::gate::{self, SYSTEM_TIER, build_now, cargo};
 use crate::k8s::Lab;
+use crate::machine::{self, Access};
 use crate::report::Report;
 use crate::{ceph_test, disk_space, dist, hosts, interop, k8s, native, nemesis, paths, sim, stock};
 
@@ -74,7 +77,13 @@ const KUBERNETES: [(&str, &str, Lab); 8] = [
     ("k8s-ipv6", "outside::both_families", Lab::DualStack),
 ];
 
-/// Runs the parts that `names` select, or all, one after the other, because some of them measure times.
+/// The parts that measure times, and the gigabytes that each requires in the target directory.
+const TIMED: [(&str, u64); 4] =
+    [("thrash-compare", 10), ("thrash-domains", 10), ("thrash-host", 10), ("thrash-isolation", 35)];
+/// The gigabytes that the parts `hosts` require in `/var/tmp`.
+const HOSTS_GIGABYTES: u64 = 15;
+
+/// Runs the parts that `names` select, or all, one after the other.
 pub(crate) fn soak(names: &[String], seed: Option<u32>, profile: &str, report: &mut Report) -> Result<()> {
     let parts = select(names, profile)?;
     report.forbid_skips();
@@ -85,11 +94,25 @@ pub(crate) fn soak(names: &[String], seed: Option<u32>, profile: &str, report: &
     report.note(format!("seed {seed}; the same again: {again}"));
     for Part { name, run } in parts {
         report.heading(&format!("part {name}"));
-        if let Err(error) = run(seed, report) {
+        if let Err(error) = reserve(&name, report).and_then(|_machine| run(seed, report)) {
             report.fail(format!("{name}: {error:#}"));
         }
     }
     Ok(())
+}
+
+/// Locks the machine for a part, and checks the disk space that the runs before it have left.
+fn reserve(name: &str, report: &Report) -> Result<File> {
+    let timed = TIMED.iter().find(|(timed, _)| *timed == name);
+    let lock = machine::lock(if timed.is_some() { Access::Exclusive } else { Access::Shared }, report)?;
+    disk_space::ensure()?;
+    if let Some((_, gigabytes)) = timed {
+        disk_space::ensure_gigabytes(&paths::target(), *gigabytes)?;
+    }
+    if name.starts_with("hosts-") {
+        disk_space::ensure_gigabytes(Path::new("/var/tmp"), HOSTS_GIGABYTES)?;
+    }
+    Ok(lock)
 }
 
 /// Returns the names of the parts that `selection` selects, or of all.
@@ -258,6 +281,14 @@ mod tests {
         );
         assert_eq!(selected(&[]).unwrap().len(), parts("dist").len());
         assert!(selected(&["store", "inter"]).unwrap_err().to_string().starts_with("no part inter: choose"));
+    }
+
+    /// A renamed part would share the machine unnoticed.
+    #[test]
+    fn every_timed_part_exists() {
+        for (name, _) in TIMED {
+            assert_eq!(selected(&[name]).unwrap(), [name]);
+        }
     }
 
     #[test]
