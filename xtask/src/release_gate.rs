@@ -10,8 +10,30 @@ use crate::image::git;
 use crate::report::Report;
 use crate::{paths, soak};
 
-const PARTS: &str = "store operator sim model nemesis interop drill thrash-20 thrash-stretch thrash-domains thrash-isolation \
-    thrash-host verdicts upgrade packages hosts-switch hosts-upgrade hosts-cephadm k8s-recovery k8s-storage-faults";
+const PARTS: &[&str] = &[
+    "store",
+    "operator",
+    "sim",
+    "model",
+    "nemesis",
+    "interop",
+    "differ-steps-20",
+    "drill",
+    "thrash-20",
+    "thrash-stretch",
+    "thrash-domains",
+    "thrash-isolation",
+    "thrash-host",
+    "thrash-compare",
+    "verdicts",
+    "upgrade",
+    "packages",
+    "hosts-switch",
+    "hosts-upgrade",
+    "hosts-cephadm",
+    "k8s-recovery",
+    "k8s-storage-faults",
+];
 
 /// Runs the parts that have not passed for this version, and those that `again` selects. If `only` names parts, the
 /// others are left for another run.
@@ -67,7 +89,7 @@ fn pending(record: &mut Value, again: &[String]) -> Result<Vec<String>> {
     let passed = record["passed"].as_object_mut().context("the record has no parts")?;
     let repeated = if again.is_empty() { Vec::new() } else { soak::names(again)? };
     passed.retain(|part, _| !repeated.contains(part));
-    let all: Vec<_> = PARTS.split(' ').map(String::from).chain(repeated).collect();
+    let all: Vec<_> = PARTS.iter().map(ToString::to_string).chain(repeated).collect();
     Ok(soak::names(&all)?.into_iter().filter(|part| !passed.contains_key(part)).collect())
 }
 
