@@ -101,10 +101,10 @@ enum Command {
         #[arg(long, default_value = "dist")]
         profile: String,
     },
-    /// Run the soak parts that a release must pass. A later run resumes with those that have not passed.
+    /// Run the soak parts that a release must pass. A pass counts while the part's inputs are unchanged.
     #[command(after_help = "Examples:\n  \
         cargo xtask release-gate\n  \
-        cargo xtask release-gate --again sim model    after a fix of consensus")]
+        cargo xtask release-gate --again sim model    although their passes count")]
     ReleaseGate {
         /// Run only these parts of the gate now. Runs of different parts may overlap, except for timed parts.
         #[arg(value_name = "PART")]

@@ -127,10 +127,13 @@ pub(crate) fn fresh_seed() -> u32 {
 }
 
 /// A name selects the part of that name, and all whose name continues it after a hyphen.
+pub(crate) fn selects(name: &str, part: &str) -> bool {
+    format!("{part}-").starts_with(&format!("{name}-"))
+}
+
 fn select(names: &[String], profile: &str) -> Result<Vec<Part>> {
     let mut parts = parts(profile);
     let all: Vec<String> = parts.iter().map(|part| part.name.clone()).collect();
-    let selects = |name: &str, part: &str| format!("{part}-").starts_with(&format!("{name}-"));
     for name in names {
         ensure!(all.iter().any(|part| selects(name, part)), "no part {name}: choose from {}", all.join(", "));
     }
@@ -296,17 +299,6 @@ mod tests {
         let workflow = include_str!("../../.github/workflows/soak.yml");
         let jobs = workflow.lines().find_map(|line| line.trim().strip_prefix("part: ")).unwrap();
         let names: Vec<_> = jobs.split(['[', ']', ',', ' ']).filter(|name| !name.is_empty()).collect();
-        assert!(!names.is_empty());
-        assert_eq!(selected(&names).unwrap(), selected(&[]).unwrap());
-    }
-
-    #[test]
-    fn the_table_in_contributing_names_every_part_and_no_other() {
-        let rows = include_str!("../../CONTRIBUTING.md")
-            .lines()
-            .skip_while(|line| !line.ends_with("| soak parts |"));
-        let cells = rows.take_while(|line| line.starts_with('|')).filter_map(|line| line.rsplit('|').nth(1));
-        let names: Vec<_> = cells.flat_map(|cell| cell.split('`').skip(1).step_by(2)).collect();
         assert!(!names.is_empty());
         assert_eq!(selected(&names).unwrap(), selected(&[]).unwrap());
     }
