@@ -7,20 +7,31 @@ on:
 permissions:
   contents: read
 jobs:
-  soak:
+  parts:
     runs-on: ubuntu-24.04
-    timeout-minutes: 360
+    outputs:
+      names: ${{ steps.list.outputs.names }}
+    env:
+      # k8s-csi needs the driver's images in CSI_IMAGES, and thrash-isolation 35 GB of disk space.
+      LEFT_OUT: k8s-csi thrash-isolation
+    steps:
+      - uses: actions/checkout@v4
+      - id: list
+        shell: bash
+        run: |
+          names=$(cargo xtask soak --list | jq --raw-input --null-input --compact-output '[inputs] - (env.LEFT_OUT | split(" "))')
+          echo "names=$names" >>"$GITHUB_OUTPUT"
+  # Each part has its own runner, so nothing runs beside a timed part.
+  soak:
+    needs: parts
     strategy:
       fail-fast: false
       matrix:
-        part: [unit store rustdoc, sim model planted-bugs, interop upgrade verdicts, differ, live, nemesis thrash, drill, operator k8s, packages hosts ceph-test]
-    steps:
-      - uses: actions/checkout@v4
-        with:
-          # The upgrade tests build the last release.
-          fetch-depth: 0
-      - uses: mamba-org/setup-micromamba@v2
-      - run: sudo --preserve-env env "PATH=$PATH" make soak PART="${{ matrix.part }}"
+        part: ${{ fromJSON(needs.parts.outputs.names) }}
+    uses: ./.github/workflows/make.yml
+    with:
+      arguments: soak PART=${{ matrix.part }}
+      name: ${{ matrix.part }}
   advisories:
     runs-on: ubuntu-24.04
     steps:

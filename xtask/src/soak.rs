@@ -295,11 +295,11 @@ mod tests {
     }
 
     #[test]
-    fn the_nightly_workflow_runs_every_part() {
+    fn the_nightly_workflow_runs_every_part_that_a_runner_can() {
         let workflow = include_str!("../../.github/workflows/soak.yml");
-        let jobs = workflow.lines().find_map(|line| line.trim().strip_prefix("part: ")).unwrap();
-        let names: Vec<_> = jobs.split(['[', ']', ',', ' ']).filter(|name| !name.is_empty()).collect();
-        assert!(!names.is_empty());
-        assert_eq!(selected(&names).unwrap(), selected(&[]).unwrap());
+        assert!(workflow.contains("cargo xtask soak --list |"));
+        let left_out = workflow.lines().find_map(|line| line.trim().strip_prefix("LEFT_OUT: ")).unwrap();
+        let names: Vec<_> = left_out.split(' ').collect();
+        assert_eq!(selected(&names).unwrap(), ["thrash-isolation", "k8s-csi"]);
     }
 }
