@@ -92,6 +92,21 @@ fn interrupted_mkfs_can_be_completed() {
     expect(folder.extract(&[]), 0, "epoch 0");
 }
 
+/// These are the files of a power cut just before RocksDB has written `CURRENT`.
+#[test]
+fn mkfs_can_be_repeated_after_a_cut_inside_rocksdb() {
+    let folder = Folder::new();
+    std::fs::create_dir_all(folder.path("a/store.db")).unwrap();
+    for name in ["LOCK", "LOG", "IDENTITY", "MANIFEST-000001", "000000.dbtmp", "000001.dbtmp"] {
+        std::fs::write(folder.path(&format!("a/store.db/{name}")), "torn").unwrap();
+    }
+    expect(folder.extract(&[]), 20, "run mkfs first");
+    expect(folder.mkfs(&[]), 0, "created mon.a");
+    expect(folder.extract(&[]), 0, "epoch 0");
+    std::fs::remove_file(folder.path("a/store.db/CURRENT")).unwrap();
+    expect(folder.mkfs(&[]), 22, "CURRENT is missing");
+}
+
 /// A pod's first start and all later ones have the same command line. Each start fails at its port, which is in
 /// use, after the store has been checked.
 #[test]
@@ -109,7 +124,13 @@ fn run_creates_the_data_directory_only_with_mkfs_if_empty() {
             "--ms-bind-retry-count=1",
             "--admin-socket=",
         ]);
-        arguments.extend(["--log-to-file", "false", "--cluster-log-to-file", "false"]);
+        arguments.extend([
+            "--log-to-file",
+            "false",
+            "--cluster-log-to-file",
+            "false",
+            "--http-address-file=",
+        ]);
         arguments.extend(more);
         mon(&arguments)
     };

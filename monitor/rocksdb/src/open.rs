@@ -67,8 +67,6 @@ pub fn open_with(data: &Path, format: TableFormat, wal: WalWriter) -> Result<Roc
 /// A store opened read-only. Nothing is written, not even by RocksDB's background work.
 pub struct ReadOnlyStore {
     db: DB,
-    /// RocksDB's info log goes here instead of into the store.
-    _log_folder: tempfile::TempDir,
     /// Keeps other processes from opening the store.
     _lock: File,
     _in_use: InUse,
@@ -83,14 +81,13 @@ pub fn peek(data: &Path) -> Result<ReadOnlyStore, OpenError> {
     let in_use = InUse::mark(&folder)?;
     let lock = lock(&folder)?;
     check_integrity(&folder)?;
-    let (db, log_folder) = open_read_only(&folder)?;
-    Ok(ReadOnlyStore { db, _log_folder: log_folder, _lock: lock, _in_use: in_use })
+    Ok(ReadOnlyStore { db: open_read_only(&folder)?, _lock: lock, _in_use: in_use })
 }
 
 /// Copies the store of a data directory into another one. The store must not be in use, and is not changed.
 ///
 /// # Errors
-/// As [`peek`], or if the copy would take more than a part of the free space, which a monitor may need.
+/// As [`peek`], or if the copy cannot be written.
 pub fn copy(data: &Path, to: &Path) -> Result<(), OpenError> {
     let folder = existing_folder(data)?;
     let (_in_use, _lock) = (InUse::mark(&folder)?, lock(&folder)?);
@@ -100,12 +97,6 @@ pub fn copy(data: &Path, to: &Path) -> Result<(), OpenError> {
         std::fs::read_dir(&folder).and_then(Iterator::collect::<io::Result<Vec<_>>>).map_err(from_io)?;
     // Closing any handle of LOCK would release the lock.
     let files = entries.iter().filter(|entry| entry.file_name() != "LOCK" && entry.path().is_file());
-    let bytes: u64 =
-        files.clone().filter_map(|entry| entry.path().metadata().ok()).map(|about| about.len()).sum();
-    let space = mon_store::DiskSpace::measure(to).map_err(to_io)?;
-    if space.bytes_available < bytes * 2 + (space.bytes_total / 10).min(space.bytes_available / 2) {
-        return Err(OpenError::NoSpace(to.into()));
-    }
     let target = to.join(STORE_FOLDER);
     std::fs::create_dir(&target).and_then(|()| File::create(target.join("LOCK"))).map_err(to_io)?;
     for entry in files {
@@ -114,12 +105,9 @@ pub fn copy(data: &Path, to: &Path) -> Result<(), OpenError> {
     write_backend(to).map_err(to_io)
 }
 
-/// Opens the database read-only, and fails if any synced change is missing.
-fn open_read_only(folder: &Path) -> Result<(DB, tempfile::TempDir), OpenError> {
-    let log_folder =
-        tempfile::tempdir().map_err(|error| OpenError::from_io(&std::env::temp_dir(), &error))?;
+/// Opens the database read-only, in which case RocksDB writes no info log. Fails if any synced change is missing.
+fn open_read_only(folder: &Path) -> Result<DB, OpenError> {
     let mut options = Options::default();
-    options.set_db_log_dir(log_folder.path());
     options.set_max_open_files(-1);
     let db = DB::open_for_read_only(&options, folder, false)
         .map_err(|error| OpenError::from_rocksdb(folder, &error))?;
@@ -130,7 +118,7 @@ fn open_read_only(folder: &Path) -> Result<(DB, tempfile::TempDir), OpenError> {
             let why = format!("it ends with change {last}, but change {sequence} was on disk already");
             Err(OpenError::Damaged { path: folder.into(), why })
         }
-        None => Ok((db, log_folder)),
+        None => Ok(db),
     }
 }
 
@@ -199,7 +187,7 @@ fn check_backend(data: &Path) -> Result<(), OpenError> {
     }
 }
 
-/// Returns the store's directory if it exists and is not empty.
+/// Returns the store's directory if RocksDB has finished creating it.
 fn existing_folder(data: &Path) -> Result<PathBuf, OpenError> {
     let folder = data.join(STORE_FOLDER);
     let mut entries = match std::fs::read_dir(&folder) {
@@ -207,12 +195,8 @@ fn existing_folder(data: &Path) -> Result<PathBuf, OpenError> {
         Err(error) => return Err(OpenError::from_io(&folder, &error)),
     };
     check_backend(data)?;
-    let has_content = entries.any(|entry| {
-        entry.is_ok_and(|entry| {
-            let name = entry.file_name();
-            name != "LOCK" && !name.to_string_lossy().starts_with("LOG")
-        })
-    });
+    let has_content =
+        entries.any(|entry| entry.is_ok_and(|entry| !precedes_current(&entry.file_name().to_string_lossy())));
     if !has_content {
         return Err(OpenError::Missing(folder));
     }
@@ -221,6 +205,13 @@ fn existing_folder(data: &Path) -> Result<PathBuf, OpenError> {
         return Err(OpenError::Damaged { path: folder, why });
     }
     Ok(folder)
+}
+
+/// Returns whether RocksDB writes this file before `CURRENT` when it creates a store (`DBImpl::NewDB`). Such a file has no keys.
+fn precedes_current(name: &str) -> bool {
+    ["LOCK", "IDENTITY", "MANIFEST-000001"].contains(&name)
+        || name.starts_with("LOG")
+        || name.ends_with(".dbtmp")
 }
 
 /// Takes the lock that RocksDB itself uses, so that Ceph's daemons and tools respect it.
