@@ -54,6 +54,8 @@ impl Folder {
             .args(words.split_whitespace())
             .current_dir(folder)
             .env_remove("CEPH_ARGS")
+            .env_remove("CEPH_CONF")
+            .env_remove("CEPH_KEYRING")
             .output()
             .unwrap();
         let printed = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
@@ -207,7 +209,9 @@ fn ceph_conf_overrides_default_flags_and_flags_override_ceph_conf() {
     // Occupy the port, so that every start exits after opening its log.
     let taken = std::net::TcpListener::bind(("127.0.0.1", 0)).unwrap();
     let address = taken.local_addr().unwrap();
-    let conf = format!("[global]\nfsid = {FSID}\nmon data = @/data\nkeyring = @/keyring\nadmin socket =\n");
+    let conf = format!(
+        "[global]\nfsid = {FSID}\nmon data = @/data\nkeyring = @/keyring\nrun dir = @\nadmin socket =\n"
+    );
     let conf = conf.replace('@', folder.folder.path().to_str().unwrap());
     let start = |conf: &str, more: &str| {
         std::fs::write(folder.path("conf"), conf).unwrap();
@@ -249,6 +253,24 @@ fn show_config_prints_options_and_starts_no_monitor() {
 
 mod system_tier {
     use super::*;
+
+    #[test]
+    fn setuser_works_where_the_groups_cannot_be_changed() {
+        let folder = Folder::new();
+        let line = ROOK.replace('@', folder.folder.path().to_str().unwrap()).replace('#', &CEPH.to_string());
+        let mut command = Command::new("setpriv");
+        command.args([
+            "--regid",
+            &CEPH.to_string(),
+            "--keep-groups",
+            "--bounding-set=-setgid",
+            "--inh-caps=-setgid",
+        ]);
+        command.args([env!("CARGO_BIN_EXE_mon"), "ceph-mon", "--mkfs"]).args(line.split_whitespace());
+        let output = command.output().unwrap();
+        assert!(String::from_utf8_lossy(&output.stderr).contains("supplementary groups"), "{output:?}");
+        assert_eq!(folder.owner("data/store.db/CURRENT"), CEPH);
+    }
 
     #[test]
     fn setuser_applies_only_if_the_user_owns_the_match_path() {

@@ -47,7 +47,7 @@ pub struct Settings {
     pub keyring: PathBuf,
     /// The key of `mon.` itself, for mkfs without a keyring.
     pub key: Option<CryptoKey>,
-    /// An `fsid` or `key` that is ignored. An existing store has both, but a new one must not be created without them.
+    /// An ignored value of an option that a new store would keep for good. An existing store needs none of them.
     pub invalid_identity: Option<InvalidOption>,
     /// Names of the monitors in the initial quorum.
     pub mon_initial_members: Vec<String>,
@@ -187,7 +187,13 @@ impl Settings {
                 }
                 Err(bad) if options.ignore(&bad.option) => {
                     ignored.push(format!("{bad}; it is ignored, as Ceph does"));
-                    if [opt::FSID.name(), opt::KEY.name()].contains(&bad.option.as_str()) {
+                    if bad.option == opt::MON_RELEASE.name() {
+                        unset_release(&mut options);
+                    }
+                    if [opt::FSID, opt::KEY, opt::MON_RELEASE, opt::MON_CIPHERS]
+                        .iter()
+                        .any(|key| key.name() == bad.option)
+                    {
                         of_identity = Some(bad);
                     }
                 }
@@ -268,6 +274,11 @@ impl Settings {
             warnings,
         })
     }
+}
+
+/// Makes the monitor follow the cluster's release. The next source, such as an image's default, could upgrade the cluster.
+pub(crate) fn unset_release(options: &mut Options) {
+    while options.unset_highest(opt::MON_RELEASE.name()) {}
 }
 
 /// Validates the monitor's name. It is used in paths, so it must not escape its directory.

@@ -215,17 +215,19 @@ impl Options {
     }
 
     /// Drops an invalid value so that the next source applies, if ceph-mon would start with that value too. Returns
-    /// whether it did. The store has the fsid and the key, but no default can replace the rest of a monitor's identity.
-    /// moncluster's own options and files are strict.
+    /// whether it did. ceph-mon does not read moncluster's own options in ceph.conf or in the environment, and rejects them as flags.
     pub fn ignore(&mut self, name: &str) -> bool {
         let Some((row, (source, _))) = opt::row(name).zip(self.highest(name)) else { return false };
-        let is_lenient =
-            row.is_cephs && (row.group != Group::Identity || ["fsid", "key"].contains(&row.name));
+        // A default would open another store, make a learner vote, or loosen the access to the endpoint or to backups.
+        let has_safe_default = ![opt::MON_DATA.name(), opt::MON_LEARNER.name()].contains(&row.name)
+            && ![Group::Http, Group::Backup].contains(&row.group);
         let ignore = match source {
             Source::Database => true,
-            Source::DefaultFlag | Source::CephConf { .. } | Source::CephArgs => is_lenient,
-            Source::CommandLine => is_lenient && self.as_ceph_mon,
-            Source::Default | Source::Yaml(_) | Source::Environment(_) | Source::Override => false,
+            Source::CephConf { .. } => has_safe_default,
+            Source::Environment(_) => has_safe_default && self.as_ceph_mon,
+            Source::DefaultFlag | Source::CephArgs => has_safe_default && row.is_cephs,
+            Source::CommandLine => has_safe_default && row.is_cephs && self.as_ceph_mon,
+            Source::Default | Source::Yaml(_) | Source::Override => false,
         };
         ignore && self.unset_highest(name)
     }

@@ -144,11 +144,14 @@ fn invalid_values_that_ceph_ignores_are_not_fatal() {
     assert_eq!((settings.core.paxos_min, settings.auth.service.none), (1000, false));
     assert_eq!(settings.warnings.len(), 5, "{:?}", settings.warnings);
     assert!(settings.warnings[0].contains("line "), "{:?}", settings.warnings);
-    // Values without a usable default are still fatal, and moncluster's own options are strict.
-    for wanted in ["mon data =", "mon heartbeat interval = x"] {
+    for ignored in ["mon heartbeat interval = x", "crush location = x", "ms bind retry count = x"] {
+        assert_eq!(read(&format!("[global]\n{ignored}\n")).unwrap().warnings.len(), 1, "{ignored}");
+    }
+    // Values without a safe default are fatal.
+    for wanted in ["mon data =", "mon learner = x"] {
         assert!(read(&format!("[global]\n{wanted}\n")).is_err(), "{wanted}");
     }
-    for name in ["fsid", "key"] {
+    for name in ["fsid", "key", "mon_release", "mon_ciphers"] {
         assert_eq!(read(&format!("[global]\n{name} = x\n")).unwrap().invalid_identity.unwrap().option, name);
     }
     assert_eq!(read(&format!("[global]\nfsid = {}\n", Fsid::default())).unwrap().fsid, None);

@@ -100,7 +100,7 @@ fn existing_fsid(settings: &Settings) -> Result<Option<Fsid>, Failed> {
     if store.read("monitor", "magic")?.is_none() {
         return Ok(None);
     }
-    let fsid = check::check(&store, settings.fsid, settings.release).map_err(Failed::from);
+    let fsid = check::check(&store, settings.fsid, Release::Tentacle).map_err(Failed::from);
     fsid.map(Some).map_err(|Failed { exit, message }| {
         Failed::new(exit, format!("'{}' already exists: {message}", settings.data.display()))
     })

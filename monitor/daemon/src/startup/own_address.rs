@@ -37,11 +37,12 @@ pub(crate) fn find(name: &str, config: &AddressSettings, monmap: &MonMap) -> Res
 
 /// Like [`find`], but without guessing.
 pub(crate) fn configured(name: &str, config: &AddressSettings) -> Result<Option<AddrVec>, Failed> {
-    if let Some(bad) = config.invalid_own.first() {
-        return Err(bad.clone().into());
-    }
     if config.public_addrs.is_some() {
         return Ok(config.public_addrs.clone());
+    }
+    // A guess would go into the monmap.
+    if let Some(bad) = config.invalid_own.first() {
+        return Err(bad.clone().into());
     }
     if !config.public_networks.is_empty() {
         let interfaces = list_interfaces().map_err(|error| {
@@ -167,6 +168,7 @@ mod tests {
         );
         assert_eq!(found(&[("public_addr", "1.2.3.4:port"), network]), Err(Exit::Configuration));
         assert_eq!(found(&[public, network]), Ok(both("10.0.0.9")));
+        assert_eq!(found(&[public, ("public_network", "eth0")]), Ok(both("10.0.0.9")));
         assert_eq!(found(&[network]), Ok(both("127.0.0.1")));
         let no_msgr1 = ("ms_bind_msgr1", "false");
         assert_eq!(found(&[public, no_msgr1]), Ok("v2:10.0.0.9:3300/0".into()));

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
+use mon_options::{Key, opt};
 use mon_rocksdb::RocksStore;
 use mon_store::KvStore;
 use mon_types::addr::{AddrType, AddrVec, PORT_LEGACY, PORT_MSGR2};
@@ -13,9 +14,10 @@ use mon_types::crypto_key::CryptoKey;
 use mon_types::id::Fsid;
 use mon_types::kv::KvRead;
 use mon_types::monmap::MonMap;
+use mon_types::release::{Release, ReleaseNumber};
 
 use crate::config::address;
-use crate::config::{AddressSettings, Settings};
+use crate::config::{self, AddressSettings, Settings};
 use crate::exit::{Exit, Failed};
 use crate::http::generated_token;
 use crate::offline::mkfs;
@@ -93,7 +95,7 @@ pub(crate) fn prepare(settings: &Settings) -> Result<Prepared, Failed> {
 /// Checks and opens the store. `resolve` looks up host names.
 pub(crate) fn open(settings: &Settings, resolve: fn(&str) -> Vec<IpAddr>) -> Result<Prepared, Failed> {
     let peeked = mon_rocksdb::peek(&settings.data)?;
-    let fsid = check::check(&peeked, settings.fsid, settings.release)?;
+    let fsid = check::check(&peeked, None, Release::Tentacle)?;
     let mut monmap = monmap_store::newest(&peeked)?.ok_or_else(|| {
         Failed::new(
             Exit::StoreDamaged,
@@ -101,6 +103,9 @@ pub(crate) fn open(settings: &Settings, resolve: fn(&str) -> Vec<IpAddr>) -> Res
         )
     })?;
     let cluster = release::of_cluster(&peeked, &settings.data)?;
+    let mut notes = Vec::new();
+    let settings = &without_contradictions(settings, &monmap, cluster, &mut notes)?;
+    check::check(&peeked, settings.fsid, settings.release)?;
     let table_format = release::table_format(settings, cluster);
     let settings = &with_stored_options(&release::resolve(settings, cluster)?, &peeked)?;
     let mon_key = match keyring_file::mon_key(&settings.keyring, &settings.data) {
@@ -116,7 +121,7 @@ pub(crate) fn open(settings: &Settings, resolve: fn(&str) -> Vec<IpAddr>) -> Res
     let (bind, legacy) = bind_addresses(&addrs, &addresses)?;
     generated_token::require_at_takeover(&settings.data)?;
     let store = mon_rocksdb::open_with(&settings.data, table_format, settings.wal)?;
-    let mut notes: Vec<String> = settings.database_warnings().cloned().chain(addresses.warnings()).collect();
+    notes.extend(settings.database_warnings().cloned().chain(addresses.warnings()));
     if settings.release.number().0 <= 17 && store.rewrite_xxh3_tables()? {
         notes.push("rewrote the store's SST files with checksums that Ceph 17 can read".into());
     }
@@ -147,6 +152,33 @@ pub(crate) fn open(settings: &Settings, resolve: fn(&str) -> Vec<IpAddr>) -> Res
         seeds,
         warnings: notes,
     })
+}
+
+/// Drops an `fsid` or a `mon_release` that contradicts the store, if ceph-mon would start with that value too.
+fn without_contradictions(
+    settings: &Settings,
+    monmap: &MonMap,
+    cluster: Option<ReleaseNumber>,
+    notes: &mut Vec<String>,
+) -> Result<Settings, Failed> {
+    let mut options = settings.options.clone();
+    let mut ignore = |key: Key<String>, why: String| {
+        let bad = options.invalid(key, why);
+        let is_ignored = options.ignore(key.name());
+        notes.extend(is_ignored.then(|| format!("{bad}; it is ignored, as Ceph does")));
+        is_ignored
+    };
+    if settings.fsid.is_some_and(|fsid| fsid != monmap.fsid) {
+        ignore(opt::FSID, format!("the store belongs to cluster {}", monmap.fsid));
+    }
+    let wanted = settings.release.number();
+    if let Some(cluster) = cluster.filter(|_| !settings.core.follows_release)
+        && (wanted < monmap.min_mon_release || !cluster.can_upgrade_to(wanted))
+        && ignore(opt::MON_RELEASE, format!("the cluster is at {cluster}"))
+    {
+        config::unset_release(&mut options);
+    }
+    Ok(settings.reload(&options)?)
 }
 
 /// Adds the config database, so that it also applies to options that are only read at startup.

@@ -91,7 +91,10 @@ fn belongs_to(owner: Account, wanted: Account) -> bool {
 
 fn switch(to: Account) -> io::Result<()> {
     let (uid, gid) = (Uid::from_raw(to.uid), Gid::from_raw(to.gid));
-    set_thread_groups(&[gid])?;
+    // A user namespace may forbid this, and ceph-mon does not try it.
+    if let Err(error) = set_thread_groups(&[gid]) {
+        eprintln!("mon: warning: cannot leave the supplementary groups: {error}");
+    }
     set_thread_res_gid(gid, gid, gid)?;
     set_thread_res_uid(uid, uid, uid)?;
     Ok(())
