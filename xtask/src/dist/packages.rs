@@ -12,6 +12,8 @@ use super::{PACKAGING, VERSION, install, output};
 const SUMMARY: &str = "Ceph monitor with fast failover";
 const DESCRIPTION: &str =
     "A replacement for ceph-mon. Installing it does not replace or restart a running ceph-mon.";
+/// It is the way back, and has Ceph's unit. Its removal stops `ceph-mon.target`, and with it the monitors of both units.
+const DEPENDS: &str = "ceph-mon";
 /// ceph-common has the CLI and a logrotate script, but does not install the `killall` with which that script makes the
 /// monitor reopen its log. Each package adds its name for iproute2, which the rehearsal needs.
 const RECOMMENDS: &str = "ceph-common, logrotate, psmisc";
@@ -31,7 +33,7 @@ pub(super) fn deb(root: &Path, glibc_minor: u32, out: &Path) -> Result<PathBuf> 
     let architecture = architecture.trim();
     let control = format!(
         "Package: moncluster\nVersion: {VERSION}\nArchitecture: {architecture}\nMaintainer: moncluster\nSection: admin\n\
-         Priority: optional\nDepends: libc6 (>= 2.{glibc_minor}), libgcc-s1, passwd\nRecommends: {RECOMMENDS}, iproute2\n\
+         Priority: optional\nDepends: libc6 (>= 2.{glibc_minor}), libgcc-s1, passwd, {DEPENDS}\nRecommends: {RECOMMENDS}, iproute2\n\
          Description: {SUMMARY}\n {DESCRIPTION}\n"
     );
     install(&root.join("DEBIAN/control"), control.as_bytes())?;
@@ -54,7 +56,7 @@ pub(super) fn rpm(root: &Path, scratch: &Path, out: &Path) -> Result<()> {
     let folders = output(Command::new("find").args(own_folders).current_dir(root.join("usr")))?;
     let spec = format!(
         "Name: moncluster\nVersion: {VERSION}\nRelease: 1\nSummary: {SUMMARY}\nLicense: Apache-2.0\n\
-         Requires(post): shadow-utils\nRecommends: {RECOMMENDS}, iproute\n%description\n{DESCRIPTION}\n\
+         Requires: {DEPENDS}\nRequires(post): shadow-utils\nRecommends: {RECOMMENDS}, iproute\n%description\n{DESCRIPTION}\n\
          %install\ncp -a '{}/usr' %{{buildroot}}/\n%post\n{}%preun\n{PRE_REMOVE}%files\n{folders}{files}",
         root.display(),
         post_install(CEPH_ID_EL)?,
