@@ -17,6 +17,15 @@ run() {
     shell "$2" "NAME=$2 ${*:3}"$'\n'"$commands"
 }
 
+# refused HOST TEXT COMMAND...
+refused() {
+    local output
+    step "${*:3} on $1"
+    ! output=$(on $1 "${@:3}" 2>&1) || fail "it has succeeded: $output"
+    echo "$output"
+    [[ $output = *"$2"* ]] || fail "it does not say: $2"
+}
+
 configure() {
     on "$1" sh -c 'cat >>/etc/ceph/ceph.conf'
 }

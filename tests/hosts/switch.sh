@@ -28,6 +28,7 @@ main() {
     interrupted rollback c moncluster@c mon
     all_at_once rollback ceph-mon
     shell c 'systemctl is-enabled ceph-mon@c; ! systemctl is-enabled moncluster@c'
+    on c mkdir /etc/systemd/system/ceph-mon@c.service.d
     shell c 'printf "[Service]\n ExecStart =\n ExecStart = /usr/bin/mon ceph-mon -f -i c\n" >/etc/systemd/system/ceph-mon@c.service.d/own.conf'
     refused c own.conf dpkg --remove moncluster
     on c rm /etc/systemd/system/ceph-mon@c.service.d/own.conf
@@ -35,15 +36,6 @@ main() {
     rm "$LAB/shared/writing"
     wait $writer
     data verify before between
-}
-
-# refused HOST TEXT COMMAND...
-refused() {
-    local output
-    step "${*:3} on $1"
-    ! output=$(on $1 "${@:3}" 2>&1) || fail "it has succeeded: $output"
-    echo "$output"
-    [[ $output = *"$2"* ]] || fail "it does not say: $2"
 }
 
 refusals() {
@@ -82,14 +74,19 @@ failures() {
     shell b 'mkdir /etc/systemd/system/ceph-mon@b.service.d
         printf "[Service]\nInaccessiblePaths=/usr/bin/mon\n" >/etc/systemd/system/ceph-mon@b.service.d/broken.conf'
     refused b "mon.b runs ceph-mon again" mon takeover
-    on b rm /etc/systemd/system/ceph-mon@b.service.d/broken.conf
     runs b ceph-mon@b ceph-mon
+    on b systemctl stop ceph-mon@b
+    refused b "mon.b is stopped, as before" mon takeover --id b
+    shell b '! systemctl is-active ceph-mon@b'
+    shell b 'rm /etc/systemd/system/ceph-mon@b.service.d/broken.conf; systemctl daemon-reload; systemctl reset-failed; systemctl start ceph-mon@b'
+    await_quorum a,b,c
 
     step "SIGKILL during the rehearsal"
     shell b 'mon takeover >progress & until grep -q rehearsing progress; do kill -0 $!; sleep 0.02; done; kill -KILL $!'
     await 30 runs b ceph-mon@b ceph-mon
     await_quorum a,b,c
     await 30 shell b '! ls -d /var/tmp/mon-rehearsal-*'
+    shell b '! ls -d /var/lib/ceph/mon/ceph-b/before-*'
     interrupted takeover b ceph-mon@b ceph-mon
 }
 
@@ -116,7 +113,7 @@ all_at_once() {
     for job in "${jobs[@]}"; do wait $job; done
     # No host stops its monitor before the previous one is back.
     [ "$(grep -E ': (stopping|starting|mon.. is (leader|peon))' "$LAB/progress" | cut -c 1 | uniq | wc -l)" = 3 ]
-    [ "$(grep -c 'checked: the way back' "$LAB/progress")" = 3 ]
+    [ $1 = rollback ] || [ "$(grep -c 'checked: the way back' "$LAB/progress")" = 3 ]
     for host in "${HOSTS[@]}"; do runs $host ceph-mon@$host $2; done
     run $1 a | grep 'All monitors run'
 }

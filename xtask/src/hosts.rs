@@ -15,13 +15,14 @@ pub(crate) struct Scenario {
     releases: &'static [u8],
 }
 
-pub(crate) const SCENARIOS: [Scenario; 9] = [
+pub(crate) const SCENARIOS: [Scenario; 10] = [
     Scenario { part: "hosts-16", script: "guides", releases: &[16] },
     Scenario { part: "hosts-18", script: "guides", releases: &[18] },
     Scenario { part: "hosts-20", script: "guides", releases: &[20] },
     Scenario { part: "hosts-switch-16", script: "switch", releases: &[16] },
     Scenario { part: "hosts-switch-18", script: "switch", releases: &[18] },
     Scenario { part: "hosts-switch-20", script: "switch", releases: &[20] },
+    Scenario { part: "hosts-switch-single", script: "way_back", releases: &[18] },
     Scenario { part: "hosts-upgrade", script: "upgrade", releases: &[18, 20] },
     Scenario { part: "hosts-reboot", script: "reboot", releases: &[18] },
     Scenario { part: "hosts-cephadm", script: "cephadm", releases: &[20] },

@@ -1,13 +1,17 @@
 //! `mon check-takeover`: lists what would not work on moncluster's monitors, for a running cluster or a stopped monitor.
-//! `mon takeover` and `mon rollback` (`switch.rs`) run the same checks.
+//! `mon takeover` (`switch.rs`) runs the same checks.
 
+mod copies;
 mod host;
+mod join;
 mod local;
 mod maps;
 mod problems;
 mod quorum;
 mod rehearse;
+mod rollback;
 mod running;
+mod space;
 mod switch;
 mod systemd;
 mod unit;

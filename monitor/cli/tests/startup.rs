@@ -25,7 +25,7 @@ fn stopped(mons: &str) -> Dev {
 }
 
 fn mon(dev: &Dev, line: &str) -> Command {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_mon"));
+    let mut command = support::mon();
     command
         .args(line.split_whitespace())
         .current_dir(dev.folder.path())
@@ -97,6 +97,29 @@ fn settings_that_the_quorum_does_not_need_keep_no_monitor_down() {
         .env_remove("no_proxy")
         .env_remove("NO_PROXY");
     wait(&dev, "the mute", || output(&mut status, 0).contains("OSDMAP_FLAGS (muted): "));
+}
+
+#[test]
+fn a_monitor_starts_without_a_temporary_directory() {
+    let dev = stopped("1");
+    let _monitor = Monitor(mon(&dev, "ceph-mon -f -i a").env("TMPDIR", "/nonexistent").spawn().unwrap());
+    dev.expect(0..1);
+}
+
+#[test]
+fn values_that_ceph_mon_does_not_read_keep_no_monitor_down() {
+    let dev = stopped("1");
+    let conf = std::fs::read_to_string(dev.path("ceph.conf")).unwrap();
+    for line in ["mon_release = quincy", "mon_release = reeef", "fsid = ffffffff-1a0f-4a3c-9d8e-3b6d2a1c5e7f"]
+    {
+        std::fs::write(dev.path("own.conf"), format!("{conf}[mon.a]\n{line}\n")).unwrap();
+        // The drop-in image passes such a default, which must not upgrade the cluster in place of an ignored value.
+        let default = if line.contains("release") { "tentacle" } else { "reef" };
+        let mut command = mon(&dev, &format!("ceph-mon -f -i a -c own.conf --default-mon-release={default}"));
+        let _monitor = Monitor(command.env("MON_THREADS", "many").spawn().unwrap());
+        dev.put(0..2);
+        assert_eq!(query(&dev, "mon dump")["min_mon_release_name"], "reef", "{line}");
+    }
 }
 
 #[test]
@@ -231,9 +254,32 @@ fn a_takeover_may_not_change_the_release() {
 }
 
 #[test]
+fn a_unit_does_not_read_the_ceph_conf_of_the_current_directory() {
+    let dev = stopped("1");
+    std::fs::create_dir(dev.path("units")).unwrap();
+    let rehearse = |more: &str| {
+        let unit = format!("[Service]\nExecStart=/usr/bin/ceph-mon -f --cluster unit-test --id %i {more}\n");
+        std::fs::write(dev.path("units/ceph-mon@.service"), unit).unwrap();
+        let output = mon(&dev, "check-takeover --rehearse mon.a").env("SYSTEMD_UNIT_PATH", "units").output();
+        String::from_utf8(output.unwrap().stdout).unwrap()
+    };
+    std::fs::copy(dev.path("ceph.conf"), dev.path("unit-test.conf")).unwrap();
+    assert!(rehearse("").contains("no ceph-mon@a.service runs this directory"));
+    assert!(rehearse("-c unit-test.conf").contains("the drop-in would change"));
+}
+
+#[test]
+fn a_rehearsal_needs_the_space_with_which_ceph_mon_starts() {
+    let dev = stopped("1");
+    let mut command = mon(&dev, "check-takeover --rehearse mon.a");
+    let printed = output(command.env("CEPH_ARGS", "--mon-data-avail-crit=100"), 1);
+    assert!(printed.contains("mon_data_avail_crit") && !printed.contains("copied"), "{printed}");
+}
+
+#[test]
 fn a_rehearsal_names_what_it_lacks() {
     let dev = stopped("1");
-    let printed = output(mon(&dev, "check-takeover --rehearse mon.a").env("PATH", "/nonexistent"), 0);
+    let printed = output(&mut mon(&dev, "check-takeover --rehearse mon.a"), 0);
     assert!(printed.lines().any(|it| it.starts_with("ready") && it.contains("the way back")), "{printed}");
     let printed = output(&mut mon(&dev, "check-takeover --rehearse mon.x"), 1);
     assert!(printed.contains("mon.x has no store") && !printed.contains("mkfs"), "{printed}");

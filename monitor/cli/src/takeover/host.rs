@@ -40,7 +40,7 @@ pub(super) fn unit_options(
     is_meant: impl Fn(&Options) -> bool,
     report: &mut Report,
 ) -> Option<Options> {
-    let loaded = Service::load(&unit::FOLDERS.map(PathBuf::from), name);
+    let loaded = Service::load(&unit::folders(), name);
     let (before, after) =
         loaded.map_err(|why| report.problem(format!("cannot check ceph-mon@.service: {why}"))).ok()??;
     compare_units(name, &before, &after, is_meant, report)
@@ -58,7 +58,7 @@ fn compare_units(
             return Err("is masked, or has no ExecStart".into());
         };
         let arguments = service.arguments().ok_or_else(|| format!("runs `{program}`"))?;
-        parse(arguments.iter().cloned(), |name| service.environment.get(name).cloned())
+        parse(arguments.iter().cloned(), |name| service.variable(name))
             .map_err(|why| format!("has a command line that moncluster rejects ({why})"))
     };
     let (old, new, unit) = (options(before), options(after), format!("ceph-mon@{name}.service"));
@@ -113,7 +113,10 @@ pub(super) fn check(settings: &Settings, data: &Path, monmap: &MonMap, report: &
         report.problem(format!("mon.{name} would store no backups: {bad}"));
     }
     if settings.fsid.is_some_and(|fsid| fsid != monmap.fsid) {
-        report.problem(format!("mon.{name} would not start: set fsid to {} in its ceph.conf", monmap.fsid));
+        report.problem(format!(
+            "mon.{name} is configured for another cluster: set fsid to {} in its ceph.conf",
+            monmap.fsid
+        ));
     }
     if !settings.core.follows_release
         && let Some(problem) = check_configured_release(settings.release, monmap)

@@ -3,7 +3,8 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-use mon_daemon::config::Settings;
+use mon_daemon::startup::host::short_name;
+use mon_options::{MonName, Options, opt};
 
 use super::host;
 use super::systemd::{Program, Setup, systemctl};
@@ -11,7 +12,10 @@ use super::unit::{self, Service};
 
 /// A monitor that systemd runs from packages.
 pub(super) struct Local {
-    pub(super) settings: Settings,
+    pub(super) name: String,
+    pub(super) data: PathBuf,
+    /// The options of Ceph's unit. They are not validated, because ceph-mon may start where moncluster does not.
+    pub(super) options: Options,
     /// What its next start would use.
     pub(super) setup: Setup,
 }
@@ -20,7 +24,7 @@ impl Local {
     /// Under cephadm or Rook, the error has their commands for a switch to `goal`.
     pub(super) fn find(id: Option<&str>, goal: Program) -> Result<Self, String> {
         // A container has no systemd.
-        let mut names = running_names().map_err(|why| {
+        let mut names = unit_names("active,activating").map_err(|why| {
             orchestrator_advice(goal).unwrap_or_else(|| format!("this command needs systemd: {why}"))
         })?;
         if names.is_empty() {
@@ -29,6 +33,9 @@ impl Local {
             names.extend(
                 stores.filter_map(|data| Some(data.file_name()?.to_str()?.split_once('-')?.1.to_owned())),
             );
+        }
+        if names.is_empty() {
+            names = unit_names("failed")?;
         }
         if !rustix::process::geteuid().is_root() {
             return Err("this command needs root".into());
@@ -42,43 +49,58 @@ impl Local {
                 return Err(format!("this host has the monitors {}: choose one with --id", names.join(", ")));
             }
         };
-        let (service, _) = Service::load(&unit::FOLDERS.map(PathBuf::from), name)?
+        let (service, _) = Service::load(&unit::folders(), name)?
             .ok_or("this host has no ceph-mon@.service: install the package ceph-mon")?;
         let arguments = service.arguments().ok_or_else(|| {
             format!("ceph-mon@{name}.service is masked, or runs another program than ceph-mon: see `systemctl cat`")
         })?;
-        let options = host::parse(arguments.iter().cloned(), |name| service.environment.get(name).cloned());
-        let settings = Settings::from_options(&options.map_err(|why| why.message)?, true)
-            .map_err(|why| why.to_string())?;
-        if !mon_rocksdb::store_exists(&settings.data) {
-            return Err(format!("mon.{name} is not on this host: {} has no store", settings.data.display()));
+        // ceph-mon reads none of the `MON_*` variables.
+        let variable = |name: &str| {
+            service.variable(name).filter(|_| goal == Program::Moncluster || !name.starts_with("MON_"))
+        };
+        let options = match host::parse(arguments.iter().cloned(), variable) {
+            Err(why) if goal == Program::CephMon => {
+                println!("warning: assuming the default options, because {why}");
+                Options::new(MonName { id: name.into(), cluster: "ceph".into() })
+            }
+            parsed => parsed.map_err(|why| why.message)?,
+        };
+        let data = options.path(opt::MON_DATA).unwrap_or_default();
+        if !mon_rocksdb::store_exists(&data) {
+            return Err(format!("mon.{name} is not on this host: {} has no store", data.display()));
         }
-        let has_own_unit = Setup::OwnUnit.process(name).is_some()
+        let has_own_unit = Setup::OwnUnit.is_started(name)
             || Setup::OwnUnit.is_enabled(name) && Setup::CephMon.process(name).is_none();
         let setup = match (has_own_unit, service.runs_moncluster()) {
             (true, _) => Setup::OwnUnit,
             (false, true) => Setup::DropIn,
             (false, false) => Setup::CephMon,
         };
-        Ok(Self { settings, setup })
+        Ok(Self { name: name.into(), data, options, setup })
+    }
+
+    /// Returns the admin socket of the process `pid`, which its path may contain.
+    pub(super) fn admin_socket(&self, pid: u32) -> Option<PathBuf> {
+        self.options.clone().in_process(short_name(|_| None), pid).path(opt::ADMIN_SOCKET)
     }
 }
 
-fn running_names() -> Result<BTreeSet<String>, String> {
+/// Returns the monitors whose units are in one of these states.
+fn unit_names(states: &str) -> Result<BTreeSet<String>, String> {
     // As in sd_booted(3). In a chroot, systemctl ignores its commands and succeeds.
     if !Path::new("/run/systemd/system").exists() {
         return Err("it is not running here".into());
     }
-    let list = [
+    let states = format!("--state={states}");
+    let units = systemctl(&[
         "list-units",
         "--plain",
         "--no-legend",
         "--full",
-        "--state=active,activating",
+        &states,
         "ceph-mon@*",
         "moncluster@*",
-    ];
-    let units = systemctl(&list)?;
+    ])?;
     Ok(units
         .lines()
         .filter_map(|line| Some(line.split_once('@')?.1.split_once(".service")?.0.into()))

@@ -161,7 +161,7 @@ pub(super) fn check_configured_release(configured: Release, monmap: &MonMap) -> 
     let effect = if cluster < configured.number() && cluster.can_upgrade_to(configured.number()) {
         "the takeover would upgrade the cluster irreversibly"
     } else {
-        "moncluster would not start"
+        "moncluster would ignore it in ceph.conf, and would not start with it as a flag"
     };
     Some(format!(
         "mon_release is {configured}, but the cluster is at {cluster}, so {effect}: unset mon_release"

@@ -8,8 +8,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use mon_client::{Client, Target};
+use mon_client::{Client, CommandReply, Target};
 use mon_daemon::offline::rehearsal::parse_output;
+use rustix::io::Errno;
 use serde_json::{Value, json};
 use tokio::runtime::Runtime;
 
@@ -22,7 +23,8 @@ const RENEW_INTERVAL: Duration = Duration::from_secs(10);
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(60);
 
 pub(super) struct Quorum {
-    target: Target,
+    /// Without a usable ceph.conf or key, every command fails with that reason.
+    pub(super) target: Result<Target, String>,
     runtime: Runtime,
 }
 
@@ -34,12 +36,21 @@ pub(super) struct Claim<'a> {
 }
 
 impl Quorum {
-    pub(super) fn new(target: Target) -> Result<Self, String> {
+    pub(super) fn new(target: Result<Target, String>) -> Result<Self, String> {
         Ok(Self { target, runtime: Runtime::new().map_err(|error| error.to_string())? })
     }
 
-    fn run(&self, command: &Value) -> Result<Bytes, String> {
-        self.runtime.block_on(send(self.target.clone(), command))
+    pub(super) fn run(&self, command: &Value) -> Result<Bytes, String> {
+        output(command, self.runtime.block_on(send(self.target.clone()?, command))?)
+    }
+
+    /// Like [`Self::query`], but returns `None` if the monitor does not know the command.
+    pub(super) fn query_if_known(&self, prefix: &str) -> Result<Option<Value>, String> {
+        let command = json!({"prefix": prefix, "format": "json"});
+        match self.runtime.block_on(send(self.target.clone()?, &command))? {
+            reply if reply.code == -Errno::INVAL.raw_os_error() => Ok(None),
+            reply => parse_output(&output(&command, reply)?).map(Some),
+        }
     }
 
     pub(super) fn query(&self, prefix: &str) -> Result<Value, String> {
@@ -67,7 +78,7 @@ impl Quorum {
         // Each attempt has its own key, because ceph-mon may apply a resent removal late.
         let key = format!("{CLAIMS}{name}/{:016x}", rand::random::<u64>());
         let (target, mut write) =
-            (self.target.clone(), json!({"prefix": "config-key set", "key": key, "val": "0"}));
+            (self.target.clone()?, json!({"prefix": "config-key set", "key": key, "val": "0"}));
         self.run(&write)?;
         let renewal = self.runtime.spawn(async move {
             for count in 1..u64::MAX {
@@ -110,10 +121,13 @@ impl Drop for Claim<'_> {
     }
 }
 
-async fn send(target: Target, command: &Value) -> Result<Bytes, String> {
+async fn send(target: Target, command: &Value) -> Result<CommandReply, String> {
     let reply = async { Client::open(target).await?.command(command.to_string(), Bytes::new()).await };
     let reply = tokio::time::timeout(COMMAND_TIMEOUT, reply).await;
-    let reply = reply.map_err(|_| "the monitors have no quorum")?.map_err(|error| error.to_string())?;
+    reply.map_err(|_| "the monitors have no quorum")?.map_err(|error| error.to_string())
+}
+
+fn output(command: &Value, reply: CommandReply) -> Result<Bytes, String> {
     match reply.code {
         0 => Ok(reply.output),
         _ => Err(format!(

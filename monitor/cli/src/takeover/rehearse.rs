@@ -14,10 +14,17 @@ use mon_types::monmap::MonMap;
 
 use super::problems::{Facts, SetOption};
 use super::way_back::{self, CephMon};
-use super::{ClusterArgs, Report, TakeoverArgs, host, maps};
+use super::{ClusterArgs, Report, TakeoverArgs, host, maps, space};
 
 pub(super) fn run(args: &TakeoverArgs, data: &Path, report: &mut Report) -> Result<(), Failed> {
     let copy = mon_daemon::offline::private_copy::private_directory("mon-rehearsal-")?;
+    if mon_rocksdb::store_exists(data) {
+        // Only the copy tells the name, and without it the sections `[global]` and `[mon]` apply.
+        let options =
+            host::plain_options(args.id.as_deref().unwrap_or("-"), conf_of(&args.cluster, data).as_deref())?;
+        space::check(data, &options, false, copy.path().parent())
+            .map_err(|why| Failed::new(Exit::Failure, format!("cannot rehearse: {why}")))?;
+    }
     copy_store(data, copy.path())?;
     println!("copied {} to {}; the monitor may be started again now", data.display(), copy.path().display());
     if let Err(why) = rehearse(&args.cluster, args.id.as_deref(), data, copy.path(), report) {
@@ -61,8 +68,7 @@ pub(super) fn rehearse(
         return Ok(());
     }
     drop(peeked);
-    // cephadm keeps a monitor's ceph.conf in its data directory.
-    let conf = args.conf.clone().or_else(|| Some(data.join("config")).filter(|file| file.exists()));
+    let conf = conf_of(args, data);
     let is_here = |options: &Options| {
         options
             .path(opt::MON_DATA)
@@ -116,14 +122,19 @@ pub(super) fn rehearse(
             report,
         )?;
         drop(store);
-        let found = CephMon::find(settings.release.number().0);
-        match found.and_then(|it| way_back::check_isolation().map(|()| it.run_on(copy))) {
+        let found = way_back::check_isolation().and_then(|()| CephMon::find(settings.release.number().0));
+        match found.map(|it| it.run_on(copy)) {
             Ok(Ok(checked)) => report.checked(checked),
             Ok(Err(why)) => report.problem(why),
             Err(why) => report.skip("the way back", &why),
         }
     }
     Ok(())
+}
+
+/// cephadm keeps a monitor's ceph.conf in its data directory.
+fn conf_of(args: &ClusterArgs, data: &Path) -> Option<PathBuf> {
+    args.conf.clone().or_else(|| Some(data.join("config")).filter(|file| file.exists()))
 }
 
 /// Returns the member whose data directory this is: by its options, or else by the end of the path, as in `ceph-a`,

@@ -97,7 +97,6 @@ fn check_local_monitor(
     }
     let settings = Settings::from_options(&options, true)?;
     host::check(&settings, &settings.data, monmap, report);
-    release::resolve(&settings, release::of_monmap(monmap))?;
     let is_readable = std::fs::File::open(settings.data.join("keyring")).is_ok();
     if is_readable && settings.auth.needs_keyring() {
         keyring_file::mon_key(&settings.keyring, &settings.data)?;

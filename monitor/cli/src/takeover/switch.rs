@@ -1,23 +1,23 @@
 //! `mon takeover` and `mon rollback`: switch this host's monitor to the other program, on the same store.
 
-use std::fs::{self, DirBuilder};
-use std::os::unix::fs::DirBuilderExt;
 use std::path::Path;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use clap::Args;
 use mon_client::Target;
 use mon_daemon::exit::{Exit, Failed};
-use mon_daemon::offline::private_copy::private_directory;
-use mon_daemon::offline::rehearsal::{self, Trial};
+use mon_daemon::offline::private_copy::temporary_directory;
 use mon_daemon::startup::release;
+use mon_options::opt;
+use mon_types::id::Fsid;
 use serde_json::Value;
 
+use super::copies::{self, Copies};
 use super::local::Local;
 use super::quorum::{self, Claim, Quorum};
-use super::systemd::{self, Program, Setup, Watchdog};
+use super::systemd::{self, Fallback, Program, Setup, Watchdog};
 use super::way_back::{self, CephMon};
-use super::{ClusterArgs, Report, rehearse, running};
+use super::{ClusterArgs, Report, join, rollback, running, space};
 use crate::dev::admin_socket;
 
 #[derive(Debug, Args)]
@@ -30,23 +30,16 @@ pub(crate) struct SwitchArgs {
     /// Run the checks that need no restart, and print the steps
     #[arg(long)]
     dry_run: bool,
-    /// Seconds after which a monitor that has not joined the quorum is switched back; a store sync does not count
+    /// Seconds after which a monitor that has not joined the quorum is switched back; its first store sync does not count
     #[arg(long, value_name = "SECONDS", default_value_t = 120, value_parser = clap::value_parser!(u32).range(10..))]
     timeout: u32,
-    /// Neither keep a copy of the store nor rehearse, for example when the disk has no room for copies
+    /// Neither keep a copy of the store nor rehearse, for example when the disk has no room for copies; a rollback never does
     #[arg(long)]
     skip_rehearsal: bool,
-    /// Stop the monitor although the quorum cannot spare it, or roll back although there is no quorum
+    /// Stop the monitor although the quorum cannot spare it, or roll back although a check got no answer or the store is damaged
     #[arg(long)]
     yes_i_really_mean_it: bool,
 }
-
-/// The monitor must stay in the quorum for this long. A ceph-mon notices only after 10 s that its leader has dropped it.
-const STABLE_TIME: Duration = Duration::from_secs(12);
-const SOCKET_TIMEOUT: Duration = Duration::from_secs(5);
-const POLL_INTERVAL: Duration = Duration::from_millis(500);
-/// systemd reports a unit as started before it has run the program.
-const EXEC_TIME: Duration = Duration::from_secs(5);
 
 struct Switch<'a> {
     args: &'a SwitchArgs,
@@ -64,12 +57,11 @@ fn run(mut args: SwitchArgs, goal: Program) -> Result<(), String> {
     let _lock =
         (!args.dry_run && rustix::process::geteuid().is_root()).then(systemd::lock_host).transpose()?;
     let local = &Local::find(args.id.as_deref(), goal)?;
-    let (name, cluster) = (&local.settings.name, &mut args.cluster);
-    let conf = cluster
-        .conf
-        .get_or_insert_with(|| format!("/etc/ceph/{}.conf", local.settings.options.who().cluster).into());
+    let (name, cluster) = (&local.name, &mut args.cluster);
+    let conf =
+        cluster.conf.get_or_insert_with(|| format!("/etc/ceph/{}.conf", local.options.who().cluster).into());
     let target = Target::from_conf(conf, cluster.name.clone(), cluster.keyring.as_deref());
-    let quorum = Quorum::new(target.map_err(|error| error.to_string())?)?;
+    let quorum = Quorum::new(target.map_err(|error| error.to_string()))?;
     let switch = Switch { args: &args, local, name, goal, quorum };
     match switch.running() {
         Some(program) => println!("mon.{name} runs {program}, under {}", local.setup.unit(name)),
@@ -79,18 +71,28 @@ fn run(mut args: SwitchArgs, goal: Program) -> Result<(), String> {
     if switch.running() == Some(goal) {
         switch.confirm()?;
     } else if args.dry_run {
-        switch.check().map_err(unchanged)?;
+        let has_quorum = switch.check().map_err(unchanged)?;
         switch.print_steps();
+        if !has_quorum {
+            return Ok(());
+        }
     } else {
         let has_quorum = switch.check().map_err(unchanged)?;
         let _claim = has_quorum.then(|| switch.take_turn()).transpose().map_err(unchanged)?;
         switch.perform(has_quorum)?;
         if !has_quorum {
+            println!("warning: {}", rollback::LEASES_LEFT);
             println!(
                 "Next: run `mon rollback` on the other monitors' hosts, unless `ceph -s` shows a quorum now."
             );
             return Ok(());
         }
+    }
+    if goal == Program::CephMon
+        && !args.dry_run
+        && let Err(why) = rollback::remove_short_leases(&switch.quorum)
+    {
+        println!("warning: {why}; {}", rollback::LEASES_LEFT);
     }
     switch.print_monitors()
 }
@@ -114,16 +116,37 @@ impl Switch<'_> {
         }
     }
 
-    fn ceph_mon(&self) -> Result<CephMon, String> {
-        let data = &self.local.settings.data;
-        let release = release::read_file(data).unwrap_or_else(|| {
+    fn rehearses(&self) -> bool {
+        self.goal == Program::Moncluster && !self.args.skip_rehearsal
+    }
+
+    /// Checks that this host's ceph-mon can run the store.
+    fn check_ceph_mon(&self) -> Result<(), String> {
+        let (data, release) = (self.local.data.display(), release::read_file(&self.local.data));
+        if release.is_none() {
             println!(
-                "not checked: whether ceph-mon is new enough, because {}/min_mon_release is unreadable",
-                data.display()
+                "not checked: whether ceph-mon is new enough, because {data}/min_mon_release is unreadable"
             );
-            Default::default()
-        });
-        CephMon::find(release.0)
+        }
+        let found = CephMon::find(release.unwrap_or_default().0)
+            .map_err(|why| format!("{why}, so there is no way back: install the cluster's release"))?;
+        if let Some(release) = release.filter(|it| self.goal == Program::CephMon && it.0 < found.release) {
+            println!(
+                "warning: the cluster is at {release}, and is upgraded irreversibly once all monitors run ceph-mon {}",
+                found.version
+            );
+        }
+        Ok(())
+    }
+
+    fn check_space(&self) -> Result<(), String> {
+        let Local { data, options, .. } = self.local;
+        space::check(data, options, false, None)?;
+        match self.rehearses() {
+            true => space::check(data, options, true, Some(&temporary_directory()))
+                .map_err(|why| format!("{why}; --skip-rehearsal makes no copies")),
+            false => Ok(()),
+        }
     }
 
     /// Completes a switch whose program runs already.
@@ -136,15 +159,16 @@ impl Switch<'_> {
             println!("changing its unit, so that it also runs {} after a restart", self.goal);
             setup.install(self.name)?;
         }
+        self.quorum.target.as_ref().map_err(Clone::clone)?;
         self.wait(setup, true)
     }
 
     /// Runs the checks that need no restart. Returns whether the cluster has a quorum.
     fn check(&self) -> Result<bool, String> {
         let Self { args, name, .. } = *self;
-        self.ceph_mon()
-            .map_err(|why| format!("{why}, so there is no way back: install the cluster's release"))?;
-        if !args.skip_rehearsal {
+        self.check_ceph_mon()?;
+        self.check_space()?;
+        if self.rehearses() {
             way_back::check_isolation().map_err(|why| {
                 format!("cannot rehearse, because {why}: correct that, or pass --skip-rehearsal")
             })?;
@@ -155,30 +179,33 @@ impl Switch<'_> {
             ));
         }
         println!("checking the cluster");
-        let status = match self.quorum.query("quorum_status") {
-            Err(why) if self.goal == Program::CephMon && !args.dry_run => {
-                return if self.running().is_none() {
-                    Ok(false)
-                } else {
-                    self.insist(Err(why)).map(|()| false)
-                };
+        let status = self.quorum_status();
+        if let Ok(status) = &status {
+            if quorum::members(status).iter().all(|it| it.0 != name) {
+                let fsid = &status["monmap"]["fsid"];
+                return Err(format!("mon.{name} of this host is not in the monmap of cluster {fsid}"));
             }
-            status => status?,
-        };
-        let own_fsid = self.local.settings.fsid.map(|fsid| fsid.to_string());
-        if quorum::members(&status).iter().all(|it| it.0 != name)
-            || own_fsid.is_some_and(|fsid| status["monmap"]["fsid"] != *fsid)
-        {
-            return Err(format!(
-                "mon.{name} of this host is not in the monmap of cluster {}",
-                status["monmap"]["fsid"]
-            ));
+            if args.dry_run {
+                self.check_spare(status)?;
+            }
         }
-        if args.dry_run {
-            self.check_spare(&status)?;
+        match self.goal {
+            Program::Moncluster => status.and_then(|_| self.check_takeover()).map(|()| true),
+            Program::CephMon => self.check_rollback(status.as_ref().err()).map(|()| status.is_ok()),
         }
-        if self.goal == Program::Moncluster { self.check_takeover() } else { self.check_rollback() }
-            .map(|()| true)
+    }
+
+    /// An answer of another cluster is an error.
+    fn quorum_status(&self) -> Result<Value, String> {
+        let status = self.quorum.query("quorum_status")?;
+        let own = self.local.options.text(opt::FSID).and_then(|fsid| fsid.parse::<Fsid>().ok());
+        match own.filter(|own| *own != Fsid::default() && status["monmap"]["fsid"] != own.to_string()) {
+            Some(own) => Err(format!(
+                "mon.{} has fsid {own}, but cluster {} answers",
+                self.name, status["monmap"]["fsid"]
+            )),
+            None => Ok(status),
+        }
     }
 
     fn check_takeover(&self) -> Result<(), String> {
@@ -192,28 +219,18 @@ impl Switch<'_> {
         report.conclude()
     }
 
-    fn check_rollback(&self) -> Result<(), String> {
-        let health = self.quorum.query("health")?;
-        if ["OSDMAP_RESTORE_PAUSED", "FS_RESTORE_PAUSED"]
-            .iter()
-            .any(|check| health["checks"].get(check).is_some())
-        {
-            return Err("the cluster is paused after a recovery, which ceph-mon would ignore: see `ceph health detail`".into());
+    /// `no_quorum` says why the cluster has not answered. The doubts are reported together, because one flag overrides them all.
+    fn check_rollback(&self, no_quorum: Option<&String>) -> Result<(), String> {
+        let unanswered = match no_quorum {
+            Some(why) => Some(why.clone()),
+            None => rollback::check_cluster(&self.quorum)?,
+        };
+        let mut doubts = Vec::from_iter(unanswered.map(|why| format!("{why}: {}", rollback::UNCHECKED)));
+        // With the flag, the store is not opened, so that no fault in reading it can block the way back.
+        if self.running().is_none() && !self.args.yes_i_really_mean_it {
+            doubts.extend(rollback::check_store(&self.local.data).err());
         }
-        // ceph-mon does not know this command.
-        match self
-            .quorum
-            .query("mon learner ls")
-            .unwrap_or_default()
-            .as_array()
-            .is_some_and(|all| !all.is_empty())
-        {
-            true => {
-                Err("ceph-mon can neither serve nor remove learners: run `mon member remove-learner` first"
-                    .into())
-            }
-            false => Ok(()),
-        }
+        self.insist(if doubts.is_empty() { Ok(()) } else { Err(doubts.join("; ")) })
     }
 
     fn insist(&self, verdict: Result<(), String>) -> Result<(), String> {
@@ -226,10 +243,12 @@ impl Switch<'_> {
     }
 
     fn check_spare(&self, status: &Value) -> Result<(), String> {
+        let Some((pid, _)) = self.local.setup.process(self.name) else { return Ok(()) };
         self.insist(quorum::check_spare(status, self.name))?;
-        let socket = self.local.settings.process.admin_socket.as_deref();
-        let reply = socket
-            .and_then(|it| admin_socket::query_bytes(it, "connection scores dump", SOCKET_TIMEOUT).ok());
+        let socket = self.local.admin_socket(pid);
+        let reply = socket.and_then(|it| {
+            admin_socket::query_bytes(&it, "connection scores dump", join::SOCKET_TIMEOUT).ok()
+        });
         match reply.as_deref().map(String::from_utf8_lossy).filter(|it| it.contains("\"reports\"")) {
             Some(scores) => self.insist(quorum::check_links(status, self.name, &scores))?,
             None => println!(
@@ -239,79 +258,85 @@ impl Switch<'_> {
         Ok(())
     }
 
-    fn take_turn(&self) -> Result<Claim<'_>, String> {
-        let (claim, status) = self.quorum.take_turn(self.name)?;
-        self.check_spare(&status).map(|()| claim)
+    fn take_turn(&self) -> Result<Option<Claim<'_>>, String> {
+        match self.quorum.take_turn(self.name) {
+            Ok((claim, status)) => self.check_spare(&status).map(|()| Some(claim)),
+            Err(why) if self.goal == Program::CephMon => self
+                .insist(Err(format!("{why}: not checked whether another host is switching")))
+                .map(|()| None),
+            Err(why) => Err(why),
+        }
     }
 
     fn print_steps(&self) {
-        let rehearsal = if self.args.skip_rehearsal { "" } else { " keep a copy of the store, rehearse," };
+        let rehearsal = if self.rehearses() { " keep a copy of the store, rehearse," } else { "" };
         let [old, new] = [self.local.setup, self.setups().0].map(|setup| setup.unit(self.name));
         println!("would stop {old},{rehearsal} and start {} under {new}; nothing was changed", self.goal);
     }
 
+    /// Returns what a failure restores. A program that does not run now is not started then.
+    fn fallback(&self) -> Option<Fallback> {
+        match (self.running().is_some_and(|program| program != self.goal), self.goal) {
+            (true, _) => Some(Fallback { setup: self.setups().1, was_running: true }),
+            (false, Program::Moncluster) => Some(Fallback { setup: self.local.setup, was_running: false }),
+            // ceph-mon may still join, and systemd restarts it.
+            (false, Program::CephMon) => None,
+        }
+    }
+
     fn perform(&self, has_quorum: bool) -> Result<(), String> {
-        let (name, (setup, fallback)) = (self.name, self.setups());
-        let copy = private_directory("mon-rehearsal-").map_err(|why| why.message)?;
-        let watchdog = Watchdog::arm(name, setup, fallback, copy.path())?;
+        let (name, setup, fallback) = (self.name, self.setups().0, self.fallback());
+        let copies = self.rehearses().then(|| Copies::new(&self.local.data)).transpose()?;
+        let copies = copies.as_ref();
+        let arm = |fallback| Watchdog::arm(name, setup, fallback, copies.map(Copies::paths));
+        let watchdog = fallback.map(arm).transpose()?;
         println!("stopping mon.{name}");
         self.local.setup.stop(name)?;
-        let rehearsed = if self.args.skip_rehearsal {
-            Ok(())
-        } else {
-            self.keep_copy().and_then(|()| self.rehearse(copy.path()))
-        };
-        drop(copy);
-        let Err(why) = rehearsed.and_then(|()| self.start(setup, has_quorum)) else {
-            return watchdog.disarm();
-        };
+        let switched = copies
+            .map_or(Ok(()), |copies| copies.rehearse(self.local, &self.args.cluster))
+            .and_then(|()| self.start(setup, has_quorum));
+        let result = switched.map_err(|why| match fallback {
+            Some(fallback) => self.switch_back(&why, fallback, copies, has_quorum),
+            None => format!("the rollback has failed, and the unit keeps ceph-mon, because moncluster was not running: {why}"),
+        });
+        watchdog.map_or(Ok(()), Watchdog::disarm)?;
+        result.map(|()| copies.into_iter().for_each(Copies::keep))
+    }
+
+    /// Restores the host, with the current store, because the monitor may have voted. Returns the command's error.
+    fn switch_back(
+        &self,
+        why: &str,
+        fallback: Fallback,
+        copies: Option<&Copies>,
+        has_quorum: bool,
+    ) -> String {
+        let (name, command, Local { data, options, .. }) = (self.name, self.command(), self.local);
         println!("failed: {why}");
-        // The current store, because the monitor may have voted since the copy was made.
-        let back = setup.stop(name).and_then(|()| self.start(fallback, has_quorum));
-        watchdog.disarm()?;
-        Err(match back {
-            Ok(()) => format!(
-                "the {} has failed, and mon.{name} runs {} again: {why}",
-                self.command(),
-                fallback.program()
-            ),
-            Err(second) => format!("the {} has failed, and so has switching back: {second}", self.command()),
-        })
-    }
-
-    fn keep_copy(&self) -> Result<(), String> {
-        let data = &self.local.settings.data;
-        let kept = data.join(format!("before-{}", self.command()));
-        let partial = kept.with_extension("partial");
-        println!("copying the store to {}", kept.display());
-        let remove = |folder: &Path| if folder.exists() { fs::remove_dir_all(folder) } else { Ok(()) };
-        let copy = || -> Result<(), Box<dyn std::error::Error>> {
-            remove(&partial).and_then(|()| DirBuilder::new().mode(0o700).create(&partial))?;
-            rehearsal::copy_data(data, &partial)?;
-            rustix::fs::syncfs(fs::File::open(&partial)?)?;
-            Ok(remove(&kept).and_then(|()| fs::rename(&partial, &kept))?)
-        };
-        copy().map_err(|why| {
-            let _best_effort = remove(&partial);
-            format!("cannot keep a copy of the store, which --skip-rehearsal would omit: {why}")
-        })
-    }
-
-    fn rehearse(&self, copy: &Path) -> Result<(), String> {
-        let (settings, mut report) = (&self.local.settings, Report::default());
-        println!("rehearsing on a private copy");
-        let failed = |why: Failed| format!("the rehearsal has failed: {why}");
-        rehearse::copy_store(&settings.data, copy).map_err(|why| why.message)?;
-        if self.goal == Program::Moncluster {
-            rehearse::rehearse(&self.args.cluster, Some(self.name), &settings.data, copy, &mut report)
-                .map_err(failed)?;
-        } else {
-            let (settings, store) = rehearsal::open(settings, copy).map_err(failed)?;
-            Trial::start(&settings, &*store)?;
-            drop(store);
-            report.checked(self.ceph_mon()?.run_on(copy)?);
+        // The copy outlives a store that ceph-mon cannot run, unless it takes the space that ceph-mon needs.
+        if space::check(data, options, false, None).is_err() {
+            copies.into_iter().for_each(Copies::discard);
         }
-        report.conclude()
+        let back = self.setups().0.stop(name).and_then(|()| match fallback.was_running {
+            true => self
+                .start(fallback.setup, has_quorum)
+                .map(|()| format!("runs {} again", fallback.setup.program())),
+            false => fallback.setup.install(name).map(|()| "is stopped, as before".into()),
+        });
+        match back {
+            Ok(state) => {
+                copies.into_iter().for_each(Copies::discard);
+                format!("the {command} has failed, and mon.{name} {state}: {why}")
+            }
+            Err(second) => {
+                let copy = copies.map(|copies| &copies.pending).filter(|copy| copy.exists());
+                let copy = copy.map(|copy| format!("; the copy of the store stays in {}", copy.display()));
+                format!(
+                    "the {command} has failed, and so has switching back: {second}{}",
+                    copy.unwrap_or_default()
+                )
+            }
+        }
     }
 
     fn start(&self, setup: Setup, has_quorum: bool) -> Result<(), String> {
@@ -321,55 +346,9 @@ impl Switch<'_> {
         self.wait(setup, has_quorum)
     }
 
-    /// Returns the local monitor's own view of its state, if it answers.
-    fn state(&self) -> Option<String> {
-        let socket = self.local.settings.process.admin_socket.as_deref()?;
-        Some(admin_socket::query(socket, "mon_status", SOCKET_TIMEOUT).ok()?["state"].as_str()?.into())
-    }
-
-    fn is_in_quorum(&self) -> bool {
-        self.quorum
-            .query("quorum_status")
-            .is_ok_and(|status| quorum::members(&status).contains(&(self.name, true)))
-    }
-
-    /// Waits until one process of the setup's program has stayed in the quorum, or without one has kept running.
     fn wait(&self, setup: Setup, has_quorum: bool) -> Result<(), String> {
-        let (name, program, start) = (self.name, setup.program(), Instant::now());
-        let logs = format!("see `journalctl -u {}` and the monitor's log", setup.unit(name));
-        let (mut first, mut last_state, mut joined, mut progress) = (None, String::new(), None, start);
-        loop {
-            match setup.process(name) {
-                Some((_, other)) if other != program => {
-                    return Err(format!("{} runs {other}: see `systemctl cat`", setup.unit(name)));
-                }
-                Some((pid, _)) if *first.get_or_insert_with(|| pid.clone()) == pid => {}
-                None if first.is_none() && start.elapsed() < EXEC_TIME => {}
-                Some(_) | None => return Err(format!("{program} has exited: {logs}")),
-            }
-            let state = self.state().unwrap_or_default();
-            if state != last_state && !state.is_empty() {
-                println!("mon.{name} is {state}");
-            }
-            if state == "synchronizing" {
-                progress = Instant::now();
-            }
-            let has_socket = self.local.settings.process.admin_socket.is_some();
-            let is_in = !has_quorum
-                || (!has_socket || ["leader", "peon"].contains(&state.as_str())) && self.is_in_quorum();
-            joined = is_in.then(|| joined.unwrap_or_else(Instant::now));
-            if joined.is_some_and(|since| since.elapsed() >= STABLE_TIME) {
-                return Ok(());
-            }
-            if !is_in && progress.elapsed().as_secs() >= self.args.timeout.into() {
-                return Err(format!(
-                    "{program} has not joined the quorum within {} s: {logs}",
-                    self.args.timeout
-                ));
-            }
-            last_state = state;
-            std::thread::sleep(POLL_INTERVAL);
-        }
+        let timeout = Duration::from_secs(self.args.timeout.into());
+        join::wait(self.local, setup, has_quorum.then_some(&self.quorum), timeout)
     }
 
     fn print_monitors(&self) -> Result<(), String> {
@@ -405,10 +384,11 @@ impl Switch<'_> {
             Some((true, next)) => {
                 println!("Next: run `mon {}` on the host of mon.{}.", self.command(), next.escape_debug())
             }
+            None if self.goal == Program::CephMon => println!("All monitors run ceph-mon."),
             None => println!(
-                "All monitors run {}. Remove `before-{}` from their data directories when you no longer need the copies.",
-                self.goal,
-                self.command()
+                "All monitors run moncluster. Remove `{}` from their data directories when you no longer need the copies. \
+                 Keep the package ceph-mon, because removing it would stop the monitor.",
+                copies::KEPT
             ),
         }
         Ok(())

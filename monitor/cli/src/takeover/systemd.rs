@@ -46,9 +46,16 @@ impl Setup {
         systemctl(&["is-enabled", &self.unit(name)]).is_ok()
     }
 
+    /// Whether the unit runs, or waits for a restart.
+    pub(super) fn is_started(self, name: &str) -> bool {
+        systemctl(&["show", "--property=ActiveState", "--value", &self.unit(name)])
+            .is_ok_and(|state| ["active", "activating", "reloading"].contains(&state.as_str()))
+    }
+
     /// Returns the ID and the program of the unit's process.
-    pub(super) fn process(self, name: &str) -> Option<(String, Program)> {
-        let pid = systemctl(&["show", "--property=MainPID", "--value", &self.unit(name)]).ok()?;
+    pub(super) fn process(self, name: &str) -> Option<(u32, Program)> {
+        let pid: u32 =
+            systemctl(&["show", "--property=MainPID", "--value", &self.unit(name)]).ok()?.parse().ok()?;
         let path = fs::read_link(format!("/proc/{pid}/exe")).ok()?;
         match path.file_name()?.to_str()?.trim_end_matches(" (deleted)") {
             "ceph-mon" => Some((pid, Program::CephMon)),
@@ -68,6 +75,7 @@ impl Setup {
                 .or_else(|error| if error.kind() == ErrorKind::NotFound { Ok(()) } else { Err(error) }),
         };
         changed.map_err(|error| format!("cannot change {}: {error}", link.display()))?;
+        let _has_drop_ins = fs::remove_dir(link.with_file_name(""));
         let other = if self == Self::OwnUnit { Self::CephMon } else { Self::OwnUnit };
         if other.is_enabled(name) {
             systemctl(&["enable", &self.unit(name)])?;
@@ -118,27 +126,45 @@ pub(super) fn lock_host() -> Result<File, String> {
     Ok(file)
 }
 
+/// The state of the host before a switch.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Fallback {
+    pub(super) setup: Setup,
+    pub(super) was_running: bool,
+}
+
 /// A transient unit that waits for the host's lock. If this process is killed, it switches back, because nobody
-/// would notice that the new program fails. It also removes the private copy.
+/// would notice that the new program fails. It also removes the copies of the store.
 pub(super) struct Watchdog(String);
 
 impl Watchdog {
-    pub(super) fn arm(name: &str, new: Setup, fallback: Setup, copy: &Path) -> Result<Self, String> {
+    pub(super) fn arm(
+        name: &str,
+        new: Setup,
+        fallback: Fallback,
+        copies: Option<[&Path; 2]>,
+    ) -> Result<Self, String> {
         let unit = format!("moncluster-switch-{:08x}.service", rand::random::<u32>());
-        let install = match fallback {
-            Setup::CephMon => r#"rm -f "$2""#,
-            Setup::DropIn => r#"[ -e "$2" ] || ln -s "$3" "$2""#,
+        let install = match fallback.setup {
+            same if same == new => "true",
+            Setup::CephMon => r#"rm -f "$2"; rmdir --ignore-fail-on-non-empty "$(dirname "$2")""#,
+            Setup::DropIn => r#"mkdir -p "$(dirname "$2")"; [ -e "$2" ] || ln -s "$3" "$2""#,
             Setup::OwnUnit => {
                 r#"systemctl is-enabled "$0" && systemctl enable "$1" && systemctl disable "$0""#
             }
         };
-        let script = format!(
-            r#"systemctl stop "$0"; {install}; rm -rf "$4"; systemctl daemon-reload; systemctl reset-failed "$1"; systemctl start "$1""#
-        );
+        let start = if fallback.was_running {
+            r#"systemctl reset-failed "$1"; systemctl start "$1""#
+        } else {
+            "true"
+        };
+        let script =
+            format!(r#"systemctl stop "$0"; {install}; rm -rf "$4" "$5"; systemctl daemon-reload; {start}"#);
         let mut command = Command::new("systemd-run");
         // systemd replaces `$$` with `$`.
         command.args(["--collect", "--unit", &unit, "flock", LOCK, "sh", "-c", &script.replace('$', "$$")]);
-        output(command.args([new.unit(name), fallback.unit(name)]).arg(link(name)).arg(DROP_IN).arg(copy))?;
+        command.args([new.unit(name), fallback.setup.unit(name)]).arg(link(name)).arg(DROP_IN);
+        output(command.args(copies.into_iter().flatten()))?;
         Ok(Self(unit))
     }
 

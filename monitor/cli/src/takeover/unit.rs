@@ -6,7 +6,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 /// systemd's search path, from the highest precedence.
-pub(super) const FOLDERS: [&str; 5] = [
+const FOLDERS: [&str; 5] = [
     "/etc/systemd/system",
     "/run/systemd/system",
     "/usr/local/lib/systemd/system",
@@ -16,6 +16,13 @@ pub(super) const FOLDERS: [&str; 5] = [
 
 /// The drop-in, under the name that the takeover guide links it with.
 const DROP_IN: (&str, &str) = ("moncluster.conf", include_str!("../../packaging/ceph-mon.conf"));
+
+/// Returns the directories of units. As in systemd, `SYSTEMD_UNIT_PATH` replaces them, or precedes them if it ends with a colon.
+pub(super) fn folders() -> Vec<PathBuf> {
+    let given = std::env::var("SYSTEMD_UNIT_PATH").unwrap_or_default();
+    let usual = FOLDERS.into_iter().filter(|_| given.is_empty() || given.ends_with(':'));
+    given.split_terminator(':').chain(usual).map(PathBuf::from).collect()
+}
 
 /// What a unit runs.
 #[derive(Debug, Default, PartialEq, Eq)]
@@ -86,6 +93,12 @@ impl Service {
             }
         }
         Ok(Self { command, environment })
+    }
+
+    /// Looks up a variable. The unit does not run in this process's directory, so it would not find a ceph.conf there.
+    pub(super) fn variable(&self, name: &str) -> Option<String> {
+        let default = || (name == "CEPH_CONF").then(|| "/etc/ceph/$cluster.conf,/dev/null".into());
+        self.environment.get(name).cloned().or_else(default)
     }
 
     /// Whether the program is moncluster's.

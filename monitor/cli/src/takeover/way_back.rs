@@ -17,7 +17,8 @@ const PROGRAMS: [&str; 2] = ["/usr/bin/ceph-mon.stock", "/usr/bin/ceph-mon"];
 /// The namespace ends by itself after this many seconds, even if this process is killed.
 const TIMEOUT_SECS: &str = "300";
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
-/// These override the copy's config database, so that nothing is written outside the copy.
+/// These override the copy's config database, so that nothing is written outside the copy. The free space that counts is
+/// that of the real data directory, which `space.rs` checks.
 const OPTIONS: &str = "-f --conf=/dev/null --no-mon-config --pid-file= --log-to-file=false --log-to-syslog=false \
     --log-to-stderr=false --err-to-stderr=true --mon-cluster-log-to-file=false --mon-cluster-log-to-syslog=false \
     --mon-data-avail-crit=0 --mon-compact-on-start=false --auth-cluster-required=none --auth-service-required=none";
@@ -26,6 +27,7 @@ const OPTIONS: &str = "-f --conf=/dev/null --no-mon-config --pid-file= --log-to-
 pub(super) struct CephMon {
     path: &'static str,
     pub(super) version: String,
+    pub(super) release: u8,
 }
 
 impl CephMon {
@@ -41,7 +43,7 @@ impl CephMon {
         } else if major.is_none_or(|major| major < release) {
             Err(format!("this host's ceph-mon {version} is older than the monitor's release {release}"))
         } else {
-            Ok(Self { path, version })
+            Ok(Self { path, version, release: major.unwrap_or_default() })
         }
     }
 

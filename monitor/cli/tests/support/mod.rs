@@ -15,6 +15,18 @@ use std::time::Duration;
 use mon_client::{Client, Target};
 use serde_json::Value;
 
+/// Returns the command `mon`, which finds none of the host's Ceph programs, units and configuration.
+pub fn mon() -> Command {
+    let mut command = Command::new(env!("CARGO_BIN_EXE_mon"));
+    command.envs([
+        ("PATH", "/nonexistent"),
+        ("SYSTEMD_UNIT_PATH", "/nonexistent"),
+        ("CEPH_CONF", "/dev/null"),
+    ]);
+    command.env_remove("CEPH_ARGS").env_remove("CEPH_KEYRING");
+    command
+}
+
 /// A development cluster that is stopped and deleted on drop.
 pub struct Dev {
     pub folder: tempfile::TempDir,
@@ -38,16 +50,12 @@ impl Dev {
         let port = dev.port.to_string();
         let mut arguments = vec!["up", "--mons", mons, "--base-port", &port];
         arguments.extend(more);
-        if !more.contains(&"--release") {
-            // The default depends on the packages of the host.
-            arguments.extend(["--release", "tentacle"]);
-        }
         dev.run(&arguments);
         dev
     }
 
     pub fn try_run(&self, arguments: &[&str]) -> (i32, String, String) {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_mon"));
+        let mut command = mon();
         command.arg("dev").arg(arguments[0]).arg("--dir").arg(self.folder.path()).args(&arguments[1..]);
         let output = command.output().unwrap();
         let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
@@ -103,7 +111,7 @@ impl Dev {
     pub fn wait_for_findings(&self, name: &str, wanted: &[(&str, &str)]) -> Value {
         let mut last = String::new();
         let report = moncluster_wait::until("the findings", Duration::from_secs(60), || {
-            let mut doctor = Command::new(env!("CARGO_BIN_EXE_mon"));
+            let mut doctor = mon();
             let output = doctor
                 .args(["doctor", "-o", "json", "--mon", name, "--run-dir"])
                 .arg(self.path("run"))

@@ -30,9 +30,14 @@ pub struct PrivateCopy {
     directory: TempDir,
 }
 
-/// Creates a directory that only its owner can read under `TMPDIR`, by default in /var/tmp, because /tmp is often in memory.
+/// Returns `TMPDIR`, by default /var/tmp, because /tmp is often in memory.
+pub fn temporary_directory() -> PathBuf {
+    std::env::var_os("TMPDIR").map_or_else(|| PathBuf::from("/var/tmp"), PathBuf::from)
+}
+
+/// Creates a directory that only its owner can read in the [`temporary_directory`].
 pub fn private_directory(prefix: &str) -> Result<TempDir, Failed> {
-    let parent = std::env::var_os("TMPDIR").map_or_else(|| PathBuf::from("/var/tmp"), PathBuf::from);
+    let parent = temporary_directory();
     let created =
         tempfile::Builder::new().prefix(prefix).permissions(Permissions::from_mode(0o700)).tempdir_in(parent);
     created.map_err(|error| Failed::new(Exit::Failure, format!("{error}; set TMPDIR")))
