@@ -134,6 +134,11 @@ fn only_a_signal_that_the_monitor_cannot_handle_is_reported_by_its_unit() {
     let meta: Value = serde_json::from_slice(&reports[0]).unwrap();
     assert_eq!((reports.len(), &meta["assert_condition"]), (1, &json!("caught signal SIGSEGV")));
     assert!(meta["ceph_version"].as_str().unwrap().starts_with("18."), "{meta}");
+
+    std::fs::write(dev.path("mon.a/min_mon_release"), "pacific\n").unwrap();
+    let mut report = mon(&dev, "ceph-mon -i a --report-crash --crash-dir crashes");
+    output(report.envs([("EXIT_STATUS", "SEGV"), ("MON_RELEASE", "tentacle")]), 0);
+    assert_eq!(std::fs::read_dir(dev.path("crashes")).unwrap().count(), 2);
 }
 
 /// Rook runs it before every container of a monitor's pod.
@@ -257,8 +262,10 @@ fn a_takeover_may_not_change_the_release() {
 fn a_unit_does_not_read_the_ceph_conf_of_the_current_directory() {
     let dev = stopped("1");
     std::fs::create_dir(dev.path("units")).unwrap();
+    std::fs::write(dev.path("default"), "CLUSTER=unit-test\n").unwrap();
     let rehearse = |more: &str| {
-        let unit = format!("[Service]\nExecStart=/usr/bin/ceph-mon -f --cluster unit-test --id %i {more}\n");
+        let start = "ExecStart=/usr/bin/ceph-mon -f --cluster ${CLUSTER} --id %i";
+        let unit = format!("[Service]\nEnvironmentFile=default\n{start} {more}\n");
         std::fs::write(dev.path("units/ceph-mon@.service"), unit).unwrap();
         let output = mon(&dev, "check-takeover --rehearse mon.a").env("SYSTEMD_UNIT_PATH", "units").output();
         String::from_utf8(output.unwrap().stdout).unwrap()

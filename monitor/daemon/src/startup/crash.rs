@@ -52,8 +52,9 @@ pub fn is_unreported(exit_status: &str) -> bool {
 
 /// Reports that a signal has ended the monitor's process.
 pub fn report_exit(settings: &Settings, signal: &str) -> Result<(), Failed> {
-    let settings = &release::resolve(settings, release::read_file(&settings.data))?;
-    let Some(reporter) = Reporter::new(settings) else { return Ok(()) };
+    // The monitor has ignored a `mon_release` that does not fit.
+    let resolved = release::resolve(settings, release::read_file(&settings.data));
+    let Some(reporter) = Reporter::new(resolved.as_ref().unwrap_or(settings)) else { return Ok(()) };
     let written = reporter.write(Timestamp::now(), &format!("caught signal SIG{signal}"), Vec::new());
     written.map_err(|why| Failed::new(Exit::Failure, why))
 }
