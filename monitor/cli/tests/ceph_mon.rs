@@ -182,7 +182,7 @@ fn mkfs_accepts_a_literal_key_and_creates_no_parent_directories() {
 fn background_monitor_does_not_block_its_caller() {
     let folder = by_hand(
         "auth supported = none\nkeyring = /nowhere/keyring\nlog file = /nowhere/log\nmon cluster log file = /nowhere/log\n\
-         mon data avail crit = 0\nmon lease = soon\nms bind msgr1 = false\nmon dns srv name =",
+         crash dir =\nmon data avail crit = 0\nmon lease = soon\nms bind msgr1 = false\nmon dns srv name =",
     );
     let address = std::net::TcpListener::bind(("127.0.0.1", 0)).unwrap().local_addr().unwrap();
     let start = format!(

@@ -85,6 +85,7 @@ fn another_key_cluster_or_monmap() {
         ]);
         command.args(["--mon-initial-members", "x", "--mon-mkfs-if-empty", "--mon-data"]).arg(data);
         command.arg("--run-dir").arg(other.path("run")).arg("--log-file").arg(dev.path("log/x.log"));
+        command.args(["--cluster-log-to-file", "false"]);
         let _stranger = Monitor(command.arg("--keyring").arg(owner.path("mon.keyring")).spawn().unwrap());
         dev.wait_for_findings("a", &[("b", cause), ("c", "refused")]);
     }
