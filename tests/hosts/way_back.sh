@@ -27,7 +27,7 @@ main() {
 
 create() {
     shell a "mount -t tmpfs -o size=1G,uid=ceph tmpfs /var/lib/ceph/mon
-        printf '%s\n' '[global]' 'fsid = $(</proc/sys/kernel/random/uuid)' 'mon host = 10.0.0.1' 'auth supported = none' \
+        printf '%s\n' '[global]' 'fsid = $(</proc/sys/kernel/random/uuid)' 'mon host = 10.0.0.1' 'auth '{cluster,service,client}' required = none' \
             '[mon]' 'admin socket = /run/ceph/\$name.\$pid.asok' >/etc/ceph/ceph.conf
         monmaptool --create --fsid \$(ceph-conf fsid) --addv a [v2:10.0.0.1:3300,v1:10.0.0.1:6789] /shared/monmap
         ceph-mon --mkfs --id a --monmap /shared/monmap --setuser ceph --setgroup ceph
@@ -84,6 +84,9 @@ broken_moncluster() {
     hide /usr/bin/ceph-mon
     shell a 'systemctl reset-failed; systemctl restart ceph-mon@a; mount -t tmpfs -o ro tmpfs /var/tmp'
     refused a "not checked whether the cluster has learners" mon rollback --keyring /nonexistent --conf /nonexistent
+    on a mv $DATA/store.db/CURRENT /shared
+    refused a "is damaged" mon rollback --conf /nonexistent
+    on a mv /shared/CURRENT $DATA/store.db
     refused a "the unit keeps ceph-mon" mon rollback --conf /nonexistent $INSIST
     on a test ! -e $UNITS/ceph-mon@a.service.d
     hide
