@@ -1,8 +1,7 @@
 //! Checks that the disks have the free space that monitors require.
 //!
-//! At 5 % of free space (`mon_data_avail_crit`) a monitor accepts no writes, however many gigabytes that is. On
-//! Kubernetes the monitors run with the defaults, as users have them, and every scenario would wait minutes for a
-//! quorum that cannot form.
+//! At 5 % of free space (`mon_data_avail_crit`) a monitor raises `MON_DISK_CRIT` and steps down, however many gigabytes
+//! that is, and ceph-mon does not start. On Kubernetes the monitors run with the defaults, as users have them.
 
 use std::path::{Path, PathBuf};
 
@@ -10,7 +9,7 @@ use anyhow::{Context, Result, ensure};
 
 use crate::paths;
 
-/// Minimum free space in percent. Monitors round down, and stop at 5.
+/// Minimum free space in percent. Monitors round down.
 const PERCENT_MIN: u64 = 6;
 /// Bytes that the test Kubernetes cluster uses for its nodes' images and disks.
 const KUBERNETES_BYTES: u64 = 3_000_000_000;
