@@ -48,7 +48,7 @@ fn check_free_space(folder: &Path, total_bytes: u64, free_bytes: u64, used_bytes
     let gigabytes = |bytes: u64| bytes as f64 / 1e9;
     ensure!(
         free_bytes >= needed_bytes,
-        "the disk of {} has {:.1} GB free and the tests need {:.1}, as monitors accept no writes at 5 % of free space; free some",
+        "the disk of {} has {:.1} GB free and the tests need {:.1}, as monitors raise MON_DISK_CRIT at 5 % of free space; free some",
         folder.display(),
         gigabytes(free_bytes),
         gigabytes(needed_bytes),

@@ -50,7 +50,7 @@ impl PrivateCopy {
         Ok(Self { store: mon_rocksdb::create(directory.path(), TableFormat::Pacific)?, directory })
     }
 
-    /// Adds the content of a backup. It stops before a monitor on the same file system would reject writes.
+    /// Adds the content of a backup. It stops before a monitor on the same file system would raise `MON_DISK_CRIT`.
     pub fn load_backup(&self, reader: Reader<impl Read>) -> Result<Summary, Failed> {
         let path = self.directory.path();
         reader.read_all(|transaction| {
