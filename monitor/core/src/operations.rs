@@ -445,17 +445,6 @@ impl Operations {
         .min()
     }
 
-    /// Returns whether the next value should wait for more writes, until [`Operations::next_deadline`] at the
-    /// latest.
-    pub fn should_delay_batch(&mut self, now: Now) -> bool {
-        self.batch_delay.should_wait(now.mono, self.queue.len())
-    }
-
-    /// Proposes no value before `time`.
-    pub fn delay_batch_until(&mut self, time: Duration) {
-        self.batch_delay.not_before = Some(time);
-    }
-
     pub fn set_disk_usage(&mut self, cx: &mut Cx<'_>, disk: DiskUse) {
         health::update_disk_usage(&mut self.state.local_context(cx), disk);
     }

@@ -6,6 +6,9 @@
 
 use std::time::Duration;
 
+use super::Operations;
+use crate::now::Now;
+
 /// The target size and the deadline of the next batch.
 #[derive(Debug, Default)]
 pub(super) struct BatchDelay {
@@ -14,7 +17,7 @@ pub(super) struct BatchDelay {
     /// The number of values still to be proposed without a delay.
     pause: u32,
     /// The time before which no value is proposed, however many writes wait.
-    pub(super) not_before: Option<Duration>,
+    not_before: Option<Duration>,
 }
 
 /// Longest wait after a commit.
@@ -23,6 +26,19 @@ const WAIT_MAX: Duration = Duration::from_millis(3);
 /// written to disk.
 const SINGLE_BATCH_WRITERS_MAX: usize = 32;
 const PAUSE_VALUES: u32 = 4;
+
+impl Operations {
+    /// Returns whether the next value should wait for more writes, until [`Operations::next_deadline`] at the
+    /// latest.
+    pub fn should_delay_batch(&mut self, now: Now) -> bool {
+        self.batch_delay.should_wait(now.mono, self.queue.len())
+    }
+
+    /// Proposes no value before `time`.
+    pub fn delay_batch_until(&mut self, time: Duration) {
+        self.batch_delay.not_before = Some(time);
+    }
+}
 
 impl BatchDelay {
     /// Sets the next target after a commit that answered `answered` commands while `queued` other writes wait.

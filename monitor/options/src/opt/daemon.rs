@@ -48,7 +48,7 @@ options! {
     PID_FILE: String = ceph("pid_file", "File to write the process ID to").of(Path).local();
     RUN_DIR: String = ceph("run_dir", "Directory of the admin socket").of(Path).local();
     ADMIN_SOCKET: String = ceph("admin_socket", "Path of the admin socket; empty disables the socket").of(Path).local();
-    ADMIN_SOCKET_MODE: String = ceph("admin_socket_mode", "File mode of the admin socket in octal, by default 0750. Whoever may write to the socket has all rights").local();
+    ADMIN_SOCKET_MODE: String = ceph("admin_socket_mode", "File mode of the admin socket in octal, by default 0750. A user who may write to the socket has all rights").local();
     MON_COMPACT_ON_START: bool = ceph("mon_compact_on_start", "Compact the store in the background at startup").restart();
     MON_STORE_ROCKSDB_WAL: bool = own("mon_store_rocksdb_wal", "false",
         "Let RocksDB write the store's WAL, as in ceph-mon, instead of the monitor's own WAL writer. It can be changed at any restart").restart();
