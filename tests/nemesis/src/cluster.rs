@@ -67,7 +67,7 @@ pub(crate) struct Cluster {
     pub(crate) stretch: bool,
     /// Its directory, at a path that is the same inside the Ceph root.
     pub(crate) folder: PathBuf,
-    /// The libfaketime that its monitors load, if any.
+    /// The libfaketime that its moncluster monitors load, if any.
     pub(crate) faketime: Option<PathBuf>,
     pub(crate) file_system: FileSystem,
 }
@@ -208,7 +208,7 @@ impl Cluster {
             // Cover both threading modes, whatever this machine's default is.
             command.arg(format!("--mon-threads={}", 1 + member.slot % 2 * 2));
         }
-        if let Some(library) = &self.faketime {
+        if let Some(library) = self.faketime.as_ref().filter(|_| member.kind == Kind::Moncluster) {
             command
                 .env("LD_PRELOAD", library)
                 .env("FAKETIME_TIMESTAMP_FILE", member.clock_file())

@@ -83,7 +83,20 @@ impl Disk {
         Ok(matches!(refused, Err(error) if error.kind() == io::ErrorKind::StorageFull))
     }
 
-    /// Frees the space that `fill` took.
+    /// Takes or returns space, so that this many thousandths of the disk are free.
+    pub(crate) fn leave_free(&self, permille: u64) -> Result<()> {
+        let filler = File::options().create(true).append(true).open(self.filler())?;
+        let (space, taken) = (rustix::fs::statvfs(&self.mount)?, filler.metadata()?.len());
+        let wanted = space.f_blocks * permille / 1000;
+        let length = (taken + space.f_bavail * space.f_frsize).saturating_sub(wanted * space.f_frsize);
+        match length > taken {
+            true => rustix::fs::fallocate(&filler, FallocateFlags::empty(), taken, length - taken)?,
+            false => filler.set_len(length)?,
+        }
+        Ok(())
+    }
+
+    /// Frees the space that `fill` or `leave_free` took.
     pub(crate) fn free(&self) -> Result<()> {
         match fs::remove_file(self.filler()) {
             Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error).context("cannot free a disk"),

@@ -1,7 +1,7 @@
 //! The faults of monitors, their disks and their network, for the nemesis and the thrash.
 
 mod class;
-mod clocks;
+pub(crate) mod clocks;
 mod rejoin;
 mod replace;
 

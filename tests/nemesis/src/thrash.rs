@@ -8,6 +8,7 @@ mod compare;
 mod crowd;
 mod daemon_fault;
 mod drill;
+mod fencing;
 mod gateways;
 mod host;
 mod isolation;
@@ -36,6 +37,7 @@ use crate::fault::Class;
     cargo xtask thrash --part host --runs 1            the stalls when a host dies, 8 minutes\n  \
     cargo xtask thrash --part host-load --seconds 1800\n  \
     cargo xtask thrash --part drill --release 18       one disaster drill\n  \
+    cargo xtask thrash --part fencing --state low-disk,pause --quorum native\n  \
     cargo xtask thrash --stretch --seed 17 --keep")]
 pub(crate) struct Arguments {
     /// Directory with the Ceph roots.
@@ -68,6 +70,12 @@ pub(crate) struct Arguments {
     /// Inject only these monitor faults. Default: all up to site-link. The later ones are only for the nemesis.
     #[arg(long, value_delimiter = ',')]
     fault: Vec<Class>,
+    /// Run the part fencing only in these states of the monitors. Default: all.
+    #[arg(long, value_delimiter = ',')]
+    state: Vec<fencing::State>,
+    /// Run the part fencing only in these quorums. Default: all.
+    #[arg(long, value_delimiter = ',')]
+    quorum: Vec<fencing::Quorum>,
     /// Keep the logs and stores even if nothing failed.
     #[arg(long)]
     keep: bool,
@@ -91,6 +99,8 @@ enum Part {
     Isolation,
     /// The disaster drill: one to three losses of the quorum, recovered by the guides with mistakes. No data may be lost.
     Drill,
+    /// Paused CephFS and RBD clients are fenced in each state of the monitors. They must not overwrite newer data.
+    Fencing,
 }
 
 /// `ceph_test_rados` is not in Debian's packages of earlier releases. That of this release also tests them.
@@ -129,6 +139,7 @@ pub(crate) fn run(arguments: &Arguments, out: &Path, tools: &Tools) -> Result<bo
             Part::Compare => compare::run(plan, &faults, seed),
             Part::Isolation => isolation::run(plan, arguments.size),
             Part::Drill => drill::run(plan, seed),
+            Part::Fencing => fencing::run(plan, &arguments.state, &arguments.quorum),
             Part::Host => host::stalls::run(plan, arguments.runs),
             Part::HostGuards => host::guards::run(plan),
             Part::HostDomains => host::domains::run(plan, arguments.runs),

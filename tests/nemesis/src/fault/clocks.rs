@@ -15,7 +15,7 @@ use crate::cluster::Cluster;
 const CLOCK_TOLERANCE_S: i64 = 4;
 
 /// Returns whether a monitor's clock is off by `offset` seconds.
-pub(super) fn has_offset(cluster: &Cluster, index: usize, offset: i64) -> bool {
+pub(crate) fn has_offset(cluster: &Cluster, index: usize, offset: i64) -> bool {
     let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
     let wanted = now.as_secs() as i64 + offset;
     let status = cluster.monitors[index].status(&cluster.network).ok();
@@ -55,7 +55,7 @@ pub(super) fn skew(cluster: &mut Cluster, rng: &mut ChaCha12Rng) -> Result<(Vec<
 }
 
 /// Corrects these monitors' clocks, and waits until they show it.
-pub(super) fn correct(cluster: &Cluster, victims: &[usize]) -> Result<()> {
+pub(crate) fn correct(cluster: &Cluster, victims: &[usize]) -> Result<()> {
     victims.iter().try_for_each(|index| cluster.monitors[*index].set_clock(0))?;
     wait::until("the clocks to be right again", Duration::from_secs(30), || {
         Ok(victims.iter().all(|index| has_offset(cluster, *index, 0)).then_some(()))

@@ -53,7 +53,7 @@ pub(super) fn attach(lab: &mut Lab, monitor: usize) -> Result<()> {
 }
 
 /// Returns copies of a child's open files. Those that are no TCP sockets have no peer address.
-fn sockets(pid: u32) -> Result<impl Iterator<Item = TcpStream>> {
+pub(super) fn sockets(pid: u32) -> Result<impl Iterator<Item = TcpStream>> {
     let process = pidfd_open(Pid::from_raw(pid.try_into()?).context("no process id")?, PidfdFlags::empty())?;
     Ok((0..FILES_MAX)
         .filter_map(move |file| pidfd_getfd(&process, file, PidfdGetfdFlags::empty()).ok())
