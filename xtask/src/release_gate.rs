@@ -26,6 +26,7 @@ const PARTS: &[&str] = &[
     "thrash-stretch",
     "thrash-domains",
     "thrash-isolation",
+    "thrash-fencing",
     "thrash-host",
     "thrash-compare",
     "verdicts",

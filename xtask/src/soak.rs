@@ -44,13 +44,16 @@ const DIFFER: [(&str, &[&[&str]]); 5] = [
 ];
 
 /// Parts with the thrash, and the arguments of their runs.
-const THRASH: [(&str, &[&str]); 11] = [
+const THRASH: [(&str, &[&str]); 14] = [
     ("drill-16", &["--part drill --release 16"; 10]),
     ("drill-18", &["--part drill --release 18"; 10]),
     ("drill-20", &["--part drill --release 20"; 10]),
     ("thrash-16", &["--part mixed --release 16"; 2]),
     ("thrash-18", &["--part mixed --release 18"; 2]),
     ("thrash-20", &["--part mixed --release 20"; 2]),
+    ("thrash-fencing-16", &["--part fencing --release 16"]),
+    ("thrash-fencing-18", &["--part fencing --release 18"]),
+    ("thrash-fencing-20", &["--part fencing --release 20"]),
     ("thrash-stretch", &["--part mixed --stretch"; 2]),
     ("thrash-domains", &["--part host-domains --runs 1"]),
     ("thrash-isolation", &["--part isolation"]),
