@@ -20,8 +20,9 @@ use crate::cluster::Cluster;
 
 /// The value of `mon_client_bytes_max`, which limits the bytes of pending operations.
 const PENDING_BYTES_MAX: usize = 1 << 20;
-const IN_FLIGHT: usize = 16;
-const VALUE_BYTES: usize = 8 << 10;
+/// A client with over 16 pending operations counts as greedy.
+const IN_FLIGHT: usize = 8;
+const VALUE_BYTES: usize = 16 << 10;
 /// The clients of one monitor. They send twice the limit.
 const CLIENTS: usize = 2 * PENDING_BYTES_MAX / (IN_FLIGHT * VALUE_BYTES);
 /// A closed client waits this long, which leaves CPU time to the daemons.

@@ -205,10 +205,10 @@ fn low_disks(cluster: &Cluster) -> Result<Vec<usize>> {
     Ok(cluster.indexes().filter(is_named).collect())
 }
 
-/// Restarts a monitor into a full sync that copies one key at a time, and slows its disk down.
+/// Recreates a monitor with an empty store, and slows its disk down. Its full sync copies one key at a time.
 fn start_slow_sync(cluster: &mut Cluster, victim: usize) -> Result<Fault> {
     ask_others(cluster, victim, &json!({"prefix": "config set", "var": SYNC_PAYLOAD_KEYS, "val": ["1"]}))?;
-    let stopped = inject(Class::ForceSync, cluster, vec![victim])?.repair(cluster)?;
+    let stopped = inject(Class::Wipe, cluster, vec![victim])?.repair(cluster)?;
     stopped.into_iter().try_for_each(|index| cluster.start(index))?;
     cluster.wait_for("the sync to start", |cluster| ensure_syncing(cluster, victim))?;
     let disk = inject(Class::DiskSlow, cluster, vec![victim])?;
@@ -237,7 +237,8 @@ fn ensure_syncing(cluster: &Cluster, index: usize) -> Result<()> {
 fn cause_election(cluster: &mut Cluster, index: usize) -> Result<()> {
     let epoch = |cluster: &Cluster| status(cluster, index)?["election_epoch"].as_u64().context("no epoch");
     let before = epoch(cluster)?;
-    cluster.ask(index, &json!({"prefix": "quorum exit"}))?;
+    // The last monitor may not be back yet, so this one may take the majority with it.
+    cluster.ask(index, &json!({"prefix": "quorum exit", "yes_i_really_mean_it": true}))?;
     cluster.wait_for("a monitor to leave the quorum", |cluster| {
         let state = &status(cluster, index)?["state"];
         ensure!(state != "leader" && state != "peon", "{} is {state}", cluster.describe(index));
