@@ -73,9 +73,11 @@ const NEMESIS: &[&str] = &[
 ];
 const NEMESIS_SEED: &str = "1";
 
-/// Arguments of a short mixed thrash, with one round of each fault.
-const THRASH: &str =
-    "--part mixed --release 18 --seed 1 --rounds 4 --fault kill,force-sync,power-cut,disk-failed";
+/// Arguments of a short mixed thrash, with one round of each fault, and of fencing on low disks.
+const THRASH: [&str; 2] = [
+    "--part mixed --release 18 --seed 1 --rounds 4 --fault kill,force-sync,power-cut,disk-failed",
+    "--part fencing --release 18 --seed 1 --state low-disk --quorum native",
+];
 
 /// Scenarios of `tests/k8s/src/scenario.rs`.
 const KUBERNETES: &[&str] = &["install::chart_sample_and_ceph_s", "node::deleted"];
@@ -190,9 +192,9 @@ fn run_suite(suite: Suite, report: &mut Report) -> Result<()> {
                 ["--seed", NEMESIS_SEED, "--sizes", "3", "--rounds", &rounds].into_iter().chain(classes);
             nemesis::run(&arguments.map(str::to_owned).collect::<Vec<_>>(), &built, report)
         }
-        Suite::Thrash => {
-            nemesis::thrash(&THRASH.split(' ').map(str::to_owned).collect::<Vec<_>>(), &built, report)
-        }
+        Suite::Thrash => THRASH.iter().try_for_each(|run| {
+            nemesis::thrash(&run.split(' ').map(str::to_owned).collect::<Vec<_>>(), &built, report)
+        }),
         Suite::Kubernetes => k8s::test(&[&KUBERNETES.join(",")], Lab::Local, &built, report),
     }
 }
