@@ -71,8 +71,13 @@ impl Admin {
 
 /// Runs a command on an admin socket, and returns its output.
 pub(crate) fn ask(socket: &Path, command: &Value) -> Result<Vec<u8>> {
+    ask_within(SOCKET_TIMEOUT, socket, command)
+}
+
+/// Like `ask`, with another timeout.
+pub(crate) fn ask_within(timeout: Duration, socket: &Path, command: &Value) -> Result<Vec<u8>> {
     let mut stream = UnixStream::connect(socket)?;
-    stream.set_read_timeout(Some(SOCKET_TIMEOUT))?;
+    stream.set_read_timeout(Some(timeout))?;
     stream.write_all(format!("{command}\0").as_bytes())?;
     let mut length = [0; 4];
     stream.read_exact(&mut length)?;

@@ -9,21 +9,22 @@ mod sessions;
 mod state;
 
 use std::fmt;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use clap::ValueEnum;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use self::round::Blocklisting;
 pub(super) use self::state::State;
 use super::daemon_fault::active_mds;
 use super::verify;
+use crate::admin;
 use crate::cluster::{Cluster, Kind, Plan};
 use crate::daemons::{FILE_SYSTEM, REPLICATED};
 
 /// The MDS and librbd give up on a paused client within seconds. The MDS never counts as laggy, because it would then
-/// evict nobody. Daemons and clients find a monitor again quickly.
+/// evict nobody. Daemons and clients find a monitor again quickly. The Paxos log is trimmed early, so a sync is a full one.
 const SETTINGS: &str = "\
     osd pool default size = 2\n\
     osd pool default min size = 1\n\
@@ -33,10 +34,14 @@ const SETTINGS: &str = "\
     mds tick interval = 1\n\
     mds beacon grace = 600\n\
     defer client eviction on laggy osds = false\n\
+    paxos min = 20\n\
+    paxos trim min = 10\n\
     mon tick interval = 1\n\
     mon client hunt interval = 1\n\
     mon client hunt interval max multiple = 1\n";
 
+/// Timeout for a daemon to reply or to react. A busy machine can stall all disks for several seconds.
+const REPLY_TIMEOUT: Duration = Duration::from_secs(60);
 const OSDS: usize = 2;
 const MDS: &str = "mds.x";
 
@@ -111,6 +116,16 @@ fn create_cluster(plan: Plan<'_>, states: &[State]) -> Result<Cluster> {
     cluster.add_manager_or_mds(MDS, cluster.client_slot())?;
     cluster.wait_for("the MDS", active_mds)?;
     Ok(cluster)
+}
+
+/// Runs a command on a daemon's admin socket.
+fn ask(cluster: &Cluster, daemon: &str, command: &Value) -> Result<Vec<u8>> {
+    let socket = cluster.folder.join(format!("{daemon}.asok"));
+    admin::ask_within(REPLY_TIMEOUT, &socket, command).with_context(|| format!("{daemon}: {command}"))
+}
+
+fn ask_monitor(cluster: &Cluster, index: usize, command: &Value) -> Result<Vec<u8>> {
+    ask(cluster, &cluster.monitors[index].process.name, command)
 }
 
 fn ensure_osds_up(cluster: &Cluster) -> Result<()> {

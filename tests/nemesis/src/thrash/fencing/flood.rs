@@ -28,7 +28,7 @@ const CLIENTS: usize = 2 * PENDING_BYTES_MAX / (IN_FLIGHT * VALUE_BYTES);
 /// A closed client waits this long, which leaves CPU time to the daemons.
 const BACKOFF: Duration = Duration::from_millis(300);
 /// A monitor that closes no session for this long is not overloaded.
-const CLOSE_TIMEOUT: Duration = Duration::from_secs(10);
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(20);
 /// What a monitor logs when it closes a session at the limit.
 const WARNING: &str = "pending operations";
 

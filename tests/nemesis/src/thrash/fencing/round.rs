@@ -8,10 +8,9 @@ use anyhow::{Context, Result};
 use moncluster_wait as wait;
 use serde_json::json;
 
-use super::MDS;
 use super::pair::Pair;
 use super::state::{Active, State};
-use crate::admin;
+use super::{MDS, ask};
 use crate::cluster::{Cluster, RECOVERY_TIMEOUT};
 
 /// How long a state lasts after the MDS and librbd have asked for the fences, if it holds them back.
@@ -102,7 +101,7 @@ fn wait_for_fences(
 
 fn configure_mds(cluster: &Cluster, option: &str, value: &str) -> Result<()> {
     let set = json!({"prefix": "config set", "var": option, "val": [value]});
-    admin::ask(&cluster.folder.join(format!("{MDS}.asok")), &set).map(drop)
+    ask(cluster, MDS, &set).map(drop)
 }
 
 impl Blocklisting {

@@ -11,7 +11,7 @@ use moncluster_wait as wait;
 use rustix::process::Signal;
 use serde_json::{Value, json};
 
-use super::MDS;
+use super::{MDS, REPLY_TIMEOUT, ask_monitor};
 use crate::admin::{Admin, items};
 use crate::cluster::Cluster;
 use crate::member::PORT;
@@ -20,7 +20,6 @@ use crate::thrash::attach::sockets;
 /// The value of `mon_sessions_max`. It leaves room for the clients of all other states.
 const SESSIONS_MAX: usize = 48;
 const KEY_PREFIX: &str = "client.filler";
-const FILL_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Dropping this closes the sessions.
 pub(super) struct Sessions {
@@ -77,8 +76,8 @@ impl Sessions {
     pub(super) fn fill(&mut self, cluster: &Cluster) -> Result<()> {
         for index in &self.monitors {
             let address = cluster.address(&cluster.monitors[*index]);
-            wait::until(&format!("{} to be full", cluster.describe(*index)), FILL_TIMEOUT, || {
-                let listed = cluster.ask(*index, &json!({"prefix": "sessions", "format": "json"}))?;
+            wait::until(&format!("{} to be full", cluster.describe(*index)), REPLY_TIMEOUT, || {
+                let listed = ask_monitor(cluster, *index, &json!({"prefix": "sessions", "format": "json"}))?;
                 let listed: Value = serde_json::from_slice(&listed)?;
                 let sessions = items(&listed).filter(|session| session["con_type"] != "mon");
                 let names: Vec<_> = sessions.filter_map(|session| session["entity_name"].as_str()).collect();

@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 
 use super::flood::Flood;
 use super::sessions::{self, Sessions};
-use super::{Quorum, pause};
+use super::{Quorum, REPLY_TIMEOUT, ask_monitor, pause};
 use crate::admin::{Admin, items};
 use crate::cluster::{Cluster, Kind, RECOVERY_TIMEOUT};
 use crate::fault::{Class, Fault, clocks};
@@ -78,7 +78,7 @@ impl State {
     pub(super) fn populate(self, admin: &Admin) -> Result<()> {
         if self == Self::Sync {
             let set = |key| json!({"prefix": "config-key set", "key": format!("sync/{key}"), "val": "1"});
-            admin.run_all((0..SYNC_KEYS).map(set), 500)?;
+            admin.run_all((0..SYNC_KEYS).map(set), 100)?;
         } else if self == Self::SessionLimit {
             sessions::create_keys(admin)?;
         }
@@ -142,9 +142,7 @@ impl Active {
                 cause_election(cluster, *count % cluster.monitors.len())?;
                 *count += 1;
             }
-            Self::ClockJump(victim) => {
-                ensure!(clocks::has_offset(cluster, *victim, -CLOCK_JUMP_S), "the clock is not behind");
-            }
+            Self::ClockJump(victim) => wait_for_clock(cluster, *victim, -CLOCK_JUMP_S)?,
             Self::Overload(flood, _) => flood.observe(cluster)?,
             Self::Pause => ensure!(pause::is_paused(cluster)?, "the OSD map is not paused"),
         }
@@ -171,10 +169,7 @@ impl Active {
             Self::Election(_) => {}
             Self::ClockJump(victim) => {
                 cluster.monitors[victim].set_clock(CLOCK_JUMP_S)?;
-                cluster.wait_for("the clock to jump ahead", |cluster| {
-                    ensure!(clocks::has_offset(cluster, victim, CLOCK_JUMP_S), "it has not");
-                    Ok(())
-                })?;
+                wait_for_clock(cluster, victim, CLOCK_JUMP_S)?;
                 wait::hold(AHEAD_TIME);
                 clocks::correct(cluster, &[victim])?;
             }
@@ -207,6 +202,11 @@ fn low_disks(cluster: &Cluster) -> Result<Vec<usize>> {
 
 /// Recreates a monitor with an empty store, and slows its disk down. Its full sync copies one key at a time.
 fn start_slow_sync(cluster: &mut Cluster, victim: usize) -> Result<Fault> {
+    cluster.wait_for("the Paxos log to be trimmed", |cluster| {
+        let paxos = &cluster.admin.json("report")?["paxos"];
+        ensure!(paxos["first_committed"].as_u64() > Some(1), "{paxos}");
+        Ok(())
+    })?;
     ask_others(cluster, victim, &json!({"prefix": "config set", "var": SYNC_PAYLOAD_KEYS, "val": ["1"]}))?;
     let stopped = inject(Class::Wipe, cluster, vec![victim])?.repair(cluster)?;
     stopped.into_iter().try_for_each(|index| cluster.start(index))?;
@@ -224,7 +224,7 @@ fn ask_others(cluster: &Cluster, except: usize, command: &Value) -> Result<()> {
     cluster
         .indexes()
         .filter(|index| *index != except)
-        .try_for_each(|index| cluster.ask(index, command).map(drop))
+        .try_for_each(|index| ask_monitor(cluster, index, command).map(drop))
 }
 
 fn ensure_syncing(cluster: &Cluster, index: usize) -> Result<()> {
@@ -238,21 +238,30 @@ fn cause_election(cluster: &mut Cluster, index: usize) -> Result<()> {
     let epoch = |cluster: &Cluster| status(cluster, index)?["election_epoch"].as_u64().context("no epoch");
     let before = epoch(cluster)?;
     // The last monitor may not be back yet, so this one may take the majority with it.
-    cluster.ask(index, &json!({"prefix": "quorum exit", "yes_i_really_mean_it": true}))?;
+    ask_monitor(cluster, index, &json!({"prefix": "quorum exit", "yes_i_really_mean_it": true}))?;
     cluster.wait_for("a monitor to leave the quorum", |cluster| {
         let state = &status(cluster, index)?["state"];
         ensure!(state != "leader" && state != "peon", "{} is {state}", cluster.describe(index));
         Ok(())
     })?;
-    cluster.ask(index, &json!({"prefix": "quorum enter"}))?;
+    ask_monitor(cluster, index, &json!({"prefix": "quorum enter"}))?;
     cluster.wait_for("an election", |cluster| {
         ensure!(epoch(cluster)? > before, "the epoch is still {before}");
         Ok(())
     })
 }
 
+fn wait_for_clock(cluster: &Cluster, index: usize, offset_s: i64) -> Result<()> {
+    let what = format!("the clock of {} to be off by {offset_s} s", cluster.describe(index));
+    wait::until(&what, REPLY_TIMEOUT, || Ok(clocks::has_offset(cluster, index, offset_s).then_some(())))
+}
+
 fn status(cluster: &Cluster, index: usize) -> Result<Value> {
-    Ok(serde_json::from_slice(&cluster.ask(index, &json!({"prefix": "mon_status", "format": "json"}))?)?)
+    Ok(serde_json::from_slice(&ask_monitor(
+        cluster,
+        index,
+        &json!({"prefix": "mon_status", "format": "json"}),
+    )?)?)
 }
 
 impl fmt::Display for State {
