@@ -24,7 +24,8 @@ use crate::cluster::{Cluster, Kind, Plan};
 use crate::daemons::{FILE_SYSTEM, REPLICATED};
 
 /// The MDS and librbd give up on a paused client within seconds. The MDS never counts as laggy, because it would then
-/// evict nobody. Daemons and clients find a monitor again quickly. The Paxos log is trimmed early, so a sync is a full one.
+/// evict nobody. Daemons and clients find a monitor again quickly. The Paxos log is trimmed early, so a sync is a
+/// full one. ceph-mon does not compact after each trim, which would change the free space of a low disk.
 const SETTINGS: &str = "\
     osd pool default size = 2\n\
     osd pool default min size = 1\n\
@@ -36,6 +37,7 @@ const SETTINGS: &str = "\
     defer client eviction on laggy osds = false\n\
     paxos min = 20\n\
     paxos trim min = 10\n\
+    mon compact on trim = false\n\
     mon tick interval = 1\n\
     mon client hunt interval = 1\n\
     mon client hunt interval max multiple = 1\n";
