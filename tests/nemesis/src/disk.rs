@@ -83,8 +83,8 @@ impl Disk {
         Ok(matches!(refused, Err(error) if error.kind() == io::ErrorKind::StorageFull))
     }
 
-    /// Takes or returns space, so that this many thousandths of the disk are free.
-    pub(crate) fn leave_free(&self, permille: u64) -> Result<()> {
+    /// Takes or returns space, so that this many thousandths of the disk are free. Returns how many were free before.
+    pub(crate) fn leave_free(&self, permille: u64) -> Result<u64> {
         let filler = File::options().create(true).append(true).open(self.filler())?;
         let (space, taken) = (rustix::fs::statvfs(&self.mount)?, filler.metadata()?.len());
         let wanted = space.f_blocks * permille / 1000;
@@ -93,7 +93,7 @@ impl Disk {
             true => rustix::fs::fallocate(&filler, FallocateFlags::empty(), taken, length - taken)?,
             false => filler.set_len(length)?,
         }
-        Ok(())
+        Ok(space.f_bavail * 1000 / space.f_blocks)
     }
 
     /// Frees the space that `fill` or `leave_free` took.

@@ -43,8 +43,11 @@ pub(crate) enum State {
 
 /// A state that has been entered.
 pub(super) enum Active {
-    /// The disks of these monitors are low.
-    LowDisk(Vec<usize>),
+    LowDisk {
+        victims: Vec<usize>,
+        /// The victims that `MON_DISK_CRIT` has not named yet.
+        unreported: Vec<usize>,
+    },
     SlowDisk(Fault),
     /// The slow disk of the monitor that syncs.
     Sync(Fault),
@@ -58,7 +61,8 @@ pub(super) enum Active {
     Pause,
 }
 
-/// Monitors round this down to 5 %, the default of `mon_data_avail_crit`.
+/// Monitors round less free space than this down to 5 %, the default of `mon_data_avail_crit`.
+const CRITICAL_PERMILLE: u64 = 60;
 const LOW_DISK_PERMILLE: u64 = 55;
 /// Longer than the hour that a blocklist entry lasts.
 const CLOCK_JUMP_S: i64 = 8 * 3600;
@@ -97,8 +101,8 @@ impl State {
         let mut moncluster = all.clone();
         moncluster.retain(|index| cluster.monitors[*index].kind == Kind::Moncluster);
         let mut active = match self {
-            Self::LowDiskLeader => Active::LowDisk(vec![leader]),
-            Self::LowDisk => Active::LowDisk(all),
+            Self::LowDiskLeader => Active::LowDisk { victims: vec![leader], unreported: vec![leader] },
+            Self::LowDisk => Active::LowDisk { victims: all.clone(), unreported: all },
             Self::SlowDisk => Active::SlowDisk(inject(Class::DiskSlow, cluster, all)?),
             Self::Sync => Active::Sync(start_slow_sync(cluster, (leader + 2) % all.len())?),
             Self::SessionLimit => Active::SessionLimit(Sessions::take_all(cluster, moncluster, successors)?),
@@ -128,12 +132,21 @@ impl Active {
     /// Keeps the state up, and fails unless the monitors show it.
     pub(super) fn observe(&mut self, cluster: &mut Cluster) -> Result<()> {
         match self {
-            Self::LowDisk(victims) => {
+            Self::LowDisk { victims, unreported } => {
                 for index in victims.iter() {
-                    cluster.monitors[*index].disk.leave_free(LOW_DISK_PERMILLE)?;
+                    let free = cluster.monitors[*index].disk.leave_free(LOW_DISK_PERMILLE)?;
+                    ensure!(
+                        free < CRITICAL_PERMILLE,
+                        "{} had {free} thousandths free",
+                        cluster.describe(*index)
+                    );
                 }
-                let low = low_disks(cluster)?;
-                ensure!(low == *victims, "MON_DISK_CRIT names the monitors of ranks {low:?}");
+                // Under a ceph-mon leader, the check can vanish for a moment while a disk stays low.
+                if !unreported.is_empty() {
+                    let low = low_disks(cluster)?;
+                    unreported.retain(|index| !low.contains(index));
+                }
+                ensure!(unreported.is_empty(), "MON_DISK_CRIT has not named the ranks {unreported:?}");
             }
             Self::SlowDisk(disks) => ensure!(disks.is_active(cluster)?, "a disk is fast"),
             Self::Sync(disk) => ensure_syncing(cluster, disk.victims[0])?,
@@ -152,7 +165,7 @@ impl Active {
     /// Ends the state, and waits for a quorum of all monitors.
     pub(super) fn end(self, cluster: &mut Cluster) -> Result<()> {
         match self {
-            Self::LowDisk(victims) => {
+            Self::LowDisk { victims, .. } => {
                 victims.iter().try_for_each(|index| cluster.monitors[*index].disk.free())?;
                 cluster.wait_for("MON_DISK_CRIT to clear", |cluster| {
                     ensure!(low_disks(cluster)?.is_empty(), "it is raised");
