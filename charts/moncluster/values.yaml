@@ -78,7 +78,7 @@ localStorage:
   # Nodes whose own disks become PersistentVolumes, each as `{name: HOSTNAME, disks: [{path: DEVICE, size: 4Ti}]}`. Uninstalling the chart keeps the volumes.
   nodes: []
   monitors:
-    # Directory on each of those nodes for the monitors' stores.
+    # Directory on each of those nodes for the monitors' stores. It must be on a disk, and visible to the kubelet. On Talos, use /var/lib/kubelet/moncluster.
     directory: /var/lib/moncluster
     # Number of monitor volumes on each node. Every new monitor uses up one.
     volumesPerNode: 4

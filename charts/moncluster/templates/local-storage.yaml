@@ -51,7 +51,8 @@ spec:
 {{- if $directories }}
 {{- $pod := include "moncluster.directoriesPod" (list $ $node.name $directories) }}
 ---
-# The path of a local volume must exist. The kubelet creates the directories when it starts this Job's pod.
+# The path of a local volume must exist. A container creates it, because that sees the host's disk. A kubelet that runs in
+# a container itself would create it among its own files, which a reboot deletes. Such a kubelet fails to mount it.
 apiVersion: batch/v1
 kind: Job
 metadata:
@@ -68,7 +69,7 @@ spec:
 
 {{- define "moncluster.directoriesPod" -}}
 {{- $root := first . -}}
-restartPolicy: OnFailure
+restartPolicy: Never
 automountServiceAccountToken: false
 nodeSelector: {kubernetes.io/hostname: {{ index . 1 | quote }}}
 tolerations: [{operator: Exists}]
@@ -76,20 +77,28 @@ tolerations: [{operator: Exists}]
 imagePullSecrets: {{ toJson . }}
 {{- end }}
 securityContext:
-  {{- include "moncluster.podSecurity" $root | nindent 2 }}
+  runAsUser: 0
+  runAsGroup: 0
+  # SELinux lets no other type of container write to the host's directories.
+  seLinuxOptions: {type: spc_t}
+  seccompProfile: {type: RuntimeDefault}
 containers:
-  - name: exit
+  - name: create
     image: {{ include "moncluster.image" $root }}
     imagePullPolicy: {{ $root.Values.image.pullPolicy }}
-    command: [/usr/bin/moncluster-operator, version]
-    securityContext:
-      {{- include "moncluster.containerSecurity" $root | nindent 6 }}
-    volumeMounts:
-      {{- range $index, $_ := last . }}
-      - {name: store-{{ $index }}, mountPath: /stores/{{ $index }}, readOnly: true}
+    command: [/usr/bin/moncluster-operator, create-directories, /stores]
+    args:
+      {{- range last . }}
+      - {{ base .path | quote }}
       {{- end }}
+    terminationMessagePolicy: FallbackToLogsOnError
+    securityContext:
+      allowPrivilegeEscalation: false
+      readOnlyRootFilesystem: true
+      # The directory may belong to another user.
+      capabilities: {drop: [ALL], add: [DAC_OVERRIDE]}
+    volumeMounts:
+      - {name: stores, mountPath: /stores}
 volumes:
-  {{- range $index, $it := last . }}
-  - {name: store-{{ $index }}, hostPath: {path: {{ $it.path | quote }}, type: DirectoryOrCreate}}
-  {{- end }}
+  - {name: stores, hostPath: {path: {{ $root.Values.localStorage.monitors.directory | quote }}, type: DirectoryOrCreate}}
 {{- end }}

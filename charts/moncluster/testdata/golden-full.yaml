@@ -1613,40 +1613,44 @@ spec:
           whenUnsatisfiable: ScheduleAnyway
 ---
 # Source: moncluster/templates/local-storage.yaml
-# The path of a local volume must exist. The kubelet creates the directories when it starts this Job's pod.
+# The path of a local volume must exist. A container creates it, because that sees the host's disk. A kubelet that runs in
+# a container itself would create it among its own files, which a reboot deletes. Such a kubelet fails to mount it.
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: directories-a-example-34b72dfa
+  name: directories-a-example-80d031f6
   namespace: moncluster-system
 spec:
   template:
     spec:
-      restartPolicy: OnFailure
+      restartPolicy: Never
       automountServiceAccountToken: false
       nodeSelector: {kubernetes.io/hostname: "a.example"}
       tolerations: [{operator: Exists}]
       imagePullSecrets: [{"name":"registry"}]
       securityContext:
-        runAsNonRoot: true
-        runAsUser: 167
-        runAsGroup: 167
-        seccompProfile:
-          type: RuntimeDefault
+        runAsUser: 0
+        runAsGroup: 0
+        # SELinux lets no other type of container write to the host's directories.
+        seLinuxOptions: {type: spc_t}
+        seccompProfile: {type: RuntimeDefault}
       containers:
-        - name: exit
+        - name: create
           image: registry.example/moncluster@sha256:0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef
           imagePullPolicy: IfNotPresent
-          command: [/usr/bin/moncluster-operator, version]
+          command: [/usr/bin/moncluster-operator, create-directories, /stores]
+          args:
+            - "a.example-0"
+          terminationMessagePolicy: FallbackToLogsOnError
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
-            capabilities:
-              drop: [ALL]
+            # The directory may belong to another user.
+            capabilities: {drop: [ALL], add: [DAC_OVERRIDE]}
           volumeMounts:
-            - {name: store-0, mountPath: /stores/0, readOnly: true}
+            - {name: stores, mountPath: /stores}
       volumes:
-        - {name: store-0, hostPath: {path: "/var/lib/moncluster/a.example-0", type: DirectoryOrCreate}}
+        - {name: stores, hostPath: {path: "/var/lib/moncluster", type: DirectoryOrCreate}}
 ---
 # Source: moncluster/templates/csi/driver.yaml
 apiVersion: storage.k8s.io/v1

@@ -1,6 +1,7 @@
 //! The command line.
 
 use std::net::SocketAddr;
+use std::path::PathBuf;
 
 use clap::{Args, Parser, Subcommand, ValueEnum};
 use moncluster_api::PullPolicy;
@@ -41,6 +42,16 @@ pub enum Command {
         /// URL of the probe endpoint, as http://HOST:PORT/PATH
         #[arg(long)]
         url: String,
+    },
+    /// Create the directories of local volumes, or exit with 3 if a reboot would delete them; used by the chart's Jobs
+    #[command(
+        after_help = "Examples:\n  moncluster-operator create-directories /var/lib/moncluster n1-0 n1-1"
+    )]
+    CreateDirectories {
+        /// Existing directory on the node's disk
+        parent: PathBuf,
+        /// Names of the directories to create in it
+        names: Vec<PathBuf>,
     },
     /// Print the CustomResourceDefinition
     #[command(after_help = "Examples:\n  moncluster-operator crd | kubectl apply --server-side -f -")]
@@ -137,7 +148,7 @@ mod tests {
         let root = Cli::command();
         let mut commands = vec![root.clone()];
         commands.extend(root.get_subcommands().cloned());
-        assert_eq!(commands.len(), 5);
+        assert_eq!(commands.len(), 6);
         for command in commands {
             let help = command.get_after_help().map(ToString::to_string).unwrap_or_default();
             let name = command.get_name();

@@ -16,6 +16,7 @@ pub mod build;
 pub mod check;
 pub mod clock;
 pub mod defaults;
+pub mod host_disk;
 pub mod http;
 pub mod keyring;
 pub mod metrics;

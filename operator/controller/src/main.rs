@@ -11,7 +11,7 @@ use moncluster_controller::defaults::Defaults;
 use moncluster_controller::metrics::Metrics;
 use moncluster_controller::monitors::Https;
 use moncluster_controller::operator::{self, Config, ExitReason};
-use moncluster_controller::{NotReady, check, http, preflight};
+use moncluster_controller::{NotReady, check, host_disk, http, preflight};
 use moncluster_storage::ClassPolicy;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::time::{Duration, sleep};
@@ -21,6 +21,7 @@ fn main() -> ExitCode {
     let done = match command.unwrap_or(Command::Run) {
         Command::Run => start(run),
         Command::Check { url } => in_runtime(check::check(&url)),
+        Command::CreateDirectories { parent, names } => host_disk::create_directories(&parent, &names),
         Command::Crd => moncluster_api::crds().iter().try_for_each(|one| {
             print!("---\n{}", serde_yaml::to_string(one)?);
             Ok(())
@@ -34,7 +35,10 @@ fn main() -> ExitCode {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
             eprintln!("moncluster-operator: {error:#}");
-            ExitCode::FAILURE
+            match error.is::<host_disk::Volatile>() {
+                true => host_disk::EXIT_VOLATILE.into(),
+                false => ExitCode::FAILURE,
+            }
         }
     }
 }
