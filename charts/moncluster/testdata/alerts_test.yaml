@@ -25,6 +25,19 @@ tests:
       - {eval_time: 40m, alertname: MonClockSkew, exp_alerts: []}
       - {eval_time: 40m, alertname: MonCertExpiring, exp_alerts: []}
       - {eval_time: 40m, alertname: MonOperatorDown, exp_alerts: []}
+  - name: the PVC of a monitor is deleted
+    interval: 15s
+    input_series:
+      - {series: 'moncluster_cluster_store_in_danger{namespace="a", cluster="ceph", reason="ClaimDeleted"}', values: '1x20'}
+    alert_rule_test:
+      - {eval_time: 45s, alertname: MonStoreInDanger, exp_alerts: []}
+      - eval_time: 1m
+        alertname: MonStoreInDanger
+        exp_alerts:
+          - exp_labels: {severity: critical, namespace: a, cluster: ceph, reason: ClaimDeleted}
+            exp_annotations:
+              summary: "a monitor of a/ceph is about to lose its store: ClaimDeleted"
+              action: "drain and reboot no node: kubectl moncluster doctor -c ceph -n a"
   - name: a quorum is lost, seen by the operator
     interval: 15s
     input_series:

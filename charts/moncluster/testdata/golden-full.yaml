@@ -1815,6 +1815,13 @@ spec:
           annotations:
             summary: "{{ $labels.namespace }}/{{ $labels.cluster }} would lose its quorum if one more monitor failed"
             action: "check why members are out: kubectl moncluster status -c {{ $labels.cluster }} -n {{ $labels.namespace }}"
+        - alert: MonStoreInDanger
+          expr: moncluster_cluster_store_in_danger == 1
+          for: 1m
+          labels: {severity: critical}
+          annotations:
+            summary: "a monitor of {{ $labels.namespace }}/{{ $labels.cluster }} is about to lose its store: {{ $labels.reason }}"
+            action: "drain and reboot no node: kubectl moncluster doctor -c {{ $labels.cluster }} -n {{ $labels.namespace }}"
         - alert: MonMemberDown
           expr: moncluster_cluster_member_in_quorum == 0
           for: 15m

@@ -44,8 +44,8 @@ pub use spec::{
     UpdateStrategy,
 };
 pub use status::{
-    AuthStatus, BackupFile, BackupStatus, Candidate, Condition, ConditionStatus, Endpoints, FencedNode,
-    FinishedOperation, HealingStatus, Hold, HoldReason, MemberSpec, MemberState, MemberStatus,
+    AuthStatus, BackupFile, BackupStatus, CLAIM_DELETED, Candidate, Condition, ConditionStatus, Endpoints,
+    FencedNode, FinishedOperation, HealingStatus, Hold, HoldReason, MemberSpec, MemberState, MemberStatus,
     MonClusterStatus, Operation, OperationKind, OperationResult, OutageCause, PaxosStatus, QuorumState,
     QuorumStatus, Recovery, ReleaseStatus, ReplacementRecord, RequestResult, RequestStatus, Rollout,
     RunningBackup, Step, VersionStatus,

@@ -19,6 +19,9 @@ pub use self::rollout::{Hold, HoldReason, MemberSpec, Rollout};
 
 use crate::{CephRelease, MemberName, Moment};
 
+/// The reason of conditions and replacements for a member whose PVC is Terminating.
+pub const CLAIM_DELETED: &str = "ClaimDeleted";
+
 /// Observed state of the cluster, and the operator's current and past operations.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
@@ -111,6 +114,11 @@ impl MonClusterStatus {
     /// Returns the condition of the given type.
     pub fn condition(&self, kind: &str) -> Option<&Condition> {
         self.conditions.iter().find(|condition| condition.kind == kind)
+    }
+
+    /// Returns the condition `StorageHealthy` if it says that a running member is about to lose its store.
+    pub fn store_danger(&self) -> Option<&Condition> {
+        self.condition("StorageHealthy").filter(|it| [CLAIM_DELETED].contains(&it.reason.as_str()))
     }
 }
 

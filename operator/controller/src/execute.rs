@@ -46,6 +46,12 @@ impl Worker {
     /// # Errors
     /// Fails if the action was not executed, or if its outcome is unknown.
     pub(crate) async fn execute(&mut self, scene: &BuildContext<'_>, action: &Action) -> Result<(), Error> {
+        if let Action::DeleteStatefulSet { member, .. }
+        | Action::EvictPod { member, .. }
+        | Action::DeletePod { member, .. } = action
+        {
+            self.confirm_claim(&self.names().claim(member)).await?;
+        }
         match action {
             Action::AddFinalizer => self.set_finalizer(scene.object, true).await,
             Action::RemoveFinalizer => self.set_finalizer(scene.object, false).await,

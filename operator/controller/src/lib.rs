@@ -26,6 +26,7 @@ pub mod operator;
 pub mod tls;
 pub mod watches;
 
+mod claim_guard;
 mod commands;
 mod csi;
 mod daemons;

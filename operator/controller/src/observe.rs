@@ -44,6 +44,7 @@ impl Worker {
     ) -> Result<Observation, Error> {
         let status = object.status.clone().unwrap_or_default();
         self.state.is_terminating = object.metadata.deletion_timestamp.is_some();
+        self.record_intact_claims();
         let stateful_sets = self.stateful_sets();
         let pods = self.pods();
         self.confirm_running_recovery(&status).await?;
@@ -171,6 +172,7 @@ impl Worker {
             alternative_nodes,
             addresses_refused: refused.into_iter().collect(),
             claims_taken: self.state.claims_taken.iter().cloned().collect(),
+            deleted_osd_claims: self.deleted_osd_claims(),
             recoveries: self.recoveries(),
             backup: self.backup_facts(object, are_backups_circular),
             refusals,

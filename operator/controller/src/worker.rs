@@ -58,6 +58,8 @@ pub(crate) struct WorkerState {
     pub(crate) rejected_addresses: BTreeMap<MemberName, Instant>,
     /// Members whose PVC name is taken by a foreign PVC.
     pub(crate) claims_taken: BTreeSet<MemberName>,
+    /// Names of the PVCs that were not Terminating when the last observation began.
+    pub(crate) intact_claims: BTreeSet<String>,
     /// Revisions of members' pods, with the input that they were computed from.
     pub(crate) revisions: BTreeMap<MemberName, (RevisionInputs, String)>,
     /// The generation of the spec in the last reconcile, whether `lastGood` was in effect instead, and the release

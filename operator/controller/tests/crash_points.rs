@@ -18,6 +18,8 @@ mod circular;
 mod csi;
 #[path = "crash/daemons.rs"]
 mod daemons;
+#[path = "crash/danger.rs"]
+mod danger;
 #[path = "crash/documented.rs"]
 mod documented;
 #[path = "crash/exposed.rs"]
@@ -309,6 +311,11 @@ fn a_backup_is_restored() {
 #[test]
 fn no_store_stays_on_its_own_cluster() {
     run_with_and_without_faults(circular::CIRCULAR);
+}
+
+#[test]
+fn stores_in_danger_are_replaced() {
+    run_with_and_without_faults(danger::DANGER);
 }
 
 #[test]

@@ -30,10 +30,16 @@ pub(crate) enum Severity {
 
 /// Runs all checks. `probes` are by member name.
 pub(crate) fn diagnose(screen: &Screen, probes: &BTreeMap<String, Probe>) -> Vec<Finding> {
+    let danger = screen.status.store_danger().map(|it| Finding {
+        grade: Severity::Critical,
+        what: format!("a store is in danger: {}", it.reason),
+        advice: it.message.clone(),
+    });
     if let Some(since) = screen.status.hibernated_since {
         let what = format!("hibernated for {}", screen.ago(since));
         let advice = "kubectl moncluster wake starts the monitors".into();
-        return vec![Finding { grade: Severity::Warning, what, advice }, operator(screen)];
+        let findings = [Finding { grade: Severity::Warning, what, advice }, operator(screen)];
+        return findings.into_iter().chain(danger).collect();
     }
     let mut findings = vec![quorum(screen), operator(screen)];
     findings.extend(probes::diagnose(screen, probes));
@@ -56,7 +62,9 @@ pub(crate) fn diagnose(screen: &Screen, probes: &BTreeMap<String, Probe>) -> Vec
             advice: "check the pods of the members that it names, and the operator's log".into(),
         });
     }
-    let covered = ["the operator has not", "Available", "Degraded", "FaultTolerant", "UpToDate"];
+    let mut covered = vec!["the operator has not", "Available", "Degraded", "FaultTolerant", "UpToDate"];
+    covered.extend(danger.is_some().then_some("StorageHealthy"));
+    findings.extend(danger);
     for alert in alerts(screen).into_iter().filter(|alert| !covered.iter().any(|it| alert.starts_with(it))) {
         findings.push(Finding { grade: Severity::Warning, what: alert, advice: String::new() });
     }
@@ -246,6 +254,24 @@ mod tests {
             report(&findings).contains("mon.b runs without its HTTP endpoint: tls.crt has no certificate\n")
         );
         assert_eq!(exit_code(&findings), 2);
+    }
+
+    #[test]
+    fn a_store_in_danger_is_critical_even_with_full_quorum() {
+        for (reason, code) in [("ClaimDeleted", 3), ("DiskSlow", 2)] {
+            let mut screen = screen("full");
+            let conditions = &mut screen.status.conditions;
+            conditions.retain(|it| it.kind != "StorageHealthy");
+            conditions.push(moncluster_api::Condition {
+                kind: "StorageHealthy".into(),
+                status: moncluster_api::ConditionStatus::False,
+                reason: reason.into(),
+                message: "the advice".into(),
+                ..conditions[0].clone()
+            });
+            let findings = diagnose(&screen, &all(&Ok(())));
+            assert_eq!((exit_code(&findings), report(&findings).matches("the advice").count()), (code, 1));
+        }
     }
 
     #[test]

@@ -2,9 +2,12 @@
 
 use std::collections::BTreeMap;
 
+use serde_json::Value;
+
 use crate::kind::{CLUSTERS, PODS, PVCS, RECOVERIES, STATEFUL_SETS};
-use crate::object::{array, is_deleted, label, text, uid};
+use crate::object::{Key, array, is_deleted, label, text, uid};
 use crate::quorum::EXTERNAL;
+use crate::store::Store;
 use crate::world::State;
 
 /// The state of the quorum, assuming that nothing else happens.
@@ -16,7 +19,7 @@ pub(crate) struct QuorumState {
     live: Vec<String>,
     /// PVCs that are not being deleted, by UID, with the monitor whose store they hold.
     claims: BTreeMap<String, String>,
-    /// StatefulSets of voters.
+    /// StatefulSets of voters, except those that may give their node to a new member.
     sets: Vec<String>,
     /// Monitors that an administrator has declared lost.
     lost: Vec<String>,
@@ -62,6 +65,7 @@ impl QuorumState {
         let sets = state
             .store
             .list(STATEFUL_SETS)
+            .filter(|(key, _)| !is_store_doomed(state, key))
             .map(|(_, set)| label(set, "moncluster.io/member").to_owned())
             .filter(|name| quorum.is_voter(name))
             .collect();
@@ -86,6 +90,14 @@ impl QuorumState {
     fn majority(&self) -> usize {
         self.voters.len() / 2 + 1
     }
+}
+
+/// Returns whether the PVC of a member's StatefulSet is deleted, while a new member waits for a node.
+fn is_store_doomed(state: &State, set: &Key) -> bool {
+    let claim = state.store.get(&Store::key(PVCS, &set.namespace, &format!("{}-data", set.name)));
+    let waits =
+        |pod: &Value| label(pod, "moncluster.io/role") == "learner" && text(pod, "/spec/nodeName").is_empty();
+    claim.is_none_or(|claim| is_deleted(claim)) && state.store.list(PODS).any(|(_, pod)| waits(pod))
 }
 
 /// Returns the invariants that one call of the operator violated.

@@ -362,10 +362,10 @@ impl World {
         });
     }
 
-    /// As [`World::destroy`], but running watches get no event.
-    pub fn destroy_unseen(&self, plural: &str, namespace: &str, name: &str) {
+    /// Makes changes for which running watches get no event.
+    pub fn hide_from_watches(&self, change: impl FnOnce()) {
         let seen = self.lock().store.history.len();
-        self.destroy(plural, namespace, name);
+        change();
         self.lock().store.history.truncate(seen);
     }
 

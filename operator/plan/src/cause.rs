@@ -37,6 +37,8 @@ pub(crate) fn cause(view: &View<'_>, member: &MemberStatus) -> OutageCause {
         }
         Some(_) => OutageCause::Electing,
         None if pod.is_some_and(|pod| is_running(pod) && !pod.deleting) => OutageCause::Partitioned,
+        // The kubelet does not mount a Terminating PVC again.
+        None if claim.deleting => OutageCause::VolumeLost,
         None => OutageCause::PodFailing,
     }
 }

@@ -272,6 +272,8 @@ pub enum Row {
     Replace,
     /// A replacement is due, but there is no spare node.
     NoSpareNode,
+    /// A member's PVC is Terminating.
+    DeletedClaim,
     /// There are too few voters.
     Grow,
     /// There are too many voters.

@@ -19,6 +19,7 @@
 mod action;
 mod cause;
 mod daemons;
+mod danger;
 mod decision;
 mod observation;
 mod operation;

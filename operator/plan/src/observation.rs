@@ -77,6 +77,9 @@ pub struct Observation {
     /// Members whose PVC cannot be created, because a foreign PVC has its name.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub claims_taken: Vec<MemberName>,
+    /// Names of the Terminating PVCs that pods of this cluster's OSDs use.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub deleted_osd_claims: Vec<String>,
     /// MonRecoveries of this cluster, the oldest first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub recoveries: Vec<RecoveryFact>,

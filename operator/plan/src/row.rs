@@ -9,6 +9,7 @@ pub(crate) mod unknown_member;
 
 mod adopt;
 mod bootstrap;
+mod deleted_claim;
 mod deletion;
 mod drain;
 mod expose;
@@ -48,7 +49,7 @@ type RowFn = fn(&mut Planner<'_>) -> Option<Choice>;
 pub(crate) const UNPAUSABLE_ROWS: [RowFn; 3] = [deletion::decide, fence::decide, split_brain::decide];
 
 /// The remaining rows.
-pub(crate) const REMAINING_ROWS: [RowFn; 28] = [
+pub(crate) const REMAINING_ROWS: [RowFn; 29] = [
     prepare::decide,
     hibernate::decide,
     continue_bootstrap,
@@ -65,6 +66,7 @@ pub(crate) const REMAINING_ROWS: [RowFn; 28] = [
     unknown_member::decide,
     request::decide,
     replace::decide,
+    deleted_claim::decide,
     grow::decide,
     shrink::decide,
     readdress::decide,
@@ -108,6 +110,7 @@ pub(crate) const fn allows_support_updates(row: Row) -> bool {
         | Row::Request
         | Row::Replace
         | Row::NoSpareNode
+        | Row::DeletedClaim
         | Row::Grow
         | Row::Shrink
         | Row::Readdress

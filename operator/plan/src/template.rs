@@ -4,6 +4,7 @@
 use moncluster_api::MemberName;
 
 use crate::action::{Action, Role};
+use crate::danger::{self, Danger};
 use crate::planner::{Planner, target};
 use crate::view::{View, is_running};
 
@@ -19,7 +20,8 @@ pub(crate) fn update_if_not_running(p: &Planner<'_>, name: &MemberName) -> Optio
     let pod = seen.pods.get(name).filter(|pod| pod.revision != set.revision_wanted && !pod.deleting)?;
     let idle = pod.unschedulable || pod.node.is_some() && !is_running(pod);
     let target = target(&pod.uid, &pod.resource_version);
-    idle.then(|| Action::DeletePod { member: name.clone(), target })
+    let holds_claim = danger::find(&p.view, name) == Some(Danger::ClaimDeleted);
+    (idle && !holds_claim).then(|| Action::DeletePod { member: name.clone(), target })
 }
 
 /// Returns evidence that a monitor fails to start, as opposed to starting slowly.

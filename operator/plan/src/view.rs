@@ -250,10 +250,13 @@ impl<'a> View<'a> {
     /// Returns the PVC that holds this member's store, if it is the recorded one and is usable.
     pub(crate) fn store(&self, name: &MemberName) -> Option<&'a ClaimFact> {
         let recorded = self.observation.status.member(name).and_then(|member| member.pvc_uid.as_ref());
+        // No new pod can use a Terminating PVC.
+        let has_pod = self.observation.pods.get(name).is_some_and(|pod| pod.node.is_some() && !pod.deleting);
         self.observation.claims.get(name).filter(|claim| {
             recorded.is_none_or(|uid| *uid == claim.uid)
                 && claim.phase != ClaimPhase::Lost
                 && !claim.volume_missing
+                && (has_pod || !claim.deleting)
                 && claim.retired_until.is_none()
         })
     }

@@ -244,7 +244,8 @@ fn expect(decision: &Decision) -> Expect {
     }
 }
 
-const ALL: [Row; 35] = [
+const ALL: [Row; 36] = [
+    Row::DeletedClaim,
     Row::Deletion,
     Row::NotInCharge,
     Row::Fence,

@@ -6,7 +6,7 @@ use moncluster_api::storage::{CephStorage, VolumeMode};
 use moncluster_api::{Moment, label};
 use serde_json::Value;
 
-use crate::{Ceph, ClassPolicy, Daemon, Query};
+use crate::{Ceph, ClassPolicy, Daemon, DaemonKind, Query};
 
 /// Everything that a decision depends on.
 #[derive(Debug, Clone)]
@@ -49,6 +49,23 @@ pub struct Observation {
     pub errors: Vec<String>,
     /// Random UUIDs, one for each OSD that this reconcile may create.
     pub uuids: Vec<String>,
+}
+
+impl Observation {
+    /// Returns whether the daemon's pod is all that keeps its Terminating PVC.
+    pub(crate) fn holds_deleted_claim(&self, daemon: Daemon) -> bool {
+        daemon.kind == DaemonKind::Osd
+            && self.claims.get(&daemon.index).is_some_and(|it| it.deleting && it.state != ClaimState::Removed)
+            && self.pods.get(&daemon).is_some_and(|pod| pod.node.is_some())
+    }
+
+    /// Returns why an OSD is not stopped with all other daemons.
+    pub(crate) fn why_osd_keeps_running(&self) -> Option<String> {
+        let id = self.sets.keys().find(|daemon| self.holds_deleted_claim(**daemon))?.index;
+        Some(format!(
+            "osd.{id} is not stopped, because its PVC was deleted: see \"OSD PVCs are deleted\" in the runbook"
+        ))
+    }
 }
 
 /// The MonCluster.

@@ -61,13 +61,14 @@ pub fn plan(seen: &Observation) -> Decision {
         out.keep_exactly(ObjectKind::NetworkPolicy, wanted, &seen.policies);
     }
     if seen.cluster.hibernated {
-        for (daemon, set) in &seen.sets {
+        for (daemon, set) in seen.sets.iter().filter(|(daemon, _)| !seen.holds_deleted_claim(**daemon)) {
             let name = daemon.object_name(manifests.names.storage);
             let message = format!("stopping {name} for the MonCluster's hibernation");
             out.change("Hibernating", message, vec![Action::delete(ObjectKind::StatefulSet, name, &set.uid)]);
         }
         budget::close(seen, &mut out);
-        return out.finish_without_ceph("Hibernated", "the MonCluster is hibernated");
+        let kept = seen.why_osd_keeps_running().map_or_else(String::new, |why| format!("; {why}"));
+        return out.finish_without_ceph("Hibernated", &format!("the MonCluster is hibernated{kept}"));
     }
     let ceph = match &seen.ceph {
         Ok(ceph) => ceph,

@@ -46,6 +46,9 @@ impl Clusters {
             let quorum = &status.quorum;
             samples.put("replicas", with(&[]), (*replicas).into());
             samples.put("hibernated", with(&[]), status.hibernated_since.is_some().into());
+            if let Some(danger) = status.store_danger() {
+                samples.put("store_in_danger", with(&[("reason", danger.reason.clone())]), 1);
+            }
             // Alerts must not mistake a hibernated cluster for a lost quorum.
             if status.hibernated_since.is_some() {
                 continue;
@@ -110,6 +113,7 @@ fn help(name: &str) -> &'static str {
     match name {
         "replicas" => "desired number of monitors: spec.replicas",
         "hibernated" => "1 while the monitors are stopped by spec.hibernate",
+        "store_in_danger" => "1 while a running member is about to lose its store",
         "quorum_members" => "members in quorum",
         "quorum_size" => "voters in the monmap",
         "quorum_required" => "voters required for a quorum",

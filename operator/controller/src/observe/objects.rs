@@ -201,6 +201,21 @@ impl Worker {
         Ok(facts)
     }
 
+    /// Returns the names of the Terminating PVCs that pods of OSDs use.
+    pub(super) fn deleted_osd_claims(&self) -> Vec<String> {
+        let watches = &self.context.watches;
+        let deleted = watches.claims.filter(|PersistentVolumeClaim { metadata, .. }| {
+            self.owns(metadata)
+                && label_of(metadata, label::STORAGE).is_some()
+                && metadata.deletion_timestamp.is_some()
+        });
+        let is_used = |name: &String| {
+            let pod = watches.pods.get(self.namespace(), &format!("{name}-0"));
+            pod.is_some_and(|pod| pod_fact(&pod).node.is_some())
+        };
+        deleted.iter().filter_map(|claim| claim.metadata.name.clone()).filter(is_used).collect()
+    }
+
     async fn claim_fact(
         &mut self,
         cluster: &ValidatedCluster,

@@ -19,6 +19,14 @@ impl StorageWorker {
     /// Executes the actions of one task, until one fails.
     pub(super) async fn execute(&mut self, actions: &[Action]) -> Result<(), Error> {
         for action in actions {
+            // An OSD's PVC has the name of its StatefulSet.
+            if let Action::Delete { kind: ObjectKind::StatefulSet, name, .. } = action {
+                self.objects.confirm_claim(name).await?;
+            } else if let Action::Delete { kind: ObjectKind::Pod, name, .. } | Action::Evict { name, .. } =
+                action
+            {
+                self.objects.confirm_claim(name.strip_suffix("-0").unwrap_or(name)).await?;
+            }
             match action {
                 Action::Apply { kind, manifest } => self.apply(*kind, manifest).await?,
                 Action::ApplyKey { manifest, entity, format } => {

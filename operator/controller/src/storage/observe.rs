@@ -36,6 +36,7 @@ impl StorageWorker {
         }
         let cluster = watches.clusters.get(&namespace, &storage.spec.cluster);
         let status = cluster.as_ref().and_then(|it| it.status.clone()).unwrap_or_default();
+        self.objects.record_intact_claims();
         self.objects.state.is_terminating = storage.metadata.deletion_timestamp.is_some();
         let sets = self
             .by_daemon(&watches.stateful_sets, "", |it| set_fact(it, self.objects.needs_owner(&it.metadata)));

@@ -14,7 +14,7 @@ use crate::scenario::*;
 use crate::waiting::{wait_for_message, wait_until, wait_until_settled};
 
 /// Runs `check` beside a new operator, which starts at the first `await`.
-fn with_operator(check: impl AsyncFnOnce(&World, &Metrics)) {
+pub(crate) fn with_operator(check: impl AsyncFnOnce(&World, &Metrics)) {
     with_operator_of(defaults(), check);
 }
 

@@ -331,7 +331,7 @@ pub(crate) const SCENARIOS: &[Scenario] = &[
                     world.destroy("services", NAMESPACE, &object_of(name));
                 }
                 // The operator's cache keeps this one, with its old address.
-                world.destroy_unseen("services", NAMESPACE, &object_of("c"));
+                world.hide_from_watches(|| world.destroy("services", NAMESPACE, &object_of("c")));
                 world.move_services("10.97");
                 world.put("monclusters", NAMESPACE, CLUSTER, cluster(3));
                 sleep(Duration::from_secs(20)).await;

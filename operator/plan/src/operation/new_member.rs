@@ -164,6 +164,9 @@ pub(super) fn fatal_cause(p: &Planner<'_>, name: &MemberName) -> Option<OutageCa
     let member = p.status.member(name)?;
     // Before its PVC exists there is nothing to lose.
     member.pvc_uid.as_ref()?;
+    if p.view.store(name).is_some_and(|claim| claim.deleting) {
+        return Some(OutageCause::VolumeLost);
+    }
     let silent = p.view.answer(name).is_none();
     let placed = p.view.observation.pods.get(name).is_some_and(|pod| pod.node.is_some());
     let cause = cause(&p.view, member);

@@ -9,7 +9,7 @@
 
 use std::ops::ControlFlow::Break;
 
-use moncluster_api::{MemberName, Operation, OperationResult, OutageCause, Step};
+use moncluster_api::{CLAIM_DELETED, MemberName, Operation, OperationResult, OutageCause, Step};
 
 use super::{new_member, removed_member, yield_to_healing};
 use crate::action::{Action, Role, Verb};
@@ -18,6 +18,7 @@ use crate::decision::Reason;
 use crate::planner::{Choice, Planner, REQUESTED, target};
 use crate::row::{backoff, migrate};
 use crate::view::slack;
+use crate::{danger, placement};
 
 pub(super) fn next(p: &mut Planner<'_>, operation: &Operation) -> Choice {
     let old = &operation.target;
@@ -84,7 +85,7 @@ fn reason_to_abort(p: &Planner<'_>, operation: &Operation, new: &MemberName) -> 
 
 /// Returns whether this reason replaces a healthy member.
 pub(crate) fn is_voluntary(reason: &str) -> bool {
-    [REQUESTED, SPREAD, DRAIN, EXPOSE, MIGRATE].contains(&reason)
+    [REQUESTED, SPREAD, DRAIN, EXPOSE, MIGRATE, CLAIM_DELETED].contains(&reason)
 }
 
 fn abort(p: &mut Planner<'_>, operation: &Operation, new: &MemberName, why: String) -> Choice {
@@ -108,18 +109,26 @@ fn abort(p: &mut Planner<'_>, operation: &Operation, new: &MemberName, why: Stri
     p.finish(OperationResult::Aborted, Reason::ReplaceAborted, text)
 }
 
-/// Frees the old member's node. This is the only case in which a pod is deleted before the monmap changes: its
-/// store is lost, so it cannot vote, and no other node is available.
+/// Frees the old member's node. This is the only case in which a pod is deleted before the monmap changes: no other
+/// node is available, and its store is lost or about to be lost.
 fn vacate(p: &mut Planner<'_>, operation: &Operation, new: &MemberName) -> Option<Choice> {
-    let seen = p.view.observation;
+    let (view, seen) = (&p.view, p.view.observation);
     let old = &operation.target;
-    let stuck = seen.pods.get(new).is_some_and(|pod| pod.unschedulable);
-    let lost = p.status.member(old).is_some_and(|member| is_volume_failure(cause(&p.view, member)));
-    let holds = p.view.map.is_some() && !p.view.in_quorum.contains(old);
-    let set = seen.stateful_sets.get(old).filter(|set| !set.deleting && stuck && lost && holds)?;
+    view.map?;
+    seen.pods.get(new).filter(|pod| pod.unschedulable)?;
+    let set = seen.stateful_sets.get(old).filter(|set| !set.deleting)?;
+    let member = p.status.member(old)?;
+    let is_lost = is_volume_failure(cause(view, member)) && !view.in_quorum.contains(old);
+    let is_tied_elsewhere =
+        |nodes: &Vec<String>| member.node_name.as_ref().is_none_or(|it| !nodes.contains(it));
+    let gives_way = [CLAIM_DELETED].contains(&operation.reason.as_str())
+        && !placement::has_spare(view)
+        && danger::can_give_up_node(view, old)
+        && !seen.claims.get(new).and_then(|claim| claim.nodes.as_ref()).is_some_and(is_tied_elsewhere);
     let action =
         Action::DeleteStatefulSet { member: old.clone(), target: target(&set.uid, &set.resource_version) };
-    Some(p.step(Step::Vacate, format!("mon.{old} has no store: freeing its node for mon.{new}"), action))
+    (is_lost || gives_way)
+        .then(|| p.step(Step::Vacate, format!("freeing the node of mon.{old} for mon.{new}"), action))
 }
 
 fn commit(p: &mut Planner<'_>, operation: &Operation, old: &MemberName, new: &MemberName) -> Choice {

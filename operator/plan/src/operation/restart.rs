@@ -5,9 +5,9 @@ use moncluster_api::{Operation, OperationResult, Step};
 use crate::action::{Action, Role, SupportKind, Verb};
 use crate::decision::Reason;
 use crate::observation::SupportState;
-use crate::placement;
 use crate::planner::{Choice, Planner, target};
 use crate::report::is_updated;
+use crate::{danger, placement};
 
 pub(super) fn next(p: &mut Planner<'_>, operation: &Operation) -> Choice {
     let name = &operation.target;
@@ -53,10 +53,13 @@ pub(super) fn next(p: &mut Planner<'_>, operation: &Operation) -> Choice {
     }
 }
 
-/// Returns why a pod that is still in quorum must not be restarted after all.
+/// Returns why a pod must not be restarted after all.
 fn reason_to_keep_pod(p: &Planner<'_>, operation: &Operation) -> Option<&'static str> {
     let (view, name) = (&p.view, &operation.target);
     let pod = view.observation.pods.get(name)?;
+    if danger::find(view, name).is_some() {
+        return danger::why_kept(view, name);
+    }
     if operation.pod_uid.as_ref() != Some(&pod.uid) || pod.deleting || !view.in_quorum.contains(name) {
         return None;
     }

@@ -12,7 +12,7 @@ use crate::observation::{SupportFact, SupportState};
 use crate::planner::Blocked;
 use crate::report::{backup, is_managed, pending::pending, refusal, storage};
 use crate::view::View;
-use crate::{placement, storage_class};
+use crate::{danger, placement, storage_class};
 
 /// A condition without its transition time and generation.
 struct ConditionValue {
@@ -59,7 +59,14 @@ fn running(view: &View<'_>, status: &MonClusterStatus, blocked: Option<&Blocked>
         storage(view, status),
         objects(view),
     ];
-    always.into_iter().chain(backed_up(view, status)).chain(blocklisted_node(view)).collect()
+    let sometimes = [backed_up(view, status), blocklisted_node(view), delayed_hibernation(view)];
+    always.into_iter().chain(sometimes.into_iter().flatten()).collect()
+}
+
+/// Returns `None` unless `spec.hibernate` waits for a store in danger.
+fn delayed_hibernation(view: &View<'_>) -> Option<ConditionValue> {
+    let why = danger::hibernation_blocker(view).filter(|_| view.cluster.spec().hibernate)?;
+    Some(condition("Hibernated", ConditionStatus::False, "StoreInDanger", why))
 }
 
 /// Returns `None` unless a node in service is blocklisted. Not every observation reads the blocklist.
@@ -103,14 +110,20 @@ fn hibernated(view: &View<'_>) -> Vec<ConditionValue> {
     let left = view.observation.stateful_sets.keys().chain(view.observation.pods.keys()).next();
     let (reason, message) = match left {
         None => ("Hibernated", "all monitors are stopped; unset spec.hibernate to start them".to_owned()),
+        Some(_) if let Some((reason, text)) = danger::problem(view) => {
+            (reason, format!("{text}; unset spec.hibernate, because a replacement needs a quorum"))
+        }
         Some(name) => ("Hibernating", format!("waiting for mon.{name} to stop")),
     };
-    vec![
+    let in_danger = danger::problem(view)
+        .map(|(reason, text)| condition(storage::CONDITION, ConditionStatus::False, reason, text));
+    let always = [
         condition("Available", ConditionStatus::False, reason, message.clone()),
         condition("Ready", ConditionStatus::False, reason, message.clone()),
         condition("Hibernated", to_status(left.is_none()), reason, message),
         objects(view),
-    ]
+    ];
+    always.into_iter().chain(in_danger).collect()
 }
 
 /// Sets quorum conditions to Unknown during a split brain: it is unknown which quorum has the clients' data.
@@ -216,6 +229,9 @@ fn ready(view: &View<'_>, status: &MonClusterStatus, blocked: Option<&Blocked>) 
                 "MembersOut",
                 format!("out of quorum: {}{waits}", out.join(", ")),
             )
+        }
+        QuorumState::Full if let Some((reason, text)) = danger::problem(view) => {
+            condition(kind, ConditionStatus::False, reason, format!("{text}{waits}"))
         }
         QuorumState::Full if status.rollout.hold.is_some() => {
             let (reason, text) = held(status).unwrap_or_default();

@@ -3,6 +3,7 @@
 use moncluster_api::{MemberName, MonClusterStatus, OutageCause};
 
 use crate::cause::has_full_disk;
+use crate::danger;
 use crate::decision::Reason;
 use crate::observation::ClaimFact;
 use crate::planner::Planner;
@@ -16,7 +17,8 @@ const NOT_EXPANDABLE: &str = "NotExpandable";
 
 /// Returns the worst problem, as a reason and a message.
 pub(crate) fn problem(view: &View<'_>, status: &MonClusterStatus) -> Option<(&'static str, String)> {
-    storage_class::problem(view, status)
+    danger::problem(view)
+        .or_else(|| storage_class::problem(view, status))
         .or_else(|| lost(status))
         .or_else(|| full(view, status))
         .or_else(|| low(view))
@@ -41,12 +43,12 @@ pub(crate) fn remark(view: &View<'_>, status: &MonClusterStatus) -> Option<(&'st
     ))
 }
 
-/// Publishes an event when a store is on this Ceph cluster, a disk is full, or a size cannot be applied.
+/// Publishes an event when a store is in danger or on this Ceph cluster, a disk is full, or a size cannot be applied.
 pub(crate) fn emit_problem_event(p: &mut Planner<'_>) {
     let before = p.view.observation.status.condition(CONDITION).map(|condition| &condition.reason);
     let now = p.status.condition(CONDITION).filter(|now| Some(&now.reason) != before);
-    if let Some(now) = now.filter(|now| [CIRCULAR, DISK_FULL, NOT_EXPANDABLE].contains(&now.reason.as_str()))
-    {
+    let is_serious = |reason: &str| [CIRCULAR, DISK_FULL, NOT_EXPANDABLE].contains(&reason);
+    if let Some(now) = now.filter(|now| is_serious(&now.reason) || p.status.store_danger().is_some()) {
         p.emit_event(Reason::StorageUnhealthy, None, now.message.clone());
     }
 }

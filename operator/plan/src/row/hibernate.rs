@@ -5,6 +5,7 @@ use moncluster_api::{HoldReason, OperationKind, QuorumState};
 
 use super::{recover, rollback};
 use crate::action::Action;
+use crate::danger;
 use crate::decision::{Reason, Requeue, Row};
 use crate::planner::{Choice, Planner, target};
 
@@ -20,10 +21,13 @@ pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
 }
 
 /// Starts hibernation once the current operation has finished, so that the status lists the voters to restart.
-/// Without a quorum, only a recovery can finish.
+/// Without a quorum, only a recovery can finish. While a store is in danger, the other rows go on and replace its member.
 fn begin(p: &mut Planner<'_>) -> Option<Choice> {
     let operation = p.status.operation.as_ref();
     if operation.is_some_and(|it| p.view.state != QuorumState::Lost || it.kind == OperationKind::Recover) {
+        return None;
+    }
+    if danger::hibernation_blocker(&p.view).is_some() {
         return None;
     }
     p.status.hibernated_since = Some(p.now());
@@ -34,6 +38,7 @@ fn begin(p: &mut Planner<'_>) -> Option<Choice> {
 fn stop(p: &mut Planner<'_>) -> Choice {
     recover::hold(p, "nothing is done while spec.hibernate is set");
     let sets = p.view.observation.stateful_sets.iter().filter(|(_, set)| !set.deleting);
+    let sets = sets.filter(|(name, _)| danger::find(&p.view, name).is_none());
     match sets.min_by_key(|(name, _)| p.view.leader() == Some(*name)) {
         Some((member, set)) => {
             let target = target(&set.uid, &set.resource_version);

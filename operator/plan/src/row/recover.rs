@@ -187,6 +187,10 @@ fn cannot_survive_reason(p: &Planner<'_>, name: &MemberName) -> Option<&'static 
     if p.view.is_external(name) {
         return Some("it is external and the operator cannot change its store");
     }
+    // A recovery recreates the survivors' pods.
+    if p.view.store(name).is_some_and(|claim| claim.deleting) {
+        return Some("its PVC was deleted, and lasts only as long as its pod");
+    }
     match cause(&p.view, p.status.member(name)?) {
         OutageCause::VolumeLost => Some("its volume is lost"),
         OutageCause::StoreCorrupt => Some("its store is damaged"),

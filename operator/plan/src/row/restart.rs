@@ -1,13 +1,14 @@
 //! `Row::Restart`: a pod differs from the spec. One member at a time is restarted: first one that is out of quorum,
-//! then peons, the leader last. A member whose new pod would find no node is left running.
+//! then peons, the leader last. A member whose new pod would find no node, or whose store is in danger, is left
+//! running.
 
 use moncluster_api::{MemberName, OperationKind, QuorumState, UpdateStrategy};
 
 use crate::action::{Action, Role};
 use crate::decision::{Reason, Row};
-use crate::placement;
 use crate::planner::{Choice, Planner, Start};
 use crate::report::is_updated;
+use crate::{danger, placement};
 
 pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
     p.view.map?;
@@ -67,6 +68,7 @@ fn pick(p: &Planner<'_>) -> Option<MemberName> {
         .filter(|name| p.status.member(name).is_some() && view.store(name).is_some())
         .filter(|name| view.observation.stateful_sets.get(*name).is_some_and(|set| !set.deleting))
         .filter(|name| !is_updated(view, name) && placement::can_restart(view, name))
+        .filter(|name| danger::why_kept(view, name).is_none())
         .collect();
     let broken = outdated.iter().find(|name| !view.in_quorum.contains(**name) && view.others_in_quorum(name));
     if let Some(broken) = broken {

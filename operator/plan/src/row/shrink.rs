@@ -1,15 +1,15 @@
-//! `Row::Shrink`: there are too many voters. One is removed: a member that is out of quorum first, then one that shares
-//! a failure domain, then the youngest that does not lead.
+//! `Row::Shrink`: there are too many voters. One is removed: a member that is out of quorum first, then one whose
+//! store is in danger, then one that shares a failure domain, then the youngest that does not lead.
 
 use std::time::Duration;
 
 use moncluster_api::{MemberName, OperationKind};
 
 use crate::decision::{Reason, Row};
-use crate::placement;
 use crate::planner::{Choice, Planner, Start};
 use crate::report::is_managed;
 use crate::view::slack;
+use crate::{danger, placement};
 
 pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
     p.view.map?;
@@ -46,6 +46,9 @@ fn pick(p: &Planner<'_>) -> Option<MemberName> {
     let own = || view.voters.iter().filter(|name| !view.is_external(name));
     if let Some(out) = own().find(|name| !view.in_quorum.contains(name)) {
         return Some(out.clone());
+    }
+    if let Some(endangered) = own().find(|name| danger::find(view, name).is_some()) {
+        return Some(endangered.clone());
     }
     if let Some(crowded) = placement::crowded(view) {
         return Some(crowded);

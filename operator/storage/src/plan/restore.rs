@@ -18,7 +18,9 @@ impl<'a> Planner<'a> {
 
     pub(super) fn report_paused_osd_map(&mut self) {
         let step = match self.next_import() {
-            Some((id, _)) => format!("importing the maps of osd.{id}"),
+            Some((id, _)) => {
+                self.seen.why_osd_keeps_running().unwrap_or_else(|| format!("importing the maps of osd.{id}"))
+            }
             None => "waiting for all OSDs; see ceph osd restore status".into(),
         };
         self.out.block("RestorePaused", format!("the OSD map is paused after a restore: {step}"));
@@ -42,7 +44,7 @@ impl<'a> Planner<'a> {
         }
         let Some((id, claim)) = next else { return true };
         // The daemons hold tickets and maps that are newer than the backup.
-        for (daemon, set) in &self.seen.sets {
+        for (daemon, set) in self.seen.sets.iter().filter(|(it, _)| !self.seen.holds_deleted_claim(**it)) {
             let delete = Action::delete(ObjectKind::StatefulSet, daemon.object_name(self.name), &set.uid);
             self.out.change(
                 "DaemonStopped",

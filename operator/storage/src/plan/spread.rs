@@ -71,7 +71,10 @@ impl<'a> Planner<'a> {
         if !is_prepared || self.add_failure_domain() || !self.has_been_clean_for(RESTART_DELAY) {
             return false;
         }
-        let movable = self.osds.values().filter(|osd| osd.is_portable() && self.misplacement(osd).is_some());
+        let movable = self
+            .osds
+            .values()
+            .filter(|osd| osd.should_run() && osd.is_portable() && self.misplacement(osd).is_some());
         // The CRUSH host with fewer OSDs on the node leaves it.
         let next =
             movable.filter(|osd| self.nodes_for(osd).any(|(name, node)| self.may_move_to(osd, name, node)));

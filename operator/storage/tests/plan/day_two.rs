@@ -364,3 +364,13 @@ fn a_new_storage_owns_orphaned_daemons_without_a_restart() {
     assert!(world.seen.sets.values().all(|set| !set.needs_owner));
     assert_eq!(format!("{:?}", world.seen.pods), before);
 }
+
+#[test]
+fn hibernation_leaves_the_pod_that_keeps_a_deleted_pvc() {
+    let mut world = World::ready();
+    world.seen.claims.get_mut(&2).unwrap().deleting = true;
+    world.seen.cluster.hibernated = true;
+    (0..3).for_each(|_| world.step());
+    assert_eq!(Vec::from_iter(world.seen.sets.keys()), [&Daemon::osd(2)]);
+    assert!(world.status().condition("Ready").unwrap().message.contains("osd.2 is not stopped"));
+}
