@@ -763,6 +763,10 @@ rules:
   - apiGroups: [""]
     resources: [pods/eviction]
     verbs: [create]
+  # Checks that the store of a running monitor outlasts a reboot.
+  - apiGroups: [""]
+    resources: [pods/ephemeralcontainers]
+    verbs: [patch]
   - apiGroups: [""]
     resources: [services, configmaps, persistentvolumeclaims]
     verbs: [get, list, watch, create, patch, delete]
@@ -828,6 +832,10 @@ rules:
   - apiGroups: [""]
     resources: [pods/eviction]
     verbs: [create]
+  # Checks that the store of a running monitor outlasts a reboot.
+  - apiGroups: [""]
+    resources: [pods/ephemeralcontainers]
+    verbs: [patch]
   - apiGroups: [""]
     resources: [services, configmaps, persistentvolumeclaims]
     verbs: [get, list, watch, create, patch, delete]

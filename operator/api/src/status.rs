@@ -21,6 +21,8 @@ use crate::{CephRelease, MemberName, Moment};
 
 /// The reason of conditions and replacements for a member whose PVC is Terminating.
 pub const CLAIM_DELETED: &str = "ClaimDeleted";
+/// The reason of conditions for a member whose store a reboot would delete.
+pub const VOLATILE_STORE: &str = "VolatileStore";
 
 /// Observed state of the cluster, and the operator's current and past operations.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -118,7 +120,8 @@ impl MonClusterStatus {
 
     /// Returns the condition `StorageHealthy` if it says that a running member is about to lose its store.
     pub fn store_danger(&self) -> Option<&Condition> {
-        self.condition("StorageHealthy").filter(|it| [CLAIM_DELETED].contains(&it.reason.as_str()))
+        self.condition("StorageHealthy")
+            .filter(|it| [CLAIM_DELETED, VOLATILE_STORE].contains(&it.reason.as_str()))
     }
 }
 

@@ -53,6 +53,12 @@ pub enum Command {
         /// Names of the directories to create in it
         names: Vec<PathBuf>,
     },
+    /// Exit with 3 if a reboot would delete a directory; the operator runs this in the monitors' pods
+    #[command(after_help = "Examples:\n  moncluster-operator check-store /var/lib/ceph")]
+    CheckStore {
+        /// Directory that holds a store
+        directory: PathBuf,
+    },
     /// Print the CustomResourceDefinition
     #[command(after_help = "Examples:\n  moncluster-operator crd | kubectl apply --server-side -f -")]
     Crd,
@@ -148,7 +154,7 @@ mod tests {
         let root = Cli::command();
         let mut commands = vec![root.clone()];
         commands.extend(root.get_subcommands().cloned());
-        assert_eq!(commands.len(), 6);
+        assert_eq!(commands.len(), 7);
         for command in commands {
             let help = command.get_after_help().map(ToString::to_string).unwrap_or_default();
             let name = command.get_name();

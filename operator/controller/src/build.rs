@@ -20,7 +20,7 @@ pub use client::{client_config, client_service};
 pub use config::{member_config, mon_config};
 pub use labels::{can_be_pruned, no_prune_patch, owned_by_cluster, selector};
 pub use member::{claim, service, shrink_monmap_stateful_set, stateful_set};
-pub use pod::node_selector;
+pub use pod::{STORE_CHECK, node_selector, store_check};
 pub use policy::{disruption_budget, egress_policies, network_policy};
 pub use revision::revision;
 pub use secret::{

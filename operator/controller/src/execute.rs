@@ -105,6 +105,7 @@ impl Worker {
                 let cache = self.context.watches.pods.clone();
                 self.delete_if_unchanged(&cache, &self.names().pod(member), target).await
             }
+            Action::CheckStore { member, target } => self.check_store(member, target).await,
             Action::Monitor(call) => {
                 self.call_monitor(scene, &call.via, &Request::change(call)).await.map(drop)
             }

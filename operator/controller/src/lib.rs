@@ -41,6 +41,7 @@ mod reconcile;
 mod refusals;
 mod secrets;
 mod storage;
+mod store_check;
 mod undecodable;
 mod worker;
 mod write;

@@ -22,6 +22,7 @@ fn main() -> ExitCode {
         Command::Run => start(run),
         Command::Check { url } => in_runtime(check::check(&url)),
         Command::CreateDirectories { parent, names } => host_disk::create_directories(&parent, &names),
+        Command::CheckStore { directory } => host_disk::check(&directory),
         Command::Crd => moncluster_api::crds().iter().try_for_each(|one| {
             print!("---\n{}", serde_yaml::to_string(one)?);
             Ok(())

@@ -15,7 +15,7 @@ mod support;
 pub(crate) use self::ceph::AdminKey;
 pub(crate) use self::fences::{FENCES_KEY, Fences};
 pub(crate) use self::missing_pods::MissingPod;
-pub(crate) use self::objects::{pod_fact, pod_fact_of_container};
+pub(crate) use self::objects::{START_ERRORS, pod_fact, pod_fact_of_container};
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -46,11 +46,12 @@ impl Worker {
         self.state.is_terminating = object.metadata.deletion_timestamp.is_some();
         self.record_intact_claims();
         let stateful_sets = self.stateful_sets();
-        let pods = self.pods();
+        let mut pods = self.pods();
         self.confirm_running_recovery(&status).await?;
         self.confirm_services_for_recovery().await?;
         let mut services = self.services();
         let claims = self.claims(cluster, &status, &pods).await?;
+        self.add_store_checks(&mut pods);
         let mut nodes = self.nodes(cluster, &pods).await?;
         let classes = self.class_states(cluster, &status, &claims).await?;
         let class_for = |settings| class_for_new_members(settings, &status, &claims, &classes);

@@ -70,6 +70,8 @@ pub(crate) struct WorkerState {
     pub(crate) mon_key: Option<zeroize::Zeroizing<String>>,
     /// The last backup pod that the API server rejected, and its message.
     pub(crate) rejected_backup: Option<(String, String)>,
+    /// When and why the API server rejected the check of a store, by the UID of the pod.
+    pub(crate) rejected_checks: BTreeMap<String, (Instant, String)>,
     pub(crate) fences: Fences,
     /// Whether the MonCluster or CephStorage of this worker is being deleted.
     pub(crate) is_terminating: bool,

@@ -201,7 +201,8 @@ fn repeat(scenarios: &[Scenario], one: &str) {
 }
 
 /// Permissions that no fault-free run uses, and what needs them.
-const RARELY_USED: [(&str, &str); 19] = [
+const RARELY_USED: [(&str, &str); 20] = [
+    ("patch pods/ephemeralcontainers", "the check of a store on a local volume"),
     ("patch cephstorages.moncluster.io", "the finalizer of a CephStorage whose volumes are in use"),
     ("patch pods", "the label with the CRUSH host of a running OSD"),
     ("get cephstorages.moncluster.io", "a CephStorage, which the scenarios on Kubernetes run"),

@@ -55,7 +55,8 @@ pub(crate) enum Command {
     /// Replace a member with a new one, in a single monmap change.
     ///
     /// The operator creates a new member, waits for its store sync, swaps the two, and removes the old member. It
-    /// rejects the request while another member is out of quorum or there is no spare node.
+    /// rejects the request while another member is out of quorum or there is no spare node. A member whose store is
+    /// in danger needs no spare node: it is stopped first.
     #[command(after_help = "Examples:\n  \
         kubectl moncluster replace b --dry-run    check whether it would be accepted\n  \
         kubectl moncluster replace b --wait       wait for completion; exit code 1 if it was rejected")]

@@ -111,7 +111,8 @@ fn rejection_reasons(cluster: &MonCluster, request: &Request, now: Moment) -> Ve
             if status.quorum.state.has_quorum() && others + 1 < status.quorum.size as usize {
                 doubts.push("another member is out of quorum and is healed first".into());
             }
-            let advice = status.healing.no_spare_node.as_ref();
+            // A member in danger may give its own node to the new one.
+            let advice = status.healing.no_spare_node.as_ref().filter(|_| status.store_danger().is_none());
             doubts.extend(advice.map(|advice| format!("there is no spare node for a new member: {advice}")));
         }
         Verb::Retry if status.rollout.hold.as_ref().is_none_or(|hold| hold.reason != HoldReason::Failed) => {

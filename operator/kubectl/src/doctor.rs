@@ -258,7 +258,7 @@ mod tests {
 
     #[test]
     fn a_store_in_danger_is_critical_even_with_full_quorum() {
-        for (reason, code) in [("ClaimDeleted", 3), ("DiskSlow", 2)] {
+        for (reason, code) in [("ClaimDeleted", 3), ("VolatileStore", 3), ("DiskSlow", 2)] {
             let mut screen = screen("full");
             let conditions = &mut screen.status.conditions;
             conditions.retain(|it| it.kind != "StorageHealthy");

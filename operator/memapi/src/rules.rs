@@ -92,12 +92,14 @@ impl QuorumState {
     }
 }
 
-/// Returns whether the PVC of a member's StatefulSet is deleted, while a new member waits for a node.
+/// Returns whether the PVC of a member's StatefulSet is deleted or in memory, while a new member waits for a node.
 fn is_store_doomed(state: &State, set: &Key) -> bool {
-    let claim = state.store.get(&Store::key(PVCS, &set.namespace, &format!("{}-data", set.name)));
+    let name = format!("{}-data", set.name);
+    let claim = state.store.get(&Store::key(PVCS, &set.namespace, &name));
     let waits =
         |pod: &Value| label(pod, "moncluster.io/role") == "learner" && text(pod, "/spec/nodeName").is_empty();
-    claim.is_none_or(|claim| is_deleted(claim)) && state.store.list(PODS).any(|(_, pod)| waits(pod))
+    (claim.is_none_or(|claim| is_deleted(claim)) || state.is_in_memory(&set.namespace, &name))
+        && state.store.list(PODS).any(|(_, pod)| waits(pod))
 }
 
 /// Returns the invariants that one call of the operator violated.

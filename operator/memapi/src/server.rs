@@ -34,6 +34,10 @@ pub(crate) fn handle(state: &mut State, request: &Request) -> Answer {
         ("PUT", "") => replace(state, request, Part::Main),
         ("PUT", "status") => replace(state, request, Part::Status),
         ("PATCH", "") => patch(state, request, Part::Main),
+        ("PATCH", "ephemeralcontainers") => match state.refused.get("ephemeralcontainers") {
+            Some(why) => Err(ApiError::new(403, "Forbidden", why.as_str())),
+            None => patch(state, request, Part::Main),
+        },
         ("PATCH", "status") => patch(state, request, Part::Status),
         ("GET" | "PUT" | "PATCH", "scale") => scale(state, request),
         ("DELETE", "") => {

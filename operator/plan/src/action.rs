@@ -136,6 +136,12 @@ pub enum Action {
         /// The exact object to act on.
         target: Target,
     },
+    /// Add an ephemeral container to a member's pod that checks whether its store outlasts a reboot.
+    CheckStore {
+        member: MemberName,
+        /// The exact object to act on.
+        target: Target,
+    },
     /// Request a monmap change from the leader.
     Monitor(MonitorCall),
     /// Add a member's msgr1 address to the monmap, or remove it. Its msgr2 address stays.

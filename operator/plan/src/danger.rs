@@ -1,9 +1,12 @@
 //! Stores that work now, and that a routine event would destroy. The operator stops no such member for a rollout or for
 //! hibernation.
 
-use moncluster_api::{CLAIM_DELETED, MemberName};
+use moncluster_api::{CLAIM_DELETED, MemberName, VOLATILE_STORE};
 
+use crate::action::Action;
+use crate::observation::StoreCheck;
 use crate::placement;
+use crate::planner::target;
 use crate::report::is_updated;
 use crate::view::View;
 
@@ -12,19 +15,55 @@ use crate::view::View;
 pub(crate) enum Danger {
     /// Its PVC is Terminating. Kubernetes keeps that only as long as a pod on a node uses it.
     ClaimDeleted,
+    /// A reboot deletes it.
+    Volatile,
 }
 
 /// Returns what threatens the store of a member whose pod is on a node.
 pub(crate) fn find(view: &View<'_>, name: &MemberName) -> Option<Danger> {
-    view.observation.pods.get(name).filter(|pod| pod.node.is_some())?;
-    view.store(name)?.deleting.then_some(Danger::ClaimDeleted)
+    let pod = view.observation.pods.get(name).filter(|pod| pod.node.is_some())?;
+    match view.store(name)?.deleting {
+        true => Some(Danger::ClaimDeleted),
+        false => (pod.store_check == StoreCheck::Volatile).then_some(Danger::Volatile),
+    }
+}
+
+/// Returns whether a monitor runs, and the check of its store has no result yet.
+pub(crate) fn is_unchecked(view: &View<'_>, name: &MemberName) -> bool {
+    let pod = view.observation.pods.get(name).filter(|pod| !pod.deleting && view.answer(name).is_some());
+    pod.is_some_and(|pod| matches!(pod.store_check, StoreCheck::Due | StoreCheck::Running))
+}
+
+/// Returns the action that starts the check of a running monitor's store, if that is due.
+pub(crate) fn start_check(view: &View<'_>, name: &MemberName) -> Option<Action> {
+    let pod = view.observation.pods.get(name).filter(|pod| pod.store_check == StoreCheck::Due)?;
+    is_unchecked(view, name)
+        .then(|| Action::CheckStore { member: name.clone(), target: target(&pod.uid, "") })
+}
+
+/// Reports a voter whose store is not known to outlast a reboot, as a reason and a message.
+pub(crate) fn remark(view: &View<'_>) -> Option<(&'static str, String)> {
+    view.voters.iter().find_map(|name| {
+        let why = match &view.observation.pods.get(name)?.store_check {
+            StoreCheck::Impossible(why) => why,
+            StoreCheck::Running if is_unchecked(view, name) => {
+                "the container check-store of its pod has not finished"
+            }
+            StoreCheck::Passed | StoreCheck::Due | StoreCheck::Running | StoreCheck::Volatile => return None,
+        };
+        Some((
+            "NotChecked",
+            format!("it is not known whether the store of mon.{name} outlasts a reboot: {why}"),
+        ))
+    })
 }
 
 /// Returns why a member's pod must keep running.
 pub(crate) fn why_kept(view: &View<'_>, name: &MemberName) -> Option<&'static str> {
     match find(view, name) {
         Some(Danger::ClaimDeleted) => Some("its PVC was deleted, and lasts only as long as its pod"),
-        None => None,
+        Some(Danger::Volatile) => Some("a reboot would delete its store"),
+        None => is_unchecked(view, name).then_some("its store is being checked"),
     }
 }
 
@@ -68,5 +107,20 @@ pub(crate) fn problem(view: &View<'_>) -> Option<(&'static str, String)> {
                  drain no node until the operator has replaced each such member{rollout}"
             ),
         ),
+        Danger::Volatile => {
+            let advice = match view.observation.status.bootstrapped {
+                true => format!(
+                    "reboot no node, provide volumes on the nodes' disks, and then replace one member at a time, \
+                     starting with kubectl moncluster replace {}{rollout}",
+                    all().next()?
+                ),
+                false => "delete the MonCluster and its PVC, and use volumes on the nodes' disks".into(),
+            };
+            let text = format!(
+                "a reboot would delete the store of {names}, because it is in memory or in the kubelet's container: \
+                 {advice}; see docs/guides/runbook.md, \"A reboot would delete a store\""
+            );
+            (VOLATILE_STORE, text)
+        }
     })
 }

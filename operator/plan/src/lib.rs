@@ -38,8 +38,8 @@ pub use decision::{Decision, Event, EventKind, Reason, Requeue, Row};
 pub use observation::{
     Answer, BackupFacts, BackupPodFact, BackupPodState, Caches, CephFacts, ClaimFact, ClaimPhase, ClassState,
     ClusterFacts, CommittedMonmap, ContainerState, MapMember, MonState, NodeFact, Observation, OsdRelease,
-    PodFact, PodPhase, Probe, RandomIds, RecoveryFact, Refusal, ServiceFact, StatefulSetFact, SupportFact,
-    SupportState, Voter,
+    PodFact, PodPhase, Probe, RandomIds, RecoveryFact, Refusal, ServiceFact, StatefulSetFact, StoreCheck,
+    SupportFact, SupportState, Voter,
 };
 pub use plan::plan;
 pub use storage_class::class_for_new_members;

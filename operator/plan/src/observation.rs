@@ -13,7 +13,7 @@ pub use self::backups::{BackupFacts, BackupPodFact, BackupPodState};
 pub use self::monitors::{Answer, CephFacts, CommittedMonmap, MapMember, MonState, OsdRelease, Probe, Voter};
 pub use self::objects::{
     ClaimFact, ClaimPhase, ClassState, ContainerState, NodeFact, PodFact, PodPhase, Refusal, ServiceFact,
-    StatefulSetFact, SupportFact, SupportState,
+    StatefulSetFact, StoreCheck, SupportFact, SupportState,
 };
 
 /// One observation of the cluster.

@@ -6,8 +6,8 @@ use crate::decision::{Decision, Event, Requeue, Row};
 use crate::observation::Observation;
 use crate::planner::{Choice, Planner};
 use crate::report::{self, action_event, conditions::conditions, refusal, suppress_noise::suppress_noise};
-use crate::row;
 use crate::view::View;
+use crate::{danger, row};
 
 /// Decides what to do next. It always returns a decision, and the same one for the same observation.
 pub fn plan(cluster: &ValidatedCluster, observation: &Observation) -> Decision {
@@ -45,7 +45,7 @@ pub fn plan(cluster: &ValidatedCluster, observation: &Observation) -> Decision {
 
 fn evaluate_remaining_rows(p: &mut Planner<'_>) -> Choice {
     let choice = row::first_match(&row::REMAINING_ROWS, p).unwrap_or_else(|| p.idle(Row::Idle));
-    // Support objects, fences and backups are handled while an operation waits or the planner is idle.
+    // Support objects, fences, backups and checks of stores are handled while an operation waits or the planner is idle.
     let idle =
         choice.action.is_none() && choice.requeue != Requeue::Now && row::allows_support_updates(choice.row);
     if !idle {
@@ -53,7 +53,10 @@ fn evaluate_remaining_rows(p: &mut Planner<'_>) -> Choice {
     }
     let correction = row::next_correction(p).map(|action| (Row::Prepare, action));
     let action = correction.or_else(|| Some((Row::FenceNode, row::fence_node::next_action(p)?)));
-    match action.or_else(|| Some((Row::Backup, row::backup::next_action(p)?))) {
+    let action = action.or_else(|| Some((Row::Backup, row::backup::next_action(p)?)));
+    let check =
+        || Some((Row::Prepare, p.view.voters.iter().find_map(|name| danger::start_check(&p.view, name))?));
+    match action.or_else(check) {
         Some((row, action)) => p.act(if choice.row == Row::Idle { row } else { choice.row }, action),
         None => choice,
     }

@@ -281,7 +281,10 @@ fn check_events(seen: &Observation, decision: &Decision) -> Result<(), TestCaseE
         Action::RemoveFinalizer | Action::DeleteSupport { .. } => (None, &[Reason::ObjectDeleted]),
         Action::SetFence { .. } => (None, &[Reason::NodeFenced, Reason::NodeUnfenced]),
         Action::RotateAdminKey { .. } => (None, &[Reason::AdminKeyRotation]),
-        Action::CreateBackupPod { .. } | Action::RecordFences { .. } | Action::DeleteBackupPod { .. } => {
+        Action::CheckStore { .. }
+        | Action::CreateBackupPod { .. }
+        | Action::RecordFences { .. }
+        | Action::DeleteBackupPod { .. } => {
             return Ok(());
         }
         _ if decision.row == Row::Operation => return Ok(()),
@@ -398,6 +401,7 @@ fn check_action(
             prop_assert_eq!(restores, !matches!(task, moncluster_plan::BackupTask::Take { .. }));
         }
         Action::DeleteBackupPod { pod, target } => prop_assert_eq!(&target.uid, &seen.backup.pods[pod].uid),
+        Action::CheckStore { member, target } => prop_assert_eq!(&target.uid, &seen.pods[member].uid),
         Action::DeleteService { member, target } => prop_assert_eq!(&target.uid, &seen.services[member].uid),
         Action::ResizeClaim { member, target, .. }
         | Action::ReaddressClaim { member, target, .. }

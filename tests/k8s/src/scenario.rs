@@ -104,6 +104,7 @@ pub(crate) const ALL: &[Scenario] = &[
     },
     on_nodes("mistakes::service_deleted", mistakes::service_deleted),
     on_nodes("mistakes::claims_deleted", mistakes::claims_deleted),
+    on_nodes("mistakes::store_in_memory", mistakes::store_in_memory),
     on_nodes("mistakes::label_removed", mistakes::label_removed),
     on_nodes("mistakes::operator_deleted_first", mistakes::operator_deleted_first),
     on_nodes("outage::everything_returns", outage::everything_returns),

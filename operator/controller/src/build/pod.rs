@@ -129,11 +129,7 @@ fn container(scene: &BuildContext<'_>, member: &MemberName) -> Value {
         // The monitor waits 20 s for its core before it fails the liveness probe.
         "livenessProbe": probe("/livez", 10, 25, 3),
         "readinessProbe": probe("/readyz", 1, 5, 2),
-        "securityContext": {
-            "allowPrivilegeEscalation": false,
-            "readOnlyRootFilesystem": true,
-            "capabilities": {"drop": ["ALL"]},
-        },
+        "securityContext": container_security(),
         "terminationMessagePolicy": "FallbackToLogsOnError",
         "volumeMounts": [
             {"name": "data", "mountPath": STATE_DIR},
@@ -143,6 +139,30 @@ fn container(scene: &BuildContext<'_>, member: &MemberName) -> Value {
             {"name": "run", "mountPath": RUN_DIR},
         ],
         "resources": resources,
+    })
+}
+
+fn container_security() -> Value {
+    json!({
+        "allowPrivilegeEscalation": false,
+        "readOnlyRootFilesystem": true,
+        "capabilities": {"drop": ["ALL"]},
+    })
+}
+
+/// The name of the container of [`store_check`].
+pub const STORE_CHECK: &str = "check-store";
+
+/// Builds the ephemeral container that checks the file system of a running monitor's store. It has the operator's
+/// image, because the monitor's may be older.
+pub fn store_check(defaults: &Defaults) -> Value {
+    json!({
+        "name": STORE_CHECK,
+        "image": defaults.image,
+        "imagePullPolicy": defaults.pull_policy,
+        "command": ["/usr/bin/moncluster-operator", "check-store", STATE_DIR],
+        "securityContext": container_security(),
+        "volumeMounts": [{"name": "data", "mountPath": STATE_DIR, "readOnly": true}],
     })
 }
 

@@ -115,6 +115,8 @@ pub(crate) fn strip_volume(volume: &mut PersistentVolume) {
             claim_ref: spec.claim_ref.take(),
             node_affinity: spec.node_affinity.take(),
             storage_class_name: spec.storage_class_name.take(),
+            local: spec.local.take(),
+            host_path: spec.host_path.take(),
             csi: cluster_id.map(|entry| CSIPersistentVolumeSource {
                 volume_attributes: Some([entry].into()),
                 ..CSIPersistentVolumeSource::default()

@@ -9,7 +9,7 @@ use moncluster_api::{
 };
 use moncluster_plan::{
     ClaimFact, ClaimPhase, ClassState, ContainerState, PodFact, PodPhase, Role, ServiceFact, StatefulSetFact,
-    SupportState,
+    StoreCheck, SupportState,
 };
 
 use super::node;
@@ -342,7 +342,7 @@ fn balancer_of(service: &Service) -> Option<Balancer> {
 }
 
 /// The kubelet's reasons for a container that it cannot start. One that crashes has an exit code instead.
-const START_ERRORS: [&str; 7] = [
+pub(crate) const START_ERRORS: [&str; 7] = [
     "ErrImagePull",
     "ImagePullBackOff",
     "ErrImageNeverPull",
@@ -403,6 +403,7 @@ pub(crate) fn pod_fact_of_container(pod: &Pod, name: &str) -> PodFact {
         }),
         exit_code: ended.map(|ended| ended.exit_code),
         revision: label_of(&pod.metadata, label::REVISION).unwrap_or_default().to_owned(),
+        store_check: StoreCheck::default(),
     }
 }
 

@@ -169,7 +169,9 @@ impl StorageWorker {
                 Endpoint { ip, port: moncluster_api::admin_port(&pod)?, access: access.clone()? },
             ))
         };
-        let monitors = status.quorum.in_quorum.iter().filter_map(endpoint).collect();
+        // Until then the first monitor's store may still be rejected.
+        let monitors =
+            status.quorum.in_quorum.iter().filter(|_| status.bootstrapped).filter_map(endpoint).collect();
         Ok(self.ceph.observe(monitors, status.fsid.as_deref().unwrap_or_default()).await)
     }
 

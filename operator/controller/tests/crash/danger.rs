@@ -4,9 +4,9 @@ use moncluster_memapi::World;
 use serde_json::json;
 
 use crate::invalid::with_operator;
-use crate::lab::{CLUSTER, NAMESPACE, Origin};
+use crate::lab::{CLUSTER, NAMESPACE, Origin, cluster};
 use crate::scenario::*;
-use crate::waiting::{wait_for_message, wait_until, wait_with_min_running};
+use crate::waiting::{wait_for_message, wait_until, wait_until_settled, wait_with_min_running};
 
 pub(crate) const DANGER: &[Scenario] = &[
     Scenario {
@@ -38,7 +38,95 @@ pub(crate) const DANGER: &[Scenario] = &[
         },
         done: |world| is_settled(world, 3),
     },
+    Scenario {
+        name: "stores_in_memory_are_moved_on_three_nodes",
+        from: Origin::Three,
+        act: |world| {
+            Box::pin(async move {
+                remove_spare_nodes(&world);
+                ["a", "b", "c"].into_iter().for_each(|member| move_to_memory(&world, member));
+                wait_for_message(&world, "Ready", "a reboot would delete the store of mon.a, mon.b, mon.c")
+                    .await;
+                for member in ["a", "b", "c"] {
+                    // A request is rejected while the previous newcomer is not in quorum.
+                    let is_idle = || {
+                        status(&world)["operation"].is_null() && status(&world)["quorum"]["state"] == "Full"
+                    };
+                    wait_until("the previous replacement", 600, is_idle).await;
+                    request(&world, &format!("replace:{member}"));
+                    wait_with_min_running(&world, 2, member, || !world.voters().contains(&member.into()))
+                        .await;
+                }
+            })
+        },
+        done: |world| is_settled(world, 3),
+    },
+    Scenario {
+        name: "no_cluster_is_created_on_a_store_in_memory",
+        from: Origin::Empty,
+        act: |world| {
+            Box::pin(async move {
+                world.put(
+                    "storageclasses",
+                    "",
+                    "memory",
+                    json!({"provisioner": "kubernetes.io/no-provisioner"}),
+                );
+                let volume = json!({
+                    "metadata": {"labels": {"kubernetes.io/hostname": "node-1"}},
+                    "spec": {"storageClassName": "memory", "capacity": {"storage": "10Gi"}, "local": {"path": "/run/store"}},
+                    "status": {"phase": "Available"},
+                });
+                world.put("persistentvolumes", "", "memory", volume);
+                let mut cluster = cluster(3);
+                cluster["spec"]["storage"] = json!({"volumeClaimTemplate": {"storageClassName": "memory"}});
+                world.put("monclusters", NAMESPACE, CLUSTER, cluster);
+                wait_for_message(&world, "Ready", "delete the MonCluster and its PVC").await;
+            })
+        },
+        done: |world| ensure(status(world)["bootstrapped"] != true, || "it is bootstrapped".into()),
+    },
 ];
+
+#[test]
+fn a_member_whose_store_is_in_memory_keeps_running() {
+    with_operator(async |world, _| {
+        move_to_memory(world, "b");
+        let uid = || world.get("pods", NAMESPACE, &pod_of("b")).unwrap()["metadata"]["uid"].take();
+        let before = uid();
+        patch_spec(world, json!({"logLevel": "Debug", "hibernate": true}));
+        wait_for_message(world, "Ready", "the rollout waits").await;
+        wait_for_message(world, "Hibernated", "hibernation waits for mon.b").await;
+        wait_until("the others' restarts", 300, || status(world)["updatedReplicas"] == 2).await;
+        let_operator_work(world).await;
+        assert_eq!(uid(), before);
+    });
+}
+
+#[test]
+fn a_new_member_gets_no_vote_with_a_store_in_memory() {
+    with_operator(async |world, _| {
+        request(world, "replace:b");
+        wait_until("a volume", 60, || volume_of(world, "d").is_some()).await;
+        move_to_memory(world, "d");
+        wait_until("the end of the request", 120, || status(world)["request"]["result"] == "Refused").await;
+        assert!(status(world)["request"]["message"].to_string().contains("a reboot would delete"));
+        assert_eq!(world.voters(), ["a", "b", "c"]);
+    });
+}
+
+#[test]
+fn a_forbidden_check_is_reported_and_holds_nothing_up() {
+    with_operator(async |world, _| {
+        world.reject_creation("ephemeralcontainers", Some("denied by a policy"));
+        move_to_memory(world, "b");
+        patch_spec(world, json!({"logLevel": "Debug"}));
+        wait_until_settled(world).await;
+        let is_reported =
+            || condition(world, "StorageHealthy")["message"].to_string().contains("by a policy");
+        wait_until("the remark", 60, is_reported).await;
+    });
+}
 
 /// No member can be replaced, because a node is cordoned and none is spare.
 #[test]
@@ -96,6 +184,16 @@ async fn let_operator_work(world: &World) {
         let before = observed();
         wait_until("a new status", 120, || observed() != before).await;
     }
+}
+
+fn volume_of(world: &World, member: &str) -> Option<String> {
+    let claim = world.get("persistentvolumeclaims", NAMESPACE, &format!("{}-data", object_of(member)))?;
+    claim["spec"]["volumeName"].as_str().map(str::to_owned)
+}
+
+fn move_to_memory(world: &World, member: &str) {
+    let local = json!({"spec": {"local": {"path": "/run/store"}}});
+    world.put("persistentvolumes", "", &volume_of(world, member).unwrap(), local);
 }
 
 fn delete_claims(world: &World, members: &[&str]) {

@@ -33,8 +33,24 @@ pub(super) fn step(state: &mut State) {
             crate::backups::run(state, &key, &pod);
         } else {
             run(state, &key, &pod);
+            check_store(state, &key, &pod);
         }
     }
+}
+
+/// Runs the pod's ephemeral container, which checks the store.
+fn check_store(state: &mut State, key: &Key, pod: &Value) {
+    let name = text(pod, "/spec/ephemeralContainers/0/name");
+    if name.is_empty() || !array(pod, "/status/ephemeralContainerStatuses").is_empty() {
+        return;
+    }
+    let claim = text(pod, "/spec/volumes/0/persistentVolumeClaim/claimName");
+    let code = if state.is_in_memory(&key.namespace, claim) { 3 } else { 0 };
+    let status = json!([{
+        "name": name, "ready": false, "restartCount": 0, "image": "", "imageID": "",
+        "state": {"terminated": {"exitCode": code}},
+    }]);
+    state.store.update(PODS, key, |pod| set(pod, &["status", "ephemeralContainerStatuses"], status));
 }
 
 fn run(state: &mut State, key: &Key, pod: &Value) {

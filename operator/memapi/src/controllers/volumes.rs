@@ -14,6 +14,15 @@ pub(super) fn step(state: &mut State) {
     release(state);
 }
 
+impl State {
+    /// Returns whether a PVC has a local volume under `/run`, which is in memory.
+    pub(crate) fn is_in_memory(&self, namespace: &str, claim: &str) -> bool {
+        let claim = self.store.get(&Store::key(PVCS, namespace, claim));
+        let volume = claim.and_then(|it| self.store.get(&Store::key(PVS, "", text(it, "/spec/volumeName"))));
+        volume.is_some_and(|it| text(it, "/spec/local/path").starts_with("/run/"))
+    }
+}
+
 fn bind(state: &mut State) {
     let claims: Vec<_> = state.store.list(PVCS).map(|(key, claim)| (key.clone(), claim.clone())).collect();
     for (key, claim) in claims {

@@ -236,6 +236,25 @@ pub struct PodFact {
     /// Hash of the template that the pod was created from.
     #[serde(default)]
     pub revision: String,
+    /// Whether its store outlasts a reboot.
+    #[serde(default)]
+    pub store_check: StoreCheck,
+}
+
+/// The check of the file system under a pod's store. Only a volume that is a path on the node needs it.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub enum StoreCheck {
+    /// The store is on a disk, or needs no check.
+    #[default]
+    Passed,
+    /// Not started.
+    Due,
+    Running,
+    /// The store is in memory, or among the files of a container.
+    Volatile,
+    /// The check cannot run, for this reason. That holds nothing up.
+    Impossible(String),
 }
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]

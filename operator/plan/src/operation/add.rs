@@ -63,7 +63,7 @@ fn reason_to_abort(p: &Planner<'_>, operation: &Operation, name: &MemberName) ->
         return Some(new_member::OBSOLETE_CLAIM.into());
     }
     let lost = new_member::fatal_cause(p, name).map(|cause| format!("mon.{name} is lost: {cause}"));
-    lost.or_else(|| {
+    lost.or_else(|| new_member::volatile_store(p, name)).or_else(|| {
         yield_to_healing::member_to_replace_first(p, operation).as_ref().map(yield_to_healing::abort_message)
     })
 }

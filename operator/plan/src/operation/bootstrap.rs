@@ -3,14 +3,14 @@
 
 use std::ops::ControlFlow::{Break, Continue};
 
-use moncluster_api::{MemberName, Operation, OperationResult, Step};
+use moncluster_api::{MemberName, Operation, OperationResult, Step, VOLATILE_STORE};
 
 use super::new_member;
 use crate::action::{Action, Role};
 use crate::decision::Reason;
 use crate::observation::MonState;
 use crate::planner::{Choice, Planner, target};
-use crate::template;
+use crate::{danger, template};
 
 pub(super) fn next(p: &mut Planner<'_>, operation: &Operation) -> Choice {
     let seen = p.view.observation;
@@ -47,6 +47,12 @@ pub(super) fn next(p: &mut Planner<'_>, operation: &Operation) -> Choice {
     // No other row would apply a corrected spec to it.
     if let Some(action) = template::update_if_not_running(p, &name) {
         return p.step(Step::Provision, "starting the monitor with the updated spec", action);
+    }
+    if let Break(choice) = new_member::check_store(p, &name) {
+        return choice;
+    }
+    if let Some((_, why)) = danger::problem(&p.view).filter(|(reason, _)| *reason == VOLATILE_STORE) {
+        return p.wait(Step::Provision, why);
     }
     match p.view.answer(&name) {
         Some(answer) if answer.state == MonState::Leader && answer.ready => {

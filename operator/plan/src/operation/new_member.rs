@@ -7,6 +7,7 @@ use moncluster_api::{MemberName, Moment, Operation, OutageCause, Step};
 
 use crate::action::{Action, Role, Verb};
 use crate::cause::{cause, is_volume_failure};
+use crate::danger::{self, Danger};
 use crate::observation::{ClaimPhase, MonState, ServiceFact};
 use crate::planner::{Choice, Planner, target};
 use crate::report::is_managed;
@@ -52,11 +53,31 @@ pub(super) fn provision(
     if let Some(action) = template::update_if_not_running(p, name) {
         return Break(p.step(Step::Provision, format!("starting mon.{name} with the updated spec"), action));
     }
+    check_store(p, name)?;
     match learner_lag(p, name) {
         Some(behind) if behind <= BEHIND_MAX => Continue(()),
         Some(behind) => Break(p.wait(Step::Sync, format!("mon.{name} is {behind} Paxos versions behind"))),
         None => Break(p.wait(Step::Sync, waiting_message(p, name))),
     }
+}
+
+/// Waits for the check of a running monitor's store.
+pub(super) fn check_store(p: &mut Planner<'_>, name: &MemberName) -> ControlFlow<Choice> {
+    let text = format!("checking that the store of mon.{name} outlasts a reboot");
+    match danger::start_check(&p.view, name) {
+        Some(action) => Break(p.step(Step::Provision, text, action)),
+        None if danger::is_unchecked(&p.view, name) => Break(p.wait(Step::Provision, text)),
+        None => Continue(()),
+    }
+}
+
+/// Returns the abort reason for a new member whose store a reboot would delete. The next one gets another volume.
+pub(super) fn volatile_store(p: &Planner<'_>, name: &MemberName) -> Option<String> {
+    (danger::find(&p.view, name) == Some(Danger::Volatile)).then(|| {
+        format!(
+            "a reboot would delete the store of mon.{name}: delete the free volumes that are not on a disk"
+        )
+    })
 }
 
 /// Creates a new member's Service, and waits until it has an address.
@@ -211,7 +232,9 @@ pub(super) const OBSOLETE_CLAIM: &str =
 
 /// Returns whether the next attempt may fail in the same way, and so needs a backoff.
 pub(super) fn has_failed(p: &Planner<'_>, operation: &Operation, name: &MemberName) -> bool {
-    has_timed_out(p, operation, name) || fatal_cause(p, name).is_some_and(is_volume_failure)
+    has_timed_out(p, operation, name)
+        || volatile_store(p, name).is_some()
+        || fatal_cause(p, name).is_some_and(is_volume_failure)
 }
 
 /// Deletes the new member's learner entry, and then its objects. `Row::Sweep` deletes the PVC later.

@@ -57,6 +57,9 @@ fn reason_to_abort(p: &Planner<'_>, operation: &Operation, new: &MemberName) -> 
     if let Some(cause) = new_member::fatal_cause(p, new) {
         return Some(format!("mon.{new} is lost: {cause}"));
     }
+    if let Some(why) = new_member::volatile_store(p, new) {
+        return Some(why);
+    }
     if operation.reason == EXPOSE && view.is_exposed_as_wanted(old) {
         return Some("it is no longer needed".into());
     }
@@ -121,7 +124,7 @@ fn vacate(p: &mut Planner<'_>, operation: &Operation, new: &MemberName) -> Optio
     let is_lost = is_volume_failure(cause(view, member)) && !view.in_quorum.contains(old);
     let is_tied_elsewhere =
         |nodes: &Vec<String>| member.node_name.as_ref().is_none_or(|it| !nodes.contains(it));
-    let gives_way = [CLAIM_DELETED].contains(&operation.reason.as_str())
+    let gives_way = [CLAIM_DELETED, REQUESTED].contains(&operation.reason.as_str())
         && !placement::has_spare(view)
         && danger::can_give_up_node(view, old)
         && !seen.claims.get(new).and_then(|claim| claim.nodes.as_ref()).is_some_and(is_tied_elsewhere);

@@ -16,6 +16,8 @@ pub(crate) fn event(row: Row, action: &Action) -> Option<Event> {
         Action::DeleteSupport { kind } => (Reason::ObjectDeleted, None, format!("{kind:?} is deleted")),
         // A backup has one event, with its result.
         Action::CreateBackupPod { .. } | Action::DeleteBackupPod { .. } => return None,
+        // Only a failed check has an event.
+        Action::CheckStore { .. } => return None,
         // The change of the blocklist has the event.
         Action::RecordFences { .. } => return None,
         Action::SetFence { node, address, enabled: true, .. } => (
@@ -111,6 +113,7 @@ fn member_event(row: Row, action: &Action) -> Option<(Reason, &MemberName, Strin
             | Verb::StepDown => return None,
         },
         Action::ShrinkMonmap { .. }
+        | Action::CheckStore { .. }
         | Action::RecordFences { .. }
         | Action::SetFence { .. }
         | Action::RotateAdminKey { .. }

@@ -424,7 +424,9 @@ fn storage(view: &View<'_>, status: &MonClusterStatus) -> ConditionValue {
     if let Some((reason, message)) = storage::problem(view, status) {
         return condition(storage::CONDITION, ConditionStatus::False, reason, message);
     }
-    let (reason, message) = storage::remark(view, status).unwrap_or_else(|| ("Healthy", String::new()));
+    let (reason, message) = storage::remark(view, status)
+        .or_else(|| danger::remark(view))
+        .unwrap_or_else(|| ("Healthy", String::new()));
     condition(storage::CONDITION, ConditionStatus::True, reason, message)
 }
 

@@ -2,12 +2,12 @@
 //! was scaled. The objects are recreated under the same identity. That changes no membership, so it needs no
 //! quorum: `Row::QuorumUnknown` and `Row::QuorumLost` do it, too.
 
-use moncluster_api::MemberName;
+use moncluster_api::{CLAIM_DELETED, MemberName, QuorumState};
 
 use crate::action::{Action, Role};
 use crate::decision::Row;
 use crate::operation::recover::is_declared_lost;
-use crate::planner::{Choice, Planner, target};
+use crate::planner::{Choice, Planner, REQUESTED, target};
 use crate::view::ip_of;
 
 pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
@@ -53,6 +53,8 @@ fn missing_object_of(p: &Planner<'_>, name: &MemberName) -> Option<Action> {
         return Some(Action::ApplyService { member: name.clone(), ip, expose, fenced });
     }
     match seen.stateful_sets.get(name) {
+        // It would take its node back because of an election.
+        None if has_given_up_node(p, name) && p.view.state != QuorumState::Lost => None,
         None => p.stateful_set(name, Role::Voter),
         // The StatefulSet still has a new member's role although the member votes, or its next pod would not start.
         Some(set) if (set.role != Role::Voter || !set.is_intact()) && !set.deleting => {
@@ -60,4 +62,14 @@ fn missing_object_of(p: &Planner<'_>, name: &MemberName) -> Option<Action> {
         }
         Some(_) => None,
     }
+}
+
+/// Returns whether a member with a store may have been stopped for its replacement.
+fn has_given_up_node(p: &Planner<'_>, name: &MemberName) -> bool {
+    p.status.operation.as_ref().is_some_and(|it| {
+        let has_pod = |new: &MemberName| p.view.observation.pods.contains_key(new);
+        it.target == *name
+            && [CLAIM_DELETED, REQUESTED].contains(&it.reason.as_str())
+            && it.replacement.as_ref().is_some_and(has_pod)
+    })
 }

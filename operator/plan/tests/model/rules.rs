@@ -73,6 +73,7 @@ pub(crate) fn check(before: &World, decision: &Decision, after: &World) {
         | Action::DeleteService { .. }
         | Action::ApplyStatefulSet { .. }
         | Action::ShrinkMonmap { .. }
+        | Action::CheckStore { .. }
         | Action::CreateBackupPod { .. }
         | Action::DeleteBackupPod { .. }
         | Action::AddFinalizer

@@ -433,6 +433,7 @@ impl World {
             | Action::DeleteSupport { .. }
             | Action::ProtectClaim { .. }
             | Action::ShrinkMonmap { .. }
+            | Action::CheckStore { .. }
             | Action::CreateBackupPod { .. }
             | Action::DeleteBackupPod { .. }
             | Action::SetMsgr1 { .. }

@@ -1,4 +1,4 @@
-//! An administrator deletes objects that the cluster needs.
+//! An administrator deletes objects that the cluster needs, or chooses the wrong volumes.
 
 use anyhow::{Context, Result, ensure};
 use moncluster_wait as wait;
@@ -6,7 +6,7 @@ use serde_json::json;
 
 use super::neighbours::{get, put};
 use super::node::wait_replaced;
-use crate::cluster::Cluster;
+use crate::cluster::{Cluster, condition};
 use crate::world::{TIMEOUT, World};
 
 /// A member's deleted Service is recreated with its address. If another Service has taken that meanwhile, the
@@ -97,4 +97,40 @@ pub(super) fn operator_deleted_first(world: &World) -> Result<()> {
             Ok(world.kube.find("/api/v1/namespaces/brief")?.is_none().then_some(()))
         })
     })
+}
+
+/// The chart creates no directory in memory, and no cluster is bootstrapped on such a volume of an administrator.
+pub(super) fn store_in_memory(world: &World) -> Result<()> {
+    let memory = std::path::Path::new("/dev/shm/moncluster-k8s");
+    let cluster = Cluster::new(&world.kube, crate::world::MON_NAMESPACE, "ceph");
+    let run = || {
+        let values =
+            json!({"nodes": [{"name": "n1"}], "monitors": {"directory": memory, "volumesPerNode": 1}});
+        world.install_with(&[format!("--set-json=localStorage={values}")])?;
+        wait::until("the Job to fail", TIMEOUT, || {
+            let pods = cluster.run(&["get", "pods", "-n", "moncluster-system", "-o", "json"])?;
+            Ok(pods.contains("the volume is on tmpfs").then_some(()))
+        })?;
+        ensure!(!memory.join("n1-0").exists(), "the Job has created a directory in memory");
+
+        std::fs::create_dir(memory.join("n1-0"))?;
+        let template = json!({"storageClassName": "moncluster-monitors"});
+        cluster.apply(json!({"replicas": 1, "storage": {"volumeClaimTemplate": template}}))?;
+        let is_bootstrapped = cluster.wait_status("the store to be rejected", TIMEOUT, |status| {
+            (condition(status, "StorageHealthy")["reason"] == "VolatileStore")
+                .then(|| status["bootstrapped"] == true)
+        })?;
+        ensure!(!is_bootstrapped, "a cluster was created in memory");
+        Ok(())
+    };
+    world.restore_nodes()?;
+    world.install()?;
+    world.delete_cluster(&cluster)?;
+    std::fs::create_dir_all(memory)?;
+    let result = run();
+    world.delete_cluster(&cluster)?;
+    world.install_with(&["--reset-values".into()])?;
+    cluster.run(&["delete", "pv,storageclass", "-l", "app.kubernetes.io/component=local-storage"])?;
+    std::fs::remove_dir_all(memory)?;
+    result
 }
