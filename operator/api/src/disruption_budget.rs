@@ -5,7 +5,7 @@ pub const fn majority(size: u32) -> u32 {
     size / 2 + 1
 }
 
-/// Returns `maxUnavailable` of the PodDisruptionBudget: the number of members that may be disrupted at once.
+/// Returns the number of members that the PodDisruptionBudget allows to be disrupted at once.
 ///
 /// `voters` is the size of the committed monmap and `replicas` the size in the spec. The smaller one counts: the
 /// monmap during a scale-up, the spec during a scale-down. With one or two monitors the result is 0, because quorum

@@ -351,19 +351,15 @@ mod tests {
     }
 
     #[test]
-    fn pdb_excludes_removed_members() {
+    fn a_ready_pod_without_a_vote_raises_the_budget() {
         with_context(|scene| {
-            let budget = |left: &[&str]| {
-                let left = left.iter().map(|name| name.parse().unwrap()).collect();
-                json!(disruption_budget(scene, &left, 0).unwrap())
-            };
-            let (all, some) = (budget(&[]), budget(&["b"]));
-            let selectors = [&all, &some].map(|budget| &budget["spec"]["selector"]);
-            assert_eq!(selectors[0]["matchExpressions"], json!(null));
-            assert_eq!(selectors[0]["matchLabels"], selectors[1]["matchLabels"]);
-            let left_out = json!([{"key": "moncluster.io/member", "operator": "NotIn", "values": ["b"]}]);
-            assert_eq!(selectors[1]["matchExpressions"], left_out);
-            assert!(differs(&all, &some), "a stale exclusion is removed");
+            let names = |all: &[&str]| all.iter().map(|name| name.parse().unwrap()).collect::<BTreeSet<_>>();
+            let voters = names(&["a", "b", "c"]).into_iter().map(|name| (name, String::new())).collect();
+            let scene = BuildContext { voters: &voters, ..*scene };
+            for (ready, available) in [(&["a", "b", "c"][..], 2), (&["a"], 2), (&["a", "b", "c", "d"], 3)] {
+                let budget = json!(disruption_budget(&scene, &names(ready), &names(&[])));
+                assert_eq!(budget["spec"]["minAvailable"], available, "{ready:?}");
+            }
         });
     }
 }

@@ -194,16 +194,10 @@ impl Worker {
                 }
                 Ok(())
             }
-            SupportKind::DisruptionBudget => {
-                match build::disruption_budget(
-                    scene,
-                    &self.terminating_removed_members(scene),
-                    self.dead_but_ready(scene),
-                ) {
-                    Some(budget) => self.apply(&watches.budgets, &budget).await,
-                    None => Ok(()),
-                }
-            }
+            SupportKind::DisruptionBudget => match self.disruption_budget(scene) {
+                Some(budget) => self.apply(&watches.budgets, &budget).await,
+                None => Ok(()),
+            },
             SupportKind::ClientService => self.apply(&watches.services, &build::client_service(scene)).await,
             SupportKind::ClientConfig => match build::client_config(scene) {
                 Some(config) => self.apply(&watches.config_maps, &config).await,

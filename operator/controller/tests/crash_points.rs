@@ -12,6 +12,8 @@
 
 #[path = "crash/backups.rs"]
 mod backups;
+#[path = "crash/budget.rs"]
+mod budget;
 #[path = "crash/circular.rs"]
 mod circular;
 #[path = "crash/csi.rs"]

@@ -234,14 +234,14 @@ fn health(state: &State, budget: &Value) -> Option<(u64, u64)> {
         let (_, set) = state.store.list(STATEFUL_SETS).find(|(_, set)| object::uid(set) == owner)?;
         set.lookup("/spec/replicas").and_then(Value::as_u64)
     };
-    let expected = owners.into_iter().map(scale).sum::<Option<u64>>()?;
+    let expected = owners.into_iter().map(scale).sum::<Option<u64>>();
     let healthy =
         pods.iter().filter(|pod| object::condition(pod, "Ready") == "True" && !object::is_deleted(pod));
     let healthy = healthy.count() as u64;
     let wanted = match (budget.lookup("/spec/minAvailable"), budget.lookup("/spec/maxUnavailable")) {
         (Some(min), _) => min.as_u64().unwrap_or(0),
-        (None, Some(max)) => expected.saturating_sub(max.as_u64().unwrap_or(0)),
-        (None, None) => expected,
+        (None, Some(max)) => expected?.saturating_sub(max.as_u64().unwrap_or(0)),
+        (None, None) => expected?,
     };
     Some((healthy, wanted))
 }

@@ -7,8 +7,9 @@ use moncluster_api::{
     OperationKind, OperationResult, ReplacementRecord, RequestResult, Step,
 };
 
-use crate::action::{Action, MonitorCall, Role, Target, Verb};
+use crate::action::{Action, MonitorCall, Role, SupportKind, Target, Verb};
 use crate::decision::{Event, Reason, Requeue, Row};
+use crate::observation::{SupportFact, SupportState};
 use crate::view::View;
 
 /// A decision under construction.
@@ -198,9 +199,21 @@ impl Planner<'_> {
     }
 
     /// Builds a monitor request, conditional on the current committed monmap. Returns `None` while that is unknown.
+    ///
+    /// An outdated PodDisruptionBudget is applied before a change of the monmap, because it must hold for the new one
+    /// without the operator.
     pub(crate) fn monitor_call(&self, operation: &Operation, verb: Verb) -> Option<Action> {
         let map = self.view.map?;
         let (via, _) = self.view.quorum_source?;
+        let kind = SupportKind::DisruptionBudget;
+        let is_due = |fact: &SupportFact| {
+            fact.kind == kind
+                && !fact.refused
+                && matches!(fact.state, SupportState::Differs | SupportState::Missing)
+        };
+        if verb.changes_monmap() && self.view.observation.support.iter().any(is_due) {
+            return Some(Action::ApplySupport { kind });
+        }
         let id = &operation.id;
         let operation_id = match &verb {
             Verb::AddLearner { .. } => format!("{id}/learner-add"),

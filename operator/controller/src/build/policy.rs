@@ -7,9 +7,10 @@ use k8s_openapi::api::networking::v1::{
     NetworkPolicySpec,
 };
 use k8s_openapi::api::policy::v1::{PodDisruptionBudget, PodDisruptionBudgetSpec};
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::{LabelSelector, LabelSelectorRequirement};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
-use moncluster_api::{MSGR1_PORT, MemberName, PdbMode, label};
+use moncluster_api::OutageCause::{Drained, NodeDeleted, NodeUnreachable, OutOfService, Partitioned};
+use moncluster_api::{MSGR1_PORT, MemberName, MonClusterStatus, OperationKind, PdbMode, label};
 use moncluster_plan::SupportKind;
 
 use super::BuildContext;
@@ -18,53 +19,58 @@ use super::labels::{self, COMPONENT, map, matching};
 /// Builds the PodDisruptionBudget, or returns `None` if the spec disables it. It protects the quorum even while the
 /// operator is down.
 ///
-/// `dead_but_ready` pods are subtracted: Kubernetes counts them as available and would allow evicting a second
-/// member.
-///
-/// `leftovers` are removed members whose pod is stuck on a dead node. Such a pod has no StatefulSet any more, and
-/// Kubernetes allows no disruption while a PDB selects a pod whose controller it cannot find. They are excluded
-/// through the selector. Removing a label from the pod would not work: a pod that no PDB selects does not trigger a
-/// recount.
+/// It has `minAvailable`, because Kubernetes would subtract `maxUnavailable` from the pods that exist. The number
+/// already fits the next monmap once a new member has started, because the operator may stop right after that change.
+/// `ready` are the members whose pods Kubernetes counts as available, and `answering` those that answered a probe.
 pub fn disruption_budget(
     scene: &BuildContext<'_>,
-    leftovers: &BTreeSet<MemberName>,
-    dead_but_ready: u32,
+    ready: &BTreeSet<MemberName>,
+    answering: &BTreeSet<MemberName>,
 ) -> Option<PodDisruptionBudget> {
     let disruption = scene.cluster.disruption();
     if disruption.pdb == PdbMode::Disabled {
         return None;
     }
-    // There are at most nine members.
-    let voters = u32::try_from(scene.voters.len()).unwrap_or(u32::MAX);
-    // External members have no pods, so Kubernetes cannot count those that are down.
-    let (mut wanted, mut external_down) = (scene.cluster.replicas(), 0);
-    let status = scene.object.status.as_ref();
-    for name in scene.cluster.spec().external_members.iter().filter(|name| scene.voters.contains_key(name)) {
-        if status.is_none_or(|status| status.member(name).is_none()) {
-            wanted += 1;
-            external_down += u32::from(status.is_none_or(|status| !status.quorum.in_quorum.contains(name)));
-        }
-    }
-    let budget = moncluster_api::disruption_budget(voters, wanted, disruption.max_unavailable);
-    let budget = i32::try_from(budget.saturating_sub(dead_but_ready + external_down)).unwrap_or(0);
-    let mut selector = matching(labels::match_labels(scene, None));
-    if !leftovers.is_empty() {
-        let values = Some(leftovers.iter().map(ToString::to_string).collect());
-        selector.match_expressions = Some(vec![LabelSelectorRequirement {
-            key: label::MEMBER.into(),
-            operator: "NotIn".into(),
-            values,
-        }]);
-    }
+    let new = MonClusterStatus::default();
+    let status = scene.object.status.as_ref().unwrap_or(&new);
+    let has_started = |name: &MemberName| {
+        answering.contains(name) || status.member(name).is_some_and(|it| it.last_seen_time.is_some())
+    };
+    let operation = status.operation.as_ref();
+    let is_adding = operation.is_some_and(|it| {
+        it.kind == OperationKind::Add && has_started(&it.target) && !scene.voters.contains_key(&it.target)
+    });
+    let outgoing =
+        operation.filter(|it| it.replacement.as_ref().is_some_and(has_started)).map(|it| &it.target);
+
+    // Voters outside of Kubernetes have no pods. All counts are those of monitors, so the casts cannot overflow.
+    let podless =
+        || scene.voters.keys().filter(|name| status.member(name).is_none() && !ready.contains(*name));
+    let external = podless().filter(|name| scene.cluster.spec().external_members.contains(name)).count();
+    let wanted = scene.cluster.replicas() + external as u32;
+    let required =
+        |size: u32| size - moncluster_api::disruption_budget(size, wanted, disruption.max_unavailable);
+    let size = scene.voters.len() as u32;
+    let required = required(size).max(required(size + u32::from(is_adding)));
+    let elsewhere = podless().filter(|name| status.quorum.in_quorum.contains(name)).count();
+
+    // A pod stays Ready for seconds after its member was removed, and for a minute on a dead node.
+    let has_no_vote = |name: &&MemberName| {
+        let cause = status.member(name).and_then(|it| it.out_cause);
+        let is_dead =
+            matches!(cause, Some(Drained | NodeDeleted | NodeUnreachable | OutOfService | Partitioned));
+        is_dead || outgoing == Some(*name) || !scene.voters.contains_key(*name)
+    };
+    let available = (required as usize).saturating_sub(elsewhere) + ready.iter().filter(has_no_vote).count();
     Some(PodDisruptionBudget {
         metadata: labels::metadata(scene, &scene.cluster.names().budget(), None, true),
         spec: Some(PodDisruptionBudgetSpec {
-            max_unavailable: Some(IntOrString::Int(budget)),
-            min_available: None,
+            max_unavailable: None,
+            min_available: Some(IntOrString::Int(available as i32)),
             // A member that is out may be evicted while the others hold the quorum. During a brief loss of quorum
             // all members are out, and concurrent drains must not evict them all.
             unhealthy_pod_eviction_policy: Some("IfHealthyBudget".into()),
-            selector: Some(selector),
+            selector: Some(matching(labels::match_labels(scene, None))),
         }),
         status: None,
     })

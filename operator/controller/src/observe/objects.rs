@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use k8s_openapi::api::core::v1::{PersistentVolume, PersistentVolumeClaim, Pod, Service};
+use k8s_openapi::api::policy::v1::PodDisruptionBudget;
 use kube::api::{Api, ObjectMeta};
 use moncluster_api::{
     ExposeType, MemberName, Moment, MonClusterStatus, Portability, ValidatedCluster, label, parse_quantity,
@@ -64,20 +65,6 @@ impl Worker {
         self.compare_with_desired(&wanted, present.as_deref()) == SupportState::Current
     }
 
-    /// Returns the members that were removed from the monmap and whose pods are terminating, possibly stuck on a
-    /// dead node.
-    pub(crate) fn terminating_removed_members(&self, scene: &BuildContext<'_>) -> BTreeSet<MemberName> {
-        let (pods, sets) = (&self.context.watches.pods, &self.context.watches.stateful_sets);
-        let going = pods.filter(|pod| self.owns(&pod.metadata) && pod.metadata.deletion_timestamp.is_some());
-        let members = going.iter().filter_map(|pod| member_of(&pod.metadata));
-        let is_left = |member: &MemberName| {
-            !scene.voters.is_empty()
-                && !scene.voters.contains_key(member)
-                && sets.get(self.namespace(), &self.names().member(member)).is_none()
-        };
-        members.filter(is_left).collect()
-    }
-
     /// Returns the HTTP ports of the members' pods. They differ from `admin.port` while a change of it is rolled
     /// out.
     pub(crate) fn admin_ports(&self) -> BTreeSet<u16> {
@@ -85,21 +72,12 @@ impl Worker {
         pods.iter().filter_map(|pod| moncluster_api::admin_port(pod)).collect()
     }
 
-    /// Counts the voters that are unreachable and out of quorum but whose pods are Ready. A pod on a dead node
-    /// stays Ready for a minute.
-    pub(crate) fn dead_but_ready(&self, scene: &BuildContext<'_>) -> u32 {
-        use moncluster_api::OutageCause::{Drained, NodeDeleted, NodeUnreachable, OutOfService, Partitioned};
-        let pods = self.pods();
-        let members = scene.object.status.iter().flat_map(|status| &status.members);
-        let dead = members.filter(|member| {
-            matches!(
-                member.out_cause,
-                Some(Drained | NodeDeleted | NodeUnreachable | OutOfService | Partitioned)
-            )
-        });
-        dead.filter_map(|member| pods.get(&member.name))
-            .map(|pod| u32::from(pod.ready && !pod.deleting))
-            .sum()
+    /// Returns the desired PodDisruptionBudget.
+    pub(crate) fn disruption_budget(&self, scene: &BuildContext<'_>) -> Option<PodDisruptionBudget> {
+        let ready =
+            self.pods().into_iter().filter(|(_, pod)| pod.ready && !pod.deleting).map(|(name, _)| name);
+        let answering = self.state.probes.iter().filter(|(_, (probe, _))| probe.answer.is_some());
+        build::disruption_budget(scene, &ready.collect(), &answering.map(|(name, _)| name.clone()).collect())
     }
 
     pub(super) fn services(&self) -> BTreeMap<MemberName, ServiceFact> {

@@ -58,11 +58,7 @@ impl Worker {
         self.egress_states(scene).into_iter().for_each(|(kind, state)| put(kind, state));
         let budget = watches.budgets.get(here, &names.budget());
         let owned = |budget: &PodDisruptionBudget| build::owned_by_cluster(&budget.metadata, self.name());
-        match build::disruption_budget(
-            scene,
-            &self.terminating_removed_members(scene),
-            self.dead_but_ready(scene),
-        ) {
+        match self.disruption_budget(scene) {
             Some(wanted) => {
                 put(SupportKind::DisruptionBudget, self.compare_with_desired(&wanted, budget.as_deref()))
             }

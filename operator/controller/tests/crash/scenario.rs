@@ -433,8 +433,8 @@ fn settled(world: &World, replicas: u32, dead: bool) -> Result<(), String> {
         .collect();
     ensure(named == voters, || format!("the status names {named:?}"))?;
     for budget in world.list("poddisruptionbudgets", NAMESPACE) {
-        let (allowed, most) = (&budget["status"]["disruptionsAllowed"], &budget["spec"]["maxUnavailable"]);
-        ensure(allowed == most, || format!("{allowed} of {most} disruptions are allowed"))?;
+        let (allowed, most) = (&budget["status"]["disruptionsAllowed"], u64::from(replicas >= 3));
+        ensure(*allowed == most, || format!("{allowed} of {most} disruptions are allowed"))?;
     }
     for kind in ["services", "persistentvolumeclaims", "secrets", "configmaps"] {
         let all = world.list(kind, NAMESPACE);

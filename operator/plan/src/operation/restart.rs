@@ -91,7 +91,7 @@ fn evict(p: &mut Planner<'_>, operation: &Operation, target: crate::action::Targ
             None => p.wait(Step::StepDown, "waiting for the committed monmap"),
         };
     }
-    // The PDB decides about the eviction, and may still count a removed member.
+    // The PDB decides about the eviction, and may still be raised for an earlier operation.
     let budget = view.observation.support.iter().find(|fact| fact.kind == SupportKind::DisruptionBudget);
     if budget.is_some_and(|fact| fact.state == SupportState::Differs) {
         let action = Action::ApplySupport { kind: SupportKind::DisruptionBudget };

@@ -1,4 +1,4 @@
-about: 'Restart: the PDB may still count a removed member, so it is updated before the eviction.'
+about: 'Restart: the PDB may still be raised for an earlier operation, so it is updated before the eviction.'
 base: three
 observation:
   statefulSets:

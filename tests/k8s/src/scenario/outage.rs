@@ -65,7 +65,7 @@ pub(super) fn drain_beside_a_dead_node(world: &World) -> Result<()> {
         })?;
         ensure!(cluster.names()? == ["a", "b", "c"], "members {:?}", cluster.names());
         // Kubernetes still counts the dead pod as ready.
-        cluster.run(&["wait", "pdb", "--all", "--for=jsonpath={.spec.maxUnavailable}=0", "--timeout=60s"])?;
+        cluster.run(&["wait", "pdb", "--all", "--for=jsonpath={.spec.minAvailable}=3", "--timeout=60s"])?;
         let only = "--pod-selector=moncluster.io/member";
         let drain = |timeout| cluster.run(&["drain", &other.node, only, "--delete-emptydir-data", timeout]);
         let refusal = drain("--timeout=8s").err().context("the second member of three was drained")?;
