@@ -10,6 +10,7 @@
 //! decision's preconditions, and `write` ensures that no foreign object is changed. A worker keeps no state that
 //! another operator could not read from the cluster. `storage` is the same loop for each CephStorage.
 
+pub mod api_client;
 pub mod args;
 mod backups;
 pub mod build;

@@ -11,7 +11,7 @@ use moncluster_controller::defaults::Defaults;
 use moncluster_controller::metrics::Metrics;
 use moncluster_controller::monitors::Https;
 use moncluster_controller::operator::{self, Config, ExitReason};
-use moncluster_controller::{NotReady, check, host_disk, http, preflight};
+use moncluster_controller::{NotReady, api_client, check, host_disk, http, preflight};
 use moncluster_storage::ClassPolicy;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::time::{Duration, sleep};
@@ -64,9 +64,10 @@ fn in_runtime(work: impl Future<Output = anyhow::Result<()>>) -> anyhow::Result<
 }
 
 async fn run(args: RunArgs) -> anyhow::Result<()> {
-    let client = kube::Client::try_default()
+    let kubeconfig = kube::Config::infer()
         .await
         .context("cannot find a Kubernetes cluster: set KUBECONFIG, or run in a pod")?;
+    let client = api_client::connect(kubeconfig).context("cannot create a client for the API server")?;
     let metrics = Arc::new(Metrics::new(Clock::System));
     let config = Config {
         namespaces: args.watch_namespaces.into_iter().filter(|name| !name.is_empty()).collect(),

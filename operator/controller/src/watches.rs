@@ -22,6 +22,7 @@ use serde::de::DeserializeOwned;
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
+use crate::api_client::WATCH_TIMEOUT_S;
 use crate::decoded::{Decoded, Undecodable};
 use crate::object_cache::{Key, ObjectCache};
 use crate::observe::node;
@@ -199,7 +200,8 @@ impl Watches {
         let (cache, wakers, health) = (cache.clone(), self.wakers.clone(), self.health.clone());
         let skipped = self.undecodable.clone();
         Box::pin(async move {
-            let mut events = watcher(api, config).backoff(WatchBackoff::default()).boxed();
+            let mut events =
+                watcher(api, config.timeout(WATCH_TIMEOUT_S)).backoff(WatchBackoff::default()).boxed();
             while let Some(event) = events.next().await {
                 match event {
                     Ok(event) => {

@@ -62,6 +62,8 @@ impl std::fmt::Debug for Snapshots {
 #[derive(Debug)]
 struct Inner {
     calls: u64,
+    /// How often the connections were cut.
+    cuts: u64,
     faults: Faults,
     crash: Option<Crash>,
     random: Random,
@@ -93,7 +95,7 @@ impl FaultProxy {
     }
 
     pub(crate) fn new(seed: u64, faults: Faults, crash: Option<Crash>) -> Self {
-        let inner = Inner { calls: 0, faults, crash, random: Random::new(seed) };
+        let inner = Inner { calls: 0, cuts: 0, faults, crash, random: Random::new(seed) };
         Self { inner: Arc::new(Mutex::new(inner)), dead: watch::Sender::new(false), snapshots: None }
     }
 
@@ -122,6 +124,16 @@ impl FaultProxy {
     /// Stops injecting faults.
     pub fn heal(&self) {
         self.inner.lock().unwrap().faults = Faults::default();
+    }
+
+    /// Silences all connections that are open, as when an API server loses power. That affects the running watches, and
+    /// the next requests of each existing client, which takes idle connections first. New connections work.
+    pub fn cut_connections(&self) {
+        self.inner.lock().unwrap().cuts += 1;
+    }
+
+    pub(crate) fn cuts(&self) -> u64 {
+        self.inner.lock().unwrap().cuts
     }
 
     /// Completes when the operator must crash.

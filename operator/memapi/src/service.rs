@@ -2,6 +2,7 @@
 
 use std::future::Future;
 use std::pin::Pin;
+use std::sync::{Arc, Mutex};
 use std::task::{Context, Poll};
 
 use bytes::Bytes;
@@ -20,11 +21,16 @@ use crate::store::ApiError;
 use crate::watch;
 use crate::world::State;
 
-/// One client's connection to the API server.
+/// The number of idle connections of a client.
+const IDLE_CONNECTIONS: u32 = 8;
+
+/// One client's connections to the API server.
 #[derive(Clone)]
 pub(crate) struct ApiServer {
     world: World,
     proxy: FaultProxy,
+    /// The last cut of the connections, and how many of the idle ones are still dead from it.
+    dead: Arc<Mutex<(u64, u32)>>,
 }
 
 /// A request or its response was lost.
@@ -43,12 +49,22 @@ type Answer = Response<UnsyncBoxBody<Bytes, ConnectionReset>>;
 
 impl ApiServer {
     pub(crate) fn new(world: World, proxy: FaultProxy) -> Self {
-        Self { world, proxy }
+        Self { world, dead: Arc::new(Mutex::new((proxy.cuts(), 0))), proxy }
+    }
+
+    fn takes_dead_connection(&self) -> bool {
+        let mut dead = self.dead.lock().unwrap();
+        let left = if dead.0 == self.proxy.cuts() { dead.1 } else { IDLE_CONNECTIONS };
+        *dead = (self.proxy.cuts(), left.saturating_sub(1));
+        left > 0
     }
 
     async fn answer(self, request: Request<Body>) -> Result<Answer, ConnectionReset> {
         if self.proxy.is_dead() {
             self.proxy.die().await;
+        }
+        if self.takes_dead_connection() {
+            return std::future::pending().await;
         }
         let (head, body) = request.into_parts();
         let content_type = head.headers.get(http::header::CONTENT_TYPE).and_then(|value| value.to_str().ok());

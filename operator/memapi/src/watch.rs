@@ -34,6 +34,7 @@ pub(crate) fn follow(world: World, proxy: FaultProxy, request: Request) -> impl 
     let seconds = request.parameter("timeoutSeconds").parse().unwrap_or(300);
     let delay = proxy.watch_delay();
     let ends = Instant::now() + Duration::from_secs(seconds);
+    let cuts = proxy.cuts();
     let watch = Watch {
         world,
         proxy,
@@ -45,9 +46,12 @@ pub(crate) fn follow(world: World, proxy: FaultProxy, request: Request) -> impl 
         skipped: false,
         over: false,
     };
-    stream::unfold(watch, async |mut watch| {
-        let event = watch.next().await?;
-        Some((event, watch))
+    stream::unfold(watch, move |mut watch| async move {
+        let event = watch.next().await;
+        if watch.proxy.cuts() != cuts {
+            return std::future::pending().await;
+        }
+        Some((event?, watch))
     })
 }
 

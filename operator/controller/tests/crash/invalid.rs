@@ -6,10 +6,10 @@ use moncluster_controller::clock::Clock;
 use moncluster_controller::defaults::Defaults;
 use moncluster_controller::metrics::Metrics;
 use moncluster_controller::preflight;
-use moncluster_memapi::{Faults, World};
+use moncluster_memapi::{FaultProxy, Faults, World};
 use serde_json::json;
 
-use crate::lab::{Origin, defaults, run_operator_with, start};
+use crate::lab::{NAMESPACE, Origin, defaults, run_operator_with, start};
 use crate::scenario::*;
 use crate::waiting::{wait_for_message, wait_until, wait_until_settled};
 
@@ -19,6 +19,10 @@ pub(crate) fn with_operator(check: impl AsyncFnOnce(&World, &Metrics)) {
 }
 
 pub(crate) fn with_operator_of(defaults: Defaults, check: impl AsyncFnOnce(&World, &Metrics)) {
+    with_proxy(defaults, async |world, metrics, _| check(world, metrics).await);
+}
+
+fn with_proxy(defaults: Defaults, check: impl AsyncFnOnce(&World, &Metrics, &FaultProxy)) {
     let start = start(Origin::Three);
     let runtime =
         tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build().unwrap();
@@ -28,10 +32,29 @@ pub(crate) fn with_operator_of(defaults: Defaults, check: impl AsyncFnOnce(&Worl
         tokio::spawn(world.clone().run());
         tokio::select! {
             biased;
-            () = check(&world, &metrics) => {}
+            () = check(&world, &metrics, &proxy) => {}
             () = run_operator_with(&world, &proxy, defaults, metrics.clone()) => panic!("the operator exited"),
         }
         assert_eq!(world.violations(), [""; 0]);
+    });
+}
+
+/// The operator also keeps its Lease.
+#[test]
+fn healing_resumes_within_a_minute_after_the_connections_have_died() {
+    with_proxy(defaults(), async |world, metrics, proxy| {
+        let is_synced = || metrics.text().contains("\nmoncluster_operator_synced 1");
+        for member in ["a", "b", "c"] {
+            wait_until("the watches", 60, is_synced).await;
+            proxy.cut_connections();
+            world.destroy("statefulsets", NAMESPACE, &object_of(member));
+            let is_back = || members_of(world, "statefulsets").contains(member);
+            tokio::join!(
+                wait_until("an error of the watches", 60, || !is_synced()),
+                wait_until("healing", 60, is_back)
+            );
+            wait_until_settled(world).await;
+        }
     });
 }
 

@@ -6,6 +6,7 @@ use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
 use jiff::Timestamp;
+use moncluster_controller::api_client;
 use moncluster_controller::clock::Clock;
 use moncluster_controller::defaults::Defaults;
 use moncluster_controller::metrics::Metrics;
@@ -270,7 +271,9 @@ pub(crate) async fn run_operator_with(
     };
 
     let _check = NoPanic(metrics.clone());
-    operator::run(world.faulty_client(proxy), monitors, clock, config, metrics, std::future::pending()).await;
+    let (world, proxy) = (world.clone(), proxy.clone());
+    let client = api_client::with_deadlines(move || Ok(world.faulty_client(&proxy))).unwrap();
+    operator::run(client, monitors, clock, config, metrics, std::future::pending()).await;
 }
 
 /// The operator survives the panic of a worker, but a test must not.
