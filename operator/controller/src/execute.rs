@@ -5,9 +5,7 @@
 
 use k8s_openapi::NamespaceResourceScope;
 use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod, Secret, Service};
-use kube::api::{
-    Api, DeleteParams, EvictParams, Patch, PatchParams, PostParams, Preconditions, PropagationPolicy,
-};
+use kube::api::{Api, DeleteParams, Patch, PatchParams, PostParams, Preconditions, PropagationPolicy};
 use kube::{Resource, ResourceExt};
 use moncluster_api::{MemberName, MonCluster, addrvec, label};
 use moncluster_plan::{Action, Role, SupportKind, Target};
@@ -343,15 +341,15 @@ impl Worker {
     pub(crate) async fn evict_pod(&self, name: &str, target: &Target) -> Result<(), Error> {
         let cache = &self.context.watches.pods;
         let Some(pod) = self.get_if_unchanged(cache, name, target).await? else { return Ok(()) };
-        let params = EvictParams {
-            delete_options: Some(DeleteParams {
-                preconditions: Some(preconditions_for(&pod)),
-                ..DeleteParams::default()
-            }),
-            post_options: PostParams::default(),
-        };
+        // kube's `evict` misspells `deleteOptions`, so the API server would ignore the preconditions.
+        let eviction = json!({
+            "apiVersion": "policy/v1",
+            "kind": "Eviction",
+            "metadata": {"name": name},
+            "deleteOptions": {"preconditions": preconditions_for(&pod)},
+        });
         self.api::<Pod>()
-            .evict(name, &params)
+            .create_subresource::<_, Value>("eviction", name, &PostParams::default(), &eviction)
             .await
             .map_err(api_error(format!("cannot evict pod {name}")))?;
         self.refresh_cached(cache, name).await

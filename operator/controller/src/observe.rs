@@ -126,6 +126,8 @@ impl Worker {
             .cloned()
             .chain(self.members_with_wrong_balancer_ip())
             .collect();
+        let evictions_refused =
+            pods.keys().filter(|name| self.state.refusals.is_eviction_refused(name)).cloned().collect();
         let now = self.now();
         let behind = self.context.watches.lag();
         Ok(Observation {
@@ -174,6 +176,7 @@ impl Worker {
             addresses_refused: refused.into_iter().collect(),
             claims_taken: self.state.claims_taken.iter().cloned().collect(),
             deleted_osd_claims: self.deleted_osd_claims(),
+            evictions_refused,
             recoveries: self.recoveries(),
             backup: self.backup_facts(object, are_backups_circular),
             refusals,

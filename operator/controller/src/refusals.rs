@@ -3,7 +3,8 @@
 
 use std::collections::BTreeMap;
 
-use moncluster_plan::{Action, Refusal};
+use moncluster_api::MemberName;
+use moncluster_plan::{Action, Refusal, Target};
 use serde_json::json;
 use tokio::time::{Duration, Instant};
 
@@ -25,6 +26,8 @@ struct Refused {
 
 /// Retry interval of non-urgent actions.
 const RETRY_INTERVAL: Duration = Duration::from_secs(15);
+/// Retry interval of evictions, as that of `kubectl drain`.
+const EVICTION_RETRY_INTERVAL: Duration = Duration::from_secs(5);
 /// Delay before a possibly transient rejection is reported.
 const REPORT_DELAY: Duration = Duration::from_secs(10);
 /// A rejection expires if the action is not retried for this long. Actions that are still needed are retried at
@@ -58,6 +61,12 @@ impl Refusals {
     /// Returns whether the action was rejected recently, in which case other actions go first.
     pub(crate) fn is_recent(&self, action: &Action) -> bool {
         self.0.get(&action_key(action)).is_some_and(|refused| refused.last.elapsed() < RETRY_INTERVAL)
+    }
+
+    /// Returns whether a member's eviction was just refused. A budget often opens within seconds.
+    pub(crate) fn is_eviction_refused(&self, member: &MemberName) -> bool {
+        let eviction = Action::EvictPod { member: member.clone(), target: Target::default() };
+        self.0.get(&action_key(&eviction)).is_some_and(|it| it.last.elapsed() < EVICTION_RETRY_INTERVAL)
     }
 
     /// Returns the rejections to report.

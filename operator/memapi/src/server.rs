@@ -30,7 +30,12 @@ pub(crate) fn handle(state: &mut State, request: &Request) -> Answer {
                 .ok_or_else(|| ApiError::not_found(&key))
         }
         ("POST", "") => create(state, request),
-        ("POST", "eviction") => evict(state, &request.namespace, &request.name, &request.body),
+        ("POST", "eviction") => {
+            if text(&request.body, "/deleteOptions/preconditions/uid").is_empty() {
+                state.violations.push(format!("{}: the eviction could hit a newer pod", request.describe()));
+            }
+            evict(state, &request.namespace, &request.name, &request.body)
+        }
         ("PUT", "") => replace(state, request, Part::Main),
         ("PUT", "status") => replace(state, request, Part::Status),
         ("PATCH", "") => patch(state, request, Part::Main),

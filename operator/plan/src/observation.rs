@@ -80,6 +80,9 @@ pub struct Observation {
     /// Names of the Terminating PVCs that pods of this cluster's OSDs use.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub deleted_osd_claims: Vec<String>,
+    /// Members whose eviction the API server has refused in the last few seconds.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub evictions_refused: Vec<MemberName>,
     /// MonRecoveries of this cluster, the oldest first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub recoveries: Vec<RecoveryFact>,

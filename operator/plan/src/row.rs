@@ -4,6 +4,7 @@ pub(crate) mod backoff;
 pub(crate) mod backup;
 pub(crate) mod fence_node;
 pub(crate) mod migrate;
+pub(crate) mod recreate;
 pub(crate) mod replace;
 pub(crate) mod unknown_member;
 
@@ -23,7 +24,6 @@ mod prepare;
 mod quorum_lost;
 mod readdress;
 mod recover;
-mod recreate;
 mod repair;
 mod request;
 mod resize;
@@ -76,6 +76,25 @@ pub(crate) const REMAINING_ROWS: [RowFn; 29] = [
     migrate::decide,
     restart::decide,
     msgr1::decide,
+    resize::decide,
+    sweep::decide,
+    rotate_key::decide,
+];
+
+/// The rows after `operation::proceed` that do not depend on the rollout.
+pub(crate) const ROWS_BESIDE_ROLLOUT: [RowFn; 15] = [
+    recreate::decide,
+    unknown_member::decide,
+    request::decide,
+    replace::decide,
+    deleted_claim::decide,
+    grow::decide,
+    shrink::decide,
+    readdress::decide,
+    spread::decide,
+    drain::decide,
+    expose::decide,
+    migrate::decide,
     resize::decide,
     sweep::decide,
     rotate_key::decide,

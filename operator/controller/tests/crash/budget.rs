@@ -9,7 +9,7 @@ use tokio::time::interval;
 use crate::invalid::with_operator;
 use crate::lab::NAMESPACE;
 use crate::scenario::*;
-use crate::waiting::{wait_until, wait_until_settled};
+use crate::waiting::{wait_for_message, wait_until, wait_until_settled};
 
 #[test]
 fn no_member_is_evicted_while_the_pod_of_another_is_missing() {
@@ -47,6 +47,33 @@ fn the_budget_is_raised_before_the_monmap_changes() {
         request(world, "replace:b");
         wait_for_next_monmap(world).await;
         assert_eq!(min_available(world), 3, "the pod of mon.b is still Ready");
+        wait_until_settled(world).await;
+    });
+}
+
+#[test]
+fn a_refused_eviction_blocks_nothing_else() {
+    with_operator(async |world, _| {
+        let selector = json!({"matchLabels": {"moncluster.io/member": "b"}});
+        let spec = json!({"minAvailable": 1, "selector": selector});
+        world.put("poddisruptionbudgets", NAMESPACE, "foreign", json!({"spec": spec}));
+        patch_spec(world, json!({"logLevel": "Debug"}));
+        wait_for_message(world, "ObjectsApplied", "disruption budget").await;
+        for (kind, name) in [
+            ("statefulsets", object_of("c")),
+            ("services", object_of("a")),
+            ("configmaps", "test-client".into()),
+        ] {
+            world.destroy(kind, NAMESPACE, &name);
+            wait_until(&name, 20, || world.get(kind, NAMESPACE, &name).is_some()).await;
+        }
+        wait_until("a full quorum", 60, || {
+            world.in_quorum().len() == 3 && status(world)["readyReplicas"] == 3
+        })
+        .await;
+        request(world, "replace:a");
+        wait_until("the replacement", 120, || !world.voters().contains(&"a".into())).await;
+        world.destroy("poddisruptionbudgets", NAMESPACE, "foreign");
         wait_until_settled(world).await;
     });
 }

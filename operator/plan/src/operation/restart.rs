@@ -7,7 +7,7 @@ use crate::decision::Reason;
 use crate::observation::SupportState;
 use crate::planner::{Choice, Planner, target};
 use crate::report::is_updated;
-use crate::{danger, placement};
+use crate::{danger, placement, row};
 
 pub(super) fn next(p: &mut Planner<'_>, operation: &Operation) -> Choice {
     let name = &operation.target;
@@ -83,7 +83,12 @@ fn evict(p: &mut Planner<'_>, operation: &Operation, target: crate::action::Targ
         return p.step(Step::Evict, format!("mon.{name} is out of quorum: its pod is deleted"), action);
     }
     if view.map.is_none() || !view.others_in_quorum(name) {
-        return p.wait(Step::Evict, "waiting for the other members to be in quorum");
+        return row::recreate::decide(p)
+            .unwrap_or_else(|| p.wait(Step::Evict, "waiting for the other members to be in quorum"));
+    }
+    if view.observation.evictions_refused.contains(name) {
+        return do_other_work(p, operation)
+            .unwrap_or_else(|| p.wait(Step::Evict, format!("stopping the pod of mon.{name}")));
     }
     if view.leader() == Some(name) && view.in_quorum.len() > 1 {
         return match p.monitor_call(operation, Verb::StepDown) {
@@ -103,6 +108,23 @@ fn evict(p: &mut Planner<'_>, operation: &Operation, target: crate::action::Targ
         _ => Action::DeletePod { member: name.clone(), target },
     };
     p.step(Step::Evict, format!("stopping the pod of mon.{name}"), action)
+}
+
+/// Runs the rows that the restart would hold up while its eviction is refused. It gives way to another operation.
+fn do_other_work(p: &mut Planner<'_>, operation: &Operation) -> Option<Choice> {
+    let mut other = p.clone();
+    other.status.operation = None;
+    let choice = row::first_match(&row::ROWS_BESIDE_ROLLOUT, &mut other)?;
+    if let Some(next) = &other.status.operation {
+        let text = format!(
+            "mon.{} is restarted later: its eviction is refused, and {} goes first",
+            operation.target, next.kind
+        );
+        return Some(p.finish(OperationResult::Aborted, Reason::RestartAborted, text));
+    }
+    other.status.operation = p.status.operation.take();
+    *p = other;
+    Some(choice)
 }
 
 fn confirm(p: &mut Planner<'_>, operation: &Operation) -> Choice {

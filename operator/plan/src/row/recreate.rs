@@ -10,7 +10,7 @@ use crate::operation::recover::is_declared_lost;
 use crate::planner::{Choice, Planner, REQUESTED, target};
 use crate::view::ip_of;
 
-pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
+pub(crate) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
     missing(p).map(|action| p.act(Row::Recreate, action))
 }
 

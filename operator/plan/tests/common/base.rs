@@ -50,6 +50,7 @@ pub(crate) fn empty() -> Observation {
         alternative_nodes: BTreeMap::new(),
         addresses_refused: Vec::new(),
         claims_taken: Vec::new(),
+        evictions_refused: Vec::new(),
         deleted_osd_claims: Vec::new(),
         recoveries: Vec::new(),
         refusals: Vec::new(),

@@ -93,6 +93,7 @@ pub(crate) fn observe(world: &World) -> Observation {
         alternative_nodes: cluster.alternative().map(|other| nodes(world, other)).unwrap_or_default(),
         addresses_refused: Vec::new(),
         claims_taken: Vec::new(),
+        evictions_refused: Vec::new(),
         deleted_osd_claims: Vec::new(),
         recoveries: Vec::new(),
         refusals: Vec::new(),
