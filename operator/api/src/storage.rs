@@ -15,3 +15,6 @@ pub use self::status::{
     OsdStatus, PgStatus, PodSettings, RolledBack,
 };
 pub use self::validate::{Memory, OSD_MEMORY_TARGET_MIN};
+
+/// The reason of `CsiReady=False` while no PVC needs the missing driver. That is no fault.
+pub const DRIVER_NOT_NEEDED: &str = "DriverNotNeeded";

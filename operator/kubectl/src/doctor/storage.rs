@@ -1,7 +1,7 @@
 //! Diagnoses the CephStorage. The operator's messages already say what to do.
 
 use moncluster_api::ConditionStatus;
-use moncluster_api::storage::{DaemonState, OsdState};
+use moncluster_api::storage::{DRIVER_NOT_NEEDED, DaemonState, OsdState};
 
 use super::{Finding, Severity};
 use crate::render::storage::{alerts, health};
@@ -41,5 +41,7 @@ pub(super) fn diagnose(screen: &Screen) -> Vec<Finding> {
         let grade = if osd.state == OsdState::Removed { Severity::Ok } else { Severity::Warning };
         finding(grade, format!("osd.{} is {:?}", osd.id, osd.state), &osd.message)
     });
-    std::iter::once(summary).chain(alerts).chain(daemons).chain(osds).collect()
+    let driver = status.condition("CsiReady").filter(|it| it.reason == DRIVER_NOT_NEEDED);
+    let driver = driver.map(|it| finding(Severity::Ok, it.message.clone(), ""));
+    std::iter::once(summary).chain(driver).chain(alerts).chain(daemons).chain(osds).collect()
 }

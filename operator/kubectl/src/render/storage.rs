@@ -1,7 +1,7 @@
 //! Renders the CephStorage on the status screen.
 
 use moncluster_api::ConditionStatus;
-use moncluster_api::storage::CephStorageStatus;
+use moncluster_api::storage::{CephStorageStatus, DRIVER_NOT_NEEDED};
 
 use super::Table;
 use super::members::{bytes, or_dash};
@@ -57,7 +57,8 @@ pub(crate) fn health(status: &CephStorageStatus) -> String {
 /// Returns the pause and the unhealthy conditions. Ready is omitted if it repeats another condition.
 pub(crate) fn alerts(storage: &Storage) -> Vec<String> {
     let unhealthy = storage.status.conditions.iter().filter(|it| {
-        it.status != if it.kind == "Degraded" { ConditionStatus::False } else { ConditionStatus::True }
+        let healthy = if it.kind == "Degraded" { ConditionStatus::False } else { ConditionStatus::True };
+        it.status != healthy && it.reason != DRIVER_NOT_NEEDED
     });
     let is_repeated = |message: &str| unhealthy.clone().any(|it| it.kind != "Ready" && it.message == message);
     let conditions = unhealthy.clone().filter(|it| it.kind != "Ready" || !is_repeated(&it.message));

@@ -123,6 +123,16 @@ fn a_missing_driver_is_shown_although_the_storage_is_ready() {
 }
 
 #[test]
+fn a_driver_that_no_pvc_needs_is_no_fault() {
+    let server = serve(|it| {
+        let mut csi = condition("CsiReady", "False", "no node runs it");
+        csi["reason"] = "DriverNotNeeded".into();
+        it.storage["status"]["conditions"] = json!([condition("Ready", "True", ""), csi]);
+    });
+    server.check("doctor", 0, "ok    no node runs it");
+}
+
+#[test]
 fn doctor_names_a_failed_mount_of_this_storage_until_the_pod_gets_further() {
     let event = |reason: &str, second: u8| json!({"reason": reason, "message": "no\nmodule", "lastTimestamp": format!("2026-01-01T00:00:0{second}Z")});
     for (class, failed_at, code, text) in [

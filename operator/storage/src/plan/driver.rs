@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use moncluster_api::ConditionStatus;
-use moncluster_api::storage::StorageNames;
+use moncluster_api::storage::{DRIVER_NOT_NEEDED, StorageNames};
 
 use super::output::{Finding, Output};
 use crate::{CsiFacts, Event, Observation};
@@ -28,6 +28,7 @@ pub(super) fn report(seen: &Observation, out: &mut Output<'_>) {
             }
         };
     if status == ConditionStatus::False
+        && reason != DRIVER_NOT_NEEDED
         && out.status.condition(CONDITION).is_none_or(|it| it.reason != reason)
     {
         out.events.push(Event { is_warning: true, reason: reason.into(), message: message.clone() });
@@ -40,9 +41,17 @@ fn find_problem(seen: &Observation, facts: &CsiFacts) -> Option<Finding> {
     let drivers = seen.storage_classes.values().filter_map(|class| class["provisioner"].as_str());
     let (running, missing): (BTreeSet<_>, _) = drivers.partition(|it| facts.drivers.contains(*it));
     let unmanaged = why_list_is_unmanaged(seen, facts).filter(|_| !running.is_empty());
-    let missing = (!missing.is_empty()).then(|| {
-        let advice = "set the chart values csi.install and csi.drivers, or check the driver's pods";
-        ("DriverMissing", format!("no node runs {}: {advice}", Vec::from_iter(missing).join(" or ")))
+    let is_used = |class: &String| {
+        facts.pending.contains_key(class) || seen.client_volumes.iter().any(|it| it.class == *class)
+    };
+    let mut used = seen.storage_classes.iter().filter(|(name, _)| is_used(name));
+    let is_needed =
+        used.any(|(_, class)| class["provisioner"].as_str().is_some_and(|it| missing.contains(it)));
+    let names = Vec::from_iter(missing).join(" or ");
+    let advice = "set the chart values csi.install and csi.drivers, or check the driver's pods";
+    let missing = is_needed.then(|| ("DriverMissing", format!("no node runs {names}: {advice}")));
+    let unneeded = (!names.is_empty()).then(|| {
+        (DRIVER_NOT_NEEDED, format!("no node runs {names}, and no PVC needs that yet: for PVCs, {advice}"))
     });
     let outdated = seen.cluster.monitor_list_error.clone().map(|why| ("MonitorListOutdated", why));
     let pending = seen.storage_classes.keys().filter_map(|class| facts.pending.get(class));
@@ -51,7 +60,7 @@ fn find_problem(seen: &Observation, facts: &CsiFacts) -> Option<Finding> {
         ("ClaimPending", format!("PVC {}/{} is Pending: {why}", it.namespace, it.name))
     });
     let all = outdated.into_iter().chain(unmanaged).chain(missing).chain(pending);
-    all.reduce(|(reason, first), (_, next)| (reason, format!("{first}; {next}")))
+    all.reduce(|(reason, first), (_, next)| (reason, format!("{first}; {next}"))).or(unneeded)
 }
 
 /// Healing changes the monitors' addresses, so a driver with a fixed list of them eventually mounts nothing.

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use moncluster_storage::{CsiFacts, PendingClaim};
+use moncluster_storage::{ClientVolume, CsiFacts, PendingClaim};
 
 use crate::world::World;
 
@@ -18,6 +18,15 @@ fn report(world: &mut World, facts: Option<Result<CsiFacts, String>>) -> String 
 fn the_status_says_why_a_pvc_gets_no_volume() {
     let (world, mut facts) = (&mut World::ready(), CsiFacts::default());
     facts.drivers.insert("cephfs.csi.ceph.com".into());
+    assert!(report(world, Some(Ok(facts.clone()))).starts_with("False DriverNotNeeded: no node runs rbd"));
+    let classes = world.status().storage_classes.clone();
+    for (part, reason) in [("cephfs", "DriverNotNeeded"), ("rbd", "DriverMissing")] {
+        let has_driver =
+            |name: &&String| world.seen.storage_classes[*name]["provisioner"].to_string().contains(part);
+        let class = classes.iter().find(has_driver).unwrap().clone();
+        world.seen.client_volumes = vec![ClientVolume { class, ..ClientVolume::default() }];
+        assert!(report(world, Some(Ok(facts.clone()))).contains(reason), "{part}");
+    }
     let missing = report(world, Some(Ok(facts.clone())));
     assert!(missing.starts_with("False DriverMissing: no node runs rbd.csi.ceph.com: set"), "{missing}");
     assert_eq!(report(world, None), missing, "a new operator has not looked yet");
@@ -52,7 +61,7 @@ fn a_driver_whose_monitor_list_nobody_updates_is_reported() {
     world.seen.storage.metadata.namespace = Some(namespace.clone());
     world.run_until("Ready");
     facts.mounted_config_maps.insert(namespace.clone(), ["other".into()].into());
-    assert!(report(world, Some(Ok(facts.clone()))).starts_with("False DriverMissing"));
+    assert!(report(world, Some(Ok(facts.clone()))).starts_with("False DriverNotNeeded"));
     facts.drivers = ["cephfs.csi.ceph.com".into(), "rbd.csi.ceph.com".into()].into();
     assert!(report(world, Some(Ok(facts.clone()))).starts_with("False MonitorListUnmanaged"));
     facts.mounted_config_maps.insert(namespace, [format!("{name}-csi-config")].into());
