@@ -106,3 +106,12 @@ fn writes_continue_on_a_full_disk_and_flushes_resume_afterwards() {
         assert_eq!(store.scan("p", "", usize::MAX).unwrap().len(), 200);
     }
 }
+
+#[test]
+fn writes_continue_without_free_inodes() {
+    let disk = SmallDisk::mounted(128);
+    assert!(mount(&["-o", "remount,nr_inodes=100"], disk.path()));
+    let store = create(disk.path(), TableFormat::Reef).unwrap();
+    assert!((0..100).any(|name| std::fs::write(disk.path().join(name.to_string()), "").is_err()));
+    assert_eq!((0..120).try_for_each(|key| store.apply(&put(key), true)), Ok(()));
+}
