@@ -38,8 +38,8 @@ struct Peer {
     /// Whether `is_moncluster` was learned on the current connection. Otherwise another program may run at that
     /// address now.
     is_kind_current: bool,
-    /// Whether the peer is a ceph-mon that has probed on the current connection, and has not entered an election since.
-    is_joining_ceph_mon: bool,
+    /// How often the peer, a ceph-mon, has probed on the current connection since it last entered an election.
+    join_attempts: u32,
     /// Whether the peer has shown on the current connection that its monmap has this monitor's address.
     lists_this_monitor: bool,
     /// The features of the session.
@@ -108,15 +108,17 @@ impl Liveness {
     pub(crate) fn set_is_moncluster(&mut self, addrs: &AddrVec, is_moncluster: bool) {
         let peer = self.peers.entry(addrs.clone()).or_default();
         (peer.is_moncluster, peer.is_kind_current) = (Some(is_moncluster), true);
-        peer.is_joining_ceph_mon = false;
+        peer.join_attempts = 0;
     }
 
-    pub(crate) fn set_is_joining_ceph_mon(&mut self, addrs: &AddrVec) {
-        self.peers.entry(addrs.clone()).or_default().is_joining_ceph_mon = true;
+    pub(crate) fn record_join_attempt(&mut self, addrs: &AddrVec) {
+        let attempts = &mut self.peers.entry(addrs.clone()).or_default().join_attempts;
+        *attempts = attempts.saturating_add(1);
     }
 
-    pub(crate) fn has_joining_ceph_mon(&self) -> bool {
-        self.peers.values().any(|peer| peer.is_joining_ceph_mon && !peer.down)
+    /// Returns the most attempts that a connected ceph-mon has made to join.
+    pub(crate) fn join_attempts(&self) -> u32 {
+        self.peers.values().filter(|peer| !peer.down).map(|peer| peer.join_attempts).max().unwrap_or(0)
     }
 
     pub(crate) fn set_lists_this_monitor(&mut self, addrs: &AddrVec, lists: bool) {

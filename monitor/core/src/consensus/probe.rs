@@ -46,8 +46,9 @@ pub(crate) struct Probe {
 const EXTRA_PEERS_MAX: usize = 32;
 /// Interval between requests to join the monmap.
 const JOIN_INTERVAL: Duration = Duration::from_secs(2);
-/// With the default drift, this leaves a joining ceph-mon a second for its five syncs.
-const JOINING_VALUE_INTERVAL: Duration = Duration::from_millis(100);
+/// Time between values for each attempt of a ceph-mon to join, up to ceph-mon's own `paxos_propose_interval`.
+const VALUE_INTERVAL_STEP: Duration = Duration::from_millis(100);
+const VALUE_INTERVAL_MAX: Duration = Duration::from_secs(1);
 
 impl Probe {
     pub(crate) fn reset(&mut self) {
@@ -67,7 +68,9 @@ impl Consensus {
     /// `paxos_max_join_drift` values between the end of its sync and its next probe (`Monitor::handle_probe_reply`).
     #[must_use]
     pub fn value_interval(&self) -> Option<Duration> {
-        (self.liveness.has_joining_ceph_mon() && !self.fence.is_paused()).then_some(JOINING_VALUE_INTERVAL)
+        let attempts = self.liveness.join_attempts();
+        (attempts > 0 && !self.fence.is_paused())
+            .then(|| (VALUE_INTERVAL_STEP * attempts).min(VALUE_INTERVAL_MAX))
     }
 
     /// Probes all known peers.
@@ -257,7 +260,7 @@ impl Consensus {
         }
         // Only ceph-mon names no features in a probe. One that was removed from the monmap cannot join.
         if m.required_features == 0 && (self.members.rank_of(from).is_some() || !m.has_ever_joined) {
-            self.liveness.set_is_joining_ceph_mon(from);
+            self.liveness.record_join_attempt(from);
         }
         self.send_probe_reply(cx, from, m.has_ever_joined, m.paxos_last_version)?;
         let behind = m.paxos_first_version > self.paxos.last_committed().next();

@@ -258,8 +258,10 @@ fn values_are_paced_only_while_a_ceph_mon_tries_to_join() {
     c.run(ms(3000));
     probe_as_ceph_mon(&mut c, 7);
     assert!(!is_paced(&c), "it is not in the monmap");
-    probe_as_ceph_mon(&mut c, peon);
-    assert!(is_paced(&c));
+    for attempt in 1..=12 {
+        probe_as_ceph_mon(&mut c, peon);
+        assert_eq!(c.nodes[leader].consensus().value_interval(), Some(ms(100 * attempt.min(10))));
+    }
     c.feed(leader, Event::PeerDown { peer: addrs(peon), refused: true });
     assert!(!is_paced(&c), "it has exited");
     c.start(peon);
