@@ -222,18 +222,17 @@ impl<P: Process> World<P> {
     /// Checks that when all disks are full, the leader stays, reports it, and still commits writes.
     fn check_disk(&mut self, ask: &mut impl FnMut(&mut Self, Json, Expect) -> CommandReply) {
         let Some(leader) = self.leader() else { return };
-        let set = || json!({"prefix": "config-key set", "key": "exam/full", "val": "a"});
+        let set = json!({"prefix": "config-key set", "key": "exam/full", "val": "a"});
         let peons: Vec<usize> = (0..self.nodes.len()).filter(|node| *node != leader).collect();
         for node in peons.iter().copied().chain([leader]) {
             self.run_for(Duration::from_millis(10));
             self.nodes[node].full = true;
             self.measure_disk(node);
         }
-        ask(self, set(), Expect::Success);
+        ask(self, set, Expect::Success);
         ask(self, json!({"prefix": "health", "format": "json"}), Expect::Contains("MON_DISK_CRIT".into()));
         self.free_disk(leader);
         peons.into_iter().for_each(|node| self.free_disk(node));
-        ask(self, set(), Expect::Success);
         ask(self, json!({"prefix": "config-key rm", "key": "exam/full"}), Expect::Success);
     }
 
