@@ -94,7 +94,10 @@ pub(crate) fn issue_with_caps(
     // from now.
     let known_until = secrets.secrets.last_key_value().map_or(owner.wall, |(_, newest)| newest.expires);
     let known_for = known_until.to_duration().saturating_sub(owner.wall.to_duration());
-    let validity = view.ttl_of(service).min(known_for);
+    // Daemons of Ceph 20.2.5 reject a ticket that lasts longer than its secret spans. This is derived from Ceph's source.
+    let span_secs = secret.expires.to_duration().saturating_sub(secret.key.created().to_duration()).as_secs();
+    let span = if span_secs > 0 { Duration::from_secs(span_secs) } else { Duration::MAX };
+    let validity = view.ttl_of(service).min(known_for).min(span);
     let is_limited = service != EntityType::Auth && secret.key.kind() == CryptoKind::Aes;
     let kind = if is_limited { CryptoKind::Aes } else { like.kind() };
     let session_key = generate_key(kind, owner.wall, rng);

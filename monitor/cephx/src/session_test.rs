@@ -64,9 +64,9 @@ fn a_ticket_does_not_outlive_its_rotating_secret() {
     let (_, client) = log_in(&view, &admin(), &key(CryptoKind::Aes256k, 1));
     assert!(!client.tickets.is_empty());
     for ticket in &client.tickets {
-        let newest = view.rotating[&ticket.service].secrets.values().next_back().unwrap();
-        assert_eq!(ticket.validity, newest.expires.to_duration() - at(NOW).to_duration());
-        assert!(ticket.validity >= before && ticket.validity <= before * 3);
+        let (_, current) = view.rotating[&ticket.service].current(at(NOW)).unwrap();
+        assert_eq!(ticket.validity, current.expires.to_duration() - current.key.created().to_duration());
+        assert_eq!(ticket.validity, before * 2);
     }
     assert_eq!(client.auth.validity, view.ttl.auth);
 }
