@@ -73,7 +73,7 @@ const SYNC_KEYS: usize = 4000;
 const SYNC_PAYLOAD_KEYS: &str = "mon_sync_max_payload_keys";
 
 impl State {
-    /// A quorum with a ceph-mon does not pause.
+    /// A ceph-mon joins no quorum that is paused.
     pub(super) fn occurs_in(self, quorum: Quorum) -> bool {
         self != Self::Pause || quorum == Quorum::Native
     }
@@ -135,8 +135,9 @@ impl Active {
             Self::LowDisk { victims, unreported } => {
                 for index in victims.iter() {
                     let free = cluster.monitors[*index].disk.leave_free(LOW_DISK_PERMILLE)?;
+                    // ceph-mon frees space whenever it compacts its store, and its disk is then filled again.
                     ensure!(
-                        free < CRITICAL_PERMILLE,
+                        free < CRITICAL_PERMILLE || cluster.monitors[*index].kind == Kind::CephMon,
                         "{} had {free} thousandths free",
                         cluster.describe(*index)
                     );
