@@ -2,6 +2,7 @@
 
 pub(crate) mod ceph_mon;
 pub(crate) mod groups;
+pub(crate) mod recovery;
 
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
@@ -56,7 +57,9 @@ pub(crate) enum Action {
     /// Write a crash report for the signal that has ended the monitor.
     ReportCrash(String),
     /// Keep only these members in the store's newest monmap, optionally at new addresses.
-    ShrinkMonmap { keep: Vec<String>, moved: Vec<(String, SocketAddr)> },
+    ShrinkMonmap { keep: Vec<String>, moved: Vec<(String, SocketAddr)>, is_confirmed: bool },
+    /// End a recovery without its fence and its pause, so that ceph-mon can run the store.
+    AbandonRecovery { is_confirmed: bool },
 }
 
 /// The command line of `mon`.
@@ -105,80 +108,8 @@ pub(crate) enum Command {
         #[arg(long, value_name = "FILE")]
         monmap: Option<PathBuf>,
     },
-    /// Write the newest monmap of a stopped monitor to a file
-    #[command(after_help = "Examples:\n  \
-        mon extract-monmap --name a --ceph-conf /etc/ceph/ceph.conf monmap\n  \
-        mon extract-monmap --name a --data /var/lib/ceph/mon/ceph-a monmap    for monmaptool")]
-    ExtractMonmap {
-        #[command(flatten)]
-        monitor: MonitorArgs,
-        /// File to write
-        file: PathBuf,
-    },
-    /// Inject a monmap into the store of a stopped monitor
-    ///
-    /// If the monmap drops a monitor, the OSD map pauses until the OSDs have confirmed it, as after `mon shrink-monmap`.
-    #[command(after_help = "Examples:\n  \
-        mon inject-monmap --name a --ceph-conf /etc/ceph/ceph.conf monmap\n  \
-        mon inject-monmap --name a --data /var/lib/ceph/mon/ceph-a monmap    to recover quorum")]
-    InjectMonmap {
-        #[command(flatten)]
-        monitor: MonitorArgs,
-        /// File to read
-        file: PathBuf,
-    },
-    /// Remove all but the surviving monitors from a stopped monitor's monmap, after a majority is permanently lost
-    ///
-    /// The survivors then form a quorum by themselves. Updates that only the removed monitors had are lost. If an OSD
-    /// has a newer map than the survivors, the OSD map pauses as after `mon restore`. Run this on every survivor, with the
-    /// same names. It is refused while the cluster has a quorum.
-    #[command(after_help = "Examples:\n  \
-        mon shrink-monmap --name a --data /var/lib/ceph/mon/ceph-a --keep a    only a is left\n  \
-        mon shrink-monmap --name a --ceph-conf /etc/ceph/ceph.conf --keep a,d    two of five are left\n  \
-        mon shrink-monmap --name a --ceph-conf ceph.conf --keep a --moved a=10.1.0.1:3300    a moved")]
-    ShrinkMonmap {
-        #[command(flatten)]
-        monitor: MonitorArgs,
-        /// Names of the survivors, without `mon.`, separated by commas
-        #[arg(long, value_name = "NAMES", value_delimiter = ',', required = true)]
-        keep: Vec<String>,
-        /// New msgr2 addresses of the survivors, separated by commas, if they all moved to another network
-        #[arg(long, value_name = "NAME=IP:PORT", value_delimiter = ',', value_parser = moved)]
-        moved: Vec<(String, SocketAddr)>,
-    },
-    /// Create the data directory of a monitor from a backup, when all stores are lost
-    ///
-    /// Run it for every monitor, with the same backup and the same --member flags. The OSD map then stays paused until every
-    /// OSD has reported; see `mon restore-maps`. It is refused while the cluster has a quorum.
-    #[command(after_help = "Examples:\n  \
-        mon restore --name a --ceph-conf /etc/ceph/ceph.conf /srv/backups/NAME.backup\n  \
-        mon restore --name d --member d=10.1.0.1 NAME.backup    one monitor, at a new address")]
-    Restore {
-        #[command(flatten)]
-        monitor: MonitorArgs,
-        /// Path or S3 URL of the backup
-        backup: String,
-        /// A monitor of the restored cluster; repeat for each one. Defaults to the monitors in the backup
-        #[arg(long, value_name = "NAME=ADDRESS", value_parser = member)]
-        member: Vec<(String, AddrVec)>,
-    },
-    /// Build a new store from the readable part of a damaged one, when no monitor has an intact store
-    ///
-    /// Keeps the damaged store beside the new one, and prints what is lost. The OSD map is then paused as after `mon
-    /// restore`. An intact store is left unchanged.
-    #[command(after_help = "Examples:\n  \
-        mon salvage --name a --ceph-conf /etc/ceph/ceph.conf --setuser ceph --setgroup ceph\n  \
-        mon salvage --name a --data /var/lib/ceph/mon/ceph-a")]
-    Salvage {
-        #[command(flatten)]
-        monitor: MonitorArgs,
-        /// Directory from `ceph-objectstore-tool --op update-mon-db`, from which lost OSD maps are taken
-        #[arg(long, value_name = "DIR")]
-        maps: Option<PathBuf>,
-        /// Drop all OSD maps up to a lost one. An OSD that has missed them must be wiped before it starts
-        #[arg(long)]
-        yes_i_really_mean_it: bool,
-    },
+    #[command(flatten)]
+    Recovery(recovery::Command),
     ExportKeys(crate::export_keys::ExportKeysArgs),
     /// List what would not work if a running Ceph cluster moved to moncluster
     ///
@@ -423,22 +354,6 @@ fn option_flag(row: &'static Row) -> Arg {
         Kind::Text => arg.value_name("VALUE"),
         Kind::Secret => arg.value_name("SECRET"),
     }
-}
-
-/// Parses `NAME=ADDRESS`, with the address as in `mon_host`.
-fn member(text: &str) -> Result<(String, AddrVec), String> {
-    let parts = text.split_once('=').filter(|(name, _)| !name.is_empty());
-    let (name, address) = parts.ok_or("expected NAME=ADDRESS, such as a=10.0.0.1 or a=v2:10.0.0.1:3300")?;
-    Ok((
-        name.into(),
-        mon_daemon::config::address::parse_addrs(address, true).map_err(|error| error.to_string())?,
-    ))
-}
-
-/// Parses `NAME=IP:PORT`.
-fn moved(text: &str) -> Result<(String, SocketAddr), String> {
-    let parts = text.split_once('=').and_then(|(name, socket)| Some((name.to_owned(), socket.parse().ok()?)));
-    parts.ok_or_else(|| "expected NAME=IP:PORT, with an IPv6 address in brackets".to_owned())
 }
 
 #[cfg(test)]

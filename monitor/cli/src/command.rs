@@ -18,7 +18,6 @@ use mon_daemon::config::Settings;
 use mon_daemon::exit::{Exit, Failed};
 use mon_daemon::offline::mkfs;
 use mon_daemon::offline::mkfs::MkfsOutcome;
-use mon_daemon::offline::salvage::LostMaps;
 use mon_daemon::startup::detach;
 use mon_daemon::startup::host;
 use mon_daemon::startup::run;
@@ -40,18 +39,11 @@ pub(crate) fn main() -> Result<Exit, Failed> {
             perform(Action::Run { foreground: !background, force_sync: false }, &monitor.options()?)
         }
         Command::Mkfs { monitor, monmap } => perform(Action::Mkfs { monmap }, &monitor.options()?),
-        Command::ExtractMonmap { monitor, file } => perform(Action::ExtractMonmap(file), &monitor.options()?),
-        Command::InjectMonmap { monitor, file } => perform(Action::InjectMonmap(file), &monitor.options()?),
-        Command::ShrinkMonmap { monitor, keep, moved } => {
-            perform(Action::ShrinkMonmap { keep, moved }, &monitor.options()?)
-        }
-        Command::Salvage { monitor, maps: source, yes_i_really_mean_it: may_drop } => {
-            perform(Action::Salvage(LostMaps { source, may_drop }), &monitor.options()?)
+        Command::Recovery(command) => {
+            let (action, monitor) = command.into_action();
+            perform(action, &monitor.options()?)
         }
         Command::ExportKeys(args) => crate::export_keys::run(&args),
-        Command::Restore { monitor, backup, member } => {
-            perform(Action::Restore { backup, members: member }, &monitor.options()?)
-        }
         Command::Ctl(ctl) => {
             match ctl::run(ctl, &mut std::io::stdout().lock()) {
                 // The reader closed the pipe.
@@ -70,8 +62,9 @@ pub(crate) fn main() -> Result<Exit, Failed> {
         Command::Bench(args) => run_bench(args),
         Command::Dev(arguments) => dev::run(arguments),
         Command::Completions { shell } => {
-            clap_complete::generate(shell, &mut Cli::command(), "mon", &mut std::io::stdout());
-            Ok(Exit::Success)
+            let mut script = Vec::new();
+            clap_complete::generate(shell, &mut Cli::command(), "mon", &mut script);
+            print_all(&script)
         }
         Command::Man { folder } => {
             let written = std::fs::create_dir_all(&folder)
@@ -143,7 +136,12 @@ fn show_config(name: Option<&str>, options: &Options) -> Result<Exit, Failed> {
         })?,
         None => options.show_all().map(|(name, value)| format!("{name} = {value}\n")).collect(),
     };
-    match std::io::stdout().write_all(text.as_bytes()) {
+    print_all(text.as_bytes())
+}
+
+/// The reader may close the pipe early.
+fn print_all(text: &[u8]) -> Result<Exit, Failed> {
+    match std::io::stdout().write_all(text) {
         Err(error) if error.kind() != ErrorKind::BrokenPipe => Err(Failed::new(Exit::Failure, error)),
         Ok(()) | Err(_) => Ok(Exit::Success),
     }
@@ -182,7 +180,10 @@ fn perform(action: Action, options: &Options) -> Result<Exit, Failed> {
         Action::Salvage(maps) => recovery::salvage(&settings, &maps)?,
         Action::ExtractMonmap(path) => recovery::extract_monmap(&settings, &path)?,
         Action::InjectMonmap(path) => recovery::inject_monmap(&settings, &path)?,
-        Action::ShrinkMonmap { keep, moved } => recovery::shrink_monmap(&settings, &keep, &moved)?,
+        Action::ShrinkMonmap { keep, moved, is_confirmed } => {
+            recovery::shrink_monmap(&settings, &keep, &moved, is_confirmed)?;
+        }
+        Action::AbandonRecovery { is_confirmed } => recovery::abandon(&settings, is_confirmed)?,
     }
     Ok(Exit::Success)
 }

@@ -12,7 +12,7 @@ use mon_daemon::offline::private_copy::PrivateCopy;
 /// Write the readable cephx and dm-crypt keys of a stopped monitor's store, or of a backup, to a new directory
 ///
 /// Works on a store that `mon salvage` rejects, and does not change it. Needs space for a copy under TMPDIR, by default
-/// /var/tmp. The file `keyring` is for `ceph auth import`. Each other file has the path and the value of a config-key.
+/// /var/tmp. The file `keyring` has the cephx keys. Each other file has the path and the value of a config-key.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Examples:\n  \
     mon export-keys /var/lib/ceph/mon/ceph-a --to /srv/keys\n  \
@@ -63,6 +63,10 @@ pub(crate) fn run(args: &ExportKeysArgs) -> Result<Exit, Failed> {
     }
     let (cephx, dm_crypt) = (keys.keyring.entities.len(), keys.dm_crypt.len() - failures);
     println!("exported {cephx} cephx keys and {dm_crypt} dm-crypt keys to {to}");
+    println!(
+        "if the source is older than the cluster's store, add only the keys that you miss: `ceph auth import` would revert \
+         newer keys, and restore revoked ones"
+    );
     Ok(if failures == 0 { Exit::Success } else { Exit::Failure })
 }
 

@@ -1,4 +1,4 @@
-//! The commands that recover a stopped monitor: restore, salvage, and changes of its monmap.
+//! The commands that recover a stopped monitor: restore, salvage, changes of its monmap, and the way back to ceph-mon.
 
 use std::net::SocketAddr;
 use std::path::Path;
@@ -14,6 +14,7 @@ use mon_store::KvStore;
 use mon_types::addr::AddrVec;
 use mon_types::encode::{Decode, Encode};
 use mon_types::features::MonFeatures;
+use mon_types::kv::KvRead;
 use mon_types::monmap::MonMap;
 use mon_types::release::Release;
 
@@ -32,6 +33,46 @@ pub(crate) fn restore(
     }
     let epoch = summary.manifest.osdmap_epoch;
     println!("the OSD map is paused at epoch {epoch}: start the monitors, then see `ceph health detail`");
+    warn_of_ceph_mon(settings)
+}
+
+/// Prints what to run if this host's unit would start ceph-mon on a store that it refuses.
+fn warn_of_ceph_mon(settings: &Settings) -> Result<(), Failed> {
+    if mon_core::restore::is_marked(&mon_rocksdb::peek(&settings.data)?)? {
+        eprintln!(
+            "mon: only moncluster can run this store until the recovery has ended; ceph-mon refuses it"
+        );
+        if let Some(advice) = crate::takeover::advice_for_ceph_mon_unit(&settings.name) {
+            eprintln!("mon: warning: {advice}");
+        }
+    }
+    Ok(())
+}
+
+pub(crate) fn abandon(settings: &Settings, is_confirmed: bool) -> Result<(), Failed> {
+    let peeked = mon_rocksdb::peek(&settings.data)?;
+    check::check(&peeked, settings.fsid, settings.release)?;
+    let cluster = release::of_cluster(&peeked, &settings.data)?;
+    let Some(write) = mon_core::restore::abandon(&peeked)? else {
+        println!("no recovery is in progress, and ceph-mon can run the store: left unchanged");
+        return Ok(());
+    };
+    drop(peeked);
+    println!(
+        "ceph-mon does not pause the OSD map. If an OSD has a newer map than this store, epochs and pool IDs are issued a \
+         second time: newer pools are lost, and their objects appear in other pools. An old monitor that returns may \
+         overwrite this store, unless moncluster has had a quorum on it"
+    );
+    if !is_confirmed {
+        let message =
+            "nothing was changed: finish the recovery with moncluster, or pass --yes-i-really-mean-it";
+        return Err(Failed::new(Exit::Failure, message));
+    }
+    mon_rocksdb::open(&settings.data, release::table_format(settings, cluster))?.apply(&[write], true)?;
+    println!(
+        "ceph-mon can run the store: repeat this on every recovered monitor. A file system that is not joinable needs \
+         `ceph fs set NAME joinable true`"
+    );
     Ok(())
 }
 
@@ -82,7 +123,7 @@ pub(crate) fn salvage(settings: &Settings, maps: &LostMaps) -> Result<(), Failed
         );
     }
     println!("the OSD map is paused as after a restore: start the monitor, then see `ceph health detail`");
-    Ok(())
+    warn_of_ceph_mon(settings)
 }
 
 /// Prints the unreadable ranges of a store.
@@ -140,6 +181,12 @@ pub(crate) fn inject_monmap(settings: &Settings, path: &Path) -> Result<(), Fail
             ),
         ));
     }
+    // Tools also inject into a new store, so this cannot be refused.
+    if let Some(why) = lack_of_sync(settings)?
+        && monmap.size() < stored_monmap(settings)?.size()
+    {
+        eprintln!("mon: warning: {why}: unless another member has them, it will serve an empty cluster");
+    }
     inject(settings, monmap)
 }
 
@@ -147,12 +194,17 @@ pub(crate) fn shrink_monmap(
     settings: &Settings,
     survivors: &[String],
     moved: &[(String, SocketAddr)],
+    is_confirmed: bool,
 ) -> Result<(), Failed> {
     let monmap = stored_monmap(settings)?;
     let smaller = monmap_store::shrink(&monmap, &settings.name, survivors, moved);
     match smaller.map_err(|why| Failed::new(Exit::Failure, why))? {
         Some(smaller) if smaller.size() == monmap.size() => inject(settings, smaller),
         Some(smaller) => {
+            if let Some(why) = lack_of_sync(settings)?.filter(|_| !is_confirmed) {
+                let way_on = "keep another survivor or restore a backup, or pass --yes-i-really-mean-it";
+                return Err(Failed::new(Exit::Failure, format!("{why}: nothing was changed; {way_on}")));
+            }
             let key = keyring_file::mon_key(&settings.keyring, &settings.data).unwrap_or_default();
             let advice = "start this monitor again, and remove lost ones with `ceph mon rm`";
             live_quorum::ensure_lost(settings, &key, (&monmap, &smaller), advice)?;
@@ -162,9 +214,19 @@ pub(crate) fn shrink_monmap(
         // For example a retry after an attempt whose result was not seen.
         None => {
             println!("the monmap is already shrunk: left unchanged at epoch {}", monmap.epoch);
-            Ok(())
+            warn_of_ceph_mon(settings)
         }
     }
+}
+
+/// Returns why a quorum of this store alone would lack the cluster's data.
+fn lack_of_sync(settings: &Settings) -> Result<Option<String>, Failed> {
+    let store = mon_rocksdb::peek(&settings.data)?;
+    let is_empty = store.read_version("paxos", "last_committed")?.0 == 0;
+    let is_lacking = is_empty || store.read("mon_sync", "in_sync")?.is_some();
+    let name = &settings.name;
+    Ok(is_lacking
+        .then(|| format!("mon.{name} has never completed a sync, and lacks the cluster's maps and keys")))
 }
 
 fn inject(settings: &Settings, mut monmap: MonMap) -> Result<(), Failed> {
@@ -181,7 +243,8 @@ fn inject(settings: &Settings, mut monmap: MonMap) -> Result<(), Failed> {
         monmap.persistent_features = current | (monmap.persistent_features & MonFeatures::all(release));
     }
     let (injected, transaction) = monmap_store::inject_transaction(&store, monmap)?;
-    store.apply(&[transaction], true)?;
+    mon_daemon::offline::apply_change(&store, transaction)?;
+    drop(store);
     println!("injected as monmap epoch {}, with {}", injected.epoch, injected.ranks.join(", "));
-    Ok(())
+    warn_of_ceph_mon(settings)
 }

@@ -27,7 +27,7 @@ use mon_types::entity::EntityName;
 use self::problems::{Facts, SetOption};
 
 pub(crate) use self::switch::{SwitchArgs, switch};
-pub(crate) use self::systemd::Program;
+pub(crate) use self::systemd::{Program, advice_for_ceph_mon_unit};
 
 #[derive(Debug, Args)]
 struct ClusterArgs {

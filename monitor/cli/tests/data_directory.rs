@@ -209,6 +209,15 @@ fn injection_increments_the_epoch() {
 }
 
 #[test]
+fn a_store_that_has_never_synced_is_not_shrunk() {
+    let folder = Folder::new();
+    assert_eq!(folder.mkfs(&["--mon-host", "10.0.0.1,10.0.0.2"]).0, 0);
+    let data = folder.path("a");
+    let shrink = ["shrink-monmap", "-n", "a", "--data", &data, "--keep", "a", "--dns-srv-name="];
+    expect(mon(&shrink), 1, "never completed a sync");
+}
+
+#[test]
 fn invalid_input_has_specific_exit_codes() {
     let folder = Folder::new();
     expect(mon(&["mkfs"]), 2, "--name");

@@ -80,12 +80,16 @@ fn two_of_five_form_a_quorum_after_shrink_monmap() {
         command.args(arguments);
         command
     };
+    let is_marked = |name: &str| {
+        mon_core::restore::is_marked(&mon_rocksdb::peek(&dev.path(&format!("mon.{name}"))).unwrap()).unwrap()
+    };
     for name in ["a", "d"] {
         let data = dev.path(&format!("mon.{name}"));
         let mut shrink = mon(&["shrink-monmap", "--name", name, "--keep", "a,d", "--data"]);
         let output = shrink.arg(&data).output().unwrap();
         let text = String::from_utf8_lossy(&output.stdout).into_owned();
         assert!(output.status.success() && text.ends_with(", with a, d\n"), "{output:?}");
+        assert!(text.contains("no quorum answers at 127.0.0.1:") && is_marked(name), "{output:?}");
         // A second run, as after an interrupted job, changes nothing.
         let again = shrink.output().unwrap();
         assert!(String::from_utf8_lossy(&again.stdout).contains("left unchanged"), "{again:?}");
@@ -105,6 +109,15 @@ fn two_of_five_form_a_quorum_after_shrink_monmap() {
     for mut survivor in survivors {
         assert!(survivor.wait().unwrap().success());
     }
+    assert!(!is_marked("a") && !is_marked("d"));
+
+    // A second recovery is given up, so that ceph-mon can run the store.
+    let succeeds = |words: &[&str]| {
+        mon(words).args(["--name", "a", "--data"]).arg(dev.path("mon.a")).output().unwrap().status.success()
+    };
+    assert!(succeeds(&["shrink-monmap", "--keep", "a"]));
+    assert!(!succeeds(&["abandon-recovery"]) && is_marked("a"));
+    assert!(succeeds(&["abandon-recovery", "--yes-i-really-mean-it"]) && !is_marked("a"));
 }
 
 #[test]

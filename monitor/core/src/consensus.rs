@@ -16,7 +16,8 @@ mod disks;
 mod divergence;
 mod election;
 mod election_cause;
-mod fence;
+pub(crate) mod feature_set;
+pub(crate) mod fence;
 mod hung_disk;
 mod learner;
 mod leaving;
@@ -48,6 +49,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use mon_types::addr::AddrVec;
+use mon_types::features::MonFeatures;
 use mon_types::id::Fsid;
 use mon_types::kv::{KvRead, Transaction};
 use rand::SeedableRng;
@@ -104,6 +106,8 @@ pub struct Consensus {
     pub(crate) histories: Histories,
     pub(crate) fence: fence::Fence,
     pub(crate) rivals: rivals::Rivals,
+    /// The monmap's features and the mark of a recovery, as this process has last stored them.
+    pub(crate) stored_features: Option<(MonFeatures, bool)>,
     pub(crate) timecheck: Timecheck,
     pub(crate) scrub: Scrub,
     pub(crate) view: Option<QuorumView>,
@@ -168,7 +172,8 @@ impl Consensus {
             forced_sync: ForcedSync::default(),
             histories: Histories::default(),
             fence: fence::Fence::load(store)?,
-            rivals: rivals::Rivals::default(),
+            rivals: rivals::Rivals::load(store)?,
+            stored_features: None,
             timecheck: Timecheck::default(),
             scrub: Scrub::default(),
             map_from_cluster: known,

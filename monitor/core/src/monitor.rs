@@ -119,7 +119,7 @@ fn route(
     match event {
         Event::Started => {
             operations.refresh(cx)?;
-            consensus.set_paused(cx, operations.is_paused());
+            consensus.set_paused(cx, operations.is_paused())?;
             consensus.set_monmap(cx, operations.monmap(), operations.learners())?;
             consensus.set_served_at(crate::restore::last_activity(cx.store).unwrap_or_default());
             consensus.start(cx)
@@ -266,6 +266,7 @@ fn run_until_idle(
         // A prepared operation may need a confirmed read or a consensus command instead of a value.
         busy |= operations.needs_read() || operations.has_consensus_commands();
         if !busy {
+            consensus.store_features(cx, operations.monmap())?;
             operations.release_replies(cx);
             operations.set_disk_hung(cx, consensus.is_disk_hung());
             operations.publish(cx, consensus);
@@ -311,13 +312,13 @@ fn apply(
                     operations.delay_batch_until(cx.now.mono + interval);
                 }
             }
-            consensus.set_paused(cx, operations.is_paused());
+            consensus.set_paused(cx, operations.is_paused())?;
             consensus.set_monmap(cx, operations.monmap(), operations.learners())
         }
         Outcome::StoreReplaced { anew } => {
             operations.forget_maps(anew);
             operations.refresh(cx)?;
-            consensus.set_paused(cx, operations.is_paused());
+            consensus.set_paused(cx, operations.is_paused())?;
             consensus.set_monmap(cx, operations.monmap(), operations.learners())
         }
         Outcome::ReadReady(id) => operations.read_ready(cx, id),

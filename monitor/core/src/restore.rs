@@ -5,6 +5,7 @@
 //! known to be behind also gets [`complete`], before it runs.
 
 mod keys;
+mod mark;
 mod salvage;
 
 use mon_types::encode::{Decode, Encode};
@@ -16,7 +17,9 @@ use mon_types::mgrmap::MgrMap;
 use mon_types::time::UTime;
 
 pub use self::keys::{ReadableKeys, readable_keys};
+pub use self::mark::{abandon, drop_leftovers, mark};
 pub use self::salvage::{replay_log, trim_to_gaps};
+pub use crate::consensus::feature_set::is_marked;
 use crate::consensus::{is_fenced, request_fence, sync};
 use crate::effect::Halt;
 pub use crate::service::osd::restore::{DroppedEpochs, rebuild_osdmaps};
@@ -27,7 +30,7 @@ use crate::status::BackupDigest;
 /// An OSD acknowledges a write without applying it if its PG log has the same client ID and transaction ID. A
 /// client's ID is its global ID, and that of an MDS is its rank and the FSMap epoch in which it got the rank.
 ///
-/// These counts are skipped offline, for a quorum with a ceph-mon, which sets no fence.
+/// These counts are skipped offline, for a store that is handed to ceph-mon before it has a fence.
 const GLOBAL_IDS_SKIPPED: u64 = 1_000_000_000;
 const FSMAP_EPOCHS_SKIPPED: u64 = 1_000_000;
 /// More FSMap epochs than a cluster creates per second on average. An MDS keeps one in 31 bits, which last until 2056.
@@ -86,7 +89,7 @@ pub fn complete(store: &dyn KvRead, mut value: Transaction) -> Result<Transactio
 ///
 /// # Errors
 /// When the store is damaged.
-pub fn finish(store: &dyn KvRead, epoch: MapEpoch) -> Result<Transaction, Halt> {
+pub fn finish(store: &dyn KvRead, epoch: MapEpoch, now: UTime) -> Result<Transaction, Halt> {
     let mut value = Transaction::new();
     // A store that `ceph-monstore-tool` has rebuilt lacks some services.
     let has = |service| Versions::read(store, service).map(|versions| versions.last.0 > 0);
@@ -102,6 +105,9 @@ pub fn finish(store: &dyn KvRead, epoch: MapEpoch) -> Result<Transaction, Halt> 
     }
     let osdmap = osd::restore::newest_map(store)?;
     let is_paused = osd::restore::pause_until_confirmed(store, &osdmap, &mut value)?;
+    if has("auth")? && auth::have_service_keys_expired(store, now)? {
+        osd::restore::warn_of_stale_keys(&osdmap, now, &mut value);
+    }
     if has("mdsmap")? {
         let needs_hold = is_paused && !fs::restore::has_hold(store)?;
         renew_map(store, ("mdsmap", map_epoch), &mut value, |map: &mut FsMap, epoch, value| {

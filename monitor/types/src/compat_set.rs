@@ -5,7 +5,8 @@
 //! FeatureSet: u64 mask | map<u64 id, string name>
 //! ```
 //!
-//! The set grows with the monmap's persistent features and never from the binary alone.
+//! The set grows with the monmap's persistent features and never from the binary alone. Only a recovery adds a feature
+//! that ceph-mon lacks, and removes it again.
 
 use std::collections::BTreeMap;
 
@@ -56,6 +57,10 @@ const PERSISTENT: [(u32, u64, &str); 11] = [
     (32, 32, "nvmeof beacon diff"),
 ];
 
+/// The mark of a recovery. ceph-mon prints the name when it refuses the store.
+const RECOVERING: (u64, &str) =
+    (63, "recovery in progress: start moncluster, or see `mon abandon-recovery --help`");
+
 impl CompatSet {
     /// Returns the set that mkfs writes.
     #[must_use]
@@ -79,7 +84,23 @@ impl CompatSet {
     /// Returns the set of the newest release that moncluster supports.
     #[must_use]
     pub fn supported() -> Self {
-        Self::with_features(MonFeatures::all(Release::Tentacle))
+        let mut set = Self::with_features(MonFeatures::all(Release::Tentacle));
+        set.set_recovering(true);
+        set
+    }
+
+    /// Returns whether the set has the mark of a recovery.
+    #[must_use]
+    pub fn is_recovering(&self) -> bool {
+        self.incompat.name(RECOVERING.0).is_some()
+    }
+
+    /// Adds or removes the mark of a recovery.
+    pub fn set_recovering(&mut self, is_recovering: bool) {
+        match is_recovering {
+            true => self.incompat.insert(RECOVERING.0, RECOVERING.1),
+            false => _ = self.incompat.remove(RECOVERING.0),
+        }
     }
 
     /// Returns the IDs and names of the features in `needed` that a writer requires and `self` lacks.

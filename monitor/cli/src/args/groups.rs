@@ -19,6 +19,7 @@ const GROUPS: [(&str, &[&str]); 7] = [
             "export-keys",
             "extract-monmap",
             "inject-monmap",
+            "abandon-recovery",
         ],
     ),
     ("Test and measure", &["dev", "bench"]),

@@ -236,6 +236,10 @@ pub(super) fn restore_maps(client: &Client, store: &Path, out: &mut impl Write) 
         let (path, map) = match incremental.filter(|bytes| !bytes.is_empty()) {
             Some(incremental) => ("/v1/restore/osdmaps", incremental),
             None => match read(format!("full_{epoch}"))? {
+                // The OSDs have trimmed the epochs in between, so none of them needs the earlier maps.
+                Some(full) if epoch > have + 1 => {
+                    ("/v1/restore/osdmaps?full=true&yes_i_really_mean_it=true", full)
+                }
                 Some(full) => ("/v1/restore/osdmaps?full=true", full),
                 None => continue,
             },

@@ -28,7 +28,7 @@ fn check_answers(
     learners: Result<Option<Value>, String>,
 ) -> Result<Option<String>, String> {
     if health.as_ref().is_ok_and(|health| PAUSES.iter().any(|check| health["checks"].get(check).is_some())) {
-        return Err("the cluster is paused after a recovery, which ceph-mon would ignore: end the pause as `ceph health detail` says".into());
+        return Err("the cluster is paused after a recovery, which ceph-mon would ignore: end the pause as `ceph health detail` says, or stop all monitors and see `mon abandon-recovery --help`".into());
     }
     if learners.as_ref().is_ok_and(|all| all.as_ref().is_some_and(|all| *all != json!([]))) {
         return Err(
@@ -44,6 +44,14 @@ pub(super) fn check_store(data: &Path) -> Result<(), String> {
         Err(damaged @ OpenError::Damaged { .. }) => Err(damaged.to_string()),
         // ceph-mon reports the other errors itself.
         Ok(_) | Err(_) => Ok(()),
+    }
+}
+
+/// Fails if ceph-mon would refuse a stopped monitor's store, because its recovery has not ended.
+pub(super) fn check_mark(data: &Path) -> Result<(), String> {
+    match mon_rocksdb::peek(data).is_ok_and(|store| mon_core::restore::is_marked(&store) == Ok(true)) {
+        true => Err("ceph-mon refuses the store until its recovery has ended: start moncluster, or see `mon abandon-recovery --help`".into()),
+        false => Ok(()),
     }
 }
 

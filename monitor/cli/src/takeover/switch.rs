@@ -228,6 +228,7 @@ impl Switch<'_> {
         let mut doubts = Vec::from_iter(unanswered.map(|why| format!("{why}: {}", rollback::UNCHECKED)));
         // With the flag, the store is not opened, so that no fault in reading it can block the way back.
         if self.running().is_none() && !self.args.yes_i_really_mean_it {
+            rollback::check_mark(&self.local.data)?;
             doubts.extend(rollback::check_store(&self.local.data).err());
         }
         self.insist(if doubts.is_empty() { Ok(()) } else { Err(doubts.join("; ")) })

@@ -100,6 +100,26 @@ pub(super) fn link(name: &str) -> PathBuf {
     format!("/etc/systemd/system/ceph-mon@{name}.service.d/moncluster.conf").into()
 }
 
+/// Returns the commands that make `ceph-mon@NAME.service` run moncluster, if this host has that unit and it runs ceph-mon.
+pub(crate) fn advice_for_ceph_mon_unit(name: &str) -> Option<String> {
+    let unit = Setup::CephMon.unit(name);
+    let (service, _) = match super::unit::Service::load(&super::unit::folders(), name) {
+        Ok(found) => found?,
+        Err(why) => return Some(format!("not checked which program {unit} starts: {why}")),
+    };
+    // In the drop-in image, the program of that name is moncluster.
+    let own = std::env::current_exe().ok();
+    let is_this_program = service.command.first().is_some_and(|path| fs::canonicalize(path).ok() == own);
+    let link = link(name);
+    (!service.runs_moncluster() && !is_this_program && !Setup::OwnUnit.is_enabled(name)).then(|| {
+        format!(
+            "{unit} would start ceph-mon. Before you start it, run:\n  mkdir -p {}\n  ln -s {DROP_IN} {}\n  systemctl daemon-reload",
+            link.with_file_name("").display(),
+            link.display()
+        )
+    })
+}
+
 /// Waits until no other switch runs on this host. The lock ends with this process.
 pub(super) fn lock_host() -> Result<File, String> {
     let failed = |error| format!("cannot lock {LOCK}: {error}");

@@ -197,7 +197,7 @@ impl Consensus {
         {
             return false;
         }
-        let mut ask = MMonSync::new(SyncOp::CookieRecent, 0);
+        let mut ask = self.sync_request(SyncOp::CookieRecent);
         ask.last_committed = overlap_start(until, first.max(self.paxos.first_committed()));
         cx.out.send(peer, ask, None);
         let again = now + self.config.probe_interval * 2;

@@ -13,6 +13,8 @@
 //! No member proposes or accepts anything between committing `v` and restarting its log, so all have the same state
 //! then. A member that misses `v` does a full sync. The epoch comes from the clock, so that a second restore also
 //! overtakes the first, whatever the age of its backup.
+//!
+//! A ceph-mon would neither restart its log nor pause the OSD map. It gets no sync and no vote until both are over.
 
 use std::collections::BTreeSet;
 
@@ -30,6 +32,10 @@ use crate::cx::Cx;
 use crate::effect::{Halt, Level, WriteId};
 
 const KEY: (&str, &str) = ("moncluster", "fence");
+/// The last version before the fence, on the members that have committed it.
+const BASE: (&str, &str) = ("monitor", "fence_base");
+/// The Unix time of the offline step. It differs between the monitors.
+const REQUESTED_AT: (&str, &str) = ("monitor", "fence_requested_at");
 /// The start of 2025 in Unix time.
 const EPOCH_ORIGIN_SECS: u32 = 1_735_689_600;
 /// The lowest epoch of a fence, and the step that is taken if the clock is behind.
@@ -45,12 +51,16 @@ pub(crate) struct Fence {
     pub(super) is_due: bool,
     /// The epoch of the store's fence, or 0 if it has none.
     pub(super) epoch: MapEpoch,
+    /// The last version before that fence, or 0 if it is unknown.
+    base: Version,
     /// The committed monmap epoch at which the store was last checked for a fence.
     checked: MapEpoch,
     /// The pending write that restarts the log.
     pub(super) write: Option<WriteId>,
-    /// While the OSD map is paused: the ceph-mons that wait for a full sync.
-    held_back: Option<BTreeSet<AddrVec>>,
+    /// Whether the OSD map is paused after a recovery.
+    is_paused: bool,
+    /// The ceph-mons that have tried to sync or to vote during the recovery.
+    held_back: BTreeSet<AddrVec>,
 }
 
 /// Makes the next quorum of this store fence off all other histories.
@@ -58,17 +68,42 @@ pub fn request_fence(write: &mut Transaction) {
     write.put_u64(KEY.0, KEY.1, 0);
 }
 
+pub(crate) fn put_request_time(write: &mut Transaction, now: UTime) {
+    write.put_u64(REQUESTED_AT.0, REQUESTED_AT.1, now.sec.into());
+}
+
+pub(crate) fn erase_request(write: &mut Transaction) {
+    write.erase(KEY.0, KEY.1);
+    write.erase(REQUESTED_AT.0, REQUESTED_AT.1);
+}
+
+pub(crate) fn is_requested(store: &dyn KvRead) -> Result<bool, StoreError> {
+    Ok(store.read_u64(KEY.0, KEY.1)? == Some(0))
+}
+
+pub(crate) fn is_requested_by(write: &Transaction) -> bool {
+    let mut request = Transaction::new();
+    request_fence(&mut request);
+    write.ops().iter().any(|op| request.ops().contains(op))
+}
+
 impl Fence {
     pub(super) fn load(store: &dyn KvRead) -> Result<Self, StoreError> {
         // Only a fence trims monmaps.
         let first = u32::try_from(store.read_version("monmap", "first_committed")?.0).unwrap_or(0);
         let epoch = MapEpoch(if is_fenced(MapEpoch(first)) { first } else { 0 });
-        Ok(Self { is_due: store.read_u64(KEY.0, KEY.1)? == Some(0), epoch, ..Self::default() })
+        let base = store.read_version(BASE.0, BASE.1)?;
+        Ok(Self { is_due: is_requested(store)?, epoch, base, ..Self::default() })
     }
 
-    /// Whether the OSD map is paused after a recovery.
-    pub(super) fn is_paused(&self) -> bool {
-        self.held_back.is_some()
+    /// Whether the fence or the end of the pause is still to come.
+    pub(super) fn is_recovering(&self) -> bool {
+        self.is_due || self.is_paused
+    }
+
+    /// Whether the recovered store had reached `last`, a version of the history that the fence has ended.
+    pub(super) fn includes(&self, last: Version) -> bool {
+        last <= self.base && !skips_versions(last, self.base)
     }
 
     /// Whether the store was restored, salvaged or shrunk at some time.
@@ -98,8 +133,8 @@ pub(super) fn skips_versions(old: Version, new: Version) -> bool {
     new.0.saturating_sub(old.0) > VERSIONS_PER_EPOCH
 }
 
-/// Returns the latest time at which the fence of a monmap can have been set.
-pub(super) fn time_of(map: &MonMap) -> UTime {
+/// Returns the time of the recovery that led to a monmap. After later changes, it is the time of the fence.
+pub(crate) fn time_of(map: &MonMap) -> UTime {
     let by_epoch = UTime { sec: map.epoch.0.saturating_add(EPOCH_ORIGIN_SECS + 1), nsec: 0 };
     if is_fenced(map.epoch) { map.changed.min(by_epoch) } else { map.changed }
 }
@@ -116,25 +151,28 @@ fn next_epoch(epoch: MapEpoch, now: UTime) -> MapEpoch {
 }
 
 impl Consensus {
-    /// Proposes the fence if it is due, and returns whether it did. A ceph-mon would not restart its log, so a mixed
-    /// quorum sets no fence. `changes` returns the rest of the value, for the fence's epoch.
+    /// Proposes the fence if it is due, and returns whether it did. `changes` returns the rest of the value, for the
+    /// fence's epoch and time.
     ///
     /// # Errors
     /// When the store is damaged.
     pub fn propose_fence(
         &mut self,
         cx: &mut Cx<'_>,
-        changes: impl FnOnce(&dyn KvRead, MapEpoch) -> Result<Transaction, Halt>,
+        changes: impl FnOnce(&dyn KvRead, MapEpoch, UTime) -> Result<Transaction, Halt>,
     ) -> Result<bool, Halt> {
-        let is_native = || self.view.as_ref().is_some_and(|view| view.all_moncluster);
-        if !self.fence.is_due || !self.can_propose() || !is_native() || self.last_committed().0 == 0 {
+        if !self.fence.is_due || !self.can_propose() || self.last_committed().0 == 0 {
             return Ok(false);
         }
-        let old = self.members.monmap();
-        let mut map =
-            MonMap { epoch: next_epoch(old.epoch, cx.now.wall), changed: cx.now.wall, ..old.clone() };
+        let (old, now) = (self.members.monmap(), cx.now.wall);
+        // The store may have been recovered long before it first ran. The old monitors compare their service with that time.
+        let requested_at =
+            cx.store.read_u64(REQUESTED_AT.0, REQUESTED_AT.1)?.and_then(|it| it.try_into().ok());
+        let changed =
+            requested_at.map_or(now, |sec: u32| now.min(UTime { sec: sec.saturating_add(1), nsec: 0 }));
+        let mut map = MonMap { epoch: next_epoch(old.epoch, now), changed, ..old.clone() };
         map.removed_ranks.clear();
-        let mut value = changes(cx.store, map.epoch)?;
+        let mut value = changes(cx.store, map.epoch, now)?;
         let epoch = u64::from(map.epoch.0);
         let first = cx.store.read_version("monmap", "first_committed")?;
         let last = cx.store.read_version("monmap", "last_committed")?;
@@ -152,8 +190,8 @@ impl Consensus {
         if !is_fenced(epoch) || epoch == self.fence.checked || self.marks.is_half_filled() {
             return Ok(());
         }
-        self.fence =
-            Fence { checked: epoch, held_back: self.fence.held_back.take(), ..Fence::load(cx.store)? };
+        let (is_paused, held_back) = (self.fence.is_paused, std::mem::take(&mut self.fence.held_back));
+        self.fence = Fence { checked: epoch, is_paused, held_back, ..Fence::load(cx.store)? };
         let (last, first) = (self.last_committed(), first_version(epoch));
         if cx.store.read_u64(KEY.0, KEY.1)? != Some(last.0) || self.fence.is_due || last >= first {
             return Ok(());
@@ -169,37 +207,56 @@ impl Consensus {
         write.put_version(log::PREFIX, first, Transaction::new().to_bytes());
         write.put_u64(log::PREFIX, log::FIRST_COMMITTED, first.0);
         log::put_last_committed(&mut write, first);
-        write.erase(KEY.0, KEY.1);
+        erase_request(&mut write);
+        self.fence.base = last.previous();
+        write.put_u64(BASE.0, BASE.1, self.fence.base.0);
         self.fence.write = Some(cx.out.persist(write, true));
         Ok(())
     }
 
-    /// Records whether the OSD map is paused after a recovery. When the pause ends, waiting ceph-mons retry their sync.
-    pub fn set_paused(&mut self, cx: &mut Cx<'_>, is_paused: bool) {
-        if is_paused {
-            self.fence.held_back.get_or_insert_default();
-            return;
-        }
-        for peer in self.fence.held_back.take().into_iter().flatten() {
-            cx.out.send(&peer, MMonSync::new(SyncOp::NoCookie, 0), None);
+    /// Drops the request of a monitor that serves without a fence, because its leader has no request. It would otherwise
+    /// pause the cluster whenever this monitor first leads.
+    pub(super) fn drop_unused_request(&mut self, cx: &mut Cx<'_>) {
+        if self.role == Role::Peon && std::mem::take(&mut self.fence.is_due) {
+            cx.out
+                .log(Level::Warn, "the leader's store was not recovered by `mon`: this quorum sets no fence");
+            let mut write = Transaction::new();
+            erase_request(&mut write);
+            cx.out.persist(write, true);
         }
     }
 
-    /// Returns whether a ceph-mon must wait for its full sync, without which it cannot join. As the leader it would ignore
-    /// the pause. It may sync if this monitor needs it for a quorum, and outranks it.
+    /// Records whether the OSD map is paused after a recovery. When that is over, waiting ceph-mons retry their sync.
+    ///
+    /// # Errors
+    /// When the store is damaged.
+    pub fn set_paused(&mut self, cx: &mut Cx<'_>, is_paused: bool) -> Result<(), StoreError> {
+        if is_paused && !self.fence.is_paused {
+            // The value of a restore, which a peer may have sent, also has the request.
+            self.fence.is_due |= is_requested(cx.store)?;
+        }
+        self.fence.is_paused = is_paused;
+        if !self.fence.is_recovering() {
+            for peer in std::mem::take(&mut self.fence.held_back) {
+                cx.out.send(&peer, MMonSync::new(SyncOp::NoCookie, 0), None);
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns whether a ceph-mon's request for a sync or its election message must be dropped.
     pub(super) fn holds_back_ceph_mon(&mut self, cx: &mut Cx<'_>, peer: &AddrVec) -> bool {
-        let reachable =
-            self.members.others().filter(|(_, it)| self.liveness.is_confirmed_moncluster(&it.addrs));
-        let is_needed = self.view.is_none()
-            && reachable.count() + 1 < self.members.majority()
-            && self.members.rank_of(peer) > self.members.me();
-        let Some(waiting) = self.fence.held_back.as_mut().filter(|_| !is_needed) else { return false };
-        waiting.insert(peer.clone());
-        let text = format!(
-            "the ceph-mon at {peer} cannot join while the OSD map is paused after a recovery: see `ceph osd restore \
-             status`, or run this version of moncluster there"
-        );
-        cx.out.log(Level::Warn, text);
+        if !self.fence.is_recovering() {
+            return false;
+        }
+        self.liveness.suspect(peer);
+        if self.fence.held_back.insert(peer.clone()) {
+            let text = format!(
+                "the ceph-mon at {peer} cannot join before the OSD map's pause after the recovery has ended: see `ceph \
+                 osd restore status`. If the quorum needs that monitor, run this version of moncluster there"
+            );
+            cx.out.log(Level::Warn, text);
+        }
         true
     }
 

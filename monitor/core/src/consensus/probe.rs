@@ -69,7 +69,7 @@ impl Consensus {
     #[must_use]
     pub fn value_interval(&self) -> Option<Duration> {
         let attempts = self.liveness.join_attempts();
-        (attempts > 0 && !self.fence.is_paused())
+        (attempts > 0 && !self.fence.is_recovering())
             .then(|| (VALUE_INTERVAL_STEP * attempts).min(VALUE_INTERVAL_MAX))
     }
 

@@ -101,7 +101,7 @@ impl Consensus {
         self.election_wanted = false;
         self.netsplit = super::netsplit::Netsplit::default();
         self.note_joined(cx);
-        self.rivals.joined_at = Some(cx.now.mono);
+        self.rivals.joined_at = cx.now.mono;
         self.election_cause.quorum_formed();
         let view = QuorumView {
             epoch: elected.epoch,

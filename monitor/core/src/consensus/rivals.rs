@@ -1,20 +1,23 @@
-//! Keeps apart two sets of monitors with one fsid, so that a serving quorum never yields to a recovered or copied store.
+//! Keeps apart two sets of monitors with one fsid. This file gathers the facts, and `rule.rs` decides.
 //!
-//! A recovery assumes that the old quorum is lost. If it is not, Ceph's rules make its members adopt the newer monmap, exit,
-//! or copy the other store. So the two sides are *rivals*: each drops the other's messages, and sends only notices. A notice
-//! is a probe request with the sender's monmap and quorum, which ceph-mon and earlier versions ignore in a request.
-//! Their replies, like the notices, show whether the peer is still a rival, and whether it has a quorum.
+//! A peer that a monitor ignores is its *rival*: the monitor drops its messages, and sends it only notices. A notice is a
+//! probe request with the sender's monmap and quorum, which ceph-mon and earlier versions ignore in a request. Their
+//! replies, like the notices, show whether the peer is still a rival, and whether it has a quorum.
+
+mod rule;
+mod served;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use mon_types::addr::AddrVec;
 use mon_types::id::Version;
-use mon_types::kv::StoreError;
+use mon_types::kv::{KvRead, StoreError};
 use mon_types::message::{MMonProbe, Message, ProbeOp};
-use mon_types::monmap::MonMap;
-use mon_types::time::UTime;
+use mon_types::monmap::{MonInfo, MonMap};
 
+use self::rule::Facts;
+use self::served::Served;
 use crate::bug::{self, Bug};
 use crate::consensus::{Consensus, Role, fence};
 use crate::cx::Cx;
@@ -24,33 +27,21 @@ use crate::effect::{Halt, Level};
 const SILENCE_MAX: Duration = Duration::from_secs(10);
 /// A rival's quorum is reported after this long. A monitor that was suspended claims its old quorum for a moment.
 const REPORT_DELAY: Duration = Duration::from_secs(2);
-/// A quorum that has lasted this long protects its members also after they have left it.
-const SERVING_AFTER: Duration = Duration::from_secs(5);
-/// How long a monitor looks for its own quorum before it yields to a fence. After a restart, an idle cluster log may not
-/// show that this quorum has served since.
-const REJOIN_TIME: Duration = Duration::from_secs(2);
-/// A member with the old history is left alone for this long, in which ceph-mon completes an election. Its first messages
-/// may be from before its quorum formed, because ceph-mon queues them for a peer that is down.
-const OBSERVATION: Duration = Duration::from_secs(12);
-/// The same after the other side was last seen with a quorum. One of its hosts may be rebooting.
-const QUORUM_MEMORY: Duration = Duration::from_secs(900);
 /// Maximum number of rivals outside the monmap that get notices.
 const RIVALS_MAX: usize = 32;
 
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Rivals {
     peers: BTreeMap<AddrVec, Rival>,
-    /// The last time at which this monitor is known to have been in a serving quorum.
-    served_at: UTime,
+    served: Served,
+    /// When `served` was last written.
+    stored_at: Duration,
     /// When this process last joined a quorum.
-    pub(super) joined_at: Option<Duration>,
-    /// When a rival last claimed a quorum.
-    quorum_seen_at: Option<Duration>,
+    pub(super) joined_at: Duration,
 }
 
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Default)]
 struct Rival {
-    since: Duration,
     is_logged: bool,
     heard_at: Duration,
     in_quorum_since: Option<Duration>,
@@ -60,22 +51,22 @@ struct Rival {
 struct Claim<'a> {
     map: &'a MonMap,
     has_quorum: bool,
-    last_committed: Version,
+    /// Only a probe reply has it.
+    last_committed: Option<Version>,
     is_notice: bool,
 }
 
 impl Rivals {
+    pub(super) fn load(store: &dyn KvRead) -> Result<Self, StoreError> {
+        Ok(Self { served: Served::load(store)?, ..Self::default() })
+    }
+
     pub(super) fn is_empty(&self) -> bool {
         self.peers.is_empty()
     }
 }
 
 impl Consensus {
-    /// Records that this monitor was in a quorum at that time. The consensus does not store it.
-    pub fn set_served_at(&mut self, wall: UTime) {
-        self.rivals.served_at = wall.max(self.rivals.served_at);
-    }
-
     /// Returns the monitors that are in another quorum of this fsid.
     pub fn second_quorum(&self) -> impl Iterator<Item = &AddrVec> {
         let serves = |it: &Rival| it.in_quorum_since.is_some_and(|since| it.heard_at >= since + REPORT_DELAY);
@@ -98,28 +89,25 @@ impl Consensus {
         let is_notice = probe
             .is_some_and(|m| m.op == ProbeOp::Probe && m.paxos_first_version.0 == 0 && !encoded.is_empty());
         let has_quorum = probe.is_some_and(|m| !m.quorum.is_empty());
-        let last_committed = probe.map_or(Version(0), |m| m.paxos_last_version);
+        let last_committed = probe.filter(|_| !is_notice).map(|m| m.paxos_last_version);
+        let has_history = probe.is_none_or(|m| m.has_ever_joined) && self.members.me().is_some();
         let map = self.members.decode_if_different(encoded).ok().flatten();
-        let is_rival = match &map {
-            _ if probe.is_some_and(|m| !m.has_ever_joined) || self.members.me().is_none() => false,
-            Some(map) => {
-                let claim = Claim { map, has_quorum, last_committed, is_notice };
-                self.would_displace(cx.now.mono, from, &claim)
-                    || self.would_be_displaced(cx.now.mono, from, &claim)
+        let facts = map.as_ref().filter(|_| has_history).and_then(|map| {
+            let claim = Claim { map, has_quorum, last_committed, is_notice };
+            self.facts_as_recovered(from, &claim).or_else(|| self.facts_as_old(cx.now.mono, from, &claim))
+        });
+        // A probe request has no monmap, and that of a ceph-mon has no version either. The answer to a notice has both.
+        let is_unknown = has_history
+            && encoded.is_empty()
+            && (was_rival
+                || (!self.liveness.lists_this_monitor(from) || self.is_outsider(from))
+                    && self.fence.supersedes(last_committed.unwrap_or_default()));
+        if is_unknown || facts.is_some_and(rule::ignores) {
+            let fenced = map.filter(|map| fence::lies_between(self.members.monmap().epoch, map.epoch));
+            if let Some(map) = fenced.filter(|_| self.is_serving(cx.now.mono)) {
+                self.record_outlived(cx, map.epoch);
             }
-            // A probe request has no monmap. That of a ceph-mon has no version either.
-            None if encoded.is_empty() => {
-                let is_unknown = !self.fence.is_due && !self.liveness.lists_this_monitor(from);
-                was_rival || (is_unknown || self.is_outsider(from)) && self.fence.supersedes(last_committed)
-            }
-            None => false,
-        };
-        if is_rival {
-            // This quorum has outlived that fence, even if the rival's clock is ahead.
-            if let Some(map) = map.filter(|map| fence::is_fenced(map.epoch) && self.is_serving(cx.now.mono)) {
-                self.set_served_at(fence::time_of(&map));
-            }
-            self.record_rival(cx, from, (!encoded.is_empty()).then_some(has_quorum))?;
+            self.record_rival(cx, from, facts, has_quorum)?;
             return Ok(true);
         }
         self.rivals.peers.remove(from);
@@ -131,6 +119,14 @@ impl Consensus {
             && !matches!(self.role, Role::Synchronizing | Role::Learner)
             && let Some(map) = map.filter(|map| probe.is_some_and(|m| self.should_adopt(map, m)))
         {
+            if facts.is_some() {
+                let text = format!(
+                    "the monitor at {from} was recovered after this one last served: yielding to it, and keeping the \
+                     store. If that recovery was a mistake, stop that monitor, and restore this one's monmap with \
+                     `mon inject-monmap`"
+                );
+                cx.out.log(Level::Warn, text);
+            }
             self.adopt_monmap(cx, map)?;
             self.bootstrap(cx, "a peer's monmap is newer")?;
         }
@@ -142,94 +138,85 @@ impl Consensus {
         if self.fence.is_recovered() { self.send_probe(cx, peer) } else { Ok(()) }
     }
 
-    fn is_serving(&self, now: Duration) -> bool {
-        self.view.is_some() && self.rivals.joined_at.is_some_and(|at| now >= at + SERVING_AFTER)
-    }
-
     /// Whether a peer is neither a member nor a learner.
     pub(super) fn is_outsider(&self, peer: &AddrVec) -> bool {
         self.members.rank_of(peer).is_none() && !self.learners.values().any(|learner| learner == peer)
     }
 
-    /// On the recovered side: whether the peer has the old history, and may be serving it. A member that stays without a
-    /// quorum is no rival: it is meant to copy the recovered store.
-    fn would_displace(&self, now: Duration, from: &AddrVec, claim: &Claim<'_>) -> bool {
+    /// Returns the facts if this store was recovered, and the peer has the history from before.
+    fn facts_as_recovered(&self, from: &AddrVec, claim: &Claim<'_>) -> Option<Facts> {
+        let (own, theirs) = (self.members.monmap(), claim.map);
         if self.fence.is_due {
-            let has_served = claim.has_quorum || self.rivals.peers.contains_key(from);
-            // A quorum with a ceph-mon leaves the fence due, and commits monmaps that a member may miss.
-            let lacks_edit = self.rivals.joined_at.is_none() && claim.map.epoch < self.members.monmap().epoch;
-            return self.is_outsider(from) || has_served && lacks_edit;
+            let is_listed = |info: &MonInfo| own.rank_of_addrs(&info.addrs).is_some();
+            let has_same_members = theirs.size() == own.size() && theirs.mons.values().all(is_listed);
+            let lacks_edit = theirs.epoch < own.epoch && !has_same_members;
+            return (lacks_edit || self.is_outsider(from)).then_some(Facts::Unfenced);
         }
-        let is_in_this_quorum = |addrs: &AddrVec| {
-            self.view
-                .as_ref()
-                .zip(self.members.rank_of(addrs))
-                .is_some_and(|(view, rank)| view.members.contains(&rank))
+        let is_on_this_side = |info: &&MonInfo| {
+            self.members.rank_of(&info.addrs).is_some_and(|rank| {
+                Some(rank) == self.members.me()
+                    || self.view.as_ref().is_some_and(|it| it.members.contains(&rank))
+            })
         };
-        let others = claim.map.mons.values().filter(|info| !is_in_this_quorum(&info.addrs));
-        // A peer that was released has shown its monmap.
-        let is_new = || !self.liveness.lists_this_monitor(from);
-        let is_observed = self.rivals.peers.get(from).map_or_else(is_new, |it| now < it.since + OBSERVATION)
-            || self.rivals.quorum_seen_at.is_some_and(|at| now < at + QUORUM_MEMORY);
-        let may_serve = claim.has_quorum || is_observed && others.count() >= claim.map.majority();
-        claim.map.epoch < self.fence.epoch && (may_serve || self.is_outsider(from))
+        (theirs.epoch < self.fence.epoch).then(|| Facts::Fenced {
+            peer_has_quorum: claim.has_quorum,
+            peer_has_nothing_more: claim.last_committed.is_some_and(|last| self.fence.includes(last)),
+            old_majority_remains: theirs.size() - theirs.mons.values().filter(is_on_this_side).count()
+                >= theirs.majority(),
+        })
     }
 
-    /// On the old side: whether the peer's monmap was made without this monitor's quorum, and that quorum was not lost.
-    fn would_be_displaced(&self, now: Duration, from: &AddrVec, claim: &Claim<'_>) -> bool {
+    /// Returns the facts if the peer is ahead, and its monmap may have been made without this monitor's quorum.
+    fn facts_as_old(&self, now: Duration, from: &AddrVec, claim: &Claim<'_>) -> Option<Facts> {
         let (own, theirs) = (self.members.monmap(), claim.map);
         let is_newer = theirs.epoch > own.epoch;
-        let is_ahead = is_newer || claim.has_quorum || claim.last_committed > self.paxos.last_committed();
+        let is_ahead =
+            is_newer || claim.has_quorum || claim.last_committed > Some(self.paxos.last_committed());
         if !self.joined || self.fence.is_due || !is_ahead || bug::is_on(Bug::ServingQuorumYields) {
-            return false;
+            return None;
         }
         let lacks = |addrs: &AddrVec| theirs.rank_of_addrs(addrs).is_none();
         let is_fenced = fence::lies_between(own.epoch, theirs.epoch) || is_newer && claim.is_notice;
-        // A commit renews the time of the last change.
+        // A commit renews the time of the last change, and Ceph's offline tools do not.
         let is_edited = is_newer
             && theirs.changed == own.changed
             && !own.changed.is_zero()
             && own.ranks.iter().any(|name| theirs.rank_of(name).is_none());
         let is_disjoint = lacks(&self.identity.addrs)
             && own.mons.values().filter(|info| lacks(&info.addrs)).count() >= own.majority();
-        if !is_fenced && !is_edited && !is_disjoint {
-            return false;
-        }
         let made_at = if is_fenced { fence::time_of(theirs) } else { theirs.changed };
-        let has_served_since = !made_at.is_zero() && self.rivals.served_at >= made_at;
-        let is_unrelated = is_fenced && lacks(&self.identity.addrs) && self.is_outsider(from);
-        let may_rejoin = is_fenced && self.out_of_quorum_since.is_none_or(|since| now < since + REJOIN_TIME);
-        // Once a majority of the members has changed sides, the old quorum cannot return.
-        let is_loyal = |addrs: &AddrVec| addrs != from && !self.rivals.peers.contains_key(addrs);
-        own.mons.values().filter(|info| is_loyal(&info.addrs)).count() >= own.majority()
-            && (self.is_serving(now)
-                || may_rejoin
-                || is_unrelated
-                || has_served_since && !self.marks.must_sync())
+        let is_loyal = |info: &&MonInfo| info.addrs != *from && !self.rivals.peers.contains_key(&info.addrs);
+        (is_fenced || is_edited || is_disjoint).then(|| Facts::Old {
+            is_stranger: lacks(&self.identity.addrs) && self.is_outsider(from),
+            has_served_since: self.is_serving(now)
+                || self.rivals.served.is_after(theirs.epoch, made_at) && !self.marks.must_sync(),
+            old_majority_remains: own.mons.values().filter(is_loyal).count() >= own.majority(),
+        })
     }
 
-    /// `has_quorum` is `None` if the peer's message had no monmap, so that its answer to the notice decides.
+    /// `facts` is `None` until the peer has answered the notice.
     fn record_rival(
         &mut self,
         cx: &mut Cx<'_>,
         peer: &AddrVec,
-        has_quorum: Option<bool>,
+        facts: Option<Facts>,
+        has_quorum: bool,
     ) -> Result<(), StoreError> {
         let (now, is_new) = (cx.now.mono, !self.rivals.peers.contains_key(peer));
         if is_new && self.rivals.peers.len() >= RIVALS_MAX && self.is_outsider(peer) {
             return Ok(());
         }
-        let new = Rival { since: now, is_logged: false, heard_at: now, in_quorum_since: None };
-        let rival = self.rivals.peers.entry(peer.clone()).or_insert(new);
+        let rival = self.rivals.peers.entry(peer.clone()).or_default();
         rival.heard_at = now;
-        rival.in_quorum_since = (has_quorum == Some(true)).then(|| rival.in_quorum_since.unwrap_or(now));
-        if has_quorum == Some(true) {
-            self.rivals.quorum_seen_at = Some(now);
-        }
-        if has_quorum.is_some() && !std::mem::replace(&mut rival.is_logged, true) {
+        rival.in_quorum_since = has_quorum.then(|| rival.in_quorum_since.unwrap_or(now));
+        if let Some(facts) = facts.filter(|_| !std::mem::replace(&mut rival.is_logged, true)) {
+            let why = match facts {
+                Facts::Unfenced | Facts::Fenced { .. } => "this store was restored or shrunk without it",
+                Facts::Old { .. } => "its store was restored, shrunk or copied without this monitor",
+            };
             let text = format!(
-                "ignoring the monitor at {peer}: its store or this one was restored, shrunk or copied, and both are \
-                 kept. If this lasts, stop the monitors that the OSDs do not use, and recreate them"
+                "ignoring the monitor at {peer}: {why}, and both stores are kept. Compare `mon status` on both hosts, \
+                 stop the monitors that the OSDs do not use, and recreate them"
             );
             cx.out.log(Level::Warn, text);
         }
@@ -240,9 +227,9 @@ impl Consensus {
 
     /// Sends each rival a notice. Runs with every ping.
     pub(super) fn tick_rivals(&mut self, cx: &mut Cx<'_>) -> Result<(), StoreError> {
-        // After a suspension the timer is late, and the quorum may have ended long ago.
-        if self.is_serving(cx.now.mono) && cx.now.mono < self.next_ping + self.config.ping_interval {
-            self.set_served_at(cx.now.wall);
+        if self.is_serving(cx.now.mono) {
+            self.record_service(cx);
+            self.drop_unused_request(cx);
         }
         self.rivals.peers.retain(|_, rival| cx.now.mono < rival.heard_at + SILENCE_MAX);
         self.rivals.peers.keys().try_for_each(|peer| self.send_notice(cx, peer))

@@ -162,6 +162,9 @@ impl Consensus {
             return Ok(());
         }
         self.record_peer_monmap(from, &m.monmap);
+        if PeerInfo::of(&m).is_none() && self.holds_back_ceph_mon(cx, from) {
+            return Ok(());
+        }
         if self.role == Role::Probing
             && self.histories.any_diverged()
             && let Some(peer_info) = PeerInfo::of(&m)

@@ -59,10 +59,7 @@ impl Consensus {
         if kind == Kind::Full && bug::is_on(Bug::WipeBeforeConsent) {
             self.wipe(cx)?;
         }
-        let mut ask = MMonSync::new(op, 0);
-        if !self.config.ceph_mon_rule {
-            ask.last_prefix = FROM_MONCLUSTER.into();
-        }
+        let mut ask = self.sync_request(op);
         ask.last_committed = match kind {
             Kind::Full => self.paxos.last_committed(),
             Kind::Recent => overlap_start(self.paxos.last_committed(), first),
@@ -81,6 +78,11 @@ impl Consensus {
         });
         cx.out.send(provider, ask, None);
         Ok(())
+    }
+
+    pub(super) fn sync_request(&self, op: SyncOp) -> MMonSync {
+        let last_prefix = if self.config.ceph_mon_rule { "" } else { FROM_MONCLUSTER };
+        MMonSync { last_prefix: last_prefix.into(), ..MMonSync::new(op, 0) }
     }
 
     /// Wipes the store for a full sync. This waits for the first chunk: a complete store must not be discarded for
@@ -108,7 +110,9 @@ impl Consensus {
 
     pub(crate) fn handle_sync(&mut self, cx: &mut Cx<'_>, from: &AddrVec, m: MMonSync) -> Result<(), Halt> {
         match m.op {
-            SyncOp::CookieFull if m.last_prefix != FROM_MONCLUSTER && self.holds_back_ceph_mon(cx, from) => {
+            SyncOp::CookieFull | SyncOp::CookieRecent
+                if m.last_prefix != FROM_MONCLUSTER && self.holds_back_ceph_mon(cx, from) =>
+            {
                 Ok(())
             }
             SyncOp::CookieFull => self.open_provider(cx, from, Kind::Full, &m),

@@ -44,7 +44,7 @@ pub(crate) use self::global_id::{
 pub(crate) use self::handshake::{force_publish, renew};
 pub(crate) use self::pending_key::used_pending_key;
 pub(crate) use self::redact::{redact_keys, restore_keys};
-pub(crate) use self::stored::skip_global_ids;
+pub(crate) use self::stored::{have_service_keys_expired, skip_global_ids};
 
 use self::checks::Findings;
 pub use self::mon_key::stored_mon_key;

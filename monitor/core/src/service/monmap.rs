@@ -155,7 +155,6 @@ impl Service for Monmap {
 
     fn after_refresh(here: &mut LocalContext<'_>, changed: &Changed) -> Result<(), Halt> {
         if changed.contains(&Self::NAME) {
-            features::store_required(here)?;
             join::send_join_if_needed(here);
             here.request_upkeep();
         }

@@ -102,6 +102,8 @@ pub(crate) struct Committed {
     pause: Option<restore::Pause>,
     /// Set during a pause for which no OSD has shown a reason yet.
     unconfirmed: Option<restore::Unconfirmed>,
+    /// Set after a recovery from a store whose service keys had expired.
+    stale_keys: Option<restore::StaleKeys>,
 }
 
 impl Committed {
@@ -262,7 +264,7 @@ impl Service for Osd {
 
     fn refresh(map: &mut Arc<Committed>, live: &mut Live, cx: &mut Cx<'_>) -> Result<bool, Halt> {
         let is_new = load::refresh(map, !live.is_all_moncluster, cx)?;
-        Ok(restore::refresh(map, cx)? || is_new)
+        Ok(restore::refresh(map, is_new, cx)? || is_new)
     }
 
     fn after_refresh(here: &mut LocalContext<'_>, changed: &Changed) -> Result<(), Halt> {
@@ -336,7 +338,7 @@ impl Service for Osd {
 
     fn health_checks(round: &Round<'_>) -> HealthCheckMap {
         let mut checks = health::checks(&round.view, &round.view.maps.osd);
-        restore::check(&round.view.maps.osd, &mut checks);
+        restore::check(round, &mut checks);
         checks
     }
 }

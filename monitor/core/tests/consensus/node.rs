@@ -224,7 +224,7 @@ impl Node {
     ) -> Result<(), Halt> {
         loop {
             let outcomes = consensus.take_outcomes();
-            if outcomes.is_empty() && !consensus.propose_fence(cx, |_, _| Ok(Transaction::new()))? {
+            if outcomes.is_empty() && !consensus.propose_fence(cx, |_, _, _| Ok(Transaction::new()))? {
                 assert_eq!(consensus.check_invariants(), Ok(()), "{:?}", consensus.role());
                 return Ok(());
             }

@@ -17,7 +17,8 @@ use crate::exit::{Exit, Failed};
 const TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Fails if a quorum answers at an address of the `old` monmap or of `mon_host`. The quorum that other monitors have
-/// formed with the `new` monmap does not count. `advice` says what to do instead.
+/// formed with the `new` monmap does not count. `advice` says what to do instead. Silence is how a lost quorum looks, so
+/// the addresses that do not answer are only listed.
 pub fn ensure_lost(
     settings: &Settings,
     key: &CryptoKey,
@@ -33,6 +34,7 @@ pub fn ensure_lost(
     let runtime = runtime.map_err(|error| Failed::new(Exit::Failure, error))?;
     let asked =
         sockets.iter().map(async |socket| tokio::time::timeout(TIMEOUT, ask(*socket, key, old)).await);
+    let mut silent = Vec::new();
     for (socket, answer) in sockets.iter().zip(runtime.block_on(futures::future::join_all(asked))) {
         match answer {
             Ok(Ok(live)) if !is_recovered(&live, old, new) => {
@@ -47,8 +49,15 @@ pub fn ensure_lost(
                 "mon: warning: a monitor runs at {socket}, and rejects the key of mon., so its quorum was not checked: \
                  stop it if it belongs to this cluster"
             ),
-            Ok(_) | Err(_) => {}
+            Ok(Ok(_)) => {}
+            Ok(Err(_)) | Err(_) => silent.push(socket.to_string()),
         }
+    }
+    if !silent.is_empty() {
+        println!(
+            "no quorum answers at {}: continuing, which is wrong if one is only unreachable",
+            silent.join(", ")
+        );
     }
     Ok(())
 }

@@ -20,7 +20,6 @@ use mon_types::addr::AddrVec;
 use mon_types::crypto_key::CryptoKey;
 use mon_types::encode::Encode;
 use mon_types::features::Features;
-use mon_types::kv::Transaction;
 use mon_types::message::Envelope;
 use mon_types::monmap::{MonInfo, MonMap};
 use serde_json::{Value, json};
@@ -103,7 +102,8 @@ impl<'a> Trial<'a> {
             tiebreaker: Default::default(),
             ..monmap
         };
-        let mut write = Transaction::new();
+        let leftovers = mon_core::restore::drop_leftovers(store).map_err(|halt| halt.to_string())?;
+        let mut write = leftovers.unwrap_or_default();
         write.put("monmap", alone.epoch.0.to_string(), alone.to_bytes());
         write.put_u64("monmap", "last_committed", alone.epoch.0.into());
         write.erase("mon_sync", "latest_monmap");

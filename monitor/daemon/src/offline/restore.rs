@@ -143,7 +143,7 @@ fn complete(store: &RocksStore, monmap: Option<MonMap>) -> Result<MonMap, Failed
     let write = mon_core::restore::complete(store, changes.map(|(_, changes)| changes).unwrap_or_default());
     let mut write = write.map_err(|halt| Failed::new(Exit::StoreDamaged, halt))?;
     write.erase(KEYRING.0, KEYRING.1);
-    store.apply(&[write], true)?;
+    super::apply_change(store, write)?;
     monmap_store::newest(store)?.ok_or_else(no_monmap)
 }
 

@@ -132,7 +132,7 @@ fn build(
     trimmed.extend(rebuild_osdmaps(&store, monmap.fsid, maps)?.map(|first| ("osdmap", first)));
     let last = |service| store.read_version(service, "last_committed").map(|version| version.0);
     let (paxos_version, osdmap_epoch) = (last("paxos")?, last("osdmap")?);
-    store.apply(&[mon_core::restore::complete(&store, Default::default()).map_err(damaged)?], true)?;
+    super::apply_change(&store, mon_core::restore::complete(&store, Default::default()).map_err(damaged)?)?;
     let monmap = load_services(settings, &store)?;
     let (damage, original) = Default::default();
     Ok(Salvaged { damage, method, lost, trimmed, paxos_version, osdmap_epoch, monmap, original })

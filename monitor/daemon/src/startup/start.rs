@@ -130,6 +130,13 @@ pub(crate) fn open(settings: &Settings, resolve: fn(&str) -> Vec<IpAddr>) -> Res
             "ms_bind_msgr1 is false: clients cannot use this monitor's v1 address in the monmap".into(),
         );
     }
+    let leftovers = mon_core::restore::drop_leftovers(&store);
+    if let Some(write) = leftovers.map_err(|halt| Failed::new(Exit::StoreDamaged, halt))? {
+        store.apply(&[write], true)?;
+        notes.push(
+            "a quorum has served since this store was recovered: removed its pending fence and pause".into(),
+        );
+    }
     if !enabled.is_empty() {
         store.apply(&[monmap_store::replace_transaction(&store, monmap)?], true)?;
         notes.push(format!(

@@ -99,7 +99,7 @@ pub(crate) fn restores_with_osds(world: &World) -> Result<()> {
 }
 
 /// Restores at the old addresses without importing maps. The OSD has no newer map, so the cluster resumes
-/// automatically.
+/// automatically. Only then does ceph-mon run the store.
 pub(crate) fn resumes_when_no_osd_is_ahead(world: &World) -> Result<()> {
     let settings = format!("{SETTINGS}{HTTP}osd pool default size = 1\nosd fast shutdown = false\n");
     let plan = Plan { settings: &settings, ..plan(&[("a", Kind::Moncluster)], &world.ceph_root) };
@@ -113,11 +113,19 @@ pub(crate) fn resumes_when_no_osd_is_ahead(world: &World) -> Result<()> {
     cluster.stop("a", Signal::KILL)?;
     fs::remove_dir_all(cluster.data("a"))?;
     restore(&cluster, "a", &[backup["path"].as_str().context("no path")?])?.ok()?;
+    cluster.set_kind("a", Kind::CephMon)?;
+    cluster.start("a")?;
+    ensure!(cluster.reap("a")? == Some(1), "ceph-mon has not refused the store");
+    ensure!(cluster.log("a").contains("recovery in progress"), "{}", cluster.log("a"));
+    cluster.set_kind("a", Kind::Moncluster)?;
     cluster.start("a")?;
     cluster.ceph(&["osd", "restore", "status"])?.prints("osd.0 has not reported")?;
     daemons.start(&cluster, "osd.0")?;
     ensure!(rados(&cluster, &["get", "greeting", "-"], "")?.contains("hello"), "the object is lost");
-    Ok(())
+    cluster.stop("a", Signal::TERM)?;
+    cluster.set_kind("a", Kind::CephMon)?;
+    cluster.start("a")?;
+    cluster.wait_for_quorum(&["a"]).map(drop)
 }
 
 /// Encrypted multipart backups are uploaded to SeaweedFS, expire there, and are restored from there.

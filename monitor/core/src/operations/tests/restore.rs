@@ -9,6 +9,7 @@ use mon_types::id::{MapEpoch, Version};
 use mon_types::kv::{KvRead, Transaction};
 use mon_types::message::osd::Superblock;
 use mon_types::message::{MOSDBeacon, MOSDBoot, MOSDPGCreated, PaxosServiceMessage};
+use mon_types::metadata::LastMetadata;
 use mon_types::monmap::MonMap;
 use serde_json::{Value, json};
 
@@ -38,7 +39,8 @@ pub(super) fn restore(mut world: World) -> World {
 
 /// Commits what a fence with this epoch does, as after `mon shrink-monmap`.
 pub(super) fn fence(mut world: World, epoch: u32) -> World {
-    let mut write = crate::restore::finish(&world.store, MapEpoch(epoch)).unwrap();
+    let mut write =
+        world.with(|_, cx| crate::restore::finish(cx.store, MapEpoch(epoch), cx.now.wall).unwrap());
     let monmap = MonMap { epoch: MapEpoch(epoch), ..world.services.monmap().clone() };
     write.put("monmap", epoch.to_string(), monmap.to_bytes());
     write.put_u64("monmap", "first_committed", epoch.into());
@@ -132,7 +134,11 @@ fn a_full_map_bridges_epochs_that_the_osds_have_trimmed() {
     let (lost, mut world) = lost_and_restored();
     let newest = epoch(&lost);
     assert_eq!(import(&mut world, &stored(&lost, newest), false), EINVAL);
-    assert_eq!(import(&mut world, &stored(&lost, format!("full_{}", newest - 1)), true), 0);
+    let full = stored(&lost, format!("full_{}", newest - 1));
+    assert_eq!(import(&mut world, &full, true), EPERM);
+    assert_eq!(world.store.read_u64("osdmap", "first_committed"), Ok(Some(1)));
+    let confirmed = json!({"prefix": "osd restore import", "full": true, "yes_i_really_mean_it": true});
+    assert_eq!(world.run_with_input(&confirmed, &full).code, 0);
     assert_eq!(import(&mut world, &stored(&lost, newest), false), 0);
     assert_eq!(world.services.osdmap(), lost.services.osdmap());
     assert_eq!(world.store.read_u64("osdmap", "first_committed"), Ok(Some((newest - 1).into())));
@@ -254,6 +260,78 @@ fn a_stale_survivor_pauses_until_the_newer_maps_are_imported() {
     assert!(world.text(&json!({"prefix": "osd restore status"})).contains("`ceph osd restore resume 3`"));
     report(&mut world, 3, newest);
     assert!(!is_paused_after(&mut world, 0));
+}
+
+#[test]
+fn a_long_pause_marks_no_osd_down() {
+    let mut world = fence(with_data(), FENCE);
+    let newest = epoch(&world);
+    assert!(is_paused_after(&mut world, 2000));
+    (0..4).for_each(|osd| beacon(&mut world, osd, newest));
+    assert!(!is_paused_after(&mut world, 0));
+    run_all(&mut world, &[json!({"prefix": "osd unset", "key": "nodown"})]);
+    world.advance_secs(5);
+    assert!((0..4).all(|osd| world.services.osdmap().is_up(OsdId(osd))));
+}
+
+#[test]
+fn health_names_the_osds_that_may_have_newer_service_keys() {
+    for (down_secs, named) in [(3000, 0), (11_000, 4)] {
+        let mut world = with_data();
+        world.lose_quorum();
+        world.advance_secs(down_secs);
+        let mut world = fence(world, FENCE);
+        let newest = epoch(&world);
+        (0..4).for_each(|osd| beacon(&mut world, osd, newest));
+        run_all(&mut world, &[json!({"prefix": "osd set", "key": "nodown"})]);
+        world.advance_secs(5);
+        let detail = |world: &mut World| {
+            let checks = world.json(json!({"prefix": "health", "detail": "detail"}))["checks"].take();
+            checks["AUTH_SERVICE_KEYS_STALE"]["detail"].as_array().map_or(0, Vec::len)
+        };
+        assert_eq!(detail(&mut world), named);
+        (0..10).for_each(|_| world.advance_secs(361));
+        assert_eq!(detail(&mut world), 0);
+        assert_eq!(world.store.read("moncluster", "stale_service_keys"), Ok(None));
+    }
+}
+
+/// Versions 0.2.0 and 0.3.0 set no mark.
+#[test]
+fn a_request_on_which_a_quorum_has_served_is_dropped() {
+    let drops = |world: &World| crate::restore::drop_leftovers(&world.store).unwrap();
+    let apply = |world: &World, write| world.store.apply(&[write], true).unwrap();
+    assert!(drops(&with_data()).is_none());
+
+    let restored = with_data();
+    apply(&restored, crate::restore::complete(&restored.store, Transaction::new()).unwrap());
+    assert!(drops(&restored).is_none(), "the restore is the last value");
+    let (last, mut served) =
+        (restored.store.read_version("paxos", "last_committed").unwrap(), Transaction::new());
+    served.put_version("paxos", last.next(), Transaction::new().to_bytes());
+    served.put_u64("paxos", "last_committed", last.next().0);
+    apply(&restored, served);
+    apply(&restored, drops(&restored).unwrap());
+    assert_eq!(
+        restored.store.scan("moncluster", "", 9).unwrap(),
+        with_data().store.scan("moncluster", "", 9).unwrap()
+    );
+
+    let shrunk = with_data();
+    for (ranks, is_marked, is_dropped) in [(9, false, false), (1, false, true), (1, true, false)] {
+        let mut write = Transaction::new();
+        crate::request_fence(&mut write);
+        let metadata = LastMetadata((0..ranks).map(|rank| (rank, Default::default())).collect());
+        write.put("monitor_store", "last_metadata", metadata.to_bytes());
+        if is_marked {
+            crate::restore::mark(&shrunk.store, Default::default(), &mut write).unwrap();
+        }
+        apply(&shrunk, write);
+        assert_eq!(drops(&shrunk).is_some(), is_dropped);
+    }
+    apply(&shrunk, crate::restore::abandon(&shrunk.store).unwrap().unwrap());
+    assert_eq!(crate::restore::is_marked(&shrunk.store), Ok(false));
+    assert!(crate::restore::abandon(&shrunk.store).unwrap().is_none());
 }
 
 #[test]

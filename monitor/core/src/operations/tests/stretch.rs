@@ -7,6 +7,7 @@ use mon_osdmap::map::StretchMode;
 use mon_types::encode::Encode;
 use mon_types::features::Features;
 use mon_types::id::{Rank, Version};
+use mon_types::kv::Transaction;
 use mon_types::message::osd::Superblock;
 use mon_types::message::{MMgrBeacon, MMonJoin, MMonMgrReport, MOSDBoot, PaxosServiceMessage};
 use mon_types::pgmap::PgMapDigest;
@@ -160,6 +161,25 @@ fn enabling_stretch_mode_checks_its_preconditions() {
     run_all(&mut world, &[set_location("c", "dc3"), enable("c", "spread")]);
     let again = world.run(&enable("c", "spread"));
     assert_eq!((again.code, again.message.as_str()), (-22, "stretch mode is already engaged"));
+}
+
+#[test]
+fn a_site_whose_monitors_were_removed_by_a_shrink_counts_as_lost() {
+    let mut world = stretched();
+    let mut monmap = world.services.monmap().clone();
+    ["b", "c"].into_iter().for_each(|lost| _ = monmap.remove(lost));
+    monmap.epoch = monmap.epoch.next();
+    let mut write = Transaction::new();
+    write.put("monmap", monmap.epoch.to_string(), monmap.to_bytes());
+    write.put_u64("monmap", "last_committed", monmap.epoch.0.into());
+    mon_store::KvStore::apply(&world.store, &[write], true).unwrap();
+    world.with(|services, cx| services.refresh(cx).unwrap());
+    with_members(&mut world, &[0]);
+    assert_eq!(mode(&world).0.degraded, 0, "its OSDs are up");
+    run_all(&mut world, &[json!({"prefix": "osd down", "ids": ["2", "3"]})]);
+    world.advance_secs(5);
+    let left = world.services.osdmap().crush.item_named("dc1").unwrap();
+    assert_eq!(mode(&world).1, (4, 1, 1, left));
 }
 
 #[test]

@@ -9,11 +9,13 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use mon_options::opt;
 use mon_types::encode::{Decode, Encode};
+use mon_types::entity::EntityType;
 use mon_types::id::Version;
 use mon_types::key_server::{
     AuthChange, AuthFull, AuthIncremental, KeyServerChange, KeyServerData, StoredAuthFull,
 };
 use mon_types::kv::{KvRead, Op, StoreError, Transaction};
+use mon_types::time::UTime;
 
 use super::checks::Findings;
 use super::{Auth, Committed, stored_release};
@@ -140,6 +142,14 @@ pub(crate) fn skip_global_ids(
     map.put_full(map.keys.clone(), value);
     map.put_version(vec![AuthChange::MaxGlobalId(raise(map.max_global_id))], value);
     Ok(())
+}
+
+/// Whether the newest service key of the OSDs in a store has expired, so that running daemons may have others.
+pub(crate) fn have_service_keys_expired(store: &dyn KvRead, now: UTime) -> Result<bool, Halt> {
+    let mut map = Committed::default();
+    map.load(store, Versions::read(store, Auth::NAME)?)?;
+    let newest = map.keys.rotating.get(&EntityType::Osd).and_then(|keys| keys.secrets.values().next_back());
+    Ok(newest.is_some_and(|secret| secret.expires <= now))
 }
 
 /// Reads versions and full copies, also trimmed ones that the Paxos log still has.

@@ -71,6 +71,12 @@ pub(super) fn handle_beacon(round: &mut Round<'_>, requester: &Requester, beacon
     if is_same && is_health_unchanged {
         return ignored;
     }
+    if known.state == MdsState::REJOIN
+        && beacon.state == MdsState::STOPPED
+        && is_rank_0_recovering(committed, gid)
+    {
+        return ignored;
+    }
     // Another operation changed its state in this round. The MDS will get the new map and send another beacon.
     if current(round).daemon(gid).is_none_or(|info| info.state != known.state) {
         return Prepared::NextRound;
@@ -90,6 +96,13 @@ pub(super) fn handle_beacon(round: &mut Round<'_>, requester: &Requester, beacon
         round.next.fs.health.insert(gid, beacon.health.clone());
     }
     apply_beacon(round, known, beacon, join_fs)
+}
+
+/// A recovering rank that has no subtree stops, and repeats its beacon until it is removed. Rank 0 notices that only from
+/// `up:clientreplay` on (`MDSRankDispatcher::handle_mds_map`). Otherwise its snapshot server would wait for that rank.
+fn is_rank_0_recovering(map: &FsMap, gid: Gid) -> bool {
+    let first = map.roles.get(&gid).and_then(|id| map.filesystems.get(id)?.mds_map.holder(MdsRank(0)));
+    first.is_some_and(|it| it.gid != gid && !matches!(it.state, MdsState::CLIENTREPLAY | MdsState::ACTIVE))
 }
 
 /// Applies the state, `join_fs` and laggy status that a beacon reports.

@@ -78,6 +78,10 @@ pub(crate) fn prepare_hold(map: &FsMap, osdmap: &OsdMap, value: &mut Transaction
     value.put(OWN_PREFIX, KEY, Hold::new(map, osdmap).to_bytes());
 }
 
+pub(crate) fn erase_hold(value: &mut Transaction) {
+    value.erase(OWN_PREFIX, KEY);
+}
+
 pub(crate) fn has_hold(store: &dyn KvRead) -> Result<bool, Halt> {
     Ok(load(store)?.is_some())
 }

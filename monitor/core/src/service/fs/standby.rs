@@ -38,10 +38,11 @@ fn is_compatible(fs: &MdsMap, rank: MdsRank, info: &MdsInfo) -> bool {
 
 /// Whether a newer daemon may take a rank. It writes data that older ones cannot read, so none of them may remain.
 ///
-/// ceph-mon also adds a newer daemon as the second rank, and then fails its own sanity check.
+/// ceph-mon also adds a newer daemon as the second rank, and then fails its own sanity check. With standby-replay it adds
+/// none even if no daemon is left, so a file system from an older backup would stay offline.
 fn is_upgradeable(fs: &MdsMap, rank: MdsRank) -> bool {
     let is_offline = fs.up.is_empty();
     let is_only_rank = fs.in_ranks.len() == 1 && fs.in_ranks.contains(&rank);
     let allows_followers = fs.flags.contains(FsFlags::ALLOW_STANDBY_REPLAY);
-    fs.in_ranks.is_empty() || (!allows_followers && (is_offline || is_only_rank))
+    fs.in_ranks.is_empty() || fs.daemons.is_empty() || (!allows_followers && (is_offline || is_only_rank))
 }

@@ -1,10 +1,7 @@
 //! Features and the release that the map requires of its members.
 
-use mon_types::compat_set::CompatSet;
-use mon_types::encode::Encode;
 use mon_types::features::MonFeatures;
 use mon_types::id::MapEpoch;
-use mon_types::kv::Transaction;
 use mon_types::log::{CHANNEL_CLUSTER, Priority};
 use mon_types::monmap::CipherPolicy;
 use mon_types::release::{Release, ReleaseNumber};
@@ -13,11 +10,10 @@ use serde_json::json;
 use super::change::{Change, run_change};
 use super::{current, edit};
 use crate::command::format;
-use crate::effect::{CommandReply, Halt};
+use crate::effect::CommandReply;
 use crate::service::command::{Command, Xml, read, write};
 use crate::service::request::{Call, Errno, Failure};
-use crate::service::versions::read_optional;
-use crate::service::{LocalContext, Read, Round, log};
+use crate::service::{Read, Round, log};
 
 pub(super) const COMMANDS: &[Command] = &[
     read("mon feature ls", "list the supported and the required monitor features", ls)
@@ -82,18 +78,6 @@ fn is_held_back_by_osds(round: &mut Round<'_>, release: ReleaseNumber) -> bool {
         log::write(round, Priority::WARN, CHANNEL_CLUSTER, text);
     }
     true
-}
-
-/// Stores the features that a reader of the store must have, when the monmap requires more.
-pub(super) fn store_required(here: &mut LocalContext<'_>) -> Result<(), Halt> {
-    let wanted = CompatSet::with_features(here.monmap().persistent_features);
-    let mut stored: CompatSet = read_optional(here.store, "monitor", "feature_set")?.unwrap_or_default();
-    if stored.merge(&wanted) {
-        let mut transaction = Transaction::new();
-        transaction.put("monitor", "feature_set", stored.to_bytes());
-        here.out.persist(transaction, false);
-    }
-    Ok(())
 }
 
 fn set(round: &mut Round<'_>, call: &Call) -> Result<Change, Failure> {

@@ -11,6 +11,7 @@
 mod confirm;
 mod import;
 mod rebuild;
+mod stale_keys;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -21,7 +22,7 @@ use mon_types::encode::{Decode, Encode};
 use mon_types::entity::EntityType;
 use mon_types::health::{HealthCheckMap, Severity};
 use mon_types::id::MapEpoch;
-use mon_types::kv::{KvRead, Transaction};
+use mon_types::kv::{KvRead, StoreError, Transaction};
 use mon_types::log::{CHANNEL_CLUSTER, Priority};
 use mon_types::message::Message;
 use serde_json::json;
@@ -29,6 +30,8 @@ use serde_json::json;
 pub(super) use self::confirm::Unconfirmed;
 pub(crate) use self::confirm::pause_until_confirmed;
 pub use self::rebuild::{DroppedEpochs, rebuild_osdmaps};
+pub(super) use self::stale_keys::StaleKeys;
+pub(crate) use self::stale_keys::warn_of_stale_keys;
 use super::daemons::beacon::sender_osd;
 use super::epoch::load::read_full_map;
 use super::epoch::pending::request_epoch;
@@ -97,6 +100,15 @@ pub(crate) fn pause(value: &mut Transaction) {
     value.erase(OWN_PREFIX, confirm::KEY);
 }
 
+pub(crate) fn has_pause(store: &dyn KvRead) -> Result<bool, StoreError> {
+    Ok(store.read(OWN_PREFIX, KEY)?.is_some())
+}
+
+pub(crate) fn erase_pause(value: &mut Transaction) {
+    value.erase(OWN_PREFIX, confirm::KEY);
+    value.erase(OWN_PREFIX, KEY);
+}
+
 /// Returns the newest map in a restored store.
 pub(crate) fn newest_map(store: &dyn KvRead) -> Result<OsdMap, Halt> {
     read_full_map(store, Versions::read(store, Osd::NAME)?.last)
@@ -117,16 +129,21 @@ fn is_paused(round: &Round<'_>) -> bool {
     round.maps.osd.is_paused() && !round.next.osd.restore.resumes
 }
 
-pub(super) fn refresh(map: &mut Arc<Committed>, cx: &Cx<'_>) -> Result<bool, Halt> {
+pub(super) fn refresh(map: &mut Arc<Committed>, is_new: bool, cx: &Cx<'_>) -> Result<bool, Halt> {
     let stored = read_optional(cx.store, OWN_PREFIX, KEY)?;
     let unconfirmed = match stored {
         Some(_) => read_optional(cx.store, OWN_PREFIX, confirm::KEY)?,
         None => None,
     };
-    let has_changed = stored != map.pause || unconfirmed != map.unconfirmed;
+    // Most commits cannot have changed it.
+    let stale_keys = match is_new || stored.is_some() || map.stale_keys.is_some() {
+        true => read_optional(cx.store, OWN_PREFIX, stale_keys::KEY)?,
+        false => None,
+    };
+    let has_changed = stored != map.pause || unconfirmed != map.unconfirmed || stale_keys != map.stale_keys;
     if has_changed {
         let map = Arc::make_mut(map);
-        (map.pause, map.unconfirmed) = (stored, unconfirmed);
+        (map.pause, map.unconfirmed, map.stale_keys) = (stored, unconfirmed, stale_keys);
     }
     Ok(has_changed)
 }
@@ -218,6 +235,7 @@ fn current(round: &Round<'_>) -> Option<Pause> {
 
 /// Writes the changes of the round. Returns whether the round may create an epoch.
 pub(super) fn encode(round: &mut Round<'_>, value: &mut Transaction) -> Result<bool, Halt> {
+    stale_keys::encode(round, value);
     let Some(pause) = current(round) else { return Ok(true) };
     let Changes { imported, resumes, .. } = std::mem::take(&mut round.next.osd.restore);
     if round.next.osd.needs_epoch && !resumes {
@@ -230,8 +248,7 @@ pub(super) fn encode(round: &mut Round<'_>, value: &mut Transaction) -> Result<b
     // OSDs that have strayed from a quorum that still serves prove nothing.
     let is_only_quorum = round.live.health.second_quorum.is_empty();
     if resumes || is_only_quorum && (is_complete || is_confirmed) {
-        value.erase(OWN_PREFIX, confirm::KEY);
-        value.erase(OWN_PREFIX, KEY);
+        erase_pause(value);
         let text = format!("Restore complete: the OSD map continues from epoch {}", round.osdmap().epoch);
         log::write(round, Priority::INFO, CHANNEL_CLUSTER, text);
     } else if round.maps.osd.pause.as_ref() != Some(&pause) {
@@ -243,8 +260,9 @@ pub(super) fn encode(round: &mut Round<'_>, value: &mut Transaction) -> Result<b
     Ok(resumes)
 }
 
-pub(super) fn check(osdmap: &Committed, checks: &mut HealthCheckMap) {
-    let Some(pause) = &osdmap.pause else { return };
+pub(super) fn check(round: &Round<'_>, checks: &mut HealthCheckMap) {
+    let osdmap = &round.view.maps.osd;
+    let Some(pause) = &osdmap.pause else { return stale_keys::check(round, checks) };
     let (map, mut detail) = (&osdmap.map, pause.describe(&osdmap.map));
     let ahead = match pause.reported.values().max().filter(|newest| **newest > map.epoch) {
         Some(newest) => format!("; OSDs have epoch {newest}"),

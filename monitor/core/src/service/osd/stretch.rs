@@ -48,12 +48,14 @@ pub(super) struct Recovery {
     report: Version,
 }
 
-/// Returns the sites by name: the locations of all monitors but the tiebreaker.
+/// Returns the sites by name: the locations of all monitors but the tiebreaker. If a shrink of the monmap has left only
+/// one location, the other site is the one other bucket with OSDs.
 fn sites(view: &View<'_>) -> BTreeMap<String, Site> {
     let (map, monmap) = (&view.maps.osd.map, view.monmap());
     let Some(kind) = map.crush.types.get(&map.stretch.bucket) else { return BTreeMap::new() };
     let mut sites: BTreeMap<String, Site> = BTreeMap::new();
-    for (name, info) in monmap.mons.iter().filter(|(name, _)| **name != monmap.tiebreaker) {
+    let data_mons = || monmap.mons.iter().filter(|(name, _)| **name != monmap.tiebreaker);
+    for (name, info) in data_mons() {
         let Some(place) = info.crush_location.get(kind) else { continue };
         let Some(id) = map.crush.item_named(place) else { continue };
         let rank = monmap.rank_of(name);
@@ -61,6 +63,19 @@ fn sites(view: &View<'_>) -> BTreeMap<String, Site> {
         let site = sites.entry(place.clone()).or_default();
         (site.id, site.has_mon) = (id, site.has_mon || is_up);
         site.mons.insert(name.clone());
+    }
+    let locations: BTreeSet<_> = data_mons().map(|(_, info)| info.crush_location.get(kind)).collect();
+    if locations.len() == 1 && sites.len() == 1 {
+        let buckets =
+            map.crush.all_buckets().filter(|bucket| i32::from(bucket.type_id) == map.stretch.bucket);
+        let named = buckets.filter_map(|bucket| Some((map.crush.names.get(&bucket.id)?, bucket.id)));
+        // A name with a tilde is that of a device class's shadow bucket.
+        let others = named.filter(|(name, id)| {
+            !name.contains('~') && !sites.contains_key(*name) && !map.crush.devices_under(*id).is_empty()
+        });
+        if let [(name, id)] = others.collect::<Vec<_>>()[..] {
+            sites.insert(name.clone(), Site { id, ..Site::default() });
+        }
     }
     for site in sites.values_mut() {
         site.has_osd = map.crush.devices_under(site.id).into_iter().any(|osd| map.is_up(OsdId(osd)));

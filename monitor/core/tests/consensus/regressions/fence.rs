@@ -6,7 +6,7 @@ use mon_core::effect::{Effect, Halt};
 use mon_core::event::Event;
 use mon_store::{KvStore, MemoryStore};
 use mon_types::encode::Encode;
-use mon_types::id::{Epoch, Rank};
+use mon_types::id::{Epoch, Rank, Version};
 use mon_types::kv::{KvRead, Transaction};
 use mon_types::message::{ElectionOp, MMonElection, MMonProbe, Message, ProbeOp};
 
@@ -131,7 +131,7 @@ fn dropped_members_that_find_each_other_first_are_reported_as_a_second_quorum() 
     c.isolate(0);
     (1..3).for_each(|node| c.start(node));
     c.run_until("their quorum", ms(5000), |c| c.nodes[1].consensus().view().is_some());
-    c.run(ms(2000));
+    c.run(ms(8000));
     c.heal();
     c.run(ms(15_000));
     assert!(c.nodes.iter().all(|node| node.is_running() && node.consensus().second_quorum().count() > 0));
@@ -144,10 +144,7 @@ fn a_ceph_mon_joins_only_after_the_pause() {
         let (mut c, backup) = far_ahead_of_backup(0);
         let set_paused = |c: &mut Cluster, is_paused| {
             for node in 1..3 {
-                c.call(node, |consensus, cx| {
-                    consensus.set_paused(cx, is_paused);
-                    Ok(())
-                });
+                c.call(node, |consensus, cx| Ok(consensus.set_paused(cx, is_paused)?));
             }
         };
         (0..3).for_each(|node| c.kill(node));
@@ -163,21 +160,99 @@ fn a_ceph_mon_joins_only_after_the_pause() {
     }
 }
 
-/// A ceph-mon adopts the monmap of an election message or a probe reply, and then wipes its store. When a peer returns, it
-/// first delivers what it has queued since before its election.
+/// It would lead, or a fence would stay due. Its store is from just before the backup, so it needs no sync.
 #[test]
-fn a_forgotten_restored_monitor_shows_its_monmap_only_to_a_ceph_mon_that_stays_without_a_quorum() {
-    for has_quorum in [true, false] {
+fn a_ceph_mon_gets_no_vote_from_a_store_that_has_no_fence_yet() {
+    let (mut c, _) = far_ahead_of_backup(0);
+    (0..3).for_each(|node| c.kill(node));
+    for node in 1..3 {
+        let own = c.nodes[node].store.clone();
+        restore(&mut c, node, &own, Transaction::new());
+        c.kill(node);
+    }
+    c.nodes[0].config.ceph_mon_rule = true;
+    [0, 1].into_iter().for_each(|node| c.start(node));
+    c.run(ms(30_000));
+    assert!(c.nodes[1].consensus().view().is_none());
+    c.start(2);
+    c.run_until("the fence", ms(20_000), is_fenced);
+}
+
+#[test]
+fn a_request_that_the_leader_lacks_does_not_fire_later() {
+    let (mut c, _) = far_ahead_of_backup(0);
+    let peon = others(c.leader().unwrap(), 3)[0];
+    c.kill(peon);
+    let own = c.nodes[peon].store.clone();
+    restore(&mut c, peon, &own, Transaction::new());
+    c.run(ms(10_000));
+    assert_eq!((c.quorum_size(), is_fenced(&c)), (3, false));
+    assert_eq!(c.nodes[peon].store.read("moncluster", "fence"), Ok(None));
+}
+
+#[test]
+fn a_lost_majority_that_returns_together_and_reaches_the_survivor_exits() {
+    for (seed, gap_ms) in [(0, 0), (1, 1), (2, 1000), (3, 3000)] {
+        let (mut c, backup) = far_ahead_of_backup(seed);
+        (0..3).for_each(|node| c.kill(node));
+        c.run(ms(5000));
+        let mut shrink = Transaction::new();
+        put_map(&mut shrink, &monmap(2, &[0]));
+        c.nodes[0].is_unchecked = true;
+        restore(&mut c, 0, &backup, shrink);
+        c.run_until("the fence", ms(10_000), is_fenced);
+        c.start(1);
+        c.run(ms(gap_ms));
+        c.start(2);
+        c.run_until("their exits", ms(15_000), |c| {
+            c.nodes[1..].iter().all(|it| it.halted == Some(Halt::Removed))
+        });
+        assert!(c.nodes[1..].iter().all(|node| has(&node.store, "lost")));
+    }
+}
+
+/// They have committed nothing since, and have never met it.
+#[test]
+fn an_idle_quorum_that_restarts_beside_a_shrunk_member_goes_on() {
+    let (mut c, backup) = far_ahead_of_backup(0);
+    c.kill(0);
+    c.run(ms(10_000));
+    c.isolate(0);
+    let mut shrink = Transaction::new();
+    put_map(&mut shrink, &monmap(2, &[0]));
+    c.nodes[0].is_unchecked = true;
+    restore(&mut c, 0, &backup, shrink);
+    c.run(ms(10_000));
+    (1..3).for_each(|node| c.crash(node));
+    c.heal();
+    for node in 1..3 {
+        c.start(node);
+        c.run(ms(10_000));
+    }
+    assert!(c.nodes.iter().all(|node| node.is_running() && node.consensus().view().is_some()));
+}
+
+/// A ceph-mon adopts the monmap of an election message or a probe reply, and then exits or wipes its store. When a peer
+/// returns, it first delivers what it has queued since before its election.
+#[test]
+fn a_recovered_monitor_shows_its_monmap_only_to_a_ceph_mon_that_cannot_have_served_since() {
+    for (has_quorum, lead) in [(true, 0), (false, 1), (false, 0)] {
         let (mut c, backup) = far_ahead_of_backup(0);
         (0..3).for_each(|node| c.kill(node));
         (0..2).for_each(|node| restore(&mut c, node, &backup, Transaction::new()));
         c.run_until("the fence", ms(10_000), is_fenced);
+        c.run(ms(1000));
         c.kill(0);
         c.run(ms(3000));
-        let old = monmap(7, &[0, 1, 2]);
+        let (old, base) = (monmap(7, &[0, 1, 2]), backup.read_version("paxos", "last_committed").unwrap());
         let probe = MMonProbe { has_ever_joined: true, ..MMonProbe::new(old.fsid, ProbeOp::Probe, "c") };
-        let alone = MMonProbe { op: ProbeOp::Reply, monmap: old.to_bytes(), ..probe.clone() };
-        let serving = MMonProbe { quorum: [Rank(0), Rank(2)].into(), ..alone.clone() };
+        let reply = MMonProbe {
+            op: ProbeOp::Reply,
+            monmap: old.to_bytes(),
+            paxos_last_version: Version(base.0 + lead * 20),
+            quorum: if has_quorum { [Rank(0), Rank(2)].into() } else { [].into() },
+            ..probe.clone()
+        };
         let proposal = MMonElection {
             monmap: old.to_bytes(),
             ..MMonElection::new(old.fsid, ElectionOp::Propose, Epoch(9))
@@ -191,7 +266,6 @@ fn a_forgotten_restored_monitor_shows_its_monmap_only_to_a_ceph_mon_that_stays_w
             })
         };
         assert!(!gets_monmap(probe.into()) && !gets_monmap(proposal.into()));
-        assert!(!has_quorum || !gets_monmap(serving.into()));
-        assert_eq!((0..60).any(|_| gets_monmap(alone.clone().into())), !has_quorum);
+        assert_eq!((0..60).any(|_| gets_monmap(reply.clone().into())), !has_quorum && lead == 0);
     }
 }

@@ -117,6 +117,9 @@ pub(super) struct ImportQuery {
     /// Whether the body is a full map instead of an incremental.
     #[serde(default)]
     full: bool,
+    /// Whether a full map may skip epochs, which deletes all earlier maps. Set it only if no OSD has those epochs.
+    #[serde(default)]
+    yes_i_really_mean_it: bool,
 }
 
 /// Import one OSD map epoch after a restore
@@ -133,7 +136,9 @@ pub(super) async fn import(
     let map = to_bytes(body, MAP_BYTES_MAX).await;
     let map =
         map.map_err(|error| Problem::new(StatusCode::BAD_REQUEST, format!("cannot read the map: {error}")))?;
-    let reply =
-        command_bytes(&state, json!({"prefix": "osd restore import", "full": query.full}), map).await?;
+    let ImportQuery { full, yes_i_really_mean_it } = query;
+    let command =
+        json!({"prefix": "osd restore import", "full": full, "yes_i_really_mean_it": yes_i_really_mean_it});
+    let reply = command_bytes(&state, command, map).await?;
     Ok(Json(Done { message: reply.message }))
 }

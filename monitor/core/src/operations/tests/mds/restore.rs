@@ -1,7 +1,7 @@
 //! File systems after a restore from a backup.
 
 use mon_osdmap::PoolId;
-use mon_types::fsmap::{MdsRank, MdsState};
+use mon_types::fsmap::{Gid, MdsRank, MdsState};
 use mon_types::kv::KvRead;
 use serde_json::{Value, json};
 
@@ -66,6 +66,36 @@ fn no_mds_joins_before_the_ranks_are_declared_and_then_each_rank_is_replayed() {
     assert_eq!(states, [Some(MdsState::REPLAY); 2]);
     assert_eq!(fs(&world).data_pools, [PoolId(2), PoolId(3)]);
     assert!(is_released(&mut world));
+}
+
+/// Rank 0 would not notice the stop, and the first snapshot would hang.
+#[test]
+fn a_rank_that_was_stopped_stops_again_only_after_rank_0_has_recovered() {
+    let mut world = restored(|_| ());
+    let mut daemons = [Mds::boot(&mut world, 31, "a"), Mds::boot(&mut world, 32, "b")];
+    assert_eq!(resume(&mut world, "f", 2), 0);
+    daemons.sort_by_key(|mds| map(&world).daemon(Gid(mds.gid)).unwrap().rank);
+    let mut enter = |world: &mut World, rank: usize, state| {
+        daemons[rank].receive(world);
+        daemons[rank].send_beacon(world, state);
+        fs(world).holder(MdsRank(rank as i32)).map(|info| info.state)
+    };
+    for state in [MdsState::RESOLVE, MdsState::RECONNECT, MdsState::REJOIN] {
+        (0..2).for_each(|rank| assert_eq!(enter(&mut world, rank, state), Some(state)));
+    }
+    assert_eq!(enter(&mut world, 1, MdsState::STOPPED), Some(MdsState::REJOIN));
+    assert_eq!(enter(&mut world, 0, MdsState::ACTIVE), Some(MdsState::ACTIVE));
+    assert_eq!(enter(&mut world, 1, MdsState::STOPPED), None);
+}
+
+#[test]
+fn daemons_of_a_newer_release_recover_a_file_system_with_standby_replay() {
+    let mut world = restored(|_| ());
+    ok(&mut world, json!({"prefix": "fs set", "fs_name": "f", "var": "allow_standby_replay", "val": "true"}));
+    ok(&mut world, json!({"prefix": "mds fail", "role_or_gid": "b"}));
+    Mds { is_newer: true, ..Mds::connect(&mut world, 31, "a") }.start(&mut world);
+    assert_eq!(resume(&mut world, "f", 1), 0);
+    assert_eq!(fs(&world).holder(MdsRank(0)).map(|info| info.gid), Some(Gid(31)));
 }
 
 #[test]

@@ -165,6 +165,10 @@ fn mark_silent_down(round: &mut Round<'_>) {
             beacons.entry(id).or_insert(Beacon { at: now, interval: Duration::ZERO, epoch: None });
         }
     }
+    // The pause drops beacons, so the timeouts start when it ends.
+    if round.view.maps.osd.is_paused() {
+        beacons.values_mut().for_each(|beacon| beacon.at = now);
+    }
     let is_silent =
         |beacon: &Beacon| now.saturating_sub(beacon.at) > timeout.max(beacon.interval.saturating_mul(2));
     let silent: Vec<_> =

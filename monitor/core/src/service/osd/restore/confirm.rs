@@ -42,7 +42,7 @@ pub(crate) fn pause_until_confirmed(
     map: &OsdMap,
     value: &mut Transaction,
 ) -> Result<bool, Halt> {
-    let is_behind = store.read(OWN_PREFIX, super::KEY)?.is_some() && store.read(OWN_PREFIX, KEY)?.is_none();
+    let is_behind = super::has_pause(store)? && store.read(OWN_PREFIX, KEY)?.is_none();
     if !is_behind && witnesses(map).next().is_none() {
         return Ok(false);
     }

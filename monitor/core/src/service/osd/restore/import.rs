@@ -16,7 +16,8 @@ use crate::service::request::{Call, Errno, Failure, Prepared};
 use crate::service::versions::{FIRST_COMMITTED, LAST_COMMITTED};
 use crate::service::{Round, Service};
 
-/// Imports the next incremental, or with `--full` a full map of any later epoch, because OSDs also trim old maps.
+/// Imports the next incremental, or with `--full` a full map. That may be of any later epoch, because OSDs also trim old
+/// maps. The stored epochs are then dropped, so the caller must confirm that no OSD has those in between.
 pub(super) fn import(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     if round.next.osd.restore.imported.is_some() {
         return Ok(Prepared::NextRound);
@@ -53,6 +54,15 @@ pub(super) fn import(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Fai
 
     let mut value = Transaction::new();
     if version > base.versions.last.next() {
+        if !call.arguments.switch("yes_i_really_mean_it") {
+            let text = format!(
+                "epoch {version} does not follow epoch {}: all earlier maps would be deleted, and an OSD that has missed \
+                 some could make the others delete newer objects. Import the epochs in between with `mon restore-maps`; \
+                 if no OSD has them, pass --yes-i-really-mean-it",
+                base.versions.last
+            );
+            return Err(Failure::refused(Errno::EPERM, text));
+        }
         for epoch in base.versions.first.0..=base.versions.last.0 {
             value.erase(Osd::NAME, epoch.to_string());
             value.erase(Osd::NAME, format!("full_{epoch}"));
