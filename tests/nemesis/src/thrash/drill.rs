@@ -1,6 +1,7 @@
 //! The disaster drill: a cluster ages, loses monitor stores, and is recovered by docs/guides/backup.md and recovery.md,
-//! with an administrator's mistakes. It passes if all acknowledged data is readable and new data is stored.
+//! with an administrator's mistakes. It passes if all acknowledged data is readable, and the cluster lives on.
 
+mod life;
 mod recover;
 mod resume;
 mod script;
@@ -16,7 +17,7 @@ use rand::SeedableRng;
 use rand_chacha::ChaCha12Rng;
 use serde_json::{Value, json};
 
-use self::script::{Damage, Disaster, Recovery, Script};
+use self::script::{Damage, Disaster, Ranks, Recovery, Script};
 use super::verify;
 use crate::admin;
 use crate::cluster::{Cluster, Kind, Plan};
@@ -40,7 +41,7 @@ const EPOCHS: u64 = 80;
 /// The OSD that misses writes. It is always the same, so that no object depends on it.
 const STALE_OSD: &str = "osd.1";
 const MANAGER: &str = "mgr.x";
-const MDS: &str = "mds.x";
+const MDS_DAEMONS: [&str; 2] = ["mds.x", "mds.y"];
 const TIMEOUT_S: u32 = 400;
 
 struct Drill {
@@ -48,7 +49,9 @@ struct Drill {
     /// Decides the details that the script leaves open.
     rng: ChaCha12Rng,
     started: Instant,
-    has_file_system: bool,
+    file_system: Option<Ranks>,
+    /// The OSDs of a lost site, which return only after the recovery.
+    lost_osds: Vec<String>,
     /// The keys that the monitors must have. A recovery may lose only those that are newer than its source.
     keys: Vec<Key>,
     /// Oldest first.
@@ -68,12 +71,14 @@ struct Backup {
 
 pub(super) fn run(plan: Plan<'_>, seed: u64) -> Result<()> {
     let mut rng = ChaCha12Rng::seed_from_u64(seed);
-    let Script { has_file_system, disasters } = Script::draw(&mut rng);
+    let Script { file_system, is_stretched, ceph_mons, disasters } = Script::draw(&mut rng);
+    let plan = if is_stretched { Plan { size: 5, stretch: true, ..plan } } else { plan };
     let cluster = Cluster::create(plan, 1, Kind::Moncluster, SETTINGS)?;
-    let (keys, backups) = (Vec::new(), Vec::new());
-    let mut drill =
-        Drill { cluster, rng, started: Instant::now(), has_file_system, keys, backups, generation: 0 };
-    drill.populate().context("before the first disaster")?;
+    let (lost_osds, keys, backups) = Default::default();
+    let started = Instant::now();
+    let mut drill = Drill { cluster, rng, started, file_system, lost_osds, keys, backups, generation: 0 };
+    drill.note(&format!("ranks: {file_system:?}, stretch mode: {is_stretched}"));
+    drill.populate(&ceph_mons).context("before the first disaster")?;
     for (number, disaster) in (1..).zip(&disasters) {
         drill.note(&format!("disaster {number} of {}: {disaster:?}", disasters.len()));
         drill.survive(disaster).with_context(|| format!("disaster {number}, {:?}", disaster.recovery))?;
@@ -83,24 +88,47 @@ pub(super) fn run(plan: Plan<'_>, seed: u64) -> Result<()> {
 }
 
 impl Drill {
-    fn populate(&mut self) -> Result<()> {
-        (0..2).try_for_each(|_| self.add_osd())?;
+    fn populate(&mut self, ceph_mons: &[usize]) -> Result<()> {
+        (0..if self.cluster.stretch { 4 } else { 2 }).try_for_each(|_| self.add_osd())?;
         self.wait_for_osds()?;
-        let cluster = &mut self.cluster;
-        if self.has_file_system {
-            for pool in ["metadata", "files"] {
-                cluster.admin.run(&json!({"prefix": "osd pool create", "pool": pool, "pg_num": 1}))?;
-            }
-            cluster.admin.run(
-                &json!({"prefix": "fs new", "fs_name": FILE_SYSTEM, "metadata": "metadata", "data": "files"}),
-            )?;
-            [MANAGER, MDS]
-                .iter()
-                .try_for_each(|name| cluster.add_manager_or_mds(name, cluster.client_slot()))?;
-            self.wait_for_manager_and_mds()?;
+        if self.cluster.stretch {
+            // Later pools get the rule of this one.
+            self.cluster.admin.run(&json!({"prefix": "osd pool create", "pool": "first", "pg_num": 1}))?;
+            self.cluster.enable_stretch_mode()?;
         }
+        if let Some(ranks) = self.file_system {
+            self.create_file_system(ranks)?;
+        }
+        ceph_mons.iter().try_for_each(|index| self.switch(*index))?;
         self.write()?;
         self.back_up(0)
+    }
+
+    fn create_file_system(&mut self, ranks: Ranks) -> Result<()> {
+        let (servers, cluster) = (self.servers(), &mut self.cluster);
+        for pool in ["metadata", "files"] {
+            cluster.admin.run(&json!({"prefix": "osd pool create", "pool": pool, "pg_num": 1}))?;
+        }
+        cluster.admin.run(
+            &json!({"prefix": "fs new", "fs_name": FILE_SYSTEM, "metadata": "metadata", "data": "files"}),
+        )?;
+        servers.iter().try_for_each(|name| cluster.add_manager_or_mds(name, cluster.client_slot()))?;
+        let counts: &[&str] = match ranks {
+            Ranks::One => &["1"],
+            Ranks::Two => &["2"],
+            Ranks::OneOfTwo => &["2", "1"],
+        };
+        counts.iter().try_for_each(|count| {
+            let set = json!({"prefix": "fs set", "fs_name": FILE_SYSTEM, "var": "max_mds", "val": count});
+            self.cluster.admin.run(&set)?;
+            self.wait_for_manager_and_mds()
+        })
+    }
+
+    /// Returns the names of the manager and of the MDS daemons, one for each rank that has ever run.
+    fn servers(&self) -> Vec<&'static str> {
+        let Some(ranks) = self.file_system else { return Vec::new() };
+        [&[MANAGER], &MDS_DAEMONS[..if ranks == Ranks::One { 1 } else { 2 }]].concat()
     }
 
     fn survive(&mut self, disaster: &Disaster) -> Result<()> {
@@ -118,16 +146,18 @@ impl Drill {
         // Without a manager, no map is trimmed.
         let is_all_readable =
             !matches!(disaster.recovery, Recovery::Salvage(Damage::TruncatedWal | Damage::WrongByte));
-        let has_lost_maps = is_all_readable && !self.has_file_system && self.oldest_epoch()? > oldest;
+        let has_lost_maps = is_all_readable && self.file_system.is_none() && self.oldest_epoch()? > oldest;
         self.resume(disaster)?;
         self.data("check_recovery")?;
         ensure!(!has_lost_maps, "the recovery has discarded readable OSD maps, from epoch {oldest} on");
         if Some(self.oldest_epoch()?) <= epoch.as_u64() {
             ensure!(self.modified(&epoch)? == modified, "OSD map epoch {epoch} was issued twice");
         }
+        self.write().context("on the recovered monitors")?;
         self.complete_quorum()?;
+        self.return_lost_osds()?;
         self.check_keys()?;
-        self.write()?;
+        self.live_on()?;
         let checked = self.data("check")?;
         self.note(checked.trim());
         self.cluster.check_processes(&[])
@@ -178,7 +208,7 @@ impl Drill {
 
     fn osds(&self) -> Vec<String> {
         let names = self.cluster.daemons.iter().map(|daemon| &daemon.process.name);
-        names.filter(|name| name.starts_with("osd.")).cloned().collect()
+        names.filter(|name| name.starts_with("osd.") && !self.lost_osds.contains(name)).cloned().collect()
     }
 
     fn osd_status(&self, name: &str) -> Result<Value> {
@@ -196,7 +226,7 @@ impl Drill {
         Ok(serde_json::from_slice::<Value>(&map)?["modified"].take())
     }
 
-    /// Creates keys, a pool, snapshots, objects and a file.
+    /// Creates keys, a pool, snapshots, objects and a file, with new clients.
     fn write(&mut self) -> Result<()> {
         self.generation += 1;
         let (name, admin) = (format!("client.drill{}", self.generation), &self.cluster.admin);
@@ -230,11 +260,15 @@ impl Drill {
         python
             .arg(script)
             .args([function, &self.generation.to_string()])
-            .args(self.has_file_system.then_some("cephfs"));
+            .args(self.file_system.map(|_| "cephfs"));
         self.run_on(self.cluster.client_slot(), python)?.ok()
     }
 
-    fn back_up(&mut self, monitor: usize) -> Result<()> {
+    /// Takes a backup on this monitor, or on another if it runs ceph-mon.
+    fn back_up(&mut self, preferred: usize) -> Result<()> {
+        let (kinds, mut candidates) =
+            (self.cluster.kinds(), [preferred].into_iter().chain(self.cluster.indexes()));
+        let monitor = candidates.find(|index| kinds[*index] == Kind::Moncluster).context("no moncluster")?;
         let taken = self.ask_monitor(monitor, "backup --to backups -o json")?.json()?;
         let path = taken["path"].as_str().context("no path")?.to_owned();
         self.backups.push(Backup { path, keys: self.keys.clone() });

@@ -64,6 +64,7 @@ def write(cluster, fs):
         fs.write(file, content(GENERATION), 0)
         fs.fsync(file, 0)
         fs.close(file)
+        fs.mkdir(f"/.snap/{GENERATION}", 0o755)
         ledger["files"].append(GENERATION)
     with open("ledger.json", "w") as file:
         json.dump(ledger, file)
@@ -85,9 +86,10 @@ def check(cluster, fs):
             pool.set_read(snapshot)
             assert pool.read("versioned") == content(name), f"snapshot {name} has another content"
     for name in ledger["files"]:
-        file = fs.open(f"/{name}", os.O_RDONLY, 0)
-        assert fs.read(file, 0, 1 << 16) == content(name), f"file {name} has another content"
-        fs.close(file)
+        for path in f"/{name}", f"/.snap/{name}/{name}":
+            file = fs.open(path, os.O_RDONLY, 0)
+            assert fs.read(file, 0, 1 << 16) == content(name), f"{path} has another content"
+            fs.close(file)
     twice = {name for name in ledger["ids"] if ledger["ids"].count(name) > 1}
     assert not twice, f"ids were issued twice: {twice}"
     objects = sum(len(set(names)) for names in ledger["objects"].values())

@@ -4,18 +4,22 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
+use mon_interop::process::Process;
 use moncluster_wait as wait;
 use rand::RngExt;
 use rand::seq::SliceRandom;
 use rustix::process::Signal;
+use serde_json::{Value, json};
 
 use super::script::{Damage, Disaster, Recovery, Slip};
 use super::{Drill, TIMEOUT_S, stores};
-use crate::cluster::RECOVERY_TIMEOUT;
+use crate::cluster::{Kind, RECOVERY_TIMEOUT};
+use crate::daemons::site_of;
 use crate::member::Member;
 
 /// How long monitors that must not harm a quorum run beside it. They probe every 2 s.
 const EXPOSURE: Duration = Duration::from_secs(8);
+const REFUSAL_TIMEOUT: Duration = Duration::from_secs(60);
 /// Exit codes from this one on mean a panic or a signal, and so are no refusal.
 const CRASHED: i32 = 101;
 /// The exit codes of `timeout` when its time is up.
@@ -37,6 +41,10 @@ impl Drill {
         if !disaster.daemons_run {
             self.cluster.daemons.iter_mut().for_each(|daemon| daemon.process.kill());
         }
+        if self.cluster.stretch && !is_restore {
+            self.lost_osds = self.osds().split_off(2);
+            self.lost_osds.iter().try_for_each(|name| self.cluster.daemon(name).map(Process::kill))?;
+        }
         if let Recovery::Salvage(damage) = recovery {
             stores::damage(&self.cluster.monitors[survivor], damage, self.rng.random_range(0.2..1.0))?;
             if damage != Damage::LostCurrent {
@@ -56,6 +64,11 @@ impl Drill {
             wait::hold(EXPOSURE);
             self.cluster.monitors[lost].process.kill();
         }
+        if let Some(index) = left_running.filter(|index| self.cluster.kinds()[*index] == Kind::CephMon) {
+            // It waits for the end of the pause, and may abort after its sync. It is recreated instead.
+            wait::hold(EXPOSURE);
+            self.cluster.monitors[index].process.kill();
+        }
         self.wait_until_ready(&members)
     }
 
@@ -71,7 +84,7 @@ impl Drill {
             Recovery::Salvage(_) | Recovery::Shrink { .. } => {
                 let shrink = format!("shrink-monmap --keep {}", self.cluster.monitors[survivor].name);
                 ensure!(self.run_step(survivor, &shrink, slip)?, "the shrink was refused");
-                self.cluster.start(survivor)?;
+                self.start_recovered(survivor)?;
                 return self.wait_until_ready(&[survivor]).map(|()| vec![survivor]);
             }
         };
@@ -94,11 +107,24 @@ impl Drill {
                 ensure!(self.run_step(*index, &restore, None)?, "the restore was refused");
             }
             if starts_each {
-                self.cluster.start(*index)?;
+                self.start_recovered(*index)?;
             }
         }
-        members.iter().filter(|_| !starts_each).try_for_each(|index| self.cluster.start(*index))?;
+        members.iter().filter(|_| !starts_each).try_for_each(|index| self.start_recovered(*index))?;
         self.wait_until_ready(&members).map(|()| members)
+    }
+
+    /// Starts a monitor on a recovered store. If its unit runs ceph-mon, that must refuse the store.
+    fn start_recovered(&mut self, index: usize) -> Result<()> {
+        if self.cluster.monitors[index].kind == Kind::CephMon {
+            self.cluster.start(index)?;
+            let monitor = &mut self.cluster.monitors[index];
+            wait::until("ceph-mon to refuse the recovered store", REFUSAL_TIMEOUT, || {
+                monitor.process.exit_status()
+            })?;
+            monitor.kind = Kind::Moncluster;
+        }
+        self.cluster.start(index)
     }
 
     /// Runs an offline command on a monitor's store, with a mistake. Returns whether it has succeeded.
@@ -150,7 +176,9 @@ impl Drill {
                 let addrs = monitor.addrs(&self.cluster.network);
                 self.cluster.save_monmap()?;
                 self.cluster.mkfs(monitor, &[])?;
-                self.cluster.start_with(index, &["--public-addrv", &addrs])?;
+                let location = format!("--set-crush-location=datacenter=dc{}", site_of(index));
+                let options = ["--public-addrv", &addrs, &location];
+                self.cluster.start_with(index, &options[..if self.cluster.stretch { 3 } else { 2 }])?;
                 self.wait_until_ready(&[index]).context("a new monitor")?;
             }
         }
@@ -203,7 +231,17 @@ impl Drill {
     }
 
     pub(super) fn is_ready(&self, index: usize) -> bool {
-        self.cluster.monitors[index].status(&self.cluster.network).is_ok_and(|status| status["ready"] == true)
+        let monitor = &self.cluster.monitors[index];
+        match monitor.kind {
+            Kind::Moncluster => {
+                monitor.status(&self.cluster.network).is_ok_and(|status| status["ready"] == true)
+            }
+            Kind::CephMon => {
+                let status = self.cluster.ask(index, &json!({"prefix": "mon_status", "format": "json"}));
+                let status: Value = serde_json::from_slice(&status.unwrap_or_default()).unwrap_or_default();
+                status["state"] == "leader" || status["state"] == "peon"
+            }
+        }
     }
 
     fn wait_until_ready(&mut self, members: &[usize]) -> Result<()> {

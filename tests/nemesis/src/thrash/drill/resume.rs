@@ -12,7 +12,7 @@ use rand::seq::SliceRandom;
 use serde_json::{Value, json};
 
 use super::script::{Disaster, Order, Slip};
-use super::{Drill, MANAGER, MDS, STALE_OSD};
+use super::{Drill, STALE_OSD};
 use crate::admin::items;
 use crate::cluster::RECOVERY_TIMEOUT;
 use crate::daemons::FILE_SYSTEM;
@@ -32,12 +32,9 @@ impl Drill {
             }
         }
         let mut names = osds;
-        names.extend(
-            [MANAGER, MDS]
-                .map(String::from)
-                .into_iter()
-                .filter(|_| self.has_file_system && disaster.order == Order::DaemonsFirst),
-        );
+        if disaster.order == Order::DaemonsFirst {
+            names.extend(self.servers().into_iter().map(String::from));
+        }
         names.shuffle(&mut self.rng);
         names.iter().try_for_each(|name| self.ensure_started(name))?;
 
@@ -52,6 +49,12 @@ impl Drill {
                 self.import_maps(std::slice::from_ref(&name), disaster.slip)?;
                 self.cluster.start_daemon(&name)?;
             }
+            let awaited: Vec<_> = items(&pause["waiting_for"]).map(|osd| &osd["osd"]).collect();
+            if !awaited.is_empty() && awaited.iter().all(|id| self.lost_osds.contains(&format!("osd.{id}"))) {
+                let resume =
+                    json!({"prefix": "osd restore resume", "ids": awaited, "yes_i_really_mean_it": true});
+                self.cluster.admin.run(&resume)?;
+            }
             Ok((pause["paused"] == false && self.are_up(&self.osds())?).then_some(()))
         });
         resumed.with_context(|| {
@@ -62,8 +65,8 @@ impl Drill {
             )
         })?;
         self.note("all OSDs are up");
-        if self.has_file_system {
-            [MANAGER, MDS].iter().try_for_each(|name| self.ensure_started(name))?;
+        if self.file_system.is_some() {
+            self.servers().iter().try_for_each(|name| self.ensure_started(name))?;
             self.wait_for_manager_and_mds()?;
         }
         Ok(())
@@ -158,13 +161,15 @@ impl Drill {
 
     /// Resumes the file system if health asks for that.
     pub(super) fn wait_for_manager_and_mds(&mut self) -> Result<()> {
+        let ranks = self.servers().len() - 1;
         self.cluster.wait_for("the manager and the MDS", |cluster| {
             let status = cluster.admin.json("status")?;
             if status["health"]["checks"]["FS_RESTORE_PAUSED"].is_object() {
-                cluster.admin.run(&json!({"prefix": "fs restore resume", "fs_name": FILE_SYSTEM, "ranks": 1, "yes_i_really_mean_it": true}))?;
+                cluster.admin.run(&json!({"prefix": "fs restore resume", "fs_name": FILE_SYSTEM, "ranks": ranks, "yes_i_really_mean_it": true}))?;
             }
             let (mgrmap, fsmap) = (&status["mgrmap"], &status["fsmap"]);
-            ensure!(mgrmap["available"] == true && fsmap["by_rank"][0]["status"] == "up:active", "{mgrmap} {fsmap}");
+            let active = items(&fsmap["by_rank"]).filter(|rank| rank["status"] == "up:active").count();
+            ensure!(mgrmap["available"] == true && fsmap["in"] == active && fsmap["max"] == active, "{mgrmap} {fsmap}");
             Ok(())
         })
     }

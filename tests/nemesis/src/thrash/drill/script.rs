@@ -4,9 +4,22 @@ use rand::RngExt;
 use rand_chacha::ChaCha12Rng;
 
 pub(super) struct Script {
-    /// Whether the cluster also has a manager, an MDS and CephFS.
-    pub(super) has_file_system: bool,
+    /// If set, the cluster also has a manager, MDS daemons and CephFS.
+    pub(super) file_system: Option<Ranks>,
+    /// Five monitors in stretch mode. A salvage or a shrink follows the loss of a site and the tiebreaker.
+    pub(super) is_stretched: bool,
+    /// The indexes of the monitors that run ceph-mon at first.
+    pub(super) ceph_mons: Vec<usize>,
     pub(super) disasters: Vec<Disaster>,
+}
+
+/// The MDS ranks of the file system.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Ranks {
+    One,
+    Two,
+    /// A second rank has run, and is stopped.
+    OneOfTwo,
 }
 
 /// One loss of the quorum, with what precedes it and the administrator's mistakes.
@@ -76,12 +89,31 @@ pub(super) enum Order {
 
 impl Script {
     pub(super) fn draw(rng: &mut ChaCha12Rng) -> Self {
-        let disasters = (0..rng.random_range(1..=3)).map(|_| Disaster::draw(rng)).collect();
-        Self { disasters, has_file_system: rng.random_bool(0.3) }
+        let mut disasters: Vec<_> = (0..rng.random_range(1..=3)).map(|_| Disaster::draw(rng)).collect();
+        let file_system = rng.random_bool(0.4).then(|| pick(rng, [Ranks::One, Ranks::Two, Ranks::OneOfTwo]));
+        let is_stretched = rng.random_bool(0.2);
+        let ceph_mons = pick(rng, [&[][..], &[], &[0], &[2], &[0, 1]]).to_vec();
+        if is_stretched {
+            disasters = disasters.drain(..1).map(Disaster::in_stretch_mode).collect();
+        }
+        Self { file_system, is_stretched, ceph_mons, disasters }
     }
 }
 
 impl Disaster {
+    /// The first site survives. The monitors must keep their names, and each site keeps its two OSDs.
+    fn in_stretch_mode(self) -> Self {
+        let order = if self.order == Order::StaleOsdFirst { Order::ByTheGuide } else { self.order };
+        Self {
+            survivor: self.survivor % 2,
+            trial_restore: false,
+            new_osd: false,
+            stale_osd: false,
+            order,
+            ..self
+        }
+    }
+
     fn draw(rng: &mut ChaCha12Rng) -> Self {
         let recoveries = [
             Recovery::Restore { is_oldest: rng.random() },
