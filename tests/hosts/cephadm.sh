@@ -1,4 +1,4 @@
-# A cluster of cephadm with podman changes to the drop-in image, is backed up and restored, and returns to Ceph's image.
+# A cluster of cephadm with podman changes to the drop-in image, is backed up and restored, loses its quorum, and returns to Ceph's image.
 # Debian's Ceph stands in for the official image. Each host has a registry on its loopback, with shared files.
 FSID=11111111-2222-3333-4444-555555555555
 STOCK=registry.example/ceph:v20.2.4
@@ -55,6 +55,7 @@ main() {
     data write after-backup
     restore
     data verify created changed after-backup
+    lose_quorum
     run cephadm-rollback a ORIGINAL=$STOCK
     await_upgrade 0
     data verify created changed after-backup
@@ -182,4 +183,17 @@ restore() {
     for host in "${HOSTS[@]}"; do on $host systemctl start ceph-$FSID.target; done
     await 300 holds '.mgrmap.available and .mgrmap.num_standbys == 1 and .osdmap.num_up_osds == 2' status
     await 120 holds .available orch status
+}
+
+lose_quorum() {
+    local host
+    for host in b c; do shell $host "systemctl stop ceph-$FSID@mon.$host; rm -r /var/lib/ceph/$FSID/mon.$host/store.db"; done
+    run cephadm-shrink a FSID=$FSID IMAGE=$DROP_IN SURVIVORS=a
+    await_quorum a
+    await 180 holds '.paused | not' osd restore status
+    data write shrunk
+    await 300 holds .available orch status
+    for host in b c; do run cephadm-remove a LOST=$host; done
+    await 600 holds '(.quorum | length) == 3' status
+    data verify created changed after-backup shrunk
 }
