@@ -213,7 +213,13 @@ impl Drill {
 
     fn osd_status(&self, name: &str) -> Result<Value> {
         let socket = self.cluster.folder.join(format!("{name}.asok"));
-        Ok(serde_json::from_slice(&admin::ask(&socket, &json!({"prefix": "status", "format": "json"}))?)?)
+        let mut status: Value =
+            serde_json::from_slice(&admin::ask(&socket, &json!({"prefix": "status", "format": "json"}))?)?;
+        // Ceph 20 prints the epoch as a string.
+        if let Some(text) = status["newest_map"].as_str() {
+            status["newest_map"] = text.parse::<u64>()?.into();
+        }
+        Ok(status)
     }
 
     fn oldest_epoch(&self) -> Result<u64> {

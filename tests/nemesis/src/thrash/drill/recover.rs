@@ -41,6 +41,10 @@ impl Drill {
         if !disaster.daemons_run {
             self.cluster.daemons.iter_mut().for_each(|daemon| daemon.process.kill());
         }
+        // A ceph-mon answers until its lease ends, and the restore would be refused meanwhile.
+        wait::until("the quorum to end", RECOVERY_TIMEOUT, || {
+            Ok(left_running.is_none_or(|index| !self.is_ready(index)).then_some(()))
+        })?;
         if self.cluster.stretch && !is_restore {
             self.lost_osds = self.osds().split_off(2);
             self.lost_osds.iter().try_for_each(|name| self.cluster.daemon(name).map(Process::kill))?;
