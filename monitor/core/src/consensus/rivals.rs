@@ -36,13 +36,16 @@ pub(crate) struct Rivals {
     served: Served,
     /// When `served` was last written.
     stored_at: Duration,
+    /// The monitor with an empty store that was last logged as ignored.
+    newcomer: Option<AddrVec>,
     /// When this process last joined a quorum.
     pub(super) joined_at: Duration,
 }
 
 #[derive(Debug, Clone, Default)]
 struct Rival {
-    is_logged: bool,
+    /// The facts by which it was first ignored, and logged.
+    facts: Option<Facts>,
     heard_at: Duration,
     in_quorum_since: Option<Duration>,
 }
@@ -90,7 +93,11 @@ impl Consensus {
             .is_some_and(|m| m.op == ProbeOp::Probe && m.paxos_first_version.0 == 0 && !encoded.is_empty());
         let has_quorum = probe.is_some_and(|m| !m.quorum.is_empty());
         let last_committed = probe.filter(|_| !is_notice).map(|m| m.paxos_last_version);
-        let has_history = probe.is_none_or(|m| m.has_ever_joined) && self.members.me().is_some();
+        let has_joined = probe.is_none_or(|m| m.has_ever_joined);
+        if !has_joined && self.ignores_newcomer(cx, from) {
+            return Ok(true);
+        }
+        let has_history = has_joined && self.members.me().is_some();
         let map = self.members.decode_if_different(encoded).ok().flatten();
         let facts = map.as_ref().filter(|_| has_history).and_then(|map| {
             let claim = Claim { map, has_quorum, last_committed, is_notice };
@@ -116,6 +123,7 @@ impl Consensus {
             self.send_probe_reply(cx, from, false, self.paxos.last_committed())?;
         }
         if is_notice
+            && self.joined
             && !matches!(self.role, Role::Synchronizing | Role::Learner)
             && let Some(map) = map.filter(|map| probe.is_some_and(|m| self.should_adopt(map, m)))
         {
@@ -131,6 +139,24 @@ impl Consensus {
             self.bootstrap(cx, "a peer's monmap is newer")?;
         }
         Ok(is_notice)
+    }
+
+    /// A newcomer gets no notice either, because that has the monmap.
+    fn ignores_newcomer(&mut self, cx: &mut Cx<'_>, peer: &AddrVec) -> bool {
+        let is_old = |rival: &Rival| matches!(rival.facts, Some(Facts::Unfenced | Facts::Fenced { .. }));
+        let old = self.rivals.peers.iter().find(|(addrs, rival)| *addrs != peer && is_old(rival));
+        if !rule::ignores(Facts::Newcomer { old_monitor_runs: old.is_some() }) {
+            return false;
+        }
+        let old = old.map(|(addrs, _)| addrs.to_string()).unwrap_or_default();
+        self.rivals.peers.remove(peer);
+        if self.rivals.newcomer.replace(peer.clone()).as_ref() != Some(peer) {
+            let text = format!(
+                "the new monitor at {peer} cannot join while the old one at {old} runs: stop that one"
+            );
+            cx.out.log(Level::Warn, text);
+        }
+        true
     }
 
     /// After a recovery, probes a peer that has connected. One with a quorum of its own does not probe.
@@ -209,10 +235,11 @@ impl Consensus {
         let rival = self.rivals.peers.entry(peer.clone()).or_default();
         rival.heard_at = now;
         rival.in_quorum_since = has_quorum.then(|| rival.in_quorum_since.unwrap_or(now));
-        if let Some(facts) = facts.filter(|_| !std::mem::replace(&mut rival.is_logged, true)) {
-            let why = match facts {
-                Facts::Unfenced | Facts::Fenced { .. } => "this store was restored or shrunk without it",
-                Facts::Old { .. } => "its store was restored, shrunk or copied without this monitor",
+        if let Some(facts) = facts.filter(|_| rival.facts.is_none()) {
+            rival.facts = Some(facts);
+            let why = match matches!(facts, Facts::Old { .. }) {
+                true => "its store was restored, shrunk or copied without this monitor",
+                false => "this store was restored or shrunk without it",
             };
             let text = format!(
                 "ignoring the monitor at {peer}: {why}, and both stores are kept. Compare `mon status` on both hosts, \

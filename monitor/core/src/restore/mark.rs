@@ -1,8 +1,9 @@
 //! The start and the end of a recovery in a stopped monitor's store. In between, only moncluster may run the store: a
 //! ceph-mon would ignore the pause, and issue OSD map epochs and pool IDs a second time.
 
+use mon_osdmap::OsdMap;
 use mon_types::encode::Decode;
-use mon_types::kv::{KvRead, StoreError, Transaction};
+use mon_types::kv::{KvRead, Op, StoreError, Transaction};
 use mon_types::metadata::LastMetadata;
 use mon_types::monmap::MonMap;
 use mon_types::time::UTime;
@@ -10,7 +11,7 @@ use mon_types::time::UTime;
 use crate::consensus::sync::SyncMarks;
 use crate::consensus::{feature_set, fence};
 use crate::effect::Halt;
-use crate::service::versions::{Versions, read_optional, read_required};
+use crate::service::versions::{LAST_COMMITTED, Versions, read_optional, read_required};
 use crate::service::{fs, osd};
 
 /// Adds the mark to an offline write, if that requests a fence.
@@ -52,17 +53,36 @@ pub fn drop_leftovers(store: &dyn KvRead) -> Result<Option<Transaction>, Halt> {
     }
     let Some(write) = abandon(store)? else { return Ok(None) };
     let monmap: MonMap = read_required(store, "monmap", &Versions::read(store, "monmap")?.last.to_string())?;
+    let osdmap = osd::restore::newest_map(store)?;
     let has_served = if fence::is_requested(store)? {
-        // A restore is the last Paxos value until a quorum commits one. That quorum also drops the metadata of the
-        // monitors that a shrink has removed.
-        let last = store.read("paxos", &Versions::read(store, "paxos")?.last.to_string())?;
-        let last = last.and_then(|value| Transaction::from_bytes(&value).ok());
+        // The first quorum drops the metadata of the monitors that a shrink has removed.
         let metadata: Option<LastMetadata> = read_optional(store, "monitor_store", "last_metadata")?;
-        !last.is_some_and(|value| fence::is_requested_by(&value))
-            && metadata.is_none_or(|all| all.0.len() <= monmap.size())
+        metadata.is_none_or(|all| all.0.len() <= monmap.size()) && is_restore_overtaken(store, &osdmap)?
     } else {
         // Imported maps are older than the fence.
-        fence::is_fenced(monmap.epoch) && osd::restore::newest_map(store)?.modified > fence::time_of(&monmap)
+        fence::is_fenced(monmap.epoch) && osdmap.last_up_change > fence::time_of(&monmap)
     };
     Ok(has_served.then_some(write))
+}
+
+/// Whether an OSD has booted since the restore, or the Paxos log has no restore. Until then the pause still protects the
+/// OSDs' data, even if a ceph-mon has run.
+fn is_restore_overtaken(store: &dyn KvRead, osdmap: &OsdMap) -> Result<bool, Halt> {
+    let (log, mut first_epoch) = (Versions::read(store, "paxos")?, None);
+    for version in (log.first.0.max(1)..=log.last.0).rev() {
+        let value: Transaction = read_required(store, "paxos", &version.to_string())?;
+        if fence::is_requested_by(&value) {
+            let booted =
+                osdmap.existing().filter(|(_, osd)| osd.is_up()).map(|(_, osd)| osd.info.up_from).max();
+            return Ok(booted.zip(first_epoch).is_some_and(|(booted, first)| u64::from(booted.0) >= first));
+        }
+        let epoch = value.ops().iter().find_map(|op| match op {
+            Op::Put { prefix, key, value } if prefix == "osdmap" && key == LAST_COMMITTED => {
+                u64::from_bytes(value).ok()
+            }
+            Op::Put { .. } | Op::Erase { .. } | Op::Compact { .. } | Op::EraseRange { .. } => None,
+        });
+        first_epoch = epoch.or(first_epoch);
+    }
+    Ok(true)
 }

@@ -28,6 +28,11 @@ pub(super) enum Facts {
         /// A majority of the peer's monmap is outside this monitor's quorum.
         old_majority_remains: bool,
     },
+    /// The peer has an empty store. It takes the first monmap that it gets, and may be meant for the old monitors.
+    Newcomer {
+        /// This store was recovered, and ignores a running monitor that has the history from before.
+        old_monitor_runs: bool,
+    },
     /// The peer's monmap was made without this monitor's quorum.
     Old {
         /// Neither monitor is in the other's monmap.
@@ -46,6 +51,7 @@ pub(super) fn ignores(facts: Facts) -> bool {
         Facts::Fenced { peer_has_quorum, peer_has_nothing_more, old_majority_remains } => {
             peer_has_quorum || old_majority_remains && !peer_has_nothing_more
         }
+        Facts::Newcomer { old_monitor_runs } => old_monitor_runs,
         Facts::Old { is_stranger, has_served_since, old_majority_remains } => {
             is_stranger || old_majority_remains && has_served_since
         }
@@ -78,6 +84,8 @@ mod tests {
             ("a current survivor meets a lost monitor that returns", fenced(false, true, true), false),
             ("a restored quorum meets a member with its old store", fenced(false, false, false), false),
             ("that old store is older than the backup", fenced(false, true, false), false),
+            ("a member of the old quorum is recreated", Facts::Newcomer { old_monitor_runs: true }, true),
+            ("a monitor is added after a recovery", Facts::Newcomer { old_monitor_runs: false }, false),
             ("a serving or restarting member meets one that was shrunk", old(false, true, true), true),
             ("a member meets a trial restore on other hosts", old(true, true, true), true),
             ("a member that was down meets that trial restore", old(true, false, true), true),

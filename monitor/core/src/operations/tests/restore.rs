@@ -306,11 +306,16 @@ fn a_request_on_which_a_quorum_has_served_is_dropped() {
     let restored = with_data();
     apply(&restored, crate::restore::complete(&restored.store, Transaction::new()).unwrap());
     assert!(drops(&restored).is_none(), "the restore is the last value");
-    let (last, mut served) =
-        (restored.store.read_version("paxos", "last_committed").unwrap(), Transaction::new());
-    served.put_version("paxos", last.next(), Transaction::new().to_bytes());
-    served.put_u64("paxos", "last_committed", last.next().0);
-    apply(&restored, served);
+    let restored_at = restored.store.read_version("paxos", "last_committed").unwrap();
+    let booted = restored.services.osdmap().existing().map(|(_, osd)| osd.info.up_from.0).max().unwrap();
+    for (first_epoch, is_dropped) in [(None, false), (Some(booted + 1), false), (Some(booted), true)] {
+        let (mut value, mut write) = (Transaction::new(), Transaction::new());
+        first_epoch.iter().for_each(|epoch| value.put_u64("osdmap", "last_committed", (*epoch).into()));
+        write.put_version("paxos", restored_at.next(), value.to_bytes());
+        write.put_u64("paxos", "last_committed", restored_at.next().0);
+        apply(&restored, write);
+        assert_eq!(drops(&restored).is_some(), is_dropped, "{first_epoch:?}");
+    }
     apply(&restored, drops(&restored).unwrap());
     assert_eq!(
         restored.store.scan("moncluster", "", 9).unwrap(),

@@ -66,13 +66,10 @@ fn sites(view: &View<'_>) -> BTreeMap<String, Site> {
     }
     let locations: BTreeSet<_> = data_mons().map(|(_, info)| info.crush_location.get(kind)).collect();
     if locations.len() == 1 && sites.len() == 1 {
-        let buckets =
-            map.crush.all_buckets().filter(|bucket| i32::from(bucket.type_id) == map.stretch.bucket);
+        let buckets = map.crush.subtrees_of_type(map.stretch.bucket).into_iter();
         let named = buckets.filter_map(|bucket| Some((map.crush.names.get(&bucket.id)?, bucket.id)));
-        // A name with a tilde is that of a device class's shadow bucket.
-        let others = named.filter(|(name, id)| {
-            !name.contains('~') && !sites.contains_key(*name) && !map.crush.devices_under(*id).is_empty()
-        });
+        let others =
+            named.filter(|(name, id)| !sites.contains_key(*name) && !map.crush.devices_under(*id).is_empty());
         if let [(name, id)] = others.collect::<Vec<_>>()[..] {
             sites.insert(name.clone(), Site { id, ..Site::default() });
         }

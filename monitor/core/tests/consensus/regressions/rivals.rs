@@ -103,6 +103,23 @@ fn a_monitor_that_was_shrunk_by_mistake_rejoins_with_an_empty_store() {
     c.run_until("a quorum of three", ms(5000), |c| c.quorum_size() == 3 && has(&c.nodes[2].store, "new"));
 }
 
+/// It would otherwise join whichever side answers first, and the old quorum could lose its majority.
+#[test]
+fn a_recreated_member_joins_the_serving_quorum() {
+    for seed in seeds(4) {
+        let mut c = recover_beside(seed, (3, 3), &[2], &[2]);
+        assert_both_serve(&mut c, &[2]);
+        c.kill(1);
+        c.nodes[1].store = Cluster::new(0, 3, 3, &Config::default()).nodes[1].store.clone();
+        c.nodes[1].committed = 0;
+        c.cut(0, 1);
+        c.start(1);
+        c.run(ms(5000));
+        c.heal();
+        assert_both_serve(&mut c, &[2]);
+    }
+}
+
 /// A ceph-mon adopts the monmap of any proposal, also while it is in a quorum.
 #[test]
 fn a_member_that_serves_the_old_history_gets_no_proposal() {
