@@ -34,7 +34,9 @@ const SETTINGS: &str = "\
     osd pool default min size = 1\n\
     osd pool default read lease ratio = 0.3\n\
     mon osd down out interval = 0\n\
-    mon client hunt interval max multiple = 1\n";
+    mon client hunt interval max multiple = 1\n\
+    [osd]\n\
+    debug monc = 10\n";
 
 /// The number of OSD map epochs by which the cluster ages before each disaster.
 const EPOCHS: u64 = 80;
@@ -170,7 +172,10 @@ impl Drill {
         }
         let mut survivors_keys = None;
         if disaster.recovery == (Recovery::Shrink { is_stale: true }) {
-            self.cluster.wait_until_settled()?;
+            // With a ceph-mon in the quorum, a commit already needs every member.
+            if !self.cluster.kinds().contains(&Kind::CephMon) {
+                self.cluster.wait_until_settled()?;
+            }
             self.stop_monitor(disaster.survivor)?;
             survivors_keys = Some(self.keys.clone());
         }
