@@ -137,7 +137,9 @@ impl Cluster {
         let text =
             RunOutcome::run(self.launcher.ceph_root()?.tool("crushtool").arg("-d").arg(&crush), "")?.ok()?;
         let source = crush.with_extension("txt");
-        fs::write(&source, text + STRETCH_RULE)?;
+        // Only Ceph 16 requires the range of pool sizes.
+        let sizes = if self.launcher.ceph_root()?.release == 16 { "min_size 1\nmax_size 10\n" } else { "" };
+        fs::write(&source, text + &STRETCH_RULE.replace("step take", &format!("{sizes}step take")))?;
         RunOutcome::run(
             self.launcher.ceph_root()?.tool("crushtool").arg("-c").arg(&source).arg("-o").arg(&crush),
             "",
