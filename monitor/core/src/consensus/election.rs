@@ -127,14 +127,17 @@ pub(crate) struct ElectionInput<'a> {
     pub(crate) leases: bool,
     /// Whether the store was restored, salvaged or shrunk at some time.
     pub(crate) is_recovered: bool,
+    /// The known ceph-mons, while a recovery lasts.
+    pub(crate) held_back: Option<&'a BTreeSet<AddrVec>>,
 }
 
 impl ElectionInput<'_> {
     /// Whether a member may be a ceph-mon in a quorum with the old history. It would adopt the monmap of a proposal.
-    /// A rival's messages are dropped, so it never shows its monmap.
+    /// A rival's messages are dropped, so it never shows its monmap. A ceph-mon that is held back counts too.
     fn may_be_rival(&self, peer: &AddrVec) -> bool {
         self.is_recovered
-            && !self.liveness.lists_this_monitor(peer)
+            && (!self.liveness.lists_this_monitor(peer)
+                || self.held_back.is_some_and(|all| all.contains(peer)))
             && !self.liveness.is_confirmed_moncluster(peer)
     }
 

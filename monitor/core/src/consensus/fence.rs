@@ -22,7 +22,7 @@ use mon_types::addr::AddrVec;
 use mon_types::encode::Encode;
 use mon_types::id::{MapEpoch, Version};
 use mon_types::kv::{KvRead, StoreError, Transaction};
-use mon_types::message::{MMonSync, SyncOp};
+use mon_types::message::{MMonProbe, MMonSync, SyncOp};
 use mon_types::monmap::MonMap;
 use mon_types::time::UTime;
 
@@ -99,6 +99,16 @@ impl Fence {
     /// Whether the fence or the end of the pause is still to come.
     pub(super) fn is_recovering(&self) -> bool {
         self.is_due || self.is_paused
+    }
+
+    /// Returns the ceph-mons that must get no proposal. Each would end the term of their own quorum.
+    pub(super) fn held_back(&self) -> Option<&BTreeSet<AddrVec>> {
+        self.is_recovering().then_some(&self.held_back)
+    }
+
+    /// Forgets a peer that has reconnected, because it may run moncluster now.
+    pub(super) fn connected(&mut self, peer: &AddrVec) {
+        self.held_back.remove(peer);
     }
 
     /// Whether the recovered store had reached `last`, a version of the history that the fence has ended.
@@ -214,12 +224,14 @@ impl Consensus {
         Ok(())
     }
 
-    /// Drops the request of a monitor that serves without a fence, because its leader has no request. It would otherwise
-    /// pause the cluster whenever this monitor first leads.
-    pub(super) fn drop_unused_request(&mut self, cx: &mut Cx<'_>) {
-        if self.role == Role::Peon && std::mem::take(&mut self.fence.is_due) {
-            cx.out
-                .log(Level::Warn, "the leader's store was not recovered by `mon`: this quorum sets no fence");
+    /// Drops the request, because this store's history has a quorum that sets no fence. It would otherwise pause the
+    /// cluster whenever this monitor first leads.
+    pub(super) fn drop_request(&mut self, cx: &mut Cx<'_>) {
+        if std::mem::take(&mut self.fence.is_due) {
+            cx.out.log(
+                Level::Warn,
+                "a quorum serves this store's history without a fence: the recovery is cancelled",
+            );
             let mut write = Transaction::new();
             erase_request(&mut write);
             cx.out.persist(write, true);
@@ -244,6 +256,15 @@ impl Consensus {
         Ok(())
     }
 
+    /// Returns whether a probe reply is from a ceph-mon with the same history, with which no election may be held.
+    pub(super) fn holds_back_reply(&mut self, cx: &mut Cx<'_>, peer: &AddrVec, m: &MMonProbe) -> bool {
+        let is_ceph_mon = m.past.is_empty() && m.paxos_last_version.0 > 0;
+        if is_ceph_mon && !m.quorum.is_empty() && !self.fence.is_paused {
+            self.drop_request(cx);
+        }
+        is_ceph_mon && self.holds_back_ceph_mon(cx, peer)
+    }
+
     /// Returns whether a ceph-mon's request for a sync or its election message must be dropped.
     pub(super) fn holds_back_ceph_mon(&mut self, cx: &mut Cx<'_>, peer: &AddrVec) -> bool {
         if !self.fence.is_recovering() {
@@ -253,7 +274,8 @@ impl Consensus {
         if self.fence.held_back.insert(peer.clone()) {
             let text = format!(
                 "the ceph-mon at {peer} cannot join before the OSD map's pause after the recovery has ended: see `ceph \
-                 osd restore status`. If the quorum needs that monitor, run this version of moncluster there"
+                 osd restore status`. If the quorum needs that monitor, run this version of moncluster there, or see `mon \
+                 abandon-recovery --help`"
             );
             cx.out.log(Level::Warn, text);
         }

@@ -359,6 +359,9 @@ impl Consensus {
             self.forced_sync.record_rejection(from, cx.now.mono);
             return Ok(());
         }
+        if self.holds_back_reply(cx, from, m) {
+            return Ok(());
+        }
         self.probe.in_sync_with.extend(self.members.rank_of(from));
         if m.quorum.is_empty() {
             if let Some(rank) = self.members.rank_of(from) {

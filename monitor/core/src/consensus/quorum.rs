@@ -38,6 +38,7 @@ impl Consensus {
             all_moncluster: view.is_some_and(|view| view.all_moncluster),
             leases: self.old_leases.may_be_held(),
             is_recovered: self.fence.is_recovered(),
+            held_back: self.fence.held_back(),
         };
         run(&mut self.elector, cx, &mut input)
     }

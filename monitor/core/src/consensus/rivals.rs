@@ -256,7 +256,9 @@ impl Consensus {
     pub(super) fn tick_rivals(&mut self, cx: &mut Cx<'_>) -> Result<(), StoreError> {
         if self.is_serving(cx.now.mono) {
             self.record_service(cx);
-            self.drop_unused_request(cx);
+            if self.role == Role::Peon {
+                self.drop_request(cx);
+            }
         }
         self.rivals.peers.retain(|_, rival| cx.now.mono < rival.heard_at + SILENCE_MAX);
         self.rivals.peers.keys().try_for_each(|peer| self.send_notice(cx, peer))

@@ -87,6 +87,7 @@ impl Consensus {
         let peer = &self.canonical(peer);
         self.liveness.connected(peer, cx.now.mono, Features(features));
         self.histories.connected(peer);
+        self.fence.connected(peer);
         match self.role {
             Role::Probing if self.is_disk_hung() => {}
             Role::Probing => self.send_probe(cx, peer)?,

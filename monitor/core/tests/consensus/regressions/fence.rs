@@ -178,6 +178,28 @@ fn a_ceph_mon_gets_no_vote_from_a_store_that_has_no_fence_yet() {
     c.run_until("the fence", ms(20_000), is_fenced);
 }
 
+/// As after a shrink that was undone by injecting the old monmap. A member that is paused stays out.
+#[test]
+fn a_request_does_not_disturb_a_quorum_of_ceph_mons() {
+    for is_paused in [false, true] {
+        let (mut c, _) = far_ahead_of_backup(0);
+        (0..3).for_each(|node| c.kill(node));
+        for node in 1..3 {
+            c.nodes[node].config.ceph_mon_rule = true;
+            c.start(node);
+        }
+        c.run_until("their quorum", ms(20_000), |c| c.quorum_size() == 2);
+        let own = c.nodes[0].store.clone();
+        restore(&mut c, 0, &own, Transaction::new());
+        c.call(0, |consensus, cx| Ok(consensus.set_paused(cx, is_paused)?));
+        c.run(ms(15_000));
+        let epoch = c.nodes[1].consensus().epoch();
+        c.run(ms(15_000));
+        assert_eq!((c.quorum_size(), c.nodes[1].consensus().epoch()), (if is_paused { 2 } else { 3 }, epoch));
+        assert!(!is_fenced(&c));
+    }
+}
+
 #[test]
 fn a_request_that_the_leader_lacks_does_not_fire_later() {
     let (mut c, _) = far_ahead_of_backup(0);
