@@ -65,7 +65,7 @@ impl QuorumState {
         let sets = state
             .store
             .list(STATEFUL_SETS)
-            .filter(|(key, _)| !is_store_doomed(state, key))
+            .filter(|(key, set)| !may_give_up_node(state, key, label(set, "moncluster.io/member")))
             .map(|(_, set)| label(set, "moncluster.io/member").to_owned())
             .filter(|name| quorum.is_voter(name))
             .collect();
@@ -92,14 +92,19 @@ impl QuorumState {
     }
 }
 
-/// Returns whether the PVC of a member's StatefulSet is deleted or in memory, while a new member waits for a node.
-fn is_store_doomed(state: &State, set: &Key) -> bool {
+/// Returns whether a new member waits for a node, and this one does not run, is replaced on request, or has a PVC that is
+/// deleted or in memory.
+fn may_give_up_node(state: &State, set: &Key, member: &str) -> bool {
     let name = format!("{}-data", set.name);
     let claim = state.store.get(&Store::key(PVCS, &set.namespace, &name));
     let waits =
         |pod: &Value| label(pod, "moncluster.io/role") == "learner" && text(pod, "/spec/nodeName").is_empty();
-    (claim.is_none_or(|claim| is_deleted(claim)) || state.is_in_memory(&set.namespace, &name))
-        && state.store.list(PODS).any(|(_, pod)| waits(pod))
+    let is_doomed = claim.is_none_or(|claim| is_deleted(claim)) || state.is_in_memory(&set.namespace, &name);
+    let runs = state.quorum.processes.values().any(|process| process.name == member);
+    let is_requested = state.store.list(CLUSTERS).any(|(_, it)| {
+        text(it, "/status/operation/reason") == "Requested" && text(it, "/status/operation/target") == member
+    });
+    (is_doomed || !runs || is_requested) && state.store.list(PODS).any(|(_, pod)| waits(pod))
 }
 
 /// Returns the invariants that one call of the operator violated.

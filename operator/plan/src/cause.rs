@@ -66,8 +66,16 @@ fn node_cause(view: &View<'_>, pod: Option<&PodFact>, claim: &ClaimFact) -> Opti
     nodes.iter().all(|node| !node.ready).then_some(OutageCause::NodeUnreachable)
 }
 
+/// Returns whether a member has been out for longer than its cause allows. A pod gets its whole timeout after its node
+/// has returned, because most members rejoin then.
+pub(crate) fn is_overdue(view: &View<'_>, member: &MemberStatus) -> bool {
+    let Some((out_since, cause)) = member.out_since.zip(member.out_cause) else { return false };
+    let since = member.node_returned_time.filter(|_| !cause.is_node_failure()).unwrap_or(out_since);
+    replace_timeout(view, &member.name, cause).is_some_and(|it| view.observation.now.since(since) >= it)
+}
+
 /// Returns how long a member may be out for this cause before it is replaced; `None` means never.
-pub(crate) fn replace_timeout(view: &View<'_>, name: &MemberName, cause: OutageCause) -> Option<Duration> {
+fn replace_timeout(view: &View<'_>, name: &MemberName, cause: OutageCause) -> Option<Duration> {
     let after = view.cluster.healing().replace_after;
     let or_never = |span: moncluster_api::Span| (!span.is_zero()).then_some(span.0);
     match cause {
@@ -84,24 +92,6 @@ pub(crate) fn replace_timeout(view: &View<'_>, name: &MemberName, cause: OutageC
             false => None,
         },
         OutageCause::Synchronizing | OutageCause::Foreign => None,
-    }
-}
-
-/// Returns whether the volume is at fault, so that the same node can be reused.
-pub(crate) const fn is_volume_failure(cause: OutageCause) -> bool {
-    match cause {
-        OutageCause::VolumeLost | OutageCause::StoreCorrupt => true,
-        OutageCause::AddressLost
-        | OutageCause::NodeDeleted
-        | OutageCause::OutOfService
-        | OutageCause::NodeUnreachable
-        | OutageCause::PodFailing
-        | OutageCause::Drained
-        | OutageCause::Partitioned
-        | OutageCause::SyncStalled
-        | OutageCause::Synchronizing
-        | OutageCause::Electing
-        | OutageCause::Foreign => false,
     }
 }
 

@@ -5,7 +5,6 @@ use moncluster_api::{CLAIM_DELETED, MemberName, VOLATILE_STORE};
 
 use crate::action::Action;
 use crate::observation::StoreCheck;
-use crate::placement;
 use crate::planner::target;
 use crate::report::is_updated;
 use crate::view::View;
@@ -65,22 +64,6 @@ pub(crate) fn why_kept(view: &View<'_>, name: &MemberName) -> Option<&'static st
         Some(Danger::Volatile) => Some("a reboot would delete its store"),
         None => is_unchecked(view, name).then_some("its store is being checked"),
     }
-}
-
-/// Returns whether a member in danger can be stopped, so that its replacement gets its node. The others must hold the
-/// quorum meanwhile, so none of them may be about to be drained.
-pub(crate) fn can_give_up_node(view: &View<'_>, name: &MemberName) -> bool {
-    let seen = view.observation;
-    let stays = |other: &MemberName| {
-        seen.pods.get(other).is_none_or(|pod| {
-            !pod.deleting && pod.node.as_ref().and_then(|it| seen.nodes.get(it)).is_none_or(|it| !it.cordoned)
-        })
-    };
-    find(view, name).is_some()
-        && view.voters.len() >= 3
-        && view.others_in_quorum(name)
-        && view.voters.iter().all(stays)
-        && placement::own_node_is_usable(view, name)
 }
 
 /// Returns why `spec.hibernate` cannot take effect yet.

@@ -124,6 +124,8 @@ pub enum Reason {
     ReleaseRefused,
     /// A replacement was aborted.
     ReplaceAborted,
+    /// Replacements keep failing on a member's own node, and no further one is started there.
+    ReplacementsFailing,
     /// A replacement was started.
     ReplaceStarted,
     /// A replacement is done.
@@ -188,6 +190,7 @@ impl Reason {
             | Self::RecoveryStarted
             | Self::ReleaseRefused
             | Self::ReplaceAborted
+            | Self::ReplacementsFailing
             | Self::RequestRefused
             | Self::RestartAborted
             | Self::RolledBack

@@ -110,12 +110,45 @@ pub(crate) fn domain_of_node<'a>(view: &View<'a>, node: &'a str) -> Option<&'a s
     Some(domain(node, view.observation.nodes.get(node)?))
 }
 
-/// Returns whether a member's current or last node can run a monitor.
-pub(crate) fn own_node_is_usable(view: &View<'_>, name: &MemberName) -> bool {
-    let pod = view.observation.pods.get(name).and_then(|pod| pod.node.as_ref());
-    let node = pod.or_else(|| view.observation.status.member(name)?.node_name.as_ref());
-    node.and_then(|node| view.observation.nodes.get(node))
-        .is_some_and(|node| is_usable(view, node) && !node.no_volume)
+/// Returns whether a member's replacement would find a node: a spare one, or the member's own.
+pub(crate) fn has_place(view: &View<'_>, name: &MemberName) -> bool {
+    has_spare(view) || can_give_up_node(view, name)
+}
+
+/// Returns whether a member can be stopped, so that its replacement gets its node. If it is in quorum, the others must
+/// hold that meanwhile, so none of them may be about to be drained.
+pub(crate) fn can_give_up_node(view: &View<'_>, name: &MemberName) -> bool {
+    let seen = view.observation;
+    let stays = |other: &MemberName| {
+        seen.pods.get(other).is_none_or(|pod| {
+            !pod.deleting && pod.node.as_ref().and_then(|it| seen.nodes.get(it)).is_none_or(|it| !it.cordoned)
+        })
+    };
+    let is_dispensable = !view.in_quorum.contains(name)
+        || view.voters.len() >= 3 && view.others_in_quorum(name) && view.voters.iter().all(stays);
+    is_dispensable && own_node(view, name).is_some_and(|(_, node)| is_usable(view, node) && !node.no_volume)
+}
+
+/// Returns advice for the administrator if a member's replacement would find no node.
+pub(crate) fn advice_for(view: &View<'_>, name: &MemberName) -> String {
+    let own = match own_node(view, name) {
+        None => return advice(view),
+        Some((node, fact)) if !is_usable(view, fact) => format!("its own node {node} is not usable now"),
+        Some((node, fact)) if fact.no_volume => {
+            format!("its own node {node} has no free volume: add one, or delete a PVC that is retained there")
+        }
+        Some(_) => {
+            "it gives up its own node only among three or more members, none on a cordoned node".into()
+        }
+    };
+    format!("{}; {own}", advice(view))
+}
+
+/// Returns a member's current or last node, if that exists.
+fn own_node<'a>(view: &View<'a>, name: &MemberName) -> Option<(&'a String, &'a NodeFact)> {
+    let seen = view.observation;
+    let current = seen.pods.get(name).and_then(|pod| pod.node.as_ref());
+    seen.nodes.get_key_value(current.or_else(|| seen.status.member(name)?.node_name.as_ref())?)
 }
 
 /// Returns the voter to replace if two share a failure domain.

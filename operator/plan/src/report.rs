@@ -65,9 +65,7 @@ pub(crate) fn observed(view: &View<'_>) -> (MonClusterStatus, Vec<Event>) {
         // Members that were stopped on purpose have not failed, and no timeout runs for them.
         status.quorum.leaderless_since = None;
         status.recovery = None;
-        for member in &mut status.members {
-            (member.out_since, member.out_cause) = (None, None);
-        }
+        status.members.iter_mut().for_each(member::end_outage);
         return (status, Vec::new());
     }
     let mut events = change_events(view, &status);

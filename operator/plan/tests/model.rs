@@ -37,6 +37,7 @@ fn check(name: &str, start: World, faults: &[Fault], faults_max: usize, states_m
 }
 
 const KILL: [Fault; 1] = [Fault::KillNode];
+const REBOOT: [Fault; 2] = [Fault::KillNode, Fault::ReviveNode];
 const HARD: [Fault; 3] = [Fault::KillNode, Fault::DeleteNode, Fault::LoseVolume];
 const SOFT: [Fault; 4] =
     [Fault::DeletePod, Fault::DeleteStatefulSet, Fault::DeleteService, Fault::ReviveNode];
@@ -115,6 +116,8 @@ fn a_request_to_replace() {
 #[test]
 fn no_spare_node() {
     check("3 monitors on 3 nodes, 1 lost volume", steady(3, 3), &[Fault::LoseVolume], 1, 200_000);
+    let lost = steady(3, 3).inject(Fault::LoseVolume).remove(1);
+    check("a replacement on its own node, while a node reboots", lost, &REBOOT, 2, 200_000);
 }
 
 /// Checks a spec edit that is reverted at any moment or never, with the loss of a node or a pod at any moment.

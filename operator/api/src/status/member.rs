@@ -81,6 +81,12 @@ pub struct MemberStatus {
     /// Reason why the member is out of quorum.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub out_cause: Option<OutageCause>,
+    /// Time at which the node of a member that is out of quorum became usable again. The timeouts for its pod start then.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub node_returned_time: Option<Moment>,
+    /// Number of replacements that have failed on the member's own node since it left the quorum.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub failed_replacements: Option<u32>,
     /// Bytes received by the store sync when it last made progress.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sync_bytes: Option<u64>,
@@ -117,6 +123,8 @@ impl MemberStatus {
             last_seen_time: None,
             out_since: None,
             out_cause: None,
+            node_returned_time: None,
+            failed_replacements: None,
             sync_bytes: None,
             sync_progress_time: None,
             fenced: false,
@@ -197,6 +205,24 @@ pub enum OutageCause {
     Electing,
     /// The monitor belongs to another cluster.
     Foreign,
+}
+
+impl OutageCause {
+    /// Returns whether the member's node is gone, down or under maintenance.
+    pub const fn is_node_failure(self) -> bool {
+        match self {
+            Self::NodeDeleted | Self::OutOfService | Self::NodeUnreachable | Self::Drained => true,
+            Self::VolumeLost
+            | Self::StoreCorrupt
+            | Self::AddressLost
+            | Self::PodFailing
+            | Self::Partitioned
+            | Self::SyncStalled
+            | Self::Synchronizing
+            | Self::Electing
+            | Self::Foreign => false,
+        }
+    }
 }
 
 impl fmt::Display for OutageCause {

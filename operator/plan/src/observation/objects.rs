@@ -176,7 +176,7 @@ pub struct StatefulSetFact {
     /// Desired number of pods; 1 for a healthy member.
     #[serde(default = "one")]
     pub replicas: u32,
-    /// Whether it has its owner, and the pods' ConfigMap is up to date. Both are applied with the StatefulSet.
+    /// Whether it has its owner, and the pods' ConfigMap and PriorityClass are up to date. All are applied with the StatefulSet.
     #[serde(default = "yes")]
     pub configured: bool,
     /// Whether it is being deleted.

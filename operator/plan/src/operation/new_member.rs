@@ -6,7 +6,7 @@ use std::time::Duration;
 use moncluster_api::{MemberName, Moment, Operation, OutageCause, Step};
 
 use crate::action::{Action, Role, Verb};
-use crate::cause::{cause, is_volume_failure};
+use crate::cause::cause;
 use crate::danger::{self, Danger};
 use crate::observation::{ClaimPhase, MonState, ServiceFact};
 use crate::planner::{Choice, Planner, target};
@@ -189,7 +189,12 @@ pub(super) fn fatal_cause(p: &Planner<'_>, name: &MemberName) -> Option<OutageCa
         return Some(OutageCause::VolumeLost);
     }
     let silent = p.view.answer(name).is_none();
-    let placed = p.view.observation.pods.get(name).is_some_and(|pod| pod.node.is_some());
+    let pod = p.view.observation.pods.get(name);
+    // docs/reference/exit-codes.md: the volume has the store of another cluster (23) or of a removed monitor (40).
+    if silent && pod.is_some_and(|pod| matches!(pod.exit_code, Some(23 | 40))) {
+        return Some(OutageCause::StoreCorrupt);
+    }
+    let placed = pod.is_some_and(|pod| pod.node.is_some());
     let cause = cause(&p.view, member);
     let lost = match cause {
         OutageCause::VolumeLost
@@ -234,7 +239,7 @@ pub(super) const OBSOLETE_CLAIM: &str =
 pub(super) fn has_failed(p: &Planner<'_>, operation: &Operation, name: &MemberName) -> bool {
     has_timed_out(p, operation, name)
         || volatile_store(p, name).is_some()
-        || fatal_cause(p, name).is_some_and(is_volume_failure)
+        || matches!(fatal_cause(p, name), Some(OutageCause::VolumeLost | OutageCause::StoreCorrupt))
 }
 
 /// Deletes the new member's learner entry, and then its objects. `Row::Sweep` deletes the PVC later.

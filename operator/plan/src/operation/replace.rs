@@ -13,12 +13,13 @@ use moncluster_api::{CLAIM_DELETED, MemberName, Operation, OperationResult, Outa
 
 use super::{new_member, removed_member, yield_to_healing};
 use crate::action::{Action, Role, Verb};
-use crate::cause::{cause, is_volume_failure};
+use crate::cause::is_overdue;
 use crate::decision::Reason;
+use crate::placement;
 use crate::planner::{Choice, Planner, REQUESTED, target};
+use crate::row::replace::has_failed_on_own_node;
 use crate::row::{backoff, migrate};
 use crate::view::slack;
-use crate::{danger, placement};
 
 pub(super) fn next(p: &mut Planner<'_>, operation: &Operation) -> Choice {
     let old = &operation.target;
@@ -95,6 +96,7 @@ fn abort(p: &mut Planner<'_>, operation: &Operation, new: &MemberName, why: Stri
     if operation.abort.is_none() {
         if new_member::has_failed(p, operation, new) {
             backoff::record_failure(p);
+            count_failure_on_own_node(p, &operation.target, new);
         } else if is_voluntary(&operation.reason)
             || new_member::is_claim_name_taken(p, new)
             || new_member::has_obsolete_claim(p, new)
@@ -112,8 +114,17 @@ fn abort(p: &mut Planner<'_>, operation: &Operation, new: &MemberName, why: Stri
     p.finish(OperationResult::Aborted, Reason::ReplaceAborted, text)
 }
 
-/// Frees the old member's node. This is the only case in which a pod is deleted before the monmap changes: no other
-/// node is available, and its store is lost or about to be lost.
+/// A new member that never reached the node, as under a quota, says nothing about that node.
+fn count_failure_on_own_node(p: &mut Planner<'_>, old: &MemberName, new: &MemberName) {
+    let Some(node) = p.status.member(new).and_then(|it| it.node_name.clone()) else { return };
+    let mut members = p.status.members.iter_mut();
+    if let Some(member) = members.find(|it| it.name == *old && it.node_name.as_ref() == Some(&node)) {
+        member.failed_replacements = Some(member.failed_replacements.unwrap_or(0).saturating_add(1));
+    }
+}
+
+/// Frees the old member's node if the new member finds no other. This is the only case in which a pod is deleted before
+/// the monmap changes. The PVC stays, so the old member starts again if the quorum needs it or the operation is aborted.
 fn vacate(p: &mut Planner<'_>, operation: &Operation, new: &MemberName) -> Option<Choice> {
     let (view, seen) = (&p.view, p.view.observation);
     let old = &operation.target;
@@ -121,17 +132,19 @@ fn vacate(p: &mut Planner<'_>, operation: &Operation, new: &MemberName) -> Optio
     seen.pods.get(new).filter(|pod| pod.unschedulable)?;
     let set = seen.stateful_sets.get(old).filter(|set| !set.deleting)?;
     let member = p.status.member(old)?;
-    let is_lost = is_volume_failure(cause(view, member)) && !view.in_quorum.contains(old);
     let is_tied_elsewhere =
         |nodes: &Vec<String>| member.node_name.as_ref().is_none_or(|it| !nodes.contains(it));
-    let gives_way = [CLAIM_DELETED, REQUESTED].contains(&operation.reason.as_str())
-        && !placement::has_spare(view)
-        && danger::can_give_up_node(view, old)
+    // The other reasons to replace a working member can wait for a spare node.
+    let is_urgent = [CLAIM_DELETED, REQUESTED].contains(&operation.reason.as_str())
+        || operation.reason == OutageCause::AddressLost.to_string();
+    let is_due = is_overdue(view, member) && !has_failed_on_own_node(p, old)
+        || is_urgent && !placement::has_spare(view);
+    let gives_way = is_due
+        && placement::can_give_up_node(view, old)
         && !seen.claims.get(new).and_then(|claim| claim.nodes.as_ref()).is_some_and(is_tied_elsewhere);
     let action =
         Action::DeleteStatefulSet { member: old.clone(), target: target(&set.uid, &set.resource_version) };
-    (is_lost || gives_way)
-        .then(|| p.step(Step::Vacate, format!("freeing the node of mon.{old} for mon.{new}"), action))
+    gives_way.then(|| p.step(Step::Vacate, format!("freeing the node of mon.{old} for mon.{new}"), action))
 }
 
 fn commit(p: &mut Planner<'_>, operation: &Operation, old: &MemberName, new: &MemberName) -> Choice {

@@ -1,6 +1,6 @@
 //! One member's entry in the status.
 
-use moncluster_api::{MemberState, MemberStatus, PaxosStatus};
+use moncluster_api::{MemberState, MemberStatus, OutageCause, PaxosStatus};
 
 use crate::cause::cause;
 use crate::observation::{Answer, MonState};
@@ -91,18 +91,20 @@ fn apply_probe(view: &View<'_>, member: &mut MemberStatus, answer: &Answer) {
 fn update_quorum_state(view: &View<'_>, member: &mut MemberStatus) {
     let now = view.observation.now;
     member.in_quorum = view.in_quorum.contains(&member.name);
-    if member.in_quorum {
-        member.in_quorum_since = member.in_quorum_since.or(Some(now));
-        member.out_since = None;
-        member.out_cause = None;
-        return;
-    }
-    member.in_quorum_since = None;
-    if !view.is_voter(&member.name) {
-        member.out_since = None;
-        member.out_cause = None;
+    member.in_quorum_since = member.in_quorum.then(|| member.in_quorum_since.unwrap_or(now));
+    if member.in_quorum || !view.is_voter(&member.name) {
+        end_outage(member);
     } else if view.quorum_source.is_some() || member.out_since.is_some() {
+        let cause = cause(view, member);
+        if member.out_cause.is_some_and(OutageCause::is_node_failure) && !cause.is_node_failure() {
+            member.node_returned_time = Some(now);
+        }
         member.out_since = member.out_since.or(Some(now));
-        member.out_cause = Some(cause(view, member));
+        member.out_cause = Some(cause);
     }
+}
+
+pub(super) const fn end_outage(member: &mut MemberStatus) {
+    (member.out_since, member.out_cause) = (None, None);
+    (member.node_returned_time, member.failed_replacements) = (None, None);
 }

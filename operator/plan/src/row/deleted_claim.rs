@@ -13,7 +13,7 @@ use crate::planner::{Choice, Planner, Start};
 pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
     let view = &p.view;
     view.map?;
-    let has_place = |name: &MemberName| placement::has_spare(view) || danger::can_give_up_node(view, name);
+    let has_place = |name: &MemberName| placement::has_place(view, name);
     let due = view.voters.iter().filter(|name| danger::find(view, name) == Some(Danger::ClaimDeleted));
     let name = due.min_by_key(|name| (!has_place(name), view.leader() == Some(*name)))?.clone();
     // The hourly limit does not apply, so that it is left for the members that fail meanwhile.
@@ -21,11 +21,9 @@ pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
         return None;
     }
     if !has_place(&name) {
-        let advice = placement::advice(view);
-        let text = format!(
-            "mon.{name} keeps running until it can be replaced (its PVC was deleted): {advice}; among three or more \
-             members its own node is enough, if that has a free volume and no member's node is cordoned"
-        );
+        let advice = placement::advice_for(view, &name);
+        let text =
+            format!("mon.{name} keeps running until it can be replaced (its PVC was deleted): {advice}");
         p.block(Reason::NoSpareNode, Some(&name), text);
         return None;
     }

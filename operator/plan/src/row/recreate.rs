@@ -2,12 +2,12 @@
 //! was scaled. The objects are recreated under the same identity. That changes no membership, so it needs no
 //! quorum: `Row::QuorumUnknown` and `Row::QuorumLost` do it, too.
 
-use moncluster_api::{CLAIM_DELETED, MemberName, QuorumState};
+use moncluster_api::{MemberName, OperationKind, QuorumState};
 
 use crate::action::{Action, Role};
 use crate::decision::Row;
 use crate::operation::recover::is_declared_lost;
-use crate::planner::{Choice, Planner, REQUESTED, target};
+use crate::planner::{Choice, Planner, target};
 use crate::view::ip_of;
 
 pub(crate) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
@@ -69,7 +69,7 @@ fn has_given_up_node(p: &Planner<'_>, name: &MemberName) -> bool {
     p.status.operation.as_ref().is_some_and(|it| {
         let has_pod = |new: &MemberName| p.view.observation.pods.contains_key(new);
         it.target == *name
-            && [CLAIM_DELETED, REQUESTED].contains(&it.reason.as_str())
+            && it.kind == OperationKind::Replace
             && it.replacement.as_ref().is_some_and(has_pod)
     })
 }

@@ -6,11 +6,10 @@ use std::time::Duration;
 use moncluster_api::{MemberName, OperationKind, OutageCause};
 
 use super::backoff;
-use crate::cause::{is_volume_failure, replace_timeout};
+use crate::cause::is_overdue;
 use crate::decision::{Reason, Row};
 use crate::placement;
 use crate::planner::{Choice, Planner, Start};
-use crate::view::View;
 
 pub(crate) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
     p.view.map?;
@@ -25,14 +24,22 @@ pub(super) fn begin(p: &mut Planner<'_>, name: MemberName, cause: OutageCause) -
         p.block(Reason::CircuitOpen, Some(&name), text);
         return None;
     }
-    if !has_place(&p.view, &name, cause) {
-        let advice = placement::advice(&p.view);
+    if !placement::has_place(&p.view, &name) {
+        let advice = placement::advice_for(&p.view, &name);
         let text = format!("mon.{name} is due for replacement ({cause}): {advice}");
         p.block(Reason::NoSpareNode, Some(&name), text);
         // A monitor that runs and does not join may only need the corrected spec.
         let runs = matches!(cause, OutageCause::Partitioned | OutageCause::Electing);
         let restart = runs.then(|| super::restart::decide(p)).flatten();
         return restart.or_else(|| Some(p.idle(Row::NoSpareNode)));
+    }
+    if has_failed_on_own_node(p, &name) && !placement::has_spare(&p.view) {
+        let text = format!(
+            "mon.{name} is due for replacement ({cause}), and {OWN_NODE_FAILURES_MAX} attempts on its own node have \
+             failed: repair that node and run kubectl moncluster replace {name}, or add a node"
+        );
+        p.block(Reason::ReplacementsFailing, Some(&name), text);
+        return None;
     }
     if !p.can_begin() {
         return Some(p.idle(Row::Replace));
@@ -53,20 +60,19 @@ pub(super) fn begin(p: &mut Planner<'_>, name: MemberName, cause: OutageCause) -
     Some(p.begin(Row::Replace, start))
 }
 
-/// Returns whether a node could host the replacement: a spare one, or the member's own if only its volume is lost.
-pub(super) fn has_place(view: &View<'_>, name: &MemberName, cause: OutageCause) -> bool {
-    placement::has_spare(view) || is_volume_failure(cause) && placement::own_node_is_usable(view, name)
+/// Returns whether only a request may replace this member on its own node again.
+pub(crate) fn has_failed_on_own_node(p: &Planner<'_>, name: &MemberName) -> bool {
+    p.status.member(name).and_then(|it| it.failed_replacements).is_some_and(|it| it >= OWN_NODE_FAILURES_MAX)
 }
 
 /// Returns the member whose timeout has expired. Among several: the most certain failure, then the longest outage.
 pub(crate) fn next_to_replace(p: &Planner<'_>) -> Option<(MemberName, OutageCause)> {
-    let due = p.status.members.iter().filter_map(|member| {
-        let (since, cause) = (member.out_since?, member.out_cause?);
-        let timeout = replace_timeout(&p.view, &member.name, cause)?;
-        (p.now().since(since) >= timeout).then_some((cause, since, member.name.clone()))
-    });
+    let due = p.status.members.iter().filter(|member| is_overdue(&p.view, member));
+    let due = due.filter_map(|member| Some((member.out_cause?, member.out_since?, member.name.clone())));
     due.min().map(|(cause, _, name)| (name, cause))
 }
 
 /// Timeout for a new member to catch up. It is extended while the store sync makes progress.
 pub(super) const NEW_MEMBER_TIMEOUT: Duration = Duration::from_secs(900);
+
+const OWN_NODE_FAILURES_MAX: u32 = 3;

@@ -7,10 +7,10 @@ use std::time::Duration;
 use moncluster_api::{HoldReason, MemberName, OperationKind, Request, RequestResult, RequestStatus, Verb};
 
 use crate::decision::{Reason, Requeue, Row};
+use crate::placement;
 use crate::planner::{Choice, Planner, REQUESTED, Start};
 use crate::row::backoff;
 use crate::row::replace::NEW_MEMBER_TIMEOUT;
-use crate::{danger, placement};
 
 pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
     let text: String = p.view.observation.cluster.request.as_ref()?.chars().take(128).collect();
@@ -81,8 +81,9 @@ fn replace(p: &mut Planner<'_>, name: &MemberName) -> Result<Start<'static>, Ref
     if !view.others_in_quorum(name) {
         return Err(Refusal::NotPossible("another member is out of quorum: it is healed first".into()));
     }
-    if !placement::has_spare(view) && !danger::can_give_up_node(view, name) {
-        return Err(format!("there is no spare node for a new member: {}", placement::advice(view)).into());
+    if !placement::has_place(view, name) {
+        let advice = placement::advice_for(view, name);
+        return Err(format!("there is no spare node for a new member: {advice}").into());
     }
     p.count_replacement(name, REQUESTED);
     let newcomer = p.allocate_member();

@@ -8,7 +8,7 @@ use crate::action::{Action, Role};
 use crate::decision::{Reason, Row};
 use crate::planner::{Choice, Planner, Start};
 use crate::report::is_updated;
-use crate::{danger, placement};
+use crate::{danger, placement, template};
 
 pub(super) fn decide(p: &mut Planner<'_>) -> Option<Choice> {
     p.view.map?;
@@ -67,7 +67,8 @@ fn pick(p: &Planner<'_>) -> Option<MemberName> {
         .iter()
         .filter(|name| p.status.member(name).is_some() && view.store(name).is_some())
         .filter(|name| view.observation.stateful_sets.get(*name).is_some_and(|set| !set.deleting))
-        .filter(|name| !is_updated(view, name) && placement::can_restart(view, name))
+        // A missing pod needs no restart, and one would hold up its replacement.
+        .filter(|name| !template::is_current(view, name) && placement::can_restart(view, name))
         .filter(|name| danger::why_kept(view, name).is_none())
         .collect();
     let broken = outdated.iter().find(|name| !view.in_quorum.contains(**name) && view.others_in_quorum(name));

@@ -12,11 +12,12 @@ use moncluster_api::{
     QuorumState,
 };
 
-use super::replace::{has_place, next_to_replace};
+use super::replace::next_to_replace;
 use crate::cause::{cause, has_full_disk};
 use crate::decision::{Reason, Requeue, Row};
 use crate::observation::ClaimPhase;
 use crate::operation::{is_voluntary, new_member};
+use crate::placement::has_place;
 use crate::planner::{Choice, Planner};
 use crate::template::{is_current, scheduling_failure, start_failure};
 
@@ -85,7 +86,7 @@ fn choose_for_healing(
             return None;
         }
     }
-    let has_place_now = has_place(&p.view, &name, cause);
+    let has_place_now = has_place(&p.view, &name);
     // A full disk is the reason to raise the size.
     let needs_spec = has_full_disk(&p.view, &name) && !has_same_volumes(p);
     let (then, why) = match hold {
@@ -101,7 +102,7 @@ fn choose_for_healing(
         None | Some(_) => return None,
     };
     p.view
-        .with_alternative(|view| has_place(view, &name, cause))?
+        .with_alternative(|view| has_place(view, &name))?
         .then(|| set_hold(p, then, &name, &format!("mon.{name} must be replaced, and {why}")))
 }
 

@@ -5,7 +5,7 @@ out:
 members:
   b:
     outSince: 2026-01-01T11:54:00Z
-    outCause: NodeUnreachable
+    outCause: Partitioned
 expect:
   row: Replace
   operation: 'Replace b by d: Partitioned, Plan'

@@ -185,6 +185,7 @@ fn key(world: &World, struck: usize) -> u128 {
     }
     for member in &mut world.status.members {
         member.out_since = member.out_since.map(|at| relative(at, 1300));
+        member.node_returned_time = member.node_returned_time.map(|at| relative(at, 1300));
         member.in_quorum_since = member.in_quorum_since.map(|at| relative(at, 12));
     }
     if let Some(operation) = &mut world.status.operation {

@@ -55,7 +55,7 @@ pub(crate) fn check(before: &World, decision: &Decision, after: &World) {
             assert!(!votes(member) && due && before.all_in_quorum(), "{}", context());
         }
         Action::RetireClaim { member, .. } => assert!(!votes(member), "{}", context()),
-        // I7, except for a member whose store is lost and whose node is the only one available.
+        // I7, except for a member that does not run, and whose node is the only one available.
         Action::DeleteStatefulSet { member, .. } => {
             assert!(!votes(member) || !before.runs(member), "{}", context());
         }
