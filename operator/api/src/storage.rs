@@ -12,7 +12,7 @@ pub use self::spec::{
 };
 pub use self::status::{
     CephStorageStatus, CleanSince, DaemonState, DaemonStatus, FilesystemStatus, ImageStatus, OsdState,
-    OsdStatus, PgStatus, PodSettings, RolledBack,
+    OsdStatus, PgStatus, PodSettings, Remedy, RolledBack,
 };
 pub use self::validate::{Memory, OSD_MEMORY_TARGET_MIN};
 

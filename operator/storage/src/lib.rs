@@ -22,6 +22,6 @@ pub use decision::{Action, Decision, Event, Guarded, KeyFormat, ObjectKind, Quer
 pub use monitor_list::{ListInput, ListedCluster, MonitorList};
 pub use observation::{
     ClaimFact, ClaimState, ClientVolume, ClusterFacts, CsiFacts, Guard, MonitorPod, NodeFact, Observation,
-    PendingClaim, PodFact, SecretFact, SetFact, VolumeFact,
+    PendingClaim, PodFact, SecretFact, SetFact, UnboundVolume, VolumeFact,
 };
 pub use plan::plan;

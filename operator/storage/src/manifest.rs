@@ -23,9 +23,9 @@ use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 
 pub(crate) use self::csi::Volumes;
-pub(crate) use self::pod::{EXIT_REFUSED, Template};
+pub(crate) use self::pod::{EXIT_BLANK, EXIT_REFUSED, START, Template};
 pub(crate) use self::spread::Spread;
-use crate::{ClaimState, Daemon, DaemonKind, Observation};
+use crate::{ClaimState, Daemon, DaemonKind, Observation, UnboundVolume};
 
 const COMPONENT: &str = "app.kubernetes.io/component";
 
@@ -37,6 +37,7 @@ type Map = BTreeMap<String, String>;
 pub(crate) struct Manifests<'a> {
     storage: &'a CephStorage,
     any_user: bool,
+    default_priority_class: Option<&'a str>,
     pub(crate) names: StorageNames<'a>,
 }
 
@@ -47,7 +48,8 @@ impl<'a> Manifests<'a> {
             namespace: meta.namespace.as_deref().unwrap_or_default(),
             storage: meta.name.as_deref().unwrap_or_default(),
         };
-        Self { storage: &seen.storage, any_user: seen.any_user, names }
+        let default_priority_class = seen.default_priority_class.as_deref();
+        Self { storage: &seen.storage, any_user: seen.any_user, default_priority_class, names }
     }
 
     /// Builds an OSD's PVC. It has no owner, so that it outlives the CephStorage.
@@ -70,6 +72,18 @@ impl<'a> Manifests<'a> {
             },
             "spec": self.claim_spec(class),
         })
+    }
+
+    /// Builds the PVC of an existing OSD, on the volume that is reserved for it. Its pod never writes to other content.
+    pub(crate) fn claim_on(self, volume: &UnboundVolume, id: u32, uuid: &str, fsid: &str) -> Value {
+        let mut claim = self.claim(id, uuid, fsid, Some(&volume.class));
+        claim["metadata"]["annotations"][label::OSD_STATE] = ClaimState::Booted.as_str().into();
+        let spec = &mut claim["spec"];
+        (spec["volumeName"], spec["volumeMode"]) = (volume.name.as_str().into(), json!(volume.mode));
+        if volume.capacity_bytes < self.storage.spec.osds.size_bytes() {
+            spec["resources"]["requests"]["storage"] = volume.capacity_bytes.to_string().into();
+        }
+        claim
     }
 
     /// Returns the hash of the settings of new PVCs.

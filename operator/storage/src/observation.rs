@@ -18,6 +18,8 @@ pub struct Observation {
     pub storages: Vec<(Moment, String)>,
     /// Whether the namespace assigns the pods' user and groups, as on OpenShift.
     pub any_user: bool,
+    /// The PriorityClass of the pods whose placement names none, if it exists.
+    pub default_priority_class: Option<String>,
     pub cluster: ClusterFacts,
     /// Ceph's state, or why it is unknown.
     pub ceph: Result<Ceph, String>,
@@ -27,6 +29,8 @@ pub struct Observation {
     pub secrets: BTreeMap<Daemon, SecretFact>,
     /// The PVCs, by OSD ID.
     pub claims: BTreeMap<u32, ClaimFact>,
+    /// The PersistentVolumes that are free, or reserved for the PVC of an OSD.
+    pub unbound_volumes: Vec<UnboundVolume>,
     /// The pod that reads the version of a new image.
     pub version_pod: Option<PodFact>,
     /// The pod that imports an OSD's maps after a restore. Its revision is the OSD's ID.
@@ -166,6 +170,10 @@ pub struct SetFact {
     pub spread: String,
     pub image: String,
     pub replicas: i32,
+    /// The template's start script.
+    pub script: String,
+    /// The template's PriorityClass; empty for none.
+    pub priority_class: String,
     /// Whether an earlier CephStorage has orphaned it.
     pub needs_owner: bool,
 }
@@ -201,6 +209,11 @@ pub struct PodFact {
 }
 
 impl PodFact {
+    /// Returns the exit code and last line of output of a pod that is not ready.
+    pub(crate) fn failure(&self) -> Option<(i32, &str)> {
+        self.exit.as_ref().filter(|_| !self.ready).map(|(code, line)| (*code, line.as_str()))
+    }
+
     /// Returns why a pod is not ready, unless it is merely slow.
     pub(crate) fn problem(&self) -> Option<String> {
         let exit = self.exit.as_ref().map(|(code, line)| format!("exit code {code}: {line}"));
@@ -249,7 +262,7 @@ pub struct ClaimFact {
     pub adjusted_bytes: Option<u64>,
     /// Whether it has the annotation [`label::ADOPT`].
     pub adopt: bool,
-    /// Whether its phase is Lost: its PersistentVolume was deleted.
+    /// Whether its phase is Lost: its PersistentVolume was deleted, or given to another PVC.
     pub is_lost: bool,
     pub volume: Option<VolumeFact>,
 }
@@ -270,10 +283,24 @@ impl ClaimFact {
 /// The PersistentVolume of an OSD.
 #[derive(Debug, Clone, Default)]
 pub struct VolumeFact {
+    pub name: String,
+    /// Whether its reclaim policy is Retain.
+    pub is_retained: bool,
     /// Whether it can move between nodes, perhaps only within a zone.
     pub is_portable: bool,
     /// The nodes to which it can be attached, also deleted ones; `None` for all.
     pub nodes: Option<Vec<String>>,
+}
+
+/// A PersistentVolume that no PVC has.
+#[derive(Debug, Clone, Default)]
+pub struct UnboundVolume {
+    pub name: String,
+    pub class: String,
+    pub mode: VolumeMode,
+    pub capacity_bytes: u64,
+    /// The ID of the OSD whose PVC its `claimRef` names.
+    pub reserved_for: Option<u32>,
 }
 
 /// The history of a PVC's OSD. It is stored in the PVC, because the OSD map may be restored from a backup.

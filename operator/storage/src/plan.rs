@@ -5,6 +5,7 @@ mod crush;
 mod csi;
 mod daemons;
 mod deletion;
+mod disk;
 mod driver;
 mod growth;
 mod image;
@@ -123,6 +124,7 @@ impl<'a> Planner<'a> {
         {
             self.plan_maintenance();
             self.check_rollback(&image);
+            self.plan_moves();
             self.plan_osds();
             self.plan_keys(&image);
             self.plan_daemons(&image);

@@ -115,6 +115,18 @@ pub struct OsdStatus {
     /// What the OSD waits for, or why it does not run.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub message: String,
+    /// What an administrator can do about the OSD's disk.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub remedies: Vec<Remedy>,
+}
+
+/// Commands for an administrator.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct Remedy {
+    /// The case in which the commands help.
+    pub when: String,
+    /// The commands, in order.
+    pub commands: Vec<String>,
 }
 
 /// State of an OSD.

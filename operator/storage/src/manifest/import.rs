@@ -30,6 +30,7 @@ impl Manifests<'_> {
     ) -> Value {
         let cluster = ObjectNames { cluster: &self.storage.spec.cluster };
         let mut pod = self.base_pod("collect", image, settings, DaemonKind::Osd);
+        pod["priorityClassName"] = self.priority_class(settings, DaemonKind::Osd).into();
         let mount = |name: &str| json!({"name": name, "mountPath": format!("/{name}")});
         let mut collect = pod["containers"][0].take();
         collect["resources"] = json!(settings.osd_resources.clone().unwrap_or_default());

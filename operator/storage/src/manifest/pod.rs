@@ -8,13 +8,15 @@ use serde_json::{Value, json};
 
 use super::network::METRICS_PORT;
 use super::{Manifests, Spread, hash};
-use crate::{ClaimFact, Daemon, DaemonKind, PodFact};
+use crate::{ClaimFact, Daemon, DaemonKind, PodFact, SetFact};
 
 /// The scripts are Python, which every Ceph image has for the manager.
-const START: &str = include_str!("start.py");
+pub(crate) const START: &str = include_str!("start.py");
 const PROBE: &str = include_str!("probe.py");
 /// Exit code of `start.py` for a volume that it does not use.
 pub(crate) const EXIT_REFUSED: i32 = 78;
+/// Exit code of `start.py` for a blank volume of an OSD that has been up.
+pub(crate) const EXIT_BLANK: i32 = 79;
 /// UID and GID of the user `ceph` in Ceph's images.
 const USER: u32 = 167;
 /// GID of the group `disk`, which owns block devices on most distributions.
@@ -44,6 +46,17 @@ impl Manifests<'_> {
     /// operator restarts no daemon. Earlier operators included their script in the hash.
     pub(crate) fn has_template(self, pod: &PodFact, template: Template<'_>) -> bool {
         pod.revision == self.revision(template) || pod.revision == self.revision_with(template, &pod.script)
+    }
+
+    /// Returns whether a StatefulSet has the start script and the PriorityClass for its next pod. The revision covers
+    /// neither the script nor the default class.
+    pub(crate) fn has_additions(self, set: &SetFact, settings: &PodSettings, kind: DaemonKind) -> bool {
+        set.script == START && set.priority_class == self.priority_class(settings, kind)
+    }
+
+    pub(super) fn priority_class(self, settings: &PodSettings, kind: DaemonKind) -> String {
+        let named = placement(settings, kind).priority_class_name.as_deref().filter(|it| !it.is_empty());
+        named.or(self.default_priority_class).unwrap_or_default().into()
     }
 
     fn revision_with(self, template: Template<'_>, script: &str) -> String {
@@ -78,6 +91,7 @@ impl Manifests<'_> {
             labels[label::SPREAD] = spread.revision().into();
         }
         let (mut pod, mut annotations) = (self.daemon_pod(template, START), json!(additions.annotations));
+        pod["priorityClassName"] = self.priority_class(template.settings, daemon.kind).into();
         pod["affinity"] = self.affinity(daemon, spread, leaving);
         let container = &mut pod["containers"][0];
         memory_argument(template).into_iter().for_each(|it| push(&mut container["args"], it.into()));
@@ -115,6 +129,7 @@ impl Manifests<'_> {
         pod["containers"][0]["resources"] = json!({"requests": resources, "limits": resources});
         let mut labels = self.labels("version");
         labels.insert(label::REVISION.into(), hash(&pod));
+        pod["priorityClassName"] = self.priority_class(settings, DaemonKind::Mgr).into();
         let metadata = self.metadata(&self.names.version_pod(), labels);
         json!({"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": pod})
     }

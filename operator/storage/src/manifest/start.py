@@ -18,8 +18,9 @@ POST_CRASHES = f"""for report in {CRASHES}/*/meta; do
 done >/dev/null 2>&1 &"""
 # A smaller gain is a rounding of BlueStore, or a fluctuation of the free space.
 GROWTH_BYTES_MIN = 64 << 20
-# The operator reports this exit code as the state Refused.
+# The operator reports these exit codes as the state Refused. The second proves that the OSD's store is not on the volume.
 REFUSED = 78
+BLANK = 79
 # Partition tables, file systems, LVM, LUKS and RAID have a signature this near to either end of a device.
 SIGNATURE_BYTES = 4 << 20
 
@@ -44,10 +45,12 @@ def address_options():
     fail(1, "the pod has no address of the monitors' IP family")
 
 
-def check_is_new():
+def check_is_new(is_empty):
     """An empty OSD must not take the ID of one that held PGs: its peers would trust its empty history."""
     if read(f"{SECRET}/mkfs") == "never":
-        fail(REFUSED, "the volume has lost the OSD's store: restore the volume, or remove the OSD")
+        if is_empty:
+            fail(BLANK, "the volume is blank, and the OSD has been up before")
+        fail(REFUSED, "the volume holds other data than the OSD's store")
 
 
 def run(*command):
@@ -84,7 +87,7 @@ def prepare_file(command, uuid):
     others = sorted(set(os.listdir(VOLUME)) - {"lost+found", uuid})
     if others:
         fail(REFUSED, f"the volume holds other files, such as {others[0]!r}: empty it, or remove the OSD")
-    check_is_new()
+    check_is_new(not os.path.isdir(data) or not os.listdir(data))
     # An interrupted mkfs of this OSD, which has never been up.
     shutil.rmtree(data, ignore_errors=True)
     os.mkdir(data)
@@ -93,10 +96,13 @@ def prepare_file(command, uuid):
 
 
 def is_blank():
-    with open(DEVICE, "rb") as device:
-        start = device.read(SIGNATURE_BYTES)
-        device.seek(-SIGNATURE_BYTES, os.SEEK_END)
-        return not (start + device.read()).strip(b"\0")
+    try:
+        with open(DEVICE, "rb") as device:
+            start = device.read(SIGNATURE_BYTES)
+            device.seek(-SIGNATURE_BYTES, os.SEEK_END)
+            return not (start + device.read()).strip(b"\0")
+    except OSError as error:
+        fail(1, f"cannot read the volume: {error.strerror}")
 
 
 def read_label(device):
@@ -122,10 +128,11 @@ def prepare_block(command, uuid):
         if not os.path.lexists(f"{data}/block"):
             os.symlink(DEVICE, f"{data}/block")
         return expand(data, label)
-    check_is_new()
     if label and not is_own:
         fail(REFUSED, f"the volume holds another OSD, {label.get('osd_uuid')}: zap it, or remove this OSD")
-    if not (is_own or is_blank() or read(f"{SECRET}/mkfs") == "overwrite"):
+    is_empty = is_blank()
+    check_is_new(is_empty)
+    if not (is_own or is_empty or read(f"{SECRET}/mkfs") == "overwrite"):
         fail(REFUSED, "the volume is not blank: annotate the PVC with moncluster.io/overwrite=true, or remove the OSD")
     os.symlink(DEVICE, f"{data}/block")
     if is_own:

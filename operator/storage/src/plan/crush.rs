@@ -29,7 +29,6 @@ impl Planner<'_> {
         let (mut moved, mut new_hosts) = (BTreeSet::new(), BTreeMap::new());
         // The commands of this decision create buckets too.
         let mut tree = self.ceph.buckets.clone();
-        let stray = self.osds.values().find(|osd| self.is_stray(osd)).map(|osd| osd.id);
         // An OSD gets its weight only once it is up, so that a refused volume never gets PGs.
         for osd in self.osds.clone().values().filter(|osd| !osd.removal_requested) {
             let daemon = osd.daemon();
@@ -39,7 +38,7 @@ impl Planner<'_> {
             };
             let mut wanted = location(name, node, &tree);
             let note = self.drop_ambiguous(&mut wanted, &map.location, &tree);
-            let Some(host) = osd.host().filter(|_| stray != Some(osd.id)) else {
+            let Some(host) = osd.host() else {
                 let host = new_hosts.entry(name).or_insert_with(|| self.host_for(osd, name, &wanted[0].name));
                 wanted[0].name.clone_from(host);
                 add_buckets(&mut tree, &wanted);
@@ -56,7 +55,7 @@ impl Planner<'_> {
             // The labels of a portable OSD's node count only until it has the level that the spec needs.
             let follows_labels = match osd.is_portable() {
                 true => map.domain(self.spec.failure_domain).is_none() || self.is_bound_to_other_zone(osd),
-                false => stray.is_none(),
+                false => self.is_host_on_one_node(osd),
             };
             if let Some((bucket, above)) = misplaced(&wanted, &map.location).filter(|_| follows_labels)
                 && moved.insert(bucket.name.clone())
@@ -120,24 +119,12 @@ impl Planner<'_> {
         format!("{}-host-{}", self.name, uuid.split('-').next().unwrap_or_default())
     }
 
-    /// Returns whether a local volume was moved to another node, so that its OSD needs another CRUSH host. It keeps
-    /// its host if the pools would otherwise lack a failure domain.
-    fn is_stray(&self, osd: &Osd<'_>) -> bool {
-        let Some(node) =
-            self.running_on(osd).filter(|node| osd.is_local() && osd.counts() && osd.host() != Some(node))
-        else {
-            return false;
-        };
-        let mut local = self
-            .osds
-            .values()
-            .filter(|it| it.is_local())
-            .filter_map(|it| Some((it.host(), self.running_on(it)?)));
-        let is_last =
-            self.usable_osds().filter(|it| it.domain(FailureDomain::Host) == osd.host()).count() == 1;
-        let is_needed = self.failure_domain() == FailureDomain::Host
-            && self.count_domains(FailureDomain::Host) <= self.replicas_max();
-        !(is_last && is_needed) && local.any(|(host, other)| (host == osd.host()) != (other == node))
+    /// Returns whether the OSD's node has exactly the local OSDs of its CRUSH host. After a disk was moved, the labels of
+    /// that node say nothing about the host.
+    fn is_host_on_one_node(&self, osd: &Osd<'_>) -> bool {
+        let node = self.node_name(osd.daemon());
+        let mut local = self.osds.values().filter(|it| it.is_local() && it.is_placed() && it.counts());
+        local.all(|it| (it.host() == osd.host()) == (self.node_name(it.daemon()) == node))
     }
 
     /// Returns the highest number of replicas among the pools that have the operator's CRUSH rule.

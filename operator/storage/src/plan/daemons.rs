@@ -5,7 +5,7 @@ use serde_json::json;
 
 use super::Planner;
 use super::image::Target;
-use crate::manifest::Template;
+use crate::manifest::{EXIT_REFUSED, START, Template};
 use crate::{Action, Daemon, DaemonKind, ObjectKind};
 
 impl Planner<'_> {
@@ -79,11 +79,17 @@ impl Planner<'_> {
         let has_old_key = keys.is_some_and(|(secret, key)| secret.fingerprint != key.fingerprint);
         let spread = self.spread(daemon).revision();
         let has_revision = set.revision == self.revision(daemon, image, &self.settings());
+        let is_current = has_revision
+            && set.spread == spread
+            && !set.needs_owner
+            && self.manifests.has_additions(set, &self.settings(), daemon.kind);
         // The constraints of a pod matter only until it has a node.
         match pod.filter(|pod| {
             has_old_key
                 || self.has_outdated_pod(daemon, image)
                 || (pod.node.is_none() && pod.spread != spread)
+                // Earlier scripts do not tell a blank volume from the disk of another OSD.
+                || (pod.script != START && pod.failure().is_some_and(|(code, _)| code == EXIT_REFUSED))
         }) {
             // The daemon serves nothing, so a new pod costs no availability.
             Some(pod) if self.registered_ip(daemon).is_none() || pod.node.is_none() => {
@@ -93,9 +99,7 @@ impl Planner<'_> {
             }
             // The rollout writes a new template when it is this daemon's turn.
             Some(_) if !has_revision && !self.has_template(daemon, image) => {}
-            Some(_) | None if !has_revision || set.spread != spread || set.needs_owner => {
-                self.out.act(self.apply_set(daemon, image))
-            }
+            Some(_) | None if !is_current => self.out.act(self.apply_set(daemon, image)),
             Some(_) | None => {}
         }
     }

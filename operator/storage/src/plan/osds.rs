@@ -9,7 +9,7 @@ use moncluster_api::storage::{FailureDomain, OsdState, OsdStatus, VolumeMode};
 use serde_json::json;
 
 use super::Planner;
-use crate::{Action, Ceph, ClaimFact, ClaimState, Daemon, MapOsd, ObjectKind, Observation};
+use crate::{Action, Ceph, ClaimFact, ClaimState, Daemon, MapOsd, ObjectKind, Observation, UnboundVolume};
 
 /// What is known about one OSD of the CephStorage.
 #[derive(Debug, Clone)]
@@ -23,6 +23,8 @@ pub(super) struct Osd<'a> {
     pub(super) removal_requested: bool,
     /// Whether a removal request names its ID with the UUID of another OSD. That of a purged one is a finished request.
     pub(super) has_foreign_request: bool,
+    /// The volume that an administrator has reserved for it, while its PVC is not on that volume yet.
+    pub(super) moves_to: Option<&'a UnboundVolume>,
     /// A state that does not follow from the pod, and its message.
     pub(super) finding: Option<(OsdState, String)>,
 }
@@ -49,8 +51,10 @@ pub(super) fn list<'a>(seen: &'a Observation, ceph: &'a Ceph) -> BTreeMap<u32, O
             removal_requested: request == Some(uuid),
             has_foreign_request: request
                 .is_some_and(|it| it != uuid && ceph.osds.values().any(|osd| osd.uuid == *it)),
+            moves_to: None,
             finding: None,
         };
+        osd.moves_to = super::disk::reserved_volume(seen, &osd);
         osd.finding = osd.diagnose(ceph).map(|(state, message)| (state, message.to_owned()));
         if osd.claim.is_some() || osd.map.is_some() || seen.sets.contains_key(&osd.daemon()) {
             all.insert(id, osd);
@@ -64,6 +68,9 @@ impl Osd<'_> {
         Some(match self.claim.filter(|claim| !claim.deleting) {
             _ if self.claim.is_some_and(|claim| claim.state == ClaimState::Removed) => {
                 (OsdState::Removed, "delete the PVC to release the volume")
+            }
+            _ if self.moves_to.is_some() => {
+                (OsdState::Down, "it gets a PVC on the volume that is reserved for it")
             }
             None if self.is_unused() => (OsdState::Removed, "its PVC is being deleted"),
             None if self.claim.is_some() => (
@@ -161,8 +168,8 @@ impl Osd<'_> {
 
     /// Returns whether it counts towards `spec.osds.count`. One that does not gets a replacement.
     pub(super) fn counts(&self) -> bool {
-        !self.removal_requested
-            && self.claim.is_some_and(|it| !it.deleting && it.state != ClaimState::Removed)
+        let has_claim = self.claim.is_some_and(|it| !it.deleting && it.state != ClaimState::Removed);
+        !self.removal_requested && (has_claim || self.moves_to.is_some())
     }
 }
 

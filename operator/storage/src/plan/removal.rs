@@ -35,9 +35,13 @@ impl Planner<'_> {
         if map.crush_weight > 0.0 {
             let needed = self.ceph.pools.values().map(|pool| pool.size).max().unwrap_or(0);
             let left = self.count_domains(self.failure_domain());
+            if left < needed && self.has_blank_volume(osd) && !map.up {
+                return self.purge_without_store(id);
+            }
             if left < needed {
-                let why =
-                    format!("the pools need {needed} failure domains, and {left} would be left: add an OSD");
+                let why = format!(
+                    "the pools need {needed} failure domains, and {left} would be left: add an OSD, or put a blank disk in its place"
+                );
                 self.out.wait("RemovalBlocked", format!("osd.{id} is not drained yet, because {why}"));
                 return None;
             }
@@ -67,6 +71,21 @@ impl Planner<'_> {
             self.out.change("OsdStopped", format!("stopping osd.{id}, which is safe to destroy"), actions);
         }
         Some((OsdState::Purging, "it is safe to destroy".into()))
+    }
+
+    /// Purges an OSD that has nothing left to drain, so that its replacement can have its volume. Ceph would never call
+    /// it safe to destroy, because the PGs cannot become clean before that.
+    fn purge_without_store(&mut self, id: u32) -> Progress {
+        let (ceph, pgs) = (self.ceph, self.ceph.pgs);
+        // The disk may only have another path, and hold the last copy of something.
+        if !ceph.mgr_available || pgs.active < pgs.total || ceph.checks.contains("OBJECT_UNFOUND") {
+            let why = "the other OSDs may lack some of its data: see ceph health detail";
+            self.out.wait("RemovalBlocked", format!("osd.{id} is not purged yet, because {why}"));
+            return None;
+        }
+        let purge = json!({"prefix": "osd purge-actual", "id": id, "yes_i_really_mean_it": true});
+        self.command("OsdPurged", format!("purging osd.{id}, whose volume is blank"), purge);
+        Some((OsdState::Purging, "its volume is blank, and all PGs are active without it".into()))
     }
 
     /// Deletes what is left of an OSD that is not in the OSD map, except its PVC.

@@ -10,7 +10,6 @@ use super::Planner;
 use super::budget::SETTLE_TIME;
 use super::osds::Osd;
 use super::output::Finding;
-use crate::manifest::EXIT_REFUSED;
 use crate::{Daemon, DaemonKind, Event};
 
 impl Planner<'_> {
@@ -77,7 +76,8 @@ impl Planner<'_> {
     fn why_volume_is_gone(&self, osd: &Osd<'_>) -> Option<String> {
         let claim = osd.claim?;
         if claim.is_lost {
-            return Some("its PersistentVolume was deleted".into());
+            let what = if claim.volume.is_some() { "given to another PVC" } else { "deleted" };
+            return Some(format!("its PersistentVolume was {what}"));
         }
         let nodes = claim.volume.as_ref().filter(|_| osd.is_local())?.nodes.as_ref()?;
         let name = nodes.first().or_else(|| self.node_name(osd.daemon()))?;
@@ -97,10 +97,9 @@ impl Planner<'_> {
 
     fn osd_status(&self, osd: &Osd<'_>) -> OsdStatus {
         let daemon = osd.daemon();
-        let exit = self.seen.pods.get(&daemon).filter(|pod| !pod.ready).and_then(|pod| pod.exit.as_ref());
-        let (state, mut message) = match (&osd.finding, exit) {
+        let (state, mut message) = match (&osd.finding, self.refusal(osd)) {
             (Some(finding), _) => finding.clone(),
-            (None, Some((EXIT_REFUSED, why))) => (OsdState::Refused, self.explain_refusal(osd, why)),
+            (None, Some((_, why))) => (OsdState::Refused, self.explain_refusal(osd, why)),
             _ if self.is_up(daemon) && self.is_split(osd) => (
                 OsdState::Up,
                 "its CRUSH host runs on several nodes, and may leave none for another host".into(),
@@ -145,19 +144,7 @@ impl Planner<'_> {
             noout_since,
             rejoin_pod_uid: self.rejoin_pod_uid(osd),
             message,
-        }
-    }
-
-    /// The pod knows only the UUID on the volume, and would advise to wipe the disk of a running OSD.
-    fn explain_refusal(&self, osd: &Osd<'_>, why: &str) -> String {
-        let node = self.node_name(osd.daemon()).map_or_else(String::new, |it| format!(" on node {it}"));
-        let place = format!("PVC {}{node}", osd.daemon().object_name(self.name));
-        match self.ceph.osds.iter().find(|(id, it)| **id != osd.id && why.contains(&it.uuid)) {
-            Some((owner, _)) => format!(
-                "the volume holds the data of osd.{owner}, so do not wipe it: remove osd.{}, and look for two PersistentVolumes of one disk ({place})",
-                osd.id
-            ),
-            None => format!("{why} ({place})"),
+            remedies: self.remedies(osd, state),
         }
     }
 

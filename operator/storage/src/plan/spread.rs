@@ -96,8 +96,16 @@ impl<'a> Planner<'a> {
     /// Returns why the failure of one node, rack or zone could take more than one replica.
     pub(super) fn why_crowded(&self) -> Option<Finding> {
         let kind = self.failure_domain();
-        if let Some(why) = self.osds.values().find_map(|osd| self.misplacement(osd)) {
-            return Some(("SharedFailureDomain", format!("{why}: add or uncordon a node")));
+        if let Some((osd, why)) = self.osds.values().find_map(|osd| Some((osd, self.misplacement(osd)?))) {
+            let has_moved_disk =
+                self.running_on(osd).is_some_and(|node| self.osds_on(node).all(Osd::is_local));
+            let advice = match has_moved_disk && kind == FailureDomain::Host {
+                true => {
+                    "put the disk back, or move its data with kubectl moncluster ceph osd crush move osd.ID host=HOST"
+                }
+                false => "add or uncordon a node",
+            };
+            return Some(("SharedFailureDomain", format!("{why}: {advice}")));
         }
         if let Some(why) = self.shared_domain() {
             return Some((

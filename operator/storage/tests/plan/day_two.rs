@@ -374,3 +374,18 @@ fn hibernation_leaves_the_pod_that_keeps_a_deleted_pvc() {
     assert_eq!(Vec::from_iter(world.seen.sets.keys()), [&Daemon::osd(2)]);
     assert!(world.status().condition("Ready").unwrap().message.contains("osd.2 is not stopped"));
 }
+
+#[test]
+fn the_default_priority_class_comes_and_goes_without_a_restart() {
+    let mut world = World::ready();
+    for class in ["high", ""] {
+        world.seen.default_priority_class = Some(class.to_owned()).filter(|it| !it.is_empty());
+        world.run_until("Ready");
+        assert!(world.seen.sets.values().all(|set| set.priority_class == class));
+        assert!(world.log.iter().all(|it| it.starts_with("apply StatefulSet")), "{:?}", world.log);
+    }
+    world.seen.default_priority_class = Some("high".into());
+    world.edit().placement.priority_class_name = Some("own".into());
+    world.run_until("Ready");
+    assert!(world.seen.sets.values().all(|set| set.priority_class == "own"));
+}

@@ -2,6 +2,7 @@
 #![cfg(test)]
 
 mod day_two;
+mod disks;
 mod driver;
 mod portable;
 mod scheduler;

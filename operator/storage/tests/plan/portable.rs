@@ -12,7 +12,7 @@ use crate::world::World;
 const ZONE: &str = "topology.kubernetes.io/zone";
 
 fn portable(_: u32) -> VolumeFact {
-    VolumeFact { is_portable: true, nodes: None }
+    VolumeFact { is_portable: true, nodes: None, ..VolumeFact::default() }
 }
 
 /// Node N is in zone N % 3.
@@ -20,11 +20,16 @@ fn zonal(id: u32) -> VolumeFact {
     VolumeFact {
         is_portable: true,
         nodes: Some((id % 3..300).step_by(3).map(|number| format!("n{number}")).collect()),
+        ..VolumeFact::default()
     }
 }
 
 fn mixed(id: u32) -> VolumeFact {
-    if id < 2 { VolumeFact { is_portable: false, nodes: Some(vec![format!("n{id}")]) } } else { portable(id) }
+    if id < 2 {
+        VolumeFact { is_portable: false, nodes: Some(vec![format!("n{id}")]), ..VolumeFact::default() }
+    } else {
+        portable(id)
+    }
 }
 
 fn add_node(world: &mut World, number: usize) {
@@ -228,8 +233,11 @@ fn a_new_osd_joins_the_host_that_is_on_its_node_now() {
     drain(&mut world, "n0");
     wait_ready(&mut world);
     world.seen.nodes.get_mut("n0").unwrap().cordoned = false;
-    world.volume =
-        Some(|id| VolumeFact { is_portable: false, nodes: Some(vec![format!("n{}", id % 2 * 3)]) });
+    world.volume = Some(|id| VolumeFact {
+        is_portable: false,
+        nodes: Some(vec![format!("n{}", id % 2 * 3)]),
+        ..VolumeFact::default()
+    });
     world.edit().osds.count = 5;
     wait_ready(&mut world);
     let host = |id| &world.ceph.osds[&id].location[0].name;
@@ -237,13 +245,22 @@ fn a_new_osd_joins_the_host_that_is_on_its_node_now() {
 }
 
 #[test]
-fn a_local_disk_in_another_node_follows_it_unless_a_failure_domain_would_be_lost() {
-    for (id, reason, host) in [(3, "Ready", "n1"), (2, "SharedFailureDomain", "n2")] {
+fn a_local_disk_in_another_node_moves_no_data() {
+    for (id, node, reason) in [
+        (3, "n1", "SharedFailureDomain"),
+        (2, "n1", "SharedFailureDomain"),
+        (3, "n3", "Ready"),
+        (2, "n3", "Ready"),
+    ] {
         let mut world = World::ready();
-        world.seen.claims.get_mut(&id).unwrap().volume.as_mut().unwrap().nodes = Some(vec!["n1".into()]);
+        add_node(&mut world, 3);
+        world.seen.nodes.get_mut("n3").unwrap().labels.clear();
+        world.seen.claims.get_mut(&id).unwrap().volume.as_mut().unwrap().nodes = Some(vec![node.into()]);
         world.kill(Daemon::osd(id));
         world.run_until(reason);
-        assert_eq!(world.ceph.osds[&id].location[0].name, host);
+        assert!(!has_moved_data(&world), "{:?}", world.log);
+        let message = &world.status().condition("Ready").unwrap().message;
+        assert_eq!(message.contains("ceph osd crush move"), reason != "Ready", "{message}");
     }
 }
 

@@ -44,8 +44,16 @@ fn labelled(is_portable: bool) -> World {
         world.seen.nodes.insert(format!("n{number}"), node);
     }
     world.volume = Some(match is_portable {
-        true => |id| VolumeFact { is_portable: true, nodes: Some(vec![format!("n{id}")]) },
-        false => |id| VolumeFact { is_portable: false, nodes: Some(vec![format!("n{id}")]) },
+        true => |id| VolumeFact {
+            is_portable: true,
+            nodes: Some(vec![format!("n{id}")]),
+            ..VolumeFact::default()
+        },
+        false => |id| VolumeFact {
+            is_portable: false,
+            nodes: Some(vec![format!("n{id}")]),
+            ..VolumeFact::default()
+        },
     });
     world
 }

@@ -52,6 +52,8 @@ impl World {
             storage: CephStorage::new("s", serde_json::from_value(spec).unwrap()),
             storages: Vec::new(),
             any_user: false,
+            default_priority_class: None,
+            unbound_volumes: Vec::new(),
             cluster: ClusterFacts {
                 guard: Some(Guard::default()),
                 monitor: Some(MonitorPod::default()),
@@ -222,6 +224,8 @@ impl World {
     fn tick(&mut self) {
         self.seen.now = self.seen.now.after(Duration::from_secs(10));
         self.recovery = if self.hosts_down(&[]).is_empty() { self.recovery.saturating_sub(1) } else { 3 };
+        let has_node = |id: &u32| self.seen.pods.get(&Daemon::osd(*id)).is_some_and(|pod| pod.node.is_some());
+        self.seen.claims.retain(|id, claim| !claim.deleting || has_node(id));
         let mut sets: Vec<_> = self.seen.sets.clone().into_iter().collect();
         let first = self.choose(sets.len().max(1));
         sets.rotate_left(first);
@@ -234,6 +238,7 @@ impl World {
                     uid,
                     revision: set.revision,
                     spread: set.spread,
+                    script: set.script,
                     crush_host: template["metadata"]["labels"][label::CRUSH_HOST]
                         .as_str()
                         .unwrap_or_default()
@@ -249,7 +254,15 @@ impl World {
                 self.seen.pods.insert(daemon, pod);
                 continue;
             };
-            if pod.ready || pod.start_error.is_some() || !self.seen.secrets.contains_key(&daemon) {
+            let has_claim = self.seen.claims.get(&daemon.index).is_some_and(|it| !it.deleting);
+            if daemon.kind == DaemonKind::Osd && !has_claim {
+                continue;
+            }
+            if pod.ready
+                || pod.start_error.is_some()
+                || pod.exit.is_some()
+                || !self.seen.secrets.contains_key(&daemon)
+            {
                 continue;
             }
             let Some(node) = self.schedule(daemon) else { continue };
@@ -290,7 +303,16 @@ impl World {
                 let daemon = daemon_of(&name);
                 self.objects.remove(&(kind, name.clone()));
                 if kind == ObjectKind::Claim {
-                    assert!(!self.seen.claims.remove(&daemon.index).unwrap().bound, "a volume was deleted");
+                    let claim = self.seen.claims.remove(&daemon.index).unwrap();
+                    if claim.bound {
+                        let is_moved =
+                            self.seen.unbound_volumes.iter().any(|it| it.reserved_for == Some(daemon.index));
+                        assert!(
+                            is_moved && claim.volume.as_ref().unwrap().is_retained,
+                            "a volume was deleted"
+                        );
+                        self.seen.claims.insert(daemon.index, ClaimFact { deleting: true, ..claim });
+                    }
                 } else if kind == ObjectKind::Secret {
                     self.seen.secrets.remove(&daemon);
                 } else {
@@ -356,10 +378,19 @@ impl World {
             (text(&pod["metadata"]["labels"][label::REVISION]), text(&pod["spec"]["containers"][0]["image"]));
         if kind == ObjectKind::StatefulSet {
             let spread = pod["metadata"]["labels"][label::SPREAD].as_str().unwrap_or_default().into();
-            self.seen.sets.insert(
-                daemon_of(&name),
-                SetFact { uid, revision, spread, image, replicas: 1, needs_owner: false },
-            );
+            let script = text(&pod["spec"]["containers"][0]["command"][3]);
+            let priority_class = text(&pod["spec"]["priorityClassName"]);
+            let set = SetFact {
+                uid,
+                revision,
+                spread,
+                image,
+                replicas: 1,
+                script,
+                priority_class,
+                needs_owner: false,
+            };
+            self.seen.sets.insert(daemon_of(&name), set);
         } else if name == "s-import-maps" {
             assert!(!self.seen.pods.contains_key(&Daemon::osd(revision.parse().unwrap())), "the OSD runs");
             let code = if revision == "1" { 1 } else { 0 };
@@ -370,12 +401,16 @@ impl World {
             self.seen.version_pod = Some(PodFact { uid, revision, exit, ..PodFact::default() });
         } else if kind == ObjectKind::Claim {
             let id = daemon_of(&name).index;
-            let local = || VolumeFact { is_portable: false, nodes: Some(vec![format!("n{}", id % 3)]) };
+            let volume = it["spec"]["volumeName"].as_str().map_or_else(|| format!("pv{id}"), String::from);
+            self.seen.unbound_volumes.retain(|it| it.name != volume);
+            let nodes = Some(vec![format!("n{}", id % 3)]);
+            let local = || VolumeFact { name: volume, is_retained: true, is_portable: false, nodes };
             let claim = ClaimFact {
                 volume: Some(self.volume.map_or_else(local, |volume| volume(id))),
                 is_expandable: true,
                 capacity_bytes: 10 << 30,
                 fsid: annotation(label::FSID),
+                state: ClaimState::parse(&annotation(label::OSD_STATE)),
                 osd_uuid: annotation(label::OSD_UUID),
                 revision: annotation(label::REVISION),
                 bound: !it.to_string().contains("typo"),
@@ -444,6 +479,7 @@ impl World {
                 let osd = ceph.osds.remove(&id).unwrap();
                 assert!(!osd.up && osd.crush_weight == 0.0 && self.recovery == 0, "osd.{id} had PGs");
             }
+            "osd purge-actual" => assert!(!ceph.osds.remove(&id).unwrap().up),
             other => panic!("unexpected command {other}"),
         }
     }
