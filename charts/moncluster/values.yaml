@@ -38,7 +38,7 @@ csi:
   kubeletDir: /var/lib/kubelet
   images:
     # Image of ceph-csi.
-    plugin: quay.io/cephcsi/cephcsi:v3.17.0
+    plugin: quay.io/cephcsi/cephcsi:v3.17.1
     # Image of the sidecar that creates and deletes volumes.
     provisioner: registry.k8s.io/sig-storage/csi-provisioner:v6.2.0
     # Image of the sidecar that attaches volumes to nodes.
@@ -80,13 +80,13 @@ localStorage:
   monitors:
     # Directory on each of those nodes for the monitors' stores. It must be on a disk, and visible to the kubelet. On Talos, use /var/lib/kubelet/moncluster.
     directory: /var/lib/moncluster
-    # Number of monitor volumes on each node. Every new monitor uses up one.
+    # With 0, the nodes get no volumes for monitors. Any other number has the same effect: each new monitor gets a new directory.
     volumesPerNode: 4
     # Capacity that each monitor volume declares. The space is neither reserved nor limited.
     size: 50Gi
 
 privilegedNamespace:
-  # Namespace of the pods that access their nodes: ceph-csi, and the Jobs that create the monitors' directories.
+  # Namespace of the pods that access their nodes: ceph-csi, and the provisioner of the monitors' directories.
   name: moncluster-system
   # Create that namespace, with the pod security level privileged, if csi.install or localStorage.nodes is set.
   create: true
@@ -112,7 +112,7 @@ rbac:
   extraSecretNamespaces: []
 
 priorityClass:
-  # Create the PriorityClass RELEASE-monitors, for placement.priorityClassName of MonClusters. Uninstalling the chart keeps it.
+  # Create the PriorityClass RELEASE-monitors, which the operator and Ceph's pods have unless they name another. Uninstalling the chart keeps it.
   create: true
   # Value of the PriorityClass; Kubernetes' system classes start at 2000000000.
   value: 100000000
@@ -178,7 +178,7 @@ podLabels: {}
 podAnnotations: {}
 # Security context of the operator's pods. The default is Ceph's user, or the namespace's user on OpenShift.
 podSecurityContext: {}
-# Priority class of the operator's pods.
+# Priority class of the operator's pods; the chart's own when empty.
 priorityClassName: ""
 # Labels that the operator's nodes must have.
 nodeSelector: {}

@@ -42,7 +42,8 @@ pub(crate) fn chart(bless: bool, report: &mut Report) -> Result<()> {
         check_generated(&chart.join(format!("testdata/golden-{name}.yaml")), &made, bless, report)?;
     }
     check_rejects(&helm, "replicas=3", "additional properties 'replicas' not allowed", report)?;
-    let twice = "localStorage.nodes[0].name=a,localStorage.nodes[1].name=a,localStorage.nodes[1].disks[0].path=/dev/b";
+    let twice = "localStorage.nodes[0].name=a,localStorage.nodes[0].disks[0].path=/dev/b,localStorage.nodes[0].disks[0].size=2Ti,\
+        localStorage.nodes[1].name=a,localStorage.nodes[1].disks[0].path=/dev/b";
     check_rejects(&helm, twice, "missing property 'size'", report)?;
     check_rejects(
         &helm,

@@ -20,8 +20,6 @@ spec:
         labelSelector:
           matchLabels:
             moncluster.io/cluster: ceph
-    # Created by the chart, for the release name moncluster.
-    priorityClassName: moncluster-monitors
   resources:
     requests:
       cpu: 250m

@@ -54,6 +54,11 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version }}
 {{- toYaml (merge (dict) .Values.nodeSelector $ours) }}
 {{- end }}
 
+{{/* The PriorityClass that this release creates, if any. */}}
+{{- define "moncluster.priorityClass" -}}
+{{- if .Values.priorityClass.create }}{{ include "moncluster.fullname" . }}-monitors{{ end }}
+{{- end }}
+
 {{- define "moncluster.containerSecurity" -}}
 allowPrivilegeEscalation: false
 readOnlyRootFilesystem: true

@@ -1935,6 +1935,13 @@ spec:
                       - LoadBalancer
                       nullable: true
                       type: string
+                    failedReplacements:
+                      description: Number of replacements that have failed on the member's own node since it left the quorum.
+                      format: uint32
+                      maximum: 4294967295.0
+                      minimum: 0.0
+                      nullable: true
+                      type: integer
                     fenced:
                       default: false
                       description: Whether the member belongs to another cluster and is fenced off from clients.
@@ -1965,6 +1972,11 @@ spec:
                     nodeName:
                       description: Node that the member runs on, or last ran on.
                       maxLength: 253
+                      nullable: true
+                      type: string
+                    nodeReturnedTime:
+                      description: Time at which the node of a member that is out of quorum became usable again. The timeouts for its pod start then.
+                      format: date-time
                       nullable: true
                       type: string
                     outCause:
@@ -3747,6 +3759,24 @@ spec:
                       description: 'While its CRUSH host runs on several nodes: the pod that the operator may evict to rejoin them.'
                       nullable: true
                       type: string
+                    remedies:
+                      description: What an administrator can do about the OSD's disk.
+                      items:
+                        description: Commands for an administrator.
+                        properties:
+                          commands:
+                            description: The commands, in order.
+                            items:
+                              type: string
+                            type: array
+                          when:
+                            description: The case in which the commands help.
+                            type: string
+                        required:
+                        - commands
+                        - when
+                        type: object
+                      type: array
                     state:
                       description: The OSD's state.
                       enum:

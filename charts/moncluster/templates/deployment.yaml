@@ -27,7 +27,7 @@ spec:
       imagePullSecrets:
         {{- toYaml . | nindent 8 }}
       {{- end }}
-      {{- with .Values.priorityClassName }}
+      {{- with .Values.priorityClassName | default (include "moncluster.priorityClass" .) }}
       priorityClassName: {{ . }}
       {{- end }}
       securityContext:
@@ -60,6 +60,10 @@ spec:
             {{- if include "moncluster.anyUser" . }}
             - name: MONCLUSTER_MONITOR_ANY_USER
               value: "true"
+            {{- end }}
+            {{- with include "moncluster.priorityClass" . }}
+            - name: MONCLUSTER_PRIORITY_CLASS
+              value: {{ . }}
             {{- end }}
             {{- with .Values.rbac.extraCsiDrivers }}
             - name: MONCLUSTER_EXTRA_CSI_DRIVERS

@@ -17,6 +17,12 @@ rules:
   - apiGroups: [storage.k8s.io]
     resources: [storageclasses]
     verbs: [get{{ if .Values.rbac.storageClasses }}, create, delete{{ end }}]
+  {{- with include "moncluster.priorityClass" . }}
+  - apiGroups: [scheduling.k8s.io]
+    resources: [priorityclasses]
+    resourceNames: [{{ . }}]
+    verbs: [get]
+  {{- end }}
   {{- if .Values.rbac.storageClasses }}
   - apiGroups: [snapshot.storage.k8s.io]
     resources: [volumesnapshotclasses]

@@ -1,6 +1,6 @@
 ---
 # Source: moncluster/templates/priorityclass.yaml
-# For monitors: Kubernetes' own critical classes are rejected outside kube-system where a quota guards them, as on GKE.
+# Kubernetes' own critical classes are rejected outside kube-system where a quota guards them, as on GKE.
 apiVersion: scheduling.k8s.io/v1
 kind: PriorityClass
 metadata:
@@ -15,9 +15,10 @@ metadata:
   annotations:
     # Pods that name a deleted class are rejected, and monitors outlive the chart.
     helm.sh/resource-policy: keep
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
 # Helm keeps numbers as floats, and would write a large one as 1e+08.
 value: 100000000
-description: Ceph monitors, which other pods need for their storage
+description: Ceph's daemons and their operator, which other pods need for their storage
 ---
 # Source: moncluster/templates/networkpolicy.yaml
 apiVersion: networking.k8s.io/v1
@@ -104,6 +105,10 @@ rules:
   - apiGroups: [storage.k8s.io]
     resources: [storageclasses]
     verbs: [get, create, delete]
+  - apiGroups: [scheduling.k8s.io]
+    resources: [priorityclasses]
+    resourceNames: [release-moncluster-monitors]
+    verbs: [get]
   - apiGroups: [snapshot.storage.k8s.io]
     resources: [volumesnapshotclasses]
     verbs: [get, create, patch, delete]
@@ -326,6 +331,7 @@ spec:
         helm.sh/chart: moncluster-0.3.0
     spec:
       serviceAccountName: release-moncluster-operator
+      priorityClassName: release-moncluster-monitors
       securityContext:
         runAsNonRoot: true
         runAsUser: 167
@@ -345,6 +351,8 @@ spec:
               value: localhost/moncluster:0.3.0
             - name: MONCLUSTER_MONITOR_PULL_POLICY
               value: IfNotPresent
+            - name: MONCLUSTER_PRIORITY_CLASS
+              value: release-moncluster-monitors
             - name: MONCLUSTER_WATCH_NAMESPACES
               value: ""
             - name: MONCLUSTER_LOG

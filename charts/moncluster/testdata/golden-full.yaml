@@ -1,6 +1,6 @@
 ---
 # Source: moncluster/templates/priorityclass.yaml
-# For monitors: Kubernetes' own critical classes are rejected outside kube-system where a quota guards them, as on GKE.
+# Kubernetes' own critical classes are rejected outside kube-system where a quota guards them, as on GKE.
 apiVersion: scheduling.k8s.io/v1
 kind: PriorityClass
 metadata:
@@ -15,9 +15,10 @@ metadata:
   annotations:
     # Pods that name a deleted class are rejected, and monitors outlive the chart.
     helm.sh/resource-policy: keep
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
 # Helm keeps numbers as floats, and would write a large one as 1e+08.
 value: 100000000
-description: Ceph monitors, which other pods need for their storage
+description: Ceph's daemons and their operator, which other pods need for their storage
 ---
 # Source: moncluster/templates/namespace.yaml
 apiVersion: v1
@@ -117,6 +118,14 @@ metadata:
   annotations:
     helm.sh/resource-policy: keep
     argocd.argoproj.io/sync-options: Prune=false,Delete=false
+---
+# Source: moncluster/templates/provisioner.yaml
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: mons-provisioner
+  namespace: moncluster-system
+  labels: {"app.kubernetes.io/component":"provisioner","app.kubernetes.io/instance":"release","app.kubernetes.io/name":"moncluster"}
 ---
 # Source: moncluster/templates/serviceaccount.yaml
 apiVersion: v1
@@ -554,31 +563,6 @@ spec:
         - matchExpressions:
             - {key: kubernetes.io/hostname, operator: In, values: ["a.example"]}
 ---
-# Source: moncluster/templates/local-storage.yaml
-apiVersion: v1
-kind: PersistentVolume
-metadata:
-  name: mons-monitors-a.example-e424807c
-  labels:
-    app.kubernetes.io/name: moncluster
-    app.kubernetes.io/instance: release
-    app.kubernetes.io/component: local-storage
-  annotations:
-    helm.sh/resource-policy: keep
-    argocd.argoproj.io/sync-options: Prune=false,Delete=false
-spec:
-  storageClassName: mons-monitors
-  local: {path: "/var/lib/moncluster/a.example-0"}
-  capacity: {storage: 50Gi}
-  volumeMode: Filesystem
-  accessModes: [ReadWriteOnce]
-  persistentVolumeReclaimPolicy: Retain
-  nodeAffinity:
-    required:
-      nodeSelectorTerms:
-        - matchExpressions:
-            - {key: kubernetes.io/hostname, operator: In, values: ["a.example"]}
----
 # Source: moncluster/templates/csi/rbac.yaml
 # A node plugin reads no Secret: the kubelet passes it the key of each volume.
 apiVersion: rbac.authorization.k8s.io/v1
@@ -622,6 +606,23 @@ rules:
   - {apiGroups: [snapshot.storage.k8s.io], resources: [volumesnapshots, volumesnapshotcontents], verbs: [get, list, watch, update, patch]}
   - {apiGroups: [snapshot.storage.k8s.io], resources: [volumesnapshotcontents/status], verbs: [update, patch]}
 ---
+# Source: moncluster/templates/provisioner.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: mons-provisioner-mons
+  labels: {"app.kubernetes.io/component":"provisioner","app.kubernetes.io/instance":"release","app.kubernetes.io/name":"moncluster"}
+rules:
+  - apiGroups: [""]
+    resources: [persistentvolumes]
+    verbs: [list, create, delete]
+  - apiGroups: [""]
+    resources: [nodes]
+    verbs: [get]
+  - apiGroups: [moncluster.io]
+    resources: [monclusters]
+    verbs: [get]
+---
 # Source: moncluster/templates/rbac.yaml
 # Nodes and volumes are only read, to check placement and the state of the members' nodes and volumes.
 apiVersion: rbac.authorization.k8s.io/v1
@@ -645,6 +646,10 @@ rules:
   - apiGroups: [storage.k8s.io]
     resources: [storageclasses]
     verbs: [get, create, delete]
+  - apiGroups: [scheduling.k8s.io]
+    resources: [priorityclasses]
+    resourceNames: [mons-monitors]
+    verbs: [get]
   - apiGroups: [snapshot.storage.k8s.io]
     resources: [volumesnapshotclasses]
     verbs: [get, create, patch, delete]
@@ -680,6 +685,19 @@ metadata:
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: moncluster-system-csi-node}
 subjects:
   - {kind: ServiceAccount, name: csi-node, namespace: moncluster-system}
+---
+# Source: moncluster/templates/provisioner.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: mons-provisioner-mons
+  labels: {"app.kubernetes.io/component":"provisioner","app.kubernetes.io/instance":"release","app.kubernetes.io/name":"moncluster"}
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: ClusterRole
+  name: mons-provisioner-mons
+subjects:
+  - {kind: ServiceAccount, name: mons-provisioner, namespace: moncluster-system}
 ---
 # Source: moncluster/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -1105,7 +1123,7 @@ spec:
       securityContext: {runAsUser: 0}
       containers:
         - name: plugin
-          image: "quay.io/cephcsi/cephcsi:v3.17.0"
+          image: "quay.io/cephcsi/cephcsi:v3.17.1"
           args:
             - --type=rbd
             - --drivername=rbd.csi.ceph.com
@@ -1188,7 +1206,7 @@ spec:
       securityContext: {runAsUser: 0}
       containers:
         - name: plugin
-          image: "quay.io/cephcsi/cephcsi:v3.17.0"
+          image: "quay.io/cephcsi/cephcsi:v3.17.1"
           args:
             - --type=cephfs
             - --drivername=cephfs.csi.ceph.com
@@ -1239,6 +1257,74 @@ spec:
         - {name: selinux, hostPath: {path: /etc/selinux}}
         - {name: mountinfo, hostPath: {path: "/data/kubelet/plugins/cephfs.csi.ceph.com/mountinfo", type: DirectoryOrCreate}}
 ---
+# Source: moncluster/templates/provisioner.yaml
+# Keeps one empty directory of each node on offer as a volume for a monitor, and deletes those of removed monitors.
+# A container creates them, because that sees the host's disk. A kubelet that runs in a container itself would create them
+# among its own files, which a reboot deletes.
+apiVersion: apps/v1
+kind: DaemonSet
+metadata:
+  name: mons-provisioner
+  namespace: moncluster-system
+  labels: {"app.kubernetes.io/component":"provisioner","app.kubernetes.io/instance":"release","app.kubernetes.io/name":"moncluster"}
+spec:
+  selector:
+    matchLabels: {"app.kubernetes.io/component":"provisioner","app.kubernetes.io/instance":"release","app.kubernetes.io/name":"moncluster"}
+  # No running monitor depends on these pods, and a dead node must not hold up the others.
+  updateStrategy: {rollingUpdate: {maxUnavailable: 100%}}
+  template:
+    metadata:
+      labels: {"app.kubernetes.io/component":"provisioner","app.kubernetes.io/instance":"release","app.kubernetes.io/name":"moncluster"}
+    spec:
+      serviceAccountName: mons-provisioner
+      priorityClassName: mons-monitors
+      imagePullSecrets: [{"name":"registry"}]
+      affinity:
+        nodeAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            nodeSelectorTerms:
+              - matchExpressions:
+                  - key: kubernetes.io/hostname
+                    operator: In
+                    values:
+                      - "a.example"
+      tolerations: [{operator: Exists}]
+      terminationGracePeriodSeconds: 5
+      securityContext:
+        runAsUser: 0
+        runAsGroup: 0
+        # SELinux lets no other type of container write to the host's directories.
+        seLinuxOptions: {type: spc_t}
+        seccompProfile: {type: RuntimeDefault}
+      containers:
+        - name: provisioner
+          image: registry.example/moncluster@sha256:0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef
+          imagePullPolicy: IfNotPresent
+          command: [/usr/bin/moncluster-operator, provision]
+          args:
+            - --node=$(NODE_NAME)
+            - --class=mons-monitors
+            - --size=50Gi
+            - "--directory=/var/lib/moncluster"
+            - --mounted-at=/stores
+            - --label=app.kubernetes.io/component=local-storage
+            - --label=app.kubernetes.io/instance=release
+            - --label=app.kubernetes.io/name=moncluster
+            - --log-format=json
+          env:
+            - {name: NODE_NAME, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
+          resources: {requests: {cpu: 5m, memory: 16Mi}}
+          terminationMessagePolicy: FallbackToLogsOnError
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            # The stores belong to the monitors' user.
+            capabilities: {drop: [ALL], add: [DAC_OVERRIDE]}
+          volumeMounts:
+            - {name: stores, mountPath: /stores}
+      volumes:
+        - {name: stores, hostPath: {path: "/var/lib/moncluster", type: DirectoryOrCreate}}
+---
 # Source: moncluster/templates/csi/controller.yaml
 apiVersion: apps/v1
 kind: Deployment
@@ -1278,7 +1364,7 @@ spec:
       securityContext: {runAsUser: 0}
       containers:
         - name: plugin
-          image: "quay.io/cephcsi/cephcsi:v3.17.0"
+          image: "quay.io/cephcsi/cephcsi:v3.17.1"
           args:
             - --type=rbd
             - --drivername=rbd.csi.ceph.com
@@ -1406,7 +1492,7 @@ spec:
       securityContext: {runAsUser: 0}
       containers:
         - name: plugin
-          image: "quay.io/cephcsi/cephcsi:v3.17.0"
+          image: "quay.io/cephcsi/cephcsi:v3.17.1"
           args:
             - --type=cephfs
             - --drivername=cephfs.csi.ceph.com
@@ -1553,6 +1639,8 @@ spec:
               value: IfNotPresent
             - name: MONCLUSTER_MONITOR_PULL_SECRETS
               value: registry
+            - name: MONCLUSTER_PRIORITY_CLASS
+              value: mons-monitors
             - name: MONCLUSTER_EXTRA_CSI_DRIVERS
               value: "rbd.example.com"
             - name: MONCLUSTER_EXTRA_SECRET_NAMESPACES
@@ -1619,46 +1707,6 @@ spec:
         - maxSkew: 1
           topologyKey: zone
           whenUnsatisfiable: ScheduleAnyway
----
-# Source: moncluster/templates/local-storage.yaml
-# The path of a local volume must exist. A container creates it, because that sees the host's disk. A kubelet that runs in
-# a container itself would create it among its own files, which a reboot deletes. Such a kubelet fails to mount it.
-apiVersion: batch/v1
-kind: Job
-metadata:
-  name: directories-a-example-80d031f6
-  namespace: moncluster-system
-spec:
-  template:
-    spec:
-      restartPolicy: Never
-      automountServiceAccountToken: false
-      nodeSelector: {kubernetes.io/hostname: "a.example"}
-      tolerations: [{operator: Exists}]
-      imagePullSecrets: [{"name":"registry"}]
-      securityContext:
-        runAsUser: 0
-        runAsGroup: 0
-        # SELinux lets no other type of container write to the host's directories.
-        seLinuxOptions: {type: spc_t}
-        seccompProfile: {type: RuntimeDefault}
-      containers:
-        - name: create
-          image: registry.example/moncluster@sha256:0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef
-          imagePullPolicy: IfNotPresent
-          command: [/usr/bin/moncluster-operator, create-directories, /stores]
-          args:
-            - "a.example-0"
-          terminationMessagePolicy: FallbackToLogsOnError
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            # The directory may belong to another user.
-            capabilities: {drop: [ALL], add: [DAC_OVERRIDE]}
-          volumeMounts:
-            - {name: stores, mountPath: /stores}
-      volumes:
-        - {name: stores, hostPath: {path: "/var/lib/moncluster", type: DirectoryOrCreate}}
 ---
 # Source: moncluster/templates/csi/driver.yaml
 apiVersion: storage.k8s.io/v1
@@ -1949,6 +1997,39 @@ spec:
           annotations:
             summary: "the CephStorage {{ $labels.namespace }}/{{ $labels.storage }} is at least 75 % full"
             action: "kubectl moncluster doctor -c {{ $labels.cluster }} -n {{ $labels.namespace }}"
+---
+# Source: moncluster/templates/provisioner.yaml
+# A role cannot limit the paths of the volumes that it allows to create.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: mons-provisioner-mons
+  labels: {"app.kubernetes.io/component":"provisioner","app.kubernetes.io/instance":"release","app.kubernetes.io/name":"moncluster"}
+spec:
+  matchConstraints:
+    resourceRules:
+      - apiGroups: [""]
+        apiVersions: [v1]
+        resources: [persistentvolumes]
+        operations: [CREATE, DELETE]
+  matchConditions:
+    - name: provisioner
+      expression: request.userInfo.username == 'system:serviceaccount:moncluster-system:mons-provisioner'
+  validations:
+    - expression: "(request.operation == 'CREATE' ? object : oldObject).spec.storageClassName == 'mons-monitors'"
+      message: the provisioner may change only volumes of the class mons-monitors
+    - expression: "request.operation != 'CREATE' || has(object.spec.local) && object.spec.local.path.startsWith(\"/var/lib/moncluster/\")"
+      message: the provisioner may create only local volumes under localStorage.monitors.directory
+---
+# Source: moncluster/templates/provisioner.yaml
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: mons-provisioner-mons
+  labels: {"app.kubernetes.io/component":"provisioner","app.kubernetes.io/instance":"release","app.kubernetes.io/name":"moncluster"}
+spec:
+  policyName: mons-provisioner-mons
+  validationActions: [Deny]
 ---
 # Source: moncluster/templates/tests/ready.yaml
 # helm test: the operator answers, and its view of the API server is complete.

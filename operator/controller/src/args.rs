@@ -43,16 +43,10 @@ pub enum Command {
         #[arg(long)]
         url: String,
     },
-    /// Create the directories of local volumes, or exit with 3 if a reboot would delete them; used by the chart's Jobs
-    #[command(
-        after_help = "Examples:\n  moncluster-operator create-directories /var/lib/moncluster n1-0 n1-1"
-    )]
-    CreateDirectories {
-        /// Existing directory on the node's disk
-        parent: PathBuf,
-        /// Names of the directories to create in it
-        names: Vec<PathBuf>,
-    },
+    /// Keep an empty directory of this node on offer as a PersistentVolume, and delete those of removed monitors; used by the chart
+    #[command(after_help = "Examples:\n  \
+        moncluster-operator provision --node n1 --class moncluster-monitors --size 50Gi --directory /var/lib/moncluster --mounted-at /stores --label app.kubernetes.io/component=local-storage")]
+    Provision(ProvisionArgs),
     /// Exit with 3 if a reboot would delete a directory; the operator runs this in the monitors' pods
     #[command(after_help = "Examples:\n  moncluster-operator check-store /var/lib/ceph")]
     CheckStore {
@@ -65,6 +59,29 @@ pub enum Command {
     /// Print the version
     #[command(after_help = "Examples:\n  moncluster-operator version")]
     Version,
+}
+
+/// Options of `provision`.
+#[derive(Debug, Clone, Args)]
+pub struct ProvisionArgs {
+    /// Name of this node
+    #[arg(long)]
+    pub node: String,
+    /// StorageClass of the volumes
+    #[arg(long)]
+    pub class: String,
+    /// Capacity that each volume declares, such as 50Gi
+    #[arg(long, value_parser = quantity)]
+    pub size: String,
+    /// Path on the node under which the volumes' directories are created; the exit code is 3 if a reboot would delete it
+    #[arg(long)]
+    pub directory: PathBuf,
+    /// Path of that directory in this container
+    #[arg(long)]
+    pub mounted_at: PathBuf,
+    /// Label of the volumes, as KEY=VALUE; volumes without all these labels are left alone
+    #[arg(long = "label", value_name = "LABEL", required = true, value_parser = key_value)]
+    pub labels: Vec<(String, String)>,
 }
 
 /// Options of `run`.
@@ -91,6 +108,9 @@ pub struct RunArgs {
     /// Do not set the user and groups of monitor pods, so that the namespace assigns them, as OpenShift requires
     #[arg(long, env = "MONCLUSTER_MONITOR_ANY_USER", global = true)]
     pub monitor_any_user: bool,
+    /// PriorityClass of Ceph's pods if their spec names none; it is used only while it exists
+    #[arg(long, env = "MONCLUSTER_PRIORITY_CLASS", global = true)]
+    pub priority_class: Option<String>,
     /// Comma-separated CSI drivers, beside ceph-csi's, that the classes of a CephStorage may name
     #[arg(long, env = "MONCLUSTER_EXTRA_CSI_DRIVERS", value_delimiter = ',', global = true)]
     pub extra_csi_drivers: Vec<String>,
@@ -128,6 +148,18 @@ pub enum LogFormat {
 
 fn pull_policy(text: &str) -> Result<PullPolicy, String> {
     serde_json::from_value(text.into()).map_err(|_| "choose IfNotPresent, Always or Never".into())
+}
+
+fn quantity(text: &str) -> Result<String, String> {
+    moncluster_api::parse_quantity(text)
+        .map(|_| text.into())
+        .ok_or_else(|| "write a size such as 50Gi".into())
+}
+
+fn key_value(text: &str) -> Result<(String, String), String> {
+    text.split_once('=')
+        .map(|(key, value)| (key.into(), value.into()))
+        .ok_or_else(|| "write KEY=VALUE".into())
 }
 
 fn namespaced_name(text: &str) -> Result<(String, String), String> {

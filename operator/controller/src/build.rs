@@ -43,6 +43,8 @@ pub struct BuildContext<'a> {
     pub object: &'a MonCluster,
     /// Defaults for fields that the spec does not set.
     pub defaults: &'a Defaults,
+    /// The default PriorityClass, if it exists.
+    pub default_priority_class: Option<&'a str>,
     /// The cluster's fsid, once it is generated.
     pub fsid: Option<&'a str>,
     /// Addresses of the voters, `IP:PORT`, by name.
@@ -61,6 +63,11 @@ impl BuildContext<'_> {
             .image
             .as_ref()
             .map_or_else(|| self.defaults.image.clone(), |image| image.reference())
+    }
+
+    /// Returns the PriorityClass of the monitors' next pods.
+    pub fn priority_class(&self) -> Option<&str> {
+        self.cluster.spec().placement.priority_class_name.as_deref().or(self.default_priority_class)
     }
 
     /// Returns whether the msgr1 port is open. It opens before a member gets a msgr1 address and closes after it is
@@ -144,6 +151,7 @@ mod tests {
             cluster: &cluster,
             object: &object,
             defaults: &Defaults { image: "mon:1".into(), ..Defaults::default() },
+            default_priority_class: None,
             fsid: None,
             voters: &voters,
             msgr1: &BTreeSet::new(),

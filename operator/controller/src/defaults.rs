@@ -14,6 +14,8 @@ pub struct Defaults {
     pub architecture: Option<String>,
     /// Whether the namespace assigns the pods' user and groups and rejects others, as on OpenShift.
     pub any_user: bool,
+    /// The PriorityClass of the pods whose spec names none. It may not exist.
+    pub priority_class: Option<String>,
     /// What the classes of a CephStorage may name.
     pub class_policy: ClassPolicy,
     /// Namespace and name of each ConfigMap of ceph-csi that lists the monitors.

@@ -1,8 +1,6 @@
-//! Checks that a directory outlasts a reboot, and creates the directories of local volumes. Both run in pods on the
-//! monitors' nodes.
+//! Checks that a directory outlasts a reboot. This runs in pods on the monitors' nodes.
 
-use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use anyhow::Context;
 
@@ -32,31 +30,13 @@ pub fn check(directory: &Path) -> anyhow::Result<()> {
     }
 }
 
-/// Creates the missing directories in `parent`.
-///
-/// # Errors
-/// `parent` is [`Volatile`], or a directory cannot be created.
-pub fn create_directories(parent: &Path, names: &[PathBuf]) -> anyhow::Result<()> {
-    for path in names.iter().map(|name| parent.join(name)).filter(|path| !path.is_dir()) {
-        check(parent)?;
-        fs::create_dir(&path).with_context(|| format!("cannot create {}", path.display()))?;
-    }
-    Ok(())
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
-    fn no_directory_is_created_in_memory() {
-        let (parent, name) = (Path::new("/dev/shm"), PathBuf::from(uuid::Uuid::new_v4().to_string()));
-        let error = create_directories(parent, std::slice::from_ref(&name)).unwrap_err();
-        assert!(error.is::<Volatile>() && !parent.join(name).exists(), "{error}");
-    }
-
-    #[test]
     fn only_a_listed_file_system_is_volatile() {
+        assert!(check(Path::new("/dev/shm")).unwrap_err().is::<Volatile>());
         check(Path::new("/proc")).unwrap();
         assert!(!check(Path::new("/proc/missing")).unwrap_err().is::<Volatile>());
     }

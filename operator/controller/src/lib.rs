@@ -24,6 +24,7 @@ pub mod metrics;
 pub mod monitors;
 pub mod object_cache;
 pub mod operator;
+pub mod provisioner;
 pub mod tls;
 pub mod watches;
 
@@ -38,6 +39,7 @@ mod execute;
 mod lease;
 mod observe;
 mod preflight;
+mod priority_class;
 mod reconcile;
 mod refusals;
 mod secrets;

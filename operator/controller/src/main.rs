@@ -5,23 +5,23 @@ use std::sync::Arc;
 
 use anyhow::Context;
 use clap::Parser;
-use moncluster_controller::args::{Cli, Command, LogFormat, RunArgs};
+use moncluster_controller::args::{Cli, Command, LogFormat, ProvisionArgs, RunArgs};
 use moncluster_controller::clock::Clock;
 use moncluster_controller::defaults::Defaults;
 use moncluster_controller::metrics::Metrics;
 use moncluster_controller::monitors::Https;
 use moncluster_controller::operator::{self, Config, ExitReason};
-use moncluster_controller::{NotReady, api_client, check, host_disk, http, preflight};
+use moncluster_controller::{NotReady, api_client, check, host_disk, http, preflight, provisioner};
 use moncluster_storage::ClassPolicy;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::time::{Duration, sleep};
 
 fn main() -> ExitCode {
-    let Cli { command, run } = Cli::parse();
+    let Cli { command, run: args } = Cli::parse();
     let done = match command.unwrap_or(Command::Run) {
-        Command::Run => start(run),
+        Command::Run => start_logging(&args).and_then(|()| in_runtime(run(args))),
         Command::Check { url } => in_runtime(check::check(&url)),
-        Command::CreateDirectories { parent, names } => host_disk::create_directories(&parent, &names),
+        Command::Provision(options) => start_logging(&args).and_then(|()| in_runtime(provision(options))),
         Command::CheckStore { directory } => host_disk::check(&directory),
         Command::Crd => moncluster_api::crds().iter().try_for_each(|one| {
             print!("---\n{}", serde_yaml::to_string(one)?);
@@ -44,16 +44,14 @@ fn main() -> ExitCode {
     }
 }
 
-fn start(args: RunArgs) -> anyhow::Result<()> {
+fn start_logging(args: &RunArgs) -> anyhow::Result<()> {
     let filter = tracing_subscriber::EnvFilter::try_new(&args.log).context("invalid --log")?;
     let log = tracing_subscriber::fmt().with_env_filter(filter).with_ansi(false).with_writer(std::io::stderr);
     match args.log_format {
         LogFormat::Text => log.init(),
         LogFormat::Json => log.json().init(),
     }
-    // The process may have installed it already.
-    let _ = rustls::crypto::ring::default_provider().install_default();
-    in_runtime(run(args))
+    Ok(())
 }
 
 fn in_runtime(work: impl Future<Output = anyhow::Result<()>>) -> anyhow::Result<()> {
@@ -63,11 +61,39 @@ fn in_runtime(work: impl Future<Output = anyhow::Result<()>>) -> anyhow::Result<
     runtime.block_on(work)
 }
 
-async fn run(args: RunArgs) -> anyhow::Result<()> {
+async fn connect() -> anyhow::Result<kube::Client> {
+    // The process may have installed it already.
+    let _ = rustls::crypto::ring::default_provider().install_default();
     let kubeconfig = kube::Config::infer()
         .await
         .context("cannot find a Kubernetes cluster: set KUBECONFIG, or run in a pod")?;
-    let client = api_client::connect(kubeconfig).context("cannot create a client for the API server")?;
+    api_client::connect(kubeconfig).context("cannot create a client for the API server")
+}
+
+/// Returns a future that completes at SIGTERM or SIGINT.
+fn stop_signal() -> anyhow::Result<impl Future<Output = ()>> {
+    let mut terminate = signal(SignalKind::terminate()).context("cannot watch signals")?;
+    let mut interrupt = signal(SignalKind::interrupt()).context("cannot watch signals")?;
+    Ok(async move {
+        tokio::select! {
+            _ = terminate.recv() => {}
+            _ = interrupt.recv() => {}
+        }
+    })
+}
+
+async fn provision(args: ProvisionArgs) -> anyhow::Result<()> {
+    host_disk::check(&args.mounted_at)?;
+    let (stop, client) = (stop_signal()?, connect().await?);
+    tokio::select! {
+        () = provisioner::run(&client, &args) => {}
+        () = stop => {}
+    }
+    Ok(())
+}
+
+async fn run(args: RunArgs) -> anyhow::Result<()> {
+    let client = connect().await?;
     let metrics = Arc::new(Metrics::new(Clock::System));
     let config = Config {
         namespaces: args.watch_namespaces.into_iter().filter(|name| !name.is_empty()).collect(),
@@ -79,6 +105,7 @@ async fn run(args: RunArgs) -> anyhow::Result<()> {
             pull_policy: args.monitor_pull_policy,
             pull_secrets: args.monitor_pull_secrets.into_iter().filter(|name| !name.is_empty()).collect(),
             any_user: args.monitor_any_user,
+            priority_class: args.priority_class.filter(|name| !name.is_empty()),
             class_policy: ClassPolicy {
                 drivers: args.extra_csi_drivers,
                 secret_namespaces: args.extra_secret_namespaces,
@@ -87,14 +114,7 @@ async fn run(args: RunArgs) -> anyhow::Result<()> {
             architecture: Some(args.monitor_architecture).filter(|name| !name.is_empty()),
         },
     };
-    let mut terminate = signal(SignalKind::terminate()).context("cannot watch signals")?;
-    let mut interrupt = signal(SignalKind::interrupt()).context("cannot watch signals")?;
-    let stop = async move {
-        tokio::select! {
-            _ = terminate.recv() => {}
-            _ = interrupt.recv() => {}
-        }
-    };
+    let stop = stop_signal()?;
     let work = async {
         wait_for_preflight(&client, &config.namespaces).await;
         let monitors = Arc::new(Https::default());

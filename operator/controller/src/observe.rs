@@ -15,7 +15,7 @@ mod support;
 pub(crate) use self::ceph::AdminKey;
 pub(crate) use self::fences::{FENCES_KEY, Fences};
 pub(crate) use self::missing_pods::MissingPod;
-pub(crate) use self::objects::{START_ERRORS, pod_fact, pod_fact_of_container};
+pub(crate) use self::objects::{START_ERRORS, pod_fact, pod_fact_of_container, priority_class_of};
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -77,7 +77,9 @@ impl Worker {
         let voters = self.voters(&status);
         let msgr1 = self.msgr1_members(&status);
         let defaults = self.context.defaults.clone();
+        let priority_class = self.default_priority_class().await?;
         let scene = BuildContext {
+            default_priority_class: priority_class.as_deref(),
             cluster,
             object,
             defaults: &defaults,

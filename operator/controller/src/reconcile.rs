@@ -125,7 +125,9 @@ impl Worker {
             let voters = self.voters(&decision.status);
             let msgr1 = self.msgr1_members(&decision.status);
             let defaults = self.context.defaults.clone();
+            let priority_class = self.default_priority_class().await?;
             let scene = BuildContext {
+                default_priority_class: priority_class.as_deref(),
                 cluster: &cluster,
                 object: &object,
                 defaults: &defaults,

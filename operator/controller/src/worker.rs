@@ -81,6 +81,8 @@ pub(crate) struct WorkerState {
     pub(crate) published_events: BTreeMap<String, Instant>,
     /// Storage classes with the time they were read; `None` if a class does not exist.
     pub(crate) classes: BTreeMap<String, (Instant, Option<StorageClass>)>,
+    /// When the default PriorityClass was looked up, and whether it existed.
+    pub(crate) has_priority_class: Option<(Instant, bool)>,
     /// Results of server-side applies.
     pub(crate) applied: Applied,
     /// Actions that the API server rejected.

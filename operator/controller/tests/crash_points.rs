@@ -42,8 +42,12 @@ mod lab;
 mod lookups;
 #[path = "crash/neighbours.rs"]
 mod neighbours;
+#[path = "crash/own_node.rs"]
+mod own_node;
 #[path = "crash/ownership.rs"]
 mod ownership;
+#[path = "crash/priority.rs"]
+mod priority;
 #[path = "crash/protocols.rs"]
 mod protocols;
 #[path = "crash/role.rs"]
@@ -203,7 +207,8 @@ fn repeat(scenarios: &[Scenario], one: &str) {
 }
 
 /// Permissions that no fault-free run uses, and what needs them.
-const RARELY_USED: [(&str, &str); 20] = [
+const RARELY_USED: [(&str, &str); 21] = [
+    ("get priorityclasses.scheduling.k8s.io", "the default PriorityClass, which the scenarios do not have"),
     ("patch pods/ephemeralcontainers", "the check of a store on a local volume"),
     ("patch cephstorages.moncluster.io", "the finalizer of a CephStorage whose volumes are in use"),
     ("patch pods", "the label with the CRUSH host of a running OSD"),
@@ -319,6 +324,11 @@ fn no_store_stays_on_its_own_cluster() {
 #[test]
 fn stores_in_danger_are_replaced() {
     run_with_and_without_faults(danger::DANGER);
+}
+
+#[test]
+fn members_are_replaced_on_their_own_nodes() {
+    run_with_and_without_faults(own_node::OWN_NODE);
 }
 
 #[test]

@@ -57,6 +57,7 @@ pub(crate) const KINDS: &[Kind] = &[
     kind("discovery.k8s.io", "v1", "endpointslices", "EndpointSlice", false),
     kind("coordination.k8s.io", "v1", "leases", "Lease", false),
     kind("storage.k8s.io", "v1", "csinodes", "CSINode", false),
+    kind("scheduling.k8s.io", "v1", "priorityclasses", "PriorityClass", false),
     CLASSES,
 ];
 

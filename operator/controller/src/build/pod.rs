@@ -24,10 +24,12 @@ pub(super) fn template(scene: &BuildContext<'_>, member: &MemberName, role: Role
     all.extend(labels::labels(scene, Some(member)));
     all.insert(label::ROLE.into(), role.as_str().into());
     all.insert(label::REVISION.into(), revision.into());
-    json!({
-        "metadata": {"labels": all, "annotations": spec.pod_template.annotations},
-        "spec": pod(scene, member),
-    })
+    let mut pod = pod(scene, member);
+    // The default class is not part of the revision, so no monitor restarts when it appears or disappears.
+    if let Some(class) = scene.priority_class() {
+        pod["priorityClassName"] = class.into();
+    }
+    json!({"metadata": {"labels": all, "annotations": spec.pod_template.annotations}, "spec": pod})
 }
 
 /// Builds the pod spec, which is the same for every role.

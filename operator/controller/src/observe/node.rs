@@ -18,7 +18,7 @@ use crate::error::{Error, api_error};
 use crate::worker::Worker;
 use moncluster_api::MemberName;
 
-const HOSTNAME: &str = "kubernetes.io/hostname";
+pub(crate) const HOSTNAME: &str = "kubernetes.io/hostname";
 /// The attribute of a ceph-csi volume that names its Ceph cluster.
 pub(crate) const CLUSTER_ID: &str = "clusterID";
 const OUT_OF_SERVICE: &str = "node.kubernetes.io/out-of-service";
@@ -115,6 +115,8 @@ pub(crate) fn strip_volume(volume: &mut PersistentVolume) {
             claim_ref: spec.claim_ref.take(),
             node_affinity: spec.node_affinity.take(),
             storage_class_name: spec.storage_class_name.take(),
+            persistent_volume_reclaim_policy: spec.persistent_volume_reclaim_policy.take(),
+            volume_mode: spec.volume_mode.take(),
             local: spec.local.take(),
             host_path: spec.host_path.take(),
             csi: cluster_id.map(|entry| CSIPersistentVolumeSource {

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::core::v1::{PersistentVolume, PersistentVolumeClaim, Pod, Service};
 use k8s_openapi::api::policy::v1::PodDisruptionBudget;
 use kube::api::{Api, ObjectMeta};
@@ -45,7 +46,7 @@ impl Worker {
         facts.collect()
     }
 
-    /// Returns whether the member's ConfigMap exists and is up to date. Spec changes that are not rolled out yet
+    /// Returns whether the member's ConfigMap and PriorityClass are up to date. Spec changes that are not rolled out yet
     /// are ignored: they are applied with the next pod template.
     pub(super) fn is_configured(
         &self,
@@ -60,6 +61,11 @@ impl Worker {
         let mut wanted = build::member_config(scene, member, set.role, fsid, address, claim_uid);
         if set.revision != set.revision_wanted {
             wanted.data = None;
+        } else if let Some(live) =
+            self.context.watches.stateful_sets.get(self.namespace(), &self.names().member(member))
+            && priority_class_of(&live) != scene.priority_class()
+        {
+            return false;
         }
         let present = self.context.watches.config_maps.get(self.namespace(), &self.names().member(member));
         self.compare_with_desired(&wanted, present.as_deref()) == SupportState::Current
@@ -296,6 +302,11 @@ impl Worker {
         }
         Ok(volume)
     }
+}
+
+/// Returns the PriorityClass of a StatefulSet's next pod.
+pub(crate) fn priority_class_of(set: &StatefulSet) -> Option<&str> {
+    set.spec.as_ref()?.template.spec.as_ref()?.priority_class_name.as_deref().filter(|it| !it.is_empty())
 }
 
 /// A Service's load balancer.

@@ -12,7 +12,7 @@ use moncluster_api::{MemberName, Moment, MonClusterStatus, PlacementSpec, label}
 use moncluster_plan::ClassState;
 use moncluster_storage::{
     Ceph, ClaimFact, ClaimState, ClientVolume, ClusterFacts, Daemon, Guard, MonitorPod, NodeFact,
-    Observation, PodFact, SecretFact, SetFact, VolumeFact,
+    Observation, PodFact, SecretFact, SetFact, UnboundVolume, VolumeFact,
 };
 
 use super::StorageWorker;
@@ -65,6 +65,9 @@ impl StorageWorker {
             self.by_daemon(&watches.claims, "", |it| (claim_fact(it), volume(it)))
         {
             claim.volume = volume.as_ref().map(|it| VolumeFact {
+                name: it.name_any(),
+                is_retained: it.spec.as_ref().and_then(|it| it.persistent_volume_reclaim_policy.as_deref())
+                    == Some("Retain"),
                 is_portable: node::is_portable(it),
                 nodes: node::nodes_of_volume(it, &nodes),
             });
@@ -93,6 +96,8 @@ impl StorageWorker {
         let classes = storage.status.as_ref().map_or(&[][..], |it| &it.storage_classes);
         let volumes = watches.volumes.filter(|_| true);
         let client_volumes = volumes.iter().filter_map(|it| client_volume(it, classes)).collect();
+        let unbound_volumes = volumes.iter().filter_map(|it| unbound_volume(it, names)).collect();
+        let default_priority_class = self.objects.default_priority_class().await?;
         let ceph = match &cluster {
             Some(_) => self.read_ceph(&status).await?,
             None => Err(format!("the MonCluster {} does not exist", storage.spec.cluster)),
@@ -119,6 +124,8 @@ impl StorageWorker {
                 .collect(),
             storage,
             any_user: self.objects.context.defaults.any_user,
+            default_priority_class,
+            unbound_volumes,
             cluster: ClusterFacts {
                 hibernated: status.hibernated_since.is_some(),
                 msgr1: status.endpoints.msgr1,
@@ -198,14 +205,15 @@ impl StorageWorker {
 fn set_fact(set: &StatefulSet, needs_owner: bool) -> SetFact {
     let spec = set.spec.as_ref();
     let labels = spec.and_then(|it| it.template.metadata.as_ref()?.labels.as_ref());
+    let container = spec.and_then(|it| it.template.spec.as_ref()?.containers.first());
     SetFact {
         needs_owner,
         uid: set.uid().unwrap_or_default(),
         revision: labels.map(|labels| text(labels, label::REVISION)).unwrap_or_default(),
         spread: labels.map(|labels| text(labels, label::SPREAD)).unwrap_or_default(),
-        image: spec
-            .and_then(|it| it.template.spec.as_ref()?.containers.first()?.image.clone())
-            .unwrap_or_default(),
+        image: container.and_then(|it| it.image.clone()).unwrap_or_default(),
+        script: container.and_then(|it| it.command.as_ref()?.last().cloned()).unwrap_or_default(),
+        priority_class: observe::priority_class_of(set).unwrap_or_default().into(),
         replicas: spec.and_then(|it| it.replicas).unwrap_or(1),
     }
 }
@@ -229,6 +237,8 @@ fn pod_fact(pod: &Pod) -> PodFact {
             .into_iter()
             .flatten()
             .find_map(|it| it.terminated.as_ref())
+            // The kubelet reports this for a container from before a reboot, with a log line that explains nothing.
+            .filter(|it| it.reason.as_deref() != Some("Unknown"))
     });
     let shorten = |text: &str| text.chars().take(MESSAGE_MAX).collect::<String>();
     PodFact {
@@ -256,9 +266,6 @@ fn pod_fact(pod: &Pod) -> PodFact {
 
 fn claim_fact(claim: &PersistentVolumeClaim) -> ClaimFact {
     let (annotations, spec) = (claim.annotations(), claim.spec.clone().unwrap_or_default());
-    let bytes = |sizes: Option<&BTreeMap<String, Quantity>>| {
-        sizes.and_then(|it| moncluster_api::parse_quantity(&it.get("storage")?.0)).unwrap_or(0)
-    };
     let mut conditions = claim.status.iter().flat_map(|it| it.conditions.iter().flatten());
     ClaimFact {
         uid: claim.uid().unwrap_or_default(),
@@ -270,11 +277,7 @@ fn claim_fact(claim: &PersistentVolumeClaim) -> ClaimFact {
         deleting: claim.metadata.deletion_timestamp.is_some(),
         overwrite: text(annotations, label::OVERWRITE) == "true",
         revision: text(annotations, label::REVISION),
-        mode: if spec.volume_mode.as_deref() == Some("Block") {
-            VolumeMode::Block
-        } else {
-            VolumeMode::Filesystem
-        },
+        mode: volume_mode(spec.volume_mode.as_deref()),
         requested_bytes: bytes(spec.resources.as_ref().and_then(|it| it.requests.as_ref())),
         capacity_bytes: bytes(claim.status.as_ref().and_then(|it| it.capacity.as_ref())),
         class: spec.storage_class_name.filter(|name| !name.is_empty()),
@@ -288,6 +291,34 @@ fn claim_fact(claim: &PersistentVolumeClaim) -> ClaimFact {
         has_usable_class: false,
         volume: None,
     }
+}
+
+/// A `claimRef` has a UID once a PVC has bound the volume.
+fn unbound_volume(volume: &PersistentVolume, names: StorageNames<'_>) -> Option<UnboundVolume> {
+    let spec = volume.spec.as_ref().filter(|_| volume.metadata.deletion_timestamp.is_none())?;
+    let reserved_for = match &spec.claim_ref {
+        None => None,
+        Some(claim) => {
+            let is_near = claim.uid.is_none() && claim.namespace.as_deref() == Some(names.namespace);
+            let name = claim.name.as_ref().filter(|_| is_near)?;
+            Some(name.strip_prefix(&names.daemon("osd", ""))?.parse().ok()?)
+        }
+    };
+    Some(UnboundVolume {
+        name: volume.name_any(),
+        class: spec.storage_class_name.clone().unwrap_or_default(),
+        mode: volume_mode(spec.volume_mode.as_deref()),
+        capacity_bytes: bytes(spec.capacity.as_ref()),
+        reserved_for,
+    })
+}
+
+fn volume_mode(text: Option<&str>) -> VolumeMode {
+    if text == Some("Block") { VolumeMode::Block } else { VolumeMode::Filesystem }
+}
+
+fn bytes(sizes: Option<&BTreeMap<String, Quantity>>) -> u64 {
+    sizes.and_then(|it| moncluster_api::parse_quantity(&it.get("storage")?.0)).unwrap_or(0)
 }
 
 fn client_volume(volume: &PersistentVolume, classes: &[String]) -> Option<ClientVolume> {

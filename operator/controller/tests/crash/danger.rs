@@ -178,7 +178,7 @@ fn hibernation_waits_for_the_deleted_pvc_of_an_osd() {
 }
 
 /// Waits until the operator has refreshed the status twice, which takes it many reconciles.
-async fn let_operator_work(world: &World) {
+pub(crate) async fn let_operator_work(world: &World) {
     let observed = || status(world)["quorum"]["observedTime"].take();
     for _ in 0..2 {
         let before = observed();
@@ -202,7 +202,7 @@ fn delete_claims(world: &World, members: &[&str]) {
     }
 }
 
-fn remove_spare_nodes(world: &World) {
+pub(crate) fn remove_spare_nodes(world: &World) {
     let used: Vec<_> = world.voters().iter().map(|member| node_of(world, member)).collect();
     for node in (1..=6).map(|number| format!("node-{number}")).filter(|node| !used.contains(node)) {
         world.destroy("nodes", "", &node);
