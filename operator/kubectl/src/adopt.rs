@@ -219,8 +219,11 @@ async fn bind(
         "storageClassName": spec.storage_class_name.unwrap_or_default(),
         "resources": {"requests": spec.capacity},
     }}))?;
-    claims(access).create(&PostParams::default(), &claim).await?;
-    Ok(true)
+    match claims(access).create(&PostParams::default(), &claim).await {
+        // A running operator creates the PVC of an OSD as soon as a volume is reserved for it.
+        Err(kube::Error::Api(status)) if status.reason == "AlreadyExists" => Ok(true),
+        created => Ok(created.map(|_| true)?),
+    }
 }
 
 /// Hands a member's PVC to the operator. The PVC of a former member is deleted again, which keeps its volume.

@@ -111,8 +111,12 @@ fn rejection_reasons(cluster: &MonCluster, request: &Request, now: Moment) -> Ve
             if status.quorum.state.has_quorum() && others + 1 < status.quorum.size as usize {
                 doubts.push("another member is out of quorum and is healed first".into());
             }
-            // A member in danger may give its own node to the new one.
-            let advice = status.healing.no_spare_node.as_ref().filter(|_| status.store_danger().is_none());
+            // Otherwise the member may give its own node to the new one.
+            let keeps_node = status.member(name).is_none_or(|member| match member.out_cause {
+                Some(cause) => cause.is_node_failure(),
+                None => status.quorum.size < 3,
+            });
+            let advice = status.healing.no_spare_node.as_ref().filter(|_| keeps_node);
             doubts.extend(advice.map(|advice| format!("there is no spare node for a new member: {advice}")));
         }
         Verb::Retry if status.rollout.hold.as_ref().is_none_or(|hold| hold.reason != HoldReason::Failed) => {
@@ -316,6 +320,8 @@ mod tests {
         assert_eq!(rejection_reasons(&cluster, &replace, now).len(), 2);
         cluster.spec.healing.mode = HealingMode::ObserveOnly;
         cluster.status.as_mut().unwrap().healing.no_spare_node = Some("add a node".into());
+        assert_eq!(rejection_reasons(&cluster, &replace, now).len(), 3);
+        cluster.status.as_mut().unwrap().members[1].out_cause = Some(moncluster_api::OutageCause::Drained);
         assert_eq!(rejection_reasons(&cluster, &replace, now).len(), 4);
     }
 }

@@ -1,6 +1,7 @@
 //! `kubectl moncluster doctor`: diagnoses problems and suggests fixes.
 
 pub(crate) mod mounts;
+pub(crate) mod priority;
 mod probes;
 mod storage;
 
@@ -48,7 +49,14 @@ pub(crate) fn diagnose(screen: &Screen, probes: &BTreeMap<String, Probe>) -> Vec
         let name = &member.name;
         let readiness =
             probes.get(name.as_str()).map(|it| it.readiness.as_ref().err().map_or("ready", String::as_str));
-        let own = readiness.map_or_else(String::new, |text| format!("; it reports: {text}"));
+        let problem =
+            screen.pods.iter().find(|it| it.member == name.as_str()).and_then(|it| it.problem.as_ref());
+        let own = match (problem, readiness) {
+            (None, Some(text)) => format!("; it reports: {text}"),
+            _ if cause.is_node_failure() => String::new(),
+            (Some(problem), _) => format!("; {problem}"),
+            (None, None) => "; it has no pod".into(),
+        };
         Some(Finding {
             grade: Severity::Warning,
             what: format!("mon.{name} is out of quorum: {cause}{own}"),
@@ -92,8 +100,21 @@ pub(crate) fn diagnose(screen: &Screen, probes: &BTreeMap<String, Probe>) -> Vec
     findings
 }
 
-/// Converts the findings of `mon doctor`. If the monitor cannot be asked, the other checks say whether that matters.
-pub(crate) fn of_monitor(answer: anyhow::Result<(String, serde_json::Value)>) -> Vec<Finding> {
+/// Returns the members whose monitor does not run, according to Kubernetes.
+pub(crate) fn stopped_members(screen: &Screen) -> BTreeSet<String> {
+    let runs = |name: &str| screen.pods.iter().any(|pod| pod.member == name && pod.problem.is_none());
+    let members = screen.status.members.iter().filter(|member| {
+        !runs(member.name.as_str()) || member.out_cause.is_some_and(OutageCause::is_node_failure)
+    });
+    members.map(|member| member.name.to_string()).collect()
+}
+
+/// Converts the findings of `mon doctor`, except those about `stopped` members, for which a monitor can only blame the
+/// network. If the monitor cannot be asked, the other checks say whether that matters.
+pub(crate) fn of_monitor(
+    answer: anyhow::Result<(String, serde_json::Value)>,
+    stopped: &BTreeSet<String>,
+) -> Vec<Finding> {
     let (asked, findings) = match answer {
         Ok(answer) => answer,
         Err(error) => {
@@ -112,7 +133,9 @@ pub(crate) fn of_monitor(answer: anyhow::Result<(String, serde_json::Value)>) ->
             advice: remedy.into(),
         }
     };
-    findings.as_array().into_iter().flatten().map(convert).collect()
+    let is_explained =
+        |it: &&serde_json::Value| it["monitor"].as_str().is_some_and(|it| stopped.contains(it));
+    findings.as_array().into_iter().flatten().filter(|it| !is_explained(it)).map(convert).collect()
 }
 
 fn quorum(screen: &Screen) -> Finding {
@@ -171,15 +194,17 @@ fn operator(screen: &Screen) -> Finding {
 const fn advice(cause: OutageCause) -> &'static str {
     match cause {
         OutageCause::VolumeLost | OutageCause::StoreCorrupt | OutageCause::AddressLost => {
-            "it is replaced immediately if there is a spare node"
+            "it is replaced immediately, on a spare node or its own"
         }
         OutageCause::NodeDeleted | OutageCause::OutOfService => {
-            "it is replaced immediately if there is a spare node"
+            "it is replaced immediately if there is a spare node; otherwise bring its node back"
         }
         OutageCause::NodeUnreachable => {
             "bring the node back; or delete it, or taint it node.kubernetes.io/out-of-service, to replace it now"
         }
-        OutageCause::PodFailing => "see kubectl describe and kubectl logs of its pod",
+        OutageCause::PodFailing => {
+            "it is replaced after healing.replaceAfter.podFailing, or at once by kubectl moncluster replace"
+        }
         OutageCause::Drained => "uncordon the node; or kubectl moncluster replace",
         OutageCause::Partitioned => "check the network of its node",
         OutageCause::SyncStalled => "check its log: the store sync makes no progress",
@@ -201,8 +226,10 @@ pub(crate) fn report(findings: &[Finding]) -> String {
             Severity::Critical => "BAD ",
         };
         text.push_str(&format!("{mark}  {what}\n"));
-        if !advice.is_empty() {
-            text.push_str(&format!("      -> {advice}\n"));
+        // An indented line is a command.
+        for line in advice.lines() {
+            let arrow = if line.starts_with(' ') { "  " } else { "->" };
+            text.push_str(&format!("      {arrow} {line}\n"));
         }
     }
     text
@@ -272,6 +299,22 @@ mod tests {
             let findings = diagnose(&screen, &all(&Ok(())));
             assert_eq!((exit_code(&findings), report(&findings).matches("the advice").count()), (code, 1));
         }
+    }
+
+    #[test]
+    fn the_network_is_not_blamed_for_a_monitor_that_does_not_run() {
+        let mut screen = screen("full");
+        let findings =
+            serde_json::json!([{"monitor": "c", "detail": "packets are lost", "remedy": "check its cable"}]);
+        let ask = |screen: &Screen| of_monitor(Ok(("a".into(), findings.clone())), &stopped_members(screen));
+        assert!(report(&ask(&screen)).contains("cable"));
+        let member = screen.status.members.iter_mut().find(|it| it.name.as_str() == "c").unwrap();
+        member.out_cause = Some(OutageCause::PodFailing);
+        let pod = screen.pods.iter_mut().find(|it| it.member == "c").unwrap();
+        pod.problem = Some("its pod has not started".into());
+        assert_eq!(ask(&screen), []);
+        let shown = report(&diagnose(&screen, &all(&Err("address not allowed".into()))));
+        assert!(shown.contains("mon.c is out of quorum: PodFailing; its pod has not started\n"), "{shown}");
     }
 
     #[test]

@@ -78,8 +78,8 @@ fn describe(error: &anyhow::Error) -> String {
 enum Next {
     Exit(ExitCode),
     Watch(Output),
-    /// The findings of `doctor` so far, and the cluster's StorageClasses.
-    FinishDoctor(Vec<doctor::Finding>, Vec<String>),
+    /// The findings of `doctor` so far, the cluster's StorageClasses, and the members that do not run.
+    FinishDoctor(Vec<doctor::Finding>, Vec<String>, std::collections::BTreeSet<String>),
     FollowRequest(Request),
     /// A MonRecovery, by name.
     FollowRecovery(String),
@@ -104,10 +104,14 @@ async fn run(arguments: Arguments) -> Result<ExitCode> {
     match next {
         Next::Exit(code) => Ok(code),
         Next::Watch(output) => watch(&access, output).await,
-        Next::FinishDoctor(mut findings, classes) => {
+        Next::FinishDoctor(mut findings, classes, stopped) => {
             let answer = timeout::with_doctor_timeout(ui::findings(&access, arguments.context.as_deref()));
-            let (answer, mounts) = futures::join!(answer, doctor::mounts::diagnose(&access, &classes));
-            findings.extend(mounts.into_iter().chain(doctor::of_monitor(answer)));
+            let (answer, mounts, priority) = futures::join!(
+                answer,
+                doctor::mounts::diagnose(&access, &classes),
+                doctor::priority::diagnose(&access)
+            );
+            findings.extend(mounts.into_iter().chain(doctor::of_monitor(answer, &stopped)).chain(priority));
             print!("{}", doctor::report(&findings));
             Ok(ExitCode::from(doctor::exit_code(&findings)))
         }
@@ -154,7 +158,11 @@ async fn run_command(access: &ClusterClient, command: Command) -> Result<Next> {
             let screen = access.screen().await?;
             let probes = access.probe(&screen).await;
             let classes = screen.storage.iter().flat_map(|it| it.status.storage_classes.clone()).collect();
-            return Ok(Next::FinishDoctor(doctor::diagnose(&screen, &probes), classes));
+            return Ok(Next::FinishDoctor(
+                doctor::diagnose(&screen, &probes),
+                classes,
+                doctor::stopped_members(&screen),
+            ));
         }
         Command::Replace { member, ask } => {
             return change::send_request(access, change::RequestKind::Replace(member), ask).await;

@@ -70,6 +70,9 @@ pub(crate) struct PodLine {
     pub(crate) restarts: i32,
     #[serde(skip)]
     pub(crate) is_ready: bool,
+    /// Why its monitor does not run, according to Kubernetes.
+    #[serde(skip)]
+    pub(crate) problem: Option<String>,
     #[serde(skip)]
     pub(crate) admin_port: Option<u16>,
 }
@@ -87,10 +90,34 @@ impl PodLine {
             name: pod.metadata.name.clone()?,
             member: pod.metadata.labels.as_ref()?.get(label::MEMBER)?.clone(),
             state,
+            problem: why_not_running(pod),
             is_ready: status.conditions.iter().flatten().any(|it| it.type_ == "Ready" && it.status == "True"),
             restarts: container.map_or(0, |one| one.restart_count),
             admin_port: moncluster_api::admin_port(pod),
         })
+    }
+}
+
+fn why_not_running(pod: &Pod) -> Option<String> {
+    let status = pod.status.as_ref()?;
+    let mut conditions = status.conditions.iter().flatten();
+    if let Some(failed) = conditions.find(|it| it.type_ == "PodScheduled" && it.status == "False") {
+        return Some(format!("its pod has no node: {}", failed.message.as_deref().unwrap_or_default()));
+    }
+    let container = status.container_statuses.iter().flatten().find(|it| it.name == "mon");
+    let Some((container, state)) = container.and_then(|it| Some((it, it.state.as_ref()?))) else {
+        return Some("its pod has not started".into());
+    };
+    let waiting = state.waiting.as_ref().and_then(|it| it.reason.as_deref());
+    let last = container.last_state.as_ref().filter(|_| waiting == Some("CrashLoopBackOff"));
+    match state.terminated.as_ref().or_else(|| last?.terminated.as_ref()) {
+        // The kubelet reports this for the containers from before a reboot.
+        Some(end) if end.reason.as_deref() == Some("Unknown") => Some("its pod has not started again".into()),
+        Some(end) => {
+            let line = end.message.as_ref().and_then(|it| it.trim().lines().last()).or(end.reason.as_deref());
+            Some(format!("it has exited with code {}: {}", end.exit_code, line.unwrap_or_default()))
+        }
+        None => waiting.map(|reason| format!("its pod waits: {reason}")),
     }
 }
 

@@ -40,10 +40,25 @@ async fn collect(access: &ClusterClient, classes: &[String], findings: &mut Vec<
         }
         all => all?,
     };
-    for pod in pods {
+    // A pod keeps the phase Running if its volume is missing after a reboot.
+    let own = access
+        .pods()
+        .list(&ListParams::default().labels(&format!("{}={}", label::CLUSTER, access.name)))
+        .await?;
+    let is_own = |pod: &Pod| {
+        pod.namespace().as_ref() == Some(&access.namespace)
+            && pod.labels().get(label::CLUSTER) == Some(&access.name)
+    };
+    let is_down = |pod: &Pod| {
+        let mut containers = pod.status.iter().flat_map(|it| it.container_statuses.iter().flatten());
+        !containers.any(|it| it.state.as_ref().is_some_and(|it| it.running.is_some()))
+    };
+    let own = own.into_iter().filter(|pod| is_own(pod) && is_down(pod));
+    for pod in own.chain(pods.into_iter().filter(|pod| !is_own(pod))) {
         let namespace = pod.namespace().unwrap_or_default();
-        let is_own = namespace == access.namespace && pod.labels().get(label::CLUSTER) == Some(&access.name);
-        if !is_own && !uses_class(&Api::namespaced(access.client.clone(), &namespace), &pod, classes).await? {
+        if !is_own(&pod)
+            && !uses_class(&Api::namespaced(access.client.clone(), &namespace), &pod, classes).await?
+        {
             continue;
         }
         let of_pod =
@@ -61,7 +76,7 @@ async fn collect(access: &ClusterClient, classes: &[String], findings: &mut Vec<
                     pod.name_any(),
                     message.replace(char::is_control, " ")
                 ),
-                advice: advice(&message).into(),
+                advice: advice(&pod, &message).into(),
             });
         }
         if findings.len() >= FINDINGS_MAX {
@@ -82,11 +97,13 @@ async fn uses_class(claims: &Api<PersistentVolumeClaim>, pod: &Pod, classes: &[S
     Ok(false)
 }
 
-fn advice(message: &str) -> &'static str {
-    match message.contains("modprobe args: [ceph]") {
-        true => {
-            "install the kernel module ceph on its node, or set csi.cephfsMounter: fuse, which applies to new PVCs"
-        }
-        false => "",
+fn advice(pod: &Pod, message: &str) -> &'static str {
+    if message.contains("modprobe args: [ceph]") {
+        "install the kernel module ceph on its node, or set csi.cephfsMounter: fuse, which applies to new PVCs"
+    } else if pod.labels().contains_key(label::MEMBER) && message.contains("does not exist") {
+        "after a reinstallation of the node, the operator replaces the monitor; if the node has that path, its kubelet \
+         cannot see it: choose another localStorage.monitors.directory"
+    } else {
+        ""
     }
 }

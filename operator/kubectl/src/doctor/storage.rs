@@ -39,7 +39,10 @@ pub(super) fn diagnose(screen: &Screen) -> Vec<Finding> {
     let daemons = daemons.map(|it| finding(Severity::Warning, format!("{} is Down", it.name), &it.message));
     let osds = status.osds.iter().filter(|osd| osd.state != OsdState::Up).map(|osd| {
         let grade = if osd.state == OsdState::Removed { Severity::Ok } else { Severity::Warning };
-        finding(grade, format!("osd.{} is {:?}", osd.id, osd.state), &osd.message)
+        let remedies =
+            osd.remedies.iter().map(|it| format!("\n{}:\n  {}", it.when, it.commands.join("\n  ")));
+        let advice: String = std::iter::once(osd.message.clone()).chain(remedies).collect();
+        finding(grade, format!("osd.{} is {:?}", osd.id, osd.state), &advice)
     });
     let driver = status.condition("CsiReady").filter(|it| it.reason == DRIVER_NOT_NEEDED);
     let driver = driver.map(|it| finding(Severity::Ok, it.message.clone(), ""));
