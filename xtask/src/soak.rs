@@ -65,7 +65,9 @@ const THRASH: [(&str, &[&str]); 14] = [
 ];
 
 /// Parts with Kubernetes scenarios, and their filters. `k8s-rest` has all other scenarios.
-const KUBERNETES: [(&str, &str, Lab); 8] = [
+const KUBERNETES: [(&str, &str, Lab); 10] = [
+    ("k8s-year", "bare::year", Lab::Local),
+    ("k8s-bare", "bare::", Lab::Local),
     ("k8s-nodes", "node::,drain::,partition::,killed::", Lab::Local),
     ("k8s-recovery", "lost::,outage::,backup::,mistakes::,identity::", Lab::Local),
     (
@@ -265,7 +267,14 @@ fn kubernetes() -> Vec<Part> {
     let parts = KUBERNETES.into_iter().chain([("k8s-rest", "", Lab::Local)]).map(|(name, filter, lab)| {
         let selection = [&[filter], earlier.as_slice()].concat();
         earlier.extend(["--exclude", filter]);
-        part(name, move |_, report| k8s::test(&selection, lab, &build_now, report))
+        part(name, move |seed, report| {
+            k8s::test(
+                &[selection.as_slice(), &["--seed", &seed.to_string()]].concat(),
+                lab,
+                &build_now,
+                report,
+            )
+        })
     });
     parts.collect()
 }

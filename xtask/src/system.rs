@@ -80,7 +80,7 @@ const THRASH: [&str; 2] = [
 ];
 
 /// Scenarios of `tests/k8s/src/scenario.rs`.
-const KUBERNETES: &[&str] = &["install::chart_sample_and_ceph_s", "node::deleted"];
+const KUBERNETES: &[&str] = &["bare::chart_and_ceph_s", "bare::store_lost"];
 
 /// The programs of these suites. One command builds them all.
 const PROGRAMS: [&str; 6] =

@@ -55,6 +55,14 @@ impl Kube {
         helm
     }
 
+    /// Builds a command that runs a line in the administrator's shell, for at most ten minutes.
+    pub(crate) fn shell(&self, line: &str) -> Command {
+        let (kubectl, mut shell) = (self.kubectl(), Command::new("timeout"));
+        shell.args(["600", "sh", "-c", line]);
+        shell.envs(kubectl.get_envs().filter_map(|(name, value)| Some((name, value?))));
+        shell
+    }
+
     /// Reads a resource path from the API server.
     pub(crate) fn get(&self, path: &str) -> Result<Value> {
         serde_json::from_str(&self.get_text(path)?).with_context(|| format!("GET {path}: invalid JSON"))

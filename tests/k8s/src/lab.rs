@@ -12,6 +12,7 @@
 //! plane and forwards nothing. Pod disks are directories or loop devices, provided as local volumes.
 //! All nodes share one file system, so a volume without a node of its own moves like a cloud volume.
 
+mod bare;
 mod block;
 mod ceph_image;
 mod cgroup;
@@ -212,6 +213,13 @@ impl Lab {
     /// Returns the directory behind a local volume.
     pub(crate) fn disk(&self, volume: &str) -> Result<PathBuf> {
         disk::folder(self, volume)
+    }
+
+    /// Creates a PV for a directory on a node. Its storage class has its name.
+    pub(crate) fn add_local_volume(&self, name: &str, node: usize, path: &Path) -> Result<()> {
+        let mut volume = disk::local_volume(name, &node_name(node), path);
+        volume["spec"]["storageClassName"] = name.into();
+        disk::apply(self, &[volume])
     }
 
     /// Recreates the PVs that a scenario has deleted.

@@ -23,7 +23,7 @@ use clap::{Parser, Subcommand};
 
 use crate::kube::Kube;
 use crate::lab::Lab;
-use crate::runner::Selection;
+use crate::runner::{Results, Selection};
 use crate::timings::Timings;
 use crate::world::World;
 
@@ -122,6 +122,12 @@ enum Command {
         /// Print the names of the selected scenarios, and run none.
         #[arg(long)]
         list: bool,
+        /// Seed of the events of the scenario bare::year.
+        #[arg(long, default_value_t = 1)]
+        seed: u64,
+        /// Number of the events of the scenario bare::year. The first twelve are all of different kinds.
+        #[arg(long, default_value_t = 12)]
+        events: usize,
     },
     /// Run a demo of the operator on a new cluster (`KEEP=1` leaves it up), or on the one that KUBECONFIG names.
     #[command(after_help = "Examples:\n  \
@@ -189,11 +195,13 @@ fn run(places: &Places, command: Command) -> Result<ExitCode> {
         Command::NodeReturn { node } => require_lab(&kube)?.restart_node(lab::node_number(&node)?)?,
         Command::Partition { node } => require_lab(&kube)?.disconnect(lab::node_number(&node)?)?,
         Command::Heal { node } => require_lab(&kube)?.reconnect(lab::node_number(&node)?)?,
-        Command::Test { filter, exclude, list: true } => {
+        Command::Test { filter, exclude, list: true, .. } => {
             Selection { filter, exclude }.scenarios().for_each(|scenario| println!("{}", scenario.name));
         }
-        Command::Test { filter, exclude, list: false } => {
-            return test(&kube, places, &Selection { filter, exclude });
+        Command::Test { filter, exclude, list: false, seed, events } => {
+            let world =
+                World { kube, timings: Timings::default(), ceph_root: places.stock.clone(), seed, events };
+            return test(&world, &Selection { filter, exclude });
         }
         Command::EnforcePolicies => require_lab(&kube)?.enforce_policies(),
         Command::Demo => run_demo(&kube)?,
@@ -203,31 +211,38 @@ fn run(places: &Places, command: Command) -> Result<ExitCode> {
     Ok(ExitCode::SUCCESS)
 }
 
-/// Runs scenarios in a new lab or, with `KEEP`, in the running one.
-fn test(kube: &Kube, places: &Places, choice: &Selection) -> Result<ExitCode> {
+/// Runs scenarios in new labs. With `KEEP`, the first ones use the running lab if that has their number of nodes.
+fn test(world: &World, choice: &Selection) -> Result<ExitCode> {
     choice.check()?;
     let keep = std::env::var_os("KEEP").is_some();
-    let world = World { kube: kube.clone(), timings: Timings::default(), ceph_root: places.stock.clone() };
-    let Some(lab) = kube.lab() else {
-        return Ok(if runner::run(&world, choice) { ExitCode::SUCCESS } else { ExitCode::FAILURE });
+    let mut results = Results::default();
+    let Some(lab) = world.kube.lab() else {
+        choice.scenarios().for_each(|scenario| results.run(world, scenario));
+        return Ok(results.finish(world));
     };
     if let Some(obstacle) = lab.unavailable_reason() {
         runner::skip_all(&obstacle, choice);
         return Ok(ExitCode::SUCCESS);
     }
     let _lock = lab.lock()?;
-    if !keep || lab.nodes().is_none() {
-        let start = std::time::Instant::now();
-        lab.up(NODES, &kube.images()?)?;
-        println!("started Kubernetes with {NODES} nodes: {:.0} s", start.elapsed().as_secs_f64());
+    let all: Vec<_> = choice.scenarios().collect();
+    for (index, scenarios) in
+        all.chunk_by(|one, next| one.nodes == next.nodes && !next.needs_new_lab).enumerate()
+    {
+        let nodes = scenarios[0].nodes;
+        if !keep || index > 0 || lab.nodes() != Some(nodes) {
+            let start = std::time::Instant::now();
+            lab.up(nodes, &world.kube.images()?)?;
+            println!("started Kubernetes with {nodes} nodes: {:.0} s", start.elapsed().as_secs_f64());
+        }
+        // The thread stays in the namespace where this lab's Service addresses are routed.
+        let run = || lab.enter().map(|()| scenarios.iter().for_each(|scenario| results.run(world, scenario)));
+        std::thread::scope(|scope| scope.spawn(run).join().unwrap_or_else(|_| bail!("a scenario panicked")))?;
     }
-    // From here on this thread runs in the namespace where Service addresses are routed.
-    lab.enter()?;
-    let ok = runner::run(&world, choice);
     if !keep {
         lab.down()?;
     }
-    Ok(if ok { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+    Ok(results.finish(world))
 }
 
 fn run_demo(kube: &Kube) -> Result<()> {

@@ -1,6 +1,6 @@
 //! Runs scenarios one after the other and prints a line for each, in the format of the standard test harness.
 
-use std::process::Command;
+use std::process::{Command, ExitCode};
 use std::time::Instant;
 
 use anyhow::{Result, ensure};
@@ -22,37 +22,43 @@ pub(crate) struct Selection {
 /// minutes in vain.
 const FAILURES_IN_A_ROW_MAX: usize = 3;
 
-/// Runs the selected scenarios. Returns `true` if none failed.
-pub(crate) fn run(world: &World, choice: &Selection) -> bool {
-    let (mut failures, mut in_a_row) = (Vec::new(), 0);
-    for scenario in choice.scenarios() {
-        if let Some(reason) = skip_reason(world, scenario) {
-            println!("test {} ... skipped: {reason}", scenario.name);
-            continue;
-        }
-        if in_a_row == FAILURES_IN_A_ROW_MAX {
-            println!("test {} ... skipped: {in_a_row} scenarios in a row have failed", scenario.name);
-            continue;
+/// The results so far.
+#[derive(Debug, Default)]
+pub(crate) struct Results {
+    failures: Vec<(&'static str, String)>,
+    failures_in_a_row: usize,
+}
+
+impl Results {
+    pub(crate) fn run(&mut self, world: &World, scenario: &Scenario) {
+        let is_broken = self.failures_in_a_row == FAILURES_IN_A_ROW_MAX;
+        let broken = is_broken.then(|| format!("{FAILURES_IN_A_ROW_MAX} scenarios in a row have failed"));
+        if let Some(reason) = skip_reason(world, scenario).or(broken) {
+            return println!("test {} ... skipped: {reason}", scenario.name);
         }
         println!("--> {}", scenario.name);
         let start = Instant::now();
         let (result, timings) = ((scenario.run)(world), world.timings.check());
         let result = result.and(timings);
         let seconds = start.elapsed().as_secs_f64();
-        in_a_row = if result.is_ok() { 0 } else { in_a_row + 1 };
+        self.failures_in_a_row = if result.is_ok() { 0 } else { self.failures_in_a_row + 1 };
         match result {
             Ok(()) => println!("test {} ... ok ({seconds:.0} s)", scenario.name),
             Err(error) => {
                 println!("test {} ... FAILED ({seconds:.0} s)\n    {error:#}", scenario.name);
-                failures.push((scenario.name, format!("{error:#}")));
+                self.failures.push((scenario.name, format!("{error:#}")));
             }
         }
     }
-    world.timings.print();
-    for (name, error) in &failures {
-        println!("---- {name}\n{}\n", error.lines().next().unwrap_or_default());
+
+    /// Prints the summary.
+    pub(crate) fn finish(self, world: &World) -> ExitCode {
+        world.timings.print();
+        for (name, error) in &self.failures {
+            println!("---- {name}\n{}\n", error.lines().next().unwrap_or_default());
+        }
+        if self.failures.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE }
     }
-    failures.is_empty()
 }
 
 impl Selection {

@@ -2,6 +2,7 @@
 
 mod api;
 mod backup;
+mod bare;
 mod change;
 mod csi;
 mod drain;
@@ -33,6 +34,10 @@ pub(crate) struct Scenario {
     pub(crate) run: Run,
     /// Whether it kills, partitions or drains nodes.
     pub(crate) needs_nodes: bool,
+    /// The number of nodes of its lab.
+    pub(crate) nodes: usize,
+    /// Whether no other scenario may have used its lab.
+    pub(crate) needs_new_lab: bool,
     /// Whether it runs the `ceph` CLI.
     pub(crate) needs_ceph_cli: bool,
     /// Whether it runs Ceph daemons of the sample's release.
@@ -48,6 +53,8 @@ const fn on_nodes(name: &'static str, run: Run) -> Scenario {
         name,
         run,
         needs_nodes: true,
+        nodes: crate::NODES,
+        needs_new_lab: false,
         needs_ceph_cli: false,
         needs_ceph_image: false,
         needs_dual_stack: false,
@@ -59,8 +66,16 @@ const fn with_storage(name: &'static str, run: Run) -> Scenario {
     Scenario { needs_ceph_image: true, ..on_nodes(name, run) }
 }
 
-/// All scenarios. The first ones install what the others use, and the last one uninstalls it. `make soak` runs
-/// each, and CI those that `xtask/src/system.rs` lists.
+const fn on_three_nodes(name: &'static str, run: Run) -> Scenario {
+    Scenario { nodes: 3, ..on_nodes(name, run) }
+}
+
+const fn on_bare_disks(name: &'static str, run: Run) -> Scenario {
+    Scenario { needs_ceph_image: true, needs_new_lab: true, ..on_three_nodes(name, run) }
+}
+
+/// All scenarios. The first ones install what the others use, and the last one on five nodes uninstalls it. `make soak`
+/// runs each, and CI those that `xtask/src/system.rs` lists.
 pub(crate) const ALL: &[Scenario] = &[
     on_nodes("lab::a_node_dies_and_returns", node::dies_and_returns),
     on_nodes("api::good_and_bad_objects", api::good_and_bad_objects),
@@ -151,4 +166,9 @@ pub(crate) const ALL: &[Scenario] = &[
     Scenario { needs_csi_images: true, ..with_storage("csi::from_bare_disks", csi::from_bare_disks) },
     on_nodes("install::twice", install::twice),
     on_nodes("install::upgrade_and_uninstall", install::upgrade_and_uninstall),
+    Scenario { needs_ceph_cli: true, ..on_three_nodes("bare::chart_and_ceph_s", bare::chart_and_ceph_s) },
+    on_three_nodes("bare::store_lost", bare::store_lost),
+    on_three_nodes("bare::six_replacements", bare::six_replacements),
+    on_bare_disks("bare::previous_release", bare::previous::upgrade),
+    on_bare_disks("bare::year", bare::year::year),
 ];

@@ -1,6 +1,7 @@
 //! A CephStorage, accessed as an administrator would.
 
 mod client;
+mod outside_client;
 
 use std::time::Duration;
 
@@ -11,6 +12,7 @@ use serde_json::{Value, json};
 use crate::cluster::{Cluster, Member, condition};
 use crate::kube::{self, Kube};
 pub(crate) use client::{CLIENT_LABEL, Writer};
+pub(crate) use outside_client::OutsideWriter;
 
 /// The sample with a MonCluster and a CephStorage.
 pub(crate) const SAMPLE: &str = "charts/moncluster/samples/ceph.yaml";

@@ -32,6 +32,9 @@ pub(crate) struct World {
     pub(crate) timings: Timings,
     /// Path of the Ceph root.
     pub(crate) ceph_root: PathBuf,
+    /// The seed and the number of the year's events.
+    pub(crate) seed: u64,
+    pub(crate) events: usize,
 }
 
 impl World {

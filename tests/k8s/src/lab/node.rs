@@ -15,6 +15,8 @@ use super::{Lab, cgroup, control_plane, leftovers, network, node_name, process, 
 /// DaemonSet of a driver has one path for all nodes, so each node then needs a mount namespace of its own.
 const WITH_OWN_MOUNTS: &str =
     r#"mkdir -p /var/lib/kubelet; mount --bind "$0" /var/lib/kubelet; mount --make-rshared /; exec "$@""#;
+/// Runs `"$@"` with the directory `$0` at the path `$1`, which is the same on all nodes.
+const WITH_OWN_DISK: &str = r#"mount --bind "$0" "$1"; shift; exec "$@""#;
 /// A file that marks a node with its own mount namespace.
 const OWN_MOUNTS: &str = "own-mounts";
 
@@ -60,6 +62,13 @@ pub(super) fn start_runtime(lab: &Lab, number: usize) -> Result<()> {
         containerd = Command::new("unshare");
         containerd.args(["--mount", "sh", "-ec", WITH_OWN_MOUNTS]);
         containerd.arg(folder(lab, number).join("kubelet")).arg("containerd");
+    } else if let Some(disk) = lab.system_disk(number) {
+        containerd = Command::new("unshare");
+        containerd
+            .args(["--mount", "sh", "-ec", WITH_OWN_DISK])
+            .arg(disk)
+            .arg(lab.stores())
+            .arg("containerd");
     }
     containerd.arg("-c").arg(folder(lab, number).join("containerd.toml"));
     process::start(
@@ -81,14 +90,16 @@ pub(super) fn join(lab: &Lab, number: usize, images: &[PathBuf]) -> Result<()> {
     }
     let (name, namespace) = (node_name(number), network::namespace(number));
     let mut kubelet = Command::new(lab.program("kubelet"));
-    if folder(lab, number).join(OWN_MOUNTS).exists() {
+    let has_own_mounts = folder(lab, number).join(OWN_MOUNTS).exists();
+    if has_own_mounts || lab.system_disk(number).is_some() {
         let runtime =
             process::pid(&lab.path(&format!("{name}.containerd.pid"))).context("containerd has exited")?;
         kubelet = Command::new("nsenter");
         kubelet
             .args(["--mount", "--wd", &format!("--target={}", runtime.as_raw_nonzero())])
             .arg(lab.program("kubelet"));
-    } else {
+    }
+    if !has_own_mounts {
         kubelet.arg("--root-dir").arg(folder(lab, number).join("kubelet"));
     }
     kubelet.arg("--config").arg(folder(lab, number).join("kubelet.yaml"));

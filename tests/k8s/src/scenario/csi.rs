@@ -73,7 +73,10 @@ fn create_cluster(world: &World, storage: &Storage) -> Result<String> {
     })?;
     kube::ok(Command::new("blkdiscard").args(["--zeroout", "--length=4MiB"]).arg(&devices[0]))?;
     storage.wait_ready()?;
-    ensure!(fs::read_dir(directory)?.count() == 16, "a monitor directory is missing");
+    ensure!(
+        fs::read_dir(directory)?.count() == 7,
+        "not three stores, and a free directory on each of four nodes"
+    );
     Ok(disks)
 }
 

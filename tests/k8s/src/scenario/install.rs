@@ -11,40 +11,44 @@ use crate::cluster::Cluster;
 use crate::kube;
 use crate::world::{CHART, MON_NAMESPACE, OPERATOR_NAMESPACE, TIMEOUT, World};
 
-/// Runs `helm install`, `kubectl apply`, `kubectl wait` and `helm test`. Checks for three members on three nodes,
-/// and runs the `ceph` CLI from inside a pod's network.
+/// Runs `helm install` and `kubectl apply`, and checks the cluster.
 pub(super) fn chart_sample_and_ceph_s(world: &World) -> Result<()> {
     world.restore_nodes()?;
     world.install()?;
-    println!(
-        "{}",
-        indented(&kube::ok(world.kube.helm().args(["test", "moncluster", "-n", OPERATOR_NAMESPACE]))?, 4)
-    );
-
     let cluster = Cluster::new(&world.kube, MON_NAMESPACE, "ceph");
     let start = Instant::now();
     let sample = format!("{CHART}/samples/moncluster.yaml");
     kube::ok(cluster.kubectl().args(["apply", "-f", &sample]))?;
     cluster.wait_full(3, TIMEOUT)?;
     println!("    applied -> Ready: {:.1} s", start.elapsed().as_secs_f64());
+    check_new_cluster(world, &cluster)
+}
+
+/// Runs `kubectl wait` and `helm test`. Checks for three members on three nodes, and runs the `ceph` CLI from inside a
+/// pod's network.
+pub(super) fn check_new_cluster(world: &World, cluster: &Cluster) -> Result<()> {
+    println!(
+        "{}",
+        indented(&kube::ok(world.kube.helm().args(["test", "moncluster", "-n", OPERATOR_NAMESPACE]))?, 4)
+    );
     kube::ok(cluster.kubectl().args(["wait", "--for=condition=Ready", "moncluster/ceph", "--timeout=60s"]))?;
     let mut nodes: Vec<_> = cluster.members()?.into_iter().map(|member| member.node).collect();
     nodes.sort();
     nodes.dedup();
     ensure!(nodes.len() == 3, "three members run on {nodes:?}");
 
-    let status = ceph_cli(world, &cluster, &["-s"])?;
+    let status = ceph_cli(world, cluster, &["-s"])?;
     println!("{}", indented(&status, 4));
     ensure!(status.contains("mon: 3 daemons, quorum"), "ceph -s says:\n{status}");
-    let health = ceph_cli(world, &cluster, &["health"])?;
+    let health = ceph_cli(world, cluster, &["health"])?;
     ensure!(!health.contains("HEALTH_ERR"), "ceph health says: {health}");
-    super::upgrade::serves_msgr1(world, &cluster)?;
+    super::upgrade::serves_msgr1(world, cluster)?;
     // The Service of all members, ceph-mons, resolves to pod addresses, while monitors have the addresses of their
     // own Services.
     let pod = cluster.pod(&cluster.peon()?.pod)?.unwrap_or_default();
     let called = format!("{}:3300", pod["status"]["podIP"].as_str().unwrap_or_default());
-    ceph_cli(world, &cluster, &["-m", &called, "config-key", "set", "greeting", "hello"])?;
-    ensure!(ceph_cli(world, &cluster, &["config-key", "get", "greeting"])?.trim() == "hello");
+    ceph_cli(world, cluster, &["-m", &called, "config-key", "set", "greeting", "hello"])?;
+    ensure!(ceph_cli(world, cluster, &["config-key", "get", "greeting"])?.trim() == "hello");
 
     // The plugin shows what `mon doctor` finds.
     let process = world.container_process(&pod)?;
@@ -55,7 +59,7 @@ pub(super) fn chart_sample_and_ceph_s(world: &World) -> Result<()> {
     ensure!(doctor.contains("accepts the connection, but"), "doctor says:\n{doctor}");
     cluster.wait_full(3, TIMEOUT)?;
 
-    let load = world.load(&cluster)?;
+    let load = world.load(cluster)?;
     moncluster_wait::until("some writes", Duration::from_secs(30), || {
         Ok((load.now().as_secs() >= 2).then_some(()))
     })?;

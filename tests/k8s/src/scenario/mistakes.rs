@@ -104,17 +104,16 @@ pub(super) fn store_in_memory(world: &World) -> Result<()> {
     let memory = std::path::Path::new("/dev/shm/moncluster-k8s");
     let cluster = Cluster::new(&world.kube, crate::world::MON_NAMESPACE, "ceph");
     let run = || {
-        let values =
-            json!({"nodes": [{"name": "n1"}], "monitors": {"directory": memory, "volumesPerNode": 1}});
-        world.install_with(&[format!("--set-json=localStorage={values}")])?;
-        wait::until("the Job to fail", TIMEOUT, || {
+        let values = json!({"nodes": [{"name": "n1"}], "monitors": {"directory": memory}});
+        world.install_with(&[format!("--set-json=localStorage={values}"), "--wait=false".into()])?;
+        wait::until("the provisioner to fail", TIMEOUT, || {
             let pods = cluster.run(&["get", "pods", "-n", "moncluster-system", "-o", "json"])?;
             Ok(pods.contains("the volume is on tmpfs").then_some(()))
         })?;
-        ensure!(!memory.join("n1-0").exists(), "the Job has created a directory in memory");
+        ensure!(std::fs::read_dir(memory)?.count() == 0, "the provisioner has created a directory in memory");
 
-        std::fs::create_dir(memory.join("n1-0"))?;
-        let template = json!({"storageClassName": "moncluster-monitors"});
+        world.lab()?.add_local_volume("memory", 1, memory)?;
+        let template = json!({"storageClassName": "memory"});
         cluster.apply(json!({"replicas": 1, "storage": {"volumeClaimTemplate": template}}))?;
         let is_bootstrapped = cluster.wait_status("the store to be rejected", TIMEOUT, |status| {
             (condition(status, "StorageHealthy")["reason"] == "VolatileStore")
@@ -130,7 +129,8 @@ pub(super) fn store_in_memory(world: &World) -> Result<()> {
     let result = run();
     world.delete_cluster(&cluster)?;
     world.install_with(&["--reset-values".into()])?;
-    cluster.run(&["delete", "pv,storageclass", "-l", "app.kubernetes.io/component=local-storage"])?;
+    cluster.run(&["delete", "storageclass", "-l", "app.kubernetes.io/component=local-storage"])?;
+    cluster.run(&["delete", "pv", "memory", "--ignore-not-found"])?;
     std::fs::remove_dir_all(memory)?;
     result
 }

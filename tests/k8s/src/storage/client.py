@@ -19,6 +19,8 @@ OBJECT_BYTES = 4 << 20
 # Consecutive records are in different objects of the image, and so on different OSDs.
 OBJECTS = 64
 PAUSE_S = 0.2
+CONFIG = os.environ.get("CONFIG", "/csi/config.json")
+STOP = os.environ.get("STOP", "/tmp/stop")
 kind, name, task = sys.argv[1:]
 
 
@@ -65,7 +67,7 @@ class Directory:
 
 
 def connect():
-    [config] = json.loads(Path("/csi/config.json").read_text())
+    [config] = json.loads(Path(CONFIG).read_text())
     options = {"mon_host": ",".join(config["monitors"]), "key": os.environ["userKey"], "keyring": "/dev/null"}
     # ceph-csi runs as root. The MDS still enforces the key's caps.
     cluster = rados.Rados(rados_id=os.environ["userID"], conf={**options, "client_permissions": "false"})
@@ -80,7 +82,7 @@ def record(number):
 
 def write(store):
     count, last = 0, time.monotonic()
-    while not os.path.exists("/tmp/stop"):
+    while not os.path.exists(STOP):
         store.write(count, record(count))
         count += 1
         print("written", count, round((time.monotonic() - last) * 1000), flush=True)

@@ -11,9 +11,9 @@ use super::{Storage, TIMEOUT, items, text};
 /// Label of the clients' pods.
 pub(crate) const CLIENT_LABEL: &str = "storage-client";
 /// The containers of a client, named after the sample's pool and file system.
-const KINDS: [&str; 2] = ["rbd", "cephfs"];
+pub(super) const KINDS: [&str; 2] = ["rbd", "cephfs"];
 /// Number of writes that show that a client has resumed.
-const WRITES_MIN: usize = 10;
+pub(super) const WRITES_MIN: usize = 10;
 
 /// A pod that writes continuously.
 #[derive(Debug)]
