@@ -11,7 +11,7 @@ use crate::report::Report;
 use crate::{image, paths};
 
 /// The last released version.
-const COMMIT: &str = "ee28a2c";
+const COMMIT: &str = "e50fe91";
 /// Its unoptimized profile, and so the directory of its programs.
 const PROFILE: &str = "demo";
 
