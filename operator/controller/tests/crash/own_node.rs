@@ -71,7 +71,7 @@ fn replacements_that_keep_failing_stop_until_one_is_requested() {
         );
         request(world, "replace:b");
         wait_until_settled(world).await;
-        assert_eq!(world.voters(), ["a", "c", "g"]);
+        assert_eq!(world.voters(), ["a", "g", "c"]);
     });
 }
 
