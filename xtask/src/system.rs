@@ -18,7 +18,9 @@ pub(crate) const LONG_TESTS: &[&str] = &[
     "external_voters_are_kept",
     "foreign_objects_are_tolerated_and_untouched",
     "members_are_exposed_externally",
+    "members_are_replaced_on_their_own_nodes",
     "msgr1_release_and_keys_change",
+    "replacements_that_keep_failing_stop_until_one_is_requested",
     "typos_in_storage_and_placement_stop_no_pod",
     "typos_that_stop_a_pod_are_rolled_back",
     // `operator/plan/tests/model.rs`: the largest searches.
