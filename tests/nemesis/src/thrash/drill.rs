@@ -143,6 +143,7 @@ impl Drill {
         let modified = self.modified(&epoch)?;
         self.keys = survivors_keys;
         let oldest = self.oldest_epoch()?;
+        let monmap_epoch = self.cluster.admin.json("mon dump")?["epoch"].take();
 
         self.recover(disaster)?;
         // Without a manager, no map is trimmed.
@@ -150,7 +151,9 @@ impl Drill {
             !matches!(disaster.recovery, Recovery::Salvage(Damage::TruncatedWal | Damage::WrongByte));
         let has_lost_maps = is_all_readable && self.file_system.is_none() && self.oldest_epoch()? > oldest;
         self.resume(disaster)?;
-        self.data("check_recovery")?;
+        // A monitor that was left running may have supplied its store. It then goes on with its own range of client IDs.
+        let is_recovered = self.cluster.admin.json("mon dump")?["epoch"] != monmap_epoch;
+        self.data(if is_recovered { "check_recovery" } else { "check" })?;
         ensure!(!has_lost_maps, "the recovery has discarded readable OSD maps, from epoch {oldest} on");
         if Some(self.oldest_epoch()?) <= epoch.as_u64() {
             ensure!(self.modified(&epoch)? == modified, "OSD map epoch {epoch} was issued twice");
