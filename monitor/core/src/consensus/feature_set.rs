@@ -48,7 +48,8 @@ impl Consensus {
         }
         let stored = read(cx.store)?;
         // The view of the store may lack the previous write.
-        let was_marked = self.stored_features.replace(wanted).map_or(stored.is_recovering(), |it| it.1);
+        let was_marked =
+            self.stored_features.replace(wanted).map_or_else(|| stored.is_recovering(), |it| it.1);
         let mut features = stored.clone();
         features.merge(&CompatSet::with_features(wanted.0));
         features.set_recovering(wanted.1);
