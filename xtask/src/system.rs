@@ -210,6 +210,7 @@ mod tests {
     fn every_long_test_exists() {
         let sources = [
             include_str!("../../operator/controller/tests/crash_points.rs"),
+            include_str!("../../operator/controller/tests/crash/own_node.rs"),
             include_str!("../../operator/plan/tests/model.rs"),
             include_str!("../../monitor/types/tests/messages.rs"),
         ];
