@@ -238,6 +238,11 @@ pub(super) fn restore_maps(client: &Client, store: &Path, out: &mut impl Write) 
             None => match read(format!("full_{epoch}"))? {
                 // The OSDs have trimmed the epochs in between, so none of them needs the earlier maps.
                 Some(full) if epoch > have + 1 => {
+                    eprintln!(
+                        "the OSDs have trimmed epochs {} to {}: the monitors delete their maps up to epoch {have}",
+                        have + 1,
+                        epoch - 1
+                    );
                     ("/v1/restore/osdmaps?full=true&yes_i_really_mean_it=true", full)
                 }
                 Some(full) => ("/v1/restore/osdmaps?full=true", full),
