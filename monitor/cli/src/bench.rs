@@ -14,6 +14,7 @@ mod osds;
 mod report;
 mod turns;
 mod waits;
+mod wear;
 
 use std::io::IsTerminal;
 use std::net::SocketAddr;
@@ -27,7 +28,7 @@ pub(crate) use self::args::BenchArgs;
 
 use self::args::{
     Benchmark, ClusterArgs, CrowdArgs, FailoverArgs, Greedy, LoadArgs, ModeArg, OsdsArgs, Output, Peer,
-    SignalArg, Victim,
+    SignalArg, Victim, WearArgs,
 };
 use self::etcd::EtcdTrio;
 use crate::dev;
@@ -143,17 +144,14 @@ pub(crate) async fn run(args: BenchArgs) -> Result<(), BenchError> {
         Benchmark::Failover(FailoverArgs { cluster, .. })
         | Benchmark::Osds(OsdsArgs { cluster, .. })
         | Benchmark::Crowd(CrowdArgs { cluster, .. })
+        | Benchmark::Wear(WearArgs { cluster, .. })
             if cluster.peer == Some(Peer::Etcd) =>
         {
             Err(BenchError::NotForEtcd)
         }
         Benchmark::Waits(cluster) if cluster.peer == Some(Peer::Etcd) => Err(BenchError::NotForEtcd),
-        // Cancelling the measurement stops its daemons.
-        Benchmark::Waits(cluster) => tokio::select! {
-            biased;
-            Ok(()) = tokio::signal::ctrl_c() => Err(BenchError::Interrupted),
-            result = waits(cluster) => result,
-        },
+        Benchmark::Waits(cluster) => until_interrupted(waits(cluster)).await,
+        Benchmark::Wear(args) => until_interrupted(wear(args)).await,
         Benchmark::Turns(args) => turns::run(&args).map_err(BenchError::Turns),
         Benchmark::Osds(args) => osds(&args).await,
         Benchmark::Crowd(args) => crowd(&args).await,
@@ -244,6 +242,9 @@ async fn osds(args: &OsdsArgs) -> Result<(), BenchError> {
     }
     let plan = osds::Plan {
         count: args.count,
+        clients: args.clients.unwrap_or(args.count),
+        kernel_clients: args.kernel_clients,
+        spread: Duration::from_secs(args.spread),
         host_failure_timeout: args.host_failure_timeout.map(Duration::from_secs),
         linger: Duration::from_secs(args.linger),
         duration: Duration::from_secs(args.seconds),
@@ -281,14 +282,52 @@ async fn crowd(args: &CrowdArgs) -> Result<(), BenchError> {
     Ok(())
 }
 
+/// Cancels a measurement on Ctrl-C, which stops its daemons.
+async fn until_interrupted(
+    measurement: impl Future<Output = Result<(), BenchError>>,
+) -> Result<(), BenchError> {
+    tokio::select! {
+        biased;
+        Ok(()) = tokio::signal::ctrl_c() => Err(BenchError::Interrupted),
+        result = measurement => result,
+    }
+}
+
+/// Starts a temporary cluster, unless the arguments name one of `mon dev`.
+fn provide_disposable(args: &mut ClusterArgs) -> Result<Option<waits::TemporaryCluster>, BenchError> {
+    let temporary = match &args.conf {
+        Some(conf) if dev::is_dev_cluster(conf)? => return Ok(None),
+        Some(_) => return Err(BenchError::NotDisposable),
+        None => waits::TemporaryCluster::start(args.peer_release)?,
+    };
+    args.conf = Some(temporary.conf());
+    Ok(Some(temporary))
+}
+
+/// Measures the clusters at the same time, because they are nearly idle.
+async fn wear(WearArgs { cluster: mut args, seconds }: WearArgs) -> Result<(), BenchError> {
+    let root = mon_client::stock::root_of(args.peer_release)?;
+    let _temporary = provide_disposable(&mut args)?;
+    let subjects = args.sources().map(|which| args.open_cluster(which));
+    let subjects = subjects.collect::<Result<Vec<_>, _>>()?;
+    eprintln!("this takes more than {} minutes", seconds / 30);
+    let measure = async |subject: Option<&BenchCluster>| {
+        let Some(subject) = subject else { return Ok(None) };
+        wait_for_quorum(&subject.target).await?;
+        let figures = wear::measure(&subject.target, &root, Duration::from_secs(seconds.into())).await?;
+        Ok::<_, BenchError>(Some(figures))
+    };
+    let (first, second) = tokio::try_join!(measure(subjects.first()), measure(subjects.get(1)))?;
+    let columns =
+        subjects.iter().map(|subject| subject.name.as_str()).zip(first.into_iter().chain(second)).collect();
+    let document = serde_json::json!({"operation": "wear", "release": args.peer_release});
+    osds::print_columns(args.output, "the leader's disk writes", document, columns);
+    Ok(())
+}
+
 async fn waits(mut args: ClusterArgs) -> Result<(), BenchError> {
     let root = mon_client::stock::root_of(args.peer_release)?;
-    let mut temporary = match &args.conf {
-        Some(conf) if dev::is_dev_cluster(conf)? => None,
-        Some(_) => return Err(BenchError::NotDisposable),
-        None => Some(waits::TemporaryCluster::start(args.peer_release)?),
-    };
-    args.conf = temporary.as_ref().map(waits::TemporaryCluster::conf).or(args.conf);
+    let mut temporary = provide_disposable(&mut args)?;
     let progress = report::progress(args.output, waits::TICKS * args.cluster_count());
     let mut results = Vec::new();
     for which in args.sources() {

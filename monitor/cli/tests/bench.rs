@@ -99,10 +99,15 @@ fn failover_asks_at_a_terminal_outside_a_development_cluster() {
 #[test]
 fn fake_osds_boot_create_a_pool_and_lose_a_rack() {
     let dev = Dev::up("3", &[]);
-    let report = bench(&dev, &["osds", "--count", "100", "--seconds", "1"]);
+    let report = bench(&dev, &["osds", "--count", "100", "--kernel-clients", "20", "--seconds", "1"]);
     for figure in [
         "boot_epochs",
         "pools_epochs",
+        "power_cut_epochs",
+        "planned_start_sent_mb",
+        "rack_restart_epochs",
+        "osd_death_longest_wait_ms",
+        "kernel_clients_sent_mb",
         "rack_epochs",
         "changes_epochs",
         "changes_cpu_ms",

@@ -7,6 +7,7 @@ use std::time::Instant;
 use bytes::Bytes;
 use mon_types::addr::EntityAddr;
 use mon_types::encode::Decode;
+use mon_types::features::Features;
 use mon_types::id::{Fsid, Version};
 use mon_types::message::{
     Envelope, MCommand, MMonCommand, MMonSubscribe, Message, PaxosServiceMessage, RawMessage, SubscribeItem,
@@ -17,6 +18,7 @@ use tokio::sync::{mpsc, oneshot, watch};
 use crate::error::{ClientError, LinkError};
 use crate::hunt::Hunt;
 use crate::link::Link;
+use crate::link::Role;
 use crate::target::Target;
 
 /// A monitor client. Clones share one session, which closes when the last clone is dropped.
@@ -58,7 +60,7 @@ impl Client {
     /// # Errors
     /// Fails if the monitors reject the client, or if none is found within [`Target::open_timeout`].
     pub async fn open(target: Target) -> Result<Self, ClientError> {
-        Self::open_at(target, None).await
+        Self::open_at(target, Role::default()).await
     }
 
     /// Opens a session as a daemon. Monitors identify a daemon by its address and by the type and ID in its name.
@@ -66,10 +68,18 @@ impl Client {
     /// # Errors
     /// See [`Client::open`].
     pub async fn open_as_daemon(target: Target, addr: EntityAddr) -> Result<Self, ClientError> {
-        Self::open_at(target, Some(addr)).await
+        Self::open_at(target, Role { daemon: Some(addr), ..Role::default() }).await
     }
 
-    async fn open_at(target: Target, daemon: Option<EntityAddr>) -> Result<Self, ClientError> {
+    /// Opens a session that announces only these features, as an older client does. Monitors encode maps for them.
+    ///
+    /// # Errors
+    /// See [`Client::open`].
+    pub async fn open_with_features(target: Target, features: Features) -> Result<Self, ClientError> {
+        Self::open_at(target, Role { daemon: None, features }).await
+    }
+
+    async fn open_at(target: Target, role: Role) -> Result<Self, ClientError> {
         let (requests, inbox) = mpsc::unbounded_channel();
         let (monitor_out, monitor) = watch::channel(None);
         let (monmap_out, monmap) = watch::channel(None);
@@ -78,7 +88,7 @@ impl Client {
         let mut task = Task {
             fsid: target.fsid,
             resend: target.resend,
-            hunt: Hunt::new(target, daemon),
+            hunt: Hunt::new(target, role),
             inbox,
             monitor: monitor_out,
             monmap: monmap_out,

@@ -4,19 +4,17 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use mon_cephx::client::ClientSession;
-use mon_types::addr::EntityAddr;
 use mon_types::id::GlobalId;
 use rand::seq::SliceRandom;
 
 use crate::error::LinkError;
-use crate::link::Link;
+use crate::link::{Link, Role};
 use crate::target::Target;
 
 /// The hunting state that is kept between connection attempts.
 pub(crate) struct Hunt {
     target: Target,
-    /// This client's address, if it is a daemon.
-    daemon: Option<EntityAddr>,
+    role: Role,
     /// The monitor addresses from the latest monmap, or from the target.
     monitors: Vec<SocketAddr>,
     /// The previously connected monitor, which is tried last.
@@ -30,9 +28,9 @@ const BACKOFF_MIN: Duration = Duration::from_millis(20);
 const BACKOFF_MAX: Duration = Duration::from_millis(500);
 
 impl Hunt {
-    pub(crate) fn new(target: Target, daemon: Option<EntityAddr>) -> Self {
+    pub(crate) fn new(target: Target, role: Role) -> Self {
         let monitors = target.monitors.clone();
-        Self { target, daemon, monitors, previous: None, session: None, backoff: BACKOFF_MIN }
+        Self { target, role, monitors, previous: None, session: None, backoff: BACKOFF_MIN }
     }
 
     /// Replaces the monitor addresses with those of a new monmap.
@@ -46,7 +44,7 @@ impl Hunt {
     pub(crate) async fn try_monitors(&mut self) -> Result<Link, LinkError> {
         let mut last = LinkError::NoMonitors;
         for monitor in self.connect_order() {
-            match Link::open(monitor, &self.target, self.daemon, self.session.as_ref()).await {
+            match Link::open(monitor, &self.target, self.role, self.session.as_ref()).await {
                 Ok((link, session)) => {
                     self.session = session;
                     self.previous = Some(monitor);

@@ -54,17 +54,30 @@ impl Clock {
 /// The size of one socket read, in bytes.
 const READ_BYTES: usize = 16 << 10;
 
+/// How a client presents itself.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Role {
+    /// Its address, if it is a daemon.
+    pub(crate) daemon: Option<EntityAddr>,
+    pub(crate) features: Features,
+}
+
+impl Default for Role {
+    fn default() -> Self {
+        Self { daemon: None, features: Features::all(Release::Tentacle) }
+    }
+}
+
 impl Link {
     /// Connects, authenticates (keeping the global ID of an earlier session) and identifies.
     pub(crate) async fn open(
         monitor: SocketAddr,
         target: &Target,
-        daemon: Option<EntityAddr>,
+        role: Role,
         earlier: Option<&ClientSession>,
     ) -> Result<(Self, Option<ClientSession>), LinkError> {
         let waited = target.connect_timeout;
-        match tokio::time::timeout(waited, Self::open_without_timeout(monitor, target, daemon, earlier)).await
-        {
+        match tokio::time::timeout(waited, Self::open_without_timeout(monitor, target, role, earlier)).await {
             Ok(result) => result,
             Err(_) => Err(LinkError::Slow { monitor, waited }),
         }
@@ -73,9 +86,10 @@ impl Link {
     async fn open_without_timeout(
         monitor: SocketAddr,
         target: &Target,
-        daemon: Option<EntityAddr>,
+        role: Role,
         earlier: Option<&ClientSession>,
     ) -> Result<(Self, Option<ClientSession>), LinkError> {
+        let Role { daemon, features } = role;
         let socket_error = |error| LinkError::Socket { monitor, error: Arc::new(error) };
         let protocol_error = |error| LinkError::Protocol { monitor, error: Box::new(error) };
         let clock = Clock(Instant::now());
@@ -116,7 +130,7 @@ impl Link {
             kind,
             addrs: AddrVec([daemon.unwrap_or(addr)].into()),
             number: daemon.and_then(|_| target.entity.id.parse().ok()),
-            features_supported: Features::all(Release::Tentacle).0,
+            features_supported: features.0,
             features_required: 0,
         });
         // Monitors keep no global sequence number from an earlier session that this one would have to exceed.

@@ -42,12 +42,14 @@ mod pause;
 mod peer;
 mod peering;
 mod pending_bytes;
+mod prepare;
 mod propose;
 mod publish;
 mod quorum_timeout;
 mod read;
 mod reply;
 mod reply_cache;
+mod restarts;
 mod scan;
 mod scores;
 mod submit;
@@ -110,6 +112,7 @@ pub struct Operations {
     batch_delay: batch_delay::BatchDelay,
     pacer: pacing::Pacer,
     peering: peering::Peering,
+    restarts: restarts::Restarts,
     client_timeouts: client_timeouts::ClientTimeouts,
     daemon_watch: daemon_watch::DaemonWatch,
     failure_reports: failure_reports::FailureReports,
@@ -123,6 +126,7 @@ pub struct Operations {
     /// The `sessions` commands that wait for a job, with their formats. It runs for the first.
     session_listings: VecDeque<(ReplyTarget, Option<serde_json::Value>)>,
     old_maps: old_maps::OldMaps,
+    open_round: Option<prepare::OpenRound>,
     in_flight: Option<propose::InFlight>,
     unproposed: Option<propose::Unproposed>,
     /// Values that were in flight when the quorum was lost. Whether they were committed is not known yet.
@@ -200,11 +204,13 @@ impl Operations {
             last_failure: failure_maps::LastFailure::default(),
             next_backlog: None,
             peering: peering::Peering::default(),
+            restarts: restarts::Restarts::default(),
             resume_at: None,
             outdated: notify::Outdated::default(),
             scans: scan::Scans::default(),
             session_listings: VecDeque::new(),
             old_maps: old_maps::OldMaps::default(),
+            open_round: None,
             in_flight: None,
             unproposed: None,
             uncertain: Vec::new(),
@@ -385,6 +391,7 @@ impl Operations {
         self.waiting.extend(self.scans.cancel());
         self.waiting.extend(self.queue.take_all().chain(self.log_backlog.take_all()));
         self.waiting.extend(self.pacer.held.drain(..).chain(self.peering.held.drain(..)));
+        self.waiting.extend(self.restarts.held.drain(..));
         // The peons that forwarded these send them again to the next leader.
         self.waiting.retain(|operation| !matches!(operation.origin, Origin::Peer { .. }));
     }
@@ -392,6 +399,7 @@ impl Operations {
     /// Runs the timers that are due at [`Operations::next_deadline`].
     pub fn tick(&mut self, cx: &mut Cx<'_>) {
         self.release_paced(cx.now.mono);
+        self.release_restarts(cx.now.mono);
         self.release_peering(cx.now.mono);
         // The batch delay must expire even when nothing can be proposed.
         self.should_delay_batch(cx.now);
@@ -435,6 +443,7 @@ impl Operations {
             self.batch_delay.deadline(self.queue.len()),
             self.pacer.deadline(),
             self.peering.deadline(),
+            self.restarts_deadline(),
             self.next_backlog,
             self.resume_at,
             self.daemon_watch.shutdown_at,

@@ -95,7 +95,7 @@ pub(crate) struct Shared {
     sessions_max: usize,
     /// Whether `MON_SESSIONS_FULL` is raised.
     is_full: Mutex<bool>,
-    budget: Budget,
+    budget: Arc<Budget>,
     client_maps: Arc<bulk::Throttle>,
     daemon_maps: Arc<bulk::Throttle>,
     probes: tokio::sync::Semaphore,
@@ -140,6 +140,8 @@ pub(crate) async fn start(
     let files = getrlimit(Resource::Nofile).current;
     let sessions_max = config.client_limits.sessions_max.min(sessions_within(files));
     let sockets_max = sessions_within(files) + reserved_share(RESERVED_FILES / 4);
+    let bytes_max = config.client_bytes_max;
+    let budget = Arc::new(Budget::new(bytes_max, sessions_max));
     let shared = Arc::new(Shared {
         identity: ArcSwap::from_pointee(identity(&config, None)),
         modes: ArcSwap::from_pointee(ModeSettings {
@@ -149,9 +151,10 @@ pub(crate) async fn start(
         registry: Registry::new(config.client_limits.unauthenticated_max, sockets_max),
         is_full: Mutex::default(),
         sessions_max,
-        budget: Budget::new(config.client_bytes_max, sessions_max),
-        client_maps: bulk::Throttle::new(config.client_bytes_max / 4),
-        daemon_maps: bulk::Throttle::new(config.client_bytes_max / 8),
+        // Above half of the budget, sessions that do not read are closed, which ends these waits.
+        client_maps: bulk::Throttle::new(bytes_max / 4, budget.clone(), bytes_max / 8 * 5),
+        daemon_maps: bulk::Throttle::new(bytes_max / 8, budget.clone(), bytes_max / 4 * 3),
+        budget,
         probes: tokio::sync::Semaphore::new(probe::PROBES_MAX),
         host_watch: tokio::sync::watch::Sender::default(),
         map_features: AtomicU64::new(0),

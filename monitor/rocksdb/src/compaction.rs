@@ -19,6 +19,8 @@ use crate::raw::{KeyRange, merge_ranges};
 const QUEUED_HINTS_MAX: usize = 64;
 
 const HINT_INTERVAL: Duration = Duration::from_secs(60);
+/// The size of a prefix from which a compaction after its trims is worth the writes.
+const HINT_BYTES_MIN: usize = 64 << 20;
 
 /// Callbacks that wait for a full compaction.
 type Waiters = Arc<Mutex<Vec<CompactionCallback>>>;
@@ -44,9 +46,11 @@ impl Compactor {
         Ok(Self { hints: Some(hints), thread: Some(thread), waiters, last_hint: Instant::now().into(), db })
     }
 
-    /// Returns whether `HINT_INTERVAL` has passed since the last hint.
-    pub(crate) fn is_hint_due(&self) -> bool {
+    /// Returns whether to compact a prefix after a trim. Each compaction also rewrites the files that the prefix shares
+    /// with others, so a small one is left to RocksDB's automatic compaction.
+    pub(crate) fn is_hint_due(&self, prefix: &KeyRange) -> bool {
         self.last_hint.lock().unwrap_or_else(PoisonError::into_inner).elapsed() >= HINT_INTERVAL
+            && bytes_within(&self.db, prefix) >= HINT_BYTES_MIN
     }
 
     /// Requests a best-effort compaction of a range.
@@ -76,6 +80,17 @@ impl Drop for Compactor {
             let _ = thread.join();
         }
     }
+}
+
+/// Returns the size of the SST files that have no key outside a range.
+fn bytes_within(db: &DB, (start, end): &KeyRange) -> usize {
+    let is_within = |key: &Option<Vec<u8>>| key.as_ref().is_some_and(|key| start <= key && key < end);
+    let files = db.live_files().unwrap_or_default();
+    files
+        .iter()
+        .filter(|file| is_within(&file.start_key) && is_within(&file.end_key))
+        .map(|file| file.size)
+        .sum()
 }
 
 fn run(db: &DB, content: Option<&Content>, waiting: &Receiver<KeyRange>, waiters: &Waiters) {
@@ -110,4 +125,28 @@ fn run(db: &DB, content: Option<&Content>, waiting: &Receiver<KeyRange>, waiters
     left.into_iter().for_each(|done| {
         done(Err(StoreError::Backend("the store was closed before the compaction ran".into())))
     });
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::raw::{key_range, raw_key};
+
+    #[test]
+    fn only_a_large_prefix_is_compacted_after_a_trim() {
+        let data = tempfile::tempdir().unwrap();
+        let mut options = rocksdb::Options::default();
+        options.create_if_missing(true);
+        options.set_compression_type(rocksdb::DBCompressionType::None);
+        let db = Arc::new(DB::open(&options, data.path()).unwrap());
+        for (prefix, bytes) in [("osdmap", HINT_BYTES_MIN), ("paxos", 1 << 20)] {
+            db.put(raw_key(prefix, "1"), vec![0; bytes]).unwrap();
+            db.flush().unwrap();
+        }
+        let compactor = Compactor::start(db, None).unwrap();
+        let due = || ["osdmap", "paxos"].map(|prefix| compactor.is_hint_due(&key_range(prefix, None)));
+        assert_eq!(due(), [false, false]);
+        *compactor.last_hint.lock().unwrap() -= HINT_INTERVAL;
+        assert_eq!(due(), [true, false]);
+    }
 }

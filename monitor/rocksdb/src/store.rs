@@ -159,9 +159,12 @@ impl KvStore for RocksStore {
             Backend::RocksDb(wal) => wal.append(&batch, sync).inspect_err(record)?,
         }
         let hints = batch.iter().flat_map(|write| write.ops()).filter_map(|op| match op {
-            // Ceph requests this after each trim. Under load that is several times a second, and each compaction
-            // would rewrite most of the store. RocksDB's automatic compaction is enough.
-            Op::Compact { range: Some(_), .. } if !self.compactor.is_hint_due() => None,
+            // Ceph requests this after each trim.
+            Op::Compact { prefix, range: Some(_) }
+                if !self.compactor.is_hint_due(&key_range(prefix, None)) =>
+            {
+                None
+            }
             Op::Compact { prefix, range } => Some(key_range(prefix, range.as_ref())),
             Op::Put { .. } | Op::Erase { .. } | Op::EraseRange { .. } => None,
         });

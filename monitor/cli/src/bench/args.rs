@@ -29,7 +29,7 @@ pub(super) enum Benchmark {
         mon bench failover --conf /tmp/cluster/ceph.conf\n  \
         mon bench failover --conf /tmp/cluster/ceph.conf --kill peon --signal STOP -o json")]
     Failover(FailoverArgs),
-    /// Benchmark a new `mon dev` cluster with fake OSDs: boot, pool creation, rack failure and OSD map updates
+    /// Benchmark a new `mon dev` cluster with fake OSDs and clients: boot, pool creation, power cut, failures and OSD map updates
     #[command(after_help = "Examples:\n  \
         mon bench osds --conf /tmp/cluster/ceph.conf --count 10000\n  \
         mon bench osds --conf /tmp/cluster/ceph.conf --peer ceph    against ceph-mon")]
@@ -42,6 +42,11 @@ pub(super) enum Benchmark {
         mon bench waits --conf /tmp/cluster/ceph.conf    a new `mon dev` cluster"
     )]
     Waits(ClusterArgs),
+    /// Measure the leader's disk writes with real Ceph daemons: idle, and with an OSD map epoch every 5 s; needs root
+    #[command(after_help = "Examples:\n  \
+        mon bench wear --peer ceph                       a temporary cluster, beside ceph-mon\n  \
+        mon bench wear --conf /tmp/cluster/ceph.conf --seconds 300")]
+    Wear(WearArgs),
     /// Measure how long a client waits beside thousands of others, or beside a greedy one
     #[command(after_help = "Examples:\n  \
         mon bench crowd --conf /tmp/cluster/ceph.conf --clients 10000\n  \
@@ -142,12 +147,30 @@ pub(super) struct LoadArgs {
 }
 
 #[derive(Debug, Args)]
+pub(super) struct WearArgs {
+    #[command(flatten)]
+    pub(super) cluster: ClusterArgs,
+    /// Duration of each of the two phases, in seconds
+    #[arg(long, default_value_t = 1200, value_parser = clap::value_parser!(u32).range(1..))]
+    pub(super) seconds: u32,
+}
+
+#[derive(Debug, Args)]
 pub(super) struct OsdsArgs {
     #[command(flatten)]
     pub(super) cluster: ClusterArgs,
     /// Number of fake OSDs; they remain in the OSD map afterwards
     #[arg(long, default_value_t = 1000, value_parser = clap::value_parser!(u16).range(80..=10_000))]
     pub(super) count: u16,
+    /// Number of idle clients, whose OSD maps grow old [default: as many as OSDs]
+    #[arg(long)]
+    pub(super) clients: Option<u16>,
+    /// Number of clients with the features of Linux that connect at once
+    #[arg(long, default_value_t = 2000)]
+    pub(super) kernel_clients: u16,
+    /// Seconds over which the OSDs' starts and orderly stops are spread
+    #[arg(long, default_value_t = 0, value_parser = clap::value_parser!(u64).range(..=300))]
+    pub(super) spread: u64,
     /// Duration of the idle phase, and of each of the two phases that change the OSD map, in seconds
     #[arg(long, default_value_t = 12, value_parser = clap::value_parser!(u64).range(1..))]
     pub(super) seconds: u64,

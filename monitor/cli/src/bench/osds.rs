@@ -1,30 +1,37 @@
 //! Large-cluster benchmark with fake OSDs, which only communicate with the monitors.
 
+mod clients;
+mod cluster;
 mod fake;
+mod fleet;
 mod host;
 mod layout;
 mod report;
 mod usage;
 
+use std::convert::Infallible;
 use std::net::{Ipv4Addr, SocketAddr};
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
 use indicatif::ProgressBar;
 use mon_client::{Client, Target};
+use mon_osdmap::OsdMap;
 use mon_osdmap::pool::PoolFlags;
-use mon_osdmap::{OsdId, OsdMap};
 use mon_types::encode::Decode;
+use mon_types::features::Features;
+use mon_types::release::Release;
 use serde_json::{Value, json};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 pub(super) use self::report::{print, print_columns};
-pub(super) use self::usage::cpu_time;
+pub(super) use self::usage::{Usage, cpu_time};
 
-use self::fake::FakeOsd;
+use self::cluster::Cluster;
+use self::fleet::Fleet;
 use self::layout::OSDS_PER_RACK;
-use self::usage::Usage;
 use super::latency::Latencies;
 use super::{BenchError, Victim, failover};
 
@@ -32,6 +39,11 @@ use super::{BenchError, Victim, failover};
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Plan {
     pub(super) count: u16,
+    /// The numbers of idle librados clients, and of kernel clients.
+    pub(super) clients: u16,
+    pub(super) kernel_clients: u16,
+    /// The time over which starts and orderly stops are spread.
+    pub(super) spread: Duration,
     /// Duration of each phase that changes the OSD map.
     pub(super) duration: Duration,
     /// How long the OSDs stay connected after the last phase.
@@ -47,6 +59,15 @@ pub(super) struct Measurements {
     boot: Phase,
     /// From the first `osd pool create` until all PGs are created.
     pools: Phase,
+    /// From the first start or stop until all OSDs are up and have peered: while the map still has them up, after it
+    /// has them down, and for a rack that stops first.
+    power_cut: Phase,
+    planned_start: Phase,
+    rack_restart: Phase,
+    /// From an OSD's death until [`AFTERMATH`] after its PGs have peered.
+    osd_death: Phase,
+    /// Until all kernel clients have a map.
+    kernel_clients: Phase,
     /// Without any change.
     idle: Phase,
     /// From the first failure report until the map has a rack's OSDs down.
@@ -67,15 +88,25 @@ struct Phase {
     epochs: u64,
     /// CPU time of all the leader's threads.
     cpu: Duration,
+    /// The bytes of maps that all monitors sent to OSDs and clients.
+    map_bytes: u64,
+    /// The longest `config-key set` of another client, where that is measured.
+    longest_wait: Duration,
 }
 
 /// Progress ticks in a measurement.
-pub(super) const TICKS: u64 = 6;
+pub(super) const TICKS: u64 = 11;
 const CHANGES_PER_SECOND: u32 = 100;
 /// Timeout of each phase.
 const PHASE_TIMEOUT: Duration = Duration::from_secs(600);
 /// Interval of the checks for the end of a phase.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
+/// The pause before a phase in which OSDs change their state, so that it starts on a quiet cluster.
+const REST: Duration = Duration::from_secs(2);
+/// The time in which idle clients may still fetch maps after a failure.
+const AFTERMATH: Duration = Duration::from_secs(2);
+/// The bystander's pause between writes.
+const BYSTANDER_PAUSE: Duration = Duration::from_millis(100);
 
 /// Adds fake OSDs to a cluster that has none, and measures its leader.
 ///
@@ -91,13 +122,14 @@ pub(super) async fn measure(
     let target = Target { keepalive: (timeout / 3, timeout), connect_timeout: timeout, ..target.clone() };
     let admin = Client::open(target.clone()).await?;
     let (_, leader) = failover::choose_victim(&admin, Victim::Leader).await?;
-    let meter = Meter { admin: &admin, leader: Usage::of_listener(leader)?, progress };
+    let leader = Usage::of_listener(leader)?;
     if stat(&admin, "num_osds").await? > 0 {
         return Err(BenchError::NotDisposable);
     }
     progress.set_message("registering OSDs");
     let key = layout::register(&admin, plan.count).await?;
-    let (map, mut of_osds) = (osdmap(&admin).await?, Target { key, open_timeout: PHASE_TIMEOUT, ..target });
+    let of_clients = Target { open_timeout: PHASE_TIMEOUT, ..target };
+    let (map, mut of_osds) = (osdmap(&admin).await?, Target { key, ..of_clients.clone() });
     // Without the option, nothing connects to an OSD's address.
     let mut sockets = vec![SocketAddr::from((Ipv4Addr::LOCALHOST, 6800)); plan.count.into()];
     let mut hosts = JoinSet::new();
@@ -111,27 +143,90 @@ pub(super) async fn measure(
             *socket = host::listen(id, &mut hosts).await.map_err(BenchError::Listen)?;
         }
     }
-    let (mut osds, boot) = meter.phase("all OSDs boot", boot(&admin, &of_osds, &map, sockets)).await?;
-    let ((), pools) = meter.phase("pools are created", create_pools(&admin, plan.count)).await?;
+    let fleet = Fleet::new(map);
+    let follower = fleet.clone().follow(Client::open(of_clients.clone()).await?);
+    let meter = Meter { admin: &admin, leader, fleet: fleet.clone(), progress };
+    let cluster = Cluster { target: of_osds, fleet, sockets, spread: plan.spread, osds: Vec::new() };
+    tokio::select! {
+        Ok(Err(error)) = tokio::spawn(follower) => Err(error),
+        measurements = run_phases(&meter, cluster, &of_clients, plan) => measurements,
+    }
+}
+
+async fn run_phases(
+    meter: &Meter<'_>,
+    mut cluster: Cluster,
+    of_clients: &Target,
+    plan: Plan,
+) -> Result<Measurements, BenchError> {
+    let (Meter { admin, fleet, progress, .. }, rack_size) = (meter, usize::from(OSDS_PER_RACK));
+    let ((), boot) = meter.phase("all OSDs boot", cluster.start_all()).await?;
+    let ((), pools) = meter.phase("pools are created", create_pools(admin, plan.count)).await?;
+    fleet.map_pgs(&osdmap(admin).await?);
+    progress.set_message("clients connect");
+    let _clients =
+        clients::connect(of_clients, fleet, Features::all(Release::Tentacle), plan.clients).await?;
+
+    cluster.osds.clear();
+    let power_cut = meter.after_rest("OSDs start after a power cut", cluster.start_all()).await?;
+    cluster.shut_down(admin).await?;
+    let planned_start = meter.after_rest("OSDs start after a planned stop", cluster.start_all()).await?;
+    let stop_and_start = async {
+        cluster.stop(rack_size).await;
+        cluster.start_all().await
+    };
+    let rack_restart = meter.after_rest("a rack stops and returns", stop_and_start).await?;
+    let death = async {
+        cluster.kill(1).await;
+        cluster.wait_until_peered().await;
+        tokio::time::sleep(AFTERMATH).await;
+        Ok(())
+    };
+    let osd_death = meter.with_bystander("an OSD dies", death).await?;
+    cluster.start_all().await?;
+    let mounts = clients::connect(of_clients, fleet, clients::KERNEL, plan.kernel_clients);
+    let kernel_clients = meter.with_bystander("kernel clients connect", mounts).await?;
+
     let ((), idle) = meter
         .phase("nothing changes", async {
             tokio::time::sleep(plan.duration).await;
             Ok(())
         })
         .await?;
-    let ((), rack) = meter.phase("a rack is lost", fail_rack(&admin, &mut osds)).await?;
-    let (latencies, changes) = meter.phase("the map changes", churn_osdmap(&admin, plan.duration)).await?;
+    let loss = async {
+        cluster.kill(rack_size).await;
+        Ok(())
+    };
+    let ((), rack) = meter.phase("a rack is lost", loss).await?;
+    cluster.wait_until_peered().await;
+    let (latencies, changes) = meter.phase("the map changes", churn_osdmap(admin, plan.duration)).await?;
     let (serial_latencies, serial) =
-        meter.phase("one change at a time", change_serially(&admin, plan.duration)).await?;
+        meter.phase("one change at a time", change_serially(admin, plan.duration)).await?;
     let resident_bytes = meter.leader.resident_bytes_max()?;
     progress.set_message("the OSDs stay connected");
     tokio::time::sleep(plan.linger).await;
-    Ok(Measurements { boot, pools, idle, rack, changes, latencies, serial, serial_latencies, resident_bytes })
+    Ok(Measurements {
+        boot,
+        pools,
+        power_cut,
+        planned_start,
+        rack_restart,
+        osd_death,
+        kernel_clients,
+        idle,
+        rack,
+        changes,
+        latencies,
+        serial,
+        serial_latencies,
+        resident_bytes,
+    })
 }
 
 struct Meter<'a> {
     admin: &'a Client,
     leader: Usage,
+    fleet: Arc<Fleet>,
     progress: &'a ProgressBar,
 }
 
@@ -142,28 +237,58 @@ impl Meter<'_> {
         work: impl Future<Output = Result<T, BenchError>>,
     ) -> Result<(T, Phase), BenchError> {
         self.progress.set_message(name);
-        let (epoch, cpu, begun) = (stat(self.admin, "epoch").await?, self.leader.cpu()?, Instant::now());
+        let (epoch, cpu) = (stat(self.admin, "epoch").await?, self.leader.cpu()?);
+        let (map_bytes, begun) = (self.fleet.map_bytes(), Instant::now());
         let done = tokio::time::timeout(PHASE_TIMEOUT, work).await;
         let result = done.map_err(|_| BenchError::TimedOut(name, PHASE_TIMEOUT))??;
         let (took, cpu) = (begun.elapsed(), self.leader.cpu()?.saturating_sub(cpu));
         let epochs = stat(self.admin, "epoch").await?.saturating_sub(epoch);
         self.progress.inc(1);
-        Ok((result, Phase { took, epochs, cpu }))
+        let map_bytes = self.fleet.map_bytes() - map_bytes;
+        Ok((result, Phase { took, epochs, cpu, map_bytes, longest_wait: Duration::ZERO }))
+    }
+
+    async fn after_rest<T>(
+        &self,
+        name: &'static str,
+        work: impl Future<Output = Result<T, BenchError>>,
+    ) -> Result<Phase, BenchError> {
+        tokio::time::sleep(REST).await;
+        Ok(self.phase(name, work).await?.1)
+    }
+
+    /// A write that is unanswered at the end counts with its wait so far.
+    async fn with_bystander<T>(
+        &self,
+        name: &'static str,
+        work: impl Future<Output = Result<T, BenchError>>,
+    ) -> Result<Phase, BenchError> {
+        let (mut longest, mut sent) = (Duration::ZERO, None);
+        let watched = async {
+            tokio::select! {
+                Err(error) = write_repeatedly(self.admin, &mut longest, &mut sent) => Err(error),
+                result = work => result.map(drop),
+            }?;
+            longest = longest.max(sent.map(|at| at.elapsed()).unwrap_or_default());
+            Ok(())
+        };
+        let phase = self.after_rest(name, watched).await?;
+        Ok(Phase { longest_wait: longest, ..phase })
     }
 }
 
-async fn boot(
+async fn write_repeatedly(
     admin: &Client,
-    target: &Target,
-    map: &OsdMap,
-    sockets: Vec<SocketAddr>,
-) -> Result<Vec<FakeOsd>, BenchError> {
-    let starts =
-        map.existing().zip(sockets).map(|((id, _), at)| FakeOsd::start(target.clone(), map.clone(), id, at));
-    let mut osds = run_limited(starts).await?;
-    osds.sort_by_key(FakeOsd::id);
-    wait_until_up(admin, osds.len()).await?;
-    Ok(osds)
+    longest: &mut Duration,
+    sent: &mut Option<Instant>,
+) -> Result<Infallible, BenchError> {
+    loop {
+        let write = json!({"key": "bench/bystander", "val": rand::random::<u64>().to_string()});
+        let at = *sent.insert(Instant::now());
+        command(admin, "config-key set", write, Bytes::new()).await?;
+        (*longest, *sent) = (at.elapsed().max(*longest), None);
+        tokio::time::sleep(BYSTANDER_PAUSE).await;
+    }
 }
 
 /// Creates one pool of 1,024 PGs per hundred OSDs. Without a mgr, ceph-mon gives a pool no more PGs than that.
@@ -182,17 +307,6 @@ async fn create_pools(admin: &Client, osds: u16) -> Result<(), BenchError> {
         polls.tick().await;
     }
     Ok(())
-}
-
-/// Stops the OSDs of the last rack. Three peers report each of them as refusing connections.
-async fn fail_rack(admin: &Client, osds: &mut Vec<FakeOsd>) -> Result<(), BenchError> {
-    let lost: Vec<OsdId> =
-        osds.drain(osds.len() - usize::from(OSDS_PER_RACK)..).map(|osd| osd.id()).collect();
-    let map = osdmap(admin).await?;
-    for (target, reporter) in lost.iter().flat_map(|id| [*id; 3]).zip(osds.iter().cycle()) {
-        reporter.report_failure(&map, target);
-    }
-    wait_until_up(admin, osds.len()).await
 }
 
 /// Blocklists clients at a fixed rate, regardless of reply latency.
@@ -221,16 +335,8 @@ async fn change_serially(admin: &Client, duration: Duration) -> Result<Latencies
     Ok(Latencies::new(latencies))
 }
 
-async fn wait_until_up(admin: &Client, count: usize) -> Result<(), BenchError> {
-    let mut polls = tokio::time::interval(POLL_INTERVAL);
-    while stat(admin, "num_up_osds").await? != count as u64 {
-        polls.tick().await;
-    }
-    Ok(())
-}
-
 /// Runs jobs concurrently, within the number of handshakes that a monitor accepts at once.
-async fn run_limited<T: Send + 'static>(
+pub(super) async fn run_limited<T: Send + 'static>(
     jobs: impl Iterator<Item = impl Future<Output = Result<T, BenchError>> + Send + 'static>,
 ) -> Result<Vec<T>, BenchError> {
     const CONCURRENCY: usize = 200;

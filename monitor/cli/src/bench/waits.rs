@@ -46,15 +46,9 @@ pub(super) async fn measure(
     root: &Path,
     progress: &ProgressBar,
 ) -> Result<Figures, BenchError> {
-    // Use the same timeouts as Ceph's daemons, because the machine is busy.
-    let timeout = Duration::from_secs(30);
-    let target = Target { keepalive: (timeout / 3, timeout), connect_timeout: timeout, ..target.clone() };
-    let admin = Client::open(target.clone()).await?;
-    if stat(&admin, "num_osds").await? > 0 {
-        return Err(BenchError::NotDisposable);
-    }
-    let daemons = &mut Daemons::new(root, &target, &admin).await?;
-    phase(progress, "OSDs boot", start_osds(&admin, daemons)).await?;
+    let target = with_daemon_timeouts(target);
+    let (admin, mut daemons) = phase(progress, "OSDs boot", start_daemons(&target, root)).await?;
+    let daemons = &mut daemons;
     let snapshot = phase(progress, "snapshots", client_result(daemons.client("snapshot")?)).await?;
     let (changes, epochs, cpu) = phase(progress, "the map changes", churn(&target, &admin, daemons)).await?;
     let mgr = phase(progress, "the manager is killed", kill_mgr(&admin, daemons)).await?;
@@ -70,6 +64,23 @@ pub(super) async fn measure(
         ("osd_killed_write_gap_ms", ms(gap)),
     ];
     Ok(figures.map(|(name, value)| (name.to_owned(), value)).into())
+}
+
+/// Ceph's daemons use the same timeouts, which suit a busy machine.
+fn with_daemon_timeouts(target: &Target) -> Target {
+    let timeout = Duration::from_secs(30);
+    Target { keepalive: (timeout / 3, timeout), connect_timeout: timeout, ..target.clone() }
+}
+
+/// Starts a manager and OSDs with a pool on a cluster that has no OSDs. Returns them with an administrator's session.
+pub(super) async fn start_daemons(target: &Target, root: &Path) -> Result<(Client, Daemons), BenchError> {
+    let admin = Client::open(with_daemon_timeouts(target)).await?;
+    if stat(&admin, "num_osds").await? > 0 {
+        return Err(BenchError::NotDisposable);
+    }
+    let mut daemons = Daemons::new(root, target, &admin).await?;
+    start_osds(&admin, &mut daemons).await?;
+    Ok((admin, daemons))
 }
 
 async fn phase<T>(

@@ -55,9 +55,14 @@ pub struct Settings {
     pub osdmap_inline_entries_max: usize,
     /// Number of consecutive OSD map epochs before changes are paced. Default 12.
     pub osdmap_burst: u32,
+    /// Whether a command that changes nothing creates an OSD map epoch, as with ceph-mon. Default false.
+    pub osdmap_keeps_empty_epochs: bool,
     /// Time for each OSD that is up by which the first epoch for peering PGs waits for more requests; 0 turns that
     /// pacing off. Default 3 ms.
     pub peering_wait: Duration,
+    /// Time for each OSD in the map by which boots and stops that follow each other closely wait for more; 0 turns that
+    /// pacing off. Default 25 ms.
+    pub restart_wait: Duration,
     /// Minimum bytes of recent write results to keep, so that a resent write is not executed again; up to twice as
     /// many are kept. Clients resend within seconds, and a result takes about 80 bytes. Default 16 MiB.
     pub results_kept_bytes: u64,
@@ -164,7 +169,9 @@ impl Default for Settings {
             value_operations_max: 1024,
             osdmap_inline_entries_max: 100,
             osdmap_burst: 12,
+            osdmap_keeps_empty_epochs: false,
             peering_wait: Duration::from_millis(3),
+            restart_wait: Duration::from_millis(25),
             results_kept_bytes: 16 << 20,
             results_packed_min: 8,
             value_bytes_max: 4 << 20,

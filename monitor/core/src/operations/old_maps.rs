@@ -1,4 +1,4 @@
-//! Reads old OSD maps in jobs, one job at a time. Sessions take turns.
+//! Reads old OSD maps, and encodes maps for older peers, in jobs, one job at a time. Sessions take turns.
 //!
 //! A rack that returns after an outage needs thousands of maps for each of its OSDs. Heartbeats and commands must
 //! not wait for those reads.
@@ -183,8 +183,7 @@ impl Operations {
     fn map_query(&self, waiter: Waiter, requests: usize) -> MapQuery {
         let query = match waiter {
             Waiter::Subscriber(id) => self.state.sessions.find(id).and_then(|session| {
-                let wanted =
-                    session.subscriptions.get(osd::OSDMAP_TOPIC).filter(|wanted| wanted.next.0 > 0)?;
+                let wanted = session.subscriptions.get(osd::OSDMAP_TOPIC)?;
                 Some(MapQuery::From(Features(session.requester.features), wanted.next))
             }),
             Waiter::Lagging(id) => self.state.sessions.find(id).and_then(|session| {

@@ -5,22 +5,25 @@
 //! next epoch. If that wait collects only one change, a script is sending changes serially: batching cannot help,
 //! and the debt is reset.
 //!
-//! Only commands of the OSD service, pool operations and boots wait. Failure reports and the blocklisting of a replaced
-//! manager or MDS do not, and their epochs add no debt. Requests of peering PGs have their own pacing (`peering.rs`).
+//! Only commands of the OSD service and pool operations wait. Failure reports and the blocklisting of a replaced manager
+//! or MDS do not, and their epochs add no debt. Peering PGs and restarting OSDs have their own pacing (`peering.rs`,
+//! `restarts.rs`).
 
 use std::collections::VecDeque;
 use std::time::Duration;
 
 use mon_options::{Key, opt};
+use mon_types::entity::EntityType;
 use mon_types::id::GlobalId;
 use mon_types::message::Message;
 
 use super::Operations;
 use super::operation::Operation;
 use super::peering::is_peering_request;
+use super::restarts::is_restart;
 use crate::config::Settings;
 use crate::service::Service;
-use crate::service::osd::Osd;
+use crate::service::osd::{self, Osd};
 
 /// The shortest and longest interval. It grows with the number of OSDs up to Ceph's `paxos_propose_interval`.
 const INTERVALS: (Duration, Duration) = (Duration::from_millis(350), Duration::from_secs(1));
@@ -73,7 +76,14 @@ impl Operations {
         if is_peering_request(&operation) {
             return self.hold_peering(now, operation);
         }
-        if !is_paced(&operation) {
+        if is_restart(&operation) {
+            return self.hold_restart(now, operation);
+        }
+        // An OSD waits for each reply, so its command overtakes none of its own.
+        let repeats_start = |call: &_| {
+            operation.requester.entity.kind == EntityType::Osd && osd::repeats_start(self.osdmap(), call)
+        };
+        if !is_paced(&operation) || operation.call.as_ref().is_some_and(repeats_start) {
             return self.queue.push(operation);
         }
         let pacer = &mut self.pacer;
@@ -129,16 +139,14 @@ impl Operations {
     }
 }
 
-fn is_paced(operation: &Operation) -> bool {
+pub(super) fn is_paced(operation: &Operation) -> bool {
     match &operation.call {
         Some(call) => {
             let is_named = || Osd::COMMANDS.iter().copied().flatten().any(|known| known.name == call.name());
             // Checking `is_frequent` first skips the search for config-key writes.
             !call.command.is_frequent && is_named()
         }
-        None => {
-            matches!(operation.message, Message::PoolOp(_) | Message::RemoveSnaps(_) | Message::OsdBoot(_))
-        }
+        None => matches!(operation.message, Message::PoolOp(_) | Message::RemoveSnaps(_)),
     }
 }
 

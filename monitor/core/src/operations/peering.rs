@@ -2,7 +2,8 @@
 //!
 //! After a change every OSD sends some, each when it has processed the map. I/O waits for them, so the first epoch
 //! comes soon, after a wait that grows with the number of OSDs. The interval then doubles with each epoch up to
-//! ceph-mon's. The next change that makes PGs peer starts again with the short wait.
+//! ceph-mon's. The next change that makes PGs peer starts again with the short wait, unless OSDs keep restarting
+//! (`restarts.rs`).
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -17,7 +18,7 @@ use super::pacing::configured;
 /// The longest wait of a request whose interval has passed: the default of `paxos_min_wait`.
 const FIRST_WAIT_MAX: Duration = Duration::from_millis(50);
 /// The default of `paxos_propose_interval`.
-const INTERVAL_MAX: Duration = Duration::from_secs(1);
+pub(super) const INTERVAL_MAX: Duration = Duration::from_secs(1);
 
 #[derive(Debug, Default)]
 pub(super) struct Peering {
@@ -26,6 +27,8 @@ pub(super) struct Peering {
     release_at: Duration,
     /// Whether requests were released into the queue since the last round.
     is_released: bool,
+    /// Whether they were released with the restarts of OSDs, of which more are expected.
+    is_storm: bool,
     /// The number of epochs for requests since peering has started, and the time of the last.
     epochs: u32,
     last_epoch_at: Duration,
@@ -68,19 +71,35 @@ impl Operations {
     /// Queues the held requests once their release time is reached.
     pub(super) fn release_peering(&mut self, now: Duration) {
         if self.peering.deadline().is_some_and(|at| at <= now) {
-            self.peering.is_released = true;
-            self.peering.held.drain(..).for_each(|operation| self.queue.push(operation));
+            self.queue_peering();
         }
     }
 
-    /// Accounts for the round that was just prepared.
-    pub(super) fn record_peering_epoch(&mut self, now: Duration) {
+    /// Queues the held requests for an epoch of restarts, and lets later ones wait for the next such epoch.
+    pub(super) fn release_peering_with_restarts(&mut self) {
+        self.peering.is_storm = true;
+        self.queue_peering();
+    }
+
+    fn queue_peering(&mut self) {
+        self.peering.is_released = true;
+        self.peering.held.drain(..).for_each(|operation| self.queue.push(operation));
+    }
+
+    /// Accounts for the round that was just prepared. After a failure, which `is_urgent`, I/O waits for the peering.
+    pub(super) fn record_peering_epoch(&mut self, now: Duration, is_urgent: bool) {
         let is_released = std::mem::take(&mut self.peering.is_released);
+        // The released requests may need several values.
+        let is_storm = self.peering.is_storm && !is_urgent;
+        self.peering.is_storm = is_storm && !self.queue.is_empty();
         if !self.state.changes_osdmap() {
             return;
         }
         let peering = &mut self.peering;
-        if self.state.starts_peering() {
+        if is_storm {
+            (peering.epochs, peering.last_epoch_at) = (u32::MAX, now);
+            self.schedule_peering(now);
+        } else if self.state.starts_peering() {
             let before = peering.release_at;
             peering.epochs = 0;
             self.schedule_peering(now);

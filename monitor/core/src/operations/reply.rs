@@ -192,9 +192,9 @@ impl Operations {
         let Some(from) = osd::first_to_send(self.osdmap(), from, sent.unwrap_or_default()) else {
             return Answer::Nothing;
         };
-        let is_old =
-            osd::is_old_epoch(&self.state.read(cx).view, &operation.requester, Version(from.0.max(1).into()));
-        if let Some(session) = session.filter(|_| is_old) {
+        let needs_job =
+            osd::needs_job(&self.state.read(cx).view, &operation.requester, Version(from.0.max(1).into()));
+        if let Some(session) = session.filter(|_| needs_job) {
             self.old_maps.enqueue_lagging(Lane::of(&operation.requester), session, from);
             self.read_old_maps(cx);
             return Answer::Nothing;

@@ -92,6 +92,9 @@ impl Operations {
                     // A client that is ahead of this monitor still gets the next change.
                     wanted.next = wanted.next.min(newest(name).unwrap_or_default().last.next());
                 }
+                if name == osd::OSDMAP_TOPIC && item.start.0 > 0 {
+                    session.osdmap_asked_at = Some(cx.now.mono);
+                }
                 session.subscriptions.insert(name.clone(), wanted);
                 allowed.push(name.clone());
             }
@@ -197,10 +200,7 @@ impl Operations {
             return Ok(());
         }
         let read = self.state.read(cx);
-        if name == osd::OSDMAP_TOPIC
-            && wanted.next.0 > 0
-            && osd::is_old_epoch(&read, &session.requester, wanted.next)
-        {
+        if name == osd::OSDMAP_TOPIC && osd::needs_job(&read, &session.requester, wanted.next) {
             self.old_maps.enqueue_subscriber(Lane::of(&session.requester), id);
             self.read_old_maps(cx);
         } else if kv::needs_all_keys(read.maps, name, wanted.next) {

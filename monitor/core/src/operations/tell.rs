@@ -259,6 +259,8 @@ impl Operations {
             .chain(self.log_backlog.iter())
             .chain(&self.pacer.held)
             .chain(&self.peering.held)
+            .chain(&self.restarts.held)
+            .chain(self.open_round.iter().flat_map(|round| &round.waiters).map(|(operation, _)| operation))
             .chain(self.scans.operations())
             .chain(&self.waiting)
             .chain(self.forwarded.values().map(Box::as_ref))

@@ -16,6 +16,7 @@ mod config_masks;
 mod config_replay;
 mod creating_pgs;
 mod duplicate_writes;
+mod epochs;
 mod failover;
 mod fairness;
 mod fresh_subscriptions;

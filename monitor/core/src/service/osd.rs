@@ -41,7 +41,7 @@ use mon_types::metadata::Metadata;
 use self::daemons::beacon::Beacon;
 use self::daemons::failure::Reports;
 use self::daemons::{beacon, boot, dead, down_out, failure};
-use self::epoch::{finalize, load, recent, share, trim};
+use self::epoch::{encodings, finalize, load, recent, share, trim};
 use self::pg::creating::Creating;
 use self::pg::last_epoch_clean::LastEpochClean;
 use self::pg::{creating, pg_temp, prime};
@@ -49,6 +49,7 @@ use self::pool::read_lease;
 use super::command::Command;
 use super::config::ConfigDb;
 use super::handler::Handler;
+use super::request::Call;
 use super::topic::Topic;
 use super::versions::Versions;
 use super::{Changed, LocalContext, Round, Service};
@@ -58,14 +59,14 @@ use crate::quorum::QuorumView;
 
 pub(crate) use self::commands::blocklist::{add_secs, blocklist_addrs, unblocklist};
 pub(crate) use self::daemons::boot::inherits_flag;
-pub(crate) use self::daemons::dead::all_pgs_mapped;
+pub(crate) use self::daemons::dead::{all_pgs_mapped, is_presumed_alive};
 pub(crate) use self::daemons::failure::{can_mark_down, mark_failed, reporter_subtree};
 pub(crate) use self::daemons::metadata::metadata_field;
 pub(crate) use self::epoch::conflicts::conflicts_with_pending;
 pub(crate) use self::epoch::messages::MapQuery;
-pub(crate) use self::epoch::pending::request_epoch;
+pub(crate) use self::epoch::pending::{drop_empty_epoch, request_epoch};
 pub(crate) use self::epoch::prune::pinned_epochs;
-pub(crate) use self::epoch::share::{OSDMAP_TOPIC, first_to_send, is_old_epoch, last_epoch_in, maps_from};
+pub(crate) use self::epoch::share::{OSDMAP_TOPIC, first_to_send, last_epoch_in, maps_from, needs_job};
 pub(crate) use self::epoch::trim::{clean_epochs, untrimmed};
 pub(crate) use self::pg::prime::install_index;
 pub use self::pool::read_lease::timeout_of_read_leases;
@@ -90,6 +91,8 @@ pub(crate) struct Committed {
     /// The creating PGs by primary OSD, computed on first use.
     creating_by_primary: OnceLock<BTreeMap<OsdId, Vec<PgId>>>,
     recent: recent::IncrementalCache,
+    /// Shared by consecutive epochs.
+    encodings: Arc<encodings::EncodingCache>,
     /// The PGs whose `pg_upmap_items` this epoch has changed. `None` if it was loaded as a full map.
     changed_upmaps: Option<BTreeSet<PgId>>,
     /// The stored encoding of `map`, read on first use. Every new client needs it.
@@ -343,14 +346,24 @@ impl Service for Osd {
     }
 }
 
+/// Whether a starting OSD's command finds its class or location already set in `map`, as on every start but the first.
+pub(crate) fn repeats_start(map: &OsdMap, call: &Call) -> bool {
+    let [set_class, create_or_move] = START_COMMANDS;
+    (call.name() == set_class && crush::names_osd_with_class(map, call))
+        || (call.name() == create_or_move && crush::is_at_location(&map.crush, call))
+}
+
 /// Returns the work of a command that grows with the cluster. Pool and CRUSH commands visit every OSD, so a hundred of
 /// them in one round would delay the heartbeats of a large cluster.
-pub(crate) fn command_work(map: &OsdMap, command: &str) -> usize {
+pub(crate) fn command_work(map: &OsdMap, call: &Call) -> usize {
+    if repeats_start(map, call) {
+        return map.osds.len();
+    }
     // A CRUSH command also copies the CRUSH map.
     const WORK_PER_OSD: [(&str, usize); 4] =
         [("osd crush ", 210), ("osd purge", 210), ("osd pool ", 42), ("osd ", 1)];
     WORK_PER_OSD
         .iter()
-        .find(|(words, _)| command.starts_with(words))
+        .find(|(words, _)| call.name().starts_with(words))
         .map_or(0, |(_, work)| work * map.osds.len())
 }

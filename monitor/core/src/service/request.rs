@@ -64,8 +64,10 @@ pub(crate) enum Prepared {
     Changed(Answer),
     /// Nothing was changed.
     Unchanged(Answer),
-    /// The request conflicts with this round, and is prepared again in the next.
+    /// The request conflicts with this round, and is prepared again in a later one. Only its requester waits.
     NextRound,
+    /// The request has done a turn's part of its work. It ends this round, and goes first in the next.
+    Unfinished,
 }
 
 /// Why a request was not carried out.

@@ -20,6 +20,8 @@ pub(crate) struct Session {
     pub(crate) last_sent: BTreeMap<&'static str, Vec<Message>>,
     /// The last epoch in the latest OSD map message that the client requested.
     pub(crate) osdmap_sent: MapEpoch,
+    /// When the client last asked for a newer OSD map than its own.
+    pub(crate) osdmap_asked_at: Option<Duration>,
     /// Number of unanswered operations.
     pub(crate) operations: usize,
     /// Time of the client's last message.
@@ -59,6 +61,7 @@ impl Sessions {
             subscriptions: BTreeMap::new(),
             last_sent: BTreeMap::new(),
             osdmap_sent: MapEpoch(0),
+            osdmap_asked_at: None,
             operations: 0,
             last_seen: now,
             hostname: String::new(),

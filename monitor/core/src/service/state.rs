@@ -14,7 +14,7 @@ use super::clock::TrustedClock;
 use super::config::{self, ConfigDb, Origin};
 use super::handler::{Handle, find_handler};
 use super::monmap::{self, Monmap};
-use super::osd::{conflicts_with_pending, restore};
+use super::osd::{conflicts_with_pending, drop_empty_epoch, restore};
 use super::request::{Answer, Call, Failure, Prepared, Requester, rejection_to_reply};
 use super::session::Sessions;
 use super::{Changed, Live, LocalContext, Maps, Next, Read, Round, Service, View, auth, log};
@@ -270,10 +270,13 @@ impl State {
         }
         // Frequent commands need no rollback copy: they validate everything before they change anything.
         let before = (!call.command.is_frequent).then(|| self.next.clone());
+        let keeps_epoch = self.changes_osdmap() || self.settings.osdmap_keeps_empty_epochs;
         let result = restore::prepare_command(&mut self.round(cx), run, call);
         let prepared = rejection_to_reply(result, Prepared::unchanged)?;
         if let (Prepared::Unchanged(_), Some(before)) = (&prepared, before) {
             self.next = before;
+        } else if !keeps_epoch && matches!(prepared, Prepared::Changed(_)) {
+            drop_empty_epoch(&mut self.round(cx), call);
         }
         Ok(prepared)
     }

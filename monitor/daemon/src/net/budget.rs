@@ -37,6 +37,11 @@ impl Budget {
         }
     }
 
+    /// Returns the number of bytes that all sessions buffer.
+    pub(crate) fn used(&self) -> usize {
+        self.used.load(Ordering::Relaxed)
+    }
+
     pub(crate) fn share(&self) -> Share<'_> {
         Share { budget: self, bytes: 0 }
     }

@@ -5,7 +5,8 @@
 //! heartbeats by seconds. A new manager map or MDS map goes to thousands of clients too.
 //!
 //! Dead clients must not delay the others. So a message holds only its own size of a window, daemons have a window of
-//! their own, and a session whose socket is stalled holds nothing.
+//! their own, and a session whose socket is stalled holds nothing. On a slow link, messages outlast their part of the window.
+//! Further ones then wait for buffer space, because a session that exceeds it is closed.
 
 use std::collections::VecDeque;
 use std::pin::Pin;
@@ -16,6 +17,8 @@ use mon_types::message::{Envelope, Message};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 use tokio::time::Instant;
 
+use super::budget::Budget;
+
 /// Number of large messages that are encoded before other tasks run.
 const TURNS: usize = 8;
 const LARGE_BYTES: usize = 32 << 10;
@@ -23,6 +26,8 @@ const LARGE_BYTES: usize = 32 << 10;
 const PERMIT_TIMEOUT: Duration = Duration::from_millis(200);
 /// A socket that has accepted nothing for this long is stalled.
 const STALL_TIME: Duration = Duration::from_millis(100);
+/// Interval of the checks for buffer space.
+const SPACE_INTERVAL: Duration = Duration::from_millis(10);
 
 /// The limits that a class of sessions shares.
 pub(super) struct Throttle {
@@ -31,13 +36,22 @@ pub(super) struct Throttle {
     window: Arc<Semaphore>,
     /// The most that one message holds of the window.
     share_kib_max: u32,
+    budget: Arc<Budget>,
+    /// While all sessions together buffer more, no large message is encoded.
+    buffered_max: usize,
 }
 
 impl Throttle {
-    pub(super) fn new(window_bytes: usize) -> Arc<Self> {
+    pub(super) fn new(window_bytes: usize, budget: Arc<Budget>, buffered_max: usize) -> Arc<Self> {
         let share_kib_max = ((window_bytes >> 10) / TURNS).clamp(1, 1 << 20);
         let window = Semaphore::new(share_kib_max * TURNS).into();
-        Arc::new(Self { turns: Semaphore::new(TURNS), window, share_kib_max: share_kib_max as u32 })
+        Arc::new(Self {
+            turns: Semaphore::new(TURNS),
+            window,
+            share_kib_max: share_kib_max as u32,
+            budget,
+            buffered_max,
+        })
     }
 
     async fn acquire(self: Arc<Self>, bytes: usize) -> Option<OwnedSemaphorePermit> {
@@ -46,6 +60,9 @@ impl Throttle {
         let _turn = self.turns.acquire().await;
         // Otherwise a task would end its turn before the next one requests it, and none would ever wait.
         tokio::task::yield_now().await;
+        while self.budget.used() > self.buffered_max {
+            tokio::time::sleep(SPACE_INTERVAL).await;
+        }
         share
     }
 }
@@ -141,6 +158,21 @@ mod tests {
 
     use super::*;
 
+    fn throttle(window_bytes: usize) -> Arc<Throttle> {
+        Throttle::new(window_bytes, Budget::new(1 << 30, 1).into(), 1 << 20)
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn on_a_slow_link_a_large_reply_waits_for_buffer_space() {
+        let throttle = throttle(64 << 20);
+        let (mut slow, mut replies) = (throttle.budget.share(), queued_maps(&[1, LARGE_BYTES], &throttle));
+        slow.set(2 << 20).unwrap();
+        assert_eq!(next_tid(&mut replies).await, Some(0));
+        assert!(tokio::time::timeout(PERMIT_TIMEOUT * 50, replies.next(None)).await.is_err());
+        slow.set(1 << 20).unwrap();
+        assert_eq!(next_tid(&mut replies).await, Some(1));
+    }
+
     /// Returns a client's queue with maps of these sizes, with tids from 0.
     fn queued_maps(sizes: &[usize], turns: &Arc<Throttle>) -> Replies {
         let (core, replies) = mpsc::channel(8);
@@ -161,7 +193,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn large_replies_wait_for_their_turn_and_keep_their_place() {
-        let turns = Throttle::new(0);
+        let turns = throttle(0);
         let _others = turns.window.acquire_many(TURNS as u32 - 1).await;
         let (mut first, mut second) =
             (queued_maps(&[LARGE_BYTES], &turns), queued_maps(&[1, LARGE_BYTES, 1], &turns));
@@ -180,7 +212,7 @@ mod tests {
         let manager = MMgrMap { map: Rest(vec![0; LARGE_BYTES].into()) };
         let mds = MMDSMap { encoded: vec![0; LARGE_BYTES].into(), ..MMDSMap::default() };
         for message in [Message::from(manager), Message::from(mds)] {
-            let mut replies = queued_maps(&[], &Throttle::new(0));
+            let mut replies = queued_maps(&[], &throttle(0));
             replies.received.push_back(message.with_tid(0).into());
             assert!(replies.try_next().is_none());
         }
@@ -188,7 +220,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_dead_client_holds_the_size_of_one_map_once() {
-        let throttle = Throttle::new(64 << 20);
+        let throttle = throttle(64 << 20);
         let mut dead: Vec<_> = (0..900).map(|_| queued_maps(&[70 << 10; 2], &throttle)).collect();
         let start = Instant::now();
         for replies in &mut dead {
@@ -204,7 +236,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn a_stalled_session_skips_only_manager_maps_that_another_one_follows() {
         let (core, replies) = mpsc::channel(8);
-        let mut replies = Replies::new(replies, Throttle::new(0));
+        let mut replies = Replies::new(replies, throttle(0));
         let map = Message::from(MMgrMap { map: Rest(vec![0; LARGE_BYTES].into()) });
         for tid in 0..6 {
             let message = if tid == 2 { MOSDMap::default().into() } else { map.clone() };

@@ -6,10 +6,17 @@ use std::sync::Arc;
 const CHUNK: usize = 64;
 
 /// A list whose clones share memory.
-#[derive(Debug, Clone, PartialEq)]
+#[derive(Debug, Clone)]
 pub struct SharedList<T> {
     chunks: Arc<Vec<Arc<Vec<T>>>>,
     len: usize,
+}
+
+impl<T: PartialEq> PartialEq for SharedList<T> {
+    fn eq(&self, other: &Self) -> bool {
+        let mut chunks = self.chunks.iter().zip(other.chunks.iter());
+        self.len == other.len && chunks.all(|(one, other)| Arc::ptr_eq(one, other) || one == other)
+    }
 }
 
 impl<T> Default for SharedList<T> {

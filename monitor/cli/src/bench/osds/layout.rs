@@ -2,6 +2,7 @@
 
 use bytes::Bytes;
 use mon_client::Client;
+use mon_osdmap::OsdId;
 use mon_osdmap::crush::{CrushMap, Location};
 use mon_types::crypto_key::CryptoKey;
 use serde_json::json;
@@ -12,6 +13,11 @@ const OSDS_PER_HOST: u16 = 10;
 pub(super) const OSDS_PER_RACK: u16 = 40;
 /// A CRUSH weight of 1.
 const WEIGHT: u32 = 0x1_0000;
+pub(super) const CLASS: &str = "hdd";
+
+pub(super) fn host(id: OsdId) -> String {
+    format!("host{}", id.0 / i32::from(OSDS_PER_HOST))
+}
 
 /// Registers `count` OSDs, and returns the key that they all share.
 pub(super) async fn register(admin: &Client, count: u16) -> Result<CryptoKey, BenchError> {
@@ -30,12 +36,16 @@ pub(super) async fn register(admin: &Client, count: u16) -> Result<CryptoKey, Be
     let map = osdmap(admin).await?;
     let mut crush = CrushMap::clone(&map.crush);
     for id in 0..count {
-        let (host, rack) = (format!("host{}", id / OSDS_PER_HOST), format!("rack{}", id / OSDS_PER_RACK));
+        let (host, rack) = (host(OsdId(id.into())), format!("rack{}", id / OSDS_PER_RACK));
         let place = [("host", host), ("rack", rack), ("root", "default".into())];
         let place = Location(place.map(|(kind, name)| (kind.to_owned(), name)).into());
         let placed = crush.set_item(id.into(), WEIGHT, &format!("osd.{id}"), &place);
         placed.map_err(|error| bad_reply("osd getmap", &error))?;
     }
+    // Each change of a class would rebuild the shadow trees.
+    let class = crush.create_class(CLASS);
+    crush.item_classes.extend((1..count).map(|id| (id.into(), class)));
+    crush.set_device_class(0, CLASS).map_err(|error| bad_reply("osd getmap", &error))?;
     command(admin, "osd setcrushmap", json!({}), crush.to_bytes(map.encode_features()).into()).await?;
     secret.parse().map_err(|error| bad_reply(NEW_KEY, &error))
 }

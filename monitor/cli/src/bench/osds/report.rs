@@ -65,6 +65,11 @@ fn named_values(figures: &Measurements) -> Vec<(String, f64)> {
     let Measurements {
         boot,
         pools,
+        power_cut,
+        planned_start,
+        rack_restart,
+        osd_death,
+        kernel_clients,
         idle,
         rack,
         changes,
@@ -78,6 +83,19 @@ fn named_values(figures: &Measurements) -> Vec<(String, f64)> {
         all.push((format!("{name}_ms"), ms(phase.took)));
         all.push((format!("{name}_epochs"), phase.epochs as f64));
         all.push((format!("{name}_cpu_ms"), ms(phase.cpu)));
+    }
+    for (name, phase) in
+        [("power_cut", power_cut), ("planned_start", planned_start), ("rack_restart", rack_restart)]
+    {
+        all.push((format!("{name}_ms"), ms(phase.took)));
+        all.push((format!("{name}_epochs"), phase.epochs as f64));
+        all.push((format!("{name}_cpu_ms"), ms(phase.cpu)));
+        all.push((format!("{name}_sent_mb"), phase.map_bytes as f64 / 1e6));
+    }
+    for (name, phase) in [("osd_death", osd_death), ("kernel_clients", kernel_clients)] {
+        all.push((format!("{name}_longest_wait_ms"), ms(phase.longest_wait)));
+        all.push((format!("{name}_cpu_ms"), ms(phase.cpu)));
+        all.push((format!("{name}_sent_mb"), phase.map_bytes as f64 / 1e6));
     }
     all.push(("changes_cpu_ms_per_epoch".into(), ms(changes.cpu) / changes.epochs as f64));
     all.push(("changes_p50_ms".into(), ms(latencies.quantile(0.5))));

@@ -1,4 +1,4 @@
-//! CPU and memory usage of a monitor process, from `/proc`.
+//! CPU, memory and disk usage of a monitor process, from `/proc`.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -7,7 +7,7 @@ use rustix::process::Pid;
 
 use crate::bench::{BenchError, listener};
 
-pub(super) struct Usage {
+pub(in crate::bench) struct Usage {
     addr: SocketAddr,
     pid: Pid,
 }
@@ -16,7 +16,7 @@ pub(super) struct Usage {
 const TICK: Duration = Duration::from_millis(10);
 
 impl Usage {
-    pub(super) fn of_listener(addr: SocketAddr) -> Result<Self, BenchError> {
+    pub(in crate::bench) fn of_listener(addr: SocketAddr) -> Result<Self, BenchError> {
         Ok(Self { addr, pid: listener::find_process(addr).ok_or(BenchError::NoProcess(addr))? })
     }
 
@@ -30,6 +30,11 @@ impl Usage {
             let kib = status.lines().find_map(|line| line.strip_prefix("VmHWM:")?.strip_suffix("kB"))?;
             Some(kib.trim().parse::<u64>().ok()? << 10)
         })
+    }
+
+    /// Returns the bytes that the process has caused to be written to disks.
+    pub(in crate::bench) fn written_bytes(&self) -> Result<u64, BenchError> {
+        self.read("io", |io| io.lines().find_map(|line| line.strip_prefix("write_bytes: ")?.parse().ok()))
     }
 
     fn read<T>(&self, file: &str, parse: impl Fn(&str) -> Option<T>) -> Result<T, BenchError> {

@@ -19,7 +19,7 @@ const CLIENT: &str = include_str!("client.py");
 const MEMSTORE_BYTES: u64 = 1 << 30;
 
 /// The running daemons. Dropping this kills them and removes their files.
-pub(super) struct Daemons {
+pub(in crate::bench) struct Daemons {
     admin: Client,
     /// The processes by entity name, such as `osd.0`.
     running: BTreeMap<String, Process>,

@@ -142,6 +142,7 @@ impl World {
         // Time stands still in most tests.
         config.services.osdmap_burst = u32::MAX;
         config.services.peering_wait = Duration::ZERO;
+        config.services.restart_wait = Duration::ZERO;
         config.services.mon_key = EntityAuth::new(CryptoKey::aes(UTime::default(), [3; 16]), release);
         config.services.mon_key.set_caps("mon", "allow *");
         let options = options.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned()));
@@ -197,7 +198,9 @@ impl World {
 
     /// Like [`Self::restarted`], and collects the warnings in `out`.
     pub(super) fn restarted_with(&self, out: &mut Effects) -> Result<Operations, Halt> {
-        Operations::new(&identity("a", Release::Tentacle), &Config::default(), [8; 32], &self.store, out)
+        let mut config = Config::default();
+        config.services.restart_wait = Duration::ZERO;
+        Operations::new(&identity("a", Release::Tentacle), &config, [8; 32], &self.store, out)
     }
 
     /// Calls into the services and applies their writes.
@@ -284,6 +287,13 @@ impl World {
         self.now.wall.sec += seconds as u32;
         self.with(|services, cx| services.tick(cx));
         self.with(|services, cx| services.send_backlogs(cx).unwrap());
+        self.settle();
+    }
+
+    /// Creates an OSD map epoch that changes nothing.
+    pub(super) fn create_epoch(&mut self) {
+        self.with(|services, cx| crate::service::osd::request_epoch(&mut services.state.round(cx)));
+        self.send(&json!({"prefix": "osd unset", "key": "notieragent"}), &[]);
         self.settle();
     }
 

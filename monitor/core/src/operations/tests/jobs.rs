@@ -53,20 +53,6 @@ fn epoch_from_before_an_election_is_rebuilt() {
 }
 
 #[test]
-fn round_limits_commands_that_scan_every_osd() {
-    let mut world = large(10_000);
-    let before = world.services.osdmap().epoch.0;
-    for rack in 0..8 {
-        world.send(
-            &json!({"prefix": "osd crush add-bucket", "name": format!("r{rack}"), "type": "rack"}),
-            &[],
-        );
-    }
-    world.settle();
-    assert_eq!(world.services.osdmap().epoch.0, before + 4);
-}
-
-#[test]
 fn epoch_overtaken_by_another_value_is_rebuilt() {
     let (mut world, mut earlier_leader) = (large(200), large(200));
     let before = world.services.osdmap().epoch.0;

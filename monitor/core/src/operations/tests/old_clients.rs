@@ -122,7 +122,7 @@ fn an_unpatched_client_must_reconnect_after_it_has_the_monmap() {
 fn an_osdmap_from_before_luminous_is_sent_as_stored_and_fails_only_its_dump() {
     let mut world = World::of_release(Release::Reef);
     for _ in 0..2 {
-        assert_eq!(world.run(&json!({"prefix": "osd unset", "key": "noout"})).code, 0);
+        world.create_epoch();
     }
     // The outer envelope, around an empty client part of version 3.
     let jewel = (((8_u8, 7_u8), 6_u32), ((3_u8, 1_u8), 0_u32)).to_bytes();

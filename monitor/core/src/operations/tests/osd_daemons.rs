@@ -42,10 +42,6 @@ pub(super) fn send_as(world: &mut World, id: i32, message: impl Into<Message>) -
     session
 }
 
-fn new_epoch(world: &mut World) {
-    run(world, json!({"prefix": "osd unset", "key": "noscrub"}));
-}
-
 fn acting(world: &World, pool: i64) -> Vec<i32> {
     world.services.osdmap().placement().place(PgId::new(PoolId(pool), 0)).unwrap().acting
 }
@@ -69,10 +65,10 @@ fn creations(world: &mut World, session: SessionId) -> Vec<MOSDPGCreate2> {
 #[test]
 fn an_osd_that_dropped_a_pg_creation_gets_it_again() {
     let mut world = two_sites();
-    new_epoch(&mut world);
+    world.create_epoch();
     let osd = subscribe_to_creations(&mut world, 1);
     assert_eq!(creations(&mut world, osd).len(), 1);
-    new_epoch(&mut world);
+    world.create_epoch();
     assert_eq!(creations(&mut world, osd).len(), 1);
 }
 
@@ -129,7 +125,7 @@ fn a_pg_that_is_merged_away_is_not_created() {
     let pools = &mut Arc::make_mut(&mut world.services.state.maps.osd).map.pools;
     let pool = Arc::make_mut(pools.get_mut(&PoolId(1)).unwrap());
     (pool.pg_num, pool.pg_num_pending, pool.pgp_num) = (7, 7, 7);
-    new_epoch(&mut world);
+    world.create_epoch();
     assert!(!world.services.osdmap().pool(PoolId(1)).unwrap().flags.contains(PoolFlags::CREATING));
 }
 
@@ -282,12 +278,12 @@ fn maps_are_kept_for_a_lagging_osd_after_an_election() {
     set(&mut world, "mon_min_osdmap_epochs", "2");
     set(&mut world, "paxos_service_trim_min", "1");
     let has = beacon(&mut world, 3, 0);
-    (0..5).for_each(|_| new_epoch(&mut world));
+    (0..5).for_each(|_| world.create_epoch());
     beacon(&mut world, 0, 8);
     world.lose_quorum();
     world.advance_secs(1_000);
     world.form_quorum();
-    new_epoch(&mut world);
+    world.create_epoch();
     world.advance_secs(5);
     assert_eq!(world.store.read_u64("osdmap", "first_committed").unwrap(), Some(has.0.into()));
     assert!(world.services.osdmap().is_up(OsdId(3)), "the beacon timeout has restarted");

@@ -102,16 +102,37 @@ fn incrementals(world: &mut World, session: SessionId) -> Vec<u32> {
 }
 
 #[test]
+fn the_map_of_a_failure_reaches_clients_that_have_asked_and_no_idle_one() {
+    let mut world = two_sites();
+    let [(waiting, _), (idle, _)] = [1, 2].map(|id| client(&mut world, id, "allow r", "osdmap"));
+    let start = Version(world.services.osdmap().epoch.next().0.into());
+    let what = [("osdmap".into(), SubscribeItem { start, flags: SubscribeItem::ONETIME })].into();
+    world.client_send(waiting, 0, MMonSubscribe { what, hostname: String::new() });
+    run(&mut world, json!({"prefix": "osd set", "key": "noscrub"}));
+    assert_eq!(incrementals(&mut world, waiting).len(), 1, "another change has answered its request");
+    mark_down(&mut world, 3);
+    assert_eq!(incrementals(&mut world, waiting), [world.services.osdmap().epoch.0]);
+    world.advance_secs(30);
+    mark_down(&mut world, 2);
+    assert_eq!([waiting, idle].map(|session| incrementals(&mut world, session).len()), [0, 0]);
+}
+
+#[test]
 fn the_map_of_a_silent_failure_reaches_clients_that_did_not_ask() {
     const LIBRADOS: &str = "config mgrmap monmap";
     let mut world = two_sites();
+    run(
+        &mut world,
+        json!({"prefix": "config set", "who": "mon", "name": "mon_host_failure_timeout", "value": "5"}),
+    );
+    world.advance_secs(5);
     let (user, _) = client(&mut world, 1, "allow r", "osdmap");
     let (without_maps, _) = client(&mut world, 2, "allow r", LIBRADOS);
     run(&mut world, json!({"prefix": "osd down", "ids": ["2"], "definitely_dead": true}));
     assert_eq!(
         incrementals(&mut world, user),
-        [world.services.osdmap().epoch.0],
-        "an earlier epoch may have answered its request"
+        [0; 0],
+        "a client that waits for it has lost its connection, and asks"
     );
     mark_down(&mut world, 3);
     let failure = world.services.osdmap().epoch.0;

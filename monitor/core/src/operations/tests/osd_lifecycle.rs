@@ -108,7 +108,7 @@ fn a_replaced_disk_is_marked_in_when_it_boots() {
 }
 
 fn create_epochs(world: &mut World, count: usize) {
-    run_all(world, &vec![json!({"prefix": "osd unset", "key": "noout"}); count]);
+    (0..count).for_each(|_| world.create_epoch());
 }
 
 /// Reports that these PGs of pool 1 are clean now.

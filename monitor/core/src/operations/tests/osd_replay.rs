@@ -285,7 +285,7 @@ pub(super) fn prefix(step: &Value) -> &str {
 fn catch_up(world: &mut World, behind: &mut i64) {
     while *behind > 0 {
         let before = epoch(world);
-        assert_eq!(world.run(&json!({"prefix": "osd unset", "key": "notieragent"})).code, 0);
+        world.create_epoch();
         *behind -= i64::try_from(epoch(world) - before).unwrap();
     }
 }

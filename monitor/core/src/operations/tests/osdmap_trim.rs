@@ -18,7 +18,7 @@ fn first(world: &World) -> u64 {
 
 fn create_epochs(world: &mut World, count: usize) {
     for _ in 0..count {
-        assert_eq!(world.run(&json!({"prefix": "osd unset", "key": "noout"})).code, 0);
+        world.create_epoch();
     }
 }
 
@@ -206,8 +206,7 @@ fn only_the_trim_of_a_backlog_requests_a_compaction_and_only_one() {
         world.send(&block("false"), b"");
         let mut compactions = 0;
         for _ in 0..20 {
-            world.send(&json!({"prefix": "osd unset", "key": "noout"}), b"");
-            world.settle();
+            world.create_epoch();
             let ops = world.in_flight.iter().flat_map(Transaction::ops);
             compactions += ops.filter(|op| matches!(op, Op::Compact { .. })).count();
             world.commit();

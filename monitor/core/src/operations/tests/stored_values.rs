@@ -118,7 +118,7 @@ fn purged_snaps_that_do_not_decode_are_sent_empty() {
 fn rebuilt_without(keys: &[&str]) -> World {
     let mut world = World::new();
     while world.services.osdmap().epoch < MapEpoch(5) {
-        assert_eq!(world.run(&json!({"prefix": "osd unset", "key": "noout"})).code, 0);
+        world.create_epoch();
     }
     write(&world, |value| keys.iter().for_each(|key| value.erase("osdmap", *key)));
     restart(&mut world, "");

@@ -83,12 +83,12 @@ fn import(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
         import.parse_part()?;
         if import.parsed_bytes < import.input.len() {
             round.live.auth.import = Some(import);
-            return Ok(Prepared::NextRound);
+            return Ok(Prepared::Unfinished);
         }
         (import.changes, import.reply) = check_import(round, std::mem::take(&mut import.keyring))?;
         if import.input.len() > PARSE_BYTES {
             round.live.auth.import = Some(import);
-            return Ok(Prepared::NextRound);
+            return Ok(Prepared::Unfinished);
         }
     }
     if import.changes.is_empty() {
@@ -109,7 +109,7 @@ fn import(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
         return Ok(Prepared::changed(import.reply));
     }
     round.live.auth.import = Some(import);
-    Ok(Prepared::NextRound)
+    Ok(Prepared::Unfinished)
 }
 
 /// Returns the changes of an import, and its reply.

@@ -115,7 +115,7 @@ fn reset(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     while reset.next.0 > to {
         if store.work() >= TURN_WORK / 2 {
             round.live.config.reset = Some(reset);
-            return Ok(Prepared::NextRound);
+            return Ok(Prepared::Unfinished);
         }
         reset.undone.changes.extend(change_set(&store, reset.next)?.changes);
         reset.next = reset.next.previous();

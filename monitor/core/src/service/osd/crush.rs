@@ -19,8 +19,10 @@ pub(super) use self::rules::COMMANDS as RULES;
 pub(super) use self::tunables::COMMANDS as TUNABLES;
 pub(super) use self::weight_sets::COMMANDS as WEIGHT_SETS;
 
+pub(super) use self::classes::names_osd_with_class;
 pub(super) use self::erasure::add_rule as add_erasure_rule;
 pub(super) use self::get_set_map::check_installable;
+pub(super) use self::items::is_at_location;
 pub(super) use self::names::check_new_names;
 
 use std::sync::Arc;

@@ -1,6 +1,7 @@
 //! OSD map epochs: built, loaded, shared, pruned and trimmed.
 
 pub(super) mod conflicts;
+pub(super) mod encodings;
 pub(super) mod finalize;
 pub(super) mod first;
 pub(super) mod load;

@@ -1,9 +1,10 @@
 //! Commands for device classes: `ssd`, `hdd` and custom ones.
 
+use std::borrow::Cow;
 use std::collections::BTreeSet;
 
-use mon_osdmap::OsdId;
 use mon_osdmap::crush::EditError;
+use mon_osdmap::{OsdId, OsdMap};
 use serde_json::{Value, json};
 
 use super::{check_new_names, edit_crush};
@@ -65,10 +66,16 @@ fn set_class(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     }
     let mut text = String::new();
     let (devices, _) = parse_osds(round, call, &mut text);
-    let mut crush = round.next_crush().clone();
+    // Every starting OSD sends this command, so the map is copied only for a change.
+    let mut crush = Cow::Borrowed(round.next_crush());
     let mut done = Vec::new();
     for id in devices {
-        if crush.set_device_class(id.0, class)? {
+        let has = crush.class_of(id.0);
+        if let Some(has) = has.filter(|has| *has != class) {
+            return Err(EditError::HasClass { device: id.0, has: has.into(), wanted: class.into() }.into());
+        }
+        let is_set = has.is_some() && crush.names.contains_key(&id.0);
+        if !is_set && crush.to_mut().set_device_class(id.0, class)? {
             done.push(id);
         } else {
             text += &format!(
@@ -77,9 +84,20 @@ fn set_class(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
             );
         }
     }
+    let text = format!("{text}set osd(s) {} to class '{class}'", join_ids(&done));
+    if matches!(crush, Cow::Borrowed(_)) && !round.settings.osdmap_keeps_empty_epochs {
+        return Ok(Prepared::changed(CommandReply::done(text)));
+    }
+    let crush = crush.into_owned();
     check_new_names(round, &crush)?;
     set_crush(round, crush);
-    Ok(changed(round, format!("{text}set osd(s) {} to class '{class}'", join_ids(&done))))
+    Ok(changed(round, text))
+}
+
+/// Whether the command names one OSD, which has a class.
+pub(in crate::service::osd) fn names_osd_with_class(map: &OsdMap, call: &Call) -> bool {
+    let has_class = |word| parse_osd(map, word).is_ok_and(|id| map.crush.class_of(id.0).is_some());
+    matches!(call.arguments.texts("ids")[..], [word] if has_class(word))
 }
 
 fn remove_osd_class(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {

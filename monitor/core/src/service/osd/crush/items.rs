@@ -132,6 +132,12 @@ fn create_or_move(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failur
     Ok(changed(round, format!("create-or-move updating {what}")))
 }
 
+/// Whether the OSD of a command is at the command's location.
+pub(in crate::service::osd) fn is_at_location(crush: &CrushMap, call: &Call) -> bool {
+    let item = osd_arg(call, "id").ok().zip(location_arg(call).ok());
+    item.is_some_and(|(id, location)| crush.weight_at(id.0, &location).is_some())
+}
+
 fn add_bucket(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     let (name, kind) = (name_arg(call), call.arguments.text("type").unwrap_or_default());
     let location = lenient_location_arg(round, call);

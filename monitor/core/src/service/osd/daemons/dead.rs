@@ -46,7 +46,7 @@ enum Stage {
 }
 
 /// Whether an OSD is down and may still serve reads (`OSDMap::is_dead`).
-fn is_presumed_alive(osd: &Osd) -> bool {
+pub(crate) fn is_presumed_alive(osd: &Osd) -> bool {
     !osd.is_up() && osd.info.up_from.0 > 0 && osd.xinfo.dead_epoch <= osd.info.up_from
 }
 

@@ -96,7 +96,13 @@ fn apply_incrementals(
             Err(_) => return Ok(None),
         }
     }
-    Ok(Some(Committed { map, recent, changed_upmaps, ..Committed::default() }))
+    Ok(Some(Committed {
+        map,
+        recent,
+        changed_upmaps,
+        encodings: from.encodings.clone(),
+        ..Committed::default()
+    }))
 }
 
 /// Whether `ceph-monstore-tool rewrite-crush` has added this epoch. Its incremental is empty, without even a time,

@@ -12,6 +12,7 @@ use mon_types::id::{Fsid, Version};
 use mon_types::kv::{KvRead, StoreError};
 use mon_types::message::{MMonGetOSDMap, MOSDMap, Message};
 
+use super::encodings::Key;
 use crate::effect::Halt;
 use crate::job::{Computed, Job, MapAnswer};
 use crate::service::osd::{Committed, Osd, epoch::load};
@@ -28,7 +29,8 @@ const JOB_BYTES_MAX: usize = 4 << 20;
 /// The maps that a peer needs, with its features.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum MapQuery {
-    /// One message of incrementals from this epoch on, after the oldest full map if the epoch is trimmed.
+    /// One message of incrementals from this epoch on, after the oldest full map if the epoch is trimmed. From 0, the
+    /// newest full map.
     From(Features, Version),
     Ranges(Features, MMonGetOSDMap),
     /// The peer has left, or no longer needs maps.
@@ -88,6 +90,7 @@ impl<'a> MapSource<'a> {
     fn answer(&self, query: &MapQuery) -> Result<MapAnswer, Halt> {
         let (messages, undecodable) = match query {
             MapQuery::Nothing => (Vec::new(), None),
+            MapQuery::From(reader, Version(0)) => (vec![self.build_newest_message(*reader)?], None),
             MapQuery::From(reader, next) => (self.build_incremental_messages(*reader, *next, 1)?, None),
             MapQuery::Ranges(reader, request) => {
                 let (message, undecodable) = self.build_range_message(*reader, request)?;
@@ -213,6 +216,21 @@ impl<'a> MapSource<'a> {
 
     /// The inner error means that the map is pruned, and that what it is rebuilt from does not decode.
     fn try_full_map(&self, reader: Features, epoch: Version) -> Result<Result<Bytes, DecodeError>, Halt> {
+        if epoch == self.osd.versions.last && self.can_send_as_stored(reader) {
+            return self.load_full_map(reader, epoch);
+        }
+        let key = self.cache_key(reader, epoch, true);
+        if let Some(cached) = self.osd.encodings.find(key) {
+            return Ok(Ok(cached));
+        }
+        Ok(self.load_full_map(reader, epoch)?.inspect(|map| self.osd.encodings.insert(key, map.clone())))
+    }
+
+    fn cache_key(&self, reader: Features, epoch: Version, is_full: bool) -> Key {
+        Key { epoch, is_full, features: (reader & self.osd.map.encode_features()).0 }
+    }
+
+    fn load_full_map(&self, reader: Features, epoch: Version) -> Result<Result<Bytes, DecodeError>, Halt> {
         if self.can_send_as_stored(reader)
             && let Some(stored) = self.read_stored_full_map(epoch)?
         {
@@ -260,13 +278,19 @@ impl<'a> MapSource<'a> {
         if let Some(step) = self.osd.recent.find(epoch).filter(|_| self.can_send_as_stored(reader)) {
             return Ok(Some(step));
         }
-        let key = epoch.to_string();
+        let (key, cache_key) = (epoch.to_string(), self.cache_key(reader, epoch, false));
+        if let Some(cached) = self.osd.encodings.find(cache_key) {
+            return Ok(Some(cached));
+        }
         let Some(stored) = self.store.read(Osd::NAME, &key)? else { return Ok(None) };
         if self.can_send_as_stored(reader) {
             return Ok(Some(stored));
         }
-        match Incremental::from_bytes(&stored).and_then(|inc| inc.to_bytes_for(reader)) {
-            Ok(encoded) => Ok(Some(encoded.into())),
+        match Incremental::from_bytes(&stored).and_then(|inc| inc.to_bytes_for(reader)).map(Bytes::from) {
+            Ok(encoded) => {
+                self.osd.encodings.insert(cache_key, encoded.clone());
+                Ok(Some(encoded))
+            }
             Err(error) => reject_wrong_crc(&key, &error).map(|()| Some(stored)),
         }
     }

@@ -4,11 +4,12 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use mon_osdmap::crush::CrushMap;
+use mon_osdmap::pool::Pool;
 use mon_osdmap::{Incremental, OsdMap, Pending};
 
 use crate::effect::CommandReply;
 use crate::service::Round;
-use crate::service::request::{Answer, Prepared};
+use crate::service::request::{Answer, Call, Prepared};
 
 impl<'a> Round<'a> {
     /// Returns the committed map.
@@ -29,7 +30,7 @@ impl<'a> Round<'a> {
     }
 }
 
-/// Sets the pending CRUSH map. This creates an epoch even if the map is unchanged.
+/// Sets the pending CRUSH map, and requests an epoch.
 pub(in crate::service::osd) fn set_crush(round: &mut Round<'_>, crush: CrushMap) {
     round.next.osd.crush = Some(crush.into());
     request_epoch(round);
@@ -41,6 +42,31 @@ pub(crate) fn request_epoch(round: &mut Round<'_>) {
         let _ = round.next_osdmap();
     }
     round.next.osd.needs_epoch = true;
+}
+
+/// Cancels the epoch that a command has just requested as the first of its round, if it would change nothing.
+pub(crate) fn drop_empty_epoch(round: &mut Round<'_>, call: &Call) {
+    // Callers rely on these epochs: the next `crush_version` is in the reply, or fencing waits for the newest map.
+    const KEPT: [&str; 5] =
+        ["osd setcrushmap", "osd crush set", "osd blocklist", "osd blacklist", "osd restore resume"];
+    let (base, next) = (round.osdmap(), &round.next.osd);
+    let is_only_map =
+        next.metadata.is_empty() && next.recreated.is_empty() && next.unused_snap_ids.is_empty();
+    let Some(inc) = next.inc.as_deref().filter(|_| next.needs_epoch && is_only_map) else { return };
+    if !call.name().starts_with("osd ") || KEPT.contains(&call.name()) {
+        return;
+    }
+    if next.crush.as_ref().is_some_and(|crush| *crush != base.crush) {
+        return;
+    }
+    let mut inc = inc.clone();
+    inc.new_pools.retain(|id, pool| {
+        base.pool(*id).is_none_or(|old| **old != Pool { last_change: old.last_change, ..pool.clone() })
+    });
+    if base.apply(&inc) == base.apply(&Incremental::after(base)) {
+        let next = &mut round.next.osd;
+        (next.inc, next.crush, next.needs_epoch) = (None, None, false);
+    }
 }
 
 /// Requests a new epoch, and builds the reply of the command that changed the pending map.

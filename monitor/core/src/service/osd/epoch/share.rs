@@ -57,10 +57,11 @@ pub(crate) fn maps_from(
 }
 
 /// Whether the maps from this epoch on are expensive to send, because they must be read from the store or
-/// re-encoded. The newest epoch never counts as old.
-pub(crate) fn is_old_epoch(view: &View<'_>, requester: &Requester, epoch: Version) -> bool {
+/// re-encoded. Epoch 0 stands for the newest full map. The newest incremental never counts, because later replies must
+/// not overtake it.
+pub(crate) fn needs_job(view: &View<'_>, requester: &Requester, epoch: Version) -> bool {
     let is_cached = MapSource::new(view).can_send_as_stored(Features(requester.features))
-        && view.maps.osd.recent.find(epoch).is_some();
+        && (epoch.0 == 0 || view.maps.osd.recent.find(epoch).is_some());
     epoch < view.maps.osd.versions.last && !is_cached
 }
 
