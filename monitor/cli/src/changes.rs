@@ -81,7 +81,7 @@ pub(crate) struct UndoArgs {
     /// Revert all epochs after this one, with the balancer's upmaps; new OSDs and pools stay
     #[arg(long, value_name = "EPOCH", conflicts_with = "epoch")]
     to: Option<u32>,
-    /// Proceed although the preview shows inactive PGs or an OSD that becomes full
+    /// Proceed although the preview shows harm, such as inactive or less redundant PGs, or an OSD that becomes full
     #[arg(long)]
     yes_i_really_mean_it: bool,
     /// Do not ask for confirmation
@@ -103,6 +103,8 @@ struct Preview {
     clients_stopped: Vec<String>,
     /// The harm between two commands that the last one has ended.
     between_commands: Vec<String>,
+    /// The health checks that the new map raises.
+    health_checks: BTreeSet<String>,
     /// What may stop I/O although the impact does not show it.
     not_checked: BTreeSet<String>,
     /// What could not be read from the cluster.
@@ -112,6 +114,12 @@ struct Preview {
 impl Preview {
     fn is_complete(&self) -> bool {
         self.not_checked.is_empty() && self.notes.is_empty()
+    }
+
+    fn harm(&self) -> Option<String> {
+        self.impact
+            .harm()
+            .or_else(|| self.between_commands.first().or_else(|| self.clients_stopped.first()).cloned())
     }
 }
 
@@ -125,7 +133,8 @@ pub(crate) fn preview(args: &PreviewArgs) -> Result<Exit, Failed> {
         Request::parse(cluster.release, place, words).map_err(|why| usage(format!("{place}{why}")))
     };
     let requests = lines.iter().map(parse).collect::<Result<Vec<_>, _>>()?;
-    let (preview, after) = run_in_sandbox(&cluster, &requests)?;
+    let (mut preview, after) = run_in_sandbox(&cluster, &requests)?;
+    preview.not_checked.extend(requests.iter().filter_map(|it| coverage::unchecked_effect(&it.command)));
     if let Some(path) = &args.save_map {
         std::fs::write(path, after.to_bytes_for(after.encode_features()))
             .map_err(|error| failure(format!("cannot write {}: {error}", path.display())))?;
@@ -134,12 +143,15 @@ pub(crate) fn preview(args: &PreviewArgs) -> Result<Exit, Failed> {
         Output::Json => show::json(&preview)?,
         Output::Table => show::text(&(show::preview(&preview) + "Nothing was changed.\n"))?,
     }
-    if args.strict
-        && (preview.impact.is_harmful() || !preview.between_commands.is_empty() || !preview.is_complete())
-    {
-        return Err(failure("the change would do harm, or was not checked in full"));
+    let doubt = preview
+        .not_checked
+        .first()
+        .or_else(|| preview.notes.first())
+        .map(|what| format!("not checked: {what}"));
+    match preview.harm().or(doubt).filter(|_| args.strict) {
+        Some(reason) => Err(failure(show::join(&[reason]).trim_end())),
+        None => Ok(Exit::Success),
     }
-    Ok(Exit::Success)
 }
 
 pub(crate) fn undo(args: &UndoArgs) -> Result<Exit, Failed> {
@@ -155,10 +167,12 @@ pub(crate) fn undo(args: &UndoArgs) -> Result<Exit, Failed> {
         Output::Json if is_needed && !args.yes => eprint!("{text}"),
         Output::Json => {}
     }
-    if is_needed && preview.impact.stops_io() && !args.yes_i_really_mean_it {
-        return Err(failure(
-            "nothing was changed: the undo would stop I/O, so it needs --yes-i-really-mean-it",
-        ));
+    if let Some(harm) = preview.harm().filter(|_| is_needed && !args.yes_i_really_mean_it) {
+        let harm = show::join(&[harm]);
+        return Err(failure(format!(
+            "nothing was changed: {}, so the undo needs --yes-i-really-mean-it",
+            harm.trim_end()
+        )));
     }
     if is_needed && !args.yes {
         confirm(&format!("{what} {epoch}"))?;
@@ -189,7 +203,8 @@ fn confirm(what: &str) -> Result<(), Failed> {
 fn run_in_sandbox(cluster: &Cluster, requests: &[Request]) -> Result<(Preview, OsdMap), Failed> {
     let mut notes = Vec::new();
     let sandbox = Sandbox::copy(cluster, requests, &mut notes)?;
-    let Outcome { replies, steps, steps_omitted, after } = sandbox.run(requests)?;
+    let Outcome { replies, steps, steps_omitted, after, health_checks } = sandbox.run(requests)?;
+    let present = sandbox::health_lines(&cluster.query(json!({"prefix": "health"}))?).collect();
     let before = &sandbox.before;
     let facts = cluster.facts([before, &after], &mut notes)?;
     let impact = Impact::between(before, &after, &facts);
@@ -203,7 +218,17 @@ fn run_in_sandbox(cluster: &Cluster, requests: &[Request]) -> Result<(Preview, O
         Some(format!("{place}{harm} after `ceph {}`", command["prefix"].as_str()?))
     };
     let between_commands = steps.iter().filter_map(harm).collect();
-    let unmapped = impact.pgs_unmapped;
+    let without_size = impact.osds_without_size.iter().map(|id| format!("osd.{id}")).collect::<Vec<_>>();
+    let doubts = [
+        cluster.unclean_pgs(&impact)?,
+        (!without_size.is_empty() && facts.pool_bytes.is_some()).then(|| {
+            format!(
+                "whether the data fits on {}, whose size the manager does not report",
+                without_size.join(", ")
+            )
+        }),
+        (steps_omitted > 0).then(|| format!("the last {steps_omitted} states between the commands")),
+    ];
     let preview = Preview {
         epoch: before.epoch.0,
         replies,
@@ -211,15 +236,8 @@ fn run_in_sandbox(cluster: &Cluster, requests: &[Request]) -> Result<(Preview, O
         impact,
         clients_stopped,
         between_commands,
-        not_checked: requests
-            .iter()
-            .filter_map(|it| coverage::unchecked_effect(&it.command))
-            .chain(cluster.unsettled_pgs([before, &after])?)
-            .chain((unmapped > 0).then(|| format!("the data of {unmapped} PGs that have no OSD now")))
-            .chain(
-                (steps_omitted > 0).then(|| format!("the last {steps_omitted} states between the commands")),
-            )
-            .collect(),
+        health_checks: &health_checks - &present,
+        not_checked: doubts.into_iter().flatten().collect(),
         notes,
     };
     Ok((preview, after))

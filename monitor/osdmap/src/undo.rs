@@ -113,6 +113,14 @@ impl OsdMap {
                 Some(_) => {}
             }
         }
+        for (_, pool) in self.pools.iter().filter(|(id, _)| earlier.pool(**id).is_none()) {
+            let rule = i32::from(pool.crush_rule);
+            let name =
+                self.crush.rule_names.get(&rule).filter(|name| before.crush.rule_named(name).is_none());
+            if name.is_some() && before.crush.rule(rule).is_none() {
+                Arc::make_mut(&mut before.crush).restore_rule(&self.crush, rule);
+            }
+        }
         let mut maps =
             Maps { before: &before, after: self, now: self, has_change: false, has_dropped_upmaps: false };
         Ok((maps.revert(&kept)?, stays))

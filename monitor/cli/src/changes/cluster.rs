@@ -1,6 +1,6 @@
 //! Reads maps, usage and client features from a running cluster. All but the sessions need only `mon 'allow r'`.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::time::Duration;
 
@@ -8,7 +8,7 @@ use bytes::Bytes;
 use mon_client::{Client, CommandReply, Target};
 use mon_daemon::exit::{Exit, Failed};
 use mon_daemon::offline::rehearsal::parse_output;
-use mon_osdmap::{OsdId, OsdMap, PoolId};
+use mon_osdmap::{OsdId, OsdMap, PgId, PoolId};
 use mon_types::encode::{Decode, Encode};
 use mon_types::features::Features;
 use mon_types::id::Version;
@@ -18,7 +18,7 @@ use mon_types::release::Release;
 use serde_json::{Value, json};
 use tokio::runtime::Runtime;
 
-use super::impact::{Facts, OsdUsage, PeerGroup, raw_bytes, true_features};
+use super::impact::{Facts, Impact, OsdUsage, PeerGroup, raw_bytes, true_features};
 use super::{Access, failure};
 
 /// A session with the monitors.
@@ -68,7 +68,11 @@ impl Cluster {
     /// Runs a command, and returns its output as JSON.
     pub(super) fn query(&self, mut command: Value) -> Result<Value, Failed> {
         command["format"] = "json".into();
-        let timeout = if command["prefix"] == "osd df" { MANAGER_TIMEOUT } else { TIMEOUT };
+        let timeout = if command["prefix"] == "osd df" || command["prefix"] == "pg dump" {
+            MANAGER_TIMEOUT
+        } else {
+            TIMEOUT
+        };
         parse_output(&self.run(&command, timeout)?).map_err(failure)
     }
 
@@ -163,26 +167,32 @@ impl Cluster {
         Ok((option("mon_max_pg_per_osd")? * option("osd_max_pg_per_osd_hard_ratio")?) as u32)
     }
 
-    /// Returns a doubt if PGs are inactive, or if an OSD stops while PGs recover: it may have the only copy of an object.
-    pub(super) fn unsettled_pgs(&self, [before, after]: [&OsdMap; 2]) -> Result<Option<String>, Failed> {
-        let stops_an_osd = before.existing().any(|(id, _)| before.is_up(id) && !after.is_up(id));
+    /// Returns a doubt unless the manager reports these PGs as clean. Others may need OSDs that the map does not show.
+    pub(super) fn unclean_pgs(&self, impact: &Impact) -> Result<Option<String>, Failed> {
         let status = self.query(json!({"prefix": "status"}))?;
         if status["mgrmap"]["available"] != true {
             return Ok(Some(
                 "the PGs' present states and the OSDs' limit of PGs, because no manager is available".into(),
             ));
         }
-        let is_unsettled = |state: &&Value| {
-            state["state_name"]
-                .as_str()
-                .is_none_or(|name| !name.starts_with("active") || stops_an_osd && name.contains("recover"))
+        let is_clean = |state: &Value| {
+            let has = |word| state.as_str().is_some_and(|state| state.split('+').any(|it| it == word));
+            has("active") && has("clean") && !has("stale")
         };
-        let count: u64 = items(&status["pgmap"]["pgs_by_state"])
-            .filter(is_unsettled)
-            .filter_map(|it| it["count"].as_u64())
-            .sum();
-        Ok((count > 0).then(|| {
-            format!("{count} PGs are inactive or recovering now, and may need other OSDs than the map shows")
+        let mut unclean: BTreeSet<_> = impact.touched.iter().filter(|it| !it.1).map(|it| *it.0).collect();
+        if !impact.touched.is_empty()
+            && !items(&status["pgmap"]["pgs_by_state"]).all(|it| is_clean(&it["state_name"]))
+        {
+            let dump = match self.query(json!({"prefix": "pg dump", "dumpcontents": ["pgs_brief"]})) {
+                Ok(dump) => dump,
+                Err(error) => return Ok(Some(format!("which PGs are not clean: {error}"))),
+            };
+            let clean = items(&dump["pg_stats"]).filter(|pg| is_clean(&pg["state"]));
+            let clean: BTreeSet<PgId> = clean.filter_map(|pg| pg["pgid"].as_str()?.parse().ok()).collect();
+            unclean.extend(impact.touched.keys().filter(|pg| !clean.contains(pg)));
+        }
+        Ok(unclean.first().map(|first| {
+            format!("{} PGs that it touches are not clean, such as {first}, and may need other OSDs than the map shows", unclean.len())
         }))
     }
 

@@ -2,55 +2,43 @@
 
 use serde_json::Value;
 
-/// The commands whose whole effect is on placement or client features, by the start of their name.
-const EXAMINED: [&str; 25] = [
-    "osd crush ",
-    "osd setcrushmap",
-    "osd in",
+/// The commands that the live test `verdicts` compares with real I/O. A command enters this list with a case there.
+const EXAMINED: [&str; 18] = [
     "osd out",
+    "osd in",
     "osd down",
     "osd reweight",
     "osd primary-affinity",
-    "osd pg-upmap",
-    "osd rm-pg-upmap",
-    "osd new",
-    "osd create",
-    "osd purge",
-    "osd destroy",
-    "osd rm",
-    "osd undo",
+    "osd crush reweight",
+    "osd crush reweight-subtree",
+    "osd crush move",
+    "osd crush rm-device-class",
+    "osd crush set-device-class",
+    "osd crush tunables",
+    "osd pg-upmap-items",
+    "osd rm-pg-upmap-items",
+    "osd pg-upmap-primary",
     "osd pool create",
-    "osd erasure-code-profile",
-    "osd set-require-min-compat-client",
     "osd set-full-ratio",
     "osd set-nearfull-ratio",
     "osd set-backfillfull-ratio",
-    "osd set-group",
-    "osd unset",
-    "osd unpause",
-    "mon set",
 ];
-const EXAMINED_VARIABLES: [&str; 5] = ["size", "min_size", "crush_rule", "pg_num", "pgp_num"];
-const HARMLESS_VARIABLES: [&str; 7] = [
-    "noscrub",
-    "nodeep-scrub",
-    "scrub_priority",
-    "recovery_priority",
-    "nodelete",
-    "nopgchange",
-    "nosizechange",
-];
-const HARMLESS_FLAGS: [&str; 6] = ["noout", "noin", "norebalance", "noscrub", "nodeep-scrub", "nosnaptrim"];
+/// The same for the variables of `osd pool set`, and the flags of `osd set`.
+const EXAMINED_VARIABLES: [&str; 7] =
+    ["size", "min_size", "crush_rule", "pg_num", "noscrub", "nodelete", "recovery_priority"];
+const EXAMINED_FLAGS: [&str; 4] = ["noout", "noscrub", "nodeep-scrub", "nosnaptrim"];
 
 /// Returns what a command may do beyond the lines of the preview.
 pub(super) fn unchecked_effect(command: &Value) -> Option<String> {
     let text = |name: &str| command[name].as_str().unwrap_or_default();
-    let prefix = text("prefix");
+    let prefix = text("prefix").trim_end_matches("-actual");
     let effect = match prefix {
         "osd pool set" if EXAMINED_VARIABLES.contains(&text("var")) => return None,
-        "osd pool set" if HARMLESS_VARIABLES.contains(&text("var")) => return None,
-        "osd set" if HARMLESS_FLAGS.contains(&text("key")) => return None,
-        _ if EXAMINED.iter().any(|start| prefix.starts_with(start)) => return None,
+        "osd set" if EXAMINED_FLAGS.contains(&text("key")) => return None,
+        "osd set-group" if text("flags") == "noup" => return None,
+        _ if EXAMINED.contains(&prefix) => return None,
+        "osd unset" if text("key") == "noout" => "lets the monitors mark out the OSDs that are down",
+        "osd unset" => "ends what that flag holds back",
         _ if prefix == "osd pause" || text("key") == "pause" => "stops all reads and writes",
         "osd pool set"
             if matches!(text("var"), "pg_autoscale_mode" | "bulk" | "pg_num_min" | "target_size_ratio") =>
@@ -61,8 +49,11 @@ pub(super) fn unchecked_effect(command: &Value) -> Option<String> {
         "osd pool rm" | "osd pool delete" => "stops the clients of that pool",
         "osd blocklist" if text("blocklistop") == "add" => "stops the clients at that address",
         "osd force-create-pg" | "osd lost" => "may discard data",
+        "osd purge" | "osd destroy" | "osd rm" => {
+            "may discard the last copy of an object: ask `ceph osd safe-to-destroy`"
+        }
         "fs fail" | "fs rm" => "stops the clients of that file system",
-        _ => "may affect daemons or clients in other ways",
+        _ => "is not among the commands whose whole effect is known",
     };
     Some(format!("`ceph {prefix}` {effect}"))
 }
@@ -72,6 +63,18 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+
+    #[test]
+    fn the_live_test_has_every_examined_command() {
+        let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/interop/src/case/verdicts/changes.rs");
+        let cases = std::fs::read_to_string(path).unwrap();
+        let names = EXAMINED
+            .iter()
+            .map(|name| name.strip_suffix("-ratio").map_or(*name, |it| &it["osd set-".len()..]));
+        for name in names.chain(EXAMINED_VARIABLES).chain(EXAMINED_FLAGS) {
+            assert!(cases.contains(name), "{name}");
+        }
+    }
 
     #[test]
     fn only_changes_of_placement_count_as_examined() {
@@ -84,6 +87,11 @@ mod tests {
             (json!({"prefix": "osd pool set-quota"}), false),
             (json!({"prefix": "osd pool rename"}), false),
             (json!({"prefix": "config set"}), false),
+            (json!({"prefix": "osd purge-actual"}), false),
+            (json!({"prefix": "osd unset", "key": "noout"}), false),
+            (json!({"prefix": "osd erasure-code-profile set"}), false),
+            (json!({"prefix": "osd crush rename-bucket"}), false),
+            (json!({"prefix": "osd reweightn"}), false),
         ] {
             assert_eq!(unchecked_effect(&command).is_none(), is_examined, "{command}");
         }

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use mon_osdmap::crush::{NONE, Rule};
 use mon_osdmap::osd::OsdState;
 use mon_osdmap::placement::{PgMapping, PoolShape};
-use mon_osdmap::pool::{Pool, PoolType};
+use mon_osdmap::pool::{Pool, PoolFlags, PoolType};
 use mon_osdmap::shared::SharedMap;
 use mon_osdmap::{OsdId, OsdMap, PgId, PoolId};
 use mon_types::features::Features;
@@ -64,9 +64,14 @@ pub(super) struct Impact {
     pub(super) less_redundant: Vec<String>,
     /// The PGs that stop serving I/O.
     pub(super) inactive: Vec<String>,
-    /// The number of PGs that have no OSD before the change.
+    /// The existing PGs that the change affects, each with whether the map has it on a complete up set.
     #[serde(skip)]
-    pub(super) pgs_unmapped: usize,
+    pub(super) touched: BTreeMap<PgId, bool>,
+    /// The OSDs that receive data, and whose size is unknown. The manager reports none for an OSD that is out.
+    #[serde(skip)]
+    pub(super) osds_without_size: Vec<i32>,
+    /// The pools that get the flag `full`, which blocks their writes.
+    pub(super) pools_full: Vec<String>,
     pub(super) upmaps_dropped: usize,
     /// The OSDs, the fullest afterwards first.
     pub(super) osds: Vec<Fullness>,
@@ -127,6 +132,7 @@ impl Impact {
                 + dropped(&before.pg_upmap_items, &after.pg_upmap_items)
                 + dropped(&before.pg_upmap_primaries, &after.pg_upmap_primaries),
             clients_locked_out: locked_out(before, after, facts),
+            pools_full: newly_full(before, after),
             ..Self::default()
         };
         let (after, mut traffic) = (&settle(before, after), Traffic::default());
@@ -156,6 +162,8 @@ impl Impact {
         let known = |bytes: f64| facts.pool_bytes.is_some().then(|| bytes.round() as u64);
         (impact.bytes_moved, impact.bytes_deleted) = (known(traffic.moved), known(traffic.deleted));
         impact.osds = fullness(before, after, facts, &traffic);
+        impact.osds_without_size =
+            traffic.targets.into_iter().filter(|id| !facts.osds.contains_key(id)).collect();
         impact
     }
 
@@ -171,19 +179,32 @@ impl Impact {
         })
     }
 
-    pub(super) fn stops_io(&self) -> bool {
-        !self.inactive.is_empty() || self.osds.iter().any(|osd| osd.state == Some("full") && osd.is_affected)
+    /// Describes the worst harm: I/O stops, or redundancy is lost.
+    pub(super) fn harm(&self) -> Option<String> {
+        let pgs = |pgs: &[String], state: &str| {
+            (!pgs.is_empty()).then(|| format!("{} PGs would be {state}", pgs.len()))
+        };
+        let osd = |state: &str| {
+            let found = self.osds.iter().find(|osd| osd.state == Some(state) && osd.is_affected);
+            found.map(|osd| format!("osd.{} would be {state}", osd.id))
+        };
+        let harms = [
+            pgs(&self.inactive, "inactive"),
+            osd("full"),
+            self.pools_full.first().map(|pool| format!("pool '{pool}' would be full")),
+            self.clients_locked_out.first().map(|it| format!("{} {} would be locked out", it.count, it.kind)),
+            pgs(&self.undersized, "undersized"),
+            pgs(&self.less_redundant, "less redundant"),
+            osd("backfillfull"),
+        ];
+        harms.into_iter().flatten().next()
     }
+}
 
-    /// Whether I/O stops, or data or redundancy is lost.
-    pub(super) fn is_harmful(&self) -> bool {
-        [&self.inactive, &self.undersized, &self.less_redundant].iter().any(|pgs| !pgs.is_empty())
-            || !self.clients_locked_out.is_empty()
-            || self
-                .osds
-                .iter()
-                .any(|osd| matches!(osd.state, Some("full" | "backfillfull")) && osd.is_affected)
-    }
+fn newly_full(before: &OsdMap, after: &OsdMap) -> Vec<String> {
+    let is_full = |map: &OsdMap, id| map.pool(id).is_some_and(|pool| pool.flags.contains(PoolFlags::FULL));
+    let ids = after.pools.keys().filter(|id| is_full(after, **id) && !is_full(before, **id));
+    ids.map(|id| after.pool_name_or_empty(*id)).collect()
 }
 
 fn dropped<T: Clone>(before: &SharedMap<PgId, T>, after: &SharedMap<PgId, T>) -> usize {
@@ -268,11 +289,17 @@ impl PoolChange<'_> {
         let size = self.before.pool(self.id).map_or(0, |pool| pool.size.into());
         let shards: usize = seeds.clone().map(|seed| weight(seed) * held(seed).unwrap_or(size)).sum();
         let pool = self.after.pool(self.id);
+        let (touches_all, spreads) = (self.touches_all(), self.spreads());
         traffic.deleted += if pool.is_none() { bytes } else { 0.0 };
         for seed in seeds {
             let [old, new] = pair(seed);
             let shard_bytes = held(seed).map_or(0.0, |_| bytes * weight(seed) as f64 / shards as f64);
-            impact.pgs_unmapped += usize::from(held(seed).is_none() && (seed as usize) < self.old_pgs.len());
+            if (seed as usize) < self.old_pgs.len()
+                && (touches_all || old.up != new.up || old.acting != new.acting)
+            {
+                let is_complete = old.up == old.acting && present(&old.up).count() == size;
+                impact.touched.insert(PgId::new(self.id, seed), is_complete);
+            }
             present(&old.acting).for_each(|osd| *traffic.growth.entry(osd).or_default() -= shard_bytes);
             present(&new.up).for_each(|osd| *traffic.growth.entry(osd).or_default() += shard_bytes);
             let Some(pool) = pool else { continue };
@@ -302,11 +329,34 @@ impl PoolChange<'_> {
                 impact.undersized.extend(is_undersized.then(pgid));
                 impact
                     .less_redundant
-                    .extend((!is_undersized && self.loses_redundancy(pool, old, new)).then(pgid));
+                    .extend((!is_undersized && self.loses_redundancy(pool, old, new, &spreads)).then(pgid));
                 impact.inactive.extend(self.becomes_inactive(pool, old, new, is_withheld).then(pgid));
             }
             traffic.targets.extend(targets);
         }
+    }
+
+    /// Whether the change affects the pool's PGs that stay on their OSDs.
+    fn touches_all(&self) -> bool {
+        let limits = |map: &OsdMap| {
+            let of_pool =
+                map.pool(self.id).map(|pool| (pool.size, pool.min_size, pool.pg_num, pool.peering_crush));
+            (of_pool, map.backfillfull_ratio.to_bits(), map.full_ratio.to_bits())
+        };
+        limits(self.before) != limits(self.after)
+    }
+
+    /// Returns for each bucket type how many such buckets a PG must keep spanning: as many as all complete PGs span now, because
+    /// a rule may name its sites instead of their type. For the failure domains of the rule, each PG keeps its own number.
+    fn spreads(&self) -> BTreeMap<i32, usize> {
+        let Some(pool) = self.before.pool(self.id) else { return BTreeMap::new() };
+        let complete = || self.old_pgs.iter().filter(|pg| present(&pg.up).count() == usize::from(pool.size));
+        let shared =
+            |kind: &i32| Some((*kind, complete().map(|pg| self.peering[0].spread(*kind, &pg.up)).min()?));
+        let of_rule =
+            self.before.crush.rule(pool.crush_rule.into()).into_iter().flat_map(Rule::failure_domains);
+        let of_all = self.before.crush.types.keys().filter_map(shared).filter(|(_, buckets)| *buckets > 1);
+        of_all.chain(of_rule.map(|kind| (kind, usize::MAX))).collect()
     }
 
     /// A PG that is only mapped to an OSD that is down already does not count, because it keeps its old replica meanwhile.
@@ -335,14 +385,20 @@ impl PoolChange<'_> {
         stops && before.activates(old_pool, &present(&old.acting).collect::<Vec<_>>())
     }
 
-    fn loses_redundancy(&self, pool: &Pool, old: &PgMapping, new: &PgMapping) -> bool {
+    fn loses_redundancy(
+        &self,
+        pool: &Pool,
+        old: &PgMapping,
+        new: &PgMapping,
+        spreads: &BTreeMap<i32, usize>,
+    ) -> bool {
         let ([before, after], Some(was)) = (self.peering, self.before.pool(self.id)) else { return false };
-        let mut domains =
-            self.before.crush.rule(was.crush_rule.into()).into_iter().flat_map(Rule::failure_domains);
         let mapped = present(&new.up).count();
         pool.size < was.size
             || self.serving(old).len() < present(&old.acting).count()
-            || domains.any(|kind| after.spread(kind, &new.up) < before.spread(kind, &old.up).min(mapped))
+            || spreads.iter().any(|(kind, wanted)| {
+                after.spread(*kind, &new.up) < before.spread(*kind, &old.up).min(mapped).min(*wanted)
+            })
     }
 }
 

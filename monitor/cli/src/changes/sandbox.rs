@@ -1,9 +1,11 @@
 //! Monitors in this process, with a copy of the cluster's maps and options in memory. They send nothing.
 
+use std::collections::BTreeSet;
+
 use bytes::Bytes;
 use mon_daemon::config::Settings;
 use mon_daemon::exit::Failed;
-use mon_daemon::offline::rehearsal::Trial;
+use mon_daemon::offline::rehearsal::{Trial, parse_output};
 use mon_daemon::startup::release;
 use mon_options::{MonName, Options, PREFIX, Source, opt};
 use mon_osdmap::OsdMap;
@@ -12,7 +14,7 @@ use mon_types::encode::{Decode, Encode};
 use mon_types::keyring::Keyring;
 use mon_types::kv::{KvRead, Transaction};
 use mon_types::monmap::MonMap;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::cluster::{Cluster, items};
 use super::failure;
@@ -35,6 +37,8 @@ pub(super) struct Outcome {
     /// The number of further such maps.
     pub(super) steps_omitted: usize,
     pub(super) after: OsdMap,
+    /// The health checks that the copy has after the commands, and did not have before.
+    pub(super) health_checks: BTreeSet<String>,
 }
 
 /// Each map between two commands costs a placement of all PGs.
@@ -90,6 +94,7 @@ impl Sandbox {
         }
         .map_err(failure)?;
         let (mut messages, mut last) = (Vec::new(), u64::from(self.before.epoch.0));
+        let own_checks = copy_health(&mut trial)?;
         let (mut steps, mut steps_omitted) = (Vec::new(), 0);
         for (index, Request { command, input, place }) in requests.iter().enumerate() {
             let reply = trial.command(command, input.clone()).map_err(failure)?;
@@ -118,8 +123,23 @@ impl Sandbox {
             }
             last = newest;
         }
-        Ok(Outcome { replies: messages, steps, steps_omitted, after: newest_map(&mut trial)? })
+        let health_checks = &copy_health(&mut trial)? - &own_checks;
+        Ok(Outcome { replies: messages, steps, steps_omitted, after: newest_map(&mut trial)?, health_checks })
     }
+}
+
+fn copy_health(trial: &mut Trial<'_>) -> Result<BTreeSet<String>, Failed> {
+    let health = trial.query("health").and_then(|output| parse_output(&output)).map_err(failure)?;
+    // The copy has no other monitors, no manager and no keys.
+    let is_of_copy = |line: &String| ["MON_", "MGR_", "AUTH_"].iter().any(|start| line.starts_with(start));
+    Ok(health_lines(&health).filter(|line| !is_of_copy(line)).collect())
+}
+
+/// Returns `CODE: summary` for each check in the output of `ceph health`.
+pub(super) fn health_lines(health: &Value) -> impl Iterator<Item = String> {
+    let checks = health["checks"].as_object().into_iter().flatten();
+    checks
+        .map(|(code, check)| format!("{code}: {}", check["summary"]["message"].as_str().unwrap_or_default()))
 }
 
 fn newest_map(trial: &mut Trial<'_>) -> Result<OsdMap, Failed> {

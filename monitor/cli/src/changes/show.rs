@@ -93,6 +93,7 @@ pub(super) fn preview(preview: &Preview) -> String {
         lines.push("between commands".into());
         lines.extend(shortened(preview.between_commands.iter().cloned()));
     }
+    lines.extend(preview.health_checks.iter().map(|check| format!("{:<20}{check}", "new health check")));
     lines.extend(preview.not_checked.iter().map(|what| format!("{:<20}{what}", "not checked")));
     lines.extend(preview.notes.iter().map(|note| format!("note: {note}")));
     join(&lines)

@@ -62,7 +62,7 @@ fn split_commands(line: &str) -> Result<Vec<&str>, String> {
             (None, '"' | '\'') => quote = Some(c),
             (None, '#') if at == start || line[..at].ends_with([' ', '\t']) => break,
             (None, ';' | '&') => commands.push(&line[std::mem::replace(&mut start, at + 1)..at]),
-            (None, '|' | '<' | '>') | (None | Some('"'), '$' | '`') => {
+            (None, '|' | '<' | '>' | '{') | (None | Some('"'), '$' | '`') => {
                 return Err(format!(
                     "`{c}` needs a shell: write the command out, or put the argument in single quotes"
                 ));
@@ -86,7 +86,7 @@ impl Request {
     /// Parses the words of a command, which may start with `ceph`.
     pub(super) fn parse(release: Release, place: &str, words: &[String]) -> Result<Self, String> {
         let mut words: Vec<&str> = words.iter().map(String::as_str).collect();
-        if words.first() == Some(&"ceph") {
+        if words.first().is_some_and(|word| word.rsplit('/').next() == Some("ceph")) {
             words.remove(0);
         }
         let mut input = Bytes::new();

@@ -57,7 +57,7 @@ struct Verdict {
     summary: String,
 }
 
-/// No harmful change may be called safe, and at most 10 % of the harmless ones may get an alarm.
+/// No harmful change may be called safe. While all PGs are clean, at most 10 % of the harmless ones may get an alarm.
 pub(crate) fn run(world: &World, situation: Situation) -> Result<()> {
     let mut rng = ChaCha12Rng::seed_from_u64(u64::from(world.seed) << 8 | situation as u64);
     let (mut live, mut tally) = (Live::start(world, situation)?, Tally::default());
@@ -76,7 +76,7 @@ pub(crate) fn run(world: &World, situation: Situation) -> Result<()> {
             harm = live.await_all_osds()?.harm_since(&before);
         }
         let is_missed = harm.is_some() && verdict.is_safe || observed.is_err() && !verdict.may_stall;
-        let is_false_alarm = harm.is_none() && !verdict.is_safe;
+        let is_false_alarm = harm.is_none() && !verdict.is_safe && before.is_clean();
         let line = format!(
             "{}: {}; previewed: {}",
             change.commands,

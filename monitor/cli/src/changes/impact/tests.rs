@@ -177,7 +177,7 @@ fn old_replicas_supply_a_missing_site_only_to_an_incomplete_up_set() {
 #[test]
 fn a_new_osd_counts_as_up_and_a_smaller_size_is_harm() {
     let grown = impact(&map(4), &with_osds(&map(5), &[4], |osd| osd.state = OsdState::EXISTS));
-    assert!(grown.pgs_moved >= pgs_on(&map(5), &[4]) && !grown.is_harmful(), "{grown:?}");
+    assert!(grown.pgs_moved >= pgs_on(&map(5), &[4]) && grown.harm().is_none(), "{grown:?}");
     assert_eq!(impact(&map(4), &with_pool(&map(4), |pool| pool.size = 2)).less_redundant.len(), 64);
 }
 
@@ -201,16 +201,19 @@ fn stopping_the_source_of_a_backfill_costs_a_replica() {
 fn a_move_beside_a_down_osd_costs_no_replica() {
     let degraded = with_osds(&map(8), &[0], |osd| osd.state = OsdState::EXISTS);
     let moved = impact(&degraded, &with_osds(&degraded, &[1], |osd| osd.weight = FixedWeight::ZERO));
-    assert!(moved.pgs_moved > 0 && !moved.is_harmful(), "{moved:?}");
+    assert!(moved.pgs_moved > 0 && moved.harm().is_none(), "{moved:?}");
 }
 
 #[test]
 fn a_lower_full_ratio_stops_io_and_a_full_osd_alone_is_no_harm_of_a_change() {
     let (before, mut after) = (map(4), map(4));
     after.full_ratio = 0.5;
-    assert!(!impact(&before, &after).is_harmful(), "an OSD is not full below the other two ratios");
+    assert!(impact(&before, &after).harm().is_none(), "an OSD is not full below the other two ratios");
     (after.nearfull_ratio, after.backfillfull_ratio) = (0.5, 0.5);
-    assert!(impact(&before, &after).stops_io() && !impact(&after, &after).is_harmful());
+    assert!(
+        impact(&before, &after).harm().unwrap().ends_with("would be full")
+            && impact(&after, &after).harm().is_none()
+    );
 }
 
 #[test]
@@ -220,17 +223,47 @@ fn an_osd_has_its_old_and_its_new_pgs_during_a_backfill() {
     let osd_pgs_max =
         (0..8).flat_map(|osd| [&before, &reshuffled].map(|map| pgs_on(map, &[osd]))).max().unwrap() as u32;
     let facts = Facts { osd_pgs_max, ..Facts::new(Release::Tentacle) };
-    assert!(Impact::between(&before, &reshuffled, &facts).stops_io());
+    assert!(!Impact::between(&before, &reshuffled, &facts).inactive.is_empty());
 }
 
 #[test]
 fn pgs_without_osds_fill_no_osd_when_they_return() {
     let (original, unmapped) = (map(4), with_pool(&map(4), |pool| pool.crush_rule = 9));
     let back = impact(&unmapped, &original);
-    assert_eq!((back.pgs_unmapped, back.bytes_moved, back.stops_io()), (64, Some(0), false));
+    assert_eq!(
+        (back.touched.values().filter(|is_complete| !**is_complete).count(), back.bytes_moved, back.harm()),
+        (64, Some(0), None)
+    );
     let (step, last) = (impact(&original, &unmapped), impact(&original, &original));
     assert_eq!(
         (step.harm_beyond(&last), step.harm_beyond(&step)),
         (Some("64 PGs are inactive".into()), None)
+    );
+}
+
+#[test]
+fn an_osd_that_returns_has_no_known_size_and_may_bring_the_full_flag() {
+    let (out, back) = (with_osds(&map(4), &[0], |osd| osd.weight = FixedWeight::ZERO), map(4));
+    let returned = impact(&out, &back);
+    assert_eq!((&returned.osds_without_size[..], returned.touched.len()), (&[0][..], pgs_on(&back, &[0])));
+    assert_eq!(returned.harm(), None);
+    let full = with_pool(&back, |pool| pool.flags = pool.flags.with(PoolFlags::FULL));
+    assert!(impact(&out, &full).harm().unwrap().ends_with("would be full"));
+}
+
+#[test]
+fn a_spread_that_all_pgs_have_counts_although_the_rule_does_not_name_its_type() {
+    let mut before = with_pool(&map(4), |pool| pool.size = 2);
+    for id in 0..4 {
+        let place =
+            Location([("room".into(), format!("r{}", id / 2)), ("root".into(), "default".into())].into());
+        let crush = Arc::make_mut(&mut before.crush);
+        crush.move_bucket(crush.item_named(&format!("h{id}")).unwrap(), &place).unwrap();
+    }
+    let after = before.clone();
+    (0..64).for_each(|seed| _ = before.pg_upmap.insert(PgId::new(POOL, seed), [0, 2].map(OsdId).into()));
+    assert_eq!(
+        impact(&before, &after).less_redundant.len(),
+        pgs_on(&after, &[0, 1]) + pgs_on(&after, &[2, 3])
     );
 }

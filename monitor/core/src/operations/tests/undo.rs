@@ -263,3 +263,39 @@ fn a_series_is_undone_in_one_epoch_and_new_osds_and_pools_stay() {
         crush.parent(4).is_some() && crush.item_named("r").is_none() && map(&world).pool(PoolId(2)).is_some()
     );
 }
+
+#[test]
+fn a_new_pool_keeps_its_own_rule() {
+    let mut world = two_sites();
+    let before = map(&world);
+    run(&mut world, &reweight(0.0));
+    run(
+        &mut world,
+        &json!({"prefix": "osd pool create", "pool": "new", "pg_num": 4, "pool_type": "erasure"}),
+    );
+    run(&mut world, &json!({"prefix": "osd undo-to", "epoch": before.epoch.0}));
+    assert_eq!(up_sets(&map(&world)), up_sets(&before));
+    assert!(
+        map(&world)
+            .crush
+            .rule_named("new")
+            .or_else(|| map(&world).crush.rule_named("erasure-code"))
+            .is_some()
+    );
+}
+
+#[test]
+fn upmap_primaries_are_removed_from_the_named_pool_only() {
+    let mut world = two_sites();
+    run(
+        &mut world,
+        &json!({"prefix": "osd set-require-min-compat-client", "version": "reef", "yes_i_really_mean_it": true}),
+    );
+    run(&mut world, &json!({"prefix": "osd pool create", "pool": "other", "pg_num": 1}));
+    let replica = up_sets(&map(&world))[0][1];
+    run(&mut world, &json!({"prefix": "osd pg-upmap-primary", "pgid": "1.0", "id": replica}));
+    for (pool, code, left) in [("typo", -2, 1), ("other", 0, 1), ("data", 0, 0)] {
+        let reply = world.run(&json!({"prefix": "osd rm-pg-upmap-primary-all", "pool": pool}));
+        assert_eq!((reply.code, map(&world).pg_upmap_primaries.keys().count()), (code, left), "{pool}");
+    }
+}

@@ -96,7 +96,8 @@ impl CrushMap {
         items
     }
 
-    fn restore_rule(&mut self, before: &Self, id: i32) {
+    /// Copies a rule from another map, or removes it if that has none.
+    pub(crate) fn restore_rule(&mut self, before: &Self, id: i32) {
         let Some(index) =
             usize::try_from(id).ok().filter(|it| *it < self.rules.len().max(before.rules.len()))
         else {

@@ -43,6 +43,7 @@ pub(super) fn random(rng: &mut ChaCha12Rng, situation: Situation, now: &Snapshot
         ),
         format!("osd crush tunables {}", pick("firefly hammer optimal")),
         format!("osd pg-upmap-items {pg} {member} {other}"),
+        format!("osd rm-pg-upmap-items {pg}; osd pg-upmap-items {pg} {member} {other}"),
         format!("osd pool set data size {}", pick("2 3 4")),
         format!("osd pool set {pool} min_size {}", pick("2 3 4")),
         format!("osd pool set data crush_rule {}", pick("hosts fast spare")),
