@@ -1,7 +1,7 @@
 # One-liners over `cargo xtask`; the logic is in xtask/.
 CARGO ?= cargo
 
-.PHONY: demo demo-k8s test test-system soak check advisories docs dist fix interop setup
+.PHONY: demo demo-k8s test test-system soak check advisories docs dist fix interop qualify setup
 
 demo: rust ## step-by-step demo from scratch: three monitors, the ceph CLI, a leader failure
 	$(CARGO) run --profile demo --package xtask -- demo
@@ -35,6 +35,11 @@ fix: rust ## format, and apply automatic lint fixes
 
 interop: rust ## only the interop tests against Ceph
 	$(CARGO) xtask interop
+
+qualify: rust ## as root: compare a Ceph image with moncluster: IMAGE=quay.io/ceph/ceph:v19
+	command -v skopeo >/dev/null || { apt-get update -q && apt-get install -q -y --no-install-recommends skopeo; }
+	mkdir -p target && skopeo copy docker://$(IMAGE) oci-archive:target/qualify.tar
+	$(CARGO) xtask qualify target/qualify.tar
 
 setup: rust ## install the packages that the build needs
 	$(CARGO) xtask setup

@@ -32,6 +32,16 @@ jobs:
     with:
       arguments: soak PART=${{ matrix.part }}
       name: ${{ matrix.part }}
+  # Debian has neither release. A difference fails the job, and its log is the report.
+  qualify:
+    strategy:
+      fail-fast: false
+      matrix:
+        tag: [v17, v19]
+    uses: ./.github/workflows/make.yml
+    with:
+      arguments: qualify IMAGE=quay.io/ceph/ceph:${{ matrix.tag }}
+      name: qualify-${{ matrix.tag }}
   advisories:
     runs-on: ubuntu-24.04
     steps:

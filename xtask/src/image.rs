@@ -10,6 +10,7 @@ pub(crate) mod drop_in;
 mod files;
 mod layer;
 mod libraries;
+mod unpack;
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -21,6 +22,8 @@ use crate::gate::{Build, cargo};
 use crate::output::output;
 use crate::report::Report;
 use crate::{licenses, paths};
+pub(crate) use unpack::unpack;
+
 use archive::Image;
 use files::Files;
 

@@ -21,6 +21,7 @@ mod nemesis;
 mod output;
 mod paths;
 mod previous;
+mod qualify;
 mod release_gate;
 mod report;
 mod sim;
@@ -160,6 +161,16 @@ enum Command {
     Capture {
         /// The Ceph release. Debian has 16, 18 and 20; for another one, put a root with Ceph beside theirs.
         release: u8,
+    },
+    /// Compare a Ceph build with moncluster: its commands and options, random steps, and a takeover with rollback.
+    #[command(after_help = "Examples:\n  \
+        cargo xtask qualify ceph.tar      from `skopeo copy docker://quay.io/ceph/ceph:v19 oci-archive:ceph.tar`")]
+    Qualify {
+        /// An OCI or Docker archive, or a root directory, with Ceph's daemons, `ceph` and python3-rados.
+        build: std::path::PathBuf,
+        /// The number of steps of the differential tester.
+        #[arg(long, default_value_t = 5000)]
+        steps: usize,
     },
     /// Check the Helm chart: generated files, lint, golden files, alert rules.
     #[command(after_help = "Examples:\n  \
@@ -327,6 +338,7 @@ fn run(command: Command, report: &mut Report) -> Result<()> {
         Command::Interop { filters } => interop::run(&filters, &gate::build_now, report)?,
         Command::Differ { arguments } => interop::differ(&arguments, report)?,
         Command::Capture { release } => interop::capture(release, report)?,
+        Command::Qualify { build, steps } => qualify::qualify(&build, steps, report)?,
         Command::Chart { bless } => chart::chart(bless, report)?,
         Command::Crds { check } => crds::crds(check, report)?,
         Command::Image { from: Some(from), mon, profile, out } => {

@@ -113,11 +113,11 @@ fn choose(release: u8, versions: &[&str]) -> Option<usize> {
 }
 
 /// Parses the release from the output of `ceph-mon --version`: `ceph version 18.2.7 (...) reef (stable)`.
-fn major(version: &str) -> Option<u8> {
+pub(crate) fn major(version: &str) -> Option<u8> {
     version.strip_prefix("ceph version ")?.split('.').next()?.parse().ok()
 }
 
-fn version(root: &Path) -> Result<String> {
+pub(crate) fn version(root: &Path) -> Result<String> {
     let output = Command::new("chroot").arg(root).args(["ceph-mon", "--version"]).output()?;
     let version = String::from_utf8_lossy(&output.stdout).trim().to_owned();
     let stderr = String::from_utf8_lossy(&output.stderr);

@@ -1,6 +1,7 @@
 //! `mon check-takeover`: lists what would not work on moncluster's monitors, for a running cluster or a stopped monitor.
 //! `mon takeover` (`switch.rs`) runs the same checks.
 
+mod compare;
 mod copies;
 mod host;
 mod join;
@@ -40,7 +41,7 @@ struct ClusterArgs {
     /// Keyring with the user's key; overrides the keyring in ceph.conf
     #[arg(long, short = 'k', value_name = "FILE")]
     keyring: Option<PathBuf>,
-    /// Options, separated by commas, that are not reported although they will have no effect
+    /// Options, commands or cap profiles, separated by commas, that are no problem although moncluster lacks them
     #[arg(long, value_name = "OPTION", value_delimiter = ',')]
     ignore_option: Vec<String>,
 }
@@ -109,7 +110,7 @@ pub(crate) fn run(args: TakeoverArgs) -> Result<Exit, Failed> {
 
 /// Checks the state of the cluster, together with the options in a ceph.conf.
 fn check_facts(
-    mut facts: Facts,
+    facts: &mut Facts,
     conf: Option<&Path>,
     args: &ClusterArgs,
     report: &mut Report,
@@ -128,6 +129,6 @@ fn check_facts(
     facts.options.retain(|option| !args.ignore_option.iter().any(|name| normal_name(name) == option.name));
     let map = &facts.monmap;
     println!("cluster {}: release {}, monitors {}", map.fsid, map.min_mon_release, map.ranks.join(", "));
-    problems::find(&facts).into_iter().for_each(|problem| report.problem(problem));
+    problems::find(facts).into_iter().for_each(|problem| report.problem(problem));
     Ok(())
 }

@@ -40,7 +40,7 @@ const RESTORED: [&str; 6] = [
 fn every_released_store_keeps_its_content() {
     let folder = fs::read_dir(testdata()).unwrap().map(|entry| entry.unwrap().path());
     let archives: Vec<_> = folder.filter(|path| path.extension().is_some_and(|it| it == "xz")).collect();
-    assert!(archives.len() >= 4, "{archives:?}");
+    assert!(archives.len() >= 5, "{archives:?}");
     let port = free_ports();
     for archive in archives {
         for name in ["a", "b", "c"] {
@@ -68,6 +68,7 @@ fn every_released_backup_is_restored() {
         ("67f8868.tar.xz", "plain.backup"),
         ("67f8868.tar.xz", "encrypted.backup --backup-key-file key"),
         ("ee28a2c.tar.xz", "plain.backup"),
+        ("e50fe91.tar.xz", "plain.backup"),
     ] {
         println!("{backup} of {archive}");
         let dev = unpack(&testdata().join(archive), "a", port);

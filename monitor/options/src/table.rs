@@ -11,6 +11,7 @@ use mon_types::release::Release;
 use crate::spec::{Level, OptionFlags, OptionSpec, OptionType};
 
 const OPTIONS: &str = include_str!("../data/options.txt");
+const LATER: &str = include_str!("../data/later.txt");
 const ORDER: &str = include_str!("../data/order.txt");
 
 /// The built-in options of a Ceph release.
@@ -54,8 +55,11 @@ impl Table {
     /// Finds an option by its exact name.
     #[must_use]
     pub fn find(&self, name: &str) -> Option<OptionSpec<'static>> {
-        let found = self.lines.binary_search_by(|start| name_at(*start).cmp(name)).ok()?;
-        parse(line_at(self.lines[found]))
+        let is_it = |line: &&str| line.split('\t').take(2).eq([name, self.mark]);
+        match self.lines.binary_search_by(|start| name_at(*start).cmp(name)) {
+            Ok(found) => parse(line_at(self.lines[found])),
+            Err(_) => LATER.lines().find(is_it).and_then(parse),
+        }
     }
 
     /// Finds an option in `release`, or else in the newest release that has it.

@@ -32,6 +32,7 @@ mod syntax;
 pub use arguments::arguments;
 pub use mds::MdsGrant;
 pub use osd::{OsdGrant, PoolTag};
+pub use profile::is_known_profile;
 pub use syntax::{CapError, ImportCheck, check, check_import};
 
 /// A monitor capability: its text and the parsed grants.

@@ -84,13 +84,19 @@ pub(crate) struct Selection {
     /// Leave out the cases whose name contains this. Can be repeated.
     #[arg(long)]
     exclude: Vec<String>,
+    /// Run each case once against this release, instead of its own releases.
+    #[arg(long)]
+    release: Option<u8>,
 }
 
 impl Selection {
     /// Returns the selected cases, each with its release.
     pub(crate) fn select<'a>(&self, cases: &'a [Case]) -> Result<Vec<(&'a Case, u8)>> {
-        let mut chosen: Vec<_> =
-            cases.iter().flat_map(|case| case.releases.iter().map(move |release| (case, *release))).collect();
+        let releases = |case: &Case| self.release.map_or_else(|| case.releases.to_vec(), |only| vec![only]);
+        let mut chosen: Vec<_> = cases
+            .iter()
+            .flat_map(|case| releases(case).into_iter().map(move |release| (case, release)))
+            .collect();
         let matches = |(case, release): &(&Case, u8), filter: &str| name(case, *release).contains(filter);
         chosen.retain(|run| !self.exclude.iter().any(|filter| matches(run, filter)));
         for filter in &self.filters {
@@ -175,7 +181,8 @@ mod tests {
         let cases =
             ["a::x", "b::y"].map(|name| Case { name, alone: false, releases: &[16, 18], run: |_| Ok(()) });
         let owned = |words: &[&str]| words.iter().map(ToString::to_string).collect();
-        let chosen = Selection { filters: owned(filters), exclude: owned(exclude) }.select(&cases)?;
+        let chosen =
+            Selection { release: None, filters: owned(filters), exclude: owned(exclude) }.select(&cases)?;
         Ok(chosen.iter().map(|(case, release)| name(case, *release)).collect())
     }
 

@@ -84,7 +84,7 @@ impl SetOption {
         options.ok_or_else(|| unknown_output("config dump"))
     }
 
-    fn is_for_monitors(&self) -> bool {
+    pub(super) fn is_for_monitors(&self) -> bool {
         ["global", "mon"].contains(&self.section.as_str()) || self.section.starts_with("mon.")
     }
 

@@ -116,7 +116,7 @@ pub(super) fn rehearse(
         facts.status["quorum_names"] = facts.monmap.ranks.clone().into();
         let default = Some(PathBuf::from(format!("/etc/ceph/{}.conf", options.who().cluster)));
         super::check_facts(
-            facts,
+            &mut facts,
             conf.or_else(|| default.filter(|file| file.exists())).as_deref(),
             args,
             report,

@@ -8,7 +8,7 @@ use mon_client::{Client, ClientError, Target};
 use mon_daemon::config::Settings;
 use mon_daemon::exit::{Exit, Failed};
 use mon_daemon::offline::rehearsal::parse_output;
-use mon_daemon::startup::{keyring_file, release};
+use mon_daemon::startup::{keyring_file, release, replaced};
 use mon_options::{MonName, Options, opt};
 use mon_store::{KvStore, MemoryStore};
 use mon_types::encode::Encode;
@@ -19,6 +19,7 @@ use mon_types::message::{MMonGetOSDMap, Message};
 use mon_types::monmap::MonMap;
 use serde_json::{Value, json};
 
+use super::compare::{Offer, QUERIES};
 use super::problems::{Facts, Sessions, SetOption};
 use super::{ClusterArgs, Report, host, maps, rehearse};
 
@@ -40,13 +41,21 @@ pub(super) fn run(args: &ClusterArgs, needs_all: bool, report: &mut Report) -> R
             |_| format!("no reply within {} s: do the monitors have a quorum?", TIMEOUT.as_secs());
         tokio::time::timeout(TIMEOUT, read_cluster(target)).await.map_err(timed_out)?
     });
-    let (mut facts, maps) =
+    let (mut facts, offer, maps) =
         read.map_err(|why| Failed::new(Exit::Failure, format!("cannot check the cluster: {why}")))?;
     let monmap = facts.monmap.clone();
     if !needs_all {
         facts.status["quorum_names"] = monmap.ranks.clone().into();
     }
-    super::check_facts(facts, Some(conf), args, report)?;
+    super::check_facts(&mut facts, Some(conf), args, report)?;
+    offer.compare(&facts, &args.ignore_option, report);
+    if let Some(image) = replaced::detect()?.filter(|it| it.release.number() != monmap.min_mon_release) {
+        report.problem(format!(
+            "this image has Ceph {}, but the cluster is at {}: a newer image would upgrade it irreversibly, and an older one would \
+             not start. Build the image from the one that the cluster runs",
+            image.number, monmap.min_mon_release
+        ));
+    }
     let mut has_monitor = false;
     for name in &monmap.ranks {
         has_monitor |= check_local_monitor(name, conf, &monmap, report).unwrap_or_else(|why| {
@@ -104,7 +113,7 @@ fn check_local_monitor(
     Ok(true)
 }
 
-async fn read_cluster(target: Target) -> Result<(Facts, Transaction), String> {
+async fn read_cluster(target: Target) -> Result<(Facts, Offer, Transaction), String> {
     let client = Client::open(target).await.map_err(|error| match error {
         ClientError::Unreachable { .. } => format!(
             "{error}. Monitors without msgr2 need `ceph mon enable-msgr2` first, or `ceph mon set-addrs` if their port is not 6789"
@@ -124,6 +133,15 @@ async fn read_cluster(target: Target) -> Result<(Facts, Transaction), String> {
         options: SetOption::of_database(&query("config dump").await?)?,
         monmap: client.monmap().await.map_err(|error| error.to_string())?,
     };
+    let mut replies = QUERIES.map(|_| Value::Null);
+    for (query, reply) in QUERIES.iter().zip(&mut replies) {
+        let output = client
+            .command((*query).to_owned(), Bytes::new())
+            .await
+            .map_err(|error| error.to_string())?
+            .output;
+        *reply = parse_output(&output).unwrap_or_default();
+    }
     let mut maps = Transaction::new();
     put_only(
         &mut maps,
@@ -133,7 +151,7 @@ async fn read_cluster(target: Target) -> Result<(Facts, Transaction), String> {
     );
     let last = osdmap["epoch"].as_u64().and_then(|epoch| u32::try_from(epoch).ok()).unwrap_or(1);
     read_maps(&client, last, &mut maps).await?;
-    Ok((facts, maps))
+    Ok((facts, Offer::new(replies), maps))
 }
 
 /// Reads the current FSMap and MgrMap, and the recent OSD maps up to epoch `last`.

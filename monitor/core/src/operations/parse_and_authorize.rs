@@ -120,6 +120,13 @@ impl Operations {
             }
             return Err(unsupported::unsupported_reply(name));
         };
+        let may_reach_ceph_mon =
+            self.state.quorum.as_ref().is_none_or(|it| !it.is_leader && !it.all_moncluster);
+        if name == "osd rm-pg-upmap-primary-all" && arguments.text("pool").is_some() && may_reach_ceph_mon {
+            let text = "a ceph-mon may lead, and before 19.2.7 and 20.2.5 it would clear all pools: use `ceph osd \
+                        rm-pg-upmap-primary` for each PG";
+            return Err(CommandReply::refused(Errno::EOPNOTSUPP, text));
+        }
         limits::check_names(name, &arguments)
             .map_err(|error| CommandReply::refused(Errno::EINVAL, error.to_string()))?;
         limits::check_map_strings(name, &arguments)

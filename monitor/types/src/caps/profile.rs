@@ -31,6 +31,12 @@ pub(super) fn expand(profile: &str, entity: &EntityName, release: Release) -> Ve
     scopes
 }
 
+/// Whether a profile grants anything at a monitor.
+#[must_use]
+pub fn is_known_profile(profile: &str) -> bool {
+    !base_scopes(profile).is_empty()
+}
+
 fn base_scopes(profile: &str) -> Vec<Scope> {
     match profile {
         "read-only" => vec![Scope::Blanket { access: R, fs_name: None }],

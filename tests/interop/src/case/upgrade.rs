@@ -68,7 +68,7 @@ pub(crate) fn across_releases(world: &World) -> Result<()> {
     MONS.iter().try_for_each(|name| check_crcs(&ceph_mon.path(&format!("{name}.log"))))
 }
 
-/// Upgrades from the program in `PREVIOUS_MON` to this one, in an order in which each version leads the other.
+/// Upgrades from the program in `PREVIOUS_MON` to this one, in an order in which each version leads the other, and back.
 pub(crate) fn from_previous_version(world: &World) -> Result<()> {
     let previous = std::env::var_os("PREVIOUS_MON").map(PathBuf::from);
     let previous =
@@ -90,15 +90,23 @@ pub(crate) fn from_previous_version(world: &World) -> Result<()> {
         new.wait_for_quorum(&MONS)?;
         new.ceph(&["osd", "pool", "create", &format!("after-{name}"), "1"])?.ok()?;
     }
+    let check = |cluster: &Cluster| {
+        let after = state(cluster)?;
+        ensure!(before[0] == after[0], "the auth database has changed");
+        ensure!(before[1..] == after[1..], "before: {:?}\nafter: {:?}", &before[1..], &after[1..]);
+        wait_for(cluster, "both OSDs", up(2)).map(drop)
+    };
+    check(&new)?;
+    for name in ["a", "c", "b"] {
+        new.hand_over(name, &mut old)?;
+        old.ceph(&["osd", "pool", "create", &format!("back-{name}"), "1"])?.ok()?;
+    }
     for (writer, what) in writers.into_iter().zip(["objects", "config keys"]) {
         let (writes, gap) = writer.finish()?;
         note(format!("{writes} {what} written; longest gap {gap} ms"));
     }
-    let after = state(&new)?;
-    ensure!(before[0] == after[0], "the auth database has changed");
-    ensure!(before[1..] == after[1..], "before: {:?}\nafter: {:?}", &before[1..], &after[1..]);
-    check_stores(&new)?;
-    wait_for(&new, "both OSDs", up(2))?;
+    check(&old)?;
+    check_stores(&old)?;
     (0..2).try_for_each(|id| check_crcs(&old.path(&format!("osd.{id}/log"))))
 }
 

@@ -17,6 +17,7 @@ use regex_lite::Regex;
 use serde_json::{Value, json};
 
 use super::harness::World;
+use crate::config::Settings;
 use crate::service::command::Run;
 use crate::service::find;
 use crate::service::request::{Call, Prepared, Requester};
@@ -72,6 +73,7 @@ const KNOWN_DIFFERENCES: &[(&[u64], &str)] = &[
     ),
     (&[715, 716, 717], "`force-remove-snap` would delete the data of snapshots that still exist"),
     (&[1021, 1073, 1076], "16 has three wordings for a missing PG"),
+    (&[1141, 1145, 1146, 1147, 1148, 1149], "`require-osd-release` adds how to raise the monitors' release"),
     (&[1202], "a repeated `nvme-gw create` makes no new epoch"),
     (&[1206], "`nvme-gw set` with an invalid value fails; ceph-mon returns 0"),
     (&[1176, 1194, 1195, 1197, 1205, 1208, 1209], "moncluster words the error or warning differently"),
@@ -125,6 +127,9 @@ pub(super) fn world(release: Release) -> World {
         ("mon_mgr_mkfs_grace", "4000000000"),
     ];
     let mut world = World::with_options(release, &options);
+    // The recorded replies have ceph-mon's epochs.
+    let settings = Settings { osdmap_keeps_empty_epochs: true, ..world.services.state.settings.clone() };
+    world.services.state.set_settings(settings);
     for name in ["b", "c"] {
         assert_eq!(world.run(&json!({"prefix": "mon rm", "name": name})).code, 0);
     }

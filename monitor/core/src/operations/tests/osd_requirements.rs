@@ -160,3 +160,12 @@ fn an_osd_that_boots_in_the_same_round_needs_the_feature_too() {
     world.settle();
     assert_eq!(world.reply_to(request).unwrap().code, -95);
 }
+
+#[test]
+fn a_later_release_names_the_step_that_is_missing() {
+    let mut world = World::of_release(Release::Reef);
+    for (release, advice) in [("tentacle", "set mon_release = tentacle"), ("umbrella", "`mon rollback`")] {
+        let reply = world.run(&json!({"prefix": "osd require-osd-release", "release": release}));
+        assert!(reply.code == -22 && reply.message.contains(advice), "{}", reply.message);
+    }
+}

@@ -5,7 +5,7 @@ use mon_osdmap::features::osd_release;
 use mon_osdmap::pool::{CacheMode, Pool};
 use mon_types::entity::EntityType;
 use mon_types::features::Features;
-use mon_types::release::ReleaseNumber;
+use mon_types::release::{Release, ReleaseNumber};
 
 use crate::effect::CommandReply;
 use crate::quorum::QuorumView;
@@ -137,7 +137,15 @@ fn check_connected_clients(round: &Round<'_>, release: ReleaseNumber) -> Result<
 fn set_required_osd_release(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
     let name = call.arguments.text("release").unwrap_or_default();
     let Some(release) = parse_release(round, name) else {
-        return Err(Failure::refused(Errno::EINVAL, format!("unrecognized release {name}")));
+        let advice = match name.parse::<Release>() {
+            Ok(_) => format!("set mon_release = {name} in the ceph.conf of all monitors, and restart them"),
+            Err(_) => "for a release after tentacle, return to ceph-mon with `mon rollback`".into(),
+        };
+        let text = format!(
+            "unrecognized release {name}: the monitors run moncluster at {}; {advice}",
+            round.identity.release
+        );
+        return Err(Failure::refused(Errno::EINVAL, text));
     };
     let now = round.next_osdmap().require_osd_release();
     if release == now {

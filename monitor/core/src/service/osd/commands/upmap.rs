@@ -10,6 +10,7 @@ use super::{existing_osd, existing_pg};
 use crate::service::Round;
 use crate::service::command::{Command, write};
 use crate::service::osd::epoch::pending::changed;
+use crate::service::osd::pool::pool_arg;
 use crate::service::request::{Call, Errno, Failure, Prepared};
 
 pub(in crate::service::osd) const COMMANDS: &[Command] = &[
@@ -43,13 +44,11 @@ pub(in crate::service::osd) const COMMANDS: &[Command] = &[
         next.old_pg_upmap_primary.insert(pg);
         Ok(changed(round, format!("clear {pg} pg_upmap_primary mapping")))
     }),
-    write("osd rm-pg-upmap-primary-all", "remove the pg-upmap-primary entries of all PGs", |round, _| {
-        require_upmap_primary(round)?;
-        let map = round.next_osdmap();
-        map.next.new_pg_upmap_primary.clear();
-        map.next.old_pg_upmap_primary.extend(map.base.pg_upmap_primaries.keys().copied());
-        Ok(changed(round, "cleared all pg_upmap_primary mappings"))
-    }),
+    write(
+        "osd rm-pg-upmap-primary-all",
+        "remove the pg-upmap-primary entries of all PGs, or of one pool",
+        remove_upmap_primaries,
+    ),
 ];
 
 pub(in crate::service::osd) const LUMINOUS: ReleaseNumber = ReleaseNumber(12);
@@ -66,6 +65,17 @@ fn require_client_release(round: &mut Round<'_>, release: ReleaseNumber, what: &
          {release}' before using the new interface"
     );
     Err(Failure::refused(Errno::EPERM, text))
+}
+
+fn remove_upmap_primaries(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
+    require_upmap_primary(round)?;
+    let name = call.arguments.text("pool");
+    let pool = name.map(|_| pool_arg(round, call, "pool")).transpose()?.map(|(id, _)| id);
+    let (map, is_meant) = (round.next_osdmap(), |pg: &PgId| pool.is_none_or(|id| id == pg.pool));
+    map.next.new_pg_upmap_primary.retain(|pg, _| !is_meant(pg));
+    map.next.old_pg_upmap_primary.extend(map.base.pg_upmap_primaries.keys().copied().filter(is_meant));
+    let scope = name.map(|name| format!(" for pool '{name}'")).unwrap_or_default();
+    Ok(changed(round, format!("cleared all pg_upmap_primary mappings{scope}")))
 }
 
 fn set_upmap(round: &mut Round<'_>, call: &Call) -> Result<Prepared, Failure> {
